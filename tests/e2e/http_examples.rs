@@ -176,8 +176,8 @@ fn every_example_of_the_http_document_runs_as_written() {
             used_rows.insert(row);
         }
         // `/v1/notification`, posting and files have no example: they need a conversation, which
-        // the API cannot create. `/v1/log-in/oidc` needs a provider, `/v1/session` a WebSocket.
-        assert_eq!(used_rows.len(), table.len() - 5, "each line of the table has an example");
+        // the API cannot create. Four routes need an OpenID provider, `/v1/session` a WebSocket.
+        assert_eq!(used_rows.len(), table.len() - 8, "each line of the table has an example");
     }
 }
 

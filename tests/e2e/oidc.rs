@@ -11,8 +11,9 @@ use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD as BASE64;
 use ring::signature::{Ed25519KeyPair, KeyPair as _};
 use rove_client::registry::ErrorCode;
-use rove_client::{Client, Error, Options, Proof, StoreLocation};
+use rove_client::{Client, Error, Options, PasswordChange, Proof, StoreLocation};
 use rove_push_fakes::Http;
+use rove_tests::people::PASSWORD;
 use rove_tests::{Server, http3, sign_up, until};
 use serde_json::json;
 
@@ -137,4 +138,53 @@ async fn the_signed_claim_can_decide_the_handle() {
         let (_, answer) = http3::post(&server, "/v1/log-in/oidc", &request).await;
         assert_eq!(answer["handle"], handle, "{answer}");
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn rove_7_13_3_a_link_needs_both_proofs_and_a_free_identity() {
+    let dir = tempfile::tempdir().unwrap();
+    let (provider, server) = Provider::start(dir.path(), true).await;
+    let (alice, bob) = (sign_up(&server, "alice").await, sign_up(&server, "bob").await);
+    let [a, b, c] = ["a", "b", "c"].map(|subject| provider.token(1, subject, "alice"));
+    let account = async |token: &str| log_in(&server, token, None).await.ok().map(|client| client.account());
+    let carol = log_in(&server, &c, Some("carol")).await.unwrap();
+    assert!(!carol.log_in_methods().await.unwrap().has_password);
+
+    for _ in 0..2 {
+        alice.link_identity(PASSWORD, &a).await.unwrap();
+    }
+    for (client, password, token, code) in [
+        (&bob, "a wrong one", &b, ErrorCode::Forbidden),
+        (&carol, "", &b, ErrorCode::Forbidden),
+        (&bob, PASSWORD, &provider.token(2, "b", ""), ErrorCode::InvalidArgument),
+        (&bob, PASSWORD, &a, ErrorCode::NameTaken),
+        (&alice, PASSWORD, &c, ErrorCode::NameTaken),
+    ] {
+        assert_eq!(client.link_identity(password, token).await.unwrap_err().code(), code);
+    }
+    assert_eq!(alice.unlink_identity("a wrong one").await.unwrap_err().code(), ErrorCode::Forbidden);
+    assert_eq!([account(&a).await, account(&b).await], [Some(alice.account()), None]);
+
+    alice.link_identity(PASSWORD, &b).await.unwrap();
+    assert_eq!([account(&a).await, account(&b).await], [None, Some(alice.account())]);
+    alice.unlink_identity(PASSWORD).await.unwrap();
+    assert_eq!(account(&b).await, None);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn rove_7_13_4_a_password_that_logs_out_devices_ends_the_link() {
+    let dir = tempfile::tempdir().unwrap();
+    let (provider, server) = Provider::start(dir.path(), false).await;
+    let (alice, thief) = (sign_up(&server, "alice").await, provider.token(1, "thief", ""));
+    alice.link_identity(PASSWORD, &thief).await.unwrap();
+    for log_out_others in [false, true] {
+        let (password, new_password) = (PASSWORD.to_owned(), PASSWORD.to_owned());
+        alice.change_password(PasswordChange { password, new_password, log_out_others }).await.unwrap();
+        assert_eq!(alice.log_in_methods().await.unwrap().is_linked, !log_out_others);
+        assert_eq!(log_in(&server, &thief, None).await.is_err(), log_out_others);
+    }
+    alice.link_identity(PASSWORD, &thief).await.unwrap();
+    let codes = alice.recovery_codes(PASSWORD).await.unwrap();
+    Client::reset_password(&server.address(), &codes[0], PASSWORD).await.unwrap();
+    assert_eq!(log_in(&server, &thief, None).await.err(), Some(ErrorCode::Forbidden));
 }

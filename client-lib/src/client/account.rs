@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use rove_client_core::api::{Api, Reply};
-use rove_client_core::client::{Command, Credentials, IdTokenLogIn, PasswordChange, Proof};
+use rove_client_core::client::{Command, Credentials, IdTokenLogIn, LogInMethods, PasswordChange, Proof};
 use rove_client_core::handover::{Handover, other_account};
 use rove_client_core::store::{Change, Loaded};
 use rove_client_core::types::ExportPage;
@@ -255,6 +255,29 @@ impl Client {
     /// [`Error::Server`] with `Forbidden` if the present password is wrong.
     pub async fn change_password(&self, change: PasswordChange) -> Result<(), Error> {
         self.api().change_password(change).await
+    }
+
+    /// Asks the server whether the account has a password, and a linked identity.
+    pub async fn log_in_methods(&self) -> Result<LogInMethods, Error> {
+        self.api().log_in_methods().await
+    }
+
+    /// Lets the identity of a new ID token log in to this account, in place of the one that was
+    /// linked before. A new password removes the link if it logs out the other devices.
+    ///
+    /// # Errors
+    /// [`Error::Server`] with `Forbidden` if the password is wrong, `InvalidArgument` if the token
+    /// is not valid, and `NameTaken` if the identity belongs to another account.
+    pub async fn link_identity(&self, password: &str, id_token: &str) -> Result<(), Error> {
+        self.api().link_identity(password, id_token).await
+    }
+
+    /// Removes the linked identity, if the account has one. Devices stay logged in.
+    ///
+    /// # Errors
+    /// [`Error::Server`] with `Forbidden` if the password is wrong.
+    pub async fn unlink_identity(&self, password: &str) -> Result<(), Error> {
+        self.api().unlink_identity(password).await
     }
 
     /// Replaces the password reset codes of the account, and returns the new ones. With each of

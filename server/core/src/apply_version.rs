@@ -107,6 +107,9 @@ pub const WITH_JOURNAL: u16 = 10;
 /// log.
 pub const WITH_BACKENDS: u16 = 10;
 
+/// The first apply version in which an owner can link an identity to an account with a password.
+pub const WITH_LINKED_IDENTITIES: u16 = 10;
+
 /// The apply version of an empty state. The nodes that form a cluster may have different binaries,
 /// so this is not the newest version: the log raises it later. Do not change it while a binary with
 /// this value may still take part.

@@ -13,7 +13,7 @@ use crate::engine::Node;
 
 /// The keys whose effect must not depend on the node that a client reaches, or that leads. For a
 /// table, only its presence is compared.
-const SHARED: [&str; 26] = [
+const SHARED: [&str; 27] = [
     "accounts.sign_up",
     "accounts.consent",
     "accounts.rate_limits",
@@ -30,6 +30,7 @@ const SHARED: [&str; 26] = [
     "media.bucket.url",
     "oidc.issuer",
     "oidc.handle",
+    "oidc.web_client_id",
     "policy.create_conversations",
     "policy.find_accounts",
     "policy.edit_profile",

@@ -289,6 +289,7 @@ key_reset_needs_proof = true
 #   [oidc]
 #   issuer = "https://id.example"
 #   client_ids = ["rove"]
+#   web_client_id = "rove"
 #   sign_up = true
 
 {ACME}{ADMIN}{PUSH}# The cluster. `rove-server init` has prepared one in rove.cluster.toml: add nodes with

@@ -393,8 +393,8 @@ impl Config {
         if let Some(admin) = &mut self.admin {
             admin.token_file = dir.join(&admin.token_file);
         }
-        if let Some(ca) = self.oidc.as_mut().and_then(|oidc| oidc.ca.as_mut()) {
-            *ca = dir.join(&ca);
+        for file in self.oidc.iter_mut().flat_map(|oidc| [&mut oidc.ca, &mut oidc.web_secret_file]).flatten() {
+            *file = dir.join(&file);
         }
         if let Some(push) = &mut self.push {
             push.resolve(dir);
@@ -513,6 +513,9 @@ impl Config {
         let Some(oidc) = &self.oidc else { return Ok(()) };
         if oidc.client_ids.is_empty() {
             return Err(wrong("oidc.client_ids", &"[]", "give the ids that your apps have at the provider"));
+        }
+        if let Some(id) = oidc.web_client_id.as_ref().filter(|id| !oidc.client_ids.contains(id)) {
+            return Err(wrong("oidc.web_client_id", id, "list this id in oidc.client_ids too"));
         }
         let issuer = rove_push::Endpoint::parse(&oidc.issuer);
         issuer.map(drop).map_err(|error| wrong("oidc.issuer", &oidc.issuer, error.to_string()))

@@ -14,12 +14,13 @@ use super::{Config, PolicySection};
 use crate::engine::KEPT_LOG_MIB;
 
 /// The keys that name files, and the names of these files in the new directory.
-pub(crate) const FILES: [(&str, &str); 14] = [
+pub(crate) const FILES: [(&str, &str); 15] = [
     ("tls_cert", "cert.pem"),
     ("tls_key", "key.pem"),
     ("acme.ca_file", "acme-ca.pem"),
     ("admin.token_file", "admin-token"),
     ("oidc.ca", "oidc-ca.pem"),
+    ("oidc.web_secret_file", "oidc-web-secret"),
     ("media.bucket.secrets_file", "bucket-secrets.toml"),
     ("media.old_bucket.secrets_file", "old-bucket-secrets.toml"),
     ("push.key_file", "push.pem"),

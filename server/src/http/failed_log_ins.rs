@@ -10,7 +10,7 @@ use super::error::Suspect;
 use crate::audit::AuditKind;
 
 /// Each refusal of these routes is a failed log-in. Other routes mark theirs with a [`Suspect`].
-const LOG_INS: [&str; 3] = ["/v1/log-in", "/v1/log-in/oidc", "/v1/reset-password"];
+const LOG_INS: [&str; 4] = ["/v1/sign-on/token", "/v1/log-in", "/v1/log-in/oidc", "/v1/reset-password"];
 
 pub(super) async fn record(State(api): State<Api>, request: Request, next: Next) -> Response {
     if request.method().is_safe() {

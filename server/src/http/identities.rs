@@ -6,6 +6,7 @@ use axum::Json;
 use axum::extract::State;
 use rove_core::apply_version::WITH_LINKS;
 use rove_core::command::Actor;
+use rove_core::directory::identities::account_of;
 use rove_core::directory::{AccountRow, DirectoryCommand, DirectoryOutcome, Handle, NewDevice};
 use rove_protocol::registry::ErrorCode;
 use serde::{Deserialize, Serialize};
@@ -138,7 +139,7 @@ pub(super) async fn proven(
 }
 
 /// Checks an ID token. Returns its identity with its account, or `refusal` if it is not valid.
-async fn verified(
+pub(super) async fn verified(
     api: &Api,
     from: IpAddr,
     token: &str,
@@ -152,7 +153,7 @@ async fn verified(
     })?;
     api.node().catch_up_directory().await?;
     let key = identity.key;
-    let account = read(api, move |rows| rows.link(&key)?.map_or(Ok(None), |link| rows.account(link.account))).await?;
+    let account = read(api, move |rows| account_of(rows, &key)?.map_or(Ok(None), |id| rows.account(id))).await?;
     Ok((identity, account))
 }
 
@@ -164,7 +165,7 @@ async fn new_account(
     identity: &Identity,
     wish: Option<&str>,
 ) -> Result<(Handle, String), ApiError> {
-    if !issuer(api)?.creates_accounts() {
+    if !issuer(api)?.config().sign_up {
         return Err(ApiError::new(ErrorCode::Forbidden, "this identity has no account, and sign-up is closed"));
     }
     let handle = issuer(api)?.handle(identity, wish).map_err(ApiError::invalid)?;

@@ -31,6 +31,7 @@ mod files;
 mod h3;
 mod identities;
 mod key_reset;
+mod linking;
 mod messages;
 mod metrics;
 mod networks;
@@ -44,6 +45,7 @@ mod proxied;
 mod push;
 mod rate_limit;
 mod request;
+mod sign_on;
 mod slot;
 mod starting;
 mod tcp;
@@ -105,6 +107,12 @@ pub fn router(api: Api) -> Router {
         .route("/v1/sign-up", post(accounts::sign_up))
         .route("/v1/log-in", post(accounts::log_in))
         .route("/v1/log-in/oidc", post(identities::log_in_oidc))
+        .route("/v1/sign-on", get(sign_on::sign_on_offer))
+        .route("/v1/sign-on/provider", get(sign_on::sign_on_provider))
+        .route("/v1/sign-on/token", post(sign_on::sign_on_token))
+        .route("/v1/log-in-methods", get(linking::log_in_methods))
+        .route("/v1/link-identity", post(linking::link_identity))
+        .route("/v1/unlink-identity", post(linking::unlink_identity))
         .route("/v1/refresh", post(accounts::refresh))
         .route("/v1/log-out", post(accounts::log_out))
         .route("/v1/password", put(passwords::change))

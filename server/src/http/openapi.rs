@@ -9,8 +9,8 @@ use utoipa::{Modify, OpenApi};
 
 use super::error::{ApiError, ErrorBody, ErrorDetail};
 use super::{
-    accounts, deletion, devices, export, files, identities, key_reset, messages, notifications, operation, passwords,
-    push, web,
+    accounts, deletion, devices, export, files, identities, key_reset, linking, messages, notifications, operation,
+    passwords, push, sign_on, web,
 };
 
 #[derive(OpenApi)]
@@ -21,6 +21,12 @@ use super::{
         accounts::sign_up,
         accounts::log_in,
         identities::log_in_oidc,
+        sign_on::sign_on_offer,
+        sign_on::sign_on_provider,
+        sign_on::sign_on_token,
+        linking::log_in_methods,
+        linking::link_identity,
+        linking::unlink_identity,
         accounts::refresh,
         accounts::log_out,
         passwords::change,
@@ -61,6 +67,11 @@ use super::{
         accounts::Refreshed,
         identities::LogInOidc,
         identities::SignedInAs,
+        sign_on::SignOnOffer,
+        sign_on::SignOnProvider,
+        sign_on::SignOnToken,
+        linking::LinkIdentity,
+        linking::LogInMethods,
         deletion::DeleteAccount,
         deletion::AccountDeleted,
         key_reset::PermitKeyReset,

@@ -28,7 +28,7 @@ pub(super) struct ChangePassword {
     password: String,
     /// The new password, 8 to 256 bytes.
     new_password: String,
-    /// Log out all other devices of the account.
+    /// Log out all other devices of the account, and remove its linked identity.
     #[serde(default)]
     log_out_others: bool,
 }
@@ -54,7 +54,7 @@ pub(super) struct PasswordReset {
 #[derive(Deserialize, ToSchema)]
 pub(super) struct Proof {
     /// The password of the account.
-    password: String,
+    pub(super) password: String,
 }
 
 /// New password reset codes. The server never returns them again.

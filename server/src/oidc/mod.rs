@@ -1,11 +1,14 @@
 //! Checks the ID tokens of an OpenID provider.
 //!
 //! The app runs the provider's log-in, and sends the resulting ID token. The server only needs the
-//! provider's public keys, which it finds by OpenID Connect Discovery.
+//! provider's public keys, which it finds by OpenID Connect Discovery. For the web chat, the
+//! server also redeems the authorization code (`code`).
 
+mod code;
 mod token;
 
-use std::path::PathBuf;
+use std::io;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -15,6 +18,7 @@ use rove_push::{DocumentError, Documents};
 use serde::{Deserialize, Serialize};
 use tokio::sync::Mutex;
 
+pub(crate) use code::{CodeError, Grant};
 use token::Keys;
 pub(crate) use token::{Identity, TokenError};
 
@@ -50,6 +54,12 @@ pub struct OidcSection {
     pub handle: HandleSource,
     /// More certificate authorities, for a provider in a private network.
     pub ca: Option<PathBuf>,
+    /// The one of `client_ids` that the web chat uses. It switches single sign-on on there.
+    pub web_client_id: Option<String>,
+    /// The file with the secret of that client, if the provider demands one.
+    pub web_secret_file: Option<PathBuf>,
+    /// The name of the provider in the web chat. Without it, the chat shows the host of `issuer`.
+    pub name: Option<String>,
 }
 
 impl OidcSection {
@@ -64,29 +74,61 @@ impl OidcSection {
             sign_up: true,
             handle: HandleSource::App,
             ca: Some("id-ca.pem".into()),
+            web_client_id: Some("rove".to_owned()),
+            web_secret_file: Some("id-secret".into()),
+            name: Some("Example".to_owned()),
         }
     }
 }
 
+/// A file of `[oidc]` that cannot be used.
+#[derive(Debug, thiserror::Error)]
+pub enum SetupError {
+    #[error("oidc.ca: {0}")]
+    Authorities(#[from] DocumentError),
+    #[error("oidc.web_secret_file: {path}: {source}")]
+    Secret { path: PathBuf, source: io::Error },
+}
+
+/// The provider's description of itself. Only the web chat needs more than the keys.
 #[derive(Deserialize)]
 struct Discovery {
     jwks_uri: String,
+    authorization_endpoint: Option<String>,
+    token_endpoint: Option<String>,
+    token_endpoint_auth_methods_supported: Option<Vec<String>>,
+}
+
+/// The documents of the provider.
+struct Published {
+    discovery: Discovery,
+    keys: Keys,
+}
+
+fn read_secret(path: &Path) -> Result<String, SetupError> {
+    let secret = rove_input::read_text(path, rove_input::SETTINGS_LIMIT).and_then(|text| match text.trim() {
+        "" => Err(io::Error::other("the file is empty")),
+        secret => Ok(secret.to_owned()),
+    });
+    secret.map_err(|source| SetupError::Secret { path: path.to_owned(), source })
 }
 
 /// An OpenID provider. It need not be reachable when the node starts.
 pub struct Issuer {
     config: OidcSection,
     documents: Documents,
-    keys: RwLock<Option<(Instant, Arc<Keys>)>>,
+    web_secret: Option<String>,
+    published: RwLock<Option<(Instant, Arc<Published>)>>,
     /// When the last download ended. Locked during a download, which delays no token with a known
     /// key.
     downloaded: Mutex<Option<Instant>>,
 }
 
 impl Issuer {
-    pub fn new(config: OidcSection) -> Result<Self, DocumentError> {
+    pub fn new(config: OidcSection) -> Result<Self, SetupError> {
         let documents = Documents::new(config.ca.as_deref())?;
-        Ok(Self { config, documents, keys: RwLock::default(), downloaded: Mutex::default() })
+        let web_secret = config.web_secret_file.as_deref().map(read_secret).transpose()?;
+        Ok(Self { config, documents, web_secret, published: RwLock::default(), downloaded: Mutex::default() })
     }
 
     /// Returns the key of the link to the account whose tokens have this `sub`.
@@ -94,8 +136,8 @@ impl Issuer {
         self.config.link_of(subject)
     }
 
-    pub(crate) fn creates_accounts(&self) -> bool {
-        self.config.sign_up
+    pub(crate) fn config(&self) -> &OidcSection {
+        &self.config
     }
 
     /// Returns the handle for the new account of an identity, or a message for the app.
@@ -117,8 +159,11 @@ impl Issuer {
     }
 
     fn verify_with_known_keys(&self, token: &str, now_ms: u64) -> Result<Identity, TokenError> {
-        let keys = self.keys.read().clone().filter(|(since, _)| since.elapsed() < KEYS_VALID);
-        token::verify(token, &keys.ok_or(TokenError::NoKeys)?.1, &self.config, now_ms / 1_000)
+        token::verify(token, &self.known().ok_or(TokenError::NoKeys)?.keys, &self.config, now_ms / 1_000)
+    }
+
+    fn known(&self) -> Option<Arc<Published>> {
+        self.published.read().clone().filter(|(since, _)| since.elapsed() < KEYS_VALID).map(|(_, known)| known)
     }
 
     async fn renew_keys(&self) {
@@ -127,15 +172,16 @@ impl Issuer {
             return;
         }
         match self.download().await {
-            Ok(keys) => *self.keys.write() = Some((Instant::now(), Arc::new(keys))),
+            Ok(published) => *self.published.write() = Some((Instant::now(), Arc::new(published))),
             Err(error) => tracing::warn!(%error, "the keys of the OpenID provider cannot be loaded: check oidc.issuer"),
         }
         *downloaded = Some(Instant::now());
     }
 
-    async fn download(&self) -> Result<Keys, DocumentError> {
+    async fn download(&self) -> Result<Published, DocumentError> {
         let url = format!("{}/.well-known/openid-configuration", self.config.issuer.trim_end_matches('/'));
         let discovery: Discovery = self.documents.json(&url).await?;
-        self.documents.json(&discovery.jwks_uri).await
+        let keys = self.documents.json(&discovery.jwks_uri).await?;
+        Ok(Published { discovery, keys })
     }
 }

@@ -48,6 +48,8 @@ pub(crate) struct Identity {
     /// A proposal for the handle. May be empty.
     pub(crate) username: String,
     pub(crate) name: String,
+    /// The value that the app has sent to the provider with this log-in.
+    pub(super) nonce: Option<String>,
 }
 
 /// A set of JSON web keys (RFC 7517).
@@ -90,6 +92,9 @@ struct Claims {
     nbf: Option<u64>,
     preferred_username: Option<String>,
     name: Option<String>,
+    /// Any type, because only the web chat depends on it.
+    #[serde(default)]
+    nonce: serde_json::Value,
 }
 
 #[derive(Deserialize)]
@@ -152,6 +157,7 @@ pub(super) fn verify(token: &str, keys: &Keys, config: &OidcSection, now_s: u64)
         // Some providers use e-mail addresses as names.
         username: username.split('@').next().unwrap_or_default().to_owned(),
         name: claims.name.unwrap_or_default(),
+        nonce: claims.nonce.as_str().map(str::to_owned),
     })
 }
 

@@ -51,8 +51,8 @@ pub(crate) enum RunError {
     Push(#[from] rove_push::ConfigError),
     #[error(transparent)]
     Bucket(#[from] crate::config::ConfigError),
-    #[error("oidc.ca: {0}")]
-    Oidc(rove_push::DocumentError),
+    #[error(transparent)]
+    Oidc(crate::oidc::SetupError),
     #[error("{what}: {source}")]
     System { what: &'static str, source: io::Error },
     #[error("{path}: {source}")]

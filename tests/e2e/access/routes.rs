@@ -8,7 +8,7 @@ use super::cast::{Cast, Which, Who};
 
 /// The routes that everybody may call. Their answers depend on a password, a code, a refresh
 /// token or the secret of a device, or tell nothing about people.
-const PUBLIC: [&str; 12] = [
+const PUBLIC: [&str; 15] = [
     "GET /healthz",
     "GET /j",
     "GET /metrics",
@@ -16,10 +16,13 @@ const PUBLIC: [&str; 12] = [
     "GET /v1/discovery",
     "GET /v1/push",
     "GET /v1/session",
+    "GET /v1/sign-on",
+    "GET /v1/sign-on/provider",
     "POST /v1/log-in",
     "POST /v1/log-in/oidc",
     "POST /v1/refresh",
     "POST /v1/reset-password",
+    "POST /v1/sign-on/token",
     "POST /v1/sign-up",
 ];
 

@@ -7,7 +7,7 @@ use rove_protocol::registry::Method;
 use super::reply::{only, response};
 use super::{Api, Reply, Shell, request};
 use crate::archive::check_reset_code;
-use crate::client::{Answer, Client, Command, Credentials, IdTokenLogIn, PasswordChange};
+use crate::client::{Answer, Client, Command, Credentials, IdTokenLogIn, LogInMethods, PasswordChange};
 use crate::encryption::EncryptionStatus;
 use crate::push::{PushRegistration, no_push};
 use crate::types::{DeviceDetails, DeviceInfo};
@@ -35,6 +35,19 @@ impl<S: Shell> Api<S> {
     /// Adds this device to the account of an ID token.
     pub fn log_in_with_id_token(&self, log_in: IdTokenLogIn) -> Reply<S::Pending, ()> {
         self.run(Command::LogInWithIdToken(log_in))
+    }
+
+    pub fn log_in_methods(&self) -> Reply<S::Pending, LogInMethods> {
+        self.ask(Ok(Command::LogInMethods), only!(Answer::LogInMethods(methods) => methods))
+    }
+
+    /// Lets the identity of an ID token log in to this account.
+    pub fn link_identity(&self, password: &str, id_token: &str) -> Reply<S::Pending, ()> {
+        self.run(Command::SetIdentity(password.to_owned(), Some(id_token.to_owned())))
+    }
+
+    pub fn unlink_identity(&self, password: &str) -> Reply<S::Pending, ()> {
+        self.run(Command::SetIdentity(password.to_owned(), None))
     }
 
     /// Sets a new password with a code, and returns the account's handle.

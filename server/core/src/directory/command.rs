@@ -246,6 +246,10 @@ pub enum DirectoryCommand {
         /// Must depend on the code, because it alone admits a repeat.
         idempotency: Option<Digest>,
     },
+    /// Replaces or removes the linked identity of an account after its password was verified. The
+    /// outcomes are those of [`DirectoryCommand::SetRecoveryCodes`], and [`ErrorCode::NameTaken`]
+    /// if another account has the identity. Proposed only from apply version 10 on.
+    SetIdentity { actor: Actor, verified: String, identity: Option<Digest> },
 }
 
 impl DirectoryCommand {
@@ -261,6 +265,7 @@ impl DirectoryCommand {
     pub fn may_use_reserve(&self) -> bool {
         match self {
             Self::Backend { change, .. } => change.revokes(),
+            Self::SetIdentity { identity, .. } => identity.is_none(),
             Self::GateDone { .. }
             | Self::ChangeMembers { .. }
             | Self::ChangeInvitations { .. }

@@ -3,6 +3,7 @@
 mod backends;
 mod bots;
 mod deletion;
+mod identities;
 mod keys;
 mod passwords;
 mod recorder;
@@ -190,6 +191,9 @@ impl<T: DirectoryTx + ?Sized> Step<'_, T> {
             DirectoryCommand::SetBotToken { account, token } => self.set_bot_token(account, token),
             DirectoryCommand::Backend { backend, change } => self.change_backend(backend, change),
             DirectoryCommand::LogInCode { code, device, idempotency } => self.log_in_code(&code, device, idempotency),
+            DirectoryCommand::SetIdentity { actor, verified, identity } => {
+                self.set_identity(actor, &verified, identity)
+            }
             DirectoryCommand::AddCodes { codes } => self.add_codes(codes),
             DirectoryCommand::CountPosted { posted } => self.count_posted(&posted),
             DirectoryCommand::SetQuota { account, quota } => self.set_quota(account, quota),

@@ -23,6 +23,7 @@ mod command;
 pub mod contract;
 mod error;
 mod handle;
+pub mod identities;
 pub mod invitations;
 mod keys;
 mod machine;

@@ -184,6 +184,8 @@ pub enum CodePurpose {
     Invitation,
     /// Adds a device to an account. The back end of the account has issued it.
     LogIn,
+    /// An [identity](super::identities) that the owner has linked. It is not used up.
+    Identity,
 }
 
 impl CodePurpose {

@@ -3,6 +3,10 @@
 use std::path::Path;
 use std::time::Duration;
 
+use reqwest::{RequestBuilder, StatusCode};
+use serde::de::DeserializeOwned;
+use url::{Url, form_urlencoded};
+
 use super::connect::Connector;
 use super::{Failure, Http, Reach, Roots};
 use crate::Endpoint;
@@ -35,16 +39,52 @@ impl Documents {
     }
 
     /// Returns the JSON document at `url`.
-    pub async fn json<T: serde::de::DeserializeOwned>(&self, url: &str) -> Result<T, DocumentError> {
-        let bytes = tokio::time::timeout(TIME, self.get(url)).await.unwrap_or_else(|_| Err("no answer in time".into()));
+    pub async fn json<T: DeserializeOwned>(&self, url: &str) -> Result<T, DocumentError> {
+        self.call(url, |url| self.http.get(url), |status| status.is_success()).await
+    }
+
+    /// Posts a form to an endpoint of OAuth 2.0, and returns its JSON answer, also that of a
+    /// refusal. `client` has the id and the secret for HTTP Basic (RFC 6749, section 2.3.1).
+    pub async fn post_form<T: DeserializeOwned>(
+        &self,
+        url: &str,
+        form: &[(&str, &str)],
+        client: Option<(&str, &str)>,
+    ) -> Result<T, DocumentError> {
+        let request = |url: Url| {
+            let encoded = |text: &str| form_urlencoded::byte_serialize(text.as_bytes()).collect::<String>();
+            let body = form_urlencoded::Serializer::new(String::new()).extend_pairs(form).finish();
+            let request = self.http.post(url).header("content-type", "application/x-www-form-urlencoded");
+            let request = request.header("accept", "application/json").body(body);
+            match client {
+                Some((id, secret)) => request.basic_auth(encoded(id), Some(encoded(secret))),
+                None => request,
+            }
+        };
+        self.call(url, request, |status| matches!(status.as_u16(), 200 | 400 | 401 | 403)).await
+    }
+
+    async fn call<T: DeserializeOwned>(
+        &self,
+        url: &str,
+        request: impl FnOnce(Url) -> RequestBuilder,
+        has_document: fn(StatusCode) -> bool,
+    ) -> Result<T, DocumentError> {
+        let bytes = tokio::time::timeout(TIME, self.read(url, request, has_document)).await;
+        let bytes = bytes.unwrap_or_else(|_| Err("no answer in time".into()));
         let parsed = bytes.and_then(|bytes| Ok(serde_json::from_slice(&bytes)?));
         parsed.map_err(|error| DocumentError(format!("{url}: {error}")))
     }
 
-    async fn get(&self, url: &str) -> Result<Vec<u8>, AnyError> {
+    async fn read(
+        &self,
+        url: &str,
+        request: impl FnOnce(Url) -> RequestBuilder,
+        has_document: fn(StatusCode) -> bool,
+    ) -> Result<Vec<u8>, AnyError> {
         let url = self.connector.url(&Endpoint::parse(url)?)?;
-        let mut response = self.http.get(url).send().await.map_err(Failure::from)?;
-        if !response.status().is_success() {
+        let mut response = request(url).send().await.map_err(Failure::from)?;
+        if !has_document(response.status()) {
             return Err(format!("status {}", response.status()).into());
         }
         let mut body = Vec::new();

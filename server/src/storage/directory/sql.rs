@@ -179,6 +179,7 @@ fn code(row: &Row<'_>) -> rusqlite::Result<CodeRow> {
             2 => CodePurpose::Reset,
             3 => CodePurpose::Invitation,
             4 => CodePurpose::LogIn,
+            5 => CodePurpose::Identity,
             other => return Err(unknown(1, other)),
         },
         account: AccountId(number(row, 2)?),

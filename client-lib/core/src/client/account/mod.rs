@@ -39,6 +39,7 @@ enum Purpose {
     Reset,
     RecoveryCodes,
     Export,
+    LogInMethods,
     DeleteAccount,
     TransferToken,
     /// A new avatar (true), or its removal.
@@ -110,6 +111,16 @@ pub enum Proof {
     IdToken(String),
 }
 
+/// The ways in which the owner of an account logs in.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
+#[non_exhaustive]
+pub struct LogInMethods {
+    /// False for an account that an ID token or a back end has created.
+    pub has_password: bool,
+    /// Whether the owner has linked an identity of the server's OIDC issuer.
+    pub is_linked: bool,
+}
+
 /// A new password for the account.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PasswordChange {
@@ -140,6 +151,13 @@ struct ChangePasswordJson<'a> {
 struct ResetPasswordJson<'a> {
     code: &'a str,
     new_password: &'a str,
+}
+
+#[derive(Serialize)]
+struct IdentityJson<'a> {
+    password: &'a str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    id_token: Option<&'a str>,
 }
 
 #[derive(Deserialize)]
@@ -249,6 +267,15 @@ impl Account {
     pub(super) fn log_in_with_id_token(&mut self, io: &mut Io, call: CallId, log_in: IdTokenLogIn) {
         let body = json(&log_in);
         self.http(io, call, Purpose::Enter(log_in.server, String::new()), "POST", "/v1/log-in/oidc".to_owned(), body);
+    }
+
+    pub(super) fn log_in_methods(&mut self, io: &mut Io, call: CallId) {
+        self.http(io, call, Purpose::LogInMethods, "GET", "/v1/log-in-methods".to_owned(), None);
+    }
+
+    pub(super) fn set_identity(&mut self, io: &mut Io, call: CallId, password: &str, id_token: Option<&str>) {
+        let path = if id_token.is_some() { "/v1/link-identity" } else { "/v1/unlink-identity" };
+        self.http(io, call, Purpose::Plain, "POST", path.to_owned(), json(&IdentityJson { password, id_token }));
     }
 
     pub(super) fn delete_account(&mut self, io: &mut Io, call: CallId, proof: &Proof) {
@@ -485,6 +512,7 @@ impl Account {
                 io.emit(Output::Account(AccountEvent::AvatarChanged(avatar)));
                 Ok(Answer::Done)
             }
+            Purpose::LogInMethods => parse(body).map(Answer::LogInMethods),
             Purpose::Export => export_page(body).map(Answer::Exported),
             Purpose::Plain | Purpose::Token => Ok(Answer::Done),
         }

@@ -8,7 +8,7 @@ use crate::command::Gate;
 use crate::directory::backends::{AppKeyRow, AppUserRow, BackendChange, HOOKS, HookKind, HookRow, KEYS};
 use crate::directory::{
     AccountRow, CodePurpose, Digest, DirectoryEffect, DirectoryError, DirectoryOutcome, DirectoryRead, DirectoryTx,
-    Handle, LinkRow, NEVER_MS, NewDevice,
+    Handle, LinkRow, NEVER_MS, NewDevice, identities,
 };
 
 type Applied = Result<DirectoryOutcome, DirectoryError>;
@@ -65,7 +65,7 @@ impl<T: DirectoryTx + ?Sized> Step<'_, T> {
         identity: Option<Digest>,
     ) -> Applied {
         let known = self.tx.app_user(backend, &id)?.map(|user| user.account);
-        let linked = identity.map_or(Ok(None), |key| self.tx.link(&key))?.map(|link| link.account);
+        let linked = identity.map_or(Ok(None), |key| identities::account_of(&self.tx, &key))?;
         let account = match (known, linked) {
             (Some(account), _) => Some(account),
             (None, Some(account)) if self.tx.app_user_of(account)?.is_none() => Some(account),

@@ -47,7 +47,11 @@ impl<T: DirectoryTx + ?Sized> Step<'_, T> {
         self.set_password(actor.account, password_hash)?;
         // A thief who knew the old password may have created recovery codes.
         self.tx.remove_codes_of(actor.account, CodePurpose::Recovery)?;
-        if log_out_others { self.revoke_all(actor.account, Some(actor)) } else { Ok(DirectoryOutcome::Done) }
+        if !log_out_others {
+            return Ok(DirectoryOutcome::Done);
+        }
+        self.unlink_identity(actor.account)?;
+        self.revoke_all(actor.account, Some(actor))
     }
 
     pub(super) fn reset_password(
@@ -67,7 +71,8 @@ impl<T: DirectoryTx + ?Sized> Step<'_, T> {
         if row.purpose == CodePurpose::Reset {
             self.tx.remove_codes_of(row.account, CodePurpose::Recovery)?;
         }
-        // Somebody else may have learned the old password, and have logged in with it.
+        // Somebody else may have learned the old password, and have logged in or linked with it.
+        self.unlink_identity(row.account)?;
         self.revoke_all(row.account, None)
     }
 

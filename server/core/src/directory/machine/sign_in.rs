@@ -12,7 +12,7 @@ use crate::directory::rows::{
     AccessTokenRow, AccountRow, AccountState, DeviceRow, Digest, FamilyId, IdempotencyRow, LinkRow, RefreshTokenRow,
 };
 use crate::directory::store::{DirectoryRead, DirectoryTx};
-use crate::directory::{IDEMPOTENCY_MS, NEVER_MS};
+use crate::directory::{IDEMPOTENCY_MS, NEVER_MS, identities};
 
 impl<T: DirectoryTx + ?Sized> Step<'_, T> {
     pub(super) fn sign_up(
@@ -94,8 +94,8 @@ impl<T: DirectoryTx + ?Sized> Step<'_, T> {
         device: NewDevice,
         idempotency: Option<Digest>,
     ) -> Result<DirectoryOutcome, DirectoryError> {
-        if let Some(link) = self.tx.link(&identity)?
-            && let Some(row) = self.existing(link.account)?
+        if let Some(account) = identities::account_of(&self.tx, &identity)?
+            && let Some(row) = self.existing(account)?
         {
             return self.add_device(row.id, &row.password_hash, device, idempotency);
         }

@@ -23,6 +23,7 @@ fn purpose_number(purpose: CodePurpose) -> i64 {
         CodePurpose::Reset => 2,
         CodePurpose::Invitation => 3,
         CodePurpose::LogIn => 4,
+        CodePurpose::Identity => 5,
     }
 }
 
