@@ -2,12 +2,13 @@
 
 import type { EncryptionStatus, RoveError } from "rove-client";
 import { deviceName } from "../entry/entry.tsx";
+import { ProofDialog } from "../settings/proof.tsx";
 import { encryption } from "../state/encryption.ts";
 import { describe } from "../state/errors.ts";
 import { useLoad } from "../state/hooks.ts";
-import { client, connection, logInAgain } from "../state/session.ts";
+import { type Proof, client, connection, logInAgain } from "../state/session.ts";
 import { FormDialog, show } from "../ui/dialog.tsx";
-import { PasswordField, Switch } from "../ui/form.tsx";
+import { Switch } from "../ui/form.tsx";
 import { t } from "../ui/language.ts";
 import { toast } from "../ui/notices.tsx";
 import { askForCode } from "./linking.tsx";
@@ -76,20 +77,25 @@ async function finishReset(call: Promise<void>): Promise<void> {
   await offerNewRecovery("reset");
 }
 
-function askForPassword(): void {
-  const reset = ({ password = "" }) => finishReset(client.resetEncryptionWithPassword(password));
-  const errors = { forbidden: t("The password is wrong.") };
+export function confirmReset(idToken?: string): void {
+  const reset = (proof: Proof) =>
+    finishReset(
+      "password" in proof
+        ? client.resetEncryptionWithPassword(proof.password)
+        : client.resetEncryptionWithIdToken(proof.idToken),
+    );
   show(
-    <FormDialog
-      title={t("Confirm with your password")}
+    <ProofDialog
+      purpose="resetKeys"
+      idToken={idToken}
+      title={t("Reset your keys?")}
       submit={t("Reset keys")}
       action={reset}
-      errors={errors}
       isDangerous
     >
-      <PasswordField label={t("Password")} name="password" />
+      <p>{t("Only the owner of the account can reset its keys.")}</p>
       <Progress />
-    </FormDialog>,
+    </ProofDialog>,
   );
 }
 
@@ -100,7 +106,7 @@ export function askToReset(): void {
       await finishReset(client.resetEncryption());
     } catch (error) {
       if ((error as RoveError).code !== "forbidden") throw error;
-      askForPassword();
+      confirmReset();
     }
   }
   show(
@@ -117,17 +123,13 @@ export function askToReset(): void {
   );
 }
 
-export function askToLogInAgain(): void {
-  const action = ({ password = "" }) => logInAgain(password, deviceName());
+export const askToLogInAgain = () => confirmLogIn();
+
+export function confirmLogIn(idToken?: string): void {
+  const action = (proof: Proof) => logInAgain(proof, deviceName());
   show(
-    <FormDialog
-      title={t("Log in again")}
-      submit={t("Log in")}
-      action={action}
-      errors={{ unauthenticated: t("The password is wrong.") }}
-    >
+    <ProofDialog purpose="logInAgain" idToken={idToken} title={t("Log in again")} submit={t("Log in")} action={action}>
       <p>{t("This browser becomes a device of its own, and keeps its messages.")}</p>
-      <PasswordField label={t("Password")} name="password" />
-    </FormDialog>,
+    </ProofDialog>,
   );
 }

@@ -5,11 +5,12 @@ import { Client, type RoveError } from "rove-client";
 import { loadExtras, withExtras } from "../later.tsx";
 import { type Explanations, attempt } from "../state/errors.ts";
 import { pendingLink } from "../state/route.ts";
-import { OPTIONS, begin, farewell, kept, resumed } from "../state/session.ts";
+import { OPTIONS, type Proof, begin, farewell, kept, resumed } from "../state/session.ts";
 import { Logo } from "../ui/basics.tsx";
 import { kindOfCode } from "../ui/codes.ts";
 import { Field, Form, PasswordField } from "../ui/form.tsx";
 import { rich, t } from "../ui/language.ts";
+import { signOn, useProvider } from "./provider.ts";
 import { lacksCodes } from "./recovery.tsx";
 
 const SCREENS = {
@@ -18,11 +19,12 @@ const SCREENS = {
   reset: { title: t("Set a new password"), Fields: Reset },
 };
 
-const VERBATIM = { autocapitalize: "none", spellcheck: false, required: true } as const;
+export const VERBATIM = { autocapitalize: "none", spellcheck: false, required: true } as const;
 
 export function Entry() {
   const [screen, setScreen] = useState<keyof typeof SCREENS>(pendingLink.value ? "signUp" : "logIn");
   const { title, Fields } = SCREENS[screen];
+  const provider = useProvider();
   useLayoutEffect(() => document.querySelector("input")?.focus(), [screen]);
   const notice = farewell || (pendingLink.value && t("You are invited to a group. You need an account to join it."));
   const link = (to: typeof screen, text: string) => (
@@ -39,6 +41,11 @@ export function Entry() {
           <p class="note" role="status">
             {notice}
           </p>
+        )}
+        {provider && (
+          <button class="button" onClick={() => signOn.use((it) => it.start("logIn"))}>
+            {t("Continue with {provider}", { provider })}
+          </button>
         )}
         <Fields />
         {screen === "logIn" && link("reset", t("Forgot your password?"))}
@@ -78,31 +85,43 @@ function Kept() {
 }
 
 /** Enters another account than that of the store. It asks first if that loses something. */
-async function replaceKept(enter: () => Promise<void>, errors?: Explanations): Promise<void> {
+export async function replaceKept(action: () => Promise<void>, errors?: Explanations): Promise<void> {
   await resumed;
   const store = kept.value;
-  if (!store || store.loss.isEmpty) return enter();
-  (await loadExtras()).askToDeleteKept(store, enter, errors);
+  if (!store || store.loss.isEmpty) return action();
+  (await loadExtras()).askToDeleteKept(store, action, errors);
 }
 
-async function logIn({ handle = "", password = "" }): Promise<void> {
-  const options = { ...OPTIONS, deviceName: deviceName() };
+/** Logs in to an existing account, and keeps the store if it is that account's. */
+export async function enter(
+  handle: string,
+  proof: Proof,
+  done: (client: Client) => void | Promise<void> = begin,
+): Promise<void> {
+  const options = { ...OPTIONS, deviceName: deviceName(), handle };
   await resumed;
   try {
-    if (kept.value) return begin(await Client.logInAgain(location.origin, handle, { password }, options));
+    if (kept.value) return done(await Client.logInAgain(location.origin, handle, proof, options));
   } catch (error) {
     if ((error as RoveError).code !== "forbidden") throw error;
   }
-  await replaceKept(async () => begin(await Client.logIn(location.origin, handle, password, options)));
+  await replaceKept(() =>
+    ("password" in proof
+      ? Client.logIn(location.origin, handle, proof.password, options)
+      : Client.logInWithIdToken(location.origin, proof.idToken, options)
+    ).then(done),
+  );
 }
 
-function LogIn() {
+const logIn = ({ handle = "", password = "" }) => enter(handle, { password });
+
+export function LogIn({ action = logIn }) {
   const errors = {
     unauthenticated: t("The username or the password is wrong."),
     revoked: t("This account is suspended."),
   };
   return (
-    <Form submit={t("Log in")} action={logIn} errors={errors}>
+    <Form submit={t("Log in")} action={action} errors={errors}>
       <Field label={t("Username")} name="handle" autocomplete="username" {...VERBATIM} />
       <PasswordField label={t("Password")} name="password" />
     </Form>

@@ -3,12 +3,13 @@
 import type { Device } from "rove-client";
 import { LogOutDialog, useSaving } from "../encryption/loss.tsx";
 import { offerNewRecovery } from "../encryption/recovery.tsx";
+import { signOn } from "../entry/provider.ts";
 import { lacksCodes } from "../entry/recovery.tsx";
 import { copy, download } from "../platform/files.ts";
 import { encryption, hasKeys } from "../state/encryption.ts";
-import { attempt, describe } from "../state/errors.ts";
+import { attempt, describe, ignore } from "../state/errors.ts";
 import { useLoad } from "../state/hooks.ts";
-import { client, deleteAccount, may } from "../state/session.ts";
+import { type Proof, client, deleteAccount, may } from "../state/session.ts";
 import { LineButton, Section } from "../ui/basics.tsx";
 import { Dialog, FormDialog, confirm, show } from "../ui/dialog.tsx";
 import { PasswordField, Switch } from "../ui/form.tsx";
@@ -16,11 +17,13 @@ import { formatFull } from "../ui/format.ts";
 import { Icon } from "../ui/icon.tsx";
 import { t } from "../ui/language.ts";
 import { toast } from "../ui/notices.tsx";
+import { ProofDialog, loadMethods, useMethods } from "./proof.tsx";
 
 const WRONG_PASSWORD = { forbidden: t("The password is wrong.") };
 
 export function AccountSections() {
   const { value: devices, error, reload } = useLoad(() => client.devices(), [encryption.value?.status]);
+  const { hasPassword, isLinked, provider } = useMethods();
   const revoke = ({ id, name }: Device) =>
     confirm({
       title: name ? t("Log out {device}?", { device: name }) : t("Log out this device?"),
@@ -63,8 +66,24 @@ export function AccountSections() {
         {!!error && <small class="hint">{describe(error)}</small>}
       </Section>
       <Section title={t("Account")}>
-        <LineButton icon="key" label={t("Change password")} onClick={() => show(<PasswordDialog onDone={reload} />)} />
-        <LineButton icon="notes" label={t("Password reset codes")} onClick={showRecovery} />
+        {hasPassword && (
+          <>
+            <LineButton
+              icon="key"
+              label={t("Change password")}
+              onClick={() => show(<PasswordDialog isLinked={isLinked} onDone={reload} />)}
+            />
+            <LineButton icon="notes" label={t("Password reset codes")} onClick={showRecovery} />
+          </>
+        )}
+        {hasPassword && provider && isLinked === false && (
+          <LineButton
+            icon="link"
+            label={t("Link to {provider}", { provider })}
+            onClick={() => signOn.use((it) => it.start("link"))}
+          />
+        )}
+        {isLinked && <LineButton icon="link" label={t("Unlink single sign-on")} onClick={askToUnlink} />}
         <LineButton
           icon="download"
           label={t("Export my data")}
@@ -72,18 +91,29 @@ export function AccountSections() {
         />
         <LineButton icon="leave" label={t("Log out")} onClick={askToLogOut} />
         {may("deleteAccount") && (
-          <LineButton icon="trash" label={t("Delete account")} class="danger" onClick={() => show(<DeleteDialog />)} />
+          <LineButton icon="trash" label={t("Delete account")} class="danger" onClick={() => askToDelete()} />
         )}
       </Section>
     </>
   );
 }
 
-function PasswordDialog({ onDone }: { onDone(): void }) {
+function askToUnlink(): void {
+  const unlink = ({ password = "" }) => client.unlinkIdentity(password).then(loadMethods);
+  show(
+    <FormDialog title={t("Unlink single sign-on")} submit={t("Unlink")} action={unlink} errors={WRONG_PASSWORD}>
+      <p>{t("From now on, you log in with your password. Your devices stay logged in.")}</p>
+      <PasswordField label={t("Password")} name="password" />
+    </FormDialog>,
+  );
+}
+
+function PasswordDialog({ isLinked, onDone }: { isLinked?: boolean; onDone(): void }) {
   async function change({ password = "", next = "", others = "" }) {
     await client.changePassword(password, next, { logOutOthers: !!others });
     toast(t("The password is changed. Your old password reset codes no longer work."));
     onDone();
+    loadMethods().catch(ignore);
     if (others) await offerNewRecovery("revocation");
   }
   return (
@@ -91,6 +121,7 @@ function PasswordDialog({ onDone }: { onDone(): void }) {
       <PasswordField label={t("Current password")} name="password" />
       <PasswordField label={t("New password")} name="next" isNew />
       <Switch label={t("Log out my other devices")} name="others" />
+      {isLinked && <small class="hint">{t("Logging them out also unlinks single sign-on.")}</small>}
     </FormDialog>
   );
 }
@@ -158,15 +189,18 @@ function askToLogOut(): void {
   show(<LogOutDialog text={text} />);
 }
 
-function DeleteDialog() {
+export const askToDelete = (idToken?: string) => show(<DeleteDialog idToken={idToken} />);
+
+function DeleteDialog({ idToken }: { idToken?: string }) {
   const { view, agreed } = useSaving();
-  const action = ({ password = "" }) => agreed().then(() => deleteAccount(password));
+  const action = (proof: Proof) => agreed().then(() => deleteAccount(proof));
   return (
-    <FormDialog
+    <ProofDialog
+      purpose="deleteAccount"
+      idToken={idToken}
       title={t("Delete your account?")}
       submit={t("Delete account")}
       action={action}
-      errors={WRONG_PASSWORD}
       isDangerous
     >
       <p>
@@ -175,7 +209,6 @@ function DeleteDialog() {
         )}
       </p>
       {view}
-      <PasswordField label={t("Password")} name="password" />
-    </FormDialog>
+    </ProofDialog>
   );
 }

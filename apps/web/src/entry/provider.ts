@@ -1,0 +1,31 @@
+// The part of single sign-on that the first screen needs: the provider's name, and its answer.
+
+import { useEffect } from "preact/hooks";
+import { part } from "../later.tsx";
+import { useLoad } from "../state/hooks.ts";
+
+/** 3 s: after an outage, a user without a password waits this long for the button. */
+const RETRY_MS = 3_000;
+
+export const signOn = part("sign-on", () => import("../late/sign-on.ts"));
+
+/** Returns the name of the provider, if the server offers single sign-on. */
+export function useProvider(): string | undefined {
+  const { value, error, reload } = useLoad(async () => {
+    const response = await fetch("/v1/sign-on");
+    if (response.status >= 500) throw response;
+    return (await response.json()).name ?? undefined;
+  }, []);
+  useEffect(() => {
+    const timer = error ? setTimeout(reload, RETRY_MS) : undefined;
+    return () => clearTimeout(timer);
+  }, [error]);
+  return value;
+}
+
+const answer = location.search;
+if (/[?&](code|error|state)=/.test(answer)) {
+  // The code must not stay in the history.
+  history.replaceState(null, "", "/");
+  signOn.use((it) => it.finish(answer));
+}
