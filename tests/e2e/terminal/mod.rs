@@ -55,6 +55,9 @@ async fn only_messages_on_a_focused_screen_become_read() {
     burst(&bob, 1..=300, None).await;
     let mut window = Window::open(&alice, "bob").await;
     window.shows("<1>").await;
+    let has_pages =
+        |screen: &str| screen.contains("[older") || (100..300).any(|up| screen.contains(&format!("[{up} ")));
+    until("the catch-up", async || has_pages(&window.screen())).await;
     window.press(PAGE_DOWN);
     window.shows("<25>").await;
     window.press(END);
@@ -83,6 +86,7 @@ async fn only_messages_on_a_focused_screen_become_read() {
     let root = say(&phone.open_conversation(bob.id()).await.unwrap(), "a thread").await;
     burst(&bob, 401..=460, Some(root)).await;
     window.shows("60 replies, unread").await;
+    window.shows("@1 for you").await;
     window.press("\x07");
     window.shows("<401>").await;
     until("an unread thread", async || phone.summary(bob.id()).unwrap().mentions == 1).await;

@@ -524,11 +524,12 @@ impl State {
         }
     }
 
-    /// Replaces the items. If the user has scrolled up, the visible rows do not move.
+    /// Replaces the items. The visible rows do not move if the user has scrolled up, or is within
+    /// an unseen message.
     pub fn set_items(&mut self, items: Vec<Item>) {
         let Some(pane) = &self.pane else { return };
         let unseen = self.unseen_above();
-        let is_anchored = pane.scroll > 0 || pane.newer != MoreItems::Nothing;
+        let is_anchored = pane.scroll > 0 || pane.newer != MoreItems::Nothing || unseen.is_some();
         // The last item that is in both lists. The newest items are unloaded when many older ones
         // are loaded.
         let stays = |item: &&Item| item.seq.is_some_and(|seq| items.iter().any(|other| other.seq == Some(seq)));

@@ -7,6 +7,7 @@ use crate::ui::state::{Outgoing, Step};
 fn a_reply_and_an_edit_return_with_or_without_their_message() {
     for typed in ["↑rwell", "hi↑↑↑↑e Me!", "hi↑↑↑↑e"] {
         let mut left = group(Role::Member);
+        left.pane.as_mut().unwrap().older = MoreItems::Nothing;
         keys(&mut left, typed);
         let (draft, timeline) = (left.draft(), left.pane.clone().unwrap());
         let mut state = state();

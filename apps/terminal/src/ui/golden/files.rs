@@ -95,7 +95,7 @@ fn a_copy_of_a_file_with_other_claims_does_not_share_its_picture() {
 #[test]
 fn a_picture_keeps_its_colours_when_it_is_selected() {
     let mut state = with_files();
-    keys(&mut state, "↑↑↑");
+    keys(&mut state, "↑↑↑↑");
     assert!(highlighted(&state).contains("boat.jpg") && !highlighted(&state).contains('▀'));
     let terminal = draw(&state);
     let first = terminal.backend().buffer().content().iter().find(|cell| cell.symbol() == "▀").unwrap();
@@ -190,12 +190,12 @@ fn a_preview_of_a_page_is_sent_only_while_the_user_sees_it() {
 #[test]
 fn the_user_chooses_which_file_to_open_or_save() {
     let mut state = with_files();
-    assert_eq!(keys(&mut state, "↑o↓\n"), Some(FileAction::Open(Seq(4), 1).into()));
+    assert_eq!(keys(&mut state, "↑↑o↓\n"), Some(FileAction::Open(Seq(4), 1).into()));
     assert_eq!(keys(&mut state, "w\n"), Some(FileAction::Save(Seq(4), vec![0, 1], None).into()));
     assert_eq!(keys(&mut state, "↑↑o"), Some(FileAction::Open(Seq(2), 0).into()));
     let first = FileAction::Save(Seq(4), vec![0], Some("/tmp".into()));
     assert_eq!(keys(&mut state, "⎋/save /tmp\n↓\n"), Some(first.into()));
-    assert_eq!(keys(&mut state, "↑↑ok\n"), Some(send("ok")), "a preview of a page is not a file");
+    assert_eq!(keys(&mut state, "↑↑↑ok\n"), Some(send("ok")), "a preview of a page is not a file");
 }
 
 #[test]

@@ -1,5 +1,7 @@
 //! The messages that count as seen.
 
+use proptest::test_runner::{Config, RngSeed};
+
 use super::*;
 
 #[test]
@@ -23,7 +25,7 @@ fn nothing_is_in_sight_without_the_focus_or_under_a_cover() {
 }
 
 proptest::proptest! {
-    #![proptest_config(proptest::test_runner::Config::with_cases(24))]
+    #![proptest_config(Config { rng_seed: RngSeed::Fixed(1), ..Config::with_cases(128) })]
     #[test]
     fn bursts_and_paging_skip_no_row_of_any_message(
         bursts in proptest::collection::vec((proptest::collection::vec(1_usize..24, 0..4), 0..3), 1..6),
