@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use crate::consent::Standing;
+use crate::drafts::Drafts;
 use crate::encryption::RowChange;
 use crate::erasure::Erasure;
 use crate::outbox::{self, Item};
@@ -76,7 +77,9 @@ pub struct ConversationRow {
     pub last_event: Bytes,
     pub server_count: ServerCount,
     pub notify: Preference,
+    /// The text of the draft outside of threads. `drafts` has the rest.
     pub draft: String,
+    pub drafts: Drafts,
     pub standing: Standing,
     pub flags: Flags,
     pub settings: Settings,
@@ -102,6 +105,7 @@ impl ConversationRow {
             server_count: ServerCount::default(),
             notify: Preference::default(),
             draft: String::new(),
+            drafts: Drafts::default(),
             standing: Standing::Normal,
             flags: Flags::default(),
             settings: Settings::default(),

@@ -24,8 +24,8 @@ use crate::encryption::is_meant_for;
 use crate::error::Error;
 use crate::files::{self, Attachment, AvatarId, Progress};
 use crate::format::Span;
-use crate::outbox::Pending;
 pub use crate::outbox::{Delivery, LocalId};
+use crate::outbox::{Draft, Pending};
 use crate::settings::SettingChange;
 use crate::small;
 
@@ -402,6 +402,7 @@ pub fn fold(source: &Source<'_>) -> Vec<TimelineItem> {
         lines.insert(range.from, TimelineItem::new(ItemId::Event(range.from), Some(range.from), AccountId(0), content));
     }
     let mut tail = Vec::new();
+    let edits: Vec<_> = source.pending.iter().filter(|post| post.draft.kind == EventKind::Edit).collect();
     for pending in source.pending {
         // The event of a post may arrive before the answer.
         let is_there = pending.seq.is_some_and(|seq| lines.contains_key(&seq));
@@ -409,14 +410,15 @@ pub fn fold(source: &Source<'_>) -> Vec<TimelineItem> {
             continue;
         }
         if is_line(pending.draft.kind) {
-            tail.push(pending_line(pending, source.me));
+            let mut line = pending_line(pending, source.me);
+            if let Some(edit) = edits.iter().rfind(|edit| edit.edits(pending)) {
+                apply_own(&mut line, edit.draft, source.me);
+            }
+            tail.push(line);
         } else if !matches!(pending.delivery, Delivery::Refused(_))
             && let Some(target) = lines.get_mut(&pending.draft.refers_to)
         {
-            apply(target, pending.draft.kind, source.me, pending.draft.content_type, &pending.draft.body);
-            if target.takes_mentions(pending.draft.kind, source.me, &pending.draft.extensions) {
-                target.mention(source.me, pending.draft.mentions.clone(), &pending.draft.extensions);
-            }
+            apply_own(target, pending.draft, source.me);
         }
     }
     for event in source.events.iter().filter(|event| event.content_type == ContentType::Files) {
@@ -425,6 +427,14 @@ pub fn fold(source: &Source<'_>) -> Vec<TimelineItem> {
         }
     }
     lines.into_values().chain(tail).collect()
+}
+
+/// Applies an edit, deletion or reaction of the outbox.
+fn apply_own(target: &mut TimelineItem, draft: &Draft, me: AccountId) {
+    apply(target, draft.kind, me, draft.content_type, &draft.body);
+    if target.takes_mentions(draft.kind, me, &draft.extensions) {
+        target.mention(me, draft.mentions.clone(), &draft.extensions);
+    }
 }
 
 /// Creates the item of a single event.

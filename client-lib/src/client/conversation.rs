@@ -147,11 +147,13 @@ impl Conversation {
     /// an account that the edit adds has an unread mention, unless it has read the message.
     /// The message loses its data: see [`Conversation::edit_data`].
     ///
+    /// If the message may have reached the server, the edit follows it. A refused message gets the
+    /// text for [`Conversation::retry`].
+    ///
     /// # Errors
     /// The errors of [`Conversation::post`], and:
     ///
     /// - [`Error::NotFound`] if the client has not returned this own message since it was opened.
-    /// - [`Error::InvalidArgument`] if the message was sent but is not posted yet.
     pub async fn edit(&self, item: impl Into<ItemId>, text: &str) -> Result<PostHandle, Error> {
         self.compose(self.api().edited(self.id, item.into(), text)?).await
     }

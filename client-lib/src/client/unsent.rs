@@ -1,7 +1,10 @@
-//! The posts that have not left the device yet.
+//! The posts and drafts that have not left the device yet.
 
 use std::sync::Arc;
 use std::time::Duration;
+
+use rove_client_core::drafts::{RefusedEdit, SavedDraft};
+use rove_protocol::ids::ConversationId;
 
 use super::Client;
 use crate::inner::Inner;
@@ -28,6 +31,35 @@ impl Drop for Composing {
 }
 
 impl Client {
+    /// Returns the drafts of a conversation and of its threads, without the empty ones.
+    pub fn drafts(&self, conversation: ConversationId) -> Vec<SavedDraft> {
+        self.inner.client().drafts(conversation)
+    }
+
+    /// Saves the draft of a conversation or a thread on this device, and returns the stored draft.
+    /// An empty draft removes it.
+    ///
+    /// If several windows show the draft, pass the version that this one has seen last as `base`.
+    /// The changes of the others then stay.
+    ///
+    /// # Errors
+    /// - [`Error::TooLong`] if the drafts of the conversation would exceed 256 KiB.
+    /// - [`Error::NotFound`] if the device does not know the conversation.
+    /// - [`Error::InvalidArgument`] if `base` is of another thread, or `edit_text` has no `edit`.
+    pub async fn update_draft(
+        &self,
+        conversation: ConversationId,
+        draft: SavedDraft,
+        base: Option<SavedDraft>,
+    ) -> Result<SavedDraft, Error> {
+        self.api().update_draft(conversation, draft, base).await
+    }
+
+    /// Returns the edits that the server has refused, oldest first.
+    pub fn refused_edits(&self, conversation: ConversationId) -> Vec<RefusedEdit> {
+        self.inner.client().refused_edits(conversation)
+    }
+
     /// Returns how many posts and files wait to be sent, in all conversations.
     pub fn unsent(&self) -> Unsent {
         // In this order, because a message is in the outbox before it is no longer counted here.

@@ -37,9 +37,12 @@ fn is_default<T: Default + PartialEq>(value: &T) -> bool {
 #[derive(Serialize)]
 struct DraftLine<'a> {
     r#type: &'static str,
-    conversation: String,
-    title: String,
+    conversation: &'a str,
+    title: &'a str,
     text: &'a str,
+    thread: u64,
+    refers_to: u64,
+    edit: bool,
 }
 
 /// The line of a queued or refused post, without its content.
@@ -205,11 +208,25 @@ fn own_line(core: &Client, line: &impl Serialize, draft: &Draft) -> Option<Strin
     with_content(&line, draft.content_type, &draft.body, &draft.extensions)
 }
 
-/// Returns the line of a post, or else that of the conversation's draft.
+/// Returns a line for each text in the drafts of a conversation.
+fn draft_lines(conv: &Conversation, conversation: &str, title: &str) -> String {
+    let mut lines = Vec::new();
+    for draft in conv.row.drafts.all(&conv.row.draft) {
+        let (thread, edited) = (draft.thread.unwrap_or_default().0, draft.edit_text.unwrap_or_default());
+        for (text, subject, edit) in [(&draft.text, draft.reply, false), (&edited, draft.edit, true)] {
+            let refers_to = subject.and_then(|subject| subject.seq).unwrap_or_default().0;
+            let line = DraftLine { r#type: "draft", conversation, title, text, thread, refers_to, edit };
+            lines.extend(serde_json::to_string(&line).ok().filter(|_| !text.is_empty()));
+        }
+    }
+    lines.join("\n")
+}
+
+/// Returns the line of a post, or else those of the conversation's drafts.
 fn unsent_line(core: &Client, conv: &Conversation, post: Option<Pending<'_>>) -> Option<String> {
     let (conversation, title) = (conv.row.id.to_string(), unsent::title(core, conv));
     let Some(Pending { draft, created_ms, delivery, .. }) = post else {
-        return serde_json::to_string(&DraftLine { r#type: "draft", conversation, title, text: &conv.row.draft }).ok();
+        return Some(draft_lines(conv, &conversation, &title));
     };
     let line = UnsentLine {
         r#type: "unsent",
@@ -234,7 +251,7 @@ fn unsent_start(cursor: &str) -> Option<(ConversationId, u64)> {
 /// Fills a page with drafts and unsent posts. A draft counts as the local id 0.
 fn with_unsent(core: &Client, mut lines: String, start: Option<(ConversationId, u64)>) -> ExportPage {
     for conv in core.conversations() {
-        let draft = (!conv.row.draft.is_empty()).then_some(None);
+        let draft = (!unsent::typed(conv).is_empty()).then_some(None);
         for post in draft.into_iter().chain(unsent::posts(conv).into_iter().map(Some)) {
             let (id, local) = (conv.row.id, post.map_or(0, |post| post.local.0));
             if Some((id, local)) < start {

@@ -14,6 +14,7 @@ use super::reply::only;
 use super::{Api, Reply, Shell};
 use crate::client::{Answer, Client, Command, Conversation, ItemChange};
 use crate::compose::{Message, PostOptions, forwarded_item};
+use crate::drafts::SavedDraft;
 use crate::error::Error;
 use crate::outbox::{Cancel, Pending};
 use crate::timeline::{ItemId, LocalId, thread_of};
@@ -101,6 +102,19 @@ impl<S: Shell> Api<S> {
     /// Cancels a queued post, or dismisses a refused one.
     pub fn cancel(&self, id: ConversationId, item: ItemId) -> Reply<S::Pending, Cancel> {
         self.ask(Ok(Command::Cancel(id, item)), only!(Answer::Cancelled(cancelled) => cancelled))
+    }
+
+    /// Stores a draft, or only its changes since `base`. Returns the stored draft.
+    pub async fn update_draft(
+        &self,
+        id: ConversationId,
+        draft: SavedDraft,
+        base: Option<SavedDraft>,
+    ) -> Result<SavedDraft, Error> {
+        let thread = draft.thread;
+        self.run(Command::UpdateDraft(id, Box::new((draft, base)))).await?;
+        let stored = self.0.look(|core| core.conversation(id).map(|conv| conv.row.drafts.get(&conv.row.draft, thread)));
+        Ok(stored.unwrap_or(SavedDraft::new(thread)))
     }
 
     /// Stores a text that the user has not sent yet.

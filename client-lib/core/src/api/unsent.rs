@@ -1,13 +1,16 @@
-//! The posts and drafts that only this device has, for a log-out and the export.
+//! The posts and drafts that only this device has, for composers, a log-out and the export.
 
+use rove_protocol::ids::{ConversationId, Seq};
 use rove_protocol::registry::EventKind;
 
 use super::account::CONNECT_MS;
 use super::{Api, Shell};
 use crate::client::{Client, Conversation};
+use crate::drafts::{RefusedEdit, SavedDraft};
 use crate::files::attachments;
 use crate::loss::{Loss, NAMED, UnsentItem, UnsentKind};
 use crate::outbox::{Delivery, Pending};
+use crate::timeline::ItemId;
 
 /// Sending has stopped after this time without progress: enough for a change of the leader.
 const STALLED_MS: u64 = 5_000;
@@ -34,7 +37,14 @@ pub(super) fn title(core: &Client, conv: &Conversation) -> String {
     }
 }
 
-/// Describes a post, or else the draft of the conversation.
+/// Returns all that the user has typed into the drafts of a conversation.
+pub(super) fn typed(conv: &Conversation) -> String {
+    let drafts = conv.row.drafts.all(&conv.row.draft);
+    let texts = drafts.iter().flat_map(|draft| [draft.text.as_str(), draft.edit_text.as_deref().unwrap_or_default()]);
+    texts.filter(|text| !text.is_empty()).collect::<Vec<_>>().join("\n")
+}
+
+/// Describes a post, or else the drafts of the conversation.
 fn item(core: &Client, conv: &Conversation, post: Option<&Pending<'_>>) -> UnsentItem {
     let kind = post.map_or(UnsentKind::Draft, |post| match post.draft.kind {
         EventKind::Edit => UnsentKind::Edit,
@@ -42,7 +52,7 @@ fn item(core: &Client, conv: &Conversation, post: Option<&Pending<'_>>) -> Unsen
         EventKind::Reaction => UnsentKind::Reaction,
         _ => UnsentKind::Message,
     });
-    let text = post.map_or_else(|| conv.row.draft.clone(), |post| post.draft.caption());
+    let text = post.map_or_else(|| typed(conv), |post| post.draft.caption());
     let files = post.and_then(|post| attachments(&post.draft.body, &post.draft.extensions));
     let files = files.into_iter().flat_map(|(_caption, files)| files).map(|file| file.info.name).collect();
     UnsentItem { conversation: conv.row.id, title: title(core, conv), kind, text, files }
@@ -65,11 +75,31 @@ pub(super) fn loss(core: &Client) -> Loss {
             }
         }
     }
-    for conv in core.conversations().filter(|conv| !conv.row.draft.trim().is_empty()) {
+    for conv in core.conversations().filter(|conv| !typed(conv).trim().is_empty()) {
         loss.drafts += 1;
         name(conv, None);
     }
     loss
+}
+
+impl Client {
+    /// Returns the drafts of a conversation and of its threads, without the empty ones.
+    pub fn drafts(&self, id: ConversationId) -> Vec<SavedDraft> {
+        self.conversation(id).map(|conv| conv.row.drafts.all(&conv.row.draft)).unwrap_or_default()
+    }
+
+    /// Returns the edits that the server has refused, oldest first.
+    pub fn refused_edits(&self, id: ConversationId) -> Vec<RefusedEdit> {
+        let mut edits = Vec::new();
+        for post in self.conversation(id).map(|conv| conv.outbox.pending()).unwrap_or_default() {
+            if let (EventKind::Edit, Delivery::Refused(code)) = (post.draft.kind, post.delivery) {
+                let id = post.tag.map_or(ItemId::Queued(post.local), ItemId::Post);
+                let seq = Some(post.draft.refers_to).filter(|seq| *seq > Seq(0));
+                edits.push(RefusedEdit { id, seq, text: post.draft.caption(), code });
+            }
+        }
+        edits
+    }
 }
 
 impl<S: Shell> Api<S> {

@@ -20,6 +20,7 @@ impl Outbox {
         // The retry of a lost post is a new post.
         draft.set_acknowledged(false);
         draft.set_sealed(None);
+        self.may_have_deferred |= draft.deferred().is_some();
         let (tag, writer) = (Some(tag), self.writer);
         let item = Item { local, tag, writer, number: None, draft, created_ms: now_ms, void: None };
         if item.draft.needs_upload() {
@@ -60,16 +61,22 @@ impl Outbox {
     /// Replaces the text, data and mentions of a post. Returns false if it has a number, or if
     /// it may already be in the log.
     pub fn rewrite(&mut self, local: LocalId, draft: Draft, effects: &mut Effects) -> bool {
-        let is_open = |entry: &&mut Entry| {
-            entry.item.local == local && entry.item.number.is_none() && entry.item.void.is_none() && !entry.unchecked
-        };
-        let Some(entry) = self.entries.iter_mut().chain(&mut self.waiting).find(is_open) else { return false };
-        let (old, everyone) = (&mut entry.item.draft, PostExtension::Everyone);
-        old.extensions = old.extensions.clone().with_flag(everyone, draft.extensions.has(everyone) && !old.forwarded);
-        old.extensions = old.extensions.clone().with_data(draft.extensions.data().as_ref());
-        old.set_unresolved(draft.unresolved());
-        (old.body, old.mentions) = (draft.body, draft.mentions);
+        let is_it = |entry: &&mut Entry| entry.item.local == local && entry.is_unsent();
+        let Some(entry) = self.entries.iter_mut().chain(&mut self.waiting).find(is_it) else { return false };
+        entry.item.draft.take_text(draft);
         effects.changes.push(Change::Put(entry.item.clone()));
         true
+    }
+}
+
+impl Draft {
+    /// Takes the text, the data and the mentions of an edit.
+    pub(super) fn take_text(&mut self, edit: Self) {
+        let everyone = edit.extensions.has(PostExtension::Everyone) && !self.forwarded;
+        let extensions = std::mem::take(&mut self.extensions).with_flag(PostExtension::Everyone, everyone);
+        self.extensions = extensions.with_data(edit.extensions.data().as_ref());
+        // A reply may still lack the message that it answers.
+        self.set_unresolved(self.unresolved().filter(|open| open.lacks_target).or(edit.unresolved()));
+        (self.body, self.mentions) = (edit.body, edit.mentions);
     }
 }

@@ -19,6 +19,9 @@ pub(super) const ACKNOWLEDGED: PostExtension = PostExtension(u32::MAX - 1);
 const SEALED: PostExtension = PostExtension(u32::MAX - 2);
 /// An extension of drafts that is stored and never sent: the mentions are not complete.
 pub(super) const UNRESOLVED: PostExtension = PostExtension(u32::MAX - 4);
+/// An extension of drafts that is stored and never sent: the tag of the unposted message that the
+/// post edits or answers.
+pub(super) const DEFERRED: PostExtension = PostExtension(u32::MAX - 5);
 
 /// The id of a post in the local store, assigned when the post is queued. Later posts have higher
 /// ids.
@@ -122,7 +125,7 @@ impl Draft {
 
     /// Returns the extensions without those that only the store has.
     pub(crate) fn sent_extensions(&self) -> Extensions {
-        let stored = [PostExtension(SOURCE), ACKNOWLEDGED, SEALED, UNRESOLVED];
+        let stored = [PostExtension(SOURCE), ACKNOWLEDGED, SEALED, UNRESOLVED, DEFERRED];
         stored.into_iter().fold(self.extensions.clone(), |extensions, id| extensions.with_flag(id, false))
     }
 

@@ -24,7 +24,8 @@
 //!
 //! A post with files gets its number only when the server has them. Later posts overtake it. In
 //! an encrypted conversation, a post is sealed when it gets its number (`sealing`). A post with
-//! unknown handles gets its number when they are looked up (`unresolved`).
+//! unknown handles gets its number when they are looked up (`unresolved`). An edit or a reply gets
+//! its number when its message has a seq (`deferred`).
 //!
 //! # When the store is an old copy
 //!
@@ -91,6 +92,7 @@
 
 mod answers;
 mod commands;
+mod deferred;
 mod item;
 mod lost;
 mod outcomes;
@@ -170,6 +172,11 @@ impl Entry {
         }
     }
 
+    /// Returns whether the post cannot be in the log, and is still to be sent.
+    fn is_unsent(&self) -> bool {
+        self.item.number.is_none() && self.item.void.is_none() && !self.unchecked
+    }
+
     /// Removes the number, and moves the post to `writer`.
     fn unbind(&mut self, writer: WriterId) {
         self.item.writer = writer;
@@ -237,6 +244,8 @@ pub struct Pending<'a> {
 pub struct Outbox {
     writer: WriterId,
     verified: bool,
+    /// False if no post is deferred, which saves a pass through all posts at each step.
+    may_have_deferred: bool,
     privacy: Privacy,
     limit: usize,
     window: usize,
@@ -255,6 +264,7 @@ impl Outbox {
         Self {
             writer,
             verified: false,
+            may_have_deferred: false,
             privacy: Privacy::Plain,
             limit,
             window: limits::UNANSWERED_POSTS,
@@ -268,6 +278,7 @@ impl Outbox {
 
     /// Restores a post from the store. The caller restores them in the order of their local ids.
     pub fn restore_item(&mut self, mut item: Item, refused: Option<ErrorCode>) {
+        self.may_have_deferred |= item.draft.deferred().is_some();
         if let Some(code) = refused {
             self.kept.insert(item.local, Kept { item, outcome: Outcome::Refused(code) });
             return;
@@ -336,17 +347,6 @@ impl Outbox {
         }
         pending.sort_by_key(|item| item.local);
         pending
-    }
-
-    /// Removes posts whose events are stored now, up to `cursor`.
-    pub fn passed(&mut self, cursor: Seq, effects: &mut Effects) {
-        self.kept.retain(|local, kept| match kept.outcome {
-            Outcome::Posted { seq, .. } if seq <= cursor => {
-                effects.changes.push(Change::Remove(*local));
-                false
-            }
-            _ => true,
-        });
     }
 }
 

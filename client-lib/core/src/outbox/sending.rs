@@ -81,7 +81,8 @@ impl Outbox {
         let mut entries = self.entries.iter().take(self.window).take_while(is_in_order);
         let index = entries.position(|entry| entry.item.number.is_none())?;
         let entry = &self.entries[index];
-        (!entry.unchecked && entry.item.draft.unresolved().is_none() && !self.could_overtake(index)).then_some(index)
+        let is_complete = entry.item.draft.unresolved().is_none() && entry.item.draft.deferred().is_none();
+        (!entry.unchecked && is_complete && !self.could_overtake(index)).then_some(index)
     }
 
     /// Returns the last assigned number, for [`Outbox::stored`]. The caller reads it before it

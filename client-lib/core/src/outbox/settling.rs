@@ -8,6 +8,22 @@ use rove_protocol::registry::ErrorCode;
 use super::{Change, Effects, Outbox, Outcome};
 
 impl Outbox {
+    /// Removes posts whose events are stored now, up to `cursor`.
+    pub fn passed(&mut self, cursor: Seq, effects: &mut Effects) {
+        let mut passed = Vec::new();
+        self.kept.retain(|local, kept| match kept.outcome {
+            Outcome::Posted { seq, .. } if seq <= cursor => {
+                effects.changes.push(Change::Remove(*local));
+                passed.extend(self.may_have_deferred.then_some((kept.item.tag, seq)));
+                false
+            }
+            _ => true,
+        });
+        for (tag, seq) in passed {
+            self.release_deferred(tag, seq, effects);
+        }
+    }
+
     /// Handles an event that this account has posted, from any of its devices. If it is a queued
     /// post, the event is its answer.
     pub fn own_event(&mut self, event: &Event, effects: &mut Effects) {
@@ -25,6 +41,7 @@ impl Outbox {
         if let Some(entry) = found.and_then(|index| self.entries.remove(index)) {
             let local = entry.item.local;
             self.kept.remove(&local);
+            self.release_deferred(entry.item.tag, event.seq, effects);
             effects.changes.push(Change::Remove(local));
             if !entry.reported {
                 let outcome = Outcome::Posted { seq: event.seq, message_id: event.message_id, time_ms: event.time_ms };

@@ -182,7 +182,8 @@ fn write_conversation(transaction: &Transaction<'_>, key: i64, row: &Conversatio
              last_message_id = ?7, read = ?8, member_count = ?9, floor = ?10, cursor = ?11, head = ?12,
              epoch = ?13, last_event = ?14, unheld = ?15, mentions = ?16, notify = ?17, draft = ?18,
              read_sent = ?19, known_seq = ?20, known_id = ?21, standing = ?22, standing_by = ?23,
-             mentioned_by = ?24, flags = ?25, settings = ?26, asking = ?27, threads = ?28 WHERE conversation = ?1",
+             mentioned_by = ?24, flags = ?25, settings = ?26, asking = ?27, threads = ?28,
+             drafts = ?29 WHERE conversation = ?1",
         )?
         .execute(params![
             key,
@@ -212,7 +213,8 @@ fn write_conversation(transaction: &Transaction<'_>, key: i64, row: &Conversatio
             &row.flags.to_bytes()[..],
             &row.settings.to_bytes()[..],
             numbers_blob(row.asking.iter().map(|account| account.0)),
-            numbers_blob(row.server_count.threads.iter().flat_map(|one| [one.seq.0, one.thread.0, one.author.0]))
+            numbers_blob(row.server_count.threads.iter().flat_map(|one| [one.seq.0, one.thread.0, one.author.0])),
+            &row.drafts.encode()[..],
         ])?;
     Ok(())
 }

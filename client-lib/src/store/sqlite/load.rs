@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use rove_client_core::consent::Standing;
+use rove_client_core::drafts::Drafts;
 use rove_client_core::sync::Held;
 use rove_client_core::unread::{ServerCount, Unread};
 use rove_protocol::ids::{AccountId, ConversationId, DeviceId, MessageId, PartitionId, PostNo, Seq, WriterId};
@@ -137,6 +138,7 @@ fn load_conversation(row: &Row<'_>) -> rusqlite::Result<ConversationRow> {
         },
         notify: Wire::from_bytes(&blob(row, 17)?).unwrap_or_default(),
         draft: row.get(18)?,
+        drafts: Drafts::decode(blob(row, 29)?),
         read_sent: Seq(uint(row, 19)?),
         standing: Standing::from_line(standing),
         flags: Wire::from_bytes(&blob(row, 25)?).unwrap_or_default(),

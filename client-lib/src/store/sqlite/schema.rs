@@ -135,10 +135,12 @@ DELETE FROM unindexed;
 INSERT INTO unindexed SELECT 0, 0 WHERE EXISTS (SELECT 1 FROM events);
 ";
 
-/// Migrates version 14 to 15: adds which accounts are bots, and the ids of a back end's users.
+/// Migrates version 14 to 15: adds which accounts are bots, the ids of a back end's users, and
+/// the subjects and threads of drafts.
 const APPS: &str = "
 ALTER TABLE names ADD COLUMN is_bot INTEGER NOT NULL DEFAULT 0;
 ALTER TABLE names ADD COLUMN user_id TEXT;
+ALTER TABLE conversations ADD COLUMN drafts BLOB NOT NULL DEFAULT x'';
 ";
 
 /// The steps from each version to the next, beginning with version 1.

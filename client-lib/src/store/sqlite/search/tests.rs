@@ -167,6 +167,7 @@ fn messages_of_a_store_from_before_the_index_are_found() {
              ALTER TABLE conversations DROP COLUMN threads; DROP TABLE expiring;
              ALTER TABLE conversations DROP COLUMN known_id; DROP TABLE networks_without_udp;
              ALTER TABLE names DROP COLUMN avatar;
+             ALTER TABLE conversations DROP COLUMN drafts;
              ALTER TABLE names DROP COLUMN is_bot; ALTER TABLE names DROP COLUMN user_id;
              PRAGMA user_version = 4",
         )
@@ -188,6 +189,7 @@ fn replies_and_expiries_of_an_older_store_are_indexed() {
     let downgrade = "ALTER TABLE outbox DROP COLUMN extensions; ALTER TABLE conversations DROP COLUMN threads;
                      DROP TABLE expiring; DROP TABLE networks_without_udp;
                      ALTER TABLE names DROP COLUMN avatar;
+                     ALTER TABLE conversations DROP COLUMN drafts;
                      ALTER TABLE names DROP COLUMN is_bot; ALTER TABLE names DROP COLUMN user_id;
                      PRAGMA user_version = 10";
     store.inner().unwrap().connection.execute_batch(downgrade).unwrap();
@@ -229,6 +231,7 @@ fn a_store_of_version_12_gets_avatars_and_finds_its_files() {
     let open = || SqliteStore::open(&folder.path().join("a.db"), None, WriterId([1; 16])).unwrap();
     store.write(&[with_file(event(1, 1, EventKind::Message, 0, ""))]).unwrap();
     let downgrade = "DELETE FROM texts; ALTER TABLE names DROP COLUMN avatar;
+                     ALTER TABLE conversations DROP COLUMN drafts;
                      ALTER TABLE names DROP COLUMN is_bot; ALTER TABLE names DROP COLUMN user_id;
                      PRAGMA user_version = 12";
     store.inner().unwrap().connection.execute_batch(downgrade).unwrap();
@@ -299,6 +302,7 @@ fn the_index_of_version_13_is_built_again_by_the_first_search() {
     store.write(&(1..=u64::from(BATCH) + 3).map(|seq| message(1, seq)).collect::<Vec<_>>()).unwrap();
     store.write(&[message(2, 1), message(2, 2), message(2, 3)]).unwrap();
     let downgrade = "DROP TABLE unindexed; DROP TABLE texts;
+                     ALTER TABLE conversations DROP COLUMN drafts;
                      ALTER TABLE names DROP COLUMN is_bot; ALTER TABLE names DROP COLUMN user_id;
                      PRAGMA user_version = 13;
         CREATE VIRTUAL TABLE texts USING fts5(

@@ -3,6 +3,7 @@
 
 use bytes::Bytes;
 use rove_client_core::consent::Standing;
+use rove_client_core::drafts::Drafts;
 use rove_client_core::outbox::{Draft, Item, LocalId};
 use rove_client_core::store::{AccountRow, ConversationRow};
 use rove_client_core::sync::Held;
@@ -93,6 +94,7 @@ pub(super) fn conversation(row: &ConversationRow) -> Bytes {
         row.flags.to_bytes(),
         row.settings.to_bytes(),
         many(&row.asking),
+        row.drafts.encode(),
     ]
 }
 
@@ -128,6 +130,8 @@ pub(super) fn take_conversation(reader: &mut Reader) -> Decoded<ConversationRow>
         flags: take_nested(reader)?,
         settings: take_nested(reader)?,
         asking: take_many(reader)?,
+        // The rows of release 0.1.0 end before this field.
+        drafts: take(reader).map(Drafts::decode).unwrap_or_default(),
     })
 }
 

@@ -180,7 +180,9 @@ pub(crate) fn edit_read(io: &mut Io, conversation: ConversationId, rows: Result<
 /// Cancels the queued edits and reactions of messages that have left the store.
 pub(crate) fn stored(io: &mut Io, base: &mut Base, change: &Change) {
     let Change::Erase { conversation, erasure } = change else { return };
-    let is_void = |post: &&Pending<'_>| post.draft.kind.adds_text() && erasure.removes(post.draft.refers_to);
+    let is_void = |post: &&Pending<'_>| {
+        post.draft.kind.adds_text() && post.draft.deferred().is_none() && erasure.removes(post.draft.refers_to)
+    };
     let pending = base.table.get(*conversation).map(|conv| conv.outbox.pending()).unwrap_or_default();
     for local in pending.iter().filter(is_void).map(|post| post.local).collect::<Vec<_>>() {
         base.table.cancel_post(io, *conversation, local);

@@ -254,6 +254,10 @@ fn keep_lost_posts(io: &mut Io, base: &mut Base, id: ConversationId, common: Seq
     }
     base.table.edit(id).outbox.log_replaced(common, &difference.unstored, &mut effects);
     base.table.outbox_effects(io, id, effects);
+    let row = &base.table.get_or_add(id).row;
+    let (mut drafts, mut text) = (row.drafts.clone(), row.draft.clone());
+    drafts.detach(&mut text, common);
+    base.table.set_drafts(io, id, (drafts, text));
 }
 
 /// Handles the answer to `Exchange::create_again`. If it is a refusal, the next stream refuses

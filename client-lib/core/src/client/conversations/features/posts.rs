@@ -14,10 +14,11 @@ use crate::client::conversations::base::Base;
 use crate::client::conversations::table::{Conversation, Location, mentions, view};
 use crate::client::io::Io;
 use crate::client::{Answer, CallId};
+use crate::drafts::SavedDraft;
 use crate::encryption::IS_BUILT;
 use crate::error::{Error, not_empty};
 use crate::files;
-use crate::outbox::{Cancel, Delivery, Draft, Effects, Unresolved};
+use crate::outbox::{Cancel, Delivery, Draft, Effects, Pending, Unresolved};
 use crate::preference::Flag;
 use crate::timeline::{ItemId, LocalId};
 
@@ -50,6 +51,10 @@ pub(crate) struct Posts {
 
 fn refused(why: &str) -> Error {
     Error::InvalidArgument(why.to_owned())
+}
+
+fn being_sent() -> Error {
+    refused("the message is being sent: wait until it is posted")
 }
 
 fn not_found(item: ItemId) -> Error {
@@ -124,12 +129,16 @@ impl Posts {
                 retry(io, base, origin, id, local);
             }
             (Location::Outbox(local, _), ItemChange::Delete) => base.table.take_back(io, origin.call, id, local, item),
-            (Location::Outbox(local, Delivery::Queued), ItemChange::Edit(draft)) => {
-                rewrite(io, base, origin.call, id, (local, item), draft);
+            (Location::Outbox(local, _), ItemChange::Edit(draft)) => {
+                if let Err(error) = edit_unposted(io, base, origin, id, (local, item), draft) {
+                    io.done(origin.call, Err(error));
+                }
             }
-            (Location::Outbox(..), ItemChange::Reply(_) | ItemChange::Edit(_) | ItemChange::React(_)) => {
-                io.done(origin.call, Err(refused("the message is being sent: wait until it is posted")));
+            (Location::Outbox(local, _), ItemChange::Reply(draft)) => {
+                let reply = reply_to_unposted(base, id, (local, item), draft);
+                post_if_valid(io, base, origin, id, reply);
             }
+            (Location::Outbox(..), ItemChange::React(_)) => io.done(origin.call, Err(being_sent())),
             (_, ItemChange::Retry) => {
                 io.done(origin.call, Err(refused("the message was not refused, or a retry is already queued")));
             }
@@ -231,10 +240,25 @@ pub(crate) fn save_draft(io: &mut Io, base: &mut Base, call: CallId, id: Convers
     io.done_when_stored(call, Answer::Done);
 }
 
+pub(crate) fn update_draft(
+    io: &mut Io,
+    base: &mut Base,
+    call: CallId,
+    id: ConversationId,
+    (draft, seen): (SavedDraft, Option<SavedDraft>),
+) {
+    let row = base.table.get(id).map(|conv| &conv.row).ok_or_else(|| Error::NotFound("this conversation".to_owned()));
+    match row.and_then(|row| row.drafts.updated(&row.draft, draft, seen.as_ref())) {
+        Ok(drafts) => base.table.set_drafts(io, id, drafts),
+        Err(error) => return io.done(call, Err(error)),
+    }
+    io.done_when_stored(call, Answer::Done);
+}
+
 pub(crate) fn posted_seq(base: &Base, id: ConversationId, item: ItemId) -> Result<Seq, Error> {
     match base.table.find_item(id, item) {
         Some(Location::Log(seq)) => Ok(seq),
-        Some(Location::Outbox(..)) => Err(refused("the message is being sent: wait until it is posted")),
+        Some(Location::Outbox(..)) => Err(being_sent()),
         None => Err(not_found(item)),
     }
 }
@@ -308,30 +332,46 @@ fn retry(io: &mut Io, base: &mut Base, origin: Origin, id: ConversationId, refus
     }
 }
 
-/// Replaces the text of a post that was never sent.
-fn rewrite(
+fn unposted(base: &Base, id: ConversationId, (local, item): (LocalId, ItemId)) -> Result<Pending<'_>, Error> {
+    let pending = base.table.get(id).map(|conv| conv.outbox.pending()).unwrap_or_default();
+    pending.into_iter().find(|pending| pending.local == local).ok_or_else(|| not_found(item))
+}
+
+/// Replaces the text of a post that was never sent. Other messages get a deferred edit.
+fn edit_unposted(
     io: &mut Io,
     base: &mut Base,
-    call: CallId,
+    origin: Origin,
     id: ConversationId,
     (local, item): (LocalId, ItemId),
-    mut draft: Draft,
-) {
-    let pending = base.table.get(id).map(|conv| conv.outbox.pending()).unwrap_or_default();
-    if let Some(old) = pending.iter().find(|pending| pending.local == local) {
-        draft = mentions::rewritten(&base.table, old.draft, draft);
-        draft = match edited(draft, old.draft.content_type, &old.draft.body) {
-            Ok(draft) => draft,
-            Err(error) => return io.done(call, Err(error)),
-        };
+    draft: Draft,
+) -> Result<(), Error> {
+    let Pending { draft: old, tag, .. } = unposted(base, id, (local, item))?;
+    let old = old.clone();
+    let new = edited(mentions::rewritten(&base.table, &old, draft.clone()), old.content_type, &old.body)?;
+    check_size(base, id, &new)?;
+    if base.table.rewrite(io, origin.call, id, local, new) {
+        io.done_when_stored(origin.call, Answer::Queued(item, local));
+        return Ok(());
     }
-    if let Err(error) = check_size(base, id, &draft) {
-        return io.done(call, Err(error));
-    }
-    if !base.table.rewrite(io, call, id, local, draft) {
-        return io.done(call, Err(refused("the message is being sent: wait until it is posted")));
-    }
-    io.done_when_stored(call, Answer::Queued(item, local));
+    let tag = tag.filter(|_| old.kind == EventKind::Message).ok_or_else(being_sent)?;
+    let edit = edit_of(base, &old, Draft { kind: EventKind::Edit, mentions: Vec::new(), ..draft })?;
+    try_post(io, base, origin, id, edit.defer(tag)).map(drop)
+}
+
+/// Returns a deferred reply. Later posts overtake a message with files, so none can wait for it.
+fn reply_to_unposted(
+    base: &Base,
+    id: ConversationId,
+    post: (LocalId, ItemId),
+    mut reply: Draft,
+) -> Result<Draft, Error> {
+    let (Pending { draft: message, tag, .. }, me) = (unposted(base, id, post)?, base.table.me().account);
+    let tag = tag.filter(|_| message.kind == EventKind::Message && !message.needs_upload()).ok_or_else(being_sent)?;
+    let mut open = reply.unresolved().unwrap_or_default();
+    open.answers(&mut reply, (me, message.extensions.thread()), me);
+    reply.refers_to = reply.extensions.thread().unwrap_or_default();
+    Ok(mentions::resolved(&base.table, reply, open).defer(tag))
 }
 
 pub(crate) fn cancel(io: &mut Io, base: &mut Base, call: CallId, id: ConversationId, item: ItemId) {

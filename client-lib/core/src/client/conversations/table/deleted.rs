@@ -30,7 +30,7 @@ pub(crate) fn is_told(line: &InboxLine) -> bool {
 
 /// Returns false if the device has something of an encrypted conversation.
 pub(crate) fn may_drop(table: &Table, id: ConversationId) -> bool {
-    let is_empty = |row: &ConversationRow| row.held.cursor == Seq(0) && row.draft.is_empty();
+    let is_empty = |row: &ConversationRow| row.held.cursor == Seq(0) && row.drafts.all(&row.draft).is_empty();
     lost::of(table, id).is_none() && table.get(id).is_none_or(|conv| !conv.is_encrypted() || is_empty(&conv.row))
 }
 

@@ -7,6 +7,7 @@ use super::Table;
 use super::changed::Changed;
 use crate::client::io::{Io, Waiting};
 use crate::client::{Action, Answer, CallId, Note};
+use crate::drafts::Drafts;
 use crate::error::{Error, describe_wait};
 use crate::outbox::{Cancel, Delivery, Draft, Effects, Outbox, Outcome, Pending};
 use crate::store::Change;
@@ -42,7 +43,22 @@ impl Table {
         &mut self.all.untracked(id).outbox
     }
 
-    pub(crate) fn outbox_effects(&mut self, io: &mut Io, id: ConversationId, effects: Effects) {
+    pub(crate) fn outbox_effects(&mut self, io: &mut Io, id: ConversationId, mut effects: Effects) {
+        let conv = self.all.untracked(id);
+        if conv.outbox.may_have_deferred() {
+            for (edit, message) in conv.outbox.settle_deferred(&mut effects) {
+                let calls = conv.calls.remove(&edit).unwrap_or_default();
+                conv.calls.entry(message).or_default().extend(calls);
+            }
+            if !effects.changes.is_empty() {
+                self.record(id, Changed::Sendable);
+            }
+        }
+        let row = &self.all.untracked(id).row;
+        if !effects.resolved.is_empty() && row.drafts.subjects().any(|subject| subject.seq.is_none()) {
+            let drafts = (row.drafts.clone(), row.draft.clone());
+            self.set_drafts(io, id, drafts);
+        }
         for change in effects.changes {
             io.write(Change::Outbox { conversation: id, change });
         }
@@ -56,6 +72,17 @@ impl Table {
         self.record(id, Changed::Outbox(effects.resolved));
         if effects.needs_writer {
             self.mint_writer(io);
+        }
+    }
+
+    /// Stores the drafts of a conversation, with the seqs of their subjects.
+    pub(crate) fn set_drafts(&mut self, io: &mut Io, id: ConversationId, (mut drafts, text): (Drafts, String)) {
+        drafts.locate(&|item| if let Location::Log(seq) = self.find_item(id, item)? { Some(seq) } else { None });
+        let conv = self.all.untracked(id);
+        if !conv.is_dropped() && (conv.row.drafts != drafts || conv.row.draft != text) {
+            let row = &mut self.all.edit(id).row;
+            (row.drafts, row.draft) = (drafts, text);
+            self.store_row(io, id);
         }
     }
 
@@ -177,7 +204,10 @@ impl Table {
         match (item, conv.outbox.pending().into_iter().find(is_it)) {
             (ItemId::Event(seq), _) | (_, Some(Pending { seq: Some(seq), .. })) => Some(Location::Log(seq)),
             (_, Some(pending)) => Some(Location::Outbox(pending.local, pending.delivery)),
-            (ItemId::Post(tag), None) => self.own_messages.seq(id, tag).map(Location::Log),
+            (ItemId::Post(tag), None) => {
+                let of_draft = || conv.row.drafts.subjects().find(|subject| subject.item == item)?.seq;
+                self.own_messages.seq(id, tag).or_else(of_draft).map(Location::Log)
+            }
             (ItemId::Queued(_), None) => None,
         }
     }
