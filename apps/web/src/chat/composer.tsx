@@ -1,16 +1,15 @@
 import type { RefObject } from "preact";
 import { useId, useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
-import type { TimelineItem } from "rove-client";
 import { emoji, showPicker } from "../emoji/popup.tsx";
 import { AttachButton, DropZone, pastedFiles } from "../files/attach.tsx";
 import { FirstThumbnail } from "../files/thumbnail.tsx";
 import type { Attached } from "../files/tray.ts";
 import { type Extras, Later, extras, withExtras } from "../later.tsx";
 import { touch } from "../platform/files.ts";
-import { useNewest } from "./newest.ts";
 import { ignore } from "../state/errors.ts";
 import { IconButton } from "../ui/basics.tsx";
 import { Icon } from "../ui/icon.tsx";
+import { shortcutOf } from "../ui/keys.ts";
 import { t } from "../ui/language.ts";
 import { showMenu } from "../ui/menu.tsx";
 import { Caution } from "./caution.tsx";
@@ -33,22 +32,21 @@ const MARKS = /\*\*|__|~~|`|^> |^[ \t]*[-*] |(?<![\w/=-])([*_~:])\S.*\1/m;
 export function Composer({ pane }: { pane: Pane }) {
   const chat = useChat();
   const editor = useMemo(() => new Editor(chat, pane), []);
-  const { tray } = editor;
+  const { draft, isEdit } = editor;
+  const { tray } = draft;
+  useLayoutEffect(() => chat.summary.subscribe(({ drafts }) => draft.follow(drafts)), []);
   const field = useRef<HTMLTextAreaElement>(null!);
   const [recorder, setRecorder] = useState<Pick<Extras, "Recorder">>();
   function endRecording(file: Attached | undefined, sends: boolean) {
     setRecorder(undefined);
     if (file) tray.add([file]);
-    if (!file || !sends) return;
-    // An edit that was chosen during the recording has had no field.
-    if (pane.subject.value?.isEdit) pane.subject.value = undefined;
-    void editor.submit();
+    if (file && sends) editor.sendMessage();
   }
-  const isEdit = pane.subject.value?.isEdit;
   return (
     <>
       {!isEdit && <DropZone tray={tray} />}
       <div class="composer">
+        <Later isOptional show={({ Subjects }) => <Subjects editor={editor} />} />
         <Context editor={editor} />
         {!isEdit && (
           <Later
@@ -73,9 +71,8 @@ interface InputProps {
 }
 
 function Input({ editor, field, onRecord }: InputProps) {
-  const { chat, pane, tray } = editor;
-  const text = editor.text.value;
-  const isEdit = pane.subject.value?.isEdit;
+  const { chat, pane, draft, text, isEdit } = editor;
+  const { tray } = draft;
   const isEmpty = !text && !editor.isCaption;
   useField(field, editor);
 
@@ -99,8 +96,9 @@ function Input({ editor, field, onRecord }: InputProps) {
   const choose = (choice: Choice) => (insert(choice.insert, offer!.start, list.caret), choice.onPick?.(), closeList());
 
   /** Returns what a key does, if it is not the usual. */
-  function actionOf({ key, shiftKey, ctrlKey, metaKey }: KeyboardEvent): (() => unknown) | undefined {
-    const style = (ctrlKey || metaKey) && STYLES.find((it) => it.key === key);
+  function actionOf(event: KeyboardEvent): (() => unknown) | undefined {
+    const { key, shiftKey } = event;
+    const style = STYLES.find((it) => it.key === shortcutOf(event));
     if (style) return () => toggle(style.mark);
     if (offer) {
       const { choices } = offer;
@@ -115,10 +113,10 @@ function Input({ editor, field, onRecord }: InputProps) {
       }[key];
     }
     if (key === "Enter" && !shiftKey && !touch.matches) return () => editor.submit();
-    if (key === "Escape" && pane.subject.value) return () => (pane.subject.value = undefined);
-    const isMine = (it: TimelineItem) => it.isMine && it.position && it.kind === "message";
-    const item = key === "ArrowUp" && isEmpty && pane.items.value.findLast(isMine);
-    return item ? () => (pane.subject.value = { item, isEdit: true }) : undefined;
+    if (key === "Escape" && (isEdit || draft.content.value.reply)) return () => editor.cancel();
+    // The last key may not be drawn yet.
+    const editsLast = key === "ArrowUp" && !editor.text && !editor.isCaption && !editor.isEdit;
+    return editsLast ? () => withExtras((it) => it.editLast(editor)) : undefined;
   }
   function onKeyDown(event: KeyboardEvent) {
     const action = actionOf(event);
@@ -133,7 +131,7 @@ function Input({ editor, field, onRecord }: InputProps) {
   function onPaste(event: ClipboardEvent) {
     const files = isEdit ? [] : pastedFiles(event.clipboardData);
     if (files.length > 0) (event.preventDefault(), tray.add(files));
-    else editor.isVerbatim.value ||= MARKS.test(event.clipboardData?.getData("text") ?? "");
+    else if (!isEdit && MARKS.test(event.clipboardData?.getData("text") ?? "")) draft.change({ isVerbatim: true });
   }
 
   // The second half of a double click on "Send" must not switch on the microphone.
@@ -189,64 +187,59 @@ function expandName(field: HTMLTextAreaElement, typed: string | null): void {
   });
 }
 
-/** Handles the focus and the height of the field, and saves the draft when the composer goes. */
-function useField(field: RefObject<HTMLTextAreaElement>, editor: Editor): void {
-  const subject = editor.pane.subject.value;
-  useLayoutEffect(() => {
-    editor.edit(subject?.isEdit ? subject.item : undefined);
-    if (subject || !touch.matches) field.current.focus();
-  }, [subject]);
+/** Handles the focus, the height and the input method of the field. */
+function useField(field: RefObject<HTMLTextAreaElement>, { chat, draft, text }: Editor): void {
+  useLayoutEffect(() => void ((draft.item || !touch.matches) && field.current.focus()), [draft.choices.value]);
 
   useLayoutEffect(() => {
     const { style } = field.current;
     style.height = "";
-    if (editor.text.value) style.height = `${field.current.scrollHeight}px`;
-  }, [editor.text.value]);
+    if (text) style.height = `${field.current.scrollHeight}px`;
+  }, [text]);
 
   useLayoutEffect(() => {
-    document.addEventListener("visibilitychange", editor.save);
+    field.current.addEventListener("compositionstart", () => (draft.isComposing = true));
+    field.current.addEventListener("compositionend", () => ((draft.isComposing = false), draft.change({})));
     return () => {
-      document.removeEventListener("visibilitychange", editor.save);
-      editor.save();
-      editor.chat.conversation.setTyping(false);
+      draft.isComposing = false;
+      chat.conversation.setTyping(false);
     };
   }, []);
 }
 
 /** The lines above the field: what it answers or edits, and whether marks count. */
 function Context({ editor }: { editor: Editor }) {
-  const { chat, pane, isVerbatim, isCaption } = editor;
-  const { item: chosen, isEdit } = pane.subject.value ?? {};
-  // The message can be edited or deleted while the user writes.
-  const newest = useNewest(chat.conversation.id, chosen);
-  const item = chosen && (pane.items.value.find(({ id }) => id === chosen.id) ?? newest);
-  useLayoutEffect(() => editor.follow(item), [item]);
+  const { chat, draft, isEdit, isCaption } = editor;
+  const { item } = draft;
+  const { reply, isVerbatim } = draft.content.value;
   return (
     <>
-      {item && (
+      {(isEdit || reply) && (
         <div class="subject">
           <Icon name={isEdit ? "edit" : "reply"} />
-          <FirstThumbnail files={item.files} />
+          {item && <FirstThumbnail files={item.files} />}
           <span class="grow stack">
             <bdi>
               {isEdit
                 ? isCaption
                   ? t("Edit caption")
                   : t("Edit message")
-                : item.isMine
-                  ? t("Reply to yourself")
-                  : t("Reply to {name}", { name: item.authorName })}
+                : !item
+                  ? t("Reply to")
+                  : item.isMine
+                    ? t("Reply to yourself")
+                    : t("Reply to {name}", { name: item.authorName })}
             </bdi>
-            <small dir="auto">{summarize(item)}</small>
+            <small dir="auto">{item ? summarize(item) : t("An earlier message")}</small>
           </span>
           <Caution item={item} inEncrypted={chat.isEncrypted.value} />
-          <IconButton icon="close" label={t("Cancel")} onClick={() => (pane.subject.value = undefined)} />
+          <IconButton icon="close" label={t("Cancel")} onClick={() => editor.cancel()} />
         </div>
       )}
-      {isVerbatim.value && !isEdit && (
+      {isVerbatim && !isEdit && (
         <div class="subject">
           <small class="grow">{t("Pasted text is sent as it is, without formatting.")}</small>
-          <button class="link" onClick={() => (isVerbatim.value = false)}>
+          <button class="link" onClick={() => draft.change({ isVerbatim: false })}>
             {t("Format it")}
           </button>
         </div>

@@ -1,128 +1,117 @@
-// The content of a composer: its draft, its files, its edits, and sending it.
+// The field of a composer: what it shows of its draft, and sending that.
 
-import { signal } from "@preact/signals";
-import type { TimelineItem } from "rove-client";
+import type { Post, SavedDraft } from "rove-client";
 import { emoji } from "../emoji/popup.tsx";
-import { Tray } from "../files/tray.ts";
+import { loadExtras } from "../later.tsx";
 import { attempt, ignore } from "../state/errors.ts";
+import { type Draft, NO_EDIT, NO_MESSAGE, type Sending, draftOf } from "./draft.ts";
 import type { Chat, Pane } from "./model.ts";
-
-/** 400 ms: a pause in typing, so that not every key writes to the store. */
-const SAVE_MS = 400;
 
 /** 2 s: the longest wait for the list of emoji. After it, a name is sent as text. */
 const EMOJI_MS = 2_000;
 
-/** What may be the name of an emoji, or its beginning. */
+/** Matches the name of an emoji, or its beginning. */
 export const EMOJI_NAME = /(?<![a-z\d:]):[\w+-]/i;
 
-/** The client stores one draft for a conversation. Those of threads last as long as the page. */
-const threadDrafts = new Map<string, string>();
+/** The wait for the list of emoji. Later messages wait too, so they keep their order. */
+let naming: Promise<unknown> | undefined;
 
 export class Editor {
-  readonly text = signal("");
-  /** True after a paste that contains marks. They would damage a password or a program. */
-  readonly isVerbatim = signal(false);
-  readonly tray: Tray;
-  /** The text of the next new message. It waits here during an edit. */
-  #draft: string;
-  #isEditing = false;
-  #timer?: ReturnType<typeof setTimeout>;
+  readonly draft: Draft;
+  /** The id of the last message from this field. */
+  lastSent?: string;
 
   constructor(
     readonly chat: Chat,
     readonly pane: Pane,
   ) {
-    this.#draft = pane.root ? (threadDrafts.get(this.#key) ?? "") : chat.summary.peek().draft;
-    this.text.value = this.#draft;
-    this.tray = Tray.of(this.#key);
+    this.draft = draftOf(chat, pane);
+    this.draft.follow(chat.summary.peek().drafts);
   }
 
-  get #key(): string {
-    return `${this.chat.conversation.id}/${this.pane.root}`;
+  get isEdit(): boolean {
+    return !!this.draft.content.value.edit;
+  }
+
+  get text(): string {
+    const { text, edit, editText } = this.draft.content.value;
+    return edit ? (editText ?? this.draft.item?.text ?? "") : text;
   }
 
   /** True if the message that is written or edited has files. Its text may then be empty. */
   get isCaption(): boolean {
-    const { item, isEdit } = this.pane.subject.value ?? {};
-    return isEdit ? item!.files.some(({ kind }) => kind !== "link") : this.tray.files.value.length > 0;
+    const { item, tray } = this.draft;
+    return this.isEdit ? !!item?.files.some(({ kind }) => kind !== "link") : tray.files.value.length > 0;
   }
-
-  type(text: string): void {
-    this.text.value = text;
-    if (!text) this.isVerbatim.value = false;
-    if (this.#isEditing) return;
-    this.#draft = text;
-    this.chat.conversation.setTyping(!!text);
-    clearTimeout(this.#timer);
-    this.#timer = setTimeout(this.save, SAVE_MS);
-  }
-
-  /** Shows the text of a message to edit, or the draft again. */
-  edit(item?: TimelineItem): void {
-    this.#isEditing = !!item;
-    this.text.value = item?.text ?? this.#draft;
-  }
-
-  /** Takes the newest version of the answered or edited message. What the user has typed stays. */
-  follow(newest?: TimelineItem): void {
-    const { subject } = this.pane;
-    if (!subject.value) return;
-    const { item, isEdit } = subject.value;
-    const typed = this.#isEditing && this.text.value !== item.text && this.text.value;
-    if (newest?.kind === "message") {
-      if (isEdit && !typed && newest.text !== item.text) subject.value = { item: newest, isEdit };
-    } else if (isEdit || !newest) {
-      this.edit();
-      if (typed) this.type([this.#draft, typed].filter(Boolean).join("\n"));
-      subject.value = undefined;
-    }
-  }
-
-  /** Saves the draft, if it has changed. */
-  readonly save = (): void => {
-    if (!this.#timer) return;
-    clearTimeout(this.#timer);
-    this.#timer = undefined;
-    if (this.pane.root) threadDrafts.set(this.#key, this.#draft);
-    else this.chat.conversation.saveDraft(this.#draft).catch(ignore);
-  };
 
   /** True if marks and the names of emoji count in the text. */
   get isFormatted(): boolean {
-    const { item, isEdit } = this.pane.subject.value ?? {};
-    return isEdit ? item!.isFormatted : !this.isVerbatim.value;
+    return this.isEdit ? !!this.draft.item?.isFormatted : !this.draft.content.value.isVerbatim;
   }
 
-  async submit(): Promise<void> {
-    if (this.isFormatted && EMOJI_NAME.test(this.text.value)) {
-      const loading = emoji.load().then((it) => it.loadFor(this.text.value));
-      await Promise.race([loading.catch(ignore), new Promise((resolve) => setTimeout(resolve, EMOJI_MS))]);
+  type(text: string): void {
+    const { draft } = this;
+    // The draft gets no copy of an unchanged text, which must go when its message is deleted.
+    if (this.isEdit) return draft.change({ editText: text === draft.item?.text ? undefined : text });
+    draft.change(text ? { text } : { text, isVerbatim: false });
+    this.chat.conversation.setTyping(!!text);
+  }
+
+  /** Drops the edit, or else the quote. */
+  cancel(): void {
+    this.draft.change(this.isEdit ? NO_EDIT : { reply: undefined });
+    this.draft.choices.value++;
+  }
+
+  submit(): void {
+    if (!this.isEdit) return this.sendMessage();
+    const { chat, draft, isFormatted } = this;
+    const { item } = draft;
+    const { edit, editText } = draft.content.value;
+    if (!this.text.trim() && !this.isCaption) return;
+    this.cancel();
+    if (editText === undefined || editText.trimEnd() === item?.text) return;
+    this.#send({ ...draft.empty, edit, editText }, isFormatted, async (text) =>
+      (await loadExtras()).sendEdit(chat.conversation, edit!, item, text),
+    );
+  }
+
+  /** Sends the new message, also while an edit has the field. */
+  sendMessage(): void {
+    const { chat, draft, pane } = this;
+    const { conversation } = chat;
+    const content = { ...draft.content.value, ...NO_EDIT };
+    const files = draft.tray.take();
+    if (!files && !content.text.trim()) return;
+    const options = { replyTo: content.reply?.id, thread: pane.root, formatted: !content.isVerbatim };
+    this.#send(content, options.formatted, async (caption) => {
+      const post: Post = await (files
+        ? files.send(conversation.id, { ...options, caption }, () => this.sendMessage())
+        : conversation.send(caption, options));
+      this.lastSent = post.item;
+    });
+    draft.change(NO_MESSAGE);
+    conversation.setTyping(false);
+    pane.sent.value++;
+  }
+
+  /** Gives a text to `store`. If the device does not store it, the draft gets it back. */
+  #send(content: SavedDraft, isFormatted: boolean, store: (text: string) => Promise<unknown>): void {
+    const { chat, draft } = this;
+    const typed = (content.editText ?? content.text).trimEnd();
+    if (isFormatted && EMOJI_NAME.test(typed)) {
+      const loading = emoji.load().then((it) => it.loadFor(typed));
+      const limit = new Promise((resolve) => setTimeout(resolve, EMOJI_MS));
+      naming = Promise.all([naming, Promise.race([loading.catch(ignore), limit])]).then(ignore);
     }
-    const { conversation } = this.chat;
-    const { subject, sent, root } = this.pane;
-    const about = subject.value;
-    const typed = this.text.value.trimEnd();
-    const text = (this.isFormatted && emoji.loaded.value?.withEmoji(typed)) || typed;
-    const { isCaption } = this;
-    if (!text && !isCaption) return;
-    subject.value = undefined;
-    if (about?.isEdit) {
-      // The page does not show the data of an app, so an edit keeps it.
-      const { dataType, data } = about.item;
-      if (typed !== about.item.text) await attempt(conversation.edit(about.item.id, text, { dataType, data }));
-      return;
-    }
-    const options = { replyTo: about?.item.id, thread: root, formatted: !this.isVerbatim.value };
-    const sending = isCaption
-      ? this.tray.send(conversation.id, { ...options, caption: text }, () => void this.submit())
-      : attempt(conversation.send(text, options));
-    this.type("");
-    this.save();
-    sent.value++;
-    if (await sending) return;
-    // The device has not stored the message, so its text must not be lost.
-    this.type([text, this.#draft].filter(Boolean).join("\n"));
-    subject.value ??= about;
+    const sending: Sending = { content, after: chat.summary.peek().last?.position };
+    const run = async () => {
+      await naming;
+      sending.text = (isFormatted && emoji.loaded.value?.withEmoji(typed)) || typed;
+      if (!(await attempt(store(sending.text)))) draft.restore(content);
+      draft.sending.delete(sending);
+    };
+    draft.sending.add(sending);
+    chat.sent = Promise.all([chat.sent, run()]).then(ignore);
   }
 }

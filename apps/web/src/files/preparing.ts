@@ -1,10 +1,11 @@
-// Prepares the files of a tray, and asks about their locations.
+// Prepares the files of a tray, asks about their locations, and sends them.
 
-import type { OutgoingFile } from "rove-client";
+import type { OutgoingFile, Post, SendFilesOptions } from "rove-client";
+import { use } from "../list/actions.tsx";
 import { client } from "../state/session.ts";
 import { confirm } from "../ui/dialog.tsx";
 import { t } from "../ui/language.ts";
-import type { Attached } from "./tray.ts";
+import type { Attached, Preparation } from "./tray.ts";
 
 export const isMedia = ({ data }: Attached) => /^(image|video)\//.test(data.type);
 
@@ -43,13 +44,18 @@ function askAboutLocation(files: OutgoingFile[], controller: AbortController, se
   return files;
 }
 
-/** Returns the files as they are sent. `controller` cancels the sending while the user is asked. */
-export async function prepareAll(
-  files: readonly Attached[],
-  asFiles: boolean,
-  controller: AbortController,
+/** Prepares and sends files. If the user has to be asked first, it fails with an `AbortError`. */
+export async function sendPrepared(
+  { files, asFiles, share, controller }: Preparation,
+  conversation: string,
+  options: SendFilesOptions,
   sendAgain: () => void,
-): Promise<OutgoingFile[]> {
+): Promise<Post> {
   const all = files.map(async (file) => (asFiles && isMedia(file) ? { ...file, asFile: true } : prepare(file)));
-  return askAboutLocation(await Promise.all(all), controller, sendAgain);
+  const outgoing = askAboutLocation(await Promise.all(all), controller, sendAgain);
+  const onProgress = (done: number, total: number) => void (share.value = done / (total || 1));
+  // A recording can end after the user has left the conversation, which closes the page's handle.
+  return use(client.conversation(conversation), (target) =>
+    target.sendFiles(outgoing, { ...options, signal: controller.signal, onProgress }),
+  );
 }

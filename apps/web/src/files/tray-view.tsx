@@ -10,6 +10,9 @@ import { plural, t } from "../ui/language.ts";
 import { isMedia, locationWarning, prepare } from "./preparing.ts";
 import type { Attached, Tray } from "./tray.ts";
 
+const labelOf = (files: readonly Attached[]) =>
+  files.length === 1 ? files[0]!.name : plural(files.length, "{count} file", "{count} files");
+
 /** Shows the waiting files. `onChange` follows each addition and removal. */
 export function TrayView({ tray, onChange }: { tray: Tray; onChange: () => void }) {
   const files = tray.files.value;
@@ -23,10 +26,10 @@ export function TrayView({ tray, onChange }: { tray: Tray; onChange: () => void 
       {tray.preparations.value.map((preparation) => (
         <div key={preparation} class="subject">
           <span class="grow stack">
-            <small>{t("Preparing {files}…", { files: preparation.label })}</small>
+            <small>{t("Preparing {files}…", { files: labelOf(preparation.files) })}</small>
             <progress aria-label={t("Preparing")} value={preparation.share} />
           </span>
-          <IconButton icon="close" label={t("Stop preparing")} onClick={() => preparation.cancel()} />
+          <IconButton icon="close" label={t("Stop preparing")} onClick={() => preparation.controller.abort()} />
         </div>
       ))}
       {files.length > 0 && (

@@ -1,0 +1,160 @@
+// The message that a composer answers or edits: finding it, following it, and changing it.
+
+import { useLayoutEffect } from "preact/hooks";
+import type { Conversation, DraftSubject, RefusedEdit, TimelineItem } from "rove-client";
+import { copy } from "../platform/files.ts";
+import { watch } from "../state/copies.ts";
+import { attempt, describe, ignore } from "../state/errors.ts";
+import { connection } from "../state/session.ts";
+import { IconButton } from "../ui/basics.tsx";
+import { Icon } from "../ui/icon.tsx";
+import { t } from "../ui/language.ts";
+import { toast } from "../ui/notices.tsx";
+import { recentItems, save } from "./draft-store.ts";
+import { type Draft, draftOf } from "./draft.ts";
+import type { Editor } from "./editor.ts";
+import { type Pane, useChat } from "./model.ts";
+
+/** Begins to edit the user's last message, also if it is unsent or the timeline shows older ones. */
+export async function editLast(editor: Editor): Promise<void> {
+  const { chat, pane, draft, lastSent } = editor;
+  let items = pane.items.peek();
+  const newest = [lastSent, pane.root ? undefined : chat.summary.peek().last?.id];
+  if (draft.sending.size > 0 || newest.some((id) => id && !items.some((item) => item.id === id))) {
+    await chat.sent;
+    items = await recentItems(chat.conversation, pane.root);
+    if (editor.text || editor.isEdit) return;
+  }
+  const item = items.findLast(({ isMine, kind }) => isMine && kind === "message");
+  if (item) draft.choose(item, "edit");
+}
+
+/** Replaces the text of a message. `known` is that message, if it is loaded. */
+export async function sendEdit(
+  conversation: Conversation,
+  { id, position }: DraftSubject,
+  known: TimelineItem | undefined,
+  text: string,
+): Promise<void> {
+  // The page does not show the data of an app, so an edit keeps it.
+  const { dataType, data, delivery } = known ?? (position ? await conversation.message(position) : undefined) ?? {};
+  await conversation.edit(id, text, { dataType, data });
+  if (delivery === "refused") await attempt(conversation.retry(id));
+}
+
+/** Takes the newest version of the subject, or nothing if it is gone. The user's text stays. */
+function update(draft: Draft, id: string, item?: TimelineItem): void {
+  const { edit, editText, reply } = draft.content.peek();
+  if ((edit ?? reply)?.id !== id) return;
+  draft.known.value = item && { ...item, id };
+  if (edit && item?.kind !== "message") {
+    if (editText) toast(t("The message is gone. Your text is now the draft of a new one."));
+    draft.endEdit();
+  } else if (!item) draft.change({ reply: undefined });
+}
+
+/** Loads a subject that the timeline lacks. Returns nothing if it is gone, and fails in doubt. */
+async function load(
+  { chat: { conversation }, draft }: Editor,
+  subject: DraftSubject,
+): Promise<TimelineItem | undefined> {
+  let { position } = subject;
+  if (!position) {
+    const item = (await recentItems(conversation, draft.empty.thread)).find(({ id }) => id === subject.id);
+    if (item) return item;
+    // The client knows the position of a subject that was posted meanwhile.
+    await save(draft);
+    const stored = (await conversation.summary()).drafts.flatMap(({ edit, reply }) => [edit, reply]);
+    position = stored.find((other) => other?.id === subject.id)?.position;
+  }
+  return position ? conversation.message(position) : undefined;
+}
+
+function useSubject(editor: Editor): void {
+  const { chat, pane, draft } = editor;
+  const { edit, reply } = draft.content.value;
+  const subject = edit ?? reply;
+  const near = subject && pane.items.value.find(({ id }) => id === subject.id);
+  useLayoutEffect(() => {
+    if (!subject) return undefined;
+    if (near) return update(draft, subject.id, near);
+    let isCurrent = true;
+    let stop: (() => void) | undefined;
+    const onLoad = (item?: TimelineItem) => update(draft, subject.id, item);
+    load(editor, subject).then((item) => {
+      if (!isCurrent) return;
+      onLoad(item);
+      const { position, expiresMs } = item ?? {};
+      if (position) stop = watch({ conversation: draft.conversation, position, expiresMs, onLoad });
+    }, ignore);
+    return () => ((isCurrent = false), stop?.());
+  }, [subject?.id, subject?.position, !edit, near, chat.summary.value.queued, connection.value.status === "connected"]);
+  // The message may be deleted before the user returns.
+  useLayoutEffect(() => () => ((draft.known.value = undefined), void save(draft)), []);
+}
+
+/** Follows the subject of a composer, and shows its refused edits. */
+export function Subjects({ editor }: { editor: Editor }) {
+  useSubject(editor);
+  return <Refused pane={editor.pane} />;
+}
+
+/** Takes the place of the composer while the user may not write, so that the texts stay in reach. */
+export function Unfinished({ pane }: { pane: Pane }) {
+  const chat = useChat();
+  const { drafts, refusedEdits } = chat.summary.value;
+  const texts = drafts
+    .flatMap(({ text, editText }) => [text, editText])
+    .filter(Boolean)
+    .join("\n");
+  if (!texts && refusedEdits.length === 0) return null;
+  return (
+    <div class="composer">
+      <Refused pane={pane} />
+      {texts && (
+        <div class="subject">
+          <span class="grow stack">
+            <bdi>{t("Draft:")}</bdi>
+            <small dir="auto">{texts}</small>
+          </span>
+          <IconButton icon="copy" label={t("Copy text")} onClick={() => copy(texts)} />
+        </div>
+      )}
+    </div>
+  );
+}
+
+/** Offers the text of the last edit that the server has refused. */
+function Refused({ pane }: { pane: Pane }) {
+  const chat = useChat();
+  const { conversation } = chat;
+  const isHere = ({ position }: RefusedEdit) =>
+    !pane.root || pane.items.value.some((it) => position && it.position === position);
+  const refused = chat.summary.value.refusedEdits.findLast(isHere);
+  if (!refused) return null;
+  const { id, position, text, reason: code } = refused;
+  async function editAgain() {
+    const item = position ? await conversation.message(position) : undefined;
+    const draft = draftOf(chat, pane);
+    draft.restore({ ...draft.empty, edit: item && { id: item.id, position }, editText: text });
+    draft.choices.value++;
+    await save(draft);
+    await conversation.cancel(id);
+  }
+  const reason = describe({ code, message: t("The server has refused it.") });
+  return (
+    <div class="subject" role="alert" key={id}>
+      <Icon name="alert" />
+      <span class="grow stack">
+        <bdi>{t("Not edited. {reason}", { reason })}</bdi>
+        <small dir="auto">{text}</small>
+      </span>
+      {chat.canPost.value ? (
+        <IconButton icon="edit" label={t("Edit again")} onClick={({ detail }) => detail < 2 && attempt(editAgain())} />
+      ) : (
+        <IconButton icon="copy" label={t("Copy text")} onClick={() => copy(text)} />
+      )}
+      <IconButton icon="close" label={t("Discard")} onClick={() => attempt(conversation.cancel(id))} />
+    </div>
+  );
+}
