@@ -62,6 +62,28 @@ export async function video(page: Page): Promise<Uint8Array<ArrayBuffer>> {
   return Uint8Array.from(bytes);
 }
 
+/** Returns silence as Opus in Ogg, with one page for each second. */
+export function silence(seconds: number): Blob {
+  const headers = ["OpusHead\x01\x01\0\0\x80\xbb\0\0\0\0\0", "OpusTags\0\0\0\0\0\0\0\0"];
+  const pages = Array.from({ length: seconds + headers.length }, (_, index) => {
+    const packets = headers[index] ? [headers[index]] : Array<string>(50).fill("\xf8\xff\xfe");
+    const sizes = String.fromCharCode(packets.length, ...packets.map(({ length }) => length));
+    const page = Buffer.from("OggS".padEnd(26, "\0") + sizes + packets.join(""), "latin1");
+    // The flags of the first and the last page, the number of samples, and the page's number.
+    page[5] = index === 0 ? 2 : index > seconds ? 4 : 0;
+    page.writeUInt32LE(48_000 * Math.max(0, index - 1), 6);
+    page.writeUInt32LE(index, 18);
+    let checksum = 0;
+    for (const byte of page) {
+      checksum ^= byte << 24;
+      for (let bit = 0; bit < 8; bit++) checksum = (checksum << 1) ^ (checksum < 0 ? 0x04c1_1db7 : 0);
+    }
+    page.writeInt32LE(checksum, 22);
+    return page;
+  });
+  return new Blob(pages, { type: "audio/ogg" });
+}
+
 /** Returns a valid PNG of 100 million pixels: 12 kB that need 400 MB. */
 export function bomb(): Uint8Array<ArrayBuffer> {
   const side = 10_000;

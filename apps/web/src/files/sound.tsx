@@ -42,7 +42,7 @@ export function PlayerBar() {
       <Controls key={player.keyOf(track)} track={track} />
       <button class="stack" onClick={() => go(addressOf(track.conversation, { at: position, thread }))}>
         <bdi>{isMine ? t("You") : authorName}</bdi>
-        <small>{t("Show message")}</small>
+        <small>{t("message|Show")}</small>
       </button>
       <IconButton icon="close" label={t("Close the player")} onClick={player.stop} />
     </section>
