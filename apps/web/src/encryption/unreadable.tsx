@@ -18,7 +18,7 @@ export function NoticeLine({ item }: { item: TimelineItem }) {
       {kind === "unreadable" && !item.isMine && ` · ${t("Ask the author to send it again")}`}
       {isOnOtherDevice && hasKeys.value && (
         <>
-          {" · "}
+          <br />
           <button class="link" onClick={askForCode}>
             {t("Get older messages with a code")}
           </button>
