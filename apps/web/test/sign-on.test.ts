@@ -93,7 +93,7 @@ for (const name of BROWSERS.slice(0, 1)) {
       await tab.page.bringToFront();
       await tab.click(BUTTON);
       await allow(tab, "alice");
-      await tab.sees("Do you have an account here?");
+      await tab.sees("Your provider knows you as alice");
       await look("first");
       await tab.click("Create a new account", "Create account");
       await tab.sees("This username is taken", ".error");

@@ -29,6 +29,7 @@ export function welcome(identity: Identity): void {
   show(
     <Dialog title={t("Do you have an account here?")}>
       <div class="form">
+        {identity.handle && <p>{t("Your provider knows you as {name}.", { name: identity.handle })}</p>}
         <p>
           {t(
             "This identity has no account yet. If you already chat here, link your account to keep your conversations.",
