@@ -37,6 +37,7 @@ import kotlinx.coroutines.delay
 import kotlinx.coroutines.flow.first
 import kotlinx.coroutines.runBlocking
 import kotlinx.coroutines.withTimeoutOrNull
+import kotlinx.coroutines.yield
 import java.util.concurrent.ConcurrentHashMap
 
 private const val PASSWORD = "correct horse battery"
@@ -91,6 +92,9 @@ fun main(args: Array<String>) = runBlocking {
     failures(client, id)
     refusals(client, bob)
     longTimeline(client)
+    unread(client, bob)
+    windows(client, id, atBob)
+    oldConversation(client, bob)
     leave(phone, client, id, atBob)
     client.shutdown()
 
@@ -262,6 +266,66 @@ private suspend fun CoroutineScope.longTimeline(client: Client) {
         timeline.items.value.last().text == "1010" && !timeline.hasNewer.value && timeline.hasOlder.value
     }
     timeline.close()
+}
+
+/** Of many unread messages, only those become read that were on a screen with the focus. */
+private suspend fun CoroutineScope.unread(client: Client, bob: Client) {
+    val group = bob.createGroup("Busy", listOf(client.account()))
+    (1..150).map { group.send("$it") }.last().posted()
+    val chat = client.conversation(group.id())
+    until("the messages") { chat.summary()?.unread == 150L }
+    val timeline = TimelineModel(client, group.id(), this)
+    suspend fun show(numbers: IntRange, hasFocus: Boolean = true) {
+        until("the rows $numbers") { timeline.items.value.texts().containsAll(numbers.map { "$it" }) }
+        timeline.setVisible(timeline.items.value.filter { it.text.toIntOrNull() in numbers }, hasFocus)
+        yield()
+    }
+    timeline.showUnread()
+    show(1..20, hasFocus = false)
+    show(1..10)
+    until("the first screen") { chat.summary()?.unread == 140L }
+    timeline.showNewest()
+    show(141..150)
+    until("the offer") { timeline.hasUnseen.value }
+    check(chat.summary()?.unread == 140L)
+    timeline.showUnread()
+    until("the first unread") { timeline.items.value.find { it.id == timeline.firstUnread.value }?.text == "11" }
+    show(11..20)
+    until("the second screen") { chat.summary()?.unread == 130L && !timeline.hasUnseen.value }
+    check(timeline.error.value == null)
+    timeline.close()
+}
+
+/** A second window gets the reply and the edit of the first, and a sent draft leaves both. */
+private suspend fun CoroutineScope.windows(client: Client, id: String, atBob: Conversation) {
+    val chat = client.conversation(id)
+    chat.send("Mine").posted()
+    val mine = chat.items(1).last()
+    val one = ComposerModel(client, id, this)
+    one.setText("An answer")
+    one.reply(mine)
+    one.edit(mine)
+    one.setText("Mine, edited")
+    val other = ComposerModel(client, id, this)
+    until("the edit") { other.mode.value is ComposerMode.Edit && other.text.value == "Mine, edited" }
+    other.send()
+    until("the reply") {
+        listOf(one, other).all { it.mode.value is ComposerMode.Reply && it.text.value == "An answer" }
+    }
+    other.send()
+    until("the empty field") { one.text.value == "" && one.mode.value == ComposerMode.New }
+    until("both posts") { atBob.items(2).texts() == listOf("Mine, edited", "An answer") }
+    check(atBob.items(1).last().replyTo == mine.position)
+    listOf(one, other).forEach { it.close() }
+}
+
+private suspend fun CoroutineScope.oldConversation(client: Client, bob: Client) {
+    repeat(100) { bob.createGroup("Newer $it", listOf(client.account())).close() }
+    ConversationListModel(client, this).use { list ->
+        until("a full page") { list.items.value.count { it.title.startsWith("Newer") } == 100 }
+        list.search("busy")
+        until("the old group") { list.items.value.map { it.title } == listOf("Busy") }
+    }
 }
 
 /** The user sends a message, leaves the screen and the app at once, and returns for a draft. */

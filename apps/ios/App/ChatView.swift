@@ -4,6 +4,9 @@ import SwiftUI
 struct ChatView: View {
     @State private var timeline: TimelineModel
     @State private var composer: ComposerModel
+    @State private var visible: Set<String> = []
+    @State private var top = String?.none
+    @Environment(\.scenePhase) private var phase
 
     init(client: Client, id: String) {
         _timeline = State(initialValue: TimelineModel(client: client, conversationId: id))
@@ -14,14 +17,26 @@ struct ChatView: View {
         VStack {
             ScrollView {
                 LazyVStack {
-                    ForEach(timeline.items) { item in row(item).onAppear { appeared(item) } }
+                    ForEach(timeline.items) { item in
+                        row(item).onAppear { appeared(item) }.onDisappear { visible.remove(item.id) }
+                    }
                 }
+                .scrollTargetLayout()
                 .padding()
             }
             .defaultScrollAnchor(.bottom)
+            .scrollPosition(id: $top, anchor: .top)
+            HStack {
+                if timeline.hasUnseen {
+                    Button("First unread") { timeline.showUnread() }
+                    Button("Mark as read") { timeline.markRead() }
+                }
+                if timeline.hasNewer { Button("Newest") { timeline.showNewest() } }
+            }
             if !timeline.typing.isEmpty { Text("Typing: \(timeline.typing.joined(separator: ", "))").font(.caption) }
             ErrorView(model: timeline)
             ErrorView(model: composer)
+            if let edit = composer.refusedEdits.first { Button("An edit was refused. Get its text") { composer.recover(edit) } }
             if composer.mode != .new { Button("Cancel") { composer.cancel() } }
             HStack {
                 TextField("Message", text: $composer.text)
@@ -30,16 +45,24 @@ struct ChatView: View {
             .padding()
         }
         .navigationTitle(timeline.title)
-        .task { await timeline.run() }
+        .onChange(of: timeline.firstUnread) { top = timeline.firstUnread }
+        .onChange(of: visible) { reportVisible() }
+        .onChange(of: phase) { reportVisible() }
+        .task {
+            timeline.showUnread()
+            await timeline.run()
+        }
         .task { await composer.run() }
     }
 
     private func appeared(_ item: TimelineItem) {
         if item.id == timeline.items.first?.id { timeline.loadOlder() }
-        if item.id == timeline.items.last?.id {
-            timeline.markRead()
-            timeline.loadNewer()
-        }
+        if item.id == timeline.items.last?.id { timeline.loadNewer() }
+        visible.insert(item.id)
+    }
+
+    private func reportVisible() {
+        timeline.setVisible(timeline.items.filter { visible.contains($0.id) }, hasFocus: phase == .active)
     }
 
     private func row(_ item: TimelineItem) -> some View {

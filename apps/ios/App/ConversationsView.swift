@@ -38,6 +38,7 @@ struct ConversationsView: View {
                 }
             }
             .navigationTitle("Chats")
+            .searchable(text: $list.query)
             .navigationDestination(for: String.self) { id in ChatView(client: client, id: id).id(id) }
             .toolbar { Button("Log out") { session.logOut() } }
         }

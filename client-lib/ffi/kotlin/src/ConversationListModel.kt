@@ -5,12 +5,14 @@ import kotlinx.coroutines.Job
 import kotlinx.coroutines.flow.MutableStateFlow
 import kotlinx.coroutines.flow.StateFlow
 import kotlinx.coroutines.flow.asStateFlow
+import kotlinx.coroutines.flow.collectLatest
 
 /** The list of conversations. */
 class ConversationListModel(private val client: Client, scope: CoroutineScope, filter: Filter = Filter.ALL) :
     ScreenModel(scope) {
     private val mutableItems = MutableStateFlow(emptyList<ConversationSummary>())
     private val mutableIsLoaded = MutableStateFlow(false)
+    private val query = MutableStateFlow("")
     private var feed: ConversationFeed? = null
     private var loading: Job? = null
 
@@ -22,14 +24,26 @@ class ConversationListModel(private val client: Client, scope: CoroutineScope, f
 
     init {
         follow {
-            client.conversations(filter).use { opened ->
-                feed = opened
-                opened.items.collect {
-                    mutableItems.value = it
-                    mutableIsLoaded.value = true
+            query.collectLatest { text ->
+                client.findConversations(text, filter).use { opened ->
+                    feed = opened
+                    try {
+                        opened.items.collect {
+                            mutableItems.value = it
+                            mutableIsLoaded.value = true
+                        }
+                    } finally {
+                        feed = null
+                        loading?.cancel()
+                    }
                 }
             }
-        }.invokeOnCompletion { feed = null }
+        }
+    }
+
+    /** Shows only the matches among all conversations, by title or name. An empty text shows all. */
+    fun search(text: String) {
+        query.value = text
     }
 
     /** Extends the list. Call it whenever its end is on the screen. */

@@ -18,6 +18,9 @@ import java.nio.charset.CharacterCodingException
 /** The number of items by which a list grows: several screens. */
 internal const val PAGE = 50
 
+/** The most items that a [TimelineFeed] holds. */
+internal const val MAX_ITEMS = 1_000
+
 /** The pause before a model asks the server again. The failed call has waited up to 20 s itself. */
 private const val RETRY_MS = 1_000L
 
@@ -80,6 +83,10 @@ abstract class ScreenModel internal constructor(parent: CoroutineScope) : AutoCl
         }
     }
 }
+
+/** Calls `block` now and at each change of a conversation's summary, wherever it is in the list. */
+internal suspend fun Client.followSummary(chat: Conversation, block: () -> Unit) =
+    findConversations("", Filter.ANY_STANDING, listOf(chat.id())).use { list -> list.items.collect { block() } }
 
 /** A conversation that a model opens at its first use, and closes after its last one. */
 internal class ConversationHolder(private val client: Client, private val id: String) {

@@ -6,11 +6,12 @@ import kotlinx.coroutines.flow.MutableStateFlow
 import kotlinx.coroutines.flow.StateFlow
 import kotlinx.coroutines.flow.asStateFlow
 import kotlinx.coroutines.flow.collectLatest
+import kotlinx.coroutines.flow.combine
 import kotlinx.coroutines.flow.distinctUntilChanged
 import kotlinx.coroutines.flow.map
 
-/** The most items that a [TimelineFeed] holds. */
-private const val MAX_ITEMS = 1_000
+/** The place at which the list opens. Each request is a new object, so that it opens again. */
+private class Start(val isAtUnread: Boolean)
 
 /** The messages of the conversation with the id `conversation`. */
 class TimelineModel(private val client: Client, conversation: String, scope: CoroutineScope) : ScreenModel(scope) {
@@ -23,7 +24,14 @@ class TimelineModel(private val client: Client, conversation: String, scope: Cor
     private val mutableHasOlder = MutableStateFlow(false)
     private val mutableHasNewer = MutableStateFlow(false)
     private val mutableIsLoadingOlder = MutableStateFlow(false)
+    private val mutableFirstUnread = MutableStateFlow<String?>(null)
+    private val mutableHasUnseen = MutableStateFlow(false)
+    private val start = MutableStateFlow(Start(isAtUnread = false))
+
+    /** The positions through which the user has scrolled without a jump. */
+    private val seen = MutableStateFlow<LongRange?>(null)
     private var feed: TimelineFeed? = null
+    private var loadingOlder: Job? = null
     private var loadingNewer: Job? = null
 
     /** Whether [loadOlder] has found nothing older. The first messages may have expired. */
@@ -51,29 +59,54 @@ class TimelineModel(private val client: Client, conversation: String, scope: Cor
 
     val hasOlder: StateFlow<Boolean> = mutableHasOlder.asStateFlow()
 
-    /** True if [loadOlder] has pushed the newest items out of the list, which holds 1,000. */
+    /** True if the list lacks the newest items, after [showUnread] or because it holds 1,000. */
     val hasNewer: StateFlow<Boolean> = mutableHasNewer.asStateFlow()
 
     val isLoadingOlder: StateFlow<Boolean> = mutableIsLoadingOlder.asStateFlow()
 
+    /** The id of the item at which [showUnread] has opened the list. Scroll to it. */
+    val firstUnread: StateFlow<String?> = mutableFirstUnread.asStateFlow()
+
+    /** True if unread messages lie above the screen. Then offer [showUnread] and [markRead]. */
+    val hasUnseen: StateFlow<Boolean> = mutableHasUnseen.asStateFlow()
+
     init {
-        follow { holder.use(::followItems) }.invokeOnCompletion { feed = null }
+        follow { holder.use { chat -> start.collectLatest { followItems(chat, it) } } }
         follow { holder.use(::followTyping) }
         follow { holder.use(::followSummary) }
-        follow { holder.use(::followLost) }
+        follow { holder.use(::followSeen) }
+    }
+
+    /** Opens the list at the first unread message, or else at its end. Call it at the start. */
+    fun showUnread() {
+        start.value = Start(isAtUnread = true)
+    }
+
+    /** Opens the list at its end. The messages that this skips stay unread. */
+    fun showNewest() {
+        start.value = Start(isAtUnread = false)
+    }
+
+    /**
+     * Reports the items on the screen, and whether the window has the focus. Call it when either
+     * changes. The items become read, unless the user has not seen an earlier message.
+     */
+    fun setVisible(items: List<TimelineItem>, hasFocus: Boolean) {
+        val positions = items.mapNotNull { it.position }.takeIf { hasFocus && it.isNotEmpty() }
+        seen.value = positions?.let {
+            val passed = seen.value?.takeIf { old -> it.min() in old.first..old.last + 1 }
+            (passed?.first ?: it.min())..it.max()
+        }
     }
 
     /** Adds older items. Call it whenever the top of the list is on the screen. */
     fun loadOlder() {
         if (!hasOlder.value || !mutableIsLoadingOlder.compareAndSet(expect = false, update = true)) return
-        load {
-            try {
-                isAtStart = feed?.older(PAGE) ?: false
-                updateHasOlder()
-            } finally {
-                mutableIsLoadingOlder.value = false
-            }
+        loadingOlder = load {
+            isAtStart = feed?.older(PAGE) ?: false
+            updateHasOlder()
         }
+        loadingOlder?.invokeOnCompletion { mutableIsLoadingOlder.value = false }
     }
 
     /** Adds newer items. Call it whenever the bottom of the list is on the screen. */
@@ -81,13 +114,14 @@ class TimelineModel(private val client: Client, conversation: String, scope: Cor
         if (hasNewer.value && loadingNewer?.isActive != true) loadingNewer = load { feed?.newer(PAGE) }
     }
 
-    /** Marks all items as read. Call it whenever the user sees the bottom of the list. */
+    /** Marks all items and all earlier messages as read, also those that the user has not seen. */
     fun markRead() {
         val newest = items.value.lastOrNull { it.position != null }?.id
         if (newest == null || newest == read) return
         finish {
             holder.use { it.markRead(newest) }
             read = newest
+            mutableHasUnseen.value = false
         }
     }
 
@@ -115,14 +149,6 @@ class TimelineModel(private val client: Client, conversation: String, scope: Cor
         mutableLost.value = conversation.lostMessages(0, MAX_ITEMS).asReversed()
     }
 
-    private suspend fun followLost(conversation: Conversation) = client.conversations(Filter.ANY_STANDING).use { list ->
-        list.items.map { conversation.summary()?.lost }.distinctUntilChanged().collect { count ->
-            showLost(conversation)
-            // The list reports only the changes of the conversations that it has loaded.
-            if (count != null) list.older(Int.MAX_VALUE)
-        }
-    }
-
     /** Agrees to the `unaccepted` of [readers] that the user has seen. Waiting posts are sent. */
     fun acceptReaders(accounts: List<String>) = act {
         holder.use {
@@ -138,19 +164,53 @@ class TimelineModel(private val client: Client, conversation: String, scope: Cor
     }
 
     /** The readers can change without a new item, such as by a verification. */
-    private suspend fun followSummary(conversation: Conversation) =
-        client.conversations(Filter.ANY_STANDING).use { list -> list.items.collect { showSummary(conversation) } }
-
-    private suspend fun followItems(conversation: Conversation) = conversation.timeline(PAGE).use { opened ->
-        feed = opened
-        opened.items { mutableHasNewer.value = !it.isNewest }.collect {
+    private suspend fun followSummary(conversation: Conversation) {
+        var shown: Long? = null
+        client.followSummary(conversation) {
             showSummary(conversation)
-            // `Client.useCode` replaces notices with the history, and the list begins anew.
-            val first = items.value.firstOrNull()?.id
-            if (items.value.any { old -> old.notice != null } && it.none { new -> new.id == first }) isAtStart = false
-            updateHasOlder(it)
-            mutableItems.value = it
+            val count = conversation.summary()?.lost
+            if (count != shown) showLost(conversation)
+            shown = count
         }
+    }
+
+    private suspend fun followSeen(conversation: Conversation) {
+        var marked: LongRange? = null
+        // A message on the screen may be decrypted later.
+        seen.combine(items) { range, _ -> range }.collect {
+            if (it == null || (it == marked && !hasUnseen.value)) return@collect
+            mutableHasUnseen.value = !conversation.markSeen(it.first, it.last)
+            marked = it
+        }
+    }
+
+    private suspend fun followItems(conversation: Conversation, start: Start) {
+        mutableFirstUnread.value = null
+        isAtStart = false
+        val opened = if (start.isAtUnread) conversation.unreadTimeline(items = PAGE) else conversation.timeline(PAGE)
+        val read = conversation.summary()?.takeIf { start.isAtUnread && it.unread > 0 }?.read
+        feed = opened
+        try {
+            opened.items { mutableHasNewer.value = !it.isNewest }.collect { all ->
+                showSummary(conversation)
+                showItems(all)
+                if (read != null && firstUnread.value == null) {
+                    mutableFirstUnread.value = all.find { !it.isMine && (it.position ?: 0) > read }?.id
+                }
+            }
+        } finally {
+            feed = null
+            listOfNotNull(loadingOlder, loadingNewer).forEach { it.cancel() }
+            opened.close()
+        }
+    }
+
+    private fun showItems(new: List<TimelineItem>) {
+        // `Client.useCode` replaces notices with the history, and the list begins anew.
+        val first = items.value.firstOrNull()?.id
+        if (items.value.any { it.notice != null } && new.none { it.id == first }) isAtStart = false
+        updateHasOlder(new)
+        mutableItems.value = new
     }
 
     private fun updateHasOlder(shown: List<TimelineItem> = items.value) {

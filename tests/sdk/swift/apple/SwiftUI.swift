@@ -56,6 +56,16 @@ public struct State<Value> {
     public var projectedValue: Binding<Value> { Binding() }
 }
 
+public struct EnvironmentValues {
+    public var scenePhase: ScenePhase
+}
+
+@propertyWrapper
+public struct Environment<Value> {
+    public init(_ keyPath: KeyPath<EnvironmentValues, Value>) {}
+    public var wrappedValue: Value { fatalError("only a type") }
+}
+
 @dynamicMemberLookup
 public struct Binding<Value> {
     public subscript<Part>(dynamicMember path: WritableKeyPath<Value, Part>) -> Binding<Part> { Binding<Part>() }
@@ -64,7 +74,8 @@ public struct Binding<Value> {
 public enum Color { case red, secondary }
 public enum Font { case caption }
 public enum Alignment { case leading, trailing }
-public enum UnitPoint { case bottom }
+public enum UnitPoint { case top, bottom }
+public enum ScenePhase { case active, inactive, background }
 public enum TextInputAutocapitalization { case never }
 public typealias Action = @MainActor () -> Void
 
@@ -88,6 +99,10 @@ public typealias Action = @MainActor () -> Void
 extension View {
     public func task(@_inheritActorContext _ action: @escaping @Sendable () async -> Void) -> some View { self }
     public func onAppear(perform action: (() -> Void)? = nil) -> some View { self }
+    public func onDisappear(perform action: (() -> Void)? = nil) -> some View { self }
+    public func searchable(text: Binding<String>) -> some View { self }
+    public func scrollTargetLayout() -> some View { self }
+    public func scrollPosition(id: Binding<(some Hashable)?>, anchor: UnitPoint? = nil) -> some View { self }
     public func onSubmit(_ action: @escaping () -> Void) -> some View { self }
     public func onChange(of value: some Equatable, _ action: @escaping () -> Void) -> some View { self }
     public func navigationDestination<Id: Hashable>(for data: Id.Type, @ViewBuilder destination: @escaping (Id) -> some View) -> some View { self }

@@ -40,6 +40,12 @@ func models(server: String) async throws {
     let atBen = try await ben.createDirect(handle: "ann")
     try await write(as: ann, to: atBen)
     try await scroll(as: ann, with: atBen, list: list)
+    try await read(as: ann, from: atBen)
+    try await writeInTwoWindows(as: ann, to: atBen)
+    for (query, found) in [("nobody", []), ("BE", [id])] {
+        list.query = query
+        try await until { list.items.map(\.id) == found }
+    }
 
     // Another device logs this one out.
     session.asksBeforeLoss = true
@@ -147,4 +153,57 @@ private func scroll(as ann: Client, with atBen: Conversation, list: Conversation
     following.cancel()
     await following.value
     expect(timeline.error, nil)
+}
+
+/// Of many unread messages, only those become read that were on a screen with the focus.
+@MainActor
+private func read(as ann: Client, from atBen: Conversation) async throws {
+    for number in 201...350 { try await atBen.send(text: "\(number)") }
+    let chat = try await ann.conversation(id: atBen.id())
+    try await until { try chat.summary()?.unread == 150 }
+    let timeline = TimelineModel(client: ann, conversationId: try atBen.id())
+    func show(_ numbers: ClosedRange<Int>, hasFocus: Bool = true) async throws {
+        try await until { Set(timeline.items.texts).isSuperset(of: numbers.map(String.init)) }
+        timeline.setVisible(timeline.items.filter { numbers.contains(Int($0.text) ?? 0) }, hasFocus: hasFocus)
+        await Task.yield()
+    }
+    timeline.showUnread()
+    let following = Task { await timeline.run() }
+    try await show(201...220, hasFocus: false)
+    try await show(201...210)
+    try await until { try chat.summary()?.unread == 140 }
+    timeline.showNewest()
+    try await show(341...350)
+    try await until { timeline.hasUnseen }
+    expect(try chat.summary()?.unread, 140)
+    timeline.showUnread()
+    try await until { timeline.items.first { $0.id == timeline.firstUnread }?.text == "211" }
+    try await show(211...220)
+    try await until { try chat.summary()?.unread == 130 && !timeline.hasUnseen }
+    following.cancel()
+    await following.value
+    expect(timeline.error, nil)
+}
+
+/// A second window gets the reply and the edit of the first, and a sent draft leaves both.
+@MainActor
+private func writeInTwoWindows(as ann: Client, to atBen: Conversation) async throws {
+    let id = try atBen.id()
+    let chat = try await ann.conversation(id: id)
+    try await chat.send(text: "mine").posted()
+    let mine = try await chat.items().last!
+    let (one, other) = (ComposerModel(client: ann, conversationId: id), ComposerModel(client: ann, conversationId: id))
+    await one.run()
+    one.text = "an answer"
+    one.reply(to: mine)
+    one.edit(mine)
+    one.text = "mine, edited"
+    await other.run()
+    try await until { other.text == "mine, edited" }
+    other.send()
+    try await until { [one, other].allSatisfy { $0.text == "an answer" && $0.mode != .new } }
+    other.send()
+    try await until { one.text.isEmpty && one.mode == .new }
+    try await until { try await atBen.items().texts.suffix(2) == ["mine, edited", "an answer"] }
+    expect(try await atBen.items().last?.replyTo, mine.position)
 }

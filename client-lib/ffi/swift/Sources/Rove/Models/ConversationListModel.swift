@@ -8,13 +8,23 @@ public final class ConversationListModel: ScreenModel {
     public private(set) var items: [ConversationSummary] = []
     /// False until the first list has arrived from the store. Show no "empty" hint before.
     public private(set) var isLoaded = false
+    /// Shows only the matches among all conversations, by title or name. An empty text shows all.
+    public var query = "" {
+        didSet {
+            guard query != oldValue else { return }
+            searches += 1
+            feed?.close()
+            feed = nil
+        }
+    }
 
-    /// The size of a page of conversations. It equals the first page of the feed.
+    /// The size of a page of conversations.
     private static let page: Int32 = 100
 
     private let client: Client
     private let filter: Filter?
     @ObservationIgnored private var feed: ConversationFeed?
+    @ObservationIgnored private var searches = 0
 
     public init(client: Client, filter: Filter? = nil) {
         self.client = client
@@ -24,19 +34,25 @@ public final class ConversationListModel: ScreenModel {
     /// Keeps the list up to date, until the task is cancelled or the client is closed.
     public func run() async {
         await attempt {
-            let feed = try client.conversations(filter: filter)
-            self.feed = feed
-            defer {
-                feed.close()
-                if self.feed === feed { self.feed = nil }
-            }
-            // After a return to the screen, the list is as long as it was.
-            let more = Int32(items.count) - Self.page
-            if more > 0 { try await feed.older(items: more) }
-            for try await list in feed {
-                items = list
-                isLoaded = true
-            }
+            var search: Int
+            repeat {
+                search = searches
+                try await followItems()
+            } while search != searches && !Task.isCancelled
+        }
+    }
+
+    private func followItems() async throws {
+        // After a return to the screen, the list is as long as it was.
+        let feed = try client.findConversations(text: query, filter: filter, limit: max(Self.page, Int32(items.count)))
+        self.feed = feed
+        defer {
+            feed.close()
+            if self.feed === feed { self.feed = nil }
+        }
+        for try await list in feed {
+            items = list
+            isLoaded = true
         }
     }
 

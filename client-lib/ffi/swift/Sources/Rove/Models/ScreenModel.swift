@@ -32,6 +32,13 @@ public class ScreenModel {
     }
 }
 
+extension Client {
+    /// Returns a feed that reports each change of one conversation, wherever it is in the list.
+    func changes(of id: String) throws -> ConversationFeed {
+        try findConversations(text: "", filter: .anyStanding, ids: [id])
+    }
+}
+
 extension RoveError {
     /// Converts the error of a call. Only a panic of the library has another type.
     init(_ error: any Error) {

@@ -17,8 +17,12 @@ public final class TimelineModel: ScreenModel {
     /// False once `loadOlder` has reached the start of the conversation.
     public private(set) var hasOlder = true
     public private(set) var isLoadingOlder = false
-    /// True if `loadOlder` has pushed the newest items out of the list, which holds 1,000.
+    /// True if the list lacks the newest items, after `showUnread` or because it holds 1,000.
     public private(set) var hasNewer = false
+    /// The id of the item at which `showUnread` has opened the list. Scroll to it.
+    public private(set) var firstUnread: String?
+    /// True if unread messages lie above the screen. Then offer `showUnread` and `markRead`.
+    public private(set) var hasUnseen = false
 
     /// A few screens of messages.
     private static let page: Int32 = 50
@@ -26,6 +30,11 @@ public final class TimelineModel: ScreenModel {
     private let client: Client
     private let id: String
     @ObservationIgnored private var feed: TimelineFeed?
+    /// The place at which the list opens, and the number of that request.
+    @ObservationIgnored private var start = (isAtUnread: false, number: 0)
+    /// The positions through which the user has scrolled without a jump.
+    @ObservationIgnored private var seen: ClosedRange<Int64>?
+    @ObservationIgnored private var isMarking = false
 
     public init(client: Client, conversationId: String) {
         self.client = client
@@ -38,11 +47,49 @@ public final class TimelineModel: ScreenModel {
             let chat = try await client.conversation(id: id)
             async let people: Void = followPeople(of: chat)
             async let summary: Void = followSummary(of: chat)
-            async let kept: Void = followLost(of: chat)
-            try await followItems(of: chat)
-            try await kept
+            var number: Int
+            repeat {
+                number = start.number
+                try await followItems(of: chat)
+            } while number != start.number && !Task.isCancelled
             try await people
             try await summary
+        }
+    }
+
+    /// Opens the list at the first unread message, or else at its end. Call it before `run`.
+    public func showUnread() { reopen(atUnread: true) }
+
+    /// Opens the list at its end. The messages that this skips stay unread.
+    public func showNewest() { reopen(atUnread: false) }
+
+    private func reopen(atUnread: Bool) {
+        start = (atUnread, start.number + 1)
+        feed?.close()
+        feed = nil
+    }
+
+    /// Reports the items on the screen, and whether the scene is active. Call it when either
+    /// changes. The items become read, unless the user has not seen an earlier message.
+    public func setVisible(_ items: [TimelineItem], hasFocus: Bool) {
+        let (positions, old) = (items.compactMap(\.position), seen)
+        guard hasFocus, var first = positions.min(), let last = positions.max() else { return seen = nil }
+        if let old, old.contains(first - 1) { first = old.lowerBound }
+        seen = first...last
+        if seen != old { markSeen() }
+    }
+
+    private func markSeen() {
+        guard !isMarking else { return }
+        isMarking = true
+        act {
+            defer { self.isMarking = false }
+            var marked: ClosedRange<Int64>?
+            while let seen = self.seen, seen != marked {
+                let chat = try await self.client.conversation(id: self.id)
+                self.hasUnseen = try await !chat.markSeen(first: seen.lowerBound, last: seen.upperBound)
+                marked = seen
+            }
         }
     }
 
@@ -52,7 +99,7 @@ public final class TimelineModel: ScreenModel {
         isLoadingOlder = true
         act {
             defer { self.isLoadingOlder = false }
-            self.hasOlder = try await !feed.older(items: Self.page)
+            try await self.extend(feed) { try await !feed.older(items: Self.page) }
         }
     }
 
@@ -60,14 +107,27 @@ public final class TimelineModel: ScreenModel {
     public func loadNewer() {
         guard let feed, hasNewer else { return }
         act {
-            try await feed.newer(items: Self.page)
-            self.hasOlder = true
+            try await self.extend(feed) {
+                try await feed.newer(items: Self.page)
+                return true
+            }
         }
     }
 
-    /// Marks all items of the list as read. Call it while the user sees the last row.
+    /// Runs `load`, which returns `hasOlder`. Its outcome does not count once the feed is replaced.
+    private func extend(_ feed: TimelineFeed, by load: @MainActor () async throws -> Bool) async throws {
+        do {
+            let hasOlder = try await load()
+            if self.feed === feed { self.hasOlder = hasOlder }
+        } catch {
+            if self.feed === feed { throw error }
+        }
+    }
+
+    /// Marks all items and all earlier messages as read, also those that the user has not seen.
     public func markRead() {
         guard let last = items.last(where: { $0.position != nil }) else { return }
+        hasUnseen = false
         change { try await $0.markRead(item: last.id) }
     }
 
@@ -104,19 +164,6 @@ public final class TimelineModel: ScreenModel {
         lost = try chat.lostMessages(skip: 0, limit: 1_000).reversed()
     }
 
-    private func followLost(of chat: Conversation) async throws {
-        var shown: Int64 = -1
-        let list = try client.conversations(filter: .anyStanding)
-        defer { list.close() }
-        for try await _ in list {
-            guard let summary = try? chat.summary(), summary.lost ?? 0 != shown else { continue }
-            shown = summary.lost ?? 0
-            try showLost(of: chat)
-            // The list reports only the changes of the conversations that it has loaded.
-            if shown > 0 { try await list.older(items: .max) }
-        }
-    }
-
     /// Agrees to the `unaccepted` of `readers` that the user has seen. Waiting posts are sent.
     public func acceptReaders(_ accounts: [String]) {
         change {
@@ -131,7 +178,11 @@ public final class TimelineModel: ScreenModel {
 
     private func followItems(of chat: Conversation) async throws {
         // After a return to the screen, the list is as long as it was.
-        let feed = try await chat.timeline(items: max(Self.page, Int32(items.count)))
+        let (start, count) = (start, max(Self.page, Int32(items.count)))
+        firstUnread = nil
+        let feed = try await start.isAtUnread ? chat.unreadTimeline(items: count) : chat.timeline(items: count)
+        guard start == self.start else { return feed.close() }
+        let read = try chat.summary().flatMap { start.isAtUnread && $0.unread > 0 ? $0.read : nil }
         self.feed = feed
         hasOlder = true
         defer {
@@ -146,6 +197,9 @@ public final class TimelineModel: ScreenModel {
             let first = items.first?.id
             if items.contains(where: { $0.notice != nil }), !list.contains(where: { $0.id == first }) { hasOlder = true }
             (items, hasNewer, received) = (list, !next.isNewest, next.number)
+            if let read, firstUnread == nil { firstUnread = list.first { !$0.isMine && $0.position ?? 0 > read }?.id }
+            // A message on the screen may be decrypted later.
+            if hasUnseen { markSeen() }
             showSummary(of: chat)
         }
     }
@@ -165,7 +219,13 @@ public final class TimelineModel: ScreenModel {
 
     /// The readers can change without a new item, such as by a verification.
     private func followSummary(of chat: Conversation) async throws {
-        for try await _ in try client.conversations(filter: .anyStanding) { showSummary(of: chat) }
+        var shown: Int64? = -1
+        for try await _ in try client.changes(of: id) {
+            showSummary(of: chat)
+            guard let summary = try? chat.summary(), summary.lost != shown else { continue }
+            shown = summary.lost
+            try showLost(of: chat)
+        }
     }
 
     private func showSummary(of chat: Conversation) {

@@ -67,7 +67,7 @@ class AppView(context: Context, private val session: SessionModel, scope: Corout
     private fun Views.conversations(client: Client): View {
         val model = ConversationListModel(client, scope)
         val list = list(model.items, ::describe, onBottom = model::loadMore) { conversation.value = it.id }
-        val handle = field("Handle of a friend", InputType.TYPE_TEXT_FLAG_NO_SUGGESTIONS)
+        val handle = field("Search, or the handle of a friend", InputType.TYPE_TEXT_FLAG_NO_SUGGESTIONS, model::search)
         val write = button("Write") { model.createDirect("${handle.text}") { conversation.value = it } }
         return column(row(handle, write), errors(model), list, errors(session), button("Log out", session::logOut))
     }

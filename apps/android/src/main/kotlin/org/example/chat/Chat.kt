@@ -1,9 +1,7 @@
 package org.example.chat
 
 import android.app.AlertDialog
-import android.text.Editable
 import android.text.InputType
-import android.text.TextWatcher
 import android.view.View
 import android.widget.ListView
 import chat.rove.Client
@@ -14,6 +12,8 @@ import chat.rove.ItemKind
 import chat.rove.Rove
 import chat.rove.TimelineItem
 import chat.rove.TimelineModel
+import kotlinx.coroutines.flow.filterNotNull
+import kotlinx.coroutines.flow.map
 
 /** The reactions that a message shows: about one line. */
 private const val REACTIONS = 8
@@ -22,20 +22,29 @@ private const val REACTIONS = 8
 fun Views.chat(client: Client, id: String): View {
     val timeline = TimelineModel(client, id, scope)
     val composer = ComposerModel(client, id, scope)
-    val onBottom = {
-        timeline.loadNewer()
-        timeline.markRead()
-    }
+    timeline.showUnread()
     val row = { item: TimelineItem -> caution(item, timeline.readers.value != null) + describe(item) }
-    val list = list(timeline.items, row, timeline::loadOlder, onBottom) { menu(it, timeline, composer) }
+    val list = list(timeline.items, row, timeline::loadOlder, timeline::loadNewer, timeline::setVisible) {
+        menu(it, timeline, composer)
+    }
     list.isStackFromBottom = true
-    list.transcriptMode = ListView.TRANSCRIPT_MODE_NORMAL
+    on(timeline.hasNewer) {
+        list.transcriptMode = if (it) ListView.TRANSCRIPT_MODE_DISABLED else ListView.TRANSCRIPT_MODE_NORMAL
+    }
+    on(timeline.firstUnread.filterNotNull()) { first ->
+        list.post { list.setSelection(timeline.items.value.indexOfFirst { it.id == first }) }
+    }
+    val jumps = column(
+        offer(timeline.hasUnseen, "First unread", timeline::showUnread),
+        offer(timeline.hasUnseen, "Mark as read", timeline::markRead),
+        offer(timeline.hasNewer, "Newest", timeline::showNewest),
+    )
     val title = label("")
     on(timeline.title) { title.text = it }
     val typing = label("")
     on(timeline.typing) { typing.text = if (it.isEmpty()) "" else "Typing: ${it.joinToString()}" }
     Rove.clearNotifications(context, id)
-    return column(title, list, typing, errors(timeline), errors(composer), composer(composer))
+    return column(title, list, jumps, typing, errors(timeline), errors(composer), composer(composer))
 }
 
 /** Returns the line above a message that another person may have written, or above a warning. */
@@ -62,11 +71,11 @@ private fun Views.menu(item: TimelineItem, timeline: TimelineModel, composer: Co
     if (item.kind != ItemKind.MESSAGE) return
     val actions = buildMap<String, () -> Unit> {
         if (item.delivery == Delivery.REFUSED) put("Send again") { timeline.retry(item) }
+        if (item.isMine) put("Edit") { composer.edit(item) }
         if (item.delivery != Delivery.POSTED) return@buildMap set("Remove") { timeline.cancel(item) }
         put("Reply") { composer.reply(item) }
         put("👍") { timeline.react(item, "👍") }
         if (item.reactions.isNotEmpty()) put("Remove my reactions") { timeline.react(item, "") }
-        if (item.isMine) put("Edit") { composer.edit(item) }
         if (item.isMine) put("Delete") { timeline.delete(item) }
     }
     val names = actions.keys.toTypedArray()
@@ -74,16 +83,8 @@ private fun Views.menu(item: TimelineItem, timeline: TimelineModel, composer: Co
 }
 
 private fun Views.composer(model: ComposerModel): View {
-    val field = field("Message", InputType.TYPE_TEXT_FLAG_MULTI_LINE or InputType.TYPE_TEXT_FLAG_CAP_SENTENCES)
-    field.addTextChangedListener(
-        object : TextWatcher {
-            override fun beforeTextChanged(text: CharSequence?, start: Int, count: Int, after: Int) = Unit
-
-            override fun onTextChanged(text: CharSequence?, start: Int, before: Int, count: Int) = Unit
-
-            override fun afterTextChanged(text: Editable?) = model.setText("$text")
-        },
-    )
+    val type = InputType.TYPE_TEXT_FLAG_MULTI_LINE or InputType.TYPE_TEXT_FLAG_CAP_SENTENCES
+    val field = field("Message", type, model::setText)
     on(model.text) { if (it != "${field.text}") field.text?.run { replace(0, length, it) } }
     val send = button("Send", model::send)
     on(model.canSend) { send.isEnabled = it }
@@ -92,5 +93,8 @@ private fun Views.composer(model: ComposerModel): View {
         cancel.visibility = if (it == ComposerMode.New) View.GONE else View.VISIBLE
         cancel.text = if (it is ComposerMode.Edit) "Cancel the edit" else "Cancel the reply"
     }
-    return column(cancel, row(field, send))
+    val refused = offer(model.refusedEdits.map { it.isNotEmpty() }, "An edit was refused. Get its text") {
+        model.refusedEdits.value.forEach(model::recover)
+    }
+    return column(refused, cancel, row(field, send))
 }

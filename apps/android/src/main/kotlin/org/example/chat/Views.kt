@@ -2,10 +2,13 @@ package org.example.chat
 
 import android.content.Context
 import android.graphics.Color
+import android.text.Editable
 import android.text.InputType
+import android.text.TextWatcher
 import android.view.View
 import android.view.ViewGroup.LayoutParams.MATCH_PARENT
 import android.view.ViewGroup.LayoutParams.WRAP_CONTENT
+import android.view.ViewTreeObserver.OnWindowFocusChangeListener
 import android.widget.AbsListView
 import android.widget.ArrayAdapter
 import android.widget.Button
@@ -16,25 +19,40 @@ import android.widget.TextView
 import chat.rove.ScreenModel
 import chat.rove.reason
 import kotlinx.coroutines.CoroutineScope
+import kotlinx.coroutines.flow.Flow
 import kotlinx.coroutines.flow.StateFlow
 import kotlinx.coroutines.launch
 
 /** Makes the plain views of one screen. They follow their models until `scope` ends. */
 class Views(val context: Context, val scope: CoroutineScope) {
-    fun <T> on(state: StateFlow<T>, show: (T) -> Unit) {
+    fun <T> on(state: Flow<T>, show: (T) -> Unit) {
         scope.launch { state.collect { show(it) } }
     }
 
     fun label(text: String) = TextView(context).also { it.text = text }
 
-    fun field(hint: String, type: Int) = EditText(context).also {
+    fun field(hint: String, type: Int, onChange: (String) -> Unit = {}) = EditText(context).also {
         it.hint = hint
         it.inputType = InputType.TYPE_CLASS_TEXT or type
+        it.addTextChangedListener(
+            object : TextWatcher {
+                override fun beforeTextChanged(text: CharSequence?, start: Int, count: Int, after: Int) = Unit
+
+                override fun onTextChanged(text: CharSequence?, start: Int, before: Int, count: Int) = Unit
+
+                override fun afterTextChanged(text: Editable?) = onChange("$text")
+            },
+        )
     }
 
     fun button(text: String, onClick: () -> Unit) = Button(context).also {
         it.text = text
         it.setOnClickListener { onClick() }
+    }
+
+    /** Returns a button that is shown only while `isShown` is true. */
+    fun offer(isShown: Flow<Boolean>, text: String, onClick: () -> Unit) = button(text, onClick).apply {
+        on(isShown) { visibility = if (it) View.VISIBLE else View.GONE }
     }
 
     fun errors(model: ScreenModel) = label("").apply {
@@ -66,6 +84,7 @@ class Views(val context: Context, val scope: CoroutineScope) {
         describe: (T) -> String,
         onTop: () -> Unit = {},
         onBottom: () -> Unit,
+        onVisible: (rows: List<T>, hasFocus: Boolean) -> Unit = { _, _ -> },
         onClick: (T) -> Unit,
     ) = ListView(context).apply {
         var shown = emptyList<T>()
@@ -79,6 +98,17 @@ class Views(val context: Context, val scope: CoroutineScope) {
             rows.addAll(next.map(describe))
             if (isStackFromBottom && added > 0) setSelection(firstVisiblePosition + added)
         }
+        fun report() = onVisible(shown.drop(firstVisiblePosition).take(childCount), hasWindowFocus())
+        val onFocus = OnWindowFocusChangeListener { report() }
+        addOnAttachStateChangeListener(
+            object : View.OnAttachStateChangeListener {
+                override fun onViewAttachedToWindow(view: View) =
+                    viewTreeObserver.addOnWindowFocusChangeListener(onFocus)
+
+                override fun onViewDetachedFromWindow(view: View) =
+                    viewTreeObserver.removeOnWindowFocusChangeListener(onFocus)
+            },
+        )
         setOnItemClickListener { _, _, index, _ -> onClick(shown[index]) }
         setOnScrollListener(
             object : AbsListView.OnScrollListener {
@@ -86,6 +116,7 @@ class Views(val context: Context, val scope: CoroutineScope) {
 
                 override fun onScroll(view: AbsListView?, first: Int, count: Int, total: Int) {
                     if (count == 0 || windowVisibility != View.VISIBLE) return
+                    report()
                     if (first == 0) onTop()
                     if (first + count == total) onBottom()
                 }
