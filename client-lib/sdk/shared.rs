@@ -1,9 +1,13 @@
 // The names that the expressions of the definitions can use. Both shells include this file.
 
 pub(crate) use rove_client_core::archive::{HistoryProgress, HistoryStep, HistorySummary, RecoveryStatus};
-pub(crate) use rove_client_core::client::{Command, Filter, ItemChange, PasswordChange, Proof, Shows, TraceEntry};
+pub(crate) use rove_client_core::client::ConversationQuery;
+pub(crate) use rove_client_core::client::{
+    Command, Filter, ItemChange, LogInMethods, PasswordChange, Proof, Shows, TraceEntry,
+};
 pub(crate) use rove_client_core::compose::PostOptions;
 pub(crate) use rove_client_core::consent::{Report, Standing};
+pub(crate) use rove_client_core::drafts::{DraftSubject, RefusedEdit, SavedDraft};
 pub(crate) use rove_client_core::encryption::{EncryptionNotice, EncryptionStatus, KeyWarning, Readers, SafetyNumber};
 pub(crate) use rove_client_core::error::Error;
 pub(crate) use rove_client_core::feed::timeline::{End, LINES};
@@ -15,7 +19,7 @@ pub(crate) use rove_client_core::outbox::Cancel;
 pub(crate) use rove_client_core::people::{FoundPeople, FoundPerson, PeopleOptions};
 pub(crate) use rove_client_core::preference::Flag;
 pub(crate) use rove_client_core::push::{PushRegistration, PushTarget};
-pub(crate) use rove_client_core::search::{Found, Part, Partial, SearchQuery, SearchResults, Wanted};
+pub(crate) use rove_client_core::search::{Found, Part, Partial, SearchQuery, SearchResults, TypedSearch, Wanted};
 pub(crate) use rove_client_core::settings::{History, SettingChange};
 pub(crate) use rove_client_core::threads::FollowedThread;
 pub(crate) use rove_client_core::timeline::{Content, Delivery, ItemId, Protection, Replies, TimelineItem};
@@ -98,6 +102,26 @@ type HistoryOptions =
 pub(crate) fn search_query(text: &str, options: HistoryOptions) -> SearchQuery {
     let mut it = SearchQuery::new(text);
     (it.conversation, it.author, it.from_ms, it.until_ms, it.files, it.local, it.limit, it.after) = options;
+    it
+}
+
+/// The fields of a `ConversationQuery` after its text.
+type Conditions = (Filter, Option<Vec<ConversationId>>, bool, bool, String, usize);
+
+pub(crate) fn conversation_query(text: &str, conditions: Conditions) -> ConversationQuery {
+    let mut it = ConversationQuery::new(text);
+    (it.filter, it.ids, it.mentions, it.writable, it.notes_title, it.limit) = conditions;
+    it
+}
+
+pub(crate) fn saved_draft(
+    thread: Option<Seq>,
+    (text, verbatim, reply): (&str, bool, Option<DraftSubject>),
+    (edit, edit_text): (Option<DraftSubject>, Option<&str>),
+) -> SavedDraft {
+    let mut it = SavedDraft::new(thread);
+    (it.text, it.verbatim, it.reply) = (text.to_owned(), verbatim, reply);
+    (it.edit, it.edit_text) = (edit, edit_text.map(str::to_owned));
     it
 }
 

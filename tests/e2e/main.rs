@@ -67,6 +67,7 @@ mod spec;
 mod spellings;
 mod stale;
 mod strangers;
+mod terminal;
 mod timeline;
 mod trace;
 mod upgrade;

@@ -22,6 +22,7 @@
 //! | [`lifecycle`] | when the client of a phone app runs, and when it pauses |
 //! | [`timeline`], [`unread`] | the messages that a user sees, and the number of unread ones |
 //! | [`compose`], [`push`] | the arguments of calls, as posts and requests |
+//! | [`drafts`] | unfinished writing, and how the changes of several windows merge |
 //! | [`encryption`] | the keys of a device, and what it commits, seals and opens |
 //! | [`archive`] | the codes, vaults and archives that bring the history to a new device |
 //! | [`lost`] | the encrypted messages that a device keeps after the server has lost them |
@@ -48,6 +49,7 @@ pub mod compose;
 pub mod consent;
 mod data;
 pub mod download;
+pub mod drafts;
 pub mod encryption;
 pub mod erasure;
 pub mod error;

@@ -12,7 +12,7 @@ use crate::options::Options;
 use crate::runtime::{run, wait};
 use crate::slot::Slot;
 use crate::types::app::{ConnectionState, Filter, History, Presence};
-use crate::types::{AccountId, ConversationId, PresenceMap, Show, take};
+use crate::types::{AccountId, ConversationId, PresenceMap, Show, conversation_query, take};
 
 /// One device of one account, with its store and its connection.
 ///
@@ -192,6 +192,29 @@ impl Client {
         Ok(ConversationFeed::new(client.conversations(filter), client, ()))
     }
 
+    /// Returns the matches among all conversations as a feed, which starts with `limit` of them.
+    /// Each word of the text must occur in the title, or in the other account's name or handle.
+    ///
+    /// `ids` selects only these conversations, `mentions` those with unread mentions or threads,
+    /// and `writable` those in which the account can post. The text finds the account's notes by
+    /// the title that the app names.
+    #[uniffi::method(default(filter = None, ids = None, mentions = false, writable = false, notes_title = "", limit = 100))]
+    #[allow(clippy::too_many_arguments, reason = "apps name the optional ones")]
+    pub fn find_conversations(
+        &self,
+        text: String,
+        filter: Option<Filter>,
+        ids: Option<Vec<String>>,
+        mentions: bool,
+        writable: bool,
+        notes_title: String,
+        limit: i32,
+    ) -> Result<Arc<ConversationFeed>, RoveError> {
+        let (client, filter) = (self.get()?, take(&filter.unwrap_or(Filter::All))?);
+        let query = conversation_query(&text, (filter, take(&ids)?, mentions, writable, notes_title, take(&limit)?));
+        Ok(ConversationFeed::new(client.find_conversations(query), client, ()))
+    }
+
     /// Returns a feed with one item: what is unread in all conversations, however many there are.
     pub fn total_unread(&self) -> Result<Arc<UnreadFeed>, RoveError> {
         let client = self.get()?;
@@ -253,6 +276,13 @@ impl Client {
     /// at once.
     pub fn set_foreground(&self, foreground: bool) -> Result<(), RoveError> {
         self.get()?.set_foreground(foreground);
+        Ok(())
+    }
+
+    /// Sets whether the app needs its messages at once while it is off the screen, as on a desktop.
+    /// The client then keeps sending heartbeats. Presence and pushes do not change.
+    pub fn set_listening(&self, listening: bool) -> Result<(), RoveError> {
+        self.get()?.set_listening(listening);
         Ok(())
     }
 

@@ -18,6 +18,8 @@ export interface Calls {
   "search": { args: T.SearchOptions & { text: string }; result: T.FoundMessage[] };
   "searchHistory": { args: T.HistorySearchOptions & { text: string }; result: T.SearchResults };
   "searchDiscloses": { args: { conversation?: string }; result: boolean };
+  "parseSearch": { args: { line: string }; result: T.TypedSearch };
+  "findAuthor": { args: { name: string; local?: boolean }; result: string | undefined };
   "findAccounts": { args: { handles: readonly string[] }; result: T.Account[] };
   "findPeople": { args: T.PeopleOptions & { text: string }; result: T.FoundPeople };
   "accountInfo": { args: { account: string }; result: T.Account };
@@ -39,6 +41,10 @@ export interface Calls {
   "unregisterPush": { args: Record<never, never>; result: void };
   "changePassword": { args: { logOutOthers?: boolean } & { password: string; newPassword: string }; result: void };
   "recoveryCodes": { args: { password: string }; result: string[] };
+  "logInMethods": { args: Record<never, never>; result: T.LogInMethods };
+  "linkIdentity": { args: { password: string; idToken: string }; result: void };
+  "unlinkIdentity": { args: { password: string }; result: void };
+  "updateDraft": { args: T.SavedDraft & { conversation: string; base?: T.SavedDraft }; result: T.SavedDraft };
   "exportAccount": { args: { after?: string }; result: T.ExportPage };
   "encryptionStatus": { args: Record<never, never>; result: T.EncryptionStatus };
   "enableEncryption": { args: Record<never, never>; result: void };
@@ -71,6 +77,7 @@ export interface Calls {
   "positionAt": { args: { timeMs: number } & { conversation: string }; result: number };
   "cancel": { args: { item: string } & { conversation: string }; result: T.Cancelled };
   "markRead": { args: { item: string } & { conversation: string }; result: void };
+  "markSeen": { args: { first: number; last: number; thread?: number } & { conversation: string }; result: boolean };
   "readBy": { args: { item: string } & { conversation: string }; result: string[] };
   "draft": { args: { conversation: string }; result: string };
   "saveDraft": { args: { text: string } & { conversation: string }; result: void };
@@ -109,6 +116,7 @@ export interface Calls {
   "shell.hasKeys": { args: Record<never, never>; result: boolean };
   "synced": { args: Record<never, never>; result: void };
   "networkChanged": { args: Record<never, never>; result: void };
+  "checkPath": { args: Record<never, never>; result: void };
   "setTyping": { args: { conversation: string; isTyping: boolean }; result: void };
   "spans": { args: { text: string; formatted: boolean }; result: T.TextSpan[] };
   "conversation": { args: { conversation: string }; result: string };
@@ -127,6 +135,7 @@ export interface Calls {
   "posted": { args: { conversation: string; item: string; isMessage: boolean }; result: number };
   /** A tab numbers its handles itself. */
   "foreground": { args: { handle: number }; result: void };
+  "listening": { args: { handle: number }; result: void };
   "hold": { args: { handle: number; conversation: string }; result: void };
   "release": { args: { handle: number }; result: void };
   /** The calls of a feed also have `shows`, a name of `Feeds`, and the arguments of that feed. */
@@ -150,9 +159,11 @@ export interface Calls {
 }
 
 export interface Feeds {
-  "conversations": { args: { filter: T.Filter; items: number }; result: T.ConversationSummary };
+  "conversations": { args: { filter: T.Filter; items: number; text?: string; ids?: readonly string[]; mentions?: boolean; writable?: boolean; notesTitle?: string }; result: T.ConversationSummary };
   "timeline": { args: { conversation: string; position?: number; items: number }; result: T.TimelineItem };
   "thread": { args: { conversation: string; position: number }; result: T.TimelineItem };
+  /** A feed that a new engine opens again has the `position` that it showed. */
+  "unread": { args: { conversation: string; thread?: number; position?: number; items: number }; result: T.TimelineItem };
   "people": { args: { conversation: string }; result: T.Person };
   /** Each change replaces the list by the signals that have arrived since the last one. */
   "signals": { args: { conversation: string }; result: T.Signal };

@@ -11,6 +11,22 @@ import { type Options, openPort } from "./open.ts";
 import type { ArgsOf } from "./port.ts";
 import type * as T from "./types.ts";
 
+/** Narrows `findConversations`. A conversation must meet every condition. */
+export interface ConversationOptions {
+  /** `all` by default. */
+  readonly filter?: T.Filter;
+  /** Only these conversations, such as those of some search results. */
+  readonly ids?: readonly string[];
+  /** Only conversations with unread mentions or threads. */
+  readonly mentions?: boolean;
+  /** Only conversations in which the account can post without accepting a request. */
+  readonly writable?: boolean;
+  /** The title that the app shows for the account's notes, so that the text finds them. */
+  readonly notesTitle?: string;
+  /** The number of matches with which the feed starts: 100 by default. */
+  readonly limit?: number;
+}
+
 /** The options of a device that signs up or logs in. */
 export interface LogInOptions extends Options {
   /** The name of this device in the account's list of devices. */
@@ -37,6 +53,7 @@ export class Client {
   readonly handle: string;
   readonly #caller: Caller;
   readonly #foreground: number;
+  readonly #listening: number;
   #state: T.ConnectionState;
   /** Resolves when `#state` changes. */
   #changed!: Promise<unknown>;
@@ -48,6 +65,7 @@ export class Client {
     this.#caller = caller;
     this.#state = attached.state;
     this.#foreground = caller.newHandle();
+    this.#listening = caller.newHandle();
     this.setForeground(true);
     void this.#followState();
   }
@@ -181,6 +199,15 @@ export class Client {
   }
 
   /**
+   * Sets whether this tab needs its messages at once while it is hidden, for example to notify. The
+   * client then watches its connection as on screen. Presence and pushes do not change.
+   */
+  setListening(isListening: boolean): void {
+    if (isListening) this.#caller.hold("listening", { handle: this.#listening });
+    else this.#caller.release(this.#listening);
+  }
+
+  /**
    * Checks the connection, or connects at once. Call it if you know of a change of the network. The
    * client also uses what the browser or Node reports.
    */
@@ -192,7 +219,16 @@ export class Client {
    * Returns the conversations: favourites first, then by the newest message. It starts with 100.
    */
   conversations(filter: T.Filter = "all"): Feed<T.ConversationSummary> {
-    return new Feed(this.#caller, { shows: "conversations", filter, items: 100 });
+    return this.findConversations("", { filter });
+  }
+
+  /**
+   * Returns the matches among all conversations. Each word of the text must occur in the title, or
+   * in the other account's name or handle. It works offline, and the server does not get the text.
+   */
+  findConversations(text: string, options: ConversationOptions = {}): Feed<T.ConversationSummary> {
+    const { filter = "all", limit = 100 } = options;
+    return new Feed(this.#caller, { ...options, shows: "conversations", text, filter, items: limit });
   }
 
   /** Returns a feed with one item: what is unread in all conversations, however many there are. */
@@ -483,6 +519,23 @@ export class Client {
     return this.#caller.call("searchDiscloses", { conversation });
   }
 
+  /**
+   * Takes the filters `from:`, `in:here`, `since:`, `before:` and `has:file` out of a typed search.
+   * It fails if a filter has no value, or an unknown one.
+   */
+  async parseSearch(line: string): Promise<T.TypedSearch> {
+    return this.#caller.call("parseSearch", { line });
+  }
+
+  /**
+   * Returns the id of the account with this handle, or else of the only one with this word in its
+   * name. If `local` is set, or there is no connection within 3 s, only the accounts that this
+   * device knows are searched.
+   */
+  async findAuthor(name: string, local = false): Promise<string | undefined> {
+    return this.#caller.call("findAuthor", { name, local });
+  }
+
   /** Finds accounts by their handles. The result omits handles that no account has. */
   async findAccounts(handles: readonly string[]): Promise<T.Account[]> {
     return this.#caller.call("findAccounts", { handles });
@@ -614,6 +667,36 @@ export class Client {
    */
   async recoveryCodes(password: string): Promise<string[]> {
     return this.#caller.call("recoveryCodes", { password });
+  }
+
+  /** Asks the server whether the account has a password, and a linked identity. */
+  async logInMethods(): Promise<T.LogInMethods> {
+    return this.#caller.call("logInMethods", {});
+  }
+
+  /**
+   * Lets the identity of a new ID token log in to this account, in place of the one that was linked
+   * before. It fails with the code `forbidden` if the password is wrong, with the code
+   * `invalidArgument` if the token is not valid, and with the code `nameTaken` if the identity
+   * belongs to another account.
+   */
+  async linkIdentity(password: string, idToken: string): Promise<void> {
+    return this.#caller.call("linkIdentity", { password, idToken });
+  }
+
+  /** Removes the linked identity, as does a new password that logs out the other devices. */
+  async unlinkIdentity(password: string): Promise<void> {
+    return this.#caller.call("unlinkIdentity", { password });
+  }
+
+  /**
+   * Saves the draft of a conversation or a thread on this device, and returns the stored draft. An
+   * empty draft removes it. The summary has all drafts, up to 256 KiB.  If several windows show the
+   * draft, pass the version that this one has seen last as `base`. The changes of the others then
+   * stay.
+   */
+  async updateDraft(conversation: string, draft: T.SavedDraft, base?: T.SavedDraft): Promise<T.SavedDraft> {
+    return this.#caller.call("updateDraft", { ...draft, conversation, base });
   }
 
   /**

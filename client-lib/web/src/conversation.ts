@@ -54,6 +54,14 @@ export class Conversation {
     return this.#feed({ shows: "timeline", conversation: this.#openId(), position, items });
   }
 
+  /**
+   * Returns the timeline, or the thread with the root `thread`, around its first unread message.
+   * Without one, the feed has the last items. Report the items on the screen with `markSeen`.
+   */
+  unreadTimeline(thread?: number, items = 50): Feed<T.TimelineItem> {
+    return this.#feed({ shows: "unread", conversation: this.#openId(), thread, items });
+  }
+
   /** Returns a thread: the message at the position `root`, then its replies. */
   thread(root: number): Feed<T.TimelineItem> {
     return this.#feed({ shows: "thread", conversation: this.#openId(), position: root });
@@ -243,6 +251,16 @@ export class Conversation {
   /** Marks all messages up to this item as read. */
   async markRead(item: string): Promise<void> {
     return this.#caller.call("markRead", { item, conversation: this.#openId() });
+  }
+
+  /**
+   * Reports the first and the last position that the user sees in an open timeline, or in the
+   * thread with the root `thread`. They become read unless an unread message lies before them.
+   * Reading stops before a message that is not decrypted. Returns false if one up to `last` is
+   * left: then offer `unreadTimeline` and `markRead`.
+   */
+  async markSeen(first: number, last: number, thread?: number): Promise<boolean> {
+    return this.#caller.call("markSeen", { first, last, thread, conversation: this.#openId() });
   }
 
   /**

@@ -7,7 +7,7 @@
 import { Engine, type Host, type Store, hasEncryption } from "./engine.ts";
 import { RoveError } from "./error.ts";
 import { FileService, type FileStorage } from "./files/service.ts";
-import { type Dial, HTTP_TIMEOUT_MS, Network } from "./network.ts";
+import { type Dialer, HTTP_TIMEOUT_MS, Network } from "./network.ts";
 import type { Options } from "./open.ts";
 import type { Args } from "./port.ts";
 import type { Carrier } from "./types.ts";
@@ -18,9 +18,9 @@ export interface OpenStore extends Store {
 }
 
 /** What a platform can do on the network. */
-export interface Io {
+export interface Io extends Dialer {
   readonly carriers: readonly Carrier[];
-  readonly dial: Dial;
+  readonly isBrowser?: boolean;
   /** Makes one request without cookies, and follows no redirect. */
   http(request: Parameters<Host["http"]>[0], signal: AbortSignal): ReturnType<Host["http"]>;
 }
@@ -51,7 +51,7 @@ export async function startShell(
   options: Options,
   upgrade: Upgrade,
 ): Promise<Shell> {
-  const network = new Network(io.dial, (event) => engine.handle(event));
+  const network = new Network(io, (event) => engine.handle(event));
   const files = new FileService(module, storage, io, () => engine);
   const requests = new Set<AbortController>();
   const host: Host = {
@@ -76,7 +76,7 @@ export async function startShell(
       const message = `this platform has none of these carriers; allow ${io.carriers.join(" or ")}`;
       throw new RoveError({ kind: "invalidInput", message });
     }
-    const settings = { app: options.app, carriers, askAboutReaders: options.askAboutReaders };
+    const settings = { app: options.app, carriers, isBrowser: io.isBrowser, askAboutReaders: options.askAboutReaders };
     engine = await Engine.start(module, host, settings);
     // If the store cannot be read, the first tab learns the reason when it attaches.
     if (!hasEncryption(module) && (await engine.call("", "shell.hasKeys", {}).catch(() => false))) {

@@ -154,6 +154,14 @@ export type UnsentKind = "edit" | "deletion" | "reaction" | "draft" | "message";
  */
 export type LossReason = "noCode" | "needsCode" | "tooLarge" | "disappearing" | "loggedOut" | "failed";
 
+/** The ways in which the owner of an account logs in. */
+export interface LogInMethods {
+  /** False for an account that an ID token or a back end has created. */
+  readonly hasPassword: boolean;
+  /** Whether the owner has linked an identity of the server's OIDC issuer. */
+  readonly isLinked: boolean;
+}
+
 /** A part of everything that the server has about an account. */
 export interface ExportPage {
   /** One JSON object in each line. */
@@ -422,6 +430,44 @@ export interface ConversationSummary {
   readonly readers?: Readers;
   /** The app's data for a group. It is never encrypted. */
   readonly data?: unknown;
+  /** The drafts of the conversation and of its threads, without the empty ones. */
+  readonly drafts: readonly SavedDraft[];
+  /** The own edits that the server has refused, oldest first. */
+  readonly refusedEdits: readonly RefusedEdit[];
+}
+
+/** The content of a composer. Mentions are part of the text, as `@handle`. */
+export interface SavedDraft {
+  /** The root of the thread. The draft of the conversation itself has none. */
+  readonly thread?: number;
+  /** The text of the next new message. It waits here during an edit. */
+  readonly text: string;
+  /** True if marks such as `**bold**` must not count, because the text was pasted. */
+  readonly isVerbatim: boolean;
+  /** The message that `text` answers. */
+  readonly reply?: DraftSubject;
+  /** The own message that the user is editing. */
+  readonly edit?: DraftSubject;
+  /** The new text of `edit`, once the user has changed it. */
+  readonly editText?: string;
+}
+
+/** The message that a draft answers or edits. */
+export interface DraftSubject {
+  /** Replies and edits accept this id as long as the draft has it, also after a restart. */
+  readonly id: string;
+  /** The client sets it when the message is posted. */
+  readonly position?: number;
+}
+
+/** An edit that the server has refused. No timeline shows it. */
+export interface RefusedEdit {
+  /** The id with which `Conversation.cancel` dismisses the edit. */
+  readonly id: string;
+  /** The position of the message, unless the server has lost the message. */
+  readonly position?: number;
+  readonly text: string;
+  readonly reason: ErrorCode;
 }
 
 /** The unread counts of all conversations of the filter `all`, for a badge. */
@@ -432,6 +478,26 @@ export interface TotalUnread {
   readonly mentions: number;
   /** The conversations that have one of these, or are marked as unread. */
   readonly conversations: number;
+  /** The conversations with an unread message or mention that no mute silences. */
+  readonly unmuted: number;
+  /** The requests and invitations that wait for an answer. The other counts leave them out. */
+  readonly requests: number;
+}
+
+/** A search as the user has typed it, such as `hotel from:bob in:here since:3d has:file`. */
+export interface TypedSearch {
+  /** The words without the filters. */
+  readonly text: string;
+  /** The value of `from:`, for `Client.findAuthor`. */
+  readonly author?: string;
+  /** True after `in:here`: only the open conversation is searched. */
+  readonly here: boolean;
+  /** True after `has:file`. */
+  readonly files: boolean;
+  /** The value of `since:`. The app reads the date, because only the app has the time zone. */
+  readonly since?: string;
+  /** The value of `before:`. */
+  readonly before?: string;
 }
 
 /** Data that a member has sent to those who are online, such as a position. */

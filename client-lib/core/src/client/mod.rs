@@ -50,10 +50,10 @@ pub use crate::ids::{CallId, ConnectionId, StreamId};
 pub use crate::store::Expiring;
 use crate::store::Loaded;
 use account::Account;
-pub use account::{Credentials, IdTokenLogIn, PasswordChange, Proof};
+pub use account::{Credentials, IdTokenLogIn, LogInMethods, PasswordChange, Proof};
 use conversations::Conversations;
 use conversations::features::encryption;
-pub use conversations::{Conversation, FeedId, Filter, ItemChange, Shows};
+pub use conversations::{Conversation, ConversationQuery, FeedId, Filter, ItemChange, Shows};
 pub use event::{Action, Answer, Command, Early, Event, Note, Now, Query, Rows};
 use io::Io;
 use link::Link;
@@ -125,6 +125,12 @@ impl Client {
         Ok(client)
     }
 
+    /// Lets received events and cursors wait up to 250 ms for a common transaction. This is for a
+    /// store whose transactions are expensive. Posts, drafts, keys and erasures never wait.
+    pub fn merge_writes(&mut self) {
+        self.io.merge_writes();
+    }
+
     /// Handles an event. [`Client::poll_action`] returns the actions that follow from it.
     pub fn handle(&mut self, event: Event, now: Now) {
         let Self { io, link, account, conversations, .. } = self;
@@ -132,6 +138,7 @@ impl Client {
         link.notice_sleep(io, before);
         match event {
             Event::Command { call, command } => self.command(call, command, None),
+            Event::Dialing { connection } => link.dialing(io, connection),
             Event::Connected { connection, early } => link.connected(io, connection, early, account.row()),
             Event::HandshakeDone { connection, early_accepted } => {
                 link.handshake_done(io, connection, early_accepted, account.row());

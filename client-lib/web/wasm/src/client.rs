@@ -12,6 +12,7 @@ use rove_client_core::client::{Action, Answer, CallId, Client as Core, Command, 
 use rove_client_core::error::Error;
 use rove_client_core::files::TransferId;
 use rove_client_core::http::{HttpFailure, HttpRequest, invalid_answer, refused};
+use rove_client_core::knock::{KNOCK_MS, KnockId};
 use rove_client_core::outbox::Outcome;
 use rove_client_core::timeline::ItemId;
 use rove_client_core::types::{ConnectionState, ConversationSummary};
@@ -63,7 +64,8 @@ pub(crate) struct Client {
 
 impl Client {
     /// `number` counts the clients of the engine.
-    pub(crate) fn new(io: &Rc<Io>, number: u64, origin: Origin, core: Core) -> Rc<Self> {
+    pub(crate) fn new(io: &Rc<Io>, number: u64, origin: Origin, mut core: Core) -> Rc<Self> {
+        core.merge_writes();
         let client = Rc::new(Self {
             io: io.clone(),
             origin,
@@ -179,6 +181,8 @@ impl Client {
         let (connection, stream) = (|| id("connection").map(ConnectionId), || id("stream").map(StreamId));
         let code = input.field("code").to().map(ErrorCode);
         self.handle(match input.get("type")? {
+            "dialing" => Event::Dialing { connection: connection()? },
+            "knocked" => Event::KnockAnswered { id: KnockId(id("knock")?), node: input.get("node")? },
             "connected" => Event::Connected { connection: connection()?, early: None },
             "lost" => Event::ConnectionLost {
                 connection: connection()?,
@@ -262,8 +266,11 @@ impl Client {
                 self.changed();
             }
             Action::Updated(_) | Action::ListUpdated | Action::PresenceUpdated => self.changed(),
-            // A browser cannot knock.
-            Action::Knock { .. } | Action::Note(_) => {}
+            Action::Knock { id, node, .. } => {
+                let (id, url) = (base + id.0, self.origin.of(&node));
+                return Some(record! { "type": "knock", "knock": id, "node": node, "origin": url, "waitMs": KNOCK_MS });
+            }
+            Action::Note(_) => {}
         }
         None
     }
