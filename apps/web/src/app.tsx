@@ -36,6 +36,7 @@ export function App() {
         </main>
       )}
       {phase.value === "loggedOut" && <Entry />}
+      {phase.value === "loggedIn" && <Later isOptional show={({ PlayerBar }) => <PlayerBar />} />}
       {phase.value === "loggedIn" && <Workspace />}
       <Overlays />
       <Notices />
@@ -49,7 +50,10 @@ function Workspace() {
   const link = pendingLink.value;
   useLayoutEffect(followConversations, []);
   useLayoutEffect(followEncryption, []);
-  useEffect(() => void loadExtras().then((it) => (it.followAlerts(), it.renewPush()), ignore), []);
+  useEffect(
+    () => void loadExtras().then((it) => (it.keepDrafts(), it.followAlerts(), it.followNews(), it.renewPush()), ignore),
+    [],
+  );
   useEffect(() => void (link && withExtras((it) => it.showJoin(link))), [link]);
 
   return (

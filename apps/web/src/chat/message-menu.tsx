@@ -1,27 +1,23 @@
 // The menu of one message.
 
-import { useState } from "preact/hooks";
-import type { Conversation, TimelineItem } from "rove-client";
+import type { TimelineItem } from "rove-client";
 import { isLink } from "../files/attachments.tsx";
 import { saveAll } from "../files/transfer.tsx";
 import { showProfile } from "../later.tsx";
-import { use } from "../list/actions.tsx";
 import { report } from "../list/menus.tsx";
 import { copy } from "../platform/files.ts";
 import { accountOf } from "../state/accounts.ts";
-import { conversations, titleOf } from "../state/conversations.ts";
 import { useNewest } from "./newest.ts";
 import { attempt } from "../state/errors.ts";
 import { useLoad } from "../state/hooks.ts";
 import { addressOf } from "../state/route.ts";
-import { client, may } from "../state/session.ts";
-import { ConversationAvatar, IconButton, LineButton, Person } from "../ui/basics.tsx";
+import { client } from "../state/session.ts";
+import { IconButton, Person } from "../ui/basics.tsx";
 import { Dialog, confirm, dismiss, show } from "../ui/dialog.tsx";
-import { Field } from "../ui/form.tsx";
-import { Icon } from "../ui/icon.tsx";
 import { t } from "../ui/language.ts";
 import { showMenu } from "../ui/menu.tsx";
-import { containing } from "../ui/spelling.ts";
+import { ForwardDialog } from "./forward.tsx";
+import { draftOf } from "./draft.ts";
 import type { Chat, Pane } from "./model.ts";
 import { Excerpt } from "./quote.tsx";
 import { pickReaction, toggleReaction } from "./reactions.tsx";
@@ -37,17 +33,26 @@ export function showMessageMenu(event: Event, chat: Chat, pane: Pane, item: Time
       <NewestExcerpt chat={chat} item={item} />
     </div>
   );
+  const canPost = chat.canPost.value;
+  const choice = (icon: "reply" | "edit", label: string) =>
+    canPost && { icon, label, run: () => draftOf(chat, pane).choose(item, icon) };
+  const reply = choice("reply", t("Reply"));
+  const edit = isMine && choice("edit", files.length > 0 ? t("Edit caption") : t("Edit"));
   if (!position) {
     const cancel = () => attempt(conversation.cancel(id));
     return showMenu(
       event,
       t("Message"),
-      [copyText, { icon: "trash", label: t("Do not send"), run: cancel, isDangerous: true }],
+      [
+        item.files.length === 0 && !item.refused && reply,
+        edit,
+        copyText,
+        { icon: "trash", label: t("Do not send"), run: cancel, isDangerous: true },
+      ],
       excerpt,
     );
   }
 
-  const canPost = chat.canPost.value;
   const { can, settings, isNotes, isEncrypted } = summary.value;
   const isPinned = settings.pins.includes(position);
   const address = `${location.origin}/${addressOf(conversation.id, { at: position, thread })}`;
@@ -65,15 +70,10 @@ export function showMessageMenu(event: Event, chat: Chat, pane: Pane, item: Time
     event,
     t("Message"),
     [
-      canPost && { icon: "reply", label: t("Reply"), run: () => (pane.subject.value = { item }) },
+      reply,
       canPost &&
         !pane.root && { icon: "thread", label: t("Reply in thread"), run: () => chat.go({ thread: position }) },
-      canPost &&
-        isMine && {
-          icon: "edit",
-          label: files.length > 0 ? t("Edit caption") : t("Edit"),
-          run: () => (pane.subject.value = { item, isEdit: true }),
-        },
+      edit,
       !!(item.text || files.length) && {
         icon: "forward",
         label: t("Forward"),
@@ -122,51 +122,6 @@ function QuickReactions({ chat, item }: { chat: Chat; item: TimelineItem }) {
       ))}
       <IconButton icon="plus" label={t("More emoji")} onClick={(event) => pickReaction(event, chat, item)} />
     </div>
-  );
-}
-
-function ForwardDialog({ item, isEncrypted }: { item: TimelineItem; isEncrypted: boolean }) {
-  const [text, setText] = useState("");
-  const targets = conversations.value.filter(
-    (summary) => summary.can.post && !summary.isNotes && containing(text)(titleOf(summary)),
-  );
-  function forward(open: () => Promise<Conversation>, title: string, staysEncrypted = false) {
-    const send = () => use(open(), (target) => target.forward(item));
-    const action = () => attempt(send(), t("Forwarded to {title}", { title }));
-    dismiss();
-    if (!isEncrypted || staysEncrypted) return void action();
-    confirm({
-      title: t("Send a copy without encryption?"),
-      text: t("{title} is not encrypted. The server can read the copy, with its files.", { title }),
-      submit: t("Send without encryption"),
-      action,
-    });
-  }
-  return (
-    <Dialog title={t("Forward to")}>
-      {isEncrypted && <p>{t("In a chat without a lock, the server can read the copy.")}</p>}
-      <Field label={t("Find a chat")} value={text} onInput={({ currentTarget }) => setText(currentTarget.value)} />
-      <div class="choices">
-        {may("createConversations") && (
-          <LineButton
-            icon="notes"
-            label={t("Save in Notes")}
-            onClick={() => forward(() => client.notes(), t("Notes"))}
-          />
-        )}
-        {targets.map((summary) => (
-          <button
-            key={summary.id}
-            class="line"
-            onClick={() => forward(() => client.conversation(summary.id), summary.title, summary.isEncrypted)}
-          >
-            <ConversationAvatar summary={summary} />
-            <bdi class="grow">{titleOf(summary)}</bdi>
-            {summary.isEncrypted && <Icon name="lock" label={t("End-to-end encrypted")} />}
-          </button>
-        ))}
-      </div>
-    </Dialog>
   );
 }
 

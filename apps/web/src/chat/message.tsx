@@ -2,14 +2,14 @@ import { useComputed } from "@preact/signals";
 import { useMemo } from "preact/hooks";
 import type { Replies, TimelineItem } from "rove-client";
 import { Attachments, LinkCard, Upload, isLink } from "../files/attachments.tsx";
-import { showProfile, withMenu } from "../later.tsx";
-import { hasKeys } from "../state/encryption.ts";
+import { extras, showProfile, withMenu } from "../later.tsx";
 import { type Explanations, attempt, describe } from "../state/errors.ts";
 import { Avatar, IconButton, hueOf } from "../ui/basics.tsx";
 import { formatPercent, formatFull, formatMoment, formatTime } from "../ui/format.ts";
 import { Icon } from "../ui/icon.tsx";
 import { plural, t } from "../ui/language.ts";
 import { Caution } from "./caution.tsx";
+import { draftOf } from "./draft.ts";
 import { type Pane, useChat } from "./model.ts";
 import { Quote } from "./quote.tsx";
 import { Reactions, pickReaction } from "./reactions.tsx";
@@ -40,9 +40,7 @@ function Item({ item, pane, answered, continues, isTarget }: MessageProps) {
     return (
       <p class={item.notice?.isWarning ? "event warning" : "event"} data-item={id} tabIndex={-1}>
         {item.notice?.isWarning && <Icon name="alert" />}
-        {item.notice?.kind === "notOpened" && hasKeys.value
-          ? t("Encrypted message from before this device had keys. Link a device that has it")
-          : summarize(item)}
+        {item.notice && extras.value ? <extras.value.NoticeLine item={item} /> : summarize(item)}
       </p>
     );
   }
@@ -132,7 +130,12 @@ function Tools({ item, pane, openMenu }: { item: TimelineItem; pane: Pane; openM
             tabIndex={-1}
             onClick={(event) => pickReaction(event, chat, item)}
           />
-          <IconButton icon="reply" label={t("Reply")} tabIndex={-1} onClick={() => (pane.subject.value = { item })} />
+          <IconButton
+            icon="reply"
+            label={t("Reply")}
+            tabIndex={-1}
+            onClick={() => draftOf(chat, pane).choose(item, "reply")}
+          />
           {!pane.root && (
             <IconButton
               icon="thread"

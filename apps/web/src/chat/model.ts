@@ -18,6 +18,8 @@ export class Chat {
   readonly members = signal<readonly Member[]>([]);
   readonly memberCount = signal(0);
   readonly isGroup: boolean;
+  /** Resolves when the client has all that the composers have sent. */
+  sent = Promise.resolve();
 
   readonly isEncrypted = computed(() => this.summary.value.isEncrypted);
   readonly canPost = computed(() => {
@@ -71,14 +73,12 @@ export class Chat {
 
   close(): void {
     this.#stop();
-    this.conversation.close();
+    void this.sent.then(() => this.conversation.close());
   }
 }
 
 /** What a timeline and its composer share. A conversation has one pane, and each thread another. */
 export class Pane {
-  /** The message that the composer answers or edits. */
-  readonly subject = signal<{ item: TimelineItem; isEdit?: boolean }>();
   /** Counts the messages that the composer has sent. The timeline then shows its end. */
   readonly sent = signal(0);
   readonly items = signal<readonly TimelineItem[]>([]);

@@ -26,7 +26,7 @@ export function ChatPage({ id }: { id: string }) {
   useLayoutEffect(
     () => () => {
       page.isGone = true;
-      // The composer saves its draft first.
+      // The components end their calls first.
       setTimeout(() => page.chat?.close());
     },
     [],
@@ -79,7 +79,11 @@ function Conversation() {
       {hasMessages ? <Timeline pane={pane} /> : <Empty icon="group" title={titleOf(summary)} />}
       <Later isOptional show={({ Standing }) => <Standing />} />
       {summary.isEncrypted && <Later isOptional show={({ Readers }) => <Readers />} />}
-      {chat.canPost.value && <Composer pane={pane} />}
+      {chat.canPost.value ? (
+        <Composer pane={pane} />
+      ) : (
+        <Later isOptional show={({ Unfinished }) => <Unfinished pane={pane} />} />
+      )}
     </main>
   );
 }

@@ -6,7 +6,7 @@ import { RecoveryOffer } from "../entry/recovery.tsx";
 import { Later, showNewChat, withExtras } from "../later.tsx";
 import { hasUpdate } from "../platform/install.ts";
 import { accountOf, usePresence } from "../state/accounts.ts";
-import { requests as waiting } from "../state/conversations.ts";
+import { requestCount } from "../state/conversations.ts";
 import { encryption } from "../state/encryption.ts";
 import { attempt } from "../state/errors.ts";
 import { useFeed } from "../state/hooks.ts";
@@ -14,6 +14,7 @@ import { SETTINGS, go } from "../state/route.ts";
 import { client, may } from "../state/session.ts";
 import { Empty, IconButton, LineButton, Person } from "../ui/basics.tsx";
 import { Icon } from "../ui/icon.tsx";
+import { shortcutOf } from "../ui/keys.ts";
 import { formatNumber, t } from "../ui/language.ts";
 import { moveFocus } from "../ui/menu.tsx";
 import { enter } from "./actions.tsx";
@@ -38,6 +39,8 @@ const CHIPS: View[] = ["all", "unread", "mentions", "groups", "favourites"];
 
 /** The number of conversations with which a feed starts. */
 const PAGE = 100;
+/** The rows of the first frame: one screen. The others follow when it is painted. */
+const FIRST_ROWS = 16;
 
 export function Sidebar() {
   const [view, setView] = useState<View | "threads">("all");
@@ -96,7 +99,7 @@ export function Sidebar() {
 function SearchField() {
   useEffect(() => {
     const onKey = (event: KeyboardEvent) => {
-      if (event.key !== "k" || !(event.ctrlKey || event.metaKey)) return;
+      if (shortcutOf(event) !== "k") return;
       event.preventDefault();
       searchField.current?.select();
     };
@@ -147,43 +150,55 @@ function onSearchKey(event: KeyboardEvent): void {
 }
 
 function List({ view, setView }: { view: View; setView(view: View): void }) {
-  const filter = view === "mentions" ? "all" : view;
-  const { items, feed } = useFeed(() => client.conversations(filter), [filter]);
-  const requests = waiting.value.length;
+  const mentions = view === "mentions";
+  const filter = mentions ? "all" : view;
+  const { items, feed } = useFeed(() => client.findConversations("", { filter, mentions }), [view]);
+  const length = items?.length ?? 0;
+  const requests = requestCount.value;
   const declined = useFeed(() => client.conversations("declined"), []).items?.length;
   const archived = useFeed(() => client.conversations("archived"), []).items?.length;
-  const presence = usePresence(items?.flatMap(({ peer }) => peer?.id ?? []) ?? []);
-  const shown = view === "mentions" ? items?.filter(({ unreadMentions }) => unreadMentions.length) : items;
+  // Only 100 accounts are watched, so the rows far above the screen are left out.
+  const [above, setAbove] = useState(0);
+  const presence = usePresence(items?.slice(above).flatMap(({ peer }) => peer?.id ?? []) ?? []);
   // After the last request, the user wants the conversation and not an empty folder.
   useEffect(() => void (view === "requests" && requests === 0 && setView("all")), [view, requests]);
 
+  const [isDrawn, setDrawn] = useState(false);
+  useEffect(() => setDrawn(!!items), [!items]);
+
   const askedAt = useRef(0);
+  useEffect(() => void (askedAt.current = 0), [feed]);
   function loadMore({ currentTarget }: Event) {
     const { scrollTop, clientHeight, scrollHeight } = currentTarget as Element;
-    const length = items?.length ?? 0;
+    setAbove(50 * Math.floor((length * scrollTop) / scrollHeight / 51));
     if (length < PAGE || length === askedAt.current || scrollTop + 2 * clientHeight < scrollHeight) return;
     askedAt.current = length;
     void attempt(feed!.older(PAGE));
   }
 
   return (
-    <div class="list" onScroll={loadMore} onKeyDown={(event) => moveFocus(event, "a, .line")}>
+    <div
+      class="list"
+      data-paged={length < PAGE ? undefined : view}
+      onScroll={loadMore}
+      onKeyDown={(event) => moveFocus(event, "a, .line")}
+    >
       {view === "all" && !!requests && (
         <LineButton icon="inbox" label={t("Requests")} class="folder" onClick={() => setView("requests")}>
           <span class="badge">{formatNumber(requests)}</span>
         </LineButton>
       )}
       <ul>
-        {shown?.map((summary) => (
+        {items?.slice(0, isDrawn ? length : FIRST_ROWS).map((summary) => (
           <Row
             key={summary.id}
             summary={summary}
             isOnline={presence.get(summary.peer?.id ?? "")?.isOnline}
-            opensMention={view === "mentions"}
+            opensMention={mentions}
           />
         ))}
       </ul>
-      {shown?.length === 0 && !(view === "all" && requests) && (
+      {items?.length === 0 && !(view === "all" && requests) && (
         <Empty icon="chat" title={VIEWS[view][1]}>
           {view === "all" && may("createConversations") && (
             <button class="button" onClick={showNewChat}>

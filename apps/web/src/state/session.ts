@@ -9,7 +9,11 @@ import { t } from "../ui/language.ts";
 import { ignore } from "./errors.ts";
 
 /** A key of `localStorage`. It chooses the first screen before the store is open. */
-const LOGGED_IN = "loggedIn";
+export const LOGGED_IN = "loggedIn";
+/** A key of `localStorage`: the writing that closed pages could not save. */
+export const UNSAVED = "unsaved";
+/** The database with the files that are attached, but not sent. */
+export const TRAYS = "trays";
 /** A key of `sessionStorage`: why the last session of this tab has ended. */
 const FAREWELL = "farewell";
 
@@ -62,7 +66,7 @@ async function resume(): Promise<void> {
   } catch (error) {
     if ((error as RoveError).kind !== "loggedOut") failure.value = error;
     else if (phase.value !== "loggedIn") {
-      localStorage.removeItem(LOGGED_IN);
+      forgetAccount();
       phase.value = "loggedOut";
     }
   }
@@ -99,17 +103,26 @@ async function loadPolicy(): Promise<void> {
   localStorage.policy = JSON.stringify(policy.value);
 }
 
+/** Deletes what the page keeps beside the client's store. */
+function forgetAccount(): void {
+  localStorage.removeItem(LOGGED_IN);
+  localStorage.removeItem(UNSAVED);
+  indexedDB.deleteDatabase(TRAYS);
+}
+
 /** Empties the store of a device that was logged out. */
 export async function deleteKept(): Promise<void> {
   await (await Client.open(OPTIONS)).logOut();
-  localStorage.removeItem(LOGGED_IN);
+  forgetAccount();
   kept.value = undefined;
 }
 
+export type Proof = { password: string } | { idToken: string };
+
 /** Makes this browser a further device of its account. It keeps its messages. */
-export function logInAgain(password: string, deviceName: string): Promise<void> {
+export function logInAgain(proof: Proof, deviceName: string): Promise<void> {
   return leave(async () => {
-    await (await Client.logInAgain(location.origin, client.handle, { password }, { ...OPTIONS, deviceName })).close();
+    await (await Client.logInAgain(location.origin, client.handle, proof, { ...OPTIONS, deviceName })).close();
     return "";
   }, true);
 }
@@ -122,9 +135,9 @@ export function logOut(): Promise<void> {
   );
 }
 
-export function deleteAccount(password: string): Promise<void> {
+export function deleteAccount(proof: Proof): Promise<void> {
   return leave(async () => {
-    const time = formatDate(await client.deleteAccount({ password }));
+    const time = formatDate(await client.deleteAccount(proof));
     return t("Your account will be erased on {time}. Log in before then to keep it.", { time });
   });
 }
@@ -132,7 +145,9 @@ export function deleteAccount(password: string): Promise<void> {
 async function leave(end: () => Promise<string>, hasStore = false): Promise<void> {
   isLeaving = true;
   try {
-    await restart(await end(), hasStore);
+    const reason = await end();
+    if (!hasStore) forgetAccount();
+    await restart(reason, hasStore);
   } finally {
     isLeaving = false;
   }
