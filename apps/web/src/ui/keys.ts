@@ -22,7 +22,7 @@ export function shortcutOf({ key, code, ctrlKey, metaKey, altKey, shiftKey }: Pr
 /** Returns whether Ctrl or ⌘ is down, other than as a part of AltGr. */
 export const isCommand = ({ ctrlKey, metaKey, altKey }: Press | MouseEvent): boolean => metaKey || (ctrlKey && !altKey);
 
-/** Returns whether a key types or pastes text. One key can type several characters, such as "لا". */
+/** Returns whether a key types or pastes text. A key can type several letters, such as "لا". */
 export function entersText(press: Press): boolean {
   return isCommand(press) ? shortcutOf(press) === "v" : /^(.|Dead|\W+)$/u.test(press.key) && press.key !== " ";
 }

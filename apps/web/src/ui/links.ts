@@ -5,7 +5,7 @@ import { HOME, go } from "../state/route.ts";
 import { dismiss } from "./dialog.tsx";
 import { isCommand } from "./keys.ts";
 
-/** The attributes of such a link. A link to this page stays in the tab, and others get a new one. */
+/** The attributes of such a link. A link to this page stays in the tab. Others get a new one. */
 export const LINK = { target: "_blank", rel: "noopener noreferrer", onClick: openHere };
 
 function openHere(event: MouseEvent): void {
