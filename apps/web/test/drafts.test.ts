@@ -135,7 +135,8 @@ async function tabs(world: World): Promise<void> {
     await keyboard.send("Input.imeSetComposition", { text: "にほ", selectionStart: 2, selectionEnd: 2 });
     await hasTyped(second, "にほ");
     await keyboard.send("Input.insertText", { text: "日本" });
-    await hasTyped(second, "last words\n日本");
+    const lines = () => second.page.$eval("textarea", ({ value }) => value.split("\n").sort().join());
+    await second.until("both texts", async () => (await lines()) === "last words,日本");
     assert.deepEqual(first.problems, []);
   });
 }
@@ -190,13 +191,13 @@ async function outages({ step, server, alice, laptop, crew }: World): Promise<vo
   await step("an ended session keeps the writing, and a log-out erases it", async () => {
     await attach(alice, "map.txt");
     await alice.fill({ Caption: "the map" });
-    await laptop.revokeDevice((await laptop.devices()).find(({ name }) => name.includes("Chrome"))!.id);
+    await laptop.revokeDevice((await laptop.devices()).find(({ isThis }) => !isThis)!.id);
     await alice.logIn("alice");
     await alice.enter("Crew");
     await hasTyped(alice, "the map");
     await alice.sees("map.txt", ".tray");
     await alice.click("Settings", "Log out");
-    await alice.sees("how long?", "dialog");
+    await alice.sees("how long?", "dialog p");
     await alice.press("dialog button", "Log out");
     await alice.sees("Create an account", "button");
     const kept = async () => [...Object.keys(localStorage), ...(await indexedDB.databases()).map(({ name }) => name)];
@@ -218,4 +219,17 @@ test("chromium: unfinished writing stays", { skip: !BROWSERS.includes("chromium"
   const world = { step: steps(t), server, alice, laptop, crew };
   for (const story of [subjects, tabs, outages]) await story(world);
   assert.deepEqual(world.alice.problems, []);
+
+  await world.step("an encrypted message without an answer is edited and answered", async () => {
+    await Promise.all([laptop.enableEncryption(), bob.enableEncryption()]);
+    const secret = await bob.createEncryptedGroup("Secret", [laptop.account]);
+    await (await secret.send("listen")).posted();
+    server.signal("SIGSTOP");
+    const { item } = await secret.send("4171");
+    await secret.edit(item, "4711");
+    await secret.send("that is the code", { replyTo: item });
+    server.signal("SIGCONT");
+    const read = await laptop.conversation(secret.id);
+    assert.equal((await posted(read, "that is the code")).replyTo, (await posted(read, "4711")).position);
+  });
 });

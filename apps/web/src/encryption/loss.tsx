@@ -2,6 +2,7 @@
 
 import { useMemo, useState } from "preact/hooks";
 import type { Loss, LossReason, UnsentKind } from "rove-client";
+import { drafts } from "../chat/draft.ts";
 import { hasKeys } from "../state/encryption.ts";
 import type { Explanations } from "../state/errors.ts";
 import { useLoad } from "../state/hooks.ts";
@@ -74,12 +75,14 @@ export function useSaving() {
   const first = useLoad(() => saving, []).value;
   const [later, setLater] = useState<Loss>();
   const loss = later ?? first;
+  const files = drafts.value.flatMap(({ tray }) => tray.files.value.map(({ name }) => name)).join(", ");
   const isSaved = loss && !loss.reason && hasKeys.value;
   return {
     view: (
       <>
         {isSaved && <p>{t("Your encrypted messages are saved. You need your history code to get them back.")}</p>}
         <LossWarning loss={loss} />
+        {files && <p>{t("These files are attached, but not sent: {files}", { files })}</p>}
         <Progress />
       </>
     ),

@@ -5,7 +5,7 @@
 import { batch, effect } from "@preact/signals";
 import { Draft, drafts } from "../chat/draft.ts";
 import { ignore } from "../state/errors.ts";
-import { TRAYS, client } from "../state/session.ts";
+import { LOGGED_IN, TRAYS, client } from "../state/session.ts";
 import type { Attached } from "./tray.ts";
 
 /** Limit of the stored files of all trays. 256 MiB must not fill the quota of the messages. */
@@ -131,6 +131,7 @@ export function keepTrays(): void {
   channel.onmessage = exchange;
   effect(() => (attached(), exchange()));
   addEventListener("beforeunload", (event) => {
+    if (!localStorage[LOGGED_IN]) return;
     if (attached().some(({ file, isSent }) => isSent || !known.has(file))) event.preventDefault();
   });
 }

@@ -81,6 +81,7 @@ impl Device {
 
     fn connect(&mut self) {
         self.shell.command(0, Command::Start);
+        self.shell.command(0, Command::Open(ROOM));
         self.shell.welcome(&[]);
         self.shell.down(StreamType::Conversation, &opened(0));
         self.store();
@@ -171,7 +172,8 @@ fn an_unsent_message_of_an_earlier_run_leaves_with_its_last_text() {
     device.acknowledge();
     device.append();
     assert_eq!(device.sent(), [(EventKind::Message, 0, "third")]);
-    assert!(device.outbox.is_empty() && matches!(device.outcome(3), Some(Outcome::Posted { .. })));
+    assert_eq!(device.outbox, BTreeMap::new());
+    assert!(matches!(device.outcome(3), Some(Outcome::Posted { .. })));
 }
 
 #[test]
