@@ -46,7 +46,12 @@ export function Shortcuts({ viewport }: { viewport: Viewport }) {
         />
       )}
       {hasSkipped && !isAway && (
-        <IconButton icon="checks" label={t("Mark as read")} onClick={() => attempt(reader.markAll())} />
+        <IconButton
+          icon="checks"
+          class="mark-all"
+          label={t("Mark as read")}
+          onClick={() => attempt(reader.markAll())}
+        />
       )}
     </div>
   );
