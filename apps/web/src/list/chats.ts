@@ -11,8 +11,8 @@ import { t } from "../ui/language.ts";
 const PAGE = 50;
 
 /**
- * Returns the chats that match a text. Until `isCurrent`, they are those of an earlier text, so that
- * the list does not flicker. `more` exists if there is another page.
+ * Returns the chats that match a text. Until `isCurrent`, they are those of an earlier text, so
+ * that the list does not flicker. `more` exists if there is another page.
  */
 export function useChats(text: string, options: ConversationOptions) {
   const key = JSON.stringify([text, options]);
