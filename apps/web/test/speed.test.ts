@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { Client } from "rove-client";
 import { BROWSERS, PASSWORD, launch, startCluster } from "../../../client-lib/web/test/support/index.ts";
 import { steps } from "./steps.ts";
-import { Tab, env } from "./tab.ts";
+import { PHONE, Tab, env } from "./tab.ts";
 
 /** More than a timeline keeps while the user stays at its end. */
 const LINES = Array.from({ length: 160 }, (_, index) => `line ${index}.`);
@@ -88,6 +88,15 @@ for (const name of BROWSERS.slice(0, 1)) {
         await alice.connected();
         assert.equal(await page.evaluate(() => sessionStorage.streamed), streamed);
       }
+    });
+
+    await step("a narrower window keeps the end of the timeline", async () => {
+      await direct.send("a message that needs more lines on a phone ".repeat(8));
+      await alice.sees("on a phone", ".text");
+      await page.setViewport(PHONE);
+      await alice.until("the end", () =>
+        page.$eval(".scroller", (it) => it.clientWidth < 400 && it.scrollHeight - it.scrollTop - it.clientHeight < 2),
+      );
     });
     assert.deepEqual(alice.problems, []);
   });

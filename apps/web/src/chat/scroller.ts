@@ -12,6 +12,7 @@ export class Scroller {
   #anchor?: { row: HTMLElement; top: number };
   /** The last position that this class has set or seen. */
   #top = 0;
+  #width = 0;
 
   constructor(readonly element: HTMLElement) {}
 
@@ -39,7 +40,8 @@ export class Scroller {
   }
 
   onScroll(): void {
-    if (this.element.scrollTop !== this.#top) this.#settle();
+    // A new width can move the position too. `restore` then follows.
+    if (this.element.scrollTop !== this.#top && this.element.clientWidth === this.#width) this.#settle();
   }
 
   /** Call it after each change of the content or of the size. */
@@ -71,6 +73,7 @@ export class Scroller {
     const [row] = this.visibleRows();
     this.#anchor = row && { row, top: row.offsetTop };
     this.#top = this.element.scrollTop;
+    this.#width = this.element.clientWidth;
     this.isAtEnd = this.#below() < NEAR_END;
   }
 }
