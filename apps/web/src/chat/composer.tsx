@@ -115,7 +115,7 @@ function Input({ editor, field, onRecord }: InputProps) {
     if (key === "Enter" && !shiftKey && !touch.matches) return () => editor.submit();
     if (key === "Escape" && (isEdit || draft.content.value.reply)) return () => editor.cancel();
     // The last key may not be drawn yet.
-    const editsLast = key === "ArrowUp" && !editor.text && !editor.isCaption && !editor.isEdit;
+    const editsLast = key === "ArrowUp" && !event.altKey && !editor.text && !editor.isCaption && !editor.isEdit;
     return editsLast ? () => withExtras((it) => it.editLast(editor)) : undefined;
   }
   function onKeyDown(event: KeyboardEvent) {
