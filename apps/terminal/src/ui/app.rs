@@ -410,7 +410,7 @@ impl App {
             }
             // The user writes in another place by now.
             Done::Made(visit, Ok(_)) if visit != self.visit => {
-                self.state.notice = Some("the chat is in your list now".to_owned())
+                self.state.notice = Some("the chat is in your list now".to_owned());
             }
             Done::Made(_, Ok(id)) => {
                 self.state.notice = None;

@@ -124,7 +124,7 @@ impl Call<'_> {
             Kind::Feed(feed, shows) => client.submit(Command::OpenFeed(feed, shows)),
             Kind::List(feed, ref query) => client.submit(Command::OpenList(feed, query.clone())),
             Kind::Foreground | Kind::Listening | Kind::Presence(_) => {
-                merge(client, matches!(held.kind, Kind::Foreground))
+                merge(client, matches!(held.kind, Kind::Foreground));
             }
             _ => {}
         }
