@@ -6,7 +6,7 @@ use rove_protocol::registry::Method;
 
 use super::reply::{only, response};
 use super::{Api, Reply, Shell, request};
-use crate::client::{Answer, Command, FeedId, Shows};
+use crate::client::{Answer, Client, Command, FeedId, Shows};
 use crate::error::Error;
 use crate::feed::timeline::{End, LINES};
 use crate::files::{Attachment, attachments};
@@ -17,6 +17,8 @@ use crate::types::StoredEvent;
 
 /// Events that [`Api::read_by`] has in memory at once: at most about 4 MB.
 const SCANNED_EVENTS: usize = 256;
+/// 1 s: so soon after the loss of its session, a timeline stops waiting and shows stored messages.
+const SESSION_CHECK_MS: u64 = 1_000;
 
 /// A posted message through which the server gives out files.
 pub type FileLocation = (ConversationId, Seq);
@@ -131,7 +133,17 @@ impl<S: Shell> Api<S> {
             if let Some(events) = self.ask(Ok(find), only!(Answer::Unread(events) => events)).await? {
                 return self.more(feed, End::Older, items + events).await.map(drop);
             }
-            match self.more(feed, End::Newer, items).await {
+            let mut page = std::pin::pin!(self.more(feed, End::Newer, items));
+            let loaded = loop {
+                match self.within(SESSION_CHECK_MS, &mut page).await {
+                    Some(loaded) => break loaded,
+                    None if may_fetch && self.0.look(Client::session_id).is_none() => {
+                        break Err(Error::Timeout("loading unread messages"));
+                    }
+                    None => {}
+                }
+            };
+            match loaded {
                 Ok(_) => break,
                 Err(_) if may_fetch => may_fetch = false,
                 Err(error) => return Err(error),

@@ -8,9 +8,9 @@ use super::Timeline;
 
 impl Timeline {
     /// Like [`Timeline::at`], for a timeline without pages. Only a jump can begin outside of the
-    /// store.
+    /// store. A page that is on its way is dropped.
     pub(crate) fn begin_at(&mut self, seq: Seq, is_jump: bool) {
-        *self = Self { is_jump, place: self.place, restarts: self.restarts, ..Self::at(self.me, seq) };
+        *self = Self { is_jump, place: self.place, restarts: self.restarts + 1, ..Self::at(self.me, seq) };
     }
 
     pub(crate) fn set_place(&mut self, seq: Seq) {
