@@ -129,6 +129,9 @@ rust_tests() {
         cargo test --manifest-path tests/mls-interop/Cargo.toml --target-dir "$(target_dir)" --locked --quiet
 }
 
+# Stories of the web chat that take 20 s or more, and check code that seldom changes.
+long_stories=({groups,language,lost,people,readers}.test.ts)
+
 # The npm package in Node and in browsers, and the web chat.
 web_tests() {
     local reason
@@ -137,7 +140,7 @@ web_tests() {
         return
     fi
     check "tests in Node" web_npm test
-    if [ "$tier" = rest ]; then tests_in chromium; else browser_tests; fi
+    if [ "$tier" = rest ]; then TEST_SKIP=${long_stories[*]} tests_in chromium; else browser_tests; fi
 }
 
 browser_tests() {
@@ -185,7 +188,12 @@ case $tier in
     long)
         select_tier
         check "tests" run_rust_and_simulations
-        if reason=$(web_tools_missing); then skipped "tests in Firefox: $reason"; else tests_in firefox; fi
+        if reason=$(web_tools_missing); then
+            skipped "tests in browsers: $reason"
+        else
+            tests_in firefox
+            ROVE_BROWSER=chromium check "long tests of the web chat" chat_npm test -- "${long_stories[@]}"
+        fi
         ;;
     *) for part in $parts; do "${part}_tests"; done ;;
 esac

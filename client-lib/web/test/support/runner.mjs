@@ -7,11 +7,14 @@ import { build } from "esbuild";
 
 /**
  * Runs the tests in a directory whose paths contain one of the words, and returns the exit code.
+ * The variable TEST_SKIP names files to leave out, with spaces between them.
  * @param {string} directory
  * @param {string[]} words
  */
 export async function runTests(directory, words) {
+  const skipped = process.env.TEST_SKIP?.split(" ") ?? [];
   const entryPoints = (existsSync(directory) ? readdirSync(directory) : [])
+    .filter((name) => !skipped.includes(name))
     .map((name) => join(directory, name))
     .filter((file) => file.endsWith(".test.ts") && (words.length === 0 || words.some((word) => file.includes(word))));
   if (entryPoints.length === 0) {
