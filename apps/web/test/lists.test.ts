@@ -154,12 +154,41 @@ test("chromium: nothing depends on the first page of the list", async (t) => {
     await alice.sees("Archived", ".folder");
     await alice.act("ripe", "Forward");
     await alice.fill({ "Find a chat": "cafe" });
-    await alice.click("café");
+    await page.keyboard.press("Enter");
+    await alice.sees("café", ".line:focus");
+    await page.keyboard.press("Enter");
     await alice.wasTold("Forwarded to café");
     await page.goto(`${server!.url}/#/c/${idOf("café")}`);
     await alice.sees("Forwarded", ".message");
     await alice.fill({ Search: "ripe in:here" });
     await lists(".found", ["café"]);
+  });
+
+  await step("from:me finds her own messages", async () => {
+    await alice.fill({ Search: "ripe" });
+    await alice.sees("orchard", ".found");
+    await alice.fill({ Search: "ripe from:me" });
+    await lists(".found", ["café"]);
+  });
+
+  await step("keys that are typed while a chat opens reach its composer", async () => {
+    const hasTyped = (text: string) =>
+      alice.until(text, () => page.$eval("textarea", ({ value }, text) => value === text, text));
+    await page.keyboard.press("Escape");
+    await alice.press("textarea");
+    await page.evaluate((id) => {
+      location.hash = `#/c/${id}`;
+      for (const key of ["a", " ", "x", "Backspace", "b"]) {
+        document.activeElement!.dispatchEvent(new KeyboardEvent("keydown", { key, bubbles: true }));
+      }
+    }, idOf("orchard"));
+    await hasTyped("a b");
+    await alice.fill({ Search: "orchard" });
+    await lists(".row", ["orchard"]);
+    await page.keyboard.press("Enter");
+    await alice.misses("Results", "h2");
+    await page.keyboard.type("asket");
+    await hasTyped("a basket");
   });
 
   await step("a person beyond the page is found without the server", async () => {

@@ -1,6 +1,6 @@
 // The dialog that sends a copy of a message to another chat.
 
-import { useState } from "preact/hooks";
+import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import type { Conversation, TimelineItem } from "rove-client";
 import { use } from "../list/actions.tsx";
 import { useChats } from "../list/chats.ts";
@@ -12,11 +12,25 @@ import { Dialog, confirm, dismiss } from "../ui/dialog.tsx";
 import { Field } from "../ui/form.tsx";
 import { Icon } from "../ui/icon.tsx";
 import { t } from "../ui/language.ts";
+import { moveFocus } from "../ui/menu.tsx";
 
 export function ForwardDialog({ item, isEncrypted }: { item: TimelineItem; isEncrypted: boolean }) {
   const [text, setText] = useState("");
-  const { chats, more } = useChats(text, { filter: "anyStanding", writable: true });
+  const { chats, more, isCurrent } = useChats(text, { filter: "anyStanding", writable: true });
   const targets = chats.filter(({ isNotes }) => !isNotes);
+  // Enter only moves to the first chat, so that the user sees where the copy would go.
+  const first = useRef<HTMLButtonElement>(null);
+  const [wantsFirst, setWantsFirst] = useState(false);
+  useLayoutEffect(() => {
+    if (!wantsFirst || !isCurrent) return;
+    setWantsFirst(false);
+    first.current?.focus();
+  }, [wantsFirst, isCurrent]);
+  function onKeyDown(event: KeyboardEvent) {
+    if (event.isComposing || (event.key !== "Enter" && event.key !== "ArrowDown")) return;
+    event.preventDefault();
+    setWantsFirst(true);
+  }
   function forward(open: () => Promise<Conversation>, title: string, staysEncrypted = false) {
     const send = () => use(open(), (target) => target.forward(item));
     const action = () => attempt(send(), t("Forwarded to {title}", { title }));
@@ -32,8 +46,18 @@ export function ForwardDialog({ item, isEncrypted }: { item: TimelineItem; isEnc
   return (
     <Dialog title={t("Forward to")}>
       {isEncrypted && <p>{t("In a chat without a lock, the server can read the copy.")}</p>}
-      <Field label={t("Find a chat")} value={text} onInput={({ currentTarget }) => setText(currentTarget.value)} />
-      <div class="choices">
+      <Field
+        label={t("Find a chat")}
+        value={text}
+        onKeyDown={onKeyDown}
+        onInput={({ currentTarget }) => setText(currentTarget.value)}
+      />
+      <div
+        class="choices"
+        onKeyDown={(event) =>
+          event.repeat && event.key === "Enter" ? event.preventDefault() : moveFocus(event, ".line")
+        }
+      >
         {may("createConversations") && (
           <LineButton
             icon="notes"
@@ -41,9 +65,10 @@ export function ForwardDialog({ item, isEncrypted }: { item: TimelineItem; isEnc
             onClick={() => forward(() => client.notes(), t("Notes"))}
           />
         )}
-        {targets.map((summary) => (
+        {targets.map((summary, index) => (
           <button
             key={summary.id}
+            ref={index === 0 ? first : undefined}
             class="line"
             onClick={() => forward(() => client.conversation(summary.id), summary.title, summary.isEncrypted)}
           >

@@ -1,12 +1,12 @@
 // The keys that work everywhere, and the list of all keys.
 
 import { changeChat } from "../list/neighbour.ts";
-import { route } from "../state/route.ts";
 import { phase } from "../state/session.ts";
 import { Section } from "../ui/basics.tsx";
 import { Dialog, show } from "../ui/dialog.tsx";
 import { entersText, isCommand, shortcutOf } from "../ui/keys.ts";
 import { t } from "../ui/language.ts";
+import { focusComposer } from "./type-ahead.ts";
 
 const IS_APPLE = /Mac|iPhone|iPad/.test(navigator.userAgent);
 const CTRL = IS_APPLE ? "⌘" : t("key|Ctrl");
@@ -76,15 +76,6 @@ export function showKeys(): void {
       ))}
     </Dialog>,
   );
-}
-
-/** Moves the focus to a composer, so that the browser puts the pressed key there. */
-function focusComposer(target: Element): void {
-  if (!route.value.conversation || target.closest("input, textarea, select")) return;
-  const fields = [...document.querySelectorAll<HTMLElement>(".composer textarea")].filter(
-    (field) => getComputedStyle(field).visibility === "visible",
-  );
-  (fields.find((field) => target.closest(".panel")?.contains(field)) ?? fields[0])?.focus();
 }
 
 addEventListener("keydown", (event) => {

@@ -18,7 +18,7 @@ import { FilterChips, optionsOf } from "./filters.tsx";
 import { useMatches } from "./matches.ts";
 import { PeopleResults } from "./people.tsx";
 import { Row } from "./row.tsx";
-import { endSearch, filters, opensFirst, query, scope } from "./search.tsx";
+import { endSearch, filters, opensFirst, query, scope, searchField } from "./search.tsx";
 import { useAuthor, useTyped } from "./syntax.ts";
 
 /** The characters before the first match. With the author, even wide ones fill only two lines. */
@@ -71,6 +71,8 @@ export function Results() {
     const first = list.current!.querySelector<HTMLElement>("section :is(a, .line)");
     if (first) {
       first.click();
+      // The next keys are for the chat, also if it was open before.
+      if (chats.length > 0) searchField.current?.blur();
       endSearch();
     }
   }, [isDue]);

@@ -58,6 +58,10 @@ export function useTyped(line: string, scope?: string): Typed | undefined {
   return value && value.line === line ? value.typed : undefined;
 }
 
+async function findAuthor(name: string, isLocal: boolean): Promise<string | undefined> {
+  return (await client.findAuthor(name, isLocal)) ?? (name.toLowerCase() === "me" ? client.account : undefined);
+}
+
 /** Returns the account that `from:` names, or nothing while the client looks for it. */
 export function useAuthor(name: string | undefined, isLocal: boolean): { id?: string; problem?: string } | undefined {
   const [answer, setAnswer] = useState<{ key: string; id?: string; problem?: string }>();
@@ -67,7 +71,7 @@ export function useAuthor(name: string | undefined, isLocal: boolean): { id?: st
     let isOver = false;
     const problem = t("Nobody with the username {name} was found.", { name });
     const find = () =>
-      client.findAuthor(name, isLocal).then(
+      findAuthor(name, isLocal).then(
         (id) => isOver || setAnswer(id ? { key, id } : { key, problem }),
         (error) => isOver || setAnswer({ key, problem: describe(error) }),
       );
