@@ -94,6 +94,7 @@ pub enum SetupError {
 #[derive(Deserialize)]
 struct Discovery {
     jwks_uri: String,
+    issuer: Option<String>,
     authorization_endpoint: Option<String>,
     token_endpoint: Option<String>,
     token_endpoint_auth_methods_supported: Option<Vec<String>>,
@@ -173,7 +174,9 @@ impl Issuer {
         }
         match self.download().await {
             Ok(published) => *self.published.write() = Some((Instant::now(), Arc::new(published))),
-            Err(error) => tracing::warn!(%error, "the keys of the OpenID provider cannot be loaded: check oidc.issuer"),
+            Err(error) => {
+                tracing::warn!(%error, "the keys of the OpenID provider cannot be loaded: check oidc.issuer and oidc.ca")
+            }
         }
         *downloaded = Some(Instant::now());
     }
@@ -181,6 +184,12 @@ impl Issuer {
     async fn download(&self) -> Result<Published, DocumentError> {
         let url = format!("{}/.well-known/openid-configuration", self.config.issuer.trim_end_matches('/'));
         let discovery: Discovery = self.documents.json(&url).await?;
+        if let Some(issuer) = discovery.issuer.as_ref().filter(|issuer| **issuer != self.config.issuer) {
+            tracing::warn!(
+                ?issuer,
+                "the OpenID provider names another issuer, so log-ins will fail: check oidc.issuer"
+            );
+        }
         let keys = self.documents.json(&discovery.jwks_uri).await?;
         Ok(Published { discovery, keys })
     }

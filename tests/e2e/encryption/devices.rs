@@ -47,6 +47,24 @@ async fn a_device_without_keys_reads_and_posts_nothing_until_a_reset() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_device_without_keys_leaves_messages_unread() {
+    let world = World::start();
+    let (alice, bob) = tokio::join!(world.keyed("alice"), world.keyed("bob"));
+    let (a, old) = encrypted_direct(&alice, &bob).await;
+    let last = say(&a, "one").await;
+    shows(&old, &["one"]).await;
+    let second = world.log_in("bob", "second").await;
+    let new = open(&second, a.id()).await;
+    shows(&new, &["<before>"]).await;
+
+    for (chat, is_read) in [(&new, false), (&old, true)] {
+        let _feed = chat.unread_timeline(None, 50).await.unwrap();
+        chat.mark_seen(Seq(1), last, None).await.unwrap();
+        assert_eq!(chat.summary().unwrap().read >= last, is_read);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_new_device_skips_a_long_log() {
     let world = World::start();
     let (alice, bob) = tokio::join!(world.keyed("alice"), world.keyed("bob"));

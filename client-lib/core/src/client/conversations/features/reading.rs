@@ -85,7 +85,8 @@ pub(crate) fn mark_seen(
     let unread = unread.or(thread.map(|root| first.max(root.next())));
     let unread = unread.unwrap_or(last.next()).max(passed.next());
 
-    let is_legible = !conv.is_encrypted() || base.table.opens(id);
+    let lacks_keys = base.table.opens(id) && base.table.keyring().is_some_and(|keyring| !keyring.has_keys());
+    let is_legible = !conv.is_encrypted() || (base.table.opens(id) && !lacks_keys);
     let (mut read, mut is_near_end) = (None, false);
     for feed in feeds.timelines(id) {
         let Some((_, timeline)) = feeds.timeline(feed) else { continue };
@@ -99,7 +100,12 @@ pub(crate) fn mark_seen(
             .filter(|event| !base.table.hides(id, event.author))
             .find(|event| event.seq < first || event.content_type == ContentType::Mls);
         if first <= unread || timeline.covers(unread) {
-            let reached = unseen.map_or(last, |event| Seq(event.seq.0 - 1));
+            let mut reached = unseen.map_or(last, |event| Seq(event.seq.0 - 1));
+            if lacks_keys {
+                // A notice stands for the later messages, which other devices can show.
+                let opened = timeline.messages_from(unread).take_while(|event| event.seq <= reached).last();
+                reached = opened.map_or(Seq(0), |event| event.seq);
+            }
             read = read.max(Some(reached));
             is_near_end |= timeline.lines_after(reached).is_some_and(|lines| lines <= LATER_REPLIES);
         }
@@ -114,7 +120,7 @@ pub(crate) fn mark_seen(
         let is_due = is_near_end && (read == last || read >= unread);
         return io.done(call, Ok(Answer::Seen(read == last, is_due.then_some(read))));
     }
-    if read == last {
+    if read == last || lacks_keys {
         base.table.set_flag(io, id, Flag::MarkedUnread, 0);
     }
     base.table.mark_read(io, id, read);
