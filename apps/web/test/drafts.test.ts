@@ -124,6 +124,27 @@ async function tabs(world: World): Promise<void> {
     await first.misses("list.txt", ".tray");
   });
 
+  await step("a file returns when the tab that prepares it closes", async () => {
+    const third = await Tab.open(first.page.browser(), first.page.url());
+    await third.sees("the rope?", ".text");
+    await attach(third, "map.txt");
+    await second.sees("map.txt", ".tray");
+    // Without its channels to the client, the tab prepares for ever.
+    await third.page.evaluate(() => {
+      const { postMessage } = BroadcastChannel.prototype;
+      MessagePort.prototype.postMessage = Worker.prototype.postMessage = () => {};
+      BroadcastChannel.prototype.postMessage = function (message) {
+        if (this.name === "trays") postMessage.call(this, message);
+      };
+    });
+    await third.click("Send");
+    await second.misses("map.txt", ".tray");
+    await third.page.close();
+    await second.page.bringToFront();
+    await second.click("Remove map.txt");
+    await first.misses("map.txt", ".tray");
+  });
+
   await step("the last key of a closed tab waits for a word that is composed", async () => {
     const keyboard = await second.page.createCDPSession();
     await second.page.$eval("textarea", (it) => it.dispatchEvent(new Event("compositionstart")));

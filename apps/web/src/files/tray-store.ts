@@ -29,6 +29,8 @@ interface Stored {
 let known = new Map<Attached, Stored>();
 let channel: BroadcastChannel | undefined;
 let lock: Promise<string> | undefined;
+/** The locks of the other open tabs that have sent files. */
+const watched = new Set<string>();
 let lastMs = 0;
 let work = Promise.resolve();
 let isQueued = false;
@@ -51,6 +53,13 @@ function ownLock(): Promise<string> {
     const name = crypto.randomUUID();
     navigator.locks.request(name, () => (resolve(name), new Promise(ignore))).catch(reject);
   }));
+}
+
+/** Reads again when the tab with this lock ends, because its unsent files then return. */
+function watch(sender: string): void {
+  if (watched.has(sender)) return;
+  watched.add(sender);
+  navigator.locks.request(sender, () => watched.delete(sender)).then(exchange, ignore);
 }
 
 /** Returns the files of all trays, also those that are being prepared. */
@@ -96,6 +105,7 @@ async function read(): Promise<void> {
   if (foreign.length > 0) await transact((table) => foreign.forEach(({ id }) => table.delete(id)));
   const [{ held = [] }, own] = [await navigator.locks.query(), await lock];
   const isTaken = ({ sender }: Stored) => sender !== own && held.some(({ name }) => name === sender);
+  for (const { sender } of all.filter(isTaken)) watch(sender!);
   const records = all.filter((record) => !foreign.includes(record) && !isTaken(record));
   const trayOf = ({ conversation, thread }: Stored) => Draft.of(conversation, thread).tray;
   batch(() => {
