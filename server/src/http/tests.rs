@@ -445,9 +445,10 @@ async fn the_openapi_document_matches_the_routes() {
     for path in &paths {
         let method = document["paths"][path].as_object().unwrap().keys().next().unwrap().to_uppercase();
         let answer = server.answer(call(&method.parse().unwrap(), &path.replace("{id}", "1"))).await;
-        assert!(![404, 405].contains(&answer.status.as_u16()), "{method} {path}: {}", answer.text);
+        let is_off = answer.text.contains("this server has no single sign-on");
+        assert!(is_off || ![404, 405].contains(&answer.status.as_u16()), "{method} {path}: {}", answer.text);
     }
-    assert_eq!(paths.iter().filter(|path| !path.starts_with("/v1/app/")).count(), 28);
+    assert_eq!(paths.iter().filter(|path| !path.starts_with("/v1/app/")).count(), 34);
     assert!(document["components"]["securitySchemes"]["bearer"].is_object());
 }
 

@@ -314,7 +314,7 @@ fn deep_or_cut_inputs_are_ignored() {
 fn calls() -> Vec<&'static str> {
     let sources = [include_str!("../../src/client.ts"), include_str!("../../src/conversation.ts")];
     let names = sources.into_iter().flat_map(|source| source.split("(\"").skip(1));
-    names.filter_map(|rest| rest.split('"').next()).filter(|name| !name.contains(' ')).collect()
+    names.filter_map(|rest| rest.split('"').next()).filter(|name| !name.is_empty() && !name.contains(' ')).collect()
 }
 
 fn any_argument() -> impl Strategy<Value = Value> {
