@@ -10,7 +10,7 @@ import { Logo } from "../ui/basics.tsx";
 import { kindOfCode } from "../ui/codes.ts";
 import { Field, Form, PasswordField } from "../ui/form.tsx";
 import { rich, t } from "../ui/language.ts";
-import { signOn, useProvider } from "./provider.ts";
+import { isSigningOn, signOn, useProvider } from "./provider.ts";
 import { lacksCodes } from "./recovery.tsx";
 
 const SCREENS = {
@@ -26,7 +26,10 @@ export function Entry() {
   const { title, Fields } = SCREENS[screen];
   const provider = useProvider();
   useLayoutEffect(() => document.querySelector("input")?.focus(), [screen]);
-  const notice = farewell || (pendingLink.value && t("You are invited to a group. You need an account to join it."));
+  const notice =
+    (isSigningOn.value && t("Signing on…")) ||
+    farewell ||
+    (pendingLink.value && t("You are invited to a group. You need an account to join it."));
   const link = (to: typeof screen, text: string) => (
     <button class="link" onClick={() => setScreen(to)}>
       {text}

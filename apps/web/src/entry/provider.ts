@@ -1,5 +1,6 @@
 // The part of single sign-on that the first screen needs: the provider's name, and its answer.
 
+import { signal } from "@preact/signals";
 import { useEffect } from "preact/hooks";
 import { part } from "../later.tsx";
 import { useLoad } from "../state/hooks.ts";
@@ -8,6 +9,9 @@ import { useLoad } from "../state/hooks.ts";
 const RETRY_MS = 3_000;
 
 export const signOn = part("sign-on", () => import("../late/sign-on.ts"));
+
+/** True while the page handles the answer of the provider. */
+export const isSigningOn = signal(false);
 
 /** Returns the name of the provider, if the server offers single sign-on. */
 export function useProvider(): string | undefined {

@@ -1,6 +1,7 @@
 // Continues the action for which the user went to the provider.
 
 import { enter } from "../entry/entry.tsx";
+import { isSigningOn } from "../entry/provider.ts";
 import { loadExtras } from "../later.tsx";
 import { describe } from "../state/errors.ts";
 import { HOME, goUp } from "../state/route.ts";
@@ -20,6 +21,7 @@ export async function finish(answer: string): Promise<void> {
   await resumed;
   // Another tab was quicker, or Back has led through the provider again.
   if (purpose === "logIn" && isLoggedIn()) return toast(t("You are already logged in."));
+  isSigningOn.value = true;
   try {
     if (!trip) throw new Error(FOREIGN);
     if (trip.account !== client?.account) throw new Error(t("You were logged out during the sign-on."));
@@ -33,6 +35,8 @@ export async function finish(answer: string): Promise<void> {
         </p>
       </FormDialog>,
     );
+  } finally {
+    isSigningOn.value = false;
   }
 }
 
