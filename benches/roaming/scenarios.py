@@ -78,7 +78,13 @@ async def fill_store(lane: Lane, count: int) -> None:
     """Gives the device `count` messages in the first conversation, and one in each other."""
     for conversation in range(1, len(lane.conversations)):
         lane.partner.send(do="post", conversation=conversation, text="unread", file=None)
-    await lane.delivered(await post_history(lane, count))
+    history = await post_history(lane, count)
+    if lane.system.is_browser:
+        # A timeline does not follow a burst by itself.
+        for _ in range(0, count, 50):
+            lane.device.send(do="scroll")
+            await asyncio.sleep(0.5)
+    await lane.delivered(history)
     # The start of the app, and these messages, are not part of the measurement.
     await asyncio.sleep(3)
 

@@ -122,6 +122,7 @@ async function hide() {
 await serve({
     post: (_, text) => (posted.add(text), page.evaluate((it) => window.send(it), text)),
     changed: () => page.evaluate(() => dispatchEvent(new Event("online"))),
+    scroll: () => page.$eval("main .scroller", (it) => it.scrollTo(0, it.scrollHeight)),
     visit,
     hide,
     close: () => browser.close(),
