@@ -76,7 +76,9 @@ async function addScripts() {
   assets["app.js"] = addressOf(first);
   // Terser is slow, but saves 3 % more than esbuild.
   const script = new TextDecoder().decode(files.get(assets["app.js"]));
-  files.set(assets["app.js"], (await minify(script, { module: true, ecma: 2020, compress: { passes: 2 } })).code);
+  // Reading a signal subscribes to it, so no getter is pure.
+  const compress = { passes: 2, pure_getters: false };
+  files.set(assets["app.js"], (await minify(script, { module: true, ecma: 2020, compress })).code);
 }
 
 for (const name of ["worker.js", "rove.wasm", "rove-encryption.wasm"]) {

@@ -131,7 +131,7 @@ async function tabs(world: World): Promise<void> {
     await second.sees("map.txt", ".tray");
     // Without its channels to the client, the tab prepares for ever.
     await third.page.evaluate(() => {
-      const { postMessage } = BroadcastChannel.prototype;
+      const postMessage = Reflect.get(BroadcastChannel.prototype, "postMessage");
       MessagePort.prototype.postMessage = Worker.prototype.postMessage = () => {};
       BroadcastChannel.prototype.postMessage = function (message) {
         if (this.name === "trays") postMessage.call(this, message);
@@ -186,7 +186,7 @@ async function outages({ step, server, alice, laptop, crew }: World): Promise<vo
     await alice.act("at nine", "Edit");
     // The edit waits for the list of emoji, while Alice loses her right and changes the chat.
     await alice.page.evaluate(() => {
-      const { fetch, setTimeout } = window;
+      const [fetch, setTimeout] = [window.fetch.bind(window), window.setTimeout.bind(window)];
       const promise = new Promise((resume) => Object.assign(window, { resume }));
       void promise.then(() => Object.assign(window, { fetch, setTimeout }));
       Object.assign(window, {

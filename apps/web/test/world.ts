@@ -21,9 +21,9 @@ export interface World extends Desk {
   bob: Client;
   group: Conversation;
   /** Waits for a message with this caption, or with a file whose name starts so. */
-  arrived(text: string): Promise<TimelineItem>;
+  arrived: (text: string) => Promise<TimelineItem>;
   bytesOf(file: FileInfo): Promise<Buffer>;
-  look(name: string): Promise<void>;
+  look: (name: string) => Promise<void>;
 }
 
 export const GROUP = "Sailing weekend";

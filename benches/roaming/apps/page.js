@@ -6,21 +6,23 @@ export function instrument() {
     const POSTED = "main [data-delivery=posted]";
     const URGENT = { priority: "user-blocking" };
     const report = (event, text, ms = performance.now()) => window.tell(JSON.stringify({ event, text, ms }));
-    const drawn = () => new Promise((done) => requestAnimationFrame(() => scheduler.postTask(done, URGENT)));
+    const drawn = () => new Promise((done) => requestAnimationFrame(() => void scheduler.postTask(done, URGENT)));
 
     /** Waits for an element. */
     const element = (selector) =>
         new Promise((resolve) => {
             const look = () => {
                 const found = document.querySelector(selector);
-                if (found) (observer.disconnect(), resolve(found));
+                if (!found) return;
+                observer.disconnect();
+                resolve(found);
             };
             const observer = new MutationObserver(look);
             observer.observe(document, { subtree: true, childList: true });
             look();
         });
 
-    element(".row-title")
+    void element(".row-title")
         .then(drawn)
         .then(() => report("listed"));
 
@@ -39,7 +41,7 @@ export function instrument() {
         }
     }).observe(document, { subtree: true, childList: true, attributeFilter: ["data-delivery"] });
 
-    const { showNotification } = ServiceWorkerRegistration.prototype;
+    const showNotification = Reflect.get(ServiceWorkerRegistration.prototype, "showNotification");
     ServiceWorkerRegistration.prototype.showNotification = function (title, options) {
         if (document.hidden) report("shown", options.body.replace(/^.*: /, ""));
         return showNotification.call(this, title, options);

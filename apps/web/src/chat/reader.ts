@@ -74,7 +74,7 @@ export class Reader {
       .unreadMentions.flatMap(({ position, thread }) =>
         !thread && !pane.root && (met.includes(position) || (first <= position && position <= last)) ? position : [],
       );
-    if (`${now}` !== `${met}`) this.#met.value = now;
+    if (now.join() !== met.join()) this.#met.value = now;
     void this.#send();
   }
 

@@ -50,7 +50,7 @@ export function Shortcuts({ viewport }: { viewport: Viewport }) {
           icon="checks"
           class="mark-all"
           label={t("Mark as read")}
-          onClick={() => attempt(reader.markAll())}
+          onClick={() => void attempt(reader.markAll())}
         />
       )}
     </div>

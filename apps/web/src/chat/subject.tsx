@@ -117,7 +117,7 @@ export function Unfinished({ pane }: { pane: Pane }) {
             <bdi>{t("Draft:")}</bdi>
             <small dir="auto">{texts}</small>
           </span>
-          <IconButton icon="copy" label={t("Copy text")} onClick={() => copy(texts)} />
+          <IconButton icon="copy" label={t("Copy text")} onClick={() => void copy(texts)} />
         </div>
       )}
     </div>
@@ -150,11 +150,15 @@ function Refused({ pane }: { pane: Pane }) {
         <small dir="auto">{text}</small>
       </span>
       {chat.canPost.value ? (
-        <IconButton icon="edit" label={t("Edit again")} onClick={({ detail }) => detail < 2 && attempt(editAgain())} />
+        <IconButton
+          icon="edit"
+          label={t("Edit again")}
+          onClick={({ detail }) => detail < 2 && void attempt(editAgain())}
+        />
       ) : (
-        <IconButton icon="copy" label={t("Copy text")} onClick={() => copy(text)} />
+        <IconButton icon="copy" label={t("Copy text")} onClick={() => void copy(text)} />
       )}
-      <IconButton icon="close" label={t("Discard")} onClick={() => attempt(conversation.cancel(id))} />
+      <IconButton icon="close" label={t("Discard")} onClick={() => void attempt(conversation.cancel(id))} />
     </div>
   );
 }

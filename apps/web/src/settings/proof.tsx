@@ -29,7 +29,7 @@ interface ProofProps extends Parent {
   idToken?: string;
   title: string;
   submit: string;
-  action(proof: Proof): Promise<unknown>;
+  action: (proof: Proof) => Promise<unknown>;
   isDangerous?: boolean;
 }
 

@@ -46,7 +46,7 @@ export function welcome(identity: Identity): void {
             {t("Create a new account")}
           </button>
         )}
-        <button class="link" onClick={() => attempt(start("logIn", true))}>
+        <button class="link" onClick={() => void attempt(start("logIn", true))}>
           {t("Use another identity")}
         </button>
       </div>

@@ -11,7 +11,7 @@ export const clock = {
 
 /** Returns the present time. A component that calls it is drawn again when the day changes. */
 export function today(): Date {
-  void clock.changes.value;
+  clock.changes.valueOf();
   return new Date();
 }
 

@@ -30,7 +30,7 @@ export async function startRelay(scope: Scope, server: Server): Promise<Relay> {
       from.on("error", () => {}).on("close", () => own === relay.network && to.end());
       from.on("data", (bytes) => {
         if (own !== relay.network) return;
-        if (from === near && relay.isCaptive(`${bytes}`)) near.end(PORTAL);
+        if (from === near && relay.isCaptive(bytes.toString())) near.end(PORTAL);
         else to.write(bytes);
       });
     }
