@@ -6,6 +6,7 @@ import type { Browser } from "puppeteer-core";
 import { Client, type ConversationSummary } from "rove-client";
 import { BROWSERS, PASSWORD, launch, startCluster, until } from "../../../client-lib/web/test/support/index.ts";
 import { candidateOf } from "../src/platform/alert-rules.ts";
+import { shownNotifications } from "./notifications.ts";
 import { steps } from "./steps.ts";
 import { Tab, env } from "./tab.ts";
 
@@ -120,8 +121,8 @@ test("chromium: open tabs notify once", { skip: !BROWSERS.includes("chromium") }
   });
 
   await step("an edit closes the notification with the old text", async () => {
-    const bodies = async () => (await (await navigator.serviceWorker.ready).getNotifications()).map((it) => it.body);
-    const isShown = async () => String(await alice.page.evaluate(bodies)).includes("at eight");
+    const isShown = async () =>
+      (await alice.page.evaluate(shownNotifications)).some((it) => it.body.includes("at eight"));
     await until("the notification", isShown);
     await group.edit((await group.items()).at(-1)!.id, "rehearsal at nine");
     await until("the notification goes", async () => !(await isShown()));
@@ -160,8 +161,10 @@ test("chromium: open tabs notify once", { skip: !BROWSERS.includes("chromium") }
       (await browser.pages()).find((page) => page.url().includes(direct.id)),
     );
     await opened.bringToFront();
-    const count = async (tag: string) => (await (await navigator.serviceWorker.ready).getNotifications({ tag })).length;
-    await until("the notification goes", async () => (await opened.evaluate(count, direct.id)) === 0);
+    await until(
+      "the notification goes",
+      async () => (await opened.evaluate(shownNotifications, direct.id)).length === 0,
+    );
     assert.deepEqual([log.alerts, alice.problems], [[], []]);
   });
 });

@@ -20,6 +20,7 @@ import {
   temporaryDirectory,
 } from "../../../client-lib/web/test/support/index.ts";
 import { isInstalled } from "../../../client-lib/web/test/support/browsers.ts";
+import { shownNotifications } from "./notifications.ts";
 import { Tab, env } from "./tab.ts";
 
 const isControlled = (tab: Tab) =>
@@ -154,10 +155,7 @@ test(
     await alice.page.close();
     await bob.send("alice", "are you there?");
     const shown = await other.until("the notification", () =>
-      other.page.evaluate(async () => {
-        const [first] = await (await navigator.serviceWorker.ready).getNotifications();
-        return first && [first.title, first.body];
-      }),
+      other.page.evaluate(shownNotifications).then(([first]) => first && [first.title, first.body]),
     );
     // The server sends no previews, so the service worker has asked it for the text.
     assert.deepEqual(shown, ["bob", "are you there?"]);
@@ -168,9 +166,8 @@ test(
     await other.page.bringToFront();
     await bob.send("alice", "hello again");
     await open.sees("hello again", ".last-message");
-    const bodies = () =>
-      navigator.serviceWorker.ready.then(async (it) => (await it.getNotifications()).map(({ body }) => body));
-    await other.until("the second push", async () => String(await other.page.evaluate(bodies)).includes("hello again"));
+    const bodies = async () => (await other.page.evaluate(shownNotifications)).map(({ body }) => body);
+    await other.until("the second push", async () => String(await bodies()).includes("hello again"));
     const locks = await other.page.evaluate(async () => (await navigator.locks.query()).held!.map(({ name }) => name));
     assert.doesNotMatch(locks.join(), /alert /);
   },

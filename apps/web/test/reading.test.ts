@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Client, type Conversation } from "rove-client";
 import { BROWSERS, PASSWORD, launch, startServer, until } from "../../../client-lib/web/test/support/index.ts";
+import { shownNotifications } from "./notifications.ts";
 import { steps } from "./steps.ts";
 import { DESKTOP, PHONE, Tab, env } from "./tab.ts";
 
@@ -51,10 +52,7 @@ test("chromium: only seen messages are read", { skip: !BROWSERS.includes("chromi
     alice.until(`read ${position}`, async () => (await hers.summary()).read === position);
   const shows = (text: string) => alice.until(`"${text}" on the screen`, () => page.evaluate(isOnScreen, text));
   const open = (query: string) => page.evaluate((hash) => void (location.hash = hash), `#/c/${crew.id}${query}`);
-  const bodies = () =>
-    page.evaluate(async () =>
-      (await (await navigator.serviceWorker.ready).getNotifications()).map((it) => it.body).join(),
-    );
+  const bodies = async () => (await page.evaluate(shownNotifications)).map((it) => it.body).join();
   const notified = (text: string) => until(`a notification of "${text}"`, async () => (await bodies()).includes(text));
   const closed = (text: string) => until(`no notification of "${text}"`, async () => !(await bodies()).includes(text));
 
@@ -91,7 +89,10 @@ test("chromium: only seen messages are read", { skip: !BROWSERS.includes("chromi
   await step("without the focus or under a cover, a message notifies and waits", async () => {
     const covers: Record<string, (() => Promise<unknown>)[]> = {
       window: [() => page.evaluate(setFocus, false), () => page.evaluate(setFocus, true)],
-      dialog: [() => alice.click("New chat"), () => page.keyboard.press("Escape")],
+      dialog: [
+        () => alice.click("New chat").then(() => alice.sees("New group", "button")),
+        () => page.keyboard.press("Escape"),
+      ],
       panel: [
         () =>
           page

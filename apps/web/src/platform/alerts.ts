@@ -14,6 +14,7 @@ import { t } from "../ui/language.ts";
 import { type Candidate, FRESH_MS, NOTIFY_ALL_MEMBERS, candidateOf, isNews } from "./alert-rules.ts";
 import { alerts, mayNotify } from "./alert-settings.ts";
 import { canChime, chime } from "./chime.ts";
+import { replaceNotification } from "./notifications.ts";
 import { checkNotifications, closeOutdated, ownNotifications } from "./outdated.ts";
 import type { Notified } from "./shared.ts";
 import { hasPush } from "./subscription.ts";
@@ -118,11 +119,7 @@ async function notify(summary: ConversationSummary, item: TimelineItem, silent: 
   const options = { body, tag, data, silent, icon: ASSETS["icon-192.png"], renotify: true };
   // Android shows only the notifications of a service worker, and a private window has none.
   const registration = await navigator.serviceWorker?.getRegistration().catch(ignore);
-  if (registration?.active) {
-    // In Safari, a tag replaces nothing.
-    for (const old of await registration.getNotifications({ tag })) old.close();
-    return registration.showNotification(title, options);
-  }
+  if (registration?.active) return replaceNotification(registration, title, options);
   const notification = new Notification(title, options);
   ownNotifications.set(tag, notification);
   notification.onclose = () => ownNotifications.get(tag) === notification && ownNotifications.delete(tag);

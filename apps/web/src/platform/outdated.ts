@@ -5,6 +5,7 @@ import { look, watch } from "../state/copies.ts";
 import { ignore } from "../state/errors.ts";
 import { connection } from "../state/session.ts";
 import { hasEnded, isOutdated, isRead } from "./alert-rules.ts";
+import { listNotifications } from "./notifications.ts";
 import type { Notified } from "./shared.ts";
 
 /** 2 s: no event tells a page of the notifications that other tabs and pushes have shown. */
@@ -49,7 +50,7 @@ export function checkNotifications(list = summaries): void {
 
 async function checkAll(): Promise<void> {
   const registration = await navigator.serviceWorker?.getRegistration().catch(ignore);
-  const all = [...((await registration?.getNotifications()) ?? []), ...ownNotifications.values()];
+  const all = [...(registration ? await listNotifications(registration) : []), ...ownNotifications.values()];
   const before = watched;
   watched = new Map();
   for (const notification of all) {

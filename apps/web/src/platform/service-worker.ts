@@ -5,6 +5,7 @@
 
 import { serveFile } from "rove-client/service-worker";
 import { language, t } from "../ui/language.ts";
+import { replaceNotification } from "./notifications.ts";
 import {
   ALERTS,
   type Alerts,
@@ -134,12 +135,11 @@ async function notify(push: Push): Promise<void> {
     (isDirect ? details.messages[0]?.from : details?.title) || (hasPreview && !isVoid && push.title) || "Rove";
   if (push.badge !== undefined) navigator.setAppBadge?.(push.badge).catch(() => {});
   const tag = push.content.conversation;
-  // In Safari, a tag replaces nothing. The new notification repeats the texts of the old ones.
-  for (const old of await self.registration.getNotifications({ tag }).catch(() => [])) old.close();
   // The text of the push is older than the answer of the server, and may be deleted by now.
   const pushed = hasPreview && !details ? push.body : undefined;
   const messages = details?.messages.length ? details.messages : [{ seq: push.content.seq, text: pushed }];
-  await self.registration.showNotification(title, {
+  // The new notification repeats the texts of the old ones.
+  await replaceNotification(self.registration, title, {
     body: lines?.join("\n") || pushed || t("New message"),
     data: messages.map(({ seq, text }) => ({ position: seq, text })) satisfies Notified,
     tag,
