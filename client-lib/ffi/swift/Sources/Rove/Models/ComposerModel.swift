@@ -12,7 +12,7 @@ public final class ComposerModel: ScreenModel {
         case edit(TimelineItem)
     }
 
-    public var mode: Mode { edited.map(Mode.edit) ?? subjects[draft.reply?.id].map(Mode.reply) ?? .new }
+    public private(set) var mode = Mode.new
 
     /// The text of the field. A change saves the draft, and tells the members that the user types.
     public var text: String {
@@ -33,10 +33,12 @@ public final class ComposerModel: ScreenModel {
     public private(set) var refusedEdits: [RefusedEdit] = []
 
     private var draft = Writing() {
-        didSet { if draft.subjects != oldValue.subjects { watchSubjects() } }
+        didSet { if (draft.edit, draft.reply) != (oldValue.edit, oldValue.reply) { watchSubjects() } }
     }
     /// The messages that `draft` answers and edits, by their ids there.
-    private var subjects: [String?: TimelineItem] = [:]
+    private var subjects: [String?: TimelineItem] = [:] {
+        didSet { mode = edited.map(Mode.edit) ?? subjects[draft.reply?.id].map(Mode.reply) ?? .new }
+    }
     private var edited: TimelineItem? { subjects[draft.edit?.id] }
 
     private let client: Client
