@@ -175,7 +175,7 @@ impl Issuer {
         match self.download().await {
             Ok(published) => *self.published.write() = Some((Instant::now(), Arc::new(published))),
             Err(error) => {
-                tracing::warn!(%error, "the keys of the OpenID provider cannot be loaded: check oidc.issuer and oidc.ca")
+                tracing::warn!(%error, "the keys of the OpenID provider cannot be loaded: check oidc.issuer and oidc.ca");
             }
         }
         *downloaded = Some(Instant::now());
