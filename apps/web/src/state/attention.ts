@@ -1,4 +1,4 @@
-// Whether the user can see a timeline. Only then are its messages read, and silent.
+// Tells whether the user can see a timeline. Its messages then become read, and do not notify.
 
 import { signal } from "@preact/signals";
 import { route } from "./route.ts";

@@ -281,7 +281,7 @@ pub enum Answer {
     Codes(Vec<String>),
     /// Whether the feed has reached the end of the list that the command named.
     End(bool),
-    /// Whether all up to the screen is read, and the reply that the server has to be told of.
+    /// True if no message up to the screen is unread, and the seen reply to report to the server.
     Seen(bool, Option<Seq>),
     /// The number of unread events, if the timeline begins at its end.
     Unread(Option<usize>),

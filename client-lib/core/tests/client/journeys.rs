@@ -17,7 +17,7 @@ use rove_protocol::registry::{ClientState, ErrorCode};
 use super::shell::{Shell, Up, event, opened, welcome};
 use super::{ROOM, hello};
 
-/// Whether the client is a browser, its carriers, and whether the network carries UDP.
+/// A kind of client: whether it is a browser, its carriers, and whether its network carries UDP.
 type Kind = (bool, Carriers, bool);
 
 const BROWSER: Kind = (true, Carriers::Both, true);
