@@ -27,11 +27,12 @@ import kotlinx.coroutines.runBlocking
 
 private const val PASSWORD = "correct horse battery"
 
-private suspend inline fun <reified E : RoveException> fails(code: ErrorCode? = null, call: suspend () -> Unit) {
+private suspend inline fun <reified E : RoveException> fails(code: ErrorCode? = null, call: suspend () -> Unit): E {
     val error = runCatching { call() }.exceptionOrNull()
     check(error is E) { "not ${E::class.simpleName}: $error" }
     check(code == null || error.code == code) { "${error.code}" }
     check(error.reason.isNotEmpty() && "code=" !in error.reason) { error.reason }
+    return error
 }
 
 fun main(args: Array<String>) = runBlocking {
@@ -45,7 +46,8 @@ fun main(args: Array<String>) = runBlocking {
     fails<RoveException.StoreFailed> { Client.signUp(server, "ann", PASSWORD, options("file/ann")) }
     fails<RoveException.LoggedOut> { Client.open(options("nobody")) }
     val wrongPin = server.substringBefore('?') + "?pin=" + "A".repeat(43)
-    fails<RoveException.Offline> { Client.logIn(wrongPin, "ann", PASSWORD, options("pin")) }
+    val outage = fails<RoveException.Offline> { Client.logIn(wrongPin, "ann", PASSWORD, options("pin")) }.outage
+    check(outage?.cause == OutageCause.CERTIFICATE) { "$outage" }
 
     val client = Client.signUp(server, "ann", PASSWORD, options("ann"))
     fails<RoveException.Refused>(ErrorCode.NAME_TAKEN) { Client.signUp(server, "ann", PASSWORD, options("second")) }

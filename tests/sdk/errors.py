@@ -15,12 +15,13 @@ PASSWORD = "correct horse battery"
 
 
 @contextlib.contextmanager
-def fails(kind, code=None, text=""):
+def fails(kind, code=None, text="", cause=None):
     try:
         yield
     except kind as error:
         assert code is None or error.code == code, error.code
         assert text in str(error), str(error)
+        assert cause is None or rove.outage_of(error).cause == cause, str(error)
         assert str(error) and "code=" not in str(error), str(error)
     else:
         raise AssertionError(f"no {kind}")
@@ -44,7 +45,7 @@ async def main(server: str, directory: str) -> None:
         await rove.Client.open(options("nobody"))
     with fails(E.Offline, text="use its whole address"):
         await rove.Client.log_in(server.split("?")[0], "ame", PASSWORD, options("pin"))
-    with fails(E.Offline, text="does not match the pin"):
+    with fails(E.Offline, text="does not match the pin", cause=rove.OutageCause.CERTIFICATE):
         await rove.Client.log_in(server.split("?")[0] + "?pin=" + "A" * 43, "ame", PASSWORD, options("pin"))
 
     client = await rove.Client.sign_up(server, "ame", PASSWORD, options("ame"))

@@ -1,8 +1,38 @@
 //! Error messages with advice for the user.
 
 use rove_client::registry::ErrorCode;
-use rove_client::{Conversation, ConversationSummary, Error, Right, Standing};
+use rove_client::{Conversation, ConversationSummary, Error, Outage, OutageCause, Right, Standing};
 use rove_protocol::limits::REACTION;
+
+const IS_IT_RUNNING: &str = "is the server running, and is its port open?";
+
+/// Returns whether an outage looks like a server that does not run.
+pub fn is_silent(outage: &Outage) -> bool {
+    matches!(outage.cause, OutageCause::NoAnswer | OutageCause::PortClosed)
+}
+
+/// Explains why there is no connection.
+pub fn outage(outage: &Outage) -> String {
+    if is_silent(outage) {
+        format!("not connected: {outage}: {IS_IT_RUNNING}")
+    } else {
+        format!("not connected: {outage}")
+    }
+}
+
+/// Names the cause of an outage in a few words, for the status line.
+pub fn outage_briefly(outage: &Outage) -> String {
+    let cause = match (outage.cause, outage.status()) {
+        (OutageCause::HttpStatus, Some(status)) => &format!("HTTP status {status}"),
+        (OutageCause::Certificate, _) => "untrusted certificate",
+        (OutageCause::NameNotResolved, _) => "the server's name is not found",
+        (OutageCause::NoTls | OutageCause::ForeignAnswer, _) => "not a Rove server",
+        (OutageCause::ProxyUnreachable, _) => "the proxy cannot be reached",
+        (OutageCause::ProxyRefused, _) => "the proxy refuses",
+        _ => "the server cannot be reached",
+    };
+    [cause, if outage.may_need_network_log_in() { "; the network may need a log-in" } else { "" }].concat()
+}
 
 /// Explains why a reaction was refused.
 pub fn refused_reaction(conversation: &Conversation, code: ErrorCode) -> String {
@@ -46,7 +76,7 @@ pub fn error(error: &Error) -> String {
                 .to_owned();
         }
         Error::StoreVersion { .. } => return "this profile is from a newer version of rove: update rove".to_owned(),
-        Error::Transport(_) => "is the server running, and is its port open?",
+        Error::Transport(_) if error.outage().as_ref().is_none_or(is_silent) => IS_IT_RUNNING,
         Error::Address(_) => "an address looks like rove://chat.example:7683?pin=…",
         Error::Server { code: ErrorCode::NameTaken, .. } => {
             "choose another handle, or use `rove log-in` if the account is yours"

@@ -1,6 +1,7 @@
 //! The errors that an app receives.
 
 mod obstacle;
+mod outage;
 
 use rove_protocol::error::Violation;
 use rove_protocol::message::DataError;
@@ -8,6 +9,7 @@ use rove_protocol::registry::ErrorCode;
 use rove_protocol::transport::TransportError;
 
 pub use self::obstacle::Obstacle;
+pub use self::outage::{Outage, OutageCause};
 
 /// The reason why a call failed. Without a connection, calls that only need the store still work.
 /// Others wait for a connection until they time out.
@@ -58,17 +60,16 @@ pub enum Error {
     /// The disk or the database failed.
     #[error("the store failed: {0}")]
     Store(String),
-    /// The server's certificate is not trusted, or its keys are not the pinned ones.
+    /// The server's certificate is not trusted, or its keys are not the pinned ones. The
+    /// device is still logged in, although the [code](Self::code) is `Unauthenticated`.
     #[error("the server is not trusted: {0}")]
     Tls(String),
     /// There is no connection, or it was lost before the answer to a request.
     #[error("no connection to the server: {}", lost(.0))]
     Transport(TransportError),
-    /// The server did not answer in time. The field is what the client tried to do.
-    #[error(
-        "{0} timed out: the server does not answer; try again later, or check its address and its \
-         port"
-    )]
+    /// The server did not answer in time. The field is what the client tried to do, followed by
+    /// the [outage](Self::outage) if one is known.
+    #[error("{0}{advice}", advice = outage::timeout_advice(.0))]
     Timeout(&'static str),
     #[error("the server violated the protocol: {0}; please report it")]
     Violation(Violation),

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use rove_protocol::registry::ErrorCode;
 use serde::Deserialize;
 
-use crate::error::Error;
+use crate::error::{Error, Outage};
 
 /// Attempts at a call, if the server is busy or the connection is lost. The waits take about a
 /// second.
@@ -58,7 +58,10 @@ impl Attempts {
         if self.failed >= ATTEMPTS {
             return None;
         }
+        let status = failure.error.outage().and_then(|outage| outage.status());
         match &failure.error {
+            // A proxy may choose another node next time. Its other answers would stay the same.
+            _ if status.is_some() => matches!(status, Some(408 | 429 | 500..=504)).then_some(100 + random % 500),
             Error::Transport(_) if failure.was_reached => Some(random % 200),
             Error::Server { code: ErrorCode::RateLimited, retry_after_ms, .. } if *retry_after_ms <= SHORT_MS => {
                 Some(u64::from(*retry_after_ms) + random % 100)
@@ -76,12 +79,13 @@ struct ErrorBody {
     error: ErrorDetail,
 }
 
+/// Every released server sends all four members. Gateways have similar bodies, with fewer.
 #[derive(Deserialize)]
 struct ErrorDetail {
+    #[serde(rename = "code")]
+    _name: String,
     number: u32,
-    #[serde(default)]
     message: String,
-    #[serde(default)]
     retry_after_ms: u64,
 }
 
@@ -94,23 +98,39 @@ pub fn invalid_answer(what: &str) -> Error {
     }
 }
 
-pub fn parse<'a, T: Deserialize<'a>>(answer: &'a [u8]) -> Result<T, Error> {
-    serde_json::from_slice(answer).map_err(|_| invalid_answer("an answer"))
+/// Returns the outage for a successful answer whose body does not fit the request.
+pub(crate) fn foreign_body() -> Error {
+    Outage::foreign_answer("its body does not fit the request").into()
 }
 
-/// Returns the error for an answer with an HTTP status other than success.
+/// Reads the body of a successful answer. A body of another shape is an outage.
+pub fn parse<'a, T: Deserialize<'a>>(answer: &'a [u8]) -> Result<T, Error> {
+    serde_json::from_slice(answer).map_err(|_| foreign_body())
+}
+
+/// Returns the body of an answer to a call of the JSON API. It is empty only with status 204.
+///
+/// # Errors
+///
+/// Those of [`refused`], also for a page with status 200.
+pub fn answer(status: u16, body: Bytes) -> Result<Bytes, Error> {
+    match (status, body.first()) {
+        (204, None) | (200 | 201, Some(b'{')) => Ok(body),
+        _ => Err(refused(status, &body)),
+    }
+}
+
+/// Returns the error for an answer that is not the expected success: [`Error::Server`] if a Rove
+/// server has sent it, and otherwise an [`Outage`]. A status alone never speaks for the server.
 pub fn refused(status: u16, answer: &[u8]) -> Error {
-    match serde_json::from_slice::<ErrorBody>(answer) {
-        Ok(body) => Error::Server {
+    match (status, serde_json::from_slice::<ErrorBody>(answer)) {
+        (400.., Ok(body)) => Error::Server {
             code: ErrorCode(body.error.number),
             message: body.error.message,
             retry_after_ms: u32::try_from(body.error.retry_after_ms).unwrap_or(u32::MAX),
         },
-        Err(_) => Error::Server {
-            code: if status >= 500 { ErrorCode::Unavailable } else { ErrorCode::Internal },
-            message: format!("HTTP status {status}"),
-            retry_after_ms: 0,
-        },
+        (200..300, _) => Outage::foreign_answer(&format!("HTTP status {status}")).into(),
+        _ => Outage::http_status(status).into(),
     }
 }
 

@@ -3,7 +3,7 @@
 use rove_client::{Error, ErrorKind};
 
 use crate::types::Show as _;
-use crate::types::app::ErrorCode;
+use crate::types::app::{ErrorCode, Outage};
 
 /// The reason why a call failed. Each error has a code of the protocol and a text for developers.
 #[derive(Debug, thiserror::Error, uniffi::Error)]
@@ -122,4 +122,11 @@ pub fn obstacle_of(error: RoveError) -> Option<Obstacle> {
         rove_client::Obstacle::NoPermission => Some(Obstacle::NoPermission),
         _ => None,
     }
+}
+
+/// Returns the reason why a call did not reach the server, if it is known.
+#[uniffi::export]
+pub fn outage_of(error: RoveError) -> Option<Outage> {
+    let RoveError::Offline { reason, .. } = error else { return None };
+    rove_client::Outage::named_in(&reason).show()
 }

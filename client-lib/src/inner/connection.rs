@@ -12,8 +12,8 @@ use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
 
 use super::Inner;
-use crate::Error;
 use crate::net::{Dialled, Early, EarlyData};
+use crate::{Error, Outage};
 
 /// Limit of streams that wait to be opened: more than a session has.
 const MAX_OPENING: usize = 256;
@@ -79,17 +79,52 @@ impl ConnectionHandle {
     }
 }
 
+/// Reports the end of a connection whose peer has proved to be the server.
 fn lost(inner: &Arc<Inner>, connection: ConnectionId, error: &Error) {
     let by_peer = matches!(error, Error::Transport(TransportError::Closed { .. }));
     inner.lost(connection, Event::ConnectionLost { connection, code: error.code(), by_peer });
 }
 
-async fn dial(inner: &Inner, node: &str, carrier: Carrier, resume: bool) -> Result<Dialled, Error> {
+/// Reports an attempt that has ended before that proof.
+fn failed(inner: &Arc<Inner>, connection: ConnectionId, node: &str, error: &Error) {
+    if is_refusal(error) {
+        return lost(inner, connection, error);
+    }
+    let outage = error.outage().unwrap_or_else(|| match error {
+        Error::Transport(TransportError::Closed { .. }) => Outage::foreign_answer("it has ended the handshake"),
+        Error::Transport(TransportError::Lost(why)) => Outage::no_answer(node, why),
+        error => Outage::no_answer(node, &error.to_string()),
+    });
+    inner.handle(Event::Outage { connection, outage });
+    inner.lost(connection, Event::ConnectionLost { connection, code: ErrorCode::Unavailable, by_peer: false });
+}
+
+/// Returns whether a close only tells the client to try again later. Any host on the path can close
+/// a handshake of QUIC, so no other code counts there.
+fn is_refusal(error: &Error) -> bool {
+    let later =
+        [ErrorCode::None, ErrorCode::Unavailable, ErrorCode::GoingAway, ErrorCode::Busy, ErrorCode::RateLimited];
+    matches!(error, Error::Transport(TransportError::Closed { code, .. }) if later.contains(code))
+}
+
+/// Returns false for a connection with early data whose handshake never completed. TLS exports keys
+/// only after it has verified the server.
+fn is_authenticated(connection: &Connection) -> bool {
+    connection.quinn().is_none_or(|quic| quic.export_keying_material(&mut [0], b"EXPERIMENTAL rove", b"").is_ok())
+}
+
+async fn dial(
+    inner: &Arc<Inner>,
+    id: ConnectionId,
+    node: &str,
+    carrier: Carrier,
+    resume: bool,
+) -> Result<Dialled, Error> {
+    let reached = || inner.handle(Event::Reached { connection: id });
     match carrier {
-        Carrier::Quic => inner.network.connect(&inner.server, node, resume).await,
+        Carrier::Quic => Box::pin(inner.network.connect(&inner.server, node, resume, &reached)).await,
         Carrier::WebSocket => {
-            let addresses = inner.network.resolve_node(node).await?;
-            let (connection, driver) = Box::pin(inner.network.tcp.websocket(&inner.server, addresses)).await?;
+            let (connection, driver) = Box::pin(inner.network.websocket(&inner.server, node, &reached)).await?;
             inner.spawn(driver);
             Ok(Dialled { connection, early: None })
         }
@@ -104,11 +139,11 @@ async fn run(
     resume: bool,
     openings: mpsc::Receiver<Opening>,
 ) {
-    let Dialled { connection, mut early } = match dial(&inner, &node, carrier, resume).await {
+    let Dialled { connection, mut early } = match dial(&inner, id, &node, carrier, resume).await {
         Ok(dialled) => dialled,
         Err(error) => {
             tracing::debug!(%error, node, %carrier, "no connection");
-            return lost(&inner, id, &error);
+            return failed(&inner, id, &node, &error);
         }
     };
     let start = early.as_ref().map(|early| EarlyStart { has_other_addresses: early.has_other_addresses });
@@ -116,7 +151,13 @@ async fn run(
         return connection.close(ErrorCode::None, "");
     }
     tokio::select! {
-        error = connection.closed() => lost(&inner, id, &error.into()),
+        error = connection.closed() => {
+            if is_authenticated(&connection) {
+                lost(&inner, id, &error.into());
+            } else {
+                failed(&inner, id, &node, &error.into());
+            }
+        }
         () = decided(&inner, id, &mut early) => {}
         () = open_streams(&inner, &connection, openings) => {}
         () = read_datagrams(&inner, id, &connection) => {}

@@ -103,8 +103,16 @@ async fn earlier_device(at: Option<&Path>) -> Result<Earlier, Failure> {
     } else {
         Err(Error::AlreadyLoggedIn)
     };
+    let outage = client.outage();
     client.close().await;
-    Ok(earlier?)
+    match (earlier, outage) {
+        // The usual advice is a log-out, which would delete messages and not end the outage.
+        (Err(Error::AlreadyLoggedIn), Some(outage)) => Err(Failure::failed(format!(
+            "this profile already has an account, which continues when the server can be reached \
+             ({outage}); for another account, use --profile DIR"
+        ))),
+        (earlier, _) => Ok(earlier?),
+    }
 }
 
 async fn entered(what: &str, client: Client) {
@@ -209,7 +217,11 @@ pub async fn log_out(at: Option<&Path>, yes: bool) -> Result<(), Failure> {
     let before = Outbox::of(&client).await?;
     // After a suspension, the server accepts the device again, which can then save its history.
     client.is_logged_in().await;
-    if let Err(failure) = Warning::save_and_confirm(&client, &before, "Log out?", yes).await {
+    let confirmed = Warning::save_and_confirm(&client, &before, "Log out?", yes).await;
+    if let Some(outage) = client.outage() {
+        note!("rove: {}", crate::explain::outage(&outage));
+    }
+    if let Err(failure) = confirmed {
         client.close().await;
         return Err(failure);
     }

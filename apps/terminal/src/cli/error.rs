@@ -13,7 +13,8 @@ Exit codes:
   0  success
   1  another error, or a failed check of `rove replay` or `rove demo`
   2  wrong arguments
-  3  not logged in, or the server rejected the handle, the password or the device
+  3  not logged in, or the server rejected the handle, the password or the device;
+     also if a call for the account meets an untrusted certificate
   4  the server could not be reached, or did not answer in time
   5  the server rejected the command";
 

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use jiff::tz::TimeZone;
-use rove_client::{Carrier, Client, TraceEntry, TraceEvent};
+use rove_client::{Carrier, Client, OutageCause, TraceEntry, TraceEvent};
 use serde_json::{Value, json};
 
 use super::args::TraceArgs;
@@ -58,6 +58,11 @@ fn to_json(entry: &TraceEntry) -> Value {
         TraceEvent::Lost { node, carrier, code, lived_ms } => json!({
             "type": "lost", "node": node, "carrier": name(*carrier), "code": code.to_string(), "lived_ms": lived_ms
         }),
+        TraceEvent::Outage { node, carrier, outage, .. } => json!({
+            "type": "outage", "node": node, "carrier": name(*carrier), "cause": cause_name(outage.cause),
+            "text": outage.to_string(), "status": outage.status(),
+            "may_need_network_log_in": outage.may_need_network_log_in()
+        }),
         TraceEvent::Waiting { wait_ms } => json!({ "type": "waiting", "wait_ms": wait_ms }),
         TraceEvent::NetworkChanged => json!({ "type": "network_changed" }),
         TraceEvent::Silent { others } => json!({ "type": "silent", "others": others }),
@@ -86,6 +91,20 @@ fn name(carrier: Carrier) -> &'static str {
     match carrier {
         Carrier::Quic => "quic",
         Carrier::WebSocket => "websocket",
+    }
+}
+
+fn cause_name(cause: OutageCause) -> &'static str {
+    match cause {
+        OutageCause::NameNotResolved => "name_not_resolved",
+        OutageCause::PortClosed => "port_closed",
+        OutageCause::NoTls => "no_tls",
+        OutageCause::Certificate => "certificate",
+        OutageCause::HttpStatus => "http_status",
+        OutageCause::ForeignAnswer => "foreign_answer",
+        OutageCause::ProxyUnreachable => "proxy_unreachable",
+        OutageCause::ProxyRefused => "proxy_refused",
+        _ => "no_answer",
     }
 }
 

@@ -178,7 +178,7 @@ impl App {
         state.colour = look.colour;
         state.now_ms = now_ms();
         let mut connection = client.state();
-        state.connection = view::connection(&connection.borrow_and_update(), state.now_ms);
+        state.set_connection(view::connection(&connection.borrow_and_update(), client.outage(), state.now_ms));
         Ok(Self {
             state,
             names,
@@ -276,7 +276,7 @@ impl App {
     fn connection_changed(&mut self) {
         self.state.now_ms = now_ms();
         let state = self.connection.borrow_and_update().clone();
-        self.state.connection = view::connection(&state, self.state.now_ms);
+        self.state.set_connection(view::connection(&state, self.client.outage(), self.state.now_ms));
     }
 
     /// The error after the client has ended. The last connection state contains the reason.

@@ -274,6 +274,17 @@ fn an_empty_list_explains_how_to_start_a_chat() {
 }
 
 #[test]
+fn a_portal_is_named_until_it_is_gone() {
+    let mut state = state();
+    let outage = rove_client::Outage::certificate("a:1", "it has expired", None);
+    state.set_connection(super::view::connection(&rove_client::ConnectionState::Connecting, Some(outage), 0));
+    assert!(text(&state).contains("offline (untrusted certificate; the network may need a log-in)"));
+    assert!(text(&state).contains("it has expired"));
+    state.set_connection(Connection::Connecting);
+    assert!(!text(&state).contains("certificate"));
+}
+
+#[test]
 fn the_connection_line_counts_down() {
     let mut state = state();
     state.connection =

@@ -78,6 +78,7 @@ fn status_line(state: &State, columns: u16) -> Line<'static> {
             let seconds = until_ms.saturating_sub(state.now_ms).div_ceil(1_000);
             format!("offline ({why}), reconnecting in {seconds} s ")
         }
+        Connection::Blocked(outage) => format!("offline ({}) ", crate::explain::outage_briefly(outage)),
         Connection::Closed { why } => format!("closed: {why} "),
     };
     let columns = usize::from(columns);

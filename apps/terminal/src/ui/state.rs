@@ -63,6 +63,8 @@ pub enum Connection {
         /// The time of the next attempt, on the clock of [`State::now_ms`].
         until_ms: u64,
     },
+    /// Something other than the server answers. The attempts go on.
+    Blocked(rove_client::Outage),
     /// Closed permanently.
     Closed {
         why: String,
@@ -454,6 +456,18 @@ pub struct State {
 }
 
 impl State {
+    /// Shows the state of the connection. A new outage also gets a notice, which ends with it.
+    pub fn set_connection(&mut self, connection: Connection) {
+        let notice = |connection: &Connection| match connection {
+            Connection::Blocked(outage) => Some(outage.to_string()),
+            _ => None,
+        };
+        if connection != self.connection && (self.notice.is_none() || self.notice == notice(&self.connection)) {
+            self.notice = notice(&connection);
+        }
+        self.connection = connection;
+    }
+
     pub fn new(handle: impl Into<String>, me: AccountId, zone: TimeZone) -> Self {
         Self {
             handle: handle.into(),

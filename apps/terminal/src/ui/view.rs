@@ -7,8 +7,8 @@ use rove_client::registry::{
     ConversationKind, ErrorCode, EventKind, NotifyLevel, PresenceStatus, Role, UnavailableReason,
 };
 use rove_client::{
-    AccountInfo, Client, ConnectionState, Content, ConversationSummary, Delivery, Person, PresenceInfo, PresenceMap,
-    SettingChange, Standing, TimelineItem,
+    AccountInfo, Client, ConnectionState, Content, ConversationSummary, Delivery, Outage, Person, PresenceInfo,
+    PresenceMap, SettingChange, Standing, TimelineItem,
 };
 
 use super::rich;
@@ -74,7 +74,10 @@ impl Names {
     }
 }
 
-pub fn connection(state: &ConnectionState, now_ms: u64) -> Connection {
+pub fn connection(state: &ConnectionState, outage: Option<Outage>, now_ms: u64) -> Connection {
+    if let Some(outage) = outage.filter(|outage| !crate::explain::is_silent(outage)) {
+        return Connection::Blocked(outage);
+    }
     match state {
         ConnectionState::Connecting | ConnectionState::Paused => Connection::Connecting,
         ConnectionState::Connected { rtt, carrier, .. } => {

@@ -12,11 +12,14 @@ impl Client {
         self.conversations.react(&mut self.io);
         let Some(outputs) = self.io.take_outputs() else { return };
         for output in outputs {
-            let Self { io, link, account, conversations, actions } = self;
+            let Self { io, link, account, conversations, outages, actions } = self;
             match output {
                 Output::Action(Action::Done { call: RENEW, .. }) => conversations.files.token_renewed(io),
                 Output::Action(Action::Done { call: NEW_TOKENS, result }) => account.tokens_answered(io, result),
-                Output::Action(action) => actions.push_back(action),
+                Output::Action(mut action) => {
+                    outages.watch(io, &mut action);
+                    actions.push_back(action);
+                }
                 Output::Link(event) => {
                     if let LinkEvent::Closed(code) = event {
                         account.closed(io, code);

@@ -9,7 +9,7 @@ use std::fmt;
 
 use rove_protocol::registry::ErrorCode;
 
-use crate::error::describe;
+use crate::error::{Outage, describe};
 use crate::small;
 use crate::types::{Carrier, Version};
 
@@ -109,6 +109,13 @@ pub enum TraceEvent {
         reason: String,
         wait_ms: u64,
     },
+    /// The cause of the [`Self::Failed`] that follows. It is left out while it stays the same.
+    #[non_exhaustive]
+    Outage {
+        node: String,
+        carrier: Carrier,
+        outage: Outage,
+    },
 }
 
 impl TraceEvent {
@@ -118,6 +125,7 @@ impl TraceEvent {
             self,
             Self::Connecting { .. }
                 | Self::Failed { .. }
+                | Self::Outage { .. }
                 | Self::Waiting { .. }
                 | Self::Silent { .. }
                 | Self::Answered { .. }
@@ -152,6 +160,7 @@ impl fmt::Display for TraceEvent {
                     describe(*code)
                 )
             }
+            Self::Outage { node, carrier, outage } => write!(f, "failed to reach {node} over {carrier}: {outage}"),
             Self::Waiting { wait_ms } => write!(f, "retrying in {}", duration(*wait_ms)),
             Self::NetworkChanged => f.write_str("the network has changed"),
             Self::Silent { others } if others.is_empty() => f.write_str("the server does not answer"),

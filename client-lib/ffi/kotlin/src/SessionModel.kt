@@ -6,6 +6,7 @@ import kotlinx.coroutines.flow.MutableStateFlow
 import kotlinx.coroutines.flow.StateFlow
 import kotlinx.coroutines.flow.asStateFlow
 import kotlinx.coroutines.flow.firstOrNull
+import kotlinx.coroutines.flow.onEach
 
 /** Which screen an app shows. */
 sealed class SessionState {
@@ -23,6 +24,7 @@ sealed class SessionState {
 class SessionModel(private val phone: Phone, scope: CoroutineScope) : ScreenModel(scope) {
     private val mutableState = MutableStateFlow<SessionState>(SessionState.Opening)
     private val mutableIsBusy = MutableStateFlow(false)
+    private val mutableOutage = MutableStateFlow<Outage?>(null)
     private var watching: Job? = null
     private val mutableLoss = MutableStateFlow<Loss?>(null)
     private var waiting: (suspend () -> Client?)? = null
@@ -38,6 +40,9 @@ class SessionModel(private val phone: Phone, scope: CoroutineScope) : ScreenMode
 
     /** Becomes [SessionState.LoggedOut] by itself if another device logs this one out. */
     val state: StateFlow<SessionState> = mutableState.asStateFlow()
+
+    /** Why the client does not reach its server. The user stays logged in, and messages wait. */
+    val outage: StateFlow<Outage?> = mutableOutage.asStateFlow()
 
     /** Whether an action runs. Others have no effect meanwhile, so a double tap is harmless. */
     val isBusy: StateFlow<Boolean> = mutableIsBusy.asStateFlow()
@@ -121,11 +126,13 @@ class SessionModel(private val phone: Phone, scope: CoroutineScope) : ScreenMode
 
     private fun show(client: Client?) {
         watching?.cancel()
+        mutableOutage.value = null
         mutableState.value = if (client == null) SessionState.LoggedOut else SessionState.LoggedIn(client)
         if (client == null) return
         watching = load {
             // The store stays, for the next log-in of its account.
-            client.states.firstOrNull { it.status == ConnectionStatus.CLOSED }
+            client.states.onEach { mutableOutage.value = it.outage }.firstOrNull { it.status == ConnectionStatus.CLOSED }
+            mutableOutage.value = null
             mutableState.value = SessionState.LoggedOut
         }
     }

@@ -23,7 +23,7 @@ use super::io::{AccountEvent, Io, Output};
 use super::{Action, Answer, CallId};
 use crate::error::Error;
 use crate::files::{Format, PREVIEW_PIXELS, check_picture};
-use crate::http::{AVATAR_PATH, Attempts, HttpFailure, HttpRequest, invalid_answer, parse};
+use crate::http::{AVATAR_PATH, Attempts, HttpFailure, HttpRequest, foreign_body, invalid_answer, parse};
 use crate::store::AccountRow;
 use crate::types::{DeviceDetails, ExportPage};
 
@@ -500,13 +500,15 @@ impl Account {
             Purpose::Reset => Ok(Answer::Handle(parse::<PasswordResetJson>(body)?.handle)),
             Purpose::RecoveryCodes => Ok(Answer::Codes(parse::<RecoveryCodesJson>(body)?.codes)),
             Purpose::DeleteAccount => {
+                let deleted: DeletedJson = parse(body)?;
                 self.is_logging_out = true;
-                Ok(Answer::EraseAt(parse::<DeletedJson>(body)?.erase_at_ms))
+                Ok(Answer::EraseAt(deleted.erase_at_ms))
             }
             Purpose::TransferToken => {
                 let TransferTokenJson { token, expires_in } = parse(body)?;
                 Ok(Answer::TransferToken { token, expires_in_s: expires_in })
             }
+            Purpose::Plain | Purpose::Avatar(false) if !body.is_empty() => Err(foreign_body()),
             Purpose::Avatar(is_set) => {
                 let avatar = if *is_set { parse::<AvatarJson>(body)?.avatar.parse().ok() } else { None };
                 io.emit(Output::Account(AccountEvent::AvatarChanged(avatar)));

@@ -11,6 +11,9 @@ extension RoveError: LocalizedError {
     /// chain, a full disk or a missing permission.
     public var obstacle: Obstacle? { obstacleOf(error: self) }
 
+    /// The reason why the call did not reach the server, if it is known.
+    public var outage: Outage? { outageOf(error: self) }
+
     public var errorDescription: String? { reason }
 
     private var parts: (code: ErrorCode, reason: String) {

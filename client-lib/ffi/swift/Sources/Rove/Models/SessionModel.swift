@@ -22,6 +22,8 @@ public final class SessionModel: ScreenModel {
     public var asksBeforeLoss = false
     /// What the waiting action would delete. Call `acceptLoss` or `cancelLoss`.
     public private(set) var loss: Loss?
+    /// Why the client does not reach its server. The user stays logged in, and messages wait.
+    public private(set) var outage: Outage?
 
     private let phone: Phone
     @ObservationIgnored private var watching: Task<Void, Never>?
@@ -119,11 +121,12 @@ public final class SessionModel: ScreenModel {
     }
 
     private func show(_ client: Client?) {
+        outage = nil
         guard let client else { return state = .loggedOut }
         state = .loggedIn(client)
         watching = Task { [weak self] in
             // The states end when the device is revoked, or the account is deleted.
-            for await _ in client.states {}
+            for await connection in client.states where !Task.isCancelled { self?.outage = connection.outage }
             if !Task.isCancelled { self?.open() }
         }
     }
