@@ -1,14 +1,27 @@
-//! When a failed download tries again, and when it gives up.
+//! The requests of a download, the meaning of their answers, and when to try again.
 //!
 //! 1. A refused access token is renewed, once.
 //! 2. After a temporary failure, the download pauses and asks the next node. The pause grows with
 //!    each failure in a row, and is never shorter than the server's advice.
 //! 3. The download gives up after 90 s without a byte, and at once after any other failure.
+//! 4. An answer or a certificate of a portal or a proxy is a temporary failure.
 
 use rove_protocol::registry::ErrorCode;
 
 use crate::error::Error;
+use crate::patience::Patience;
 
+/// Time-out of a request without a byte, on a good link. A node may wait 10 s for a free place.
+const SILENCE_MS: u64 = 15_000;
+/// The same in round trips. A slow link needs several for one TLS record.
+const SILENCE_ROUND_TRIPS: u64 = 7;
+/// From this round trip on, a link counts as slow. A satellite has 600 ms.
+const SLOW_MS: u64 = 1_000;
+/// How long one range may fill a slow link, and so delay a text. A round trip passes between two
+/// ranges, so with less the link would be mostly idle.
+const RANGE_MS: u64 = 4_000;
+/// The first range on a slow link, and the smallest one: 4 s at 16 kbit/s.
+const SMALLEST_RANGE: u64 = 8 << 10;
 /// A download fails after this time without a byte: longer than a ride in a lift.
 const PATIENCE_MS: u64 = 90_000;
 /// The first pause is short, because another node usually answers at once.
@@ -30,11 +43,39 @@ pub fn pause_ms(failures: u32, retry_after_ms: u32, stalled_ms: u64) -> Option<u
     (stalled_ms.saturating_add(pause_ms) <= PATIENCE_MS).then_some(pause_ms)
 }
 
+/// Returns the time-out of a request without a byte, after this many time-outs in a row.
+pub fn silence_ms(patience: Patience, time_outs: u32) -> u64 {
+    patience.after(time_outs).allow_ms(SILENCE_MS, SILENCE_ROUND_TRIPS)
+}
+
+/// Returns the limit for the next range if the link is slow. Downloads then also take turns.
+/// The last range has brought `bytes` in `took_ms`; both are 0 at first.
+pub fn slow_range(patience: Patience, bytes: u64, took_ms: u64) -> Option<u64> {
+    // The round trip contains the queue that the ranges cause, so it must not count without limit.
+    let busy_ms = took_ms.saturating_sub(patience.round_trip_ms().min(RANGE_MS)).max(RANGE_MS / 4);
+    (patience.round_trip_ms() >= SLOW_MS).then(|| SMALLEST_RANGE.max(bytes.saturating_mul(RANGE_MS) / busy_ms))
+}
+
+/// Returns the place in the file at which the body of an answer begins, or `None` if the body is
+/// not of this file. The request was for the bytes from `start`, but a proxy may drop its `Range`.
+pub fn body_start(path: &str, start: u64, status: u16, content_range: &str, etag: &str) -> Option<u64> {
+    let is_own = etag.split('"').nth(1) == path.rsplit('/').next();
+    match status {
+        200 if is_own => Some(0),
+        206 if is_own || etag.is_empty() => {
+            content_range.strip_prefix("bytes ")?.split('-').next()?.parse().ok().filter(|at| *at <= start)
+        }
+        _ => None,
+    }
+}
+
 /// The failures of a download since its start or its last byte. Times are of a monotonic clock.
 #[derive(Debug)]
 pub struct Retries {
     since_ms: u64,
     failures: u32,
+    /// All failures of the download. Each one changes the node.
+    skipped: usize,
     has_renewed: bool,
 }
 
@@ -50,7 +91,12 @@ pub enum Next {
 
 impl Retries {
     pub fn new(now_ms: u64) -> Self {
-        Self { since_ms: now_ms, failures: 0, has_renewed: false }
+        Self { since_ms: now_ms, failures: 0, skipped: 0, has_renewed: false }
+    }
+
+    /// Handles new bytes. The next request goes to the same node.
+    pub fn advanced(&mut self, now_ms: u64) {
+        *self = Self { skipped: self.skipped, ..Self::new(now_ms) };
     }
 
     /// Leaves a time out of the count, such as a wait behind other downloads.
@@ -65,7 +111,7 @@ impl Retries {
 
     /// Returns the node for the next request, of the best ones first.
     pub fn node<'a>(&self, nodes: &'a [String]) -> &'a str {
-        nodes.get(self.failures as usize % nodes.len().max(1)).map_or("", String::as_str)
+        nodes.get(self.skipped % nodes.len().max(1)).map_or("", String::as_str)
     }
 
     pub fn failed(&mut self, error: &Error, now_ms: u64) -> Next {
@@ -75,10 +121,11 @@ impl Retries {
                 return Next::Renew;
             }
             Error::Server { code, .. } if TEMPORARY.contains(code) => {}
-            Error::Transport(_) | Error::Timeout(_) => {}
+            Error::Transport(_) | Error::Timeout(_) | Error::Tls(_) => {}
             _ => return Next::GiveUp,
         }
         self.failures += 1;
+        self.skipped += 1;
         let stalled_ms = now_ms.saturating_sub(self.since_ms);
         pause_ms(self.failures, error.retry_after_ms(), stalled_ms).map_or(Next::GiveUp, Next::Pause)
     }
@@ -109,6 +156,30 @@ mod tests {
     }
 
     #[test]
+    fn only_an_answer_with_the_fields_of_the_file_has_its_bytes() {
+        let start = |status, range, etag| body_start("/v1/files/1/2/ab", 10, status, range, etag);
+        assert_eq!([start(206, "bytes 10-19/50", ""), start(200, "", r#"W/"ab""#)], [Some(10), Some(0)]);
+        for status in [200, 204, 206, 302, 401, 403, 404, 410, 416, 502] {
+            for (range, etag) in [("", ""), ("bytes 10-19/50", r#""page""#), ("bytes 11-19/50", "")] {
+                assert_eq!(start(status, range, etag), None);
+            }
+            assert_eq!(Retries::new(0).failed(&crate::http::refused(status, b"<html>"), 0), Next::Pause(200));
+        }
+        assert_eq!(Retries::new(0).failed(&Error::Tls(String::new()), 0), Next::Pause(200));
+    }
+
+    #[test]
+    fn ranges_fill_a_slow_link_for_four_seconds() {
+        let mut patience = Patience::default();
+        assert_eq!(slow_range(patience, 0, 0), None);
+        patience.measured(3_000);
+        for bytes_a_ms in [2, 16, 1_000] {
+            let range = (0..9).fold(0, |last, _| slow_range(patience, last, 3_000 + last / bytes_a_ms).unwrap());
+            assert!((3_900..4_100).contains(&(range / bytes_a_ms)), "{range}");
+        }
+    }
+
+    #[test]
     fn the_advice_of_the_server_counts_unless_it_is_too_long() {
         let next = |ms| Retries::new(0).failed(&refused(ErrorCode::RateLimited, ms), 0);
         assert_eq!([50, 30_000, 90_001].map(next), [Next::Pause(200), Next::Pause(30_000), Next::GiveUp]);
@@ -118,7 +189,7 @@ mod tests {
     fn a_token_is_renewed_once_and_a_lasting_failure_is_not_repeated() {
         let (mut retries, error) = (Retries::new(0), refused(ErrorCode::Unauthenticated, 0));
         assert_eq!([retries.failed(&error, 0), retries.failed(&error, 0)], [Next::Renew, Next::GiveUp]);
-        for error in [refused(ErrorCode::NotFound, 0), Error::Tls(String::new()), Error::Closed(ErrorCode::None)] {
+        for error in [refused(ErrorCode::NotFound, 0), Error::Closed(ErrorCode::None)] {
             assert_eq!(Retries::new(0).failed(&error, 0), Next::GiveUp, "{error}");
         }
     }

@@ -1,47 +1,33 @@
 //! Reads files of messages: from the folder if it has them, else from a node.
 //!
 //! A file is read in blocks of whole segments. No byte is used or cached before its segment is
-//! verified. If a connection breaks or the network changes, a range request continues at the byte
-//! where the last one ended.
+//! verified.
 
 use std::fs::{self, File};
 use std::io::{self, Write as _};
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::Duration;
 
 use bytes::Bytes;
-use http::{Request, StatusCode, header};
-use ring::digest::{SHA256, digest};
-use rove_client_core::api::Api;
-use rove_client_core::download::{Next, Retries};
 use rove_client_core::files::{AvatarId, avatar_path, file_path};
-use rove_client_core::http::{invalid_answer, refused};
 use rove_protocol::file::{FileKey, FileRef, segments};
 use rove_protocol::ids::{AccountId, ConversationId, Seq};
 use rove_protocol::limits;
-use rove_protocol::registry::ErrorCode;
-use tokio::time::{sleep, timeout};
 
+use super::Inner;
+use super::fetch::{Fetcher, Progress, Wanted, is_avatar};
 use super::files::in_folder;
-use super::{Inner, Native};
 use crate::files::cipher::{self, SEALED_SEGMENT};
 use crate::files::folder::{Partial, cached_name};
 use crate::files::{blocking, cut};
-use crate::net::Payload;
 use crate::system::disk_error;
-use crate::{AttachedFile, ConnectionState, Error, ItemId};
+use crate::{AttachedFile, Error, ItemId};
 
 /// The bytes of one request, which are in memory at once: 4 MiB, as for a piece of an upload.
 const BLOCK: u64 = 64 * SEALED_SEGMENT as u64;
-/// A request fails after this time without a byte. A node may wait 10 s for a free place.
-const STALL: Duration = Duration::from_secs(15);
 /// How many names are tried for a file in a folder that has files of the same name.
 const NAMES: u32 = 10_000;
-
-/// Receives the number of bytes that have arrived.
-type Progress<'a> = &'a mut (dyn FnMut(u64) + Send);
 
 /// An encrypted file of a conversation.
 pub(crate) struct Download {
@@ -61,7 +47,8 @@ impl Download {
     /// Returns a range of the plaintext, which is cut at its end.
     pub(crate) async fn read(&self, range: Range<u64>) -> Result<Bytes, Error> {
         let (mut reading, mut bytes) = (self.begin(range)?, Vec::new());
-        while let Some(block) = self.next(&mut reading, &mut |_| {}).await? {
+        let mut fetcher = Fetcher::default();
+        while let Some(block) = self.next(&mut reading, &mut fetcher, &mut |_| {}).await? {
             bytes.extend_from_slice(&block);
         }
         Ok(bytes.into())
@@ -73,12 +60,17 @@ impl Download {
     }
 
     /// Returns the next plaintext of `rest`, and removes it from `rest`.
-    async fn next(&self, rest: &mut segments::Span, progress: Progress<'_>) -> Result<Option<Bytes>, Error> {
+    async fn next(
+        &self,
+        rest: &mut segments::Span,
+        fetcher: &mut Fetcher,
+        progress: Progress<'_>,
+    ) -> Result<Option<Bytes>, Error> {
         if rest.length == 0 {
             return Ok(None);
         }
         let block = rest.sealed.start..rest.sealed.end.min(rest.sealed.start.saturating_add(BLOCK));
-        let plain = Bytes::from(self.block(block, progress).await?);
+        let plain = Bytes::from(self.block(block, fetcher, progress).await?);
         rest.sealed.start += segments::sealed_size(plain.len() as u64);
         let mut plain = plain.slice(std::mem::take(&mut rest.skip).min(plain.len())..);
         plain.truncate(usize::try_from(rest.length).unwrap_or(usize::MAX));
@@ -87,7 +79,7 @@ impl Download {
     }
 
     /// Returns the plaintext of the first segments of `block`, at least of one.
-    async fn block(&self, block: Range<u64>, progress: Progress<'_>) -> Result<Vec<u8>, Error> {
+    async fn block(&self, block: Range<u64>, fetcher: &mut Fetcher, progress: Progress<'_>) -> Result<Vec<u8>, Error> {
         let (FileRef { sha256, size }, key, offset) = (self.file, self.key, block.start);
         let open = move |sealed: &[u8]| cipher::open(&key, size, offset, sealed);
         let range = block.clone();
@@ -111,8 +103,9 @@ impl Download {
         if let Some(plain) = in_folder(&self.inner, look).await? {
             return Ok(plain);
         }
-        let sealed =
-            fetch(&self.inner, &file_path(self.conversation, seq, &sha256), Wanted::Range(block), progress).await?;
+        let sealed = fetcher
+            .fetch(&self.inner, &file_path(self.conversation, seq, &sha256), Wanted::Range(block), progress)
+            .await?;
         let verify = move |inner: &Arc<Inner>| {
             let plain = open(&sealed).ok_or_else(damaged)?;
             inner.folder.write_cached(&name, size, offset, &sealed);
@@ -137,7 +130,7 @@ pub(crate) async fn save(
     let (mut partial, mut to) = blocking(create).await?;
     let mut rest = download.begin(attached.original_range())?;
     let total = rest.length;
-    let mut reported = 0;
+    let (mut reported, mut fetcher) = (0, Fetcher::default());
     loop {
         let done = total - rest.length;
         // Ciphertext is a little longer than its plaintext, so the estimate may run ahead.
@@ -146,7 +139,7 @@ pub(crate) async fn save(
             progress(reported, total);
         };
         report(0);
-        let Some(block) = download.next(&mut rest, &mut report).await? else { break };
+        let Some(block) = download.next(&mut rest, &mut fetcher, &mut report).await? else { break };
         let write = move || partial.write_all(&block).map_err(|error| unwritable(&to, error)).map(|()| (partial, to));
         (partial, to) = blocking(write).await?;
     }
@@ -185,7 +178,7 @@ fn numbered(name: &str, number: u32) -> String {
 
 /// Returns the avatar of an account, from the cache or from a node.
 pub(crate) async fn avatar(inner: &Arc<Inner>, account: AccountId, id: AvatarId) -> Result<Bytes, Error> {
-    let is_authentic = move |jpeg: &[u8]| digest(&SHA256, jpeg).as_ref().starts_with(&id.0);
+    let is_authentic = move |jpeg: &[u8]| is_avatar(id, jpeg);
     let name = format!("avatar-{account}-{id}");
     let cached = name.clone();
     let look = move |inner: &Arc<Inner>| {
@@ -198,106 +191,12 @@ pub(crate) async fn avatar(inner: &Arc<Inner>, account: AccountId, id: AvatarId)
     if let Some(jpeg) = in_folder(inner, look).await? {
         return Ok(jpeg.into());
     }
-    let jpeg = fetch(inner, &avatar_path(account, id), Wanted::All(limits::AVATAR), &mut |_| {}).await?;
-    let verify = move |inner: &Arc<Inner>| {
-        if !is_authentic(&jpeg) {
-            return Err(invalid_answer("an avatar"));
-        }
+    let jpeg = Fetcher::default().fetch(inner, &avatar_path(account, id), Wanted::Avatar(id), &mut |_| {}).await?;
+    let keep = move |inner: &Arc<Inner>| {
         inner.folder.write_cached(&name, jpeg.len() as u64, 0, &jpeg);
         Ok(jpeg.into())
     };
-    in_folder(inner, verify).await
-}
-
-enum Wanted {
-    /// Exactly these bytes.
-    Range(Range<u64>),
-    /// The whole body, with at most this many bytes.
-    All(usize),
-}
-
-/// Gets bytes from the nodes, across failures and changes of network.
-async fn fetch(inner: &Arc<Inner>, path: &str, wanted: Wanted, progress: Progress<'_>) -> Result<Vec<u8>, Error> {
-    let (mut bytes, mut retries) = (Vec::new(), Retries::new(inner.now_ms()));
-    loop {
-        let queued_ms = inner.now_ms();
-        let permit = inner.network.lines.downloads.acquire().await;
-        // The time behind other downloads does not count, unless they wait for a session too.
-        if matches!(*inner.connection.borrow(), ConnectionState::Connected { .. }) {
-            retries.extend(inner.now_ms() - queued_ms);
-        }
-        // A session means that the network works, and that the app has not paused the client.
-        let left = Duration::from_millis(retries.left_ms(inner.now_ms()));
-        timeout(left, inner.wait_connected()).await.map_err(|_| Error::Timeout("a download"))??;
-        let (nodes, token) = {
-            let core = inner.client();
-            (core.download_nodes(), core.account().access_token.clone())
-        };
-        let (had, dropped) = (bytes.len(), inner.network.lines.dropped());
-        let request = get(inner, retries.node(&nodes), path, &token, &wanted, &mut bytes, progress);
-        let error = match dropped.run_until_cancelled(Box::pin(request)).await {
-            Some(Ok(())) => return Ok(bytes),
-            Some(Err(error)) => Some(error),
-            None => None,
-        };
-        drop(permit);
-        if matches!(wanted, Wanted::All(_)) {
-            bytes.clear();
-        } else if bytes.len() > had {
-            retries = Retries::new(inner.now_ms());
-        }
-        match error {
-            None if inner.stop.is_cancelled() => return Err(Error::Closed(ErrorCode::None)),
-            None => {}
-            Some(error) => match retries.failed(&error, inner.now_ms()) {
-                Next::Renew => _ = Api(Native(inner.clone())).renew(token).await?,
-                Next::Pause(ms) => _ = dropped.run_until_cancelled(sleep(Duration::from_millis(ms))).await,
-                Next::GiveUp => return Err(error),
-            },
-        }
-    }
-}
-
-/// Sends one request, and appends its body to `bytes`.
-async fn get(
-    inner: &Inner,
-    node: &str,
-    path: &str,
-    token: &str,
-    wanted: &Wanted,
-    bytes: &mut Vec<u8>,
-    progress: Progress<'_>,
-) -> Result<(), Error> {
-    let mut request = Request::builder().header(header::AUTHORIZATION, format!("Bearer {token}"));
-    let (status, lengths) = match wanted {
-        Wanted::Range(range) => {
-            let length = usize::try_from(range.end - range.start).unwrap_or(usize::MAX);
-            if bytes.len() == length {
-                return Ok(());
-            }
-            request =
-                request.header(header::RANGE, format!("bytes={}-{}", range.start + bytes.len() as u64, range.end - 1));
-            (StatusCode::PARTIAL_CONTENT, length..=length)
-        }
-        Wanted::All(limit) => (StatusCode::OK, 0..=*limit),
-    };
-    let stalled = |_| Error::Timeout("a download");
-    let mut line = inner.network.line(&inner.server, node).await?;
-    let answer = line.http.send(request, path, Payload::from(Bytes::new()));
-    let (head, mut body) = timeout(STALL, answer).await.map_err(stalled)??.into_parts();
-    if head.status != status {
-        let reason = timeout(STALL, line.http.read_all(&mut body)).await.map_err(stalled)??;
-        return Err(refused(head.status.as_u16(), &reason));
-    }
-    while let Some(chunk) = timeout(STALL, line.http.read(&mut body)).await.map_err(stalled)?? {
-        if bytes.len() + chunk.len() > *lengths.end() {
-            return Err(invalid_answer("an oversized file"));
-        }
-        bytes.extend_from_slice(&chunk);
-        progress(bytes.len() as u64);
-    }
-    inner.network.lines.keep(line);
-    if lengths.contains(&bytes.len()) { Ok(()) } else { Err(invalid_answer("a short file")) }
+    in_folder(inner, keep).await
 }
 
 #[cfg(test)]

@@ -27,7 +27,7 @@ pub(super) async fn upload(
     let body = Payload::spread(piece.into(), spread, move |sent| reporter.handle(Event::TransferProgress { id, sent }));
     exchange(inner, request, body).await.map_err(|error| {
         tracing::debug!(%error, "a request of an upload failed");
-        TransferFailure::Network
+        error.outage().map_or(TransferFailure::Network, TransferFailure::Outage)
     })
 }
 
@@ -49,12 +49,14 @@ async fn exchange(inner: &Inner, request: TransferRequest, body: Payload) -> Res
     }
     let mut line = inner.network.line(&inner.server, &request.node).await?;
     let (head, mut body) = line.http.send(head, &request.path, body).await?.into_parts();
-    let body = line.http.read_all(&mut body).await?;
-    // After an error, the server may not have read the whole request.
-    if head.status.is_success() {
+    // A proxy may reset the connection behind the head of its page. The status still counts.
+    let body = line.http.read_all(&mut body).await.unwrap_or_default();
+    let field = |name| head.headers.get(name).and_then(|value| value.to_str().ok());
+    // After an error, the server may not have read the whole request. A portal keeps a connection
+    // for itself, also after the user's log-in.
+    if head.status.is_success() && field("upload-offset").is_some() {
         inner.network.lines.keep(line);
     }
-    let field = |name| head.headers.get(name).and_then(|value| value.to_str().ok());
     Ok(TransferAnswer {
         status: head.status.as_u16(),
         offset: field("upload-offset").and_then(|offset| offset.parse().ok()),

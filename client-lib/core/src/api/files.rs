@@ -1,11 +1,11 @@
-//! The checks before the files of a message are encrypted.
+//! The checks before the files of a message are encrypted, and the state of their uploads.
 
 use rove_protocol::limits;
 use rove_protocol::message::FileLimits;
 
 use super::{Api, Shell};
 use crate::client::Client;
-use crate::error::Error;
+use crate::error::{Error, Outage};
 use crate::files::check_sizes;
 
 /// Files below this total do not wait for the limits: the lowest setting of a server is 1 MiB.
@@ -14,6 +14,11 @@ const ALWAYS_ALLOWED: u64 = 1_000_000;
 const WELCOME_MS: u64 = 3_000;
 
 impl<S: Shell> Api<S> {
+    /// Returns why uploads do not reach the server. They use TCP, so a session may work meanwhile.
+    pub fn upload_outage(&self) -> Option<Outage> {
+        self.0.look(|core| core.upload_outage().cloned())
+    }
+
     /// Checks the caption and the number of files, and returns the limits for their sizes. They are
     /// unknown if the client has had no session yet, and gets none soon.
     pub async fn file_limits(&self, caption: &str, sizes: &[u64]) -> Result<FileLimits, Error> {

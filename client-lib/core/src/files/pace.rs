@@ -20,6 +20,8 @@ pub(super) const LARGEST: u64 = 4 << 20;
 const BURSTS: u64 = 6;
 /// How long a piece may take, also without a queue. A cut wastes at most this time.
 const PIECE_MS: u64 = 2_000;
+/// The same in round trips, for a long path. A request on a new connection needs three.
+const PIECE_ROUND_TRIPS: u64 = 5;
 /// A server runs 4 uploads of an account at once. One is left for other devices.
 const AT_ONCE: usize = 3;
 
@@ -92,13 +94,19 @@ impl Pace {
         // A shaper lets some packets pass at once, so a short queue may be too short.
         let growth = if queue_ms < QUEUE_MS / 8 { 4 } else { 2 };
         let burst = (bytes * QUEUE_MS / (spread_ms + queue_ms).max(1)).clamp(self.burst / 2, growth * self.burst);
-        self.burst = burst.min(bytes * PIECE_MS / took_ms.max(1)).clamp(SMALLEST, LARGEST);
+        let piece_ms = PIECE_MS.max(PIECE_ROUND_TRIPS * base_ms);
+        self.burst = burst.min(bytes * piece_ms / took_ms.max(1)).clamp(SMALLEST, LARGEST);
         self.is_full = queue_ms >= QUEUE_MS / 2;
     }
 
     /// Handles a piece that got no answer.
     pub(super) fn lost(&mut self) {
         (self.burst, self.is_full) = ((self.burst / 2).max(SMALLEST), false);
+    }
+
+    /// Handles a request that has timed out. The link may have become much slower.
+    pub(super) fn timed_out(&mut self) {
+        self.burst = SMALLEST;
     }
 
     /// Handles the answer to a heartbeat.
@@ -187,6 +195,13 @@ mod tests {
             link.upload();
             assert_eq!(link.pace.next(), Stride { burst: size, size });
         }
+    }
+
+    #[test]
+    fn pieces_grow_on_a_fast_link_with_a_round_trip_of_seconds() {
+        let mut link = Link::new(1_250, 3_000);
+        link.upload();
+        assert!(link.pace.next().size > 32 * SMALLEST);
     }
 
     #[test]

@@ -9,7 +9,10 @@
 //! 4. Files that are almost done go first, so that a photo does not wait for a video.
 //! 5. A node that answers 503, for example because its disk is almost full, is skipped. The wait
 //!    that it asks for counts only when all nodes have refused.
+//! 6. An answer of a portal or a proxy counts as a lost answer. An error for `HEAD` has no body
+//!    that proves its sender. So a piece follows, and the answer to the piece decides.
 
+mod ceiling;
 mod file;
 
 use std::collections::{BTreeSet, VecDeque};
@@ -21,16 +24,20 @@ use rove_protocol::file::{FileHash, FileRef};
 use rove_protocol::ids::{ConversationId, Seq};
 use rove_protocol::registry::ErrorCode;
 
+use self::ceiling::Ceiling;
 use self::file::{Flight, Upload, Verdict, failure, final_error};
 use super::pace::{self, Pace};
-use crate::error::Error;
+use crate::error::{Error, Outage};
 use crate::ids::CallId;
 use crate::outbox::LocalId;
+use crate::patience::Patience;
 use crate::reconnect::Backoff;
 
 /// Time-out of a request without progress. A busy server lets it wait 10 s for a place, and cuts a
 /// silent body after 30 s.
 const SILENCE_MS: u64 = 45_000;
+/// The same in round trips: a new connection, and a piece that shares a slow link with the chat.
+const SILENCE_ROUND_TRIPS: u64 = 10;
 /// Bound of the backoff. A new session or network ends the wait, so it may be longer than that of
 /// connections.
 const BACKOFF_CAP_MS: u64 = 30_000;
@@ -85,9 +92,11 @@ pub struct TransferAnswer {
 }
 
 /// The reason why a request has no answer.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub enum TransferFailure {
+    /// The cause is unknown.
     Network,
+    Outage(Outage),
     /// The sealed file is missing or too short, for example on a phone that was restored.
     FileLost,
 }
@@ -128,7 +137,7 @@ pub enum Output {
     Abort(TransferId),
     /// The server no longer accepts this token. [`Uploads::renewed`] must follow.
     Renew(String),
-    /// No node takes a file now: the reason of the last one, and the wait that it asks for.
+    /// A file waits for this time, because all nodes refuse it or because of an outage.
     Postponed(String, u32),
     /// All files of the owner are stored.
     Stored(Owner),
@@ -142,6 +151,8 @@ pub struct Uploads {
     /// In the order in which they were added.
     all: Vec<Upload>,
     pace: Pace,
+    ceiling: Ceiling,
+    patience: Patience,
     last_id: u64,
     /// How many requests in a row got no answer. Every second one changes the node.
     unanswered: usize,
@@ -171,6 +182,7 @@ impl Uploads {
             not_before_ms: 0,
             was_damaged: false,
             is_optional: false,
+            outage: None,
             flight: None,
         });
     }
@@ -194,11 +206,25 @@ impl Uploads {
                 self.outputs.push_back(Output::Abort(flight.id));
                 upload.doubt();
             }
-            (upload.not_before_ms, upload.refusals) = (0, 0);
+            (upload.not_before_ms, upload.refusals, upload.outage) = (0, 0, None);
             upload.backoff.reset();
         }
         (self.unanswered, self.skipped) = (0, 0);
         self.pace.moved();
+    }
+
+    pub fn set_patience(&mut self, patience: Patience) {
+        self.patience = patience;
+    }
+
+    /// Returns why the requests of an upload do not reach the server.
+    pub fn outage(&self) -> Option<&Outage> {
+        self.all.iter().filter(|upload| upload.owner != Owner::Nobody).find_map(|upload| upload.outage.as_ref())
+    }
+
+    /// Returns the most bytes of an owner that the server has ever confirmed.
+    pub fn confirmed(&self, owner: Owner) -> u64 {
+        self.all.iter().filter(|upload| upload.owner == owner).map(|upload| upload.best).sum()
     }
 
     /// Sends the requests that are due, and ends those that hang. `nodes` has the best one
@@ -207,6 +233,7 @@ impl Uploads {
         let late: Vec<_> = self.flights().filter(|flight| flight.deadline_ms <= now_ms).map(|late| late.id).collect();
         for id in late {
             self.outputs.push_back(Output::Abort(id));
+            self.pace.timed_out();
             self.answered(id, Err(TransferFailure::Network), now_ms, random);
         }
         self.nodes = nodes.len();
@@ -222,14 +249,25 @@ impl Uploads {
                 break;
             }
             self.last_id += 1;
-            let (id, request) = (TransferId(self.last_id), upload.request(node, bearer, self.pace.next()));
+            let mut stride = self.pace.next();
+            stride.size = stride.size.min(self.ceiling.bytes());
+            let (id, request) = (TransferId(self.last_id), upload.request(node, bearer, stride));
             let piece = request.body.as_ref().inspect(|_| self.pace.began(now_ms));
             let (length, spread_ms) =
                 piece.map_or((0, 0), |piece| (piece.range.end - piece.range.start, piece.spread_ms));
-            let (bearer, deadline_ms) = (bearer.to_owned(), now_ms + SILENCE_MS);
-            let skipped = self.skipped;
-            upload.flight =
-                Some(Flight { id, skipped, bearer, length, sent: 0, spread_ms, began_ms: now_ms, deadline_ms });
+            let silence_ms = self.patience.after(upload.failures).allow_ms(SILENCE_MS, SILENCE_ROUND_TRIPS);
+            upload.flight = Some(Flight {
+                id,
+                node: node.clone(),
+                skipped: self.skipped,
+                bearer: bearer.to_owned(),
+                length,
+                sent: 0,
+                spread_ms,
+                began_ms: now_ms,
+                silence_ms,
+                deadline_ms: now_ms + silence_ms,
+            });
             self.outputs.push_back(Output::Send(id, request));
         }
         let waits = self.all.iter().filter(|upload| upload.is_ready()).map(|upload| upload.not_before_ms);
@@ -242,7 +280,7 @@ impl Uploads {
         self.pace.shell_spreads();
         for upload in &mut self.all {
             if let Some(flight) = upload.flight.as_mut().filter(|flight| flight.id == id && flight.sent < sent) {
-                (flight.sent, flight.deadline_ms) = (sent.min(flight.length), now_ms + SILENCE_MS);
+                (flight.sent, flight.deadline_ms) = (sent.min(flight.length), now_ms + flight.silence_ms);
                 self.progressed.insert(upload.owner);
                 return flight.sent == flight.length;
             }
@@ -258,29 +296,21 @@ impl Uploads {
         now_ms: u64,
         random: u64,
     ) {
-        let found = self.all.iter_mut().find_map(|one| Some((one.flight.take_if(|flight| flight.id == id)?, one)));
-        let Some((flight, upload)) = found else { return };
-        self.unanswered = if result == Err(TransferFailure::Network) { self.unanswered + 1 } else { 0 };
-        self.skipped += usize::from(self.unanswered > 0 && self.unanswered.is_multiple_of(2));
+        let take = |(index, one): (usize, &mut Upload)| Some((one.flight.take_if(|flight| flight.id == id)?, index));
+        let Some((flight, index)) = self.all.iter_mut().enumerate().find_map(take) else { return };
+        let known = self.all[index].outage.clone();
         let verdict = match result {
-            Ok(answer) if answer.status == 503 => {
-                // Of several requests to one node, only the first moves on.
-                self.skipped += usize::from(flight.skipped == self.skipped);
-                let verdict = upload.take_refusal(&answer, self.nodes);
-                if let (Verdict::Wait(wait_ms @ 1..), Error::Server { message, .. }) = (&verdict, final_error(&answer))
-                {
-                    self.outputs.push_back(Output::Postponed(message, *wait_ms));
-                }
-                verdict
-            }
-            Ok(answer) => upload.take(&answer),
+            Ok(answer) => match answer.outage() {
+                None => self.reached(index, &flight, &answer, now_ms),
+                Some(outage) => self.missed(index, &flight, Some(answer.status), outage),
+            },
             Err(TransferFailure::FileLost) => Verdict::Fail(failure(ErrorCode::FileMissing)),
+            Err(TransferFailure::Outage(outage)) => self.missed(index, &flight, None, outage),
             Err(TransferFailure::Network) => {
-                self.pace.lost();
-                upload.doubt();
-                Verdict::Wait(0)
+                self.missed(index, &flight, None, Outage::no_answer(&flight.node, "files need its TCP port"))
             }
         };
+        let upload = &mut self.all[index];
         let verdict = match verdict {
             Verdict::Wait(wait_ms) if upload.gives_up(wait_ms) => Verdict::Fail(failure(ErrorCode::Unavailable)),
             verdict => verdict,
@@ -307,9 +337,11 @@ impl Uploads {
         if let Some(least_ms) = least_ms {
             upload.failures += 1;
             upload.backoff.at_least(least_ms.into());
-            upload.not_before_ms = now_ms + upload.backoff.next_ms(random);
-        } else if flight.length > 0 {
-            self.pace.carried(flight.length, flight.spread_ms, now_ms.saturating_sub(flight.began_ms));
+            let wait_ms = upload.backoff.next_ms(random);
+            upload.not_before_ms = now_ms + wait_ms;
+            if let Some(outage) = upload.outage.as_ref().filter(|_| upload.outage != known && owner != Owner::Nobody) {
+                self.outputs.push_back(Output::Postponed(outage.to_string(), wait_ms.try_into().unwrap_or(u32::MAX)));
+            }
         }
         if owner == Owner::Nobody {
             self.all.retain(|one| one.owner != owner || (one.step == Step::Delete && one.failures < DELETE_ATTEMPTS));
@@ -319,6 +351,57 @@ impl Uploads {
         } else {
             self.progressed.insert(owner);
         }
+    }
+
+    /// Handles an answer of the server for the upload at `index`.
+    fn reached(&mut self, index: usize, flight: &Flight, answer: &TransferAnswer, now_ms: u64) -> Verdict {
+        let upload = &mut self.all[index];
+        // A path may pass `HEAD`, and block all pieces.
+        if upload.step != Step::Ask || answer.offset > Some(upload.best) {
+            self.unanswered = 0;
+        }
+        if answer.status == 503 {
+            // Of several requests to one node, only the first moves on.
+            self.skipped += usize::from(flight.skipped == self.skipped);
+            let verdict = upload.take_refusal(answer, self.nodes);
+            if let (Verdict::Wait(wait_ms @ 1..), Error::Server { message, .. }) = (&verdict, final_error(answer)) {
+                self.outputs.push_back(Output::Postponed(message, *wait_ms));
+            }
+            return verdict;
+        }
+        let verdict = upload.take(answer);
+        if matches!(verdict, Verdict::Continue) && flight.length > 0 && answer.status < 300 {
+            self.ceiling.passed(flight.length);
+            self.pace.carried(flight.length, flight.spread_ms, now_ms.saturating_sub(flight.began_ms));
+        }
+        verdict
+    }
+
+    /// Handles a request without an answer, or with a `status` that anybody may have sent.
+    fn missed(&mut self, index: usize, flight: &Flight, status: Option<u16>, outage: Outage) -> Verdict {
+        let (upload, is_too_large) = (&mut self.all[index], status == Some(413));
+        match (upload.step, status) {
+            (Step::Delete, Some(204)) => upload.step = Step::Stored,
+            (Step::Ask, Some(_)) if !is_too_large => upload.step = Step::Send,
+            _ => {
+                upload.doubt();
+                let has_shrunk = self.ceiling.failed(flight.length, is_too_large);
+                if has_shrunk && is_too_large {
+                    return Verdict::Continue;
+                }
+                if has_shrunk {
+                    upload.backoff.reset();
+                }
+                self.pace.lost();
+                self.unanswered += 1;
+                self.skipped += usize::from(self.unanswered.is_multiple_of(2));
+                if upload.outage.as_ref().is_none_or(|known| known.weight() <= outage.weight()) {
+                    upload.outage = Some(outage);
+                }
+                return Verdict::Wait(0);
+            }
+        }
+        Verdict::Continue
     }
 
     /// Handles the end of [`Output::Renew`], with or without a new token.
@@ -369,5 +452,7 @@ impl Uploads {
     }
 }
 
+#[cfg(test)]
+mod model;
 #[cfg(test)]
 mod tests;

@@ -70,14 +70,23 @@ impl Shell {
     }
 
     fn transferred(&mut self, id: TransferId, status: u16) {
-        self.handle(Event::Transferred { id, result: Ok(TransferAnswer { status, ..TransferAnswer::default() }) });
+        let body = r#"{"error":{"code":"","number":0,"message":"","retry_after_ms":0}}"#.into();
+        let answer = TransferAnswer { status, offset: (status == 201).then_some(0), is_complete: false, body };
+        self.handle(Event::Transferred { id, result: Ok(answer) });
         self.store();
     }
 
     /// Answers the only request, and returns its method.
     fn transfer(&mut self, status: u16) -> &'static str {
         let [(id, request)] = &self.transfers()[..] else { panic!("not one request") };
-        self.transferred(*id, status);
+        if request.method == "HEAD" && status == 404 {
+            self.handle(Event::Transferred {
+                id: *id,
+                result: Ok(TransferAnswer { status, ..TransferAnswer::default() }),
+            });
+        } else {
+            self.transferred(*id, status);
+        }
         request.method
     }
 
@@ -276,7 +285,7 @@ fn a_text_does_not_wait_for_a_server_that_takes_no_uploads_for_now() {
     assert_sent_alone(&mut shell, "see");
 
     let mut shell = with_page("see");
-    let body = r#"{"error":{"number":1,"retry_after_ms":60000}}"#.into();
+    let body = r#"{"error":{"code":"","number":1,"message":"","retry_after_ms":60000}}"#.into();
     let (id, answer) = (shell.transfers()[0].0, TransferAnswer { status: 503, body, ..TransferAnswer::default() });
     shell.handle(Event::Transferred { id, result: Ok(answer) });
     shell.store();
@@ -527,6 +536,21 @@ fn the_upload_of_a_group_picture_ends_with_an_answer() {
     shell.now_ms += 60_000;
     shell.handle(Event::Woke);
     assert_eq!((shell.done(2).unwrap().unwrap_err().code(), shell.aborts()), (ErrorCode::Timeout, 1));
+}
+
+#[test]
+fn a_group_picture_has_time_while_it_advances_and_names_its_outage() {
+    let (mut shell, _) = Shell::in_room(&[]);
+    shell.command(1, Command::Upload(ROOM, photo(1, 100_000).file));
+    for (status, offset) in [(204, Some(8_192)), (502, None)] {
+        let (id, answer) = (shell.transfers()[0].0, TransferAnswer { status, offset, ..TransferAnswer::default() });
+        shell.now_ms += if offset.is_some() { 1_000 } else { 59_500 };
+        shell.handle(Event::Transferred { id, result: Ok(answer) });
+    }
+    assert!(shell.done(1).is_none());
+    shell.now_ms += 500;
+    shell.handle(Event::Woke);
+    assert_eq!(shell.done(1).unwrap().unwrap_err().outage().unwrap().status(), Some(502));
 }
 
 #[test]

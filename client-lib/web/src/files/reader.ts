@@ -97,6 +97,8 @@ async function persist<T>(caller: Caller, attempt: () => Promise<T>, isPicture: 
       // The time before does not count, because the download may have waited behind others.
       firstFailureMs ??= performance.now();
       const stalledMs = Math.round(performance.now() - firstFailureMs);
+      // Behind a portal or a proxy the session may go on, so no new session would reload a picture.
+      isPicture &&= !error.outage?.status && !error.outage?.mayNeedNetworkLogIn;
       const failure = { code: error.code, retryAfterMs: error.retryAfterMs, failures, stalledMs, isPicture };
       const pauseMs = await unlessAborted(() => caller.call("downloadPause", failure), signal);
       if (pauseMs === undefined) throw error;

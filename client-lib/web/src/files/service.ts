@@ -4,13 +4,15 @@
 import type { SealedFile } from "../calls.ts";
 import { type Engine, type FileAction, type Store, examinePicture, findLocation } from "../engine.ts";
 import { RoveError, damaged } from "../error.ts";
-import type { Args, ArgsOf, Name, ResultOf, Sealing } from "../port.ts";
+import type { Args, ArgsOf, Sealing } from "../port.ts";
 import type { Io } from "../shell.ts";
 import { Cache } from "./cache.ts";
+import { type Ask, Ranges, isAvatar } from "./ranges.ts";
 import { Sealer } from "./sealer.ts";
 import { type Bytes, Cipher, bytesOf } from "./segments.ts";
 import { Transfers } from "./transfers.ts";
 import type { Vault } from "./vault.ts";
+import { checkVersion } from "./versions.ts";
 
 /** Begins the names of the calls that return keys or tokens. Tabs cannot make them. */
 const PRIVATE = "shell.";
@@ -22,13 +24,12 @@ export interface FileStorage {
   readonly cache: Store;
 }
 
-type Ask = <N extends Name>(name: N, args: ArgsOf<N>) => Promise<ResultOf<N>>;
-
 export class FileService {
   readonly #vault: Vault;
   readonly #cache: Cache;
   readonly #sealer: Sealer;
   readonly #transfers: Transfers;
+  readonly #ranges: Ranges;
   /** The deletions in the vault so far. A new file waits for them, or a sweep could delete it. */
   #deleted: Promise<unknown> = Promise.resolve();
 
@@ -42,6 +43,7 @@ export class FileService {
     this.#cache = new Cache(cache);
     this.#sealer = new Sealer(vault, module);
     this.#transfers = new Transfers(io, vault);
+    this.#ranges = new Ranges(this.#transfers);
   }
 
   /** Makes a call of `Port`. Those without contents go straight to the engine. */
@@ -58,6 +60,8 @@ export class FileService {
         return this.#readPicture(ask, args as ArgsOf<"readPicture">);
       case "examinePicture":
         return examinePicture(this.module, args.data as Blob);
+      case "checkVersion":
+        return checkVersion(args as ArgsOf<"checkVersion">);
       case "findLocation":
         return findLocation(this.module, args.data as Blob, args.name as string);
     }
@@ -76,9 +80,11 @@ export class FileService {
       case "keepFiles":
         return this.#delete(() => this.#vault.keepOnly(action.hashes));
       case "evictFiles":
+        this.#ranges.forget();
         return this.#cache.evict(action.prefix);
       case "forgetFiles":
         this.#transfers.abortAll();
+        this.#ranges.forget();
         this.#cache.evict("");
         return this.#delete(() => this.#sealer.discard(() => true).then(() => this.#vault.keepOnly([])));
     }
@@ -125,21 +131,18 @@ export class FileService {
   async #read(ask: Ask, args: ArgsOf<"readFile" | "readPicture">, isCached: boolean): Promise<Bytes> {
     const { path, sealed } = await ask(`${PRIVATE}locate`, { ...args, isPicture: isCached });
     const own = sealed && (await this.#vault.read(sealed.sha256, sealed.start, sealed.end));
-    const kept = own ? await bytesOf(own) : isCached && path ? await this.#cache.get(path) : undefined;
+    let kept = own ? await bytesOf(own) : isCached && path ? await this.#cache.get(path) : undefined;
+    // Version 0.1.0 may have cached the page of a portal as an avatar.
+    if (kept && !sealed && !(await isAvatar(path!, kept))) kept = undefined;
     const bytes = kept ?? (await this.#download(ask, path, sealed && [sealed.start, sealed.end]));
     const plain = sealed ? await new Cipher(sealed.key, sealed.plainSize).open(sealed.first, bytes) : bytes;
     if (isCached && path && !kept) this.#cache.put(path, bytes);
     return sealed ? plain.slice(sealed.skip, sealed.skip + sealed.length) : plain;
   }
 
-  async #download(ask: Ask, path?: string, range?: readonly [number, number], rejected?: string): Promise<Bytes> {
+  async #download(ask: Ask, path?: string, range?: readonly [number, number]): Promise<Bytes> {
     // The message may have been posted since it was located. Then the next attempt has a path.
     if (!path) throw new RoveError({ kind: "refused", code: "unavailable", message: "the file is not sent yet" });
-    const target = await ask(`${PRIVATE}target`, { path, rejected });
-    const { status, body } = await this.#transfers.download(target, range);
-    if (status === 401 && !rejected) return this.#download(ask, path, range, target.bearer);
-    if (status >= 300) await ask(`${PRIVATE}refuse`, { status, body });
-    if (range && body.length !== range[1] - range[0]) throw damaged("the file has another length than it should");
-    return body as Bytes;
+    return range ? this.#ranges.read(ask, path, ...range) : this.#ranges.avatar(ask, path);
   }
 }

@@ -1,10 +1,11 @@
 // The requests for files. Each is made once: the core repeats uploads, and tabs repeat downloads.
 
-import type { Target } from "../calls.ts";
+import type { Stride, Target } from "../calls.ts";
 import type { HttpAnswer, HttpRequest, Transfer, Transferred } from "../engine.ts";
-import { RoveError } from "../error.ts";
+import { RoveError, toFailure } from "../error.ts";
 import { HTTP_TIMEOUT_MS } from "../network.ts";
 import type { Io } from "../shell.ts";
+import { unlessSilent } from "../silence.ts";
 import type { Vault } from "./vault.ts";
 
 /**
@@ -14,11 +15,22 @@ const MAX_DOWNLOADS = 4;
 /** The previews of the longest timeline. */
 const MAX_WAITING = 1_000;
 
+type Download = Pick<HttpRequest, "headers" | "expectedBytes">;
+
+/** Returns whether another node may do better. A body that is too large only needs to shrink. */
+function isFailure({ status, headers }: HttpAnswer): boolean {
+  const isPage = headers.get("content-type")?.startsWith("text/") || (status >= 300 && status < 400);
+  return status >= 500 || (isPage && status !== 413);
+}
+
 export class Transfers {
   readonly #uploads = new Map<number, AbortController>();
   readonly #downloads = new Set<AbortController>();
-  /** Downloads that wait for their turn. The first `MAX_DOWNLOADS` of `#downloads` have it. */
+  /** Downloads that wait for their turn. The others of `#downloads` have it. */
   readonly #waiting: (() => void)[] = [];
+  #atOnce = MAX_DOWNLOADS;
+  /** The downloads that have timed out in a row. */
+  timeOuts = 0;
   /** Selects the node. It changes when a node fails. */
   #node = 0;
 
@@ -43,8 +55,8 @@ export class Transfers {
         offset: /^\d{1,15}$/.test(offset!) ? Number(offset) : undefined,
         isComplete: complete === "?1",
       };
-    } catch {
-      return { type: "transferred", transfer };
+    } catch (error) {
+      return { type: "transferred", transfer, failure: toFailure(error) };
     } finally {
       this.#uploads.delete(transfer);
     }
@@ -54,42 +66,66 @@ export class Transfers {
     this.#uploads.get(transfer)?.abort();
   }
 
-  /** Gets a range, or all of a small file. It fails with the kind `offline` without an answer. */
-  async download(target: Target, range?: readonly [start: number, end: number]): Promise<HttpAnswer> {
+  /** Makes a request in its turn. It fails with the kind `offline` without an answer. */
+  async download(target: Target, request: Download, stride: Stride): Promise<HttpAnswer & { tookMs: number }> {
     if (this.#waiting.length >= MAX_WAITING) {
       throw new RoveError({ kind: "refused", code: "busy", message: "too many downloads wait; try again later" });
     }
     const controller = new AbortController();
-    if (this.#downloads.add(controller).size > MAX_DOWNLOADS) await new Promise<void>((go) => this.#waiting.push(go));
-    const timer = setTimeout(() => controller.abort(), HTTP_TIMEOUT_MS);
+    this.#downloads.add(controller);
+    this.#atOnce = stride.slowRange ? 1 : MAX_DOWNLOADS;
+    await new Promise<void>((go) => {
+      this.#waiting.push(go);
+      this.#giveTurns();
+    });
+    const begunMs = performance.now();
     try {
-      const headers: Record<string, string> = range ? { range: `bytes=${range[0]}-${range[1] - 1}` } : {};
-      const request = { method: "GET", headers, expectedBytes: range && range[1] - range[0] };
-      return await this.#request(target, request, controller.signal);
+      // The first silence includes the handshake.
+      const answer = await unlessSilent(Math.max(stride.silenceMs, HTTP_TIMEOUT_MS), controller, (progress) =>
+        this.#request(target, { ...request, method: "GET" }, controller.signal, progress),
+      );
+      this.timeOuts = 0;
+      return { ...answer, tookMs: Math.round(performance.now() - begunMs) };
     } catch (error) {
-      throw new RoveError({ kind: "offline", code: "unavailable", message: `the download has failed: ${error}` });
+      this.timeOuts += Number(controller.signal.aborted);
+      const { message, outage } = toFailure(error);
+      throw new RoveError({
+        kind: "offline",
+        code: "unavailable",
+        message: `the download has failed: ${message}`,
+        outage,
+      });
     } finally {
-      clearTimeout(timer);
       this.#downloads.delete(controller);
-      this.#waiting.shift()?.();
+      this.#giveTurns();
     }
+  }
+
+  #giveTurns(): void {
+    while (this.#waiting.length > 0 && this.#downloads.size - this.#waiting.length < this.#atOnce)
+      this.#waiting.shift()!();
   }
 
   abortAll(): void {
     for (const controller of [...this.#uploads.values(), ...this.#downloads]) controller.abort();
   }
 
-  async #request(target: Target, request: Omit<HttpRequest, "url" | "server">, signal: AbortSignal) {
+  async #request(
+    target: Target,
+    request: Omit<HttpRequest, "url" | "server">,
+    signal: AbortSignal,
+    progress?: () => void,
+  ) {
     signal.throwIfAborted();
     const { origins, path, server, bearer } = target;
     const [node, headers] = [this.#node, { ...request.headers, authorization: `Bearer ${bearer}` }];
     let answer: HttpAnswer | undefined;
     try {
       const url = origins[node % origins.length] + path;
-      return (answer = await this.io.http({ ...request, url, server, headers }, signal));
+      return (answer = await this.io.http({ ...request, url, server, headers }, signal, progress));
     } finally {
       // Several requests may fail at one node. They must not skip the next one.
-      if ((!answer || answer.status >= 500) && node === this.#node) this.#node += 1;
+      if ((!answer || isFailure(answer)) && node === this.#node) this.#node += 1;
     }
   }
 }

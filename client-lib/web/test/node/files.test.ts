@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import * as fs from "node:fs";
+import * as http from "node:http";
 import { type AddressInfo, connect, createServer } from "node:net";
 import { join } from "node:path";
 import { pipeline } from "node:stream";
@@ -168,6 +169,53 @@ describe("files", () => {
     const [file] = (await postedItem(await again.notes(), "resumed")).files;
     assert.equal(await sha256Of(await again.download(file!)), await sha256Of(pattern(LARGE)));
     assert.ok(resumed <= (upload ? upload.total - upload.sent : 0), `${resumed} bytes were sent`);
+  });
+
+  it("transfers outlast pages, resets and a proxy that drops Range", async () => {
+    const [host, port] = server.place.split(":");
+    let [pages, wholeFiles]: [number[], number] = [[], 0];
+    const proxy = http.createServer((request, response) => {
+      const { method, url: path } = request;
+      const { range, ...headers } = request.headers;
+      const page = /^\/v1\/(uploads|files|avatars)\//.test(path!) && pages.shift();
+      if (page) return void response.writeHead(page).end("<html>Welcome");
+      if (Number(headers["content-length"]) > 100_000) return void request.socket.resetAndDestroy();
+      if (range) wholeFiles += 1;
+      const passed = http.request({ host, port, method, path, headers, agent: false }, (answer) =>
+        answer.pipe(response.writeHead(answer.statusCode!, answer.headers)),
+      );
+      request.pipe(passed).on("error", () => response.destroy());
+    });
+    proxy.on("upgrade", ({ url, headers }, socket) => {
+      const back = connect(Number(port), host);
+      const fields = Object.entries(headers).map(([name, value]) => `${name}: ${value}\r\n`);
+      back.write(`GET ${url} HTTP/1.1\r\n${fields.join("")}\r\n`);
+      pipeline(socket, back, socket, () => {});
+    });
+    await once(proxy.listen(0, host), "listening");
+    cleanUps.push(() => proxy.close());
+    const url = `http://${host}:${(proxy.address() as AddressInfo).port}`;
+    const [alice, bob] = [kept(await Client.signUp(url, "guest", PASSWORD)), await signUp()];
+    const chat = await bob.createDirect("guest");
+    await (await chat.sendFiles([new Blob([pattern(LARGE)])], { caption: "down" })).posted();
+    const mine = await alice.conversation(chat.id);
+    const [file] = (await postedItem(mine, "down")).files;
+    pages = [200, 401];
+    assert.equal(await sha256Of(await alice.download(file!)), await sha256Of(pattern(LARGE)));
+    assert.equal(wholeFiles, 1);
+
+    const jpeg = new Blob([jpegHeader(64, 64), Uint8Array.of(0, 8, 1, 1, 0, 0, 63, 0, 0xff, 0xd9)]);
+    await bob.setAvatar(jpeg);
+    const avatar = await until("the avatar", async () => (await alice.profile(bob.account)).account.avatar);
+    pages = [200];
+    assert.deepEqual([await bytesOf(await alice.avatar(avatar)), pages], [await bytesOf(jpeg), []]);
+
+    pages = Array<number>(100).fill(403);
+    const post = await mine.sendFiles([new Blob([pattern(LARGE)])]);
+    await until("the outage", async () => (await alice.uploadOutage())?.status === 403);
+    pages = [];
+    await post.posted();
+    assert.equal(await alice.uploadOutage(), undefined);
   });
 
   it("queued files survive a restart, and leave the disk when they are not needed", async () => {

@@ -5,7 +5,7 @@ use rove_protocol::ids::ConversationId;
 use rove_protocol::registry::ErrorCode;
 
 use super::{Owner, Piece, Step, TransferAnswer, TransferId, TransferRequest};
-use crate::error::{Error, describe};
+use crate::error::{Error, Outage, describe};
 use crate::files::pace::Stride;
 use crate::http::refused;
 use crate::reconnect::Backoff;
@@ -34,6 +34,8 @@ pub(super) struct Upload {
     pub(super) was_damaged: bool,
     /// Whether the post is sent without this file if the upload fails or has to wait.
     pub(super) is_optional: bool,
+    /// The clearest reason why requests have not reached the server since the last progress.
+    pub(super) outage: Option<Outage>,
     pub(super) flight: Option<Flight>,
 }
 
@@ -41,6 +43,7 @@ pub(super) struct Upload {
 #[derive(Debug)]
 pub(super) struct Flight {
     pub(super) id: TransferId,
+    pub(super) node: String,
     /// [`Uploads::skipped`] when the request was sent.
     pub(super) skipped: usize,
     pub(super) bearer: String,
@@ -49,6 +52,7 @@ pub(super) struct Flight {
     pub(super) sent: u64,
     pub(super) spread_ms: u64,
     pub(super) began_ms: u64,
+    pub(super) silence_ms: u64,
     pub(super) deadline_ms: u64,
 }
 
@@ -65,7 +69,7 @@ pub(super) fn failure(code: ErrorCode) -> Error {
     Error::Server { code, message: describe(code), retry_after_ms: 0 }
 }
 
-/// Returns the error of a final status. An answer to `HEAD`, or one of a proxy, has no code.
+/// Returns the error of a final answer of the server.
 pub(super) fn final_error(answer: &TransferAnswer) -> Error {
     let error = refused(answer.status, &answer.body);
     match answer.status {
@@ -75,6 +79,14 @@ pub(super) fn final_error(answer: &TransferAnswer) -> Error {
         404 => failure(ErrorCode::NotFound),
         413 => failure(ErrorCode::BodyTooLarge),
         _ => failure(ErrorCode::InvalidArgument),
+    }
+}
+
+impl TransferAnswer {
+    /// Returns an outage unless the answer has the server's offset or the server's error.
+    pub(super) fn outage(&self) -> Option<Outage> {
+        let has_offset = self.offset.is_some() && matches!(self.status, 200..300 | 409);
+        if has_offset { None } else { refused(self.status, &self.body).outage() }
     }
 }
 
@@ -107,15 +119,16 @@ impl Upload {
         TransferRequest { node: node.to_owned(), method, path, bearer: bearer.to_owned(), headers, body }
     }
 
+    /// Handles an answer of the server.
     pub(super) fn take(&mut self, answer: &TransferAnswer) -> Verdict {
+        self.outage.take_if(|_| self.step != Step::Ask || answer.is_complete);
         let offset = answer.offset.filter(|offset| *offset <= self.file.size);
         match (answer.status, self.step, offset) {
-            (200..300, ..) if self.step == Step::Delete || answer.status == 201 || answer.is_complete => {
+            (200..300, ..) if answer.status == 201 || answer.is_complete => {
                 (self.step, self.offset) = (Step::Stored, self.file.size);
                 Verdict::Continue
             }
             (200..300 | 409, Step::Ask | Step::Send, Some(offset)) => self.continue_at(offset),
-            (404, Step::Ask, _) => self.continue_at(0),
             (404, Step::Send, _) if self.offset > 0 => self.continue_at(0),
             // The bytes may have been damaged on their way. The second time, the sealed file is.
             (422, ..) if std::mem::replace(&mut self.was_damaged, true) => {
@@ -140,6 +153,7 @@ impl Upload {
     /// Handles the answer of a node that cannot take the file now. The others of `nodes` may.
     pub(super) fn take_refusal(&mut self, answer: &TransferAnswer, nodes: usize) -> Verdict {
         self.doubt();
+        self.outage = None;
         self.refusals = (self.refusals + 1) % nodes.max(1);
         Verdict::Wait(if self.refusals == 0 { refused(answer.status, &answer.body).retry_after_ms() } else { 0 })
     }
@@ -148,7 +162,7 @@ impl Upload {
         let has_asked = std::mem::replace(&mut self.step, Step::Send) == Step::Ask;
         self.offset = offset;
         if offset > self.best {
-            (self.best, self.failures, self.refusals) = (offset, 0, 0);
+            (self.best, self.failures, self.refusals, self.outage) = (offset, 0, 0, None);
             self.backoff.reset();
         } else if !has_asked {
             return Verdict::Wait(0);

@@ -13,8 +13,14 @@ struct World {
     others: Vec<Output>,
 }
 
+/// Returns an error of the server.
+pub(super) fn refusal(status: u16, code: ErrorCode, wait_ms: u32) -> TransferAnswer {
+    let body = format!(r#"{{"error":{{"code":"","number":{},"message":"","retry_after_ms":{wait_ms}}}}}"#, code.0);
+    TransferAnswer { status, body: body.into(), ..TransferAnswer::default() }
+}
+
 fn status(status: u16, offset: Option<u64>) -> TransferAnswer {
-    TransferAnswer { status, offset, ..TransferAnswer::default() }
+    TransferAnswer { offset, ..refusal(status, ErrorCode::Internal, 0) }
 }
 
 fn file(name: u8, size: u64) -> FileRef {
@@ -36,6 +42,7 @@ impl World {
             match output {
                 Output::Send(id, request) => self.requests.push_back((id, request)),
                 Output::Abort(id) => self.requests.retain(|(other, _)| *other != id),
+                Output::Postponed(..) => {}
                 other => self.others.push(other),
             }
         }
@@ -61,7 +68,11 @@ impl World {
     }
 
     fn answer(&mut self, code: u16, offset: Option<u64>) -> &mut Self {
-        self.end(Ok(status(code, offset)))
+        let mut answer = status(code, offset);
+        if self.next().0 == "HEAD" {
+            answer.body.clear();
+        }
+        self.end(Ok(answer))
     }
 
     fn failure(&self) -> Option<ErrorCode> {
@@ -106,7 +117,7 @@ fn an_upload_continues_where_the_server_says() {
 fn answers_without_progress_cause_a_growing_backoff() {
     for (code, offset) in [(204, Some(0)), (409, Some(0)), (200, None), (302, None), (503, None), (429, None)] {
         let mut world = World::with(MIB, Step::Send);
-        (0..30).for_each(|_| _ = world.answer(code, offset));
+        (0..40).for_each(|_| _ = world.answer(code, offset));
         assert!(world.now_ms > 5 * BACKOFF_CAP_MS && world.others.is_empty(), "{code}: {} ms", world.now_ms);
     }
 }
@@ -114,8 +125,7 @@ fn answers_without_progress_cause_a_growing_backoff() {
 #[test]
 fn the_wait_of_a_rate_limit_is_kept() {
     let mut world = World::with(MIB, Step::Send);
-    let body = Bytes::from_static(br#"{"error":{"number":46,"retry_after_ms":20000}}"#);
-    world.end(Ok(TransferAnswer { body, ..status(429, None) })).next();
+    world.end(Ok(refusal(429, ErrorCode::RateLimited, 20_000))).next();
     assert!((20_000..21_000).contains(&world.now_ms));
 }
 
@@ -140,8 +150,7 @@ fn a_node_that_fails_twice_is_skipped() {
 }
 
 fn disk_full() -> TransferAnswer {
-    let body = format!(r#"{{"error":{{"number":{},"retry_after_ms":60000}}}}"#, ErrorCode::Busy.0);
-    TransferAnswer { body: body.into(), ..status(503, None) }
+    refusal(503, ErrorCode::Busy, 60_000)
 }
 
 #[test]
@@ -177,7 +186,7 @@ fn uploads_wait_for_one_renewal_of_the_token() {
 
 #[test]
 fn final_answers_end_all_uploads_of_the_post_with_their_code() {
-    let quota = TransferAnswer { body: Bytes::from_static(br#"{"error":{"number":9}}"#), ..status(413, None) };
+    let quota = refusal(413, ErrorCode::LimitExceeded, 0);
     for (result, code) in [
         (Ok(quota), ErrorCode::LimitExceeded),
         (Ok(status(413, None)), ErrorCode::BodyTooLarge),
@@ -215,7 +224,7 @@ fn a_copy_is_repeated_until_it_is_complete() {
     let mut world = World::with(90 * MIB, Step::Copy(ROOM, Seq(5)));
     assert_eq!(world.end(Err(TransferFailure::Network)).answer(204, Some(5)).next(), ("PUT", None));
     assert_eq!(world.headers(), [format!("Rove-Copy-From: {ROOM}/5")]);
-    assert!(matches!(world.answer(201, None).others[..], [Output::Stored(POST)]));
+    assert!(matches!(world.answer(201, Some(90 * MIB)).others[..], [Output::Stored(POST)]));
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use rove_client_core::download::{PICTURE_REPEATS, TEMPORARY, pause_ms};
+use rove_client_core::download::{PICTURE_REPEATS, TEMPORARY, pause_ms, silence_ms, slow_range};
 use rove_client_core::error::Error;
 use rove_client_core::files::{Format, PICTURE_PIXELS, PREVIEW_PIXELS, avatar_path, check_picture, file_path};
 use rove_protocol::file::{FileHash, FileKey, FileRef, GroupPicture, segments};
@@ -41,6 +41,12 @@ impl Call<'_> {
                 Ok(located(path, one.file, one.info.key, range))
             }
         }
+    }
+
+    /// Returns the limit of a download's next range, and its time-out.
+    pub(super) fn stride(&self, bytes: u64, took_ms: u64, time_outs: u32) -> (Option<u64>, u64) {
+        let patience = self.client.core().patience();
+        (slow_range(patience, bytes, took_ms), silence_ms(patience, time_outs))
     }
 
     /// `rejected` is an access token that the server no longer accepts.

@@ -14,7 +14,7 @@ use crate::client::conversations::table::Changed;
 use crate::client::io::{ConversationsEvent, Io, LinkEvent, Output};
 use crate::client::{Action, Answer, CallId, ConnectionId, TraceEvent};
 use crate::erasure::Erasure;
-use crate::error::Error;
+use crate::error::{Error, Outage};
 use crate::files::upload::{self, ALMOST_DONE, Owner, Step, Uploads};
 use crate::files::{FileAction, TransferAnswer, TransferFailure, TransferId};
 use crate::nodes::Nodes;
@@ -25,14 +25,15 @@ use crate::timeline::ItemId;
 
 /// The shortest time between two reports of progress: a bar looks smooth with 4 steps a second.
 const PROGRESS_MS: u64 = 250;
-/// The pause between two measurements of the chat's round trip while a piece is on its way.
+/// The pause between two measurements of the chat's round trip while a piece is on its way. It is
+/// at least a quarter of that round trip, or heartbeats would fill a slow link.
 const MEASURE_MS: u64 = 200;
 /// How long after the last byte of a piece the client measures. The shell has written it by then.
 const BEHIND_MS: u64 = 5;
 /// The shortest time between two such measurements. A server takes ten datagrams a second.
 const BEHIND_EVERY_MS: u64 = 125;
-/// Time-out of [`Command::Upload`](crate::client::Command::Upload): 128 KiB take 30 s on a bad
-/// link.
+/// Time-out of [`Command::Upload`](crate::client::Command::Upload) without progress. The first
+/// piece takes 20 s on a very slow link.
 const UPLOAD_MS: u64 = 60_000;
 
 #[derive(Debug, Default)]
@@ -42,8 +43,8 @@ pub(crate) struct Files {
     sealed: BTreeMap<LocalId, Sealed>,
     /// The posts whose files are being uploaded, or are stored and wait for an earlier post.
     posts: BTreeMap<LocalId, Post>,
-    /// The deadlines of commands that upload a file.
-    calls: BTreeMap<CallId, u64>,
+    /// The deadlines of commands that upload a file, and the confirmed bytes when each was set.
+    calls: BTreeMap<CallId, (u64, u64)>,
     /// Conversations whose waiting posts may have changed.
     changed: BTreeSet<ConversationId>,
     /// The session whose node gets the requests.
@@ -71,6 +72,10 @@ struct Post {
     /// The bytes of all files.
     total: u64,
     is_stored: bool,
+}
+
+fn measure_ms(io: &Io) -> u64 {
+    MEASURE_MS.max(io.patience().round_trip_ms() / 4)
 }
 
 impl Files {
@@ -108,8 +113,12 @@ impl Files {
         small::tree(self.sealed.values().flat_map(|sealed| &sealed.files).map(|file| file.sha256))
     }
 
+    pub(crate) fn outage(&self) -> Option<&Outage> {
+        self.uploads.outage()
+    }
+
     pub(crate) fn upload(&mut self, io: &Io, call: CallId, id: ConversationId, file: FileRef) {
-        self.calls.insert(call, io.now_ms() + UPLOAD_MS);
+        self.calls.insert(call, (io.now_ms() + UPLOAD_MS, 0));
         self.uploads.add(Owner::Call(call), id, file, Step::Send);
     }
 
@@ -163,6 +172,7 @@ impl Files {
         if !self.uploads.is_empty() {
             let nodes = session.and(nodes).map(Nodes::home_first).unwrap_or_default();
             let (now_ms, random) = (io.now_ms(), io.random());
+            self.uploads.set_patience(io.patience());
             let next_ms = self.uploads.advance(&nodes, token, now_ms, random);
             io.wake_at(next_ms.unwrap_or(u64::MAX));
             self.report_progress(io, base);
@@ -172,10 +182,18 @@ impl Files {
     }
 
     fn end_late_uploads(&mut self, io: &mut Io, base: &mut Base) {
-        for (call, deadline_ms) in self.calls.clone() {
+        for (call, (mut deadline_ms, before)) in self.calls.clone() {
+            let confirmed = self.uploads.confirmed(Owner::Call(call));
+            if confirmed > before {
+                deadline_ms = io.now_ms() + UPLOAD_MS;
+                self.calls.insert(call, (deadline_ms, confirmed));
+            }
             match base.exchange.closed() {
                 Some(code) => self.end_upload(io, call, Err(Error::Closed(code))),
-                None if deadline_ms <= io.now_ms() => self.end_upload(io, call, Err(Error::Timeout("the upload"))),
+                None if deadline_ms <= io.now_ms() => {
+                    let error = Error::Timeout("the upload").during(self.outage());
+                    self.end_upload(io, call, Err(error));
+                }
                 None => io.wake_at(deadline_ms),
             }
         }
@@ -290,7 +308,7 @@ impl Files {
             self.uploads.waited(sent_ms, now_ms);
         }
         self.uploads.answered(id, result, now_ms, random);
-        self.measure_at_ms = now_ms + MEASURE_MS;
+        self.measure_at_ms = now_ms + measure_ms(io);
     }
 
     fn measure_round_trip(&mut self, io: &mut Io) {
@@ -303,7 +321,7 @@ impl Files {
             self.measure_at_ms = u64::MAX;
             io.emit(Output::Conversations(ConversationsEvent::NeedsRoundTrip));
         }
-        self.measure_at_ms = self.measure_at_ms.min(now_ms + MEASURE_MS);
+        self.measure_at_ms = self.measure_at_ms.min(now_ms + measure_ms(io));
         io.wake_at(self.measure_at_ms);
     }
 
