@@ -2,9 +2,9 @@
 
 use rove_client_core::client::{Action, Command, Early, Event, StreamId};
 use rove_client_core::types::ConnectionState;
-use rove_protocol::ids::{MessageId, PostNo, Seq};
-use rove_protocol::message::{GoAway, Message, Posted};
-use rove_protocol::registry::{ErrorCode, StreamType};
+use rove_protocol::ids::{MessageId, PostNo, RequestId, Seq};
+use rove_protocol::message::{GoAway, Message, Posted, Response};
+use rove_protocol::registry::{ErrorCode, Method, StreamType};
 
 use super::shell::{Shell, alternatives, opened, welcome};
 use super::{ROOM, hello};
@@ -125,4 +125,31 @@ fn an_app_that_comes_to_the_foreground_connects_at_once() {
     assert_eq!(shell.connections.len(), 9);
     shell.command(2, Command::Foreground(true));
     assert_eq!(shell.connections.len(), 10);
+}
+
+#[test]
+fn a_command_waits_longer_on_a_slow_link_and_while_its_answer_flows() {
+    for (round_trip_ms, flowing_s, time_out_s) in [(50, 0, 20), (2_000, 0, 44), (50, 100, 112)] {
+        let mut shell = Shell::new(&["a"]);
+        shell.command(0, Command::Start);
+        shell.command(0, Command::Foreground(false));
+        let connection = shell.connections[0].0;
+        shell.now_ms += 2 * round_trip_ms;
+        shell.handle(Event::Connected { connection, early: None });
+        shell.now_ms += round_trip_ms;
+        shell.down(StreamType::Control, &welcome(&[]));
+        shell.command(1, Command::Request(Method::NewTokens, Vec::new().into()));
+        let answer =
+            Response { id: RequestId(1), code: ErrorCode::None, retry_after_ms: 0, body: vec![0; 60_000].into() };
+        let (stream, frame) = (shell.stream(StreamType::Control), answer.to_frame());
+        for (second, piece) in (1..=time_out_s).zip(frame.chunks(500)) {
+            shell.now_ms += 1_000;
+            shell.handle(if second <= flowing_s {
+                Event::Received { stream, bytes: piece.to_vec().into() }
+            } else {
+                Event::Woke
+            });
+            assert_eq!(shell.done(1).is_some(), second == time_out_s, "{second} of {time_out_s}");
+        }
+    }
 }

@@ -6,15 +6,11 @@ use rove_client_core::carriers::Carriers;
 use rove_client_core::client::{Action, Command, ConnectionId, Event, StreamId};
 use rove_client_core::store::Loaded;
 use rove_client_core::types::Carrier::{self, Quic, WebSocket};
-use rove_protocol::frame::datagram_frames;
-use rove_protocol::ids::{AccountId, DeviceId, PostNo, Seq, WriterId};
-use rove_protocol::message::{
-    Body as _, Confirmed, ControlUp, ConversationUp, Event as LogEvent, Heartbeat, HeartbeatAck, Message, Opened,
-    Posted, Response,
-};
+use rove_protocol::message::{ControlUp, ConversationUp, Event as LogEvent, Message as _};
 use rove_protocol::registry::{ClientState, ErrorCode};
 
-use super::shell::{Shell, Up, event, opened, welcome};
+use super::room::{Room, heartbeat_ack};
+use super::shell::{Shell, Up, welcome};
 use super::{ROOM, hello};
 
 /// A kind of client: whether it is a browser, its carriers, and whether its network carries UDP.
@@ -63,9 +59,8 @@ struct World {
     states: Vec<ClientState>,
     hellos: usize,
     heartbeats: usize,
-    log: Vec<LogEvent>,
-    posts: u64,
-    room: Option<StreamId>,
+    room: Room,
+    stream: Option<StreamId>,
 }
 
 impl World {
@@ -84,9 +79,8 @@ impl World {
             states: Vec::new(),
             hellos: 0,
             heartbeats: 0,
-            log: Vec::new(),
-            posts: 0,
-            room: None,
+            room: Room::default(),
+            stream: None,
         };
         world.pass(2_000);
         world.deliver(false, 100);
@@ -118,17 +112,14 @@ impl World {
         flow.down.push((free_ms.max(self.shell.now_ms + self.round_trip_ms) + busy_ms, event));
     }
 
-    fn put(&mut self, stream: StreamId, busy_ms: u64, message: &impl Message) {
-        self.send(self.shell.streams[&stream].0, busy_ms, Event::Received { stream, bytes: message.to_frame().into() });
-    }
-
-    fn next_event(&self) -> LogEvent {
-        LogEvent { time_ms: self.shell.now_ms, ..event(self.log.len() as u64 + 1, 1) }
+    fn put(&mut self, stream: StreamId, is_event: bool, frame: Vec<u8>) {
+        let busy_ms = if is_event { self.event_ms } else { 0 };
+        self.send(self.shell.streams[&stream].0, busy_ms, Event::Received { stream, bytes: frame.into() });
     }
 
     fn append(&mut self, event: LogEvent) {
-        self.put(self.room.unwrap(), self.event_ms, &event);
-        self.log.push(event);
+        self.put(self.stream.unwrap(), true, event.to_frame());
+        self.room.log.push(event);
     }
 
     fn accept(&mut self, connection: ConnectionId, carrier: Carrier) {
@@ -157,8 +148,7 @@ impl World {
     }
 
     fn serve(&mut self, id: ConnectionId, stream: StreamId, frame: Up) {
-        let (head, last_post_no) = (Seq(self.log.len() as u64), PostNo(self.posts));
-        match frame {
+        match &frame {
             Up::Control(ControlUp::Hello(hello)) => {
                 self.hellos += 1;
                 self.states.push(hello.state);
@@ -171,33 +161,14 @@ impl World {
                     );
                 }
                 self.flows.get_mut(&id).unwrap().has_hello = true;
-                self.put(stream, 0, &welcome(&[]));
+                self.put(stream, false, welcome(&[]).to_frame());
             }
             Up::Control(ControlUp::Suspend(suspend)) => self.states.push(suspend.state),
-            Up::Control(ControlUp::Request(request)) => {
-                let (code, body) = (ErrorCode::Unsupported, Vec::new().into());
-                self.put(stream, 0, &Response { id: request.id, code, retry_after_ms: 0, body });
-            }
-            Up::Conversation(ConversationUp::Open(open)) => {
-                self.room = Some(stream);
-                self.put(stream, 0, &Opened { last_post_no, ..opened(head.0) });
-                for event in self.log.clone().iter().filter(|event| event.seq > open.after) {
-                    self.put(stream, self.event_ms, event);
-                }
-            }
-            Up::Conversation(ConversationUp::Confirm(_)) => self.put(stream, 0, &Confirmed { head, last_post_no }),
-            Up::Conversation(ConversationUp::Post(post)) => {
-                let (post_no, body, extensions, writer) = (post.post_no, post.body, post.extensions, WriterId([1; 16]));
-                if post_no > last_post_no {
-                    self.posts = post_no.0;
-                    let (author, device) = (AccountId(1), DeviceId(1));
-                    self.append(LogEvent { author, device, writer, post_no, body, extensions, ..self.next_event() });
-                }
-                let own = self.log.iter().find(|event| (event.writer, event.post_no) == (writer, post_no)).unwrap();
-                let posted = Posted { post_no, seq: own.seq, message_id: own.message_id, time_ms: own.time_ms };
-                self.put(stream, 0, &posted);
-            }
+            Up::Conversation(ConversationUp::Open(_)) => self.stream = Some(stream),
             _ => {}
+        }
+        for (bytes, is_event) in self.room.answer(frame, self.shell.now_ms) {
+            self.put(stream, is_event, bytes);
         }
     }
 
@@ -218,9 +189,7 @@ impl World {
             match action {
                 Action::SendDatagram { connection, bytes } if self.reaches(connection) => {
                     self.heartbeats += 1;
-                    let number = Heartbeat::decode_body(datagram_frames(bytes).unwrap().remove(0).body).unwrap().number;
-                    let bytes = HeartbeatAck { number, inbox_version: 0, presence_version: 0 }.to_frame().into();
-                    self.send(connection, 0, Event::Datagram { connection, bytes });
+                    self.send(connection, 0, Event::Datagram { connection, bytes: heartbeat_ack(bytes) });
                 }
                 Action::Knock { id, node, carrier }
                     if can_knock && (carrier == WebSocket || self.kind.0 || self.kind.2) =>
@@ -256,7 +225,7 @@ impl World {
     /// Lets the client or its peer post, and checks that the client has the event in time.
     #[track_caller]
     fn deliver(&mut self, is_talker: bool, limit_ms: u64) {
-        let (event, began_ms) = (self.next_event(), self.shell.now_ms);
+        let (event, began_ms) = (self.room.next_event(self.shell.now_ms, 1), self.shell.now_ms);
         let seq = event.seq;
         if is_talker {
             self.shell.command(0, hello());

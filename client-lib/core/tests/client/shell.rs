@@ -33,6 +33,8 @@ pub(crate) const BOB: AccountId = AccountId(2);
 pub(crate) struct Shell {
     pub(crate) client: Client,
     pub(crate) now_ms: u64,
+    /// Whether each event checks the updates for the app. Long runs save the time.
+    pub(crate) checks_updates: bool,
     /// Actions that no test has checked yet.
     pub(crate) actions: Vec<Action>,
     pub(crate) connections: Vec<(ConnectionId, String, bool, Carrier)>,
@@ -72,7 +74,7 @@ impl Shell {
         Self::around(client, &["a"], loaded, Carriers::Only(Carrier::Quic))
     }
 
-    fn around(
+    pub(crate) fn around(
         client: impl FnOnce(Options, Loaded) -> Client,
         nodes: &[&str],
         loaded: Loaded,
@@ -101,6 +103,7 @@ impl Shell {
         Self {
             client: client(options, loaded),
             now_ms: 1_000,
+            checks_updates: true,
             actions: Vec::new(),
             connections: Vec::new(),
             streams: BTreeMap::new(),
@@ -114,7 +117,7 @@ impl Shell {
 
     /// Returns the row of each conversation in the list, and who is typing there.
     fn shown(&self) -> BTreeMap<ConversationId, (ConversationSummary, Vec<AccountId>)> {
-        let all = self.client.conversations();
+        let all = self.client.conversations().filter(|_| self.checks_updates);
         all.map(|conv| (conv.row.id, (self.client.summary(conv, self.now_ms), conv.typing(self.now_ms)))).collect()
     }
 
