@@ -16,6 +16,8 @@
 //! [`path`](crate::path) adds heartbeats that find a NAT that has forgotten the connection. In a
 //! lively conversation, and on a connection that cannot move, one unanswered heartbeat is enough
 //! for step 1. An app that listens in the background counts as in the foreground here.
+//!
+//! On a slow link, these waits are longer ([`Heartbeats::set_waits`]).
 
 use std::collections::VecDeque;
 
@@ -31,8 +33,8 @@ pub const TRY_OTHERS_MS: u64 = 1_000;
 /// Unanswered heartbeats after which the client tries another node, even if it waits for nothing
 /// else. One may be lost.
 const TRY_OTHERS_UNANSWERED: u32 = 2;
-/// Limit of the heartbeats whose times are kept: those of an upload in a queue of 3 s.
-const TIMED: usize = 16;
+/// Limit of the heartbeats whose times are kept: those of a race in a queue of 8 s.
+const TIMED: usize = 64;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Beat {
@@ -45,6 +47,8 @@ pub enum Beat {
 #[derive(Debug, Clone)]
 pub struct Heartbeats {
     interval_ms: u64,
+    probe_ms: u64,
+    try_others_ms: u64,
     number: u64,
     unanswered: u32,
     sent_at_ms: u64,
@@ -67,6 +71,8 @@ impl Heartbeats {
         let interval_ms = interval_ms.max(PROBE_MS);
         Self {
             interval_ms,
+            probe_ms: PROBE_MS,
+            try_others_ms: TRY_OTHERS_MS,
             number: 0,
             unanswered: 0,
             sent_at_ms: now_ms,
@@ -77,6 +83,14 @@ impl Heartbeats {
             unanswered_since_ms: now_ms,
             timed: VecDeque::new(),
         }
+    }
+
+    /// Replaces [`PROBE_MS`] and [`TRY_OTHERS_MS`], also for a heartbeat that is unanswered.
+    pub fn set_waits(&mut self, probe_ms: u64, try_others_ms: u64) {
+        if self.unanswered > 0 && probe_ms != self.probe_ms {
+            self.due_ms = self.sent_at_ms.saturating_add(probe_ms);
+        }
+        (self.probe_ms, self.try_others_ms) = (probe_ms, try_others_ms);
     }
 
     /// Returns when to call [`Heartbeats::poll`] next, or `None` in the background.
@@ -96,7 +110,7 @@ impl Heartbeats {
             self.probing = false;
             self.unanswered += 1;
             self.sent_at_ms = now_ms;
-            self.due_ms = now_ms.saturating_add(PROBE_MS);
+            self.due_ms = now_ms.saturating_add(self.probe_ms);
         } else if !is_extra {
             return Beat::Wait;
         }
@@ -169,8 +183,10 @@ impl Heartbeats {
     /// Returns whether to try another node, if there is one. `silent_since_ms` is when the server
     /// was last heard, if the client waits for an answer.
     pub fn should_try_others(&self, silent_since_ms: Option<u64>, now_ms: u64) -> bool {
-        let probe_if_silent = silent_since_ms.is_some_and(|since_ms| now_ms >= since_ms.saturating_add(TRY_OTHERS_MS));
-        probe_if_silent || self.unanswered >= TRY_OTHERS_UNANSWERED
+        let probe_if_silent =
+            silent_since_ms.is_some_and(|since_ms| now_ms >= since_ms.saturating_add(self.try_others_ms));
+        let is_overdue = now_ms >= self.unanswered_since_ms.saturating_add(self.try_others_ms);
+        probe_if_silent || (is_overdue && self.unanswered >= TRY_OTHERS_UNANSWERED)
     }
 
     /// Makes a heartbeat due at once, to test the path.

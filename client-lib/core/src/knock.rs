@@ -8,6 +8,9 @@
 //! Only then does the client skip its backoff. A node that is busy answers every knock, so its
 //! clients keep backing off. The intervals are random, so clients that return together connect
 //! within about a second, and not at once.
+//!
+//! A knock over UDP has 1,200 bytes, and three of them a second would fill a slow link. So most
+//! knocks go to one node, and a late answer makes them rare.
 
 use std::collections::VecDeque;
 
@@ -19,14 +22,28 @@ const EVERY_MS: u64 = 1_000;
 const SLOW_MS: u64 = 5_000;
 /// An outage that lasts longer than this is not a tunnel, and the user no longer waits for its end.
 const LONG_MS: u64 = 900_000;
-/// How long a shell waits for the answer to a knock: the round trip of a very bad network.
-pub const KNOCK_MS: u64 = 3_000;
-/// Limit of the remembered knocks: more than are sent in [`KNOCK_MS`].
-const REMEMBERED: usize = 8;
+/// How long a shell waits for the answer to a knock: the round trip of a full, slow link.
+pub const KNOCK_MS: u64 = 12_000;
+/// A later answer does not end an outage. The link is slow, or TCP has repeated an old packet.
+const PROMPT_MS: u64 = 3_000;
+/// How long a late answer counts as the sign of a slow link.
+const LATE_FOR_MS: u64 = 30_000;
+/// Limit of the remembered knocks: those that are sent in [`KNOCK_MS`].
+const REMEMBERED: usize = 16;
+/// One in this many unanswered knocks goes to several nodes, in case the first one is dead.
+const WIDE_EVERY: u64 = 4;
 
 /// The id of a knock. The client uses each number once, for all nodes that it asks at a time.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct KnockId(pub u64);
+
+#[derive(Debug, Clone, Copy)]
+pub struct Knock {
+    pub id: KnockId,
+    /// Whether it goes to several nodes.
+    pub is_wide: bool,
+    sent_ms: u64,
+}
 
 /// The knocks of a client. See the [module](self).
 #[derive(Debug, Default)]
@@ -39,8 +56,14 @@ pub struct Knocks {
 struct Outage {
     since_ms: u64,
     due_ms: u64,
-    /// The knocks since the last answer, and when they were sent.
-    unanswered: VecDeque<(KnockId, u64)>,
+    /// The knocks since the last prompt answer.
+    unanswered: VecDeque<Knock>,
+    /// The knocks since any answer.
+    count: u64,
+    /// The node that has answered last.
+    node: Option<String>,
+    /// The round trip of the last late answer, and when it has arrived.
+    late: Option<(u64, u64)>,
     /// Whether the last knock that had time for an answer got one.
     is_reachable: bool,
 }
@@ -57,25 +80,37 @@ impl Knocks {
     }
 
     /// Returns a knock if one is due. The client has waited for its server since `since_ms`.
-    /// `random` is any uniformly distributed number.
-    pub fn poll(&mut self, since_ms: u64, now_ms: u64, random: u64) -> Option<KnockId> {
+    /// `slow_ms` is the usual silence of a slow link, and `random` any uniformly distributed number.
+    pub fn poll(&mut self, since_ms: u64, slow_ms: u64, now_ms: u64, random: u64) -> Option<Knock> {
         let outage = self.outage.get_or_insert_with(|| Outage {
             since_ms,
-            due_ms: since_ms + FIRST_MS + random % EVERY_MS,
+            due_ms: since_ms + FIRST_MS.max(slow_ms) + random % EVERY_MS,
             unanswered: VecDeque::new(),
+            count: 0,
+            node: None,
+            late: None,
             is_reachable: false,
         });
         if now_ms < outage.due_ms {
             return None;
         }
         self.last.0 += 1;
+        outage.count += 1;
+        outage.late.take_if(|(_, at_ms)| now_ms >= *at_ms + LATE_FOR_MS);
         outage.is_reachable &= outage.unanswered.is_empty();
         if outage.unanswered.len() == REMEMBERED {
             outage.unanswered.pop_front();
         }
-        outage.unanswered.push_back((self.last, now_ms));
-        outage.due_ms = now_ms + around(if now_ms < outage.since_ms + LONG_MS { EVERY_MS } else { SLOW_MS }, random);
-        Some(self.last)
+        let knock = Knock { id: self.last, is_wide: outage.count.is_multiple_of(WIDE_EVERY), sent_ms: now_ms };
+        outage.unanswered.push_back(knock);
+        let every_ms = if now_ms < outage.since_ms + LONG_MS { slow_ms.clamp(EVERY_MS, SLOW_MS) } else { SLOW_MS };
+        outage.due_ms = now_ms + around(every_ms, random);
+        Some(knock)
+    }
+
+    /// Returns the node that gets each knock, if one has answered in this outage.
+    pub fn node(&self) -> Option<&String> {
+        self.outage.as_ref()?.node.as_ref()
     }
 
     /// Returns when to call [`Knocks::poll`] next.
@@ -83,26 +118,45 @@ impl Knocks {
         self.outage.as_ref().map(|outage| outage.due_ms)
     }
 
-    /// Handles an answer. If it ends an outage, returns when its knock was sent.
-    pub fn answered(&mut self, id: KnockId, now_ms: u64, random: u64) -> Option<u64> {
+    /// Handles an answer. If it ends an outage, returns when its knock was sent. With `is_other`,
+    /// the node has got only the wide knocks.
+    pub fn answered(&mut self, id: KnockId, node: &str, is_other: bool, now_ms: u64, random: u64) -> Option<u64> {
         let outage = self.outage.as_mut()?;
-        let lost = outage.unanswered.iter().position(|(sent, _)| *sent == id)?;
-        let (_, sent_ms) = outage.unanswered[lost];
-        outage.unanswered.clear();
-        outage.is_reachable = true;
+        let earlier = outage.unanswered.iter().position(|knock| knock.id == id)?;
+        let sent_ms = outage.unanswered[earlier].sent_ms;
+        let took_ms = now_ms.saturating_sub(sent_ms);
+        (outage.count, outage.node) = (0, Some(node.to_owned()));
+        if took_ms >= if outage.late.is_some() { EVERY_MS } else { PROMPT_MS } {
+            outage.late = Some((took_ms, now_ms));
+            return None;
+        }
+        let was_lost = outage.unanswered.drain(..).take(earlier).any(|knock| knock.is_wide || !is_other);
+        (outage.is_reachable, outage.late) = (true, None);
         outage.due_ms = now_ms + around(SLOW_MS, random);
-        (lost > 0).then_some(sent_ms)
+        was_lost.then_some(sent_ms)
     }
 
-    /// Returns the number of knocks since the last answer, up to 8.
+    /// Returns the round trip of the last answer if it was late, or else 0.
+    pub fn late_ms(&self) -> u64 {
+        self.outage.as_ref().and_then(|outage| outage.late).map_or(0, |(took_ms, _)| took_ms)
+    }
+
+    /// Returns the number of knocks since the last answer, up to 16. It is 0 on a slow link.
     pub fn unanswered(&self) -> usize {
-        self.outage.as_ref().map_or(0, |outage| outage.unanswered.len())
+        self.outage.as_ref().filter(|outage| outage.late.is_none()).map_or(0, |outage| outage.unanswered.len())
+    }
+
+    /// Returns whether a node answers promptly.
+    pub fn is_reachable(&self) -> bool {
+        self.outage.as_ref().is_some_and(|outage| outage.is_reachable)
     }
 
     /// Returns whether the network seems to be gone for a while, so that attempts to connect burden
     /// no node. This is also the answer for a shell that cannot knock.
     pub fn is_in_tunnel(&self, now_ms: u64) -> bool {
-        self.outage.as_ref().is_some_and(|outage| !outage.is_reachable && now_ms < outage.since_ms + LONG_MS)
+        self.outage
+            .as_ref()
+            .is_some_and(|outage| !outage.is_reachable && outage.late.is_none() && now_ms < outage.since_ms + LONG_MS)
     }
 }
 
@@ -111,16 +165,19 @@ mod tests {
     use super::*;
 
     fn next(knocks: &mut Knocks) -> (KnockId, u64) {
-        knocks.poll(0, 0, 0);
+        knocks.poll(0, 0, 0, 0);
         let now_ms = knocks.due_ms().unwrap();
-        (knocks.poll(0, now_ms, 0).unwrap(), now_ms)
+        (knocks.poll(0, 0, now_ms, 0).unwrap().id, now_ms)
     }
 
     #[test]
     fn a_slow_answer_is_not_the_end_of_an_outage() {
         let mut knocks = Knocks::default();
         let ((first, _), (second, now_ms)) = (next(&mut knocks), next(&mut knocks));
-        assert_eq!((knocks.answered(first, now_ms, 0), knocks.answered(second, now_ms, 0)), (None, None));
+        assert_eq!(
+            (knocks.answered(first, "a", false, now_ms, 0), knocks.answered(second, "a", false, now_ms, 0)),
+            (None, None)
+        );
         assert!(!knocks.is_in_tunnel(now_ms));
     }
 
@@ -129,7 +186,20 @@ mod tests {
         let mut knocks = Knocks::default();
         let (_, (second, now_ms)) = (next(&mut knocks), next(&mut knocks));
         assert!(knocks.is_in_tunnel(now_ms));
-        assert_eq!((knocks.answered(second, now_ms, 0), knocks.answered(second, now_ms, 0)), (Some(now_ms), None));
+        assert_eq!(
+            (knocks.answered(second, "a", false, now_ms, 0), knocks.answered(second, "a", false, now_ms, 0)),
+            (Some(now_ms), None)
+        );
+    }
+
+    #[test]
+    fn a_dead_first_node_is_no_outage_of_the_network() {
+        for (count, is_outage) in [(4, false), (8, true)] {
+            let mut knocks = Knocks::default();
+            let (id, now_ms) = (0..count).fold((KnockId(0), 0), |_, _| next(&mut knocks));
+            assert_eq!(knocks.answered(id, "b", true, now_ms, 0).is_some(), is_outage);
+            assert_eq!(knocks.node().unwrap(), "b");
+        }
     }
 
     #[test]

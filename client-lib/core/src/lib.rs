@@ -73,6 +73,7 @@ pub mod mention;
 pub mod nodes;
 pub mod outbox;
 pub mod path;
+pub mod patience;
 pub mod people;
 pub mod preference;
 pub mod presence;

@@ -14,7 +14,7 @@ use super::trace::TraceEvent;
 use crate::archive::LinkingCommand;
 use crate::drafts::SavedDraft;
 use crate::encryption::KeysCommand;
-use crate::error::Error;
+use crate::error::{Error, Outage};
 use crate::feed::timeline::End;
 use crate::files::{FileAction, TransferAnswer, TransferFailure, TransferId, TransferRequest};
 use crate::http::{HttpFailure, HttpRequest};
@@ -49,6 +49,11 @@ pub enum Event {
     Dialing {
         connection: ConnectionId,
     },
+    /// A handshake has made a step: TCP or TLS is connected, or QUIC has its first answer. So the
+    /// node is not dead, however slow the link is. A shell reports the steps that it can see.
+    Reached {
+        connection: ConnectionId,
+    },
     /// Streams may be opened on a connection.
     Connected {
         connection: ConnectionId,
@@ -60,6 +65,12 @@ pub enum Event {
         connection: ConnectionId,
         /// If false, none of the connection's streams exists.
         early_accepted: bool,
+    },
+    /// The cause of the [`Event::ConnectionLost`] that follows, for an attempt that has not reached
+    /// the server. A shell that cannot tell leaves this event out.
+    Outage {
+        connection: ConnectionId,
+        outage: Outage,
     },
     /// A connection has ended, or could not be made. This event does not follow
     /// [`Action::Disconnect`].
@@ -376,7 +387,7 @@ pub enum Action {
         call: CallId,
         outcome: Result<Outcome, Error>,
     },
-    /// The state of the connection has changed. The shell adds the round trip.
+    /// The state of the connection or its outage has changed. The shell adds the round trip.
     Connection(ConnectionState),
     /// A conversation has changed, and perhaps its entry in the list.
     Updated(ConversationId),

@@ -25,6 +25,7 @@
 //! | `event` | the events, commands and actions of the shell |
 //! | `commands`, `frames`, `relay` | which part gets a command, a frame, or the event of a part |
 //! | `queries`, `data` | the state that the shell may read |
+//! | `outages` | the reason why there is no session |
 //! | `trace` | the record of the connection, for app developers |
 
 mod account;
@@ -36,6 +37,7 @@ mod frames;
 mod io;
 mod link;
 mod lost;
+mod outages;
 mod queries;
 mod relay;
 mod trace;
@@ -58,6 +60,7 @@ pub use event::{Action, Answer, Command, Early, Event, Note, Now, Query, Rows};
 use io::Io;
 use link::Link;
 pub use link::SLEPT_MS;
+use outages::Outages;
 pub use trace::{TRACE_ENTRIES, TraceEntry, TraceEvent};
 
 /// More than a user writes offline in one conversation, for example on a flight. With the longest
@@ -92,6 +95,7 @@ pub struct Client {
     link: Link,
     account: Account,
     conversations: Conversations,
+    outages: Outages,
     actions: VecDeque<Action>,
 }
 
@@ -106,7 +110,7 @@ impl Client {
         let mut conversations = Conversations::new(&options, loaded);
         conversations.base.table.set_account(account.row());
         let link = Link::new(options, nodes, networks);
-        Self { io, link, account, conversations, actions: VecDeque::new() }
+        Self { io, link, account, conversations, outages: Outages::default(), actions: VecDeque::new() }
     }
 
     /// Creates a client that can take part in encrypted conversations. It needs the feature
@@ -139,10 +143,12 @@ impl Client {
         match event {
             Event::Command { call, command } => self.command(call, command, None),
             Event::Dialing { connection } => link.dialing(io, connection),
+            Event::Reached { connection } => link.reached(io, connection),
             Event::Connected { connection, early } => link.connected(io, connection, early, account.row()),
             Event::HandshakeDone { connection, early_accepted } => {
                 link.handshake_done(io, connection, early_accepted, account.row());
             }
+            Event::Outage { connection, outage } => self.outages.reported(io, connection, outage),
             Event::ConnectionLost { connection, code, by_peer } => link.connection_lost(io, connection, code, by_peer),
             Event::Received { stream, bytes } => self.received(stream, &bytes),
             Event::Sent { stream } => self.sent(stream),
@@ -176,6 +182,7 @@ impl Client {
     fn advance(&mut self) {
         let presence_version = self.conversations.base.table.profiles().presence().version();
         self.link.advance_liveness(&mut self.io, self.conversations.base.exchange.inbox.version(), presence_version);
+        self.link.set_portal(&self.io, self.outage().is_some_and(crate::error::Outage::may_need_network_log_in));
         self.link.advance_connections(&mut self.io);
         self.relay();
         let nodes = Some(self.link.nodes()).filter(|_| !self.link.is_stopping());

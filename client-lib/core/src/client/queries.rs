@@ -14,7 +14,7 @@ use crate::archive::{HistoryProgress, KnownVaults};
 use crate::encryption::{
     EncryptionStatus, KeyWarning, Keyring, Mls, Protection, PublicKey, Readers, SafetyNumber, Shared, safety_number,
 };
-use crate::error::Error;
+use crate::error::{Error, Outage};
 use crate::feed::Change;
 use crate::files::describe_limit;
 use crate::nodes::Nodes;
@@ -27,6 +27,11 @@ use crate::types::{AccountInfo, Carrier, ClientStats, ConversationSummary, Perso
 impl Client {
     fn table(&self) -> &Table {
         &self.conversations.base.table
+    }
+
+    /// Returns why the attempts to connect fail. `None` in a session, and before a failure.
+    pub fn outage(&self) -> Option<&Outage> {
+        self.outages.current()
     }
 
     pub fn stats(&self) -> ClientStats {
@@ -72,6 +77,15 @@ impl Client {
     /// Returns the nodes for transfers of files, that of the session first.
     pub fn download_nodes(&self) -> Vec<String> {
         self.link.nodes().home_first()
+    }
+
+    pub(crate) fn slowness(&self) -> crate::patience::Slowness {
+        self.link.slowness(&self.io)
+    }
+
+    /// Returns the round trip of a slow link, for the time-outs of a shell.
+    pub fn patience(&self) -> crate::patience::Patience {
+        self.link.patience()
     }
 
     /// Returns the carrier that probably works now. A shell may choose the transport of an HTTP
@@ -147,6 +161,10 @@ impl Client {
     /// others: a crash has left them.
     pub fn sealed_files(&self) -> BTreeSet<FileHash> {
         self.conversations.files.sealed_files()
+    }
+
+    pub(crate) fn upload_outage(&self) -> Option<&crate::error::Outage> {
+        self.conversations.files.outage()
     }
 
     /// Returns the limits that the server has announced last. `None` before the first session.

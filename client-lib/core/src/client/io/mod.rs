@@ -3,6 +3,7 @@
 mod output;
 mod reads;
 mod streams;
+mod waits;
 mod writes;
 
 use std::collections::BTreeMap;
@@ -16,11 +17,14 @@ use super::trace::Trace;
 use super::{Action, Answer, CallId, ConnectionId, Note, Now, StreamId, TraceEntry, TraceEvent};
 use crate::data::LoadedData;
 use crate::error::Error;
+use crate::patience::Patience;
 use crate::revisions::Revisions;
 pub(super) use output::{AccountEvent, ConversationsEvent, LinkEvent, Output, Session, StoreEvent};
 pub(super) use reads::{Read, ReadTicket};
 use streams::Stream;
 pub(super) use streams::{Frame, Kind};
+pub(super) use waits::RECORD_MS;
+use waits::Waits;
 pub(super) use writes::Waiting;
 use writes::Writes;
 
@@ -43,6 +47,7 @@ pub(super) struct Io {
     /// At most one for each ticket.
     reads: Vec<Read>,
     trace: Trace,
+    pub(super) waits: Waits,
     pub(super) revisions: Revisions,
     pub(super) loaded_data: LoadedData,
     /// The policy of the last `Welcome`.
@@ -64,6 +69,7 @@ impl Io {
             writes: Writes::default(),
             reads: Vec::new(),
             trace: Trace::default(),
+            waits: Waits::default(),
             revisions: Revisions::default(),
             loaded_data: LoadedData::default(),
             policy: None,
@@ -84,6 +90,20 @@ impl Io {
 
     pub(super) fn now_ms(&self) -> u64 {
         self.now.clock_ms
+    }
+
+    pub(super) fn patience(&self) -> Patience {
+        self.waits.patience
+    }
+
+    /// Returns whether a command with this deadline has timed out. If not, the client wakes then.
+    /// A slow link extends the deadline.
+    pub(super) fn is_overdue(&mut self, deadline_ms: u64) -> bool {
+        let due_ms = self.waits.extend(deadline_ms);
+        if self.now_ms() < due_ms {
+            self.wake_at(due_ms);
+        }
+        due_ms <= self.now_ms()
     }
 
     pub(super) fn wall_ms(&self) -> u64 {

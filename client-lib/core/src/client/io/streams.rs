@@ -137,6 +137,7 @@ impl Io {
         if let Some(stream) = self.streams.get_mut(&id).filter(|stream| !stream.is_sending && !stream.out.is_empty()) {
             stream.is_sending = true;
             let bytes = Bytes::from(std::mem::take(&mut stream.out));
+            self.waits.sent(bytes.len(), self.now.clock_ms);
             self.act(Action::Transmit { stream: id, bytes });
         }
     }
@@ -177,7 +178,8 @@ impl Io {
 
     /// Adds received bytes. Returns false if their frames have to wait for `Welcome`.
     pub(crate) fn feed(&mut self, id: StreamId, bytes: &[u8], has_session: bool) -> bool {
-        let Some(stream) = self.stream(id) else { return false };
+        let Some(stream) = self.streams.get_mut(&id) else { return false };
+        self.waits.received(bytes.len(), matches!(stream.kind, Kind::Control(_) | Kind::Fetch(_)), self.now.clock_ms);
         stream.decoder.feed(bytes);
         let Some(early) = stream.early(has_session) else { return true };
         early.bytes += bytes.len();

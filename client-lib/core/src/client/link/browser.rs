@@ -48,7 +48,7 @@ impl Link {
         if !(has_websocket && code == ErrorCode::Timeout && knocks.is_in_tunnel(io.now_ms())) {
             return Attempt { wait_ms: next.wait_ms.max(SAVING_MS), ..next };
         }
-        if (self.connections.tunnel_attempts % ROUND) as usize <= nodes.count() {
+        if (self.connections.time_outs % ROUND) as usize <= nodes.count() {
             return next;
         }
         // The shell opens sockets ahead of time only for a node that is tried again and again.

@@ -12,8 +12,10 @@ use std::collections::VecDeque;
 use rove_protocol::message::GoAway;
 use rove_protocol::registry::ErrorCode;
 
-use super::connections::{CONNECT_MS, CONNECT_NEXT_MS, Connection, Connections};
+use super::connections::{Connection, Connections};
 use super::fallback::Fallback;
+use super::replacements::Replacements;
+use super::time_outs::{CONNECT_MS, CONNECT_NEXT_MS};
 use super::{Link, begin_session, trace_lost};
 use crate::carriers::{Carriers, HEAD_START_MS};
 use crate::client::io::Io;
@@ -32,36 +34,6 @@ const CANDIDATES: usize = 4;
 const RACE_EVERY_MS: u64 = 125;
 /// How many short sessions in a row follow `GoAway` at once: one for each node of a usual cluster.
 const PROMPT_MOVES: u32 = 3;
-/// How many useless sessions in a row are replaced. Changes of the network rarely cause as many.
-const USELESS_SESSIONS: u32 = 3;
-/// How long a link counts as slow after its last silence: longer than the pauses of a conversation.
-const SLOW_LINK_MS: u64 = 60_000;
-
-/// Tells a slow link from a dead one. On a slow link, one large frame silences each new connection.
-#[derive(Debug, Default)]
-pub(super) struct Replacements {
-    /// The sessions in a row that fell silent early, without an event since the one before.
-    useless: u32,
-    last_ms: u64,
-    slow_until_ms: u64,
-}
-
-impl Replacements {
-    fn replaced(&mut self, was_useless: bool, now_ms: u64) {
-        self.last_ms = now_ms;
-        self.useless = if was_useless { self.useless.saturating_add(1) } else { 0 };
-        self.slow_until_ms = if self.useless >= USELESS_SESSIONS { now_ms + SLOW_LINK_MS } else { 0 };
-    }
-
-    /// Notes a silence, and returns whether a new connection may end it.
-    fn may_help(&mut self, now_ms: u64) -> bool {
-        let is_slow = now_ms < self.slow_until_ms;
-        if is_slow {
-            self.slow_until_ms = now_ms + SLOW_LINK_MS;
-        }
-        !is_slow
-    }
-}
 
 /// Slows down a client that every node sends away.
 #[derive(Debug, Default)]
@@ -182,7 +154,7 @@ impl Link {
     /// Connects to another node too, because the session's node is silent.
     pub(super) fn try_others(&mut self, io: &mut Io) {
         let mut others = self.connections.nodes.elsewhere();
-        if self.is_fixed() && !self.connections.replacements.may_help(io.now_ms()) {
+        if self.is_fixed() && self.connections.replacements.is_narrow(io.now_ms()) {
             return;
         }
         if self.connections.reason() == Some(Reason::Quic) {
@@ -205,6 +177,7 @@ impl Link {
     pub(super) fn leave_network(&mut self, io: &mut Io) {
         self.connections.udp.reset_tries();
         self.connections.replacements = Replacements::default();
+        (self.connections.time_outs, self.connections.knows_network) = (0, false);
         let Some(current) = &self.connections.current else { return };
         let is_leaving = self.connections.destination().is_some_and(|connection| !self.can_migrate(connection));
         if current.welcome.is_some() {
@@ -254,7 +227,7 @@ impl Link {
     fn race_silent_session(&mut self, io: &mut Io) {
         let is_racing = matches!(self.connections.reason(), Some(Reason::Silent(_))) && self.loses_heartbeats();
         let sent_ms = self.unanswered_heartbeat_ms().filter(|sent_ms| is_racing && *sent_ms >= self.liveness.heard_ms);
-        match sent_ms.map(|sent_ms| sent_ms + RACE_EVERY_MS) {
+        match sent_ms.map(|sent_ms| sent_ms + RACE_EVERY_MS.max(self.lag_ms() / 2)) {
             Some(due_ms) if due_ms <= io.now_ms() => self.send_heartbeat_now(io),
             Some(due_ms) => io.wake_at(due_ms),
             None => {}
@@ -265,7 +238,7 @@ impl Link {
     pub(super) fn advance_candidates(&mut self, io: &mut Io) {
         self.advance_leaving(io);
         self.race_silent_session(io);
-        if self.connections.is_candidate_at_home()
+        if (self.connections.is_candidate_at_home() || self.lag_ms() > 0)
             && self.has_answered_since_silence()
             && !self.connections.has_candidate_begun()
         {
@@ -281,10 +254,13 @@ impl Link {
             }
             return;
         }
-        if self.connections.candidate.is_some() || self.is_stopping() || self.spares_quic() {
+        let is_narrow = self.connections.replacements.is_narrow(io.now_ms());
+        if is_narrow || self.connections.candidate.is_some() || self.is_stopping() || self.spares_quic() {
             return;
         }
-        let (node, at_ms) = (session.node.clone(), self.connections.udp.next_try_ms());
+        // On a slow link, the handshake would delay the first messages of the session.
+        let settled_ms = session.welcomed_at_ms + self.handshake_ms(0);
+        let (node, at_ms) = (session.node.clone(), self.connections.udp.next_try_ms().max(settled_ms));
         if at_ms <= io.now_ms() {
             self.next_candidate(io, [node].into(), Reason::Quic);
         } else {
@@ -306,7 +282,7 @@ impl Link {
         let connection = match reason {
             // Without early data, `Hello` is sent only on a path that still works after the
             // handshake.
-            Reason::Quic => Connection::open(io, node, Carrier::Quic, false, CONNECT_MS),
+            Reason::Quic => Connection::open(io, node, Carrier::Quic, false, self.handshake_ms(CONNECT_MS)),
             Reason::Silent(_) if is_home => {
                 // If the node is only slow, its answer arrives before the WebSocket is connected.
                 self.send_heartbeat_soon(io);
@@ -314,7 +290,7 @@ impl Link {
                 Connection::open(io, node, carrier, false, self.replace_ms())
             }
             Reason::Silent(_) | Reason::Broken => self.new_attempt(io, node, true, self.replace_ms()),
-            Reason::Leaving => self.new_attempt(io, node, true, CONNECT_NEXT_MS),
+            Reason::Leaving => self.new_attempt(io, node, true, self.handshake_ms(CONNECT_NEXT_MS)),
         };
         self.connections.candidate = Some(Candidate { connection, rest, reason });
     }
@@ -343,11 +319,9 @@ impl Link {
         let Some(Reason::Silent(since_ms)) = self.connections.reason().filter(|_| !self.can_migrate(old)) else {
             return;
         };
-        let is_early = since_ms < old.welcomed_at_ms + STABLE_MS / 2;
-        let was_useless = is_early && !self.roaming.checks.is_active_since(self.connections.replacements.last_ms);
+        let was_useless = self.note_silent_end(io, old.welcomed_at_ms, since_ms);
         // The late events of the new session say nothing about a NAT.
         self.roaming.after_silence = None;
-        self.connections.replacements.replaced(was_useless, io.now_ms());
         if old.carrier == Carrier::WebSocket && !was_useless {
             // The network has probably changed, and the new one may carry UDP.
             self.connections.udp.reset_tries();
@@ -364,9 +338,9 @@ impl Link {
         let is_try = self.connections.reason() == Some(Reason::Quic);
         let Some(mut connection) = self.connections.take_candidate(io) else { return false };
         let (id, has_begun) = (connection.id, connection.control.is_some());
-        connection.deadline_ms = io.now_ms() + CONNECT_NEXT_MS;
+        connection.deadline_ms = io.now_ms() + self.handshake_ms(CONNECT_NEXT_MS);
         if is_try {
-            connection.fallback = Fallback::Due(io.now_ms() + HEAD_START_MS);
+            connection.fallback = Fallback::Due(io.now_ms() + self.patience().allow_ms(HEAD_START_MS, 1));
         }
         self.connections.current = Some(connection);
         io.act(Action::Connection(ConnectionState::Connecting));

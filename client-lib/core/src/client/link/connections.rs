@@ -9,30 +9,15 @@ use rove_protocol::message::Welcome;
 use rove_protocol::registry::{ClientState, ErrorCode};
 
 use super::Link;
-use super::browser::TUNNEL_ATTEMPT_MS;
-use super::candidates::{Candidate, Moves, Replacements};
+use super::candidates::{Candidate, Moves};
 use super::fallback::Fallback;
 use super::liveness::Liveness;
+use super::replacements::Replacements;
 use crate::carriers::Udp;
 use crate::client::io::{Io, LinkEvent, Output};
 use crate::client::{Action, CallId, ConnectionId, Early, StreamId, TraceEvent};
 use crate::nodes::Nodes;
 use crate::types::Carrier;
-
-/// Time-out of a connection attempt: several retransmissions on a bad mobile network.
-pub(super) const CONNECT_MS: u64 = 10_000;
-/// Time-out of an attempt if there are other nodes to try. It is enough for an answer to the first
-/// packet or to its first retransmission, 1 s later. It is the same in every pass through the
-/// nodes.
-///
-/// A candidate must send its `Welcome` within this time. The session still works until then, but
-/// perhaps not for long.
-pub(super) const CONNECT_NEXT_MS: u64 = 3_000;
-/// The least time for the handshake, and again for the `Welcome`, that replace a connection that
-/// cannot move. If the network changes again meanwhile, the next attempt still ends within 3 s.
-const REPLACE_MS: u64 = 2_200;
-/// One in this many attempts in a tunnel has [`CONNECT_MS`], in case the network is only very slow.
-const PATIENT_EVERY: u32 = 10;
 
 #[derive(Debug)]
 pub(super) struct Connection {
@@ -43,8 +28,9 @@ pub(super) struct Connection {
     pub(super) fallback: Fallback,
     pub(super) phase: Phase,
     pub(super) began_ms: u64,
-    /// When a handshake without early data was complete. 0: not yet.
-    pub(super) connected_ms: u64,
+    /// The steps of the handshake so far, and the time of the last one.
+    pub(super) steps: u64,
+    pub(super) stepped_ms: u64,
     pub(super) is_early: bool,
     /// The deadline of the handshake, then of `Welcome`.
     pub(super) deadline_ms: u64,
@@ -69,7 +55,8 @@ impl Connection {
             fallback: Fallback::None,
             phase: Phase::Connecting,
             began_ms: io.now_ms(),
-            connected_ms: 0,
+            steps: 0,
+            stepped_ms: io.now_ms(),
             is_early: false,
             deadline_ms: io.now_ms() + wait_ms,
             control: None,
@@ -112,8 +99,14 @@ pub(super) struct Connections {
     pub(super) left: BTreeMap<String, u64>,
     pub(super) moves: Moves,
     pub(super) replacements: Replacements,
-    /// The attempts that have timed out in a tunnel since the last session.
-    pub(super) tunnel_attempts: u32,
+    /// The attempts that have timed out since the last session or change of the network.
+    pub(super) time_outs: u32,
+    /// Whether there was a session since the last change of the network.
+    pub(super) knows_network: bool,
+    /// Whether the last attempt had an answer before it timed out.
+    pub(super) was_reached: bool,
+    /// Since when the network seems to wait for a log-in.
+    pub(super) portal_ms: Option<u64>,
     /// When to connect next, and where.
     pub(super) retry: Option<(u64, String)>,
     /// The command that closes the client, and the deadline of the goodbye.
@@ -133,7 +126,10 @@ impl Connections {
             left: BTreeMap::new(),
             moves: Moves::default(),
             replacements: Replacements::default(),
-            tunnel_attempts: 0,
+            time_outs: 0,
+            knows_network: false,
+            was_reached: false,
+            portal_ms: None,
             retry: None,
             closing: None,
             closed: None,
@@ -143,6 +139,12 @@ impl Connections {
     /// Returns the current connection and the candidate, without their fallbacks.
     pub(super) fn all(&self) -> impl Iterator<Item = &Connection> {
         self.current.iter().chain(self.candidate.as_ref().map(|candidate| &candidate.connection))
+    }
+
+    /// Returns whether a WebSocket has its TCP connection, and waits for the rest of its handshake.
+    pub(super) fn has_reached_tcp(&self) -> bool {
+        let mut attempts = self.all().map(|connection| connection.fallback.connection().unwrap_or(connection));
+        attempts.any(|attempt| attempt.carrier == Carrier::WebSocket && attempt.steps > 0 && !attempt.has_handshake())
     }
 
     pub(super) fn next_deadline(&self) -> Option<(u64, ConnectionId)> {
@@ -163,9 +165,20 @@ impl Connections {
         self.current.as_ref().is_some_and(|current| current.id == id)
     }
 
+    pub(super) fn all_mut(&mut self) -> impl Iterator<Item = &mut Connection> {
+        self.current.iter_mut().chain(self.candidate.as_mut().map(|candidate| &mut candidate.connection))
+    }
+
     pub(super) fn get_mut(&mut self, id: ConnectionId) -> Option<&mut Connection> {
-        let candidate = self.candidate.as_mut().map(|candidate| &mut candidate.connection);
-        self.current.iter_mut().chain(candidate).find(|connection| connection.id == id)
+        self.all_mut().find(|connection| connection.id == id)
+    }
+
+    /// Returns a connection, also if it is a fallback.
+    pub(super) fn with_fallbacks(&mut self, id: ConnectionId) -> Option<&mut Connection> {
+        let mut all = self
+            .all_mut()
+            .filter_map(|found| if found.id == id { Some(found) } else { found.fallback.connection_mut() });
+        all.find(|connection| connection.id == id)
     }
 
     /// Closes a connection that is no longer needed, and its fallback.
@@ -230,25 +243,6 @@ impl Link {
         let nodes = &self.connections.nodes;
         let node = nodes.home().map_or_else(|| nodes.first(), str::to_owned);
         self.connections.retry = Some((io.now_ms(), node));
-    }
-
-    /// Returns the time-out of a candidate for a silent or broken connection.
-    pub(super) fn replace_ms(&self) -> u64 {
-        let slow_ms = 5 * self.liveness.round_trip_ms.unwrap_or(0);
-        if self.is_fixed() { slow_ms.clamp(REPLACE_MS, CONNECT_MS) } else { CONNECT_NEXT_MS }
-    }
-
-    /// Returns the time-out of an attempt.
-    pub(super) fn connect_ms(&self, io: &Io) -> u64 {
-        let knocks = &self.roaming.knocks;
-        if self.is_browser && knocks.unanswered() > 1 && knocks.is_in_tunnel(io.now_ms()) {
-            // A network that is only slow answers a knock in the end: the browser keeps its socket.
-            return TUNNEL_ATTEMPT_MS;
-        }
-        let is_hurried = self.sessions > 0
-            && self.roaming.knocks.is_in_tunnel(io.now_ms())
-            && self.connections.tunnel_attempts % PATIENT_EVERY < PATIENT_EVERY - 1;
-        if is_hurried || self.connections.nodes.count() > 1 { CONNECT_NEXT_MS } else { CONNECT_MS }
     }
 
     pub(super) fn disconnect_all(&mut self, io: &mut Io) {

@@ -12,7 +12,7 @@
 
 use rove_protocol::registry::ErrorCode;
 
-use super::connections::{CONNECT_NEXT_MS, Connection, Connections, disconnect};
+use super::connections::{Connection, Connections, disconnect};
 use super::{Link, trace_lost};
 use crate::carriers::{Carriers, HEAD_START_MS};
 use crate::client::io::Io;
@@ -39,6 +39,13 @@ pub(super) enum Fallback {
 
 impl Fallback {
     pub(super) fn connection(&self) -> Option<&Connection> {
+        match self {
+            Self::Connecting(connection) => Some(connection),
+            Self::None | Self::Due(_) => None,
+        }
+    }
+
+    pub(super) fn connection_mut(&mut self) -> Option<&mut Connection> {
         match self {
             Self::Connecting(connection) => Some(connection),
             Self::None | Self::Due(_) => None,
@@ -85,7 +92,7 @@ impl Link {
             }
             // After failures, the browser may hold WebTransport back.
             Carriers::Both if self.is_browser => Fallback::Due(io.now_ms()),
-            Carriers::Both => Fallback::Due(io.now_ms() + HEAD_START_MS),
+            Carriers::Both => Fallback::Due(io.now_ms() + self.patience().allow_ms(HEAD_START_MS, 1)),
             Carriers::Only(_) => Fallback::None,
         }
     }
@@ -97,11 +104,12 @@ impl Link {
         }
     }
 
-    /// Gives QUIC more time, because its handshake is complete.
+    /// Gives QUIC more time, because its handshake is complete, or gets on over a slow link.
     pub(super) fn delay_fallback(&mut self, io: &mut Io, id: ConnectionId) {
-        let at_ms = io.now_ms() + AFTER_HANDSHAKE_MS;
-        // The `Welcome` over WebTransport takes as long as the handshake of a WebSocket.
-        let ends_race = self.is_browser && !self.connections.udp.is_blocked();
+        let at_ms = io.now_ms() + self.patience().allow_ms(AFTER_HANDSHAKE_MS, 2);
+        // The `Welcome` over WebTransport takes as long as the handshake of a WebSocket. On a slow
+        // link, each handshake delays the other one.
+        let ends_race = (self.is_browser || self.lag_ms() > 0) && !self.connections.udp.is_blocked();
         let Some(Connection { fallback, .. }) = self.connections.get_mut(id) else { return };
         if matches!(fallback, Fallback::Due(_)) || (ends_race && fallback.connection().is_some()) {
             std::mem::replace(fallback, Fallback::Due(at_ms)).cancel(io);
@@ -144,11 +152,10 @@ impl Link {
 
     /// Continues without the fallback if `id` is one.
     pub(super) fn fallback_lost(&mut self, io: &mut Io, id: ConnectionId, code: ErrorCode) {
-        let is_blocked = self.likely_carrier() == Carrier::WebSocket;
-        let wait_ms = if self.connections.nodes.count() > 1 { HEAD_START_MS } else { CONNECT_NEXT_MS };
+        let Some(began_ms) = self.connections.with_fallbacks(id).map(|fallback| fallback.began_ms) else { return };
+        let wait_ms = self.alone_ms(io.now_ms().saturating_sub(began_ms));
         let Some(quic) = self.connections.raced_by(id).and_then(|quic| self.connections.get_mut(quic)) else { return };
-        if is_blocked && !quic.has_handshake() {
-            // The node may be dead or restarting. The next WebSocket must not wait long for QUIC.
+        if quic.steps == 0 {
             quic.deadline_ms = quic.deadline_ms.min(quic.began_ms + wait_ms);
         }
         if let Fallback::Connecting(lost) = std::mem::take(&mut quic.fallback) {

@@ -4,16 +4,18 @@
 use rove_protocol::message::{Heartbeat, HeartbeatAck};
 
 use super::Link;
-use crate::client::io::{Io, LinkEvent, Output};
+use crate::client::io::{Io, LinkEvent, Output, RECORD_MS};
 use crate::client::{ConnectionId, TraceEvent};
 use crate::failover::FailoverBackoff;
-use crate::heartbeat::{Beat, Heartbeats, TRY_OTHERS_MS};
+use crate::heartbeat::{Beat, Heartbeats, PROBE_MS, TRY_OTHERS_MS};
 use crate::path::LIVELY_MS;
 use crate::types::Carrier;
 
 /// The least wait for the answer to a heartbeat on a connection that cannot move: enough for one
 /// retransmission of TCP.
 const FIXED_PATIENCE_MS: u64 = 700;
+/// Limit of the wait for a heartbeat. After three of them, the idle time-out ends the connection.
+const MAX_PROBE_MS: u64 = 20_000;
 
 #[derive(Debug, Default)]
 pub(super) struct Liveness {
@@ -74,6 +76,9 @@ impl Link {
     /// Notes that a connection has received something.
     pub(crate) fn heard(&mut self, io: &mut Io, id: ConnectionId) {
         if self.connections.is_current(id) {
+            if self.liveness.unanswered_since_ms().is_some_and(|since_ms| io.now_ms() > since_ms + TRY_OTHERS_MS) {
+                self.connections.replacements.was_silent(io.now_ms());
+            }
             self.liveness.heard_ms = io.now_ms();
             self.liveness.checking_ms = None;
             if let Some(since_ms) = self.liveness.timed_ms.take() {
@@ -153,6 +158,21 @@ impl Link {
         self.is_attentive().then_some(least_ms.max(slow_ms))
     }
 
+    /// Returns how long a silence says nothing, because the link is slow. 0 on a good link.
+    pub(super) fn usual_silence_ms(&self, io: &Io) -> u64 {
+        let is_narrow = self.connections.replacements.is_narrow(io.now_ms());
+        let answer_ms = (3 * self.lag_ms()).max(if is_narrow { RECORD_MS } else { 0 });
+        // The event of a post is as long as the post, and TLS shows none of it before its end.
+        if answer_ms > 0 { answer_ms + 2 * io.waits.sending_ms(self.liveness.heard_ms) } else { 0 }
+    }
+
+    /// Returns the wait for each of the three heartbeats that end a connection.
+    fn probe_ms(&self, io: &Io) -> u64 {
+        let wait_ms = PROBE_MS.max(self.usual_silence_ms(io));
+        // The heartbeats may wait behind a long post, also on a link that has seemed fast.
+        wait_ms.max(io.waits.sending_ms(self.liveness.heard_ms) / 2).min(MAX_PROBE_MS)
+    }
+
     /// Returns whether a heartbeat can be lost on a path that works.
     pub(super) fn loses_heartbeats(&self) -> bool {
         self.session().is_some_and(|session| session.carrier == Carrier::Quic)
@@ -168,10 +188,17 @@ impl Link {
         let now_ms = io.now_ms();
         self.liveness.awaits &= io.has_unanswered();
         let (is_attentive, is_fixed, is_lossy) = (self.is_attentive(), self.is_fixed(), self.loses_heartbeats());
-        let (patience_ms, awaited_ms) = (self.patience_ms(now_ms), self.liveness.awaited_ms());
+        if self.liveness.heard_ms == now_ms && !io.has_unanswered() {
+            io.waits.all_sent();
+        }
+        let (usual_ms, probe_ms, awaited_ms) =
+            (self.usual_silence_ms(io), self.probe_ms(io), self.liveness.awaited_ms());
+        let patience_ms = self.patience_ms(now_ms).map(|patience_ms| patience_ms.max(usual_ms));
+        let long_ms = TRY_OTHERS_MS.max(usual_ms);
         let Liveness { beats, asked_ms, checking_ms, heard_ms, prompt_ms, failover, timed_ms, .. } = &mut self.liveness;
         let beats = beats.as_mut()?;
         beats.heard(*heard_ms);
+        beats.set_waits(probe_ms, long_ms);
         let silent_since_ms = awaited_ms.or(*checking_ms);
         let silent_ms = silent_since_ms.and_then(|since_ms| beats.probe_if_silent(since_ms, now_ms));
         // Any packet of the client mends the path of a connection that can move.
@@ -199,7 +226,7 @@ impl Link {
         let should_try =
             beats.should_try_others(silent_since_ms, now_ms) || overdue_ms.is_some_and(|at_ms| at_ms <= now_ms);
         let tries_others = should_try && failover.allows_attempt(*heard_ms, *prompt_ms, now_ms);
-        let try_others_ms = silent_since_ms.filter(|_| !should_try).map(|since_ms| since_ms + TRY_OTHERS_MS);
+        let try_others_ms = silent_since_ms.filter(|_| !should_try).map(|since_ms| since_ms + long_ms);
         let race_ms = if should_try { is_fixed.then(|| failover.allowed_ms(*heard_ms)) } else { overdue_ms };
         let race_ms = race_ms.filter(|at_ms| *at_ms > now_ms);
         for at_ms in
@@ -224,6 +251,7 @@ impl Link {
         let now_ms = io.now_ms();
         let Some(sent_ms) = self.liveness.beats.as_mut().and_then(|beats| beats.answered(ack.number)) else { return };
         self.liveness.round_trip_ms = Some(now_ms.saturating_sub(sent_ms));
+        self.round_trip.measured(sent_ms, now_ms);
         // The server has sent an entry of the inbox before this answer, and it has not arrived.
         if ack.inbox_version > inbox_version {
             self.roaming.mapping_lost(io);

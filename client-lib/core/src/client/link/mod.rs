@@ -4,9 +4,11 @@
 //! |---|---|
 //! | `session` | `Hello`, `Welcome`, the loss of a connection, and the close |
 //! | `connections` | the open connections, and the next attempt |
+//! | `time_outs` | the round trip of the link, and the time for each attempt |
 //! | `fallback` | the race of QUIC and WebSocket |
 //! | `candidates` | moves of the session to another node or carrier |
 //! | `liveness` | whether the node still answers |
+//! | `replacements` | whether a new connection can end a silence |
 //! | `roaming` | changes of the network, lost mappings of a NAT, and outages |
 //! | `browser` | the attempts of a browser during an outage |
 //! | `sleep` | pauses while the app is suspended |
@@ -16,9 +18,11 @@ mod candidates;
 mod connections;
 mod fallback;
 mod liveness;
+mod replacements;
 mod roaming;
 mod session;
 mod sleep;
+mod time_outs;
 
 use rove_protocol::message::{FileLimits, Suspend};
 use rove_protocol::registry::ErrorCode;
@@ -33,6 +37,7 @@ use liveness::Liveness;
 use roaming::Roaming;
 pub use roaming::SLEPT_MS;
 use sleep::Sleep;
+use time_outs::RoundTrip;
 
 #[derive(Debug)]
 #[allow(clippy::struct_excessive_bools, reason = "independent facts about the app")]
@@ -53,6 +58,7 @@ pub(super) struct Link {
     connections: Connections,
     liveness: Liveness,
     roaming: Roaming,
+    round_trip: RoundTrip,
     sleep: Sleep,
 }
 
@@ -71,6 +77,7 @@ impl Link {
             connections: Connections::new(nodes, Udp::new(networks_without_udp, options.quic_retry_ms)),
             liveness: Liveness::default(),
             roaming: Roaming::default(),
+            round_trip: RoundTrip::default(),
             sleep: Sleep::default(),
         }
     }
@@ -109,7 +116,9 @@ impl Link {
     }
 
     pub(super) fn set_foreground(&mut self, io: &mut Io, foreground: bool) {
-        self.foreground = foreground;
+        if !std::mem::replace(&mut self.foreground, foreground) && foreground {
+            self.shorten_attempts();
+        }
         io.trace(if foreground { TraceEvent::Foreground } else { TraceEvent::Background });
         self.probe(io);
         if foreground {

@@ -6,12 +6,14 @@ use crate::client::io::{Io, LinkEvent, Output};
 use crate::client::{Action, ConnectionId, Now, TraceEvent};
 use crate::knock::{KnockId, Knocks};
 use crate::path::{Checks, SHORTEST_MS};
+use crate::patience::SLOW_ROUND_TRIP_MS;
+use crate::types::Carrier;
 
 /// A report of the app within this time is about the change that the shell has noticed.
 const SAME_CHANGE_MS: u64 = 2_000;
 /// The machine has slept if the user's clock has gained this much. Corrections are smaller.
 pub const SLEPT_MS: u64 = 5_000;
-/// How many nodes get each knock: one of three works in every cluster that works.
+/// How many nodes get a wide knock: one of three works in every cluster that works.
 const KNOCKED_NODES: usize = 3;
 /// After an outage, the session has this time and three round trips to answer: enough for one lost
 /// packet. Otherwise the time-outs of QUIC or TCP hold it back, and a new connection is faster.
@@ -147,29 +149,53 @@ impl Link {
             }
         }
         let random = io.random();
-        if let Some(id) = self.roaming.knocks.poll(since_ms, now_ms, random) {
+        if let Some(knock) = self.roaming.knocks.poll(since_ms, self.usual_silence_ms(io), now_ms, random) {
             let carrier = self.likely_carrier();
-            for node in self.connections.nodes.home_first().into_iter().take(KNOCKED_NODES) {
-                io.act(Action::Knock { id, node, carrier });
+            // On a slow link without UDP, the knocks would hold up the WebSocket.
+            let is_spared = carrier == Carrier::Quic && self.connections.has_reached_tcp();
+            let count = if is_spared {
+                usize::from(knock.is_wide)
+            } else if knock.is_wide {
+                KNOCKED_NODES
+            } else {
+                1
+            };
+            for node in self.knocked_nodes().into_iter().take(count) {
+                io.act(Action::Knock { id: knock.id, node, carrier });
             }
         }
         io.wake_at(self.roaming.knocks.due_ms().unwrap_or(u64::MAX));
     }
 
+    /// Returns all nodes. The first one gets each knock.
+    fn knocked_nodes(&self) -> Vec<String> {
+        let mut nodes = self.connections.nodes.home_first();
+        if let Some(at) = nodes.iter().position(|node| Some(node) == self.roaming.knocks.node()) {
+            nodes.swap(0, at);
+        }
+        nodes
+    }
+
     pub(crate) fn knock_answered(&mut self, io: &mut Io, id: KnockId, node: String) {
         let (now_ms, random) = (io.now_ms(), io.random());
-        let Some(sent_ms) = self.roaming.knocks.answered(id, now_ms, random) else { return };
+        let is_other = self.knocked_nodes().first() != Some(&node);
+        let Some(sent_ms) = self.roaming.knocks.answered(id, &node, is_other, now_ms, random) else {
+            return self.lengthen_attempts();
+        };
+        // A slow link loses knocks while it is full, and its connections still get on.
+        let usual_ms = self.usual_silence_ms(io);
+        let usual_ms = if self.lag_ms() > 0 && now_ms < sent_ms + SLOW_ROUND_TRIP_MS { 0 } else { usual_ms };
         io.trace(TraceEvent::Reachable { node: node.clone() });
         if self.session().is_some() {
             self.send_heartbeat_now(io);
-            self.roaming.reviving = Some((now_ms, now_ms + REVIVE_MS + 3 * now_ms.saturating_sub(sent_ms), node));
-        } else if self
-            .connections
-            .current
-            .as_ref()
-            .is_none_or(|attempt| attempt.began_ms.max(attempt.connected_ms) < sent_ms)
-        {
+            self.roaming.reviving =
+                Some((now_ms, now_ms + usual_ms + REVIVE_MS + 3 * now_ms.saturating_sub(sent_ms), node));
+        } else if self.connections.current.as_ref().is_none_or(|attempt| {
+            attempt.fallback.connection().filter(|other| other.steps > 0).unwrap_or(attempt).stepped_ms + usual_ms
+                < sent_ms
+        }) {
             self.connections.nodes.hurry();
+            self.connections.time_outs = 0;
             self.connect_again(io, node);
         }
     }

@@ -9,7 +9,6 @@ use rove_protocol::message::{GoAway, Hello, Welcome};
 use rove_protocol::registry::{ErrorCode, MINOR};
 use rove_protocol::session::client as machines;
 
-use super::candidates::Replacements;
 use super::connections::{Connection, Phase, client_state, disconnect};
 use super::fallback::Fallback;
 use super::liveness::Silence;
@@ -23,8 +22,7 @@ use crate::types::{Carrier, ConnectionState};
 /// How long the address that answered last may take for a handshake, before the node's other
 /// addresses are tried. One packet in each direction may be lost and sent again.
 const EARLY_MS: u64 = 1_000;
-/// How long the server may take from the handshake to `Welcome`. It closes silent connections after
-/// 5 s itself; the rest is for its disk.
+/// How long a busy server may take from the handshake to `Welcome`, on a good link.
 const WELCOME_MS: u64 = 10_000;
 /// The wait after another session of the same device has replaced this one. Two programs with one
 /// device must not replace each other in a tight loop.
@@ -35,6 +33,10 @@ const TUNNEL_WAIT_MS: u64 = 250;
 /// A connection that cannot move, and breaks after this time, has probably lost its network. Its
 /// successor skips the backoff, which costs a faulty server at most one handshake in this time.
 const WORKED_MS: u64 = 2_000;
+/// Bound of the wait behind a portal. Nothing reports its end, because a portal answers knocks.
+const PORTAL_WAIT_MS: u64 = 4_000;
+/// How long this bound holds: the time for a log-in. The foreign certificate may be the server's.
+const PORTAL_MS: u64 = 600_000;
 
 impl Link {
     /// Sends a heartbeat that is due, with the versions that the client has. Tries other nodes if
@@ -42,8 +44,8 @@ impl Link {
     pub(crate) fn advance_liveness(&mut self, io: &mut Io, inbox_version: u64, presence_version: u64) {
         match self.advance_heartbeats(io, inbox_version, presence_version) {
             Some(Silence::Dead(session)) => {
-                // The link was not only slow.
-                self.connections.replacements = Replacements::default();
+                let welcomed_at_ms = self.session().map_or(0, |session| session.welcomed_at_ms);
+                self.note_silent_end(io, welcomed_at_ms, self.liveness.heard_ms);
                 self.give_up(io, session, ErrorCode::Timeout);
             }
             Some(Silence::Long) => self.try_others(io),
@@ -70,22 +72,25 @@ impl Link {
             io.wake_at(deadline_ms);
         }
         self.advance_goodbye(io);
+        io.waits.patience = self.patience();
     }
 
     pub(crate) fn connected(&mut self, io: &mut Io, id: ConnectionId, early: Option<Early>, account: &AccountRow) {
         let now_ms = io.now_ms();
         self.fallback_connected(io, id);
         if early.is_none() {
+            self.progressed(io, id, true);
             self.delay_fallback(io, id);
         }
+        let early_ms = self.patience().allow_ms(EARLY_MS, 1);
         let Some(connection) = self.connections.get_mut(id) else { return };
         connection.is_early = early.is_some();
         match early {
-            None => (connection.phase, connection.connected_ms) = (Phase::Complete, now_ms),
+            None => connection.phase = Phase::Complete,
             Some(early) => {
                 connection.phase = Phase::Early(early);
                 if early.has_other_addresses {
-                    connection.deadline_ms = connection.deadline_ms.min(now_ms + EARLY_MS);
+                    connection.deadline_ms = connection.deadline_ms.min(now_ms + early_ms);
                 }
             }
         }
@@ -96,7 +101,8 @@ impl Link {
     }
 
     pub(crate) fn handshake_done(&mut self, io: &mut Io, id: ConnectionId, early_accepted: bool, account: &AccountRow) {
-        let deadline_ms = io.now_ms() + WELCOME_MS;
+        self.progressed(io, id, false);
+        let deadline_ms = io.now_ms() + self.welcome_ms();
         let is_current = self.connections.is_current(id);
         self.delay_fallback(io, id);
         let Some(connection) = self.connections.get_mut(id) else { return };
@@ -114,10 +120,16 @@ impl Link {
         }
     }
 
+    /// Returns the time-out of `Welcome`. On a slow link, it may wait behind the other streams.
+    fn welcome_ms(&self) -> u64 {
+        let time_outs = if self.lag_ms() > 0 { self.connections.time_outs.min(1) } else { 0 };
+        self.patience().after(time_outs).allow_ms(WELCOME_MS, 3)
+    }
+
     /// Sends `Hello`. If the connection is for the session, its other streams follow at once.
     fn begin(&mut self, io: &mut Io, id: ConnectionId, account: &AccountRow) {
         self.send_hello(io, id, account);
-        let deadline_ms = io.now_ms() + WELCOME_MS;
+        let deadline_ms = io.now_ms() + self.welcome_ms();
         if let Some(current) = self.connections.current.as_mut().filter(|current| current.id == id) {
             if current.phase == Phase::Complete {
                 current.deadline_ms = deadline_ms;
@@ -153,6 +165,7 @@ impl Link {
         let Some(connection) = self.connections.get_mut(id) else { return };
         connection.welcome = Some(welcome);
         connection.welcomed_at_ms = now_ms;
+        self.round_trip.measured(if connection.is_early { connection.began_ms } else { connection.stepped_ms }, now_ms);
         let (carrier, fallback) = (connection.carrier, std::mem::take(&mut connection.fallback));
         fallback.cancel(io);
         let from = self.connections.current.as_ref().filter(|current| current.id != id).map(|old| old.node.clone());
@@ -176,7 +189,7 @@ impl Link {
             Carrier::WebSocket => {}
         }
         io.trace(connected);
-        self.connections.tunnel_attempts = 0;
+        (self.connections.time_outs, self.connections.knows_network) = (0, true);
         self.connections.was_on_websocket = carrier == Carrier::WebSocket;
         self.roaming.knocks.stop();
         self.sessions += 1;
@@ -202,6 +215,11 @@ impl Link {
         } else {
             self.refused(io, id, ErrorCode::GoingAway);
         }
+    }
+
+    /// Notes whether the network seems to wait for a log-in.
+    pub(crate) fn set_portal(&mut self, io: &Io, is_portal: bool) {
+        self.connections.portal_ms = is_portal.then(|| self.connections.portal_ms.unwrap_or(io.now_ms()));
     }
 
     pub(crate) fn give_up(&mut self, io: &mut Io, id: ConnectionId, code: ErrorCode) {
@@ -273,6 +291,11 @@ impl Link {
             if has_worked && self.is_attentive() && !self.can_migrate(&lost) {
                 next.wait_ms %= TUNNEL_WAIT_MS;
             }
+            if self.is_attentive()
+                && self.connections.portal_ms.is_some_and(|since_ms| io.now_ms() < since_ms + PORTAL_MS)
+            {
+                next.wait_ms %= PORTAL_WAIT_MS;
+            }
             next = self.paced(io, next, code);
         }
         if next.wait_ms == 0 {
@@ -287,10 +310,11 @@ impl Link {
     fn next_after(&mut self, io: &mut Io, lost: &Connection, code: ErrorCode) -> Attempt {
         let random = io.random();
         let lived_ms = lost.welcome.as_ref().map(|_| io.now_ms().saturating_sub(lost.welcomed_at_ms));
+        let welcome_ms = self.welcome_ms();
         let nodes = &mut self.connections.nodes;
         if code == ErrorCode::Replaced {
             let stray_ms = self.connections.stray_hello_ms.take();
-            let was_own = stray_ms.is_some_and(|stray_ms| io.now_ms() < stray_ms + WELCOME_MS);
+            let was_own = stray_ms.is_some_and(|stray_ms| io.now_ms() < stray_ms + welcome_ms);
             return nodes.stay(lived_ms.unwrap_or(0), if was_own { 0 } else { REPLACED_MS }, random);
         }
         match lived_ms {
@@ -298,8 +322,11 @@ impl Link {
             None => nodes.failed(&lost.node),
         }
         let next = nodes.next(random);
+        if code == ErrorCode::Timeout && lived_ms.is_none() {
+            self.connections.time_outs = self.connections.time_outs.wrapping_add(1);
+            self.connections.was_reached = lost.steps > 0;
+        }
         if code == ErrorCode::Timeout && self.roaming.knocks.is_in_tunnel(io.now_ms()) {
-            self.connections.tunnel_attempts += 1;
             return Attempt { wait_ms: next.wait_ms % TUNNEL_WAIT_MS, ..next };
         }
         next

@@ -16,7 +16,7 @@ use crate::client::{CallId, StreamId};
 use crate::error::Error;
 
 /// The time-out of a command, including the wait for a connection: as long as a user watches a
-/// spinner.
+/// spinner. A slow link extends it.
 pub(crate) const PATIENCE_MS: u64 = 20_000;
 /// The shortest wait before a retry at an overloaded server. A replica that lags by a few entries
 /// has caught up by then.
@@ -137,23 +137,18 @@ impl Requests {
     }
 
     pub(crate) fn time_out_calls(&mut self, io: &mut Io) {
-        let now_ms = io.now_ms();
         let mut late = Vec::new();
-        let mut next_ms = u64::MAX;
         for (id, asked) in &self.all {
-            if let RequestTicket::Call(call, deadline_ms) = asked.ticket {
-                if deadline_ms <= now_ms {
-                    late.push((*id, call, asked.method));
-                } else {
-                    next_ms = next_ms.min(deadline_ms);
-                }
+            if let RequestTicket::Call(call, deadline_ms) = asked.ticket
+                && io.is_overdue(deadline_ms)
+            {
+                late.push((*id, call, asked.method));
             }
         }
         for (id, call, method) in late {
             self.all.remove(&id);
             io.done(call, Err(timed_out(method)));
         }
-        io.wake_at(next_ms);
     }
 
     /// Returns the request that a response answers. `None` if it has timed out, or is sent again.

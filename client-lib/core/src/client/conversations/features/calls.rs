@@ -131,14 +131,14 @@ impl Calls {
             {
                 apply_mark(io, base, mark);
                 io.done_when_stored(waiting.call, Answer::Body(waiting.response));
-            } else if waiting.deadline_ms <= now_ms {
+            } else if io.is_overdue(waiting.deadline_ms) {
                 io.done(waiting.call, Err(timed_out(waiting.method)));
             } else {
                 if waiting.next_heartbeat_ms <= now_ms {
                     waiting.next_heartbeat_ms = now_ms + ASK_AFTER_MS;
                     io.emit(Output::Conversations(ConversationsEvent::NeedsInboxVersion));
                 }
-                io.wake_at(waiting.next_heartbeat_ms.min(waiting.deadline_ms));
+                io.wake_at(waiting.next_heartbeat_ms);
                 self.0.push(waiting);
             }
         }

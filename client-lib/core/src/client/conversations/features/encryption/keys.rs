@@ -160,13 +160,13 @@ impl Encryption {
             self.check_keys_now();
             self.keys_changed(base);
         }
-        let calls = &mut self.keys.calls;
-        for (call, ..) in calls.extract_if(.., |(_, deadline_ms, _)| *deadline_ms <= now_ms) {
-            io.done(call, Err(Error::Timeout("turning on encryption")));
-        }
-        for (_, deadline_ms, _) in calls {
-            io.wake_at(*deadline_ms);
-        }
+        self.keys.calls.retain(|(call, deadline_ms, _)| {
+            let is_overdue = io.is_overdue(*deadline_ms);
+            if is_overdue {
+                io.done(*call, Err(Error::Timeout("turning on encryption")));
+            }
+            !is_overdue
+        });
         let Some(minor) = base.exchange.session().map(|session| session.minor) else { return };
         if minor < WITH_ENCRYPTION {
             return self.end_keys_calls(io, &Err(refusal(ErrorCode::Unsupported)));

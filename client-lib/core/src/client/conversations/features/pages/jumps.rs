@@ -134,7 +134,7 @@ impl Jumps {
         for (call, mut jump) in std::mem::take(&mut self.0) {
             if let Some(code) = base.exchange.closed() {
                 jump.fail(io, feeds, call, Error::Closed(code));
-            } else if jump.deadline_ms <= now_ms {
+            } else if io.is_overdue(jump.deadline_ms) {
                 jump.fail(io, feeds, call, Error::Timeout("loading old messages"));
             } else if is_too_old && matches!(jump.request, FetchUp::FetchRelated(_)) {
                 let why = "the server is too old for jumps: scroll back to the message instead";
@@ -145,7 +145,6 @@ impl Jumps {
                 } else if base.exchange.session().is_some() && !std::mem::replace(&mut jump.is_fetching, true) {
                     base.exchange.fetches.ask(FetchTicket::Jump(call), jump.request.clone());
                 }
-                io.wake_at(jump.deadline_ms);
                 self.0.insert(call, jump);
             }
         }

@@ -84,10 +84,9 @@ impl Older {
                 return Some((self.0.remove(at).scroll, Ok(held.floor.next())));
             }
             // Without a session, a feed shows the stored events.
-            if older.deadline_ms <= now_ms || (!is_connected && older.scroll.feed.is_some()) {
+            if io.is_overdue(older.deadline_ms) || (!is_connected && older.scroll.feed.is_some()) {
                 return Some((self.0.remove(at).scroll, Err(Self::TIMEOUT)));
             }
-            io.wake_at(older.deadline_ms);
             if older.is_fetching || !is_connected || base.exchange.doubts.has(id) {
                 continue;
             }
