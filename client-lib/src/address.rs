@@ -162,6 +162,13 @@ mod tests {
     }
 
     #[test]
+    fn a_sub_path_is_named_as_the_fault() {
+        for text in ["https://a/chat/", "https://a:8443/chat#/c", "rove://[::1]/chat?pin=A", "a,b/chat", "a/chat:443"] {
+            assert!(text.parse::<ServerAddress>().unwrap_err().to_string().contains("sub-path"), "{text}");
+        }
+    }
+
+    #[test]
     fn unknown_parameters_are_skipped_and_the_port_has_a_default() {
         let address: ServerAddress = "rove://chat.example/?region=eu".parse().unwrap();
         assert_eq!((address.port, address.trust), (DEFAULT_PORT, Trust::System));

@@ -2,6 +2,14 @@
 
 use std::net::SocketAddr;
 
+/// The advice for an address with a path. Links and the addresses of nodes have no place for one.
+pub(crate) const NO_SUB_PATH: &str = "Rove cannot run under a sub-path; give it a host name or a port of its own";
+
+/// Returns whether an address, with or without a scheme, continues after a slash.
+pub(crate) fn has_path(text: &str) -> bool {
+    text.split_once("://").map_or(text, |(_, rest)| rest).trim_end_matches('/').contains('/')
+}
+
 /// Returns a host name or address at which clients can reach `listen`, as far as this machine
 /// knows.
 pub(crate) fn reachable(listen: SocketAddr) -> String {

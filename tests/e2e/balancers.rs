@@ -18,6 +18,7 @@ use quinn::{ConnectionError, Endpoint};
 use rove_client::{Carrier, Client, ConnectionState, Options, ServerAddress, StoreLocation};
 use rove_tests::cluster::edit;
 use rove_tests::daemons::{Daemon, find};
+use rove_tests::manual::{self, replaced};
 use rove_tests::people::PASSWORD;
 use rove_tests::ports::reserve;
 use rove_tests::talk::{say, wait_for_events};
@@ -26,14 +27,7 @@ use tokio::task::JoinSet;
 
 /// Returns the block of the page that begins with this comment.
 fn block(comment: &str) -> String {
-    let page = std::fs::read_to_string(rove_tests::folder().join("../docs/operating/balancers.md")).unwrap();
-    let mut blocks = page.split("```").skip(1).step_by(2).map(|block| block.split_once('\n').unwrap().1);
-    blocks.find(|block| block.starts_with(comment)).unwrap_or_else(|| panic!("no block {comment}")).to_owned()
-}
-
-fn replaced(text: &str, old: &str, new: &str) -> String {
-    assert!(text.contains(old), "no {old} in {text}");
-    text.replace(old, new)
+    manual::block("balancers.md", comment)
 }
 
 /// Starts three nodes with the keys of the page. `advertise` returns the address of a node.

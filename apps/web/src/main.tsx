@@ -3,10 +3,16 @@ import "./platform/theme.ts";
 import { render } from "preact";
 import { configure } from "rove-client";
 import { App } from "./app.tsx";
-import { loadExtras } from "./later.tsx";
+import { awaitExtras } from "./later.tsx";
 import { scriptUrl } from "./platform/install.ts";
 import { ignore } from "./state/errors.ts";
 import { resumeSession } from "./state/session.ts";
+
+// Under a sub-path, links, sign-on and the service worker would use the root of another site.
+if (!/^\/+(j|index\.html)?$/.test(location.pathname)) {
+  document.querySelector(".misplaced")!.className = "";
+  throw new Error("sub-path");
+}
 
 configure({
   worker: () => new Worker(scriptUrl(ASSETS["worker.js"]), { type: "module" }),
@@ -20,7 +26,7 @@ addEventListener("keydown", (event) => (event.isComposing || event.keyCode === 2
 
 // These downloads must not compete with those of the first start.
 resumeSession()
-  .then(loadExtras)
+  .then(awaitExtras)
   .then((it) => it.installServiceWorker())
   .catch(ignore);
 

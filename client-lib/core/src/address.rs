@@ -84,6 +84,9 @@ fn invalid(what: &str) -> Error {
 
 /// Returns the host and the port of one node.
 pub fn node(authority: &str, default_port: u16) -> Result<(&str, u16), Error> {
+    if authority.split_once('/').is_some_and(|(host, path)| !host.is_empty() && !path.is_empty()) {
+        return Err(invalid("it has a path, but Rove cannot run under a sub-path; give only the host and the port"));
+    }
     let (host, port) = split_authority(authority, default_port)?;
     if host.is_empty() || host.contains(|c: char| "/@#?\\".contains(c) || c.is_whitespace()) {
         return Err(invalid("its host is not a name or an address"));

@@ -52,8 +52,14 @@ pub(super) fn restored(settings: &str, placement: &Placement) -> Result<(Config,
         config.cut_off();
         (config.rehearsal, config.admin, config.next_pins, config.trusted_proxies) =
             (true, None, Vec::new(), Vec::new());
+        config.forwarding_proxies.clear();
     } else if placement.listen.is_some() {
         notes.push(calls(&config));
+    }
+
+    if let Some(proxy) = &config.proxy {
+        let password = if proxy.has_user() { "; its password is not in backups: set proxy.password_file" } else { "" };
+        notes.push(format!("the node uses the proxy {:?}{password}", proxy.url));
     }
 
     let advertised = config.advertise.rsplit_once(':').and_then(|(_, port)| port.parse().ok());
@@ -141,7 +147,7 @@ mod tests {
         assert_eq!((new.node_id, new.advertise.as_str(), new.media.max_file_mib), (1, "new.example:443", 7));
         assert_eq!((new.listen_https.to_string(), &new.push), ("[::]:8443".to_owned(), &old.push));
         assert_eq!(new.cluster.unwrap().peers, [PeerEntry { node: 1, address: "new.example:7684".to_owned() }]);
-        assert_eq!((new.media.dir, new.media.bucket, notes.len()), (PathBuf::new(), None, 1));
+        assert_eq!((new.media.dir, new.media.bucket, notes.len()), (PathBuf::new(), None, 2));
         let (taking, _) = restored(&settings, &Placement { take_bucket: true, ..placement() }).unwrap();
         assert_eq!(taking.media.bucket, old.media.bucket);
     }

@@ -50,6 +50,9 @@ pub(super) fn host(text: &str) -> Result<String, &'static str> {
     if is_name || host.parse::<Ipv6Addr>().is_ok() {
         return Ok(host.to_owned());
     }
+    if crate::address::has_path(host) {
+        return Err(crate::address::NO_SUB_PATH);
+    }
     Err("give a name or an address without a port, such as chat1.example; --listen sets the port")
 }
 

@@ -52,6 +52,8 @@ pub(super) struct Facts {
     pub(super) udp_buffer: Result<usize, String>,
     /// The other nodes. Empty if this node runs and can report on them itself.
     pub(super) peers: Vec<Peer>,
+    /// The successes and the faults of the outgoing proxy. Empty without one.
+    pub(super) proxy: Vec<Result<String, String>>,
     /// `None` unless this node writes backups.
     pub(super) backups: Option<Result<Backups, String>>,
 }

@@ -31,6 +31,8 @@ const SYNC_ADVICE: Duration = Duration::from_millis(10);
 const SYNC_FAULT: Duration = Duration::from_millis(250);
 /// The stores get less than a quarter of the open files, and need several hundred.
 const FILES_FAULT: u64 = 2_048;
+/// Accounts at one address that suggest a proxy. Fewer are a household, or a first trial.
+const CROWD_ADVICE: u64 = 5;
 
 /// The findings so far, and the check that adds the next ones.
 struct Findings {
@@ -61,7 +63,7 @@ impl Findings {
 
 type Check = fn(&Facts, &mut Findings);
 
-const CHECKS: [(&str, Check); 11] = [
+const CHECKS: [(&str, Check); 13] = [
     ("configuration", configuration),
     ("node", node),
     ("files", files),
@@ -71,7 +73,9 @@ const CHECKS: [(&str, Check); 11] = [
     ("space", space),
     ("open_files", open_files),
     ("udp_buffers", udp_buffers),
+    ("addresses", addresses),
     ("peers", peers),
+    ("proxy", proxy),
     ("backup", backup),
 ];
 
@@ -372,6 +376,38 @@ fn udp_buffers(facts: &Facts, found: &mut Findings) {
     }
 }
 
+/// Gives only advice: an office has one address too, and any client can send a forwarded one.
+fn addresses(facts: &Facts, found: &mut Findings) {
+    let named = &facts.config.forwarding_proxies;
+    if let Some(all) = named.iter().find(|network| network.prefix_len() == 0) {
+        found.advice(
+            format!("forwarding_proxies has {all}, so every client can choose its address"),
+            "name only your proxies",
+        );
+    }
+    let Some(crowd) = facts.metric("rove_accounts_at_one_address") else {
+        return found.add(Level::Skipped, "only a running node knows the addresses of its users", None);
+    };
+    if let Some(count) = facts.metric("rove_unnamed_proxy_requests_total").filter(|count| *count > 0) {
+        found.advice(
+            format!("a proxy that is not in forwarding_proxies forwards addresses; the node has ignored {count}"),
+            "the node's log names the proxy; if it is yours, add it to forwarding_proxies, and restart the node",
+        );
+    }
+    if crowd >= CROWD_ADVICE {
+        let action = if named.is_empty() {
+            "name a proxy that ends TLS in forwarding_proxies, or a load balancer in trusted_proxies"
+        } else {
+            "let the proxy set X-Forwarded-For, name every proxy of a chain, and let UDP pass beside them"
+        };
+        found.advice(
+            format!("almost all recent users ({crowd} accounts) seem to have one address, and share its limits"),
+            format!("unless they are in one office, {action}; see docs/operating/nginx.md"),
+        );
+    }
+    found.otherwise_ok("no proxy seems to hide the addresses of users");
+}
+
 fn peers(facts: &Facts, found: &mut Findings) {
     const STATUS: &str = "`rove-server cluster status` has the details; run the doctor on the node that it names";
     if let NodeState::Running(status) = &facts.node {
@@ -407,6 +443,15 @@ fn peers(facts: &Facts, found: &mut Findings) {
         found.add(Level::Skipped, "this node knows no other node", None);
     }
     found.otherwise_ok("all other nodes answer");
+}
+
+fn proxy(facts: &Facts, found: &mut Findings) {
+    for result in &facts.proxy {
+        match result {
+            Ok(what) => found.add(Level::Ok, what, None),
+            Err(why) => found.fault(why, "correct [proxy], allow the host at the proxy, or list it in proxy.except"),
+        }
+    }
 }
 
 fn backup(facts: &Facts, found: &mut Findings) {

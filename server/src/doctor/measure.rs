@@ -56,6 +56,7 @@ pub(super) fn all(source: &Source) -> io::Result<Result<Facts, String>> {
     let user = files::become_user(owner, &config, file);
     let is_joined = matches!(node, NodeState::Running(_));
     let peers = if is_joined { Vec::new() } else { runtime.block_on(peers::probe(&config)) };
+    let proxy = runtime.block_on(super::proxy::probe(&config));
     // A look-up of a name may still run.
     runtime.shutdown_background();
     let (data, media) = (files::nearest(&config.data_dir), files::nearest(&config.media.directory(&config.data_dir)));
@@ -95,6 +96,7 @@ pub(super) fn all(source: &Source) -> io::Result<Result<Facts, String>> {
         metrics,
         user,
         peers,
+        proxy,
     }))
 }
 

@@ -7,6 +7,7 @@ mod files;
 mod judge;
 mod measure;
 mod peers;
+mod proxy;
 
 use std::fmt::{self, Write as _};
 

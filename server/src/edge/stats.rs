@@ -1,13 +1,15 @@
 //! The metrics of the edge.
 
 use std::collections::BTreeMap;
+use std::net::IpAddr;
 use std::sync::{Arc, OnceLock};
 
 use parking_lot::Mutex;
+use rove_protocol::ids::AccountId;
 use rove_protocol::registry::ErrorCode;
-use rove_quic::{Carrier, SessionStore};
+use rove_quic::{Carrier, Connection, SessionStore};
 
-use crate::limits::Refusals;
+use crate::limits::{Arrival, Crowding, Refusals};
 use crate::metrics::{Counted, Counter, Gauge, Gauges, Timings, metrics};
 
 metrics! {
@@ -71,9 +73,14 @@ metrics! {
         datagrams_dropped: Counter,
         /// Reads of a conversation's members that were not cached.
         member_loads: Counter,
+        /// Requests that seem to come from a proxy that is not in `forwarding_proxies`.
+        unnamed_proxy_requests: Counter,
+        /// Accounts among the newest 20 that share one network, if almost all do; otherwise 0.
+        accounts_at_one_address: Gauge,
     }
     with {
         pub refusals: Arc<Refusals>,
+        crowding: Mutex<Crowding>,
         closes: Mutex<BTreeMap<ErrorCode, u64>>,
         tls_sessions: OnceLock<Arc<SessionStore>>,
     }
@@ -90,8 +97,18 @@ impl EdgeStats {
     }
 
     /// Counts a session among all sessions, and among those of its carrier.
-    pub(crate) fn count_session(&self, carrier: Carrier) -> [Counted; 2] {
+    pub(crate) fn count_session(&self, account: AccountId, connection: &Connection) -> [Counted; 2] {
+        let carrier = connection.carrier();
+        let arrival = if carrier == Carrier::WebSocket { Arrival::TcpSession } else { Arrival::UdpSession };
+        self.arrived(arrival, account, connection.remote_address().ip());
         [Counted::new(&self.sessions), Counted::new(&self.carrier_sessions[carrier as usize])]
+    }
+
+    /// Notes the address of an account, for `accounts_at_one_address`.
+    pub(crate) fn arrived(&self, arrival: Arrival, account: AccountId, from: IpAddr) {
+        let mut crowding = self.crowding.lock();
+        crowding.note(arrival, account, from);
+        self.accounts_at_one_address.set(crowding.at_one_address() as u64);
     }
 
     /// Sets the store of TLS sessions to count. Only the first call has an effect.

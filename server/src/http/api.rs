@@ -191,13 +191,18 @@ impl From<TooOften> for ApiError {
     }
 }
 
-/// The address of the client. Each transport sets it with [`ConnectInfo`].
+/// The address of the client, for limits. Each transport sets it with [`ConnectInfo`]. A forwarded
+/// request has it as an extension.
+#[derive(Clone, Copy)]
 pub(super) struct Peer(pub(super) IpAddr);
 
 impl<S: Sync> FromRequestParts<S> for Peer {
     type Rejection = std::convert::Infallible;
 
     async fn from_request_parts(parts: &mut Parts, _state: &S) -> Result<Self, Self::Rejection> {
+        if let Some(forwarded) = parts.extensions.get::<Self>() {
+            return Ok(*forwarded);
+        }
         let peer = parts.extensions.get::<ConnectInfo<SocketAddr>>();
         // Requests without a connection share one address.
         Ok(Self(peer.map_or(IpAddr::V4(Ipv4Addr::UNSPECIFIED), |peer| peer.0.ip())))

@@ -10,7 +10,7 @@ use rove_protocol::ids::AccountId;
 use super::accounts::read;
 use super::api::Api;
 use super::error::ApiError;
-use crate::limits::Network;
+use crate::limits::{Arrival, Network};
 
 /// How long a network stays known. A year: people log in rarely, because devices stay logged in.
 const KNOWN_MS: u64 = 365 * DAY_MS;
@@ -34,6 +34,7 @@ pub(super) async fn attempt(api: &Api, from: IpAddr, handle: &str) -> Result<(),
 
 /// Records a sign-in with a handle as the user has typed it. A failure does not undo the sign-in.
 pub(super) async fn remember(api: &Api, from: IpAddr, handle: &str, account: AccountId) {
+    api.hub().stats().arrived(Arrival::LogIn, account, from);
     let Ok(handle) = HandleLookup::parse(handle) else { return };
     if !api.0.limits.enabled() || api.needs(WITH_LINKS).is_err() {
         return;

@@ -1,8 +1,13 @@
-//! The addresses of clients behind a load balancer.
+//! The addresses of clients behind a load balancer or a proxy.
 //!
 //! A load balancer forwards TCP connections, so all of them have its address. It can send the
 //! address of the client first, in a header of the PROXY protocol. HAProxy sends version 2, and
 //! nginx version 1. Only a trusted one may do so, because the limits count by this address.
+//!
+//! A proxy that ends TLS names the client in each request instead (`forwarded`).
+
+mod chain;
+mod forwarded;
 
 use std::io;
 use std::net::{IpAddr, SocketAddr};
@@ -25,28 +30,42 @@ const FIXED: usize = 16;
 /// Limit of the rest: addresses, and details such as the name of the server.
 const REST: usize = 2_048;
 
-/// The networks of load balancers that send the address of the client.
+/// The networks of load balancers and proxies that send the address of the client.
 #[derive(Debug, Clone, Default)]
-pub struct TrustedProxies(Vec<IpNet>);
+pub struct TrustedProxies {
+    /// These use the PROXY protocol.
+    balancers: Vec<IpNet>,
+    /// These use `X-Forwarded-For`.
+    forwarding: Vec<IpNet>,
+}
 
 impl TrustedProxies {
-    pub fn new(networks: Vec<IpNet>) -> Self {
-        Self(networks)
+    pub fn new(balancers: Vec<IpNet>) -> Self {
+        Self { balancers, forwarding: Vec::new() }
     }
 
-    fn has(&self, address: IpAddr) -> bool {
-        let address = address.to_canonical();
-        self.0.iter().any(|network| network.contains(&address))
+    #[must_use]
+    pub fn with_forwarding(self, forwarding: Vec<IpNet>) -> Self {
+        Self { forwarding, ..self }
+    }
+
+    /// Returns whether the requests from `address` name their clients.
+    pub(super) fn forwards(&self, address: IpAddr) -> bool {
+        has(&self.forwarding, address)
     }
 
     /// Returns the address of the client. If `peer` is a trusted proxy, reads it from the stream.
     pub(super) async fn client(&self, stream: &mut TcpStream, peer: SocketAddr) -> io::Result<SocketAddr> {
-        if !self.has(peer.ip()) {
+        if !has(&self.balancers, peer.ip()) {
             return Ok(peer);
         }
         // The proxy checks whether the server is there.
         Ok(tokio::time::timeout(HEADER_WITHIN, read(stream)).await??.unwrap_or(peer))
     }
+}
+
+fn has(networks: &[IpNet], address: IpAddr) -> bool {
+    networks.iter().any(|network| network.contains(&address.to_canonical()))
 }
 
 /// Reads a header. Returns `None` if the connection is the proxy's own.

@@ -7,7 +7,7 @@
 //!
 //! A client that does not read a stream would keep it for ever, because TCP and HTTP/2 wait for the
 //! client. Such a connection is closed too, and also one that sends no request for long: HTTP/2 has
-//! no time limit for that.
+//! no time limit for that. Neither limit applies while the connection [sends](super::flow).
 
 use std::net::IpAddr;
 use std::pin::pin;
@@ -21,6 +21,7 @@ use tokio::sync::Notify;
 use tokio::time::Instant;
 
 use super::LINGER;
+use super::flow::Flow;
 use crate::limits::table::TCP_CONNECTIONS;
 use crate::limits::{Limit, Place, Places, Refusals};
 
@@ -29,17 +30,24 @@ use crate::limits::{Limit, Place, Places, Refusals};
 pub(super) struct TcpPlaces {
     places: Arc<Places>,
     refusals: Arc<Refusals>,
+    is_proxy: bool,
 }
 
 impl TcpPlaces {
     pub(super) fn new(refusals: Arc<Refusals>) -> Self {
-        Self { places: Places::new(TCP_CONNECTIONS), refusals }
+        Self { places: Places::new(TCP_CONNECTIONS), refusals, is_proxy: false }
+    }
+
+    /// Returns the same places for a proxy, whose connections serve many networks.
+    pub(super) fn of_proxy(self) -> Self {
+        Self { is_proxy: true, ..self }
     }
 
     /// Takes a place for a connection from `address`. If none is free, the connection must be
     /// closed.
     pub(super) fn enter(&self, address: IpAddr) -> Option<Place> {
-        let full = match self.places.enter(address) {
+        let entered = if self.is_proxy { self.places.enter_for_many() } else { self.places.enter(address) };
+        let full = match entered {
             Ok(place) => return Some(place),
             Err(full) => full,
         };
@@ -78,6 +86,7 @@ struct State {
     /// Requests in progress, and when the last one ended.
     requests: usize,
     idle_since: Instant,
+    flow: Flow,
 }
 
 /// When the last part of a stream was passed on. `None` while the transport waits for more.
@@ -100,13 +109,13 @@ impl State {
         }
         if !self.streams.is_empty() {
             let oldest = self.streams.iter().filter_map(|unread| *unread.lock()).min();
-            let due = oldest.unwrap_or(now) + patience.unread;
+            let due = oldest.unwrap_or(now).max(self.flow.advanced_at()) + patience.unread;
             return if due <= now { Verdict::Close } else { Verdict::CheckAt(due) };
         }
         if self.requests > 0 {
             return Verdict::CheckAt(now + patience.idle);
         }
-        let due = self.idle_since + patience.idle;
+        let due = self.idle_since.max(self.flow.advanced_at()) + patience.idle;
         if due <= now { Verdict::Close } else { Verdict::CheckAt(due) }
     }
 }
@@ -114,8 +123,18 @@ impl State {
 impl ConnectionSlot {
     /// Creates the slot of a connection from `address` that holds `place`, one of `places`.
     pub(super) fn new(places: TcpPlaces, address: IpAddr, place: Place, patience: SlotPatience) -> Self {
-        let state = State { place: Some(place), streams: Vec::new(), requests: 0, idle_since: Instant::now() };
+        let state = State {
+            place: Some(place),
+            streams: Vec::new(),
+            requests: 0,
+            idle_since: Instant::now(),
+            flow: Flow::new(),
+        };
         Self(Arc::new(Inner { places, address, patience, state: Mutex::new(state), changed: Notify::new() }))
+    }
+
+    pub(super) fn flow(&self) -> Flow {
+        self.0.state.lock().flow.clone()
     }
 
     /// Counts a request as in progress until the guard is dropped.
@@ -218,12 +237,22 @@ mod tests {
     fn slot(places: usize, patience: SlotPatience) -> (TcpPlaces, ConnectionSlot) {
         let address = IpAddr::from([192, 0, 2, 1]);
         let places = Places::new(Share { total: places, per_network: places, local: 0 });
-        let places = TcpPlaces { places, refusals: Arc::default() };
+        let places = TcpPlaces { places, refusals: Arc::default(), is_proxy: false };
         let place = places.enter(address).unwrap();
         (places.clone(), ConnectionSlot::new(places, address, place, patience))
     }
 
     const PATIENT: SlotPatience = SlotPatience { unread: LONG, idle: LONG };
+
+    #[test]
+    fn a_proxy_gets_all_connections_but_not_the_reserve_of_loopback() {
+        let places = TcpPlaces::new(Arc::default());
+        for proxy in [[10, 0, 0, 9], [127, 0, 0, 1]] {
+            let taken: Vec<_> = std::iter::from_fn(|| places.clone().of_proxy().enter(proxy.into())).collect();
+            assert_eq!(taken.len(), TCP_CONNECTIONS.total);
+            assert!(places.enter([127, 0, 0, 2].into()).is_some());
+        }
+    }
 
     #[tokio::test]
     async fn a_connection_frees_its_slot_while_it_has_streams() {

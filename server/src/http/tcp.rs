@@ -22,12 +22,13 @@ use tokio_util::either::Either;
 use tokio_util::sync::CancellationToken;
 use tower::ServiceExt as _;
 
+use super::flow::{Flow, Metered};
 use super::proxied::TrustedProxies;
 use super::slot::{ConnectionSlot, SlotPatience, TcpPlaces};
 use super::websocket::Upgrade;
 use super::{FIELDS, FIELDS_READ, LINGER};
-use crate::limits::Refusals;
 use crate::limits::table::SLOWEST;
+use crate::limits::{Refusals, overtime};
 
 /// Time limits for clients.
 #[derive(Debug, Clone, Copy)]
@@ -36,7 +37,7 @@ struct Patience {
     handshake: Duration,
     /// For the head of a request, and for the next request on an HTTP/1.1 connection.
     head: Duration,
-    /// For a silent HTTP/2 connection. It then gets a ping, and is closed after [`Patience::head`].
+    /// For a silent HTTP/2 connection. It then gets a ping, and is closed after [`PONG`].
     idle: Duration,
     slot: SlotPatience,
 }
@@ -48,6 +49,9 @@ const PATIENCE: Patience = Patience {
     // Unread streams have the same limit with HTTP/3.
     slot: SlotPatience { unread: SLOWEST.within, idle: super::IDLE },
 };
+/// Time limit for the answer to a ping of HTTP/2. The ping may wait behind 100 KiB in the buffers
+/// of TLS and TCP, which take this long at the [`SLOWEST`] pace.
+const PONG: Duration = Duration::from_secs(180);
 /// Limit of fields read from an HTTP/1.1 request: twice as many as fit into [`FIELDS`]. Each takes
 /// 64 bytes while the head is parsed.
 const FIELD_COUNT: usize = FIELDS as usize / 16;
@@ -76,7 +80,7 @@ pub struct TcpTls {
     pub optional_on_loopback: bool,
 }
 
-type Stream = Either<TlsStream<TcpStream>, TcpStream>;
+type Stream = Either<TlsStream<Metered>, Metered>;
 
 /// Accepts connections until `shutdown`, then waits a limited time for requests in progress.
 pub async fn serve_tcp(
@@ -120,10 +124,11 @@ async fn serve_patiently(
                 Ok(peer) => peer,
                 Err(error) => return tracing::warn!(%peer, %error, "a trusted proxy does not name its client"),
             };
+            let places = if proxies.forwards(peer.ip()) { places.of_proxy() } else { places };
             // Without a free place, the connection is closed at once.
             let Some(place) = places.enter(peer.ip()) else { return };
             let slot = ConnectionSlot::new(places, peer.ip(), place, patience.slot);
-            let Some(stream) = handshake(stream, peer, tls, patience, &shutdown).await else { return };
+            let Some(stream) = handshake(stream, slot.flow(), peer, tls, patience, &shutdown).await else { return };
             tokio::select! {
                 // Otherwise hyper could fill a gap in its buffer, as if the client had read.
                 biased;
@@ -141,6 +146,7 @@ async fn serve_patiently(
 
 async fn handshake(
     stream: TcpStream,
+    flow: Flow,
     peer: SocketAddr,
     tls: TcpTls,
     patience: Patience,
@@ -151,10 +157,11 @@ async fn handshake(
     let _ = stream.set_nodelay(true);
     #[cfg(target_os = "linux")]
     let _ = socket2::SockRef::from(&stream).set_tcp_notsent_lowat(UNSENT);
-    let handshake = tokio::time::timeout(patience.handshake, async {
+    let stream = Metered(stream, flow);
+    let accepted = Box::pin(async {
         if tls.optional_on_loopback && peer.ip().to_canonical().is_loopback() {
             let mut first = [0];
-            stream.peek(&mut first).await?;
+            stream.0.peek(&mut first).await?;
             if first != [TLS_HANDSHAKE] {
                 return Ok(Either::Right(stream));
             }
@@ -163,12 +170,12 @@ async fn handshake(
     });
     let done = tokio::select! {
         () = shutdown.cancelled() => return None,
-        done = handshake => done,
+        done = overtime::within(patience.handshake, peer.ip(), accepted) => done,
     };
     match done {
-        Ok(Ok(stream)) => return Some(stream),
-        Ok(Err(error)) => tracing::debug!(%peer, %error, "TLS handshake failed"),
-        Err(_) => tracing::debug!(%peer, "TLS handshake took too long"),
+        Some(Ok(stream)) => return Some(stream),
+        Some(Err(error)) => tracing::debug!(%peer, %error, "TLS handshake failed"),
+        None => tracing::debug!(%peer, "TLS handshake took too long"),
     }
     None
 }
@@ -217,7 +224,7 @@ async fn serve(
             }
         };
         // A client sends nothing between its upgrade and the response, so hyper has no unread data.
-        if let Some(stream) = upgrade.start(connection.into_parts().io.into_inner(), peer).await {
+        if let Some(stream) = upgrade.start(connection.into_parts().io.into_inner()).await {
             close(stream).await;
         }
         result
@@ -262,7 +269,7 @@ fn http2(patience: Patience) -> http2::Builder<TokioExecutor> {
         .max_send_buf_size(SEND_BUFFER)
         .max_header_list_size(FIELDS_READ)
         .keep_alive_interval(patience.idle)
-        .keep_alive_timeout(patience.head);
+        .keep_alive_timeout(PONG);
     builder
 }
 

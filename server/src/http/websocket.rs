@@ -3,7 +3,7 @@
 //! The handler admits the client to the edge and answers `101`. When hyper has sent that and has
 //! given up the connection, `tcp` passes the byte stream to [`Upgrade::start`].
 
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
 use axum::body::Body;
@@ -18,18 +18,19 @@ use super::api::Peer;
 use super::error::{ApiError, ErrorBody};
 use crate::edge::{Admitted, Carried, Entrance};
 
-/// Passes the admission from the handler to the task of its connection. Clones share it.
+/// Passes the admission and the client's address from the handler to the task of its connection.
+/// Clones share them.
 #[derive(Clone, Default)]
-pub(super) struct Upgrade(Arc<Mutex<Option<Admitted>>>);
+pub(super) struct Upgrade(Arc<Mutex<Option<(Admitted, IpAddr)>>>);
 
 impl Upgrade {
     /// Starts the session on `stream`. Returns the stream instead if no session was admitted.
-    pub(super) async fn start<S>(&self, stream: S, peer: SocketAddr) -> Option<S>
+    pub(super) async fn start<S>(&self, stream: S) -> Option<S>
     where
         S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
     {
-        let Some(admitted) = self.0.lock().take() else { return Some(stream) };
-        let (connection, driver) = websocket::accept(stream, peer).await;
+        let Some((admitted, from)) = self.0.lock().take() else { return Some(stream) };
+        let (connection, driver) = websocket::accept(stream, SocketAddr::new(from, 0)).await;
         admitted.start(Carried { connection, driver });
         None
     }
@@ -50,9 +51,12 @@ pub(super) async fn session(Peer(from): Peer, request: Request) -> Result<Respon
     let (Some(entrance), Some(upgrade), Version::HTTP_11) = (entrance, upgrade, request.version()) else {
         return Err(ApiError::invalid("a session needs a WebSocket over HTTP/1.1, or WebTransport"));
     };
+    if !request.headers().contains_key(http::header::UPGRADE) {
+        return Err(ApiError::invalid("a session needs a WebSocket; a proxy must pass on Upgrade and Connection"));
+    }
     let response = websocket::response(&request).map_err(|error| ApiError::invalid(error.to_string()))?;
     let admitted = entrance.admit(from);
     let admitted = admitted.map_err(|code| ApiError::new(code, "this node takes no session now; use another node"))?;
-    *upgrade.0.lock() = Some(admitted);
+    *upgrade.0.lock() = Some((admitted, from));
     Ok(response.map(|()| Body::empty()))
 }

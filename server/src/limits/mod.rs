@@ -9,7 +9,9 @@
 
 mod accounts;
 mod buckets;
+mod crowding;
 mod network;
+pub(crate) mod overtime;
 mod places;
 mod quotas;
 mod refusals;
@@ -19,6 +21,7 @@ mod turns;
 
 pub(crate) use accounts::{AccountLimits, TooManyStrangers};
 pub(crate) use buckets::{Buckets, Rate, TooOften};
+pub(crate) use crowding::{Arrival, Crowding};
 pub(crate) use network::Network;
 pub(crate) use places::{Full, Place, Places, Share};
 pub(crate) use refusals::Limit;

@@ -62,21 +62,32 @@ impl Places {
         *counts.networks.entry(network).or_default() += 1;
         *counts.prefixes.entry(network.prefix()).or_default() += 1;
         counts.total += 1;
-        Ok(Place { places: self.clone(), network })
+        Ok(Place { places: self.clone(), network: Some(network) })
+    }
+
+    /// Takes a place that counts only towards the total.
+    pub(crate) fn enter_for_many(self: &Arc<Self>) -> Result<Place, Full> {
+        let counts = &mut *self.0.lock();
+        if counts.total >= counts.share.total {
+            return Err(Full::Total);
+        }
+        counts.total += 1;
+        Ok(Place { places: self.clone(), network: None })
     }
 }
 
 #[derive(Debug)]
 pub(crate) struct Place {
     places: Arc<Places>,
-    network: Network,
+    network: Option<Network>,
 }
 
 impl Drop for Place {
     fn drop(&mut self) {
         let counts = &mut *self.places.0.lock();
         counts.total -= 1;
-        for (table, key) in [(&mut counts.networks, self.network), (&mut counts.prefixes, self.network.prefix())] {
+        let Some(network) = self.network else { return };
+        for (table, key) in [(&mut counts.networks, network), (&mut counts.prefixes, network.prefix())] {
             match table.get_mut(&key) {
                 Some(count) if *count > 1 => *count -= 1,
                 _ => _ = table.remove(&key),

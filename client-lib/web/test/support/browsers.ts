@@ -9,6 +9,8 @@ const PROGRAMS = {
   chromium: ["chromium", "chromium-browser", "google-chrome"],
   firefox: ["firefox-esr", "firefox"],
   openssl: ["openssl"],
+  nginx: ["nginx"],
+  tinyproxy: ["tinyproxy"],
 };
 
 function find(name: keyof typeof PROGRAMS): string | undefined {

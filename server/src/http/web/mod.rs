@@ -13,6 +13,7 @@ use rove_protocol::registry::ErrorCode;
 
 use super::api::Api;
 use super::error::ApiError;
+use crate::address::NO_SUB_PATH;
 use crate::tls::Served;
 pub use files::Files;
 pub use languages::{LanguageError, Languages};
@@ -22,7 +23,8 @@ pub(super) use origins::cors;
 /// so the secret after `#` stays in the browser.
 const JOIN_IN_AN_APP: &str = include_str!("join.html");
 const NO_PAGE: &str = include_str!("no-page.html");
-/// The policy of these two pages.
+const SUB_PATH: &str = include_str!("sub-path.html");
+/// The policy of these three pages.
 const NO_SCRIPTS: [(HeaderName, &str); 1] = [(header::CONTENT_SECURITY_POLICY, "default-src 'none'")];
 
 /// What a node offers to browsers.
@@ -50,8 +52,7 @@ impl Web {
     /// Answers a request for `/` if there is no page: in HTML for a browser, otherwise as the API.
     fn without_page(&self, fields: &HeaderMap) -> Response {
         let reason = if self.is_not_built { Self::NOT_BUILT } else { "the web chat of this server is switched off" };
-        let accepted = fields.get(header::ACCEPT).and_then(|value| value.to_str().ok());
-        if !accepted.is_some_and(|types| types.contains("text/html")) {
+        if !wants_html(fields) {
             return ApiError::new(ErrorCode::NotFound, reason).into_response();
         }
         let parts = reason.split('`').enumerate();
@@ -70,7 +71,7 @@ pub(super) async fn join_page(State(api): State<Api>, request: Request) -> Respo
 }
 
 /// Answers all paths that are not in the API.
-pub(super) async fn file(State(api): State<Api>, request: Request) -> Result<Response, ApiError> {
+pub(super) async fn file(State(api): State<Api>, request: Request) -> Response {
     let path = request.uri().path();
     let reads = matches!(*request.method(), Method::GET | Method::HEAD);
     let response = match path {
@@ -82,7 +83,23 @@ pub(super) async fn file(State(api): State<Api>, request: Request) -> Result<Res
         }
         _ => respond(&api, path, &request),
     };
-    response.ok_or_else(|| ApiError::new(ErrorCode::NotFound, "this path does not exist; see /openapi.json"))
+    response.unwrap_or_else(|| not_found(path, request.headers()))
+}
+
+/// Answers an unknown path. A proxy may have left the prefix of a sub-path in it.
+fn not_found(path: &str, fields: &HeaderMap) -> Response {
+    if path.starts_with("/v1/") {
+        ApiError::new(ErrorCode::NotFound, "this path does not exist; see /openapi.json").into_response()
+    } else if wants_html(fields) {
+        (StatusCode::NOT_FOUND, NO_SCRIPTS, Html(SUB_PATH)).into_response()
+    } else {
+        let message = format!("this path does not exist; see /openapi.json. {NO_SUB_PATH}");
+        ApiError::new(ErrorCode::NotFound, message).into_response()
+    }
+}
+
+fn wants_html(fields: &HeaderMap) -> bool {
+    fields.get(header::ACCEPT).and_then(|value| value.to_str().ok()).is_some_and(|types| types.contains("text/html"))
 }
 
 fn respond(api: &Api, path: &str, request: &Request) -> Option<Response> {
