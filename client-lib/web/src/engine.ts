@@ -5,6 +5,7 @@
 
 import type { Target } from "./calls.ts";
 import { type Failure, RoveError, closed, toFailure, unreadable } from "./error.ts";
+import type { Seen } from "./obstacle.ts";
 import type { Args, Examined, Removal } from "./port.ts";
 import type { Carrier } from "./types.ts";
 import { decode, encode } from "./values.ts";
@@ -41,6 +42,10 @@ export type NetworkEvent =
   | { type: "knocked"; knock: number; node: string }
   /** The handshake of WebTransport begins, and with it its head start. */
   | { type: "dialing"; connection: number }
+  /** A step of the handshake is complete, so the attempt deserves more time. */
+  | { type: "reached"; connection: number }
+  /** Names the cause, in case the attempt fails. */
+  | { type: "obstructed"; connection: number; seen: Seen }
   | { type: "connected"; connection: number }
   /**
    * A connection has ended, or could not be made. `code` is present if the server has closed it.
@@ -91,6 +96,8 @@ export interface Transferred {
   readonly body?: Uint8Array;
   /** True if the vault does not have the piece. */
   readonly isFileLost?: boolean;
+  /** The reason why there is no answer. */
+  readonly failure?: Failure;
 }
 
 export type FileAction =
@@ -138,8 +145,8 @@ export interface Host {
   network(action: NetworkAction): void;
   /** Carries out an action. Its result goes to `Engine.handle`. */
   files(action: FileAction): void;
-  /** Makes one request, and limits its time. It rejects if there is no answer. */
-  http(request: HttpRequest): Promise<HttpAnswer>;
+  /** Makes one request, and rejects if nothing arrives for `silenceMs`. */
+  http(request: HttpRequest, silenceMs: number): Promise<HttpAnswer>;
 }
 
 export interface EngineOptions {
@@ -156,7 +163,7 @@ type Action =
   | { type: "answer"; id: number; value?: unknown; failure?: Failure }
   | { type: "write"; id: number; changes: StoreChange[]; durable: boolean }
   | ({ type: "scan"; id: number } & Scan)
-  | ({ type: "http"; id: number } & HttpRequest)
+  | ({ type: "http"; id: number; silenceMs: number } & HttpRequest)
   | { type: "files"; action: FileAction }
   | { type: "wake"; atMs: number };
 
@@ -304,6 +311,11 @@ export class Engine {
     this.#step({ type: "release", tab });
   }
 
+  /** Rejects with the error that names an obstacle, in the same words as on other platforms. */
+  explain(seen: Seen): Promise<never> {
+    return this.#ask({ type: "explain", seen }) as Promise<never>;
+  }
+
   handle(event: NetworkEvent | Transferred): void {
     this.#step(event);
   }
@@ -368,7 +380,7 @@ export class Engine {
         return void this.#report(action.id, () => this.#host.store.scan(action));
       case "http":
         return void this.#report(action.id, async () => {
-          const { status, body } = await this.#host.http(action);
+          const { status, body } = await this.#host.http(action, action.silenceMs);
           return { status, body };
         });
       case "files":

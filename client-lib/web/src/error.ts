@@ -1,4 +1,4 @@
-import type { ErrorCode } from "./types.ts";
+import type { ErrorCode, Outage } from "./types.ts";
 
 /**
  * The errors, grouped by what an app does next.
@@ -37,6 +37,7 @@ export interface Failure {
   readonly code?: ErrorCode;
   readonly retryAfterMs?: number;
   readonly lacksKeys?: boolean;
+  readonly outage?: Outage;
 }
 
 /** The reason why a call failed. */
@@ -48,22 +49,25 @@ export class RoveError extends Error implements Failure {
   readonly retryAfterMs: number;
   /** True if this device or another account has no keys for encrypted conversations. */
   readonly lacksKeys?: boolean;
+  /** The reason why the server was not reached, if the kind is `offline` and it is known. */
+  readonly outage?: Outage;
 
-  constructor({ kind, message, code = "none", retryAfterMs = 0, lacksKeys }: Failure) {
+  constructor({ kind, message, code = "none", retryAfterMs = 0, lacksKeys, outage }: Failure) {
     super(message);
     this.kind = kind;
     this.code = code;
     this.retryAfterMs = retryAfterMs;
     this.lacksKeys = lacksKeys;
+    this.outage = outage;
   }
 }
 
 /** Converts anything that was thrown to plain data. A value without a kind is a bug. */
 export function toFailure(thrown: unknown): Failure {
   const failure = Object(thrown) as Partial<Failure>;
-  const { kind = "internal", message = String(thrown), code, retryAfterMs, lacksKeys } = failure;
-  const keys = lacksKeys ? { lacksKeys } : {};
-  return { kind, message, code: typeof code === "string" ? code : "none", retryAfterMs: retryAfterMs ?? 0, ...keys };
+  const { kind = "internal", message = String(thrown), code, retryAfterMs, lacksKeys, outage } = failure;
+  const more = { ...(lacksKeys && { lacksKeys }), ...(outage && { outage }) };
+  return { kind, message, code: typeof code === "string" ? code : "none", retryAfterMs: retryAfterMs ?? 0, ...more };
 }
 
 export function damaged(message: string): RoveError {

@@ -7,11 +7,12 @@
 import Session from "@moq/qmux";
 import type { NetworkAction, NetworkEvent } from "./engine.ts";
 import { concat } from "./files/segments.ts";
+import { Obstacle, type Seen } from "./obstacle.ts";
 
 export const SESSION_PATH = "/v1/session";
 export const SUBPROTOCOL = "qmux-02.rove-1";
 
-/** Time-out for one HTTP request. Hashing a password is slow on purpose, and slower under load. */
+/** The silence that ends a first request for a file: ten round trips of a very slow link. */
 export const HTTP_TIMEOUT_MS = 30_000;
 /** Limit for the size of an HTTP answer: a list of a few hundred devices. */
 const MAX_ANSWER = 256 * 1024;
@@ -26,10 +27,17 @@ const INTERNAL = 1;
 
 export type Connect = Extract<NetworkAction, { type: "connect" }>;
 
+/** Hears how far an attempt to connect has come. See the events of the same names. */
+export interface Steps {
+  readonly dialing: () => void;
+  readonly reached: () => void;
+  readonly obstructed: (seen: Seen) => void;
+}
+
 /** How a platform reaches a node. Both functions give up when `signal` aborts. */
 export interface Dialer {
-  /** Starts to connect. WebTransport calls `dialing` when its handshake begins. */
-  dial(action: Connect, signal: AbortSignal, dialing: () => void): Promise<WebTransport>;
+  /** Starts to connect. It rejects with an `Obstacle` if it knows the cause. */
+  dial(action: Connect, signal: AbortSignal, steps: Steps): Promise<WebTransport>;
   /** Resolves if the node answers. */
   knock(origin: string, signal: AbortSignal): Promise<void>;
 }
@@ -57,17 +65,30 @@ export function closeTransport(transport: WebTransport, closeCode: number): void
   }
 }
 
-/** Reads the body of an HTTP answer. It rejects if the body is too large. */
-export async function readBody(body: ReadableStream<Uint8Array> | null, expectedBytes = 0): Promise<Uint8Array> {
+/** Reads the body of an HTTP answer. An error page that is too large or broken counts as empty. */
+export async function readBody(
+  { status, body }: { status: number; body: ReadableStream<Uint8Array> | null },
+  expectedBytes = 0,
+  progress = ignore,
+): Promise<Uint8Array> {
   const pieces: Uint8Array[] = [];
   let length = 0;
   const write = (piece: Uint8Array) => {
+    progress();
     length += piece.length;
-    if (length > Math.max(MAX_ANSWER, expectedBytes)) throw new Error("the server's answer is too large");
+    if (length > Math.max(MAX_ANSWER, expectedBytes)) {
+      throw new Obstacle({ cause: "foreignAnswer", detail: `HTTP status ${status}, and too large` });
+    }
     pieces.push(piece);
   };
-  await body?.pipeTo(new WritableStream({ write }));
-  return concat(pieces);
+  progress();
+  try {
+    await body?.pipeTo(new WritableStream({ write }));
+    return concat(pieces);
+  } catch (error) {
+    if (status < 300) throw error;
+    return new Uint8Array();
+  }
 }
 
 /** The connections of one engine. */
@@ -89,8 +110,7 @@ export class Network {
           this.report(event);
         });
         this.#connections.set(action.connection, connection);
-        const dialing = () => connection.report({ type: "dialing", connection: connection.id });
-        return void connection.run((signal) => this.dialer.dial(action, signal, dialing));
+        return void connection.run((signal, steps) => this.dialer.dial(action, signal, steps));
       }
       case "knock":
         return this.#knock(action);
@@ -159,10 +179,15 @@ class Connection {
     if (!this.#ended.signal.aborted) this.handle(event);
   }
 
-  async run(dial: (signal: AbortSignal) => Promise<WebTransport>): Promise<void> {
+  async run(dial: (signal: AbortSignal, steps: Steps) => Promise<WebTransport>): Promise<void> {
+    const steps: Steps = {
+      dialing: () => this.report({ type: "dialing", connection: this.id }),
+      reached: () => this.report({ type: "reached", connection: this.id }),
+      obstructed: (seen) => this.report({ type: "obstructed", connection: this.id, seen }),
+    };
     let code: number | undefined;
     try {
-      const transport = (this.#transport = await dial(this.#ended.signal));
+      const transport = (this.#transport = await dial(this.#ended.signal, steps));
       transport.closed.catch(ignore);
       if (!this.#ended.signal.aborted) await transport.ready;
       if (this.#ended.signal.aborted) return this.close(0);
@@ -175,8 +200,8 @@ class Connection {
       datagrams.readable.pipeTo(new WritableStream({ write })).catch(ignore);
       this.report({ type: "connected", connection: this.id });
       code = (await transport.closed).closeCode;
-    } catch {
-      // Browsers do not tell a script why a connection failed. They write it to the console.
+    } catch (thrown) {
+      if (thrown instanceof Obstacle) steps.obstructed(thrown.seen);
     }
     this.report({ type: "lost", connection: this.id, code });
   }

@@ -22,6 +22,11 @@ export interface Options {
    * app must then ask the user about `unaccepted` of `Readers`. It does not load the encryption.
    */
   readonly askAboutReaders?: boolean;
+  /**
+   * An outgoing proxy for Node: `http[s]://[user:password@]host:port`. The client tries the direct
+   * path beside it. A browser ignores this option, and uses the system's proxy.
+   */
+  readonly proxy?: string;
 }
 
 /** The files that the library loads. By default, it looks for them beside its own script. */

@@ -4,12 +4,14 @@
 // call needs encryption, the platform closes the shell, and starts another with the larger build.
 // For the tabs, that is a takeover like any other.
 
-import { Engine, type Host, type Store, hasEncryption } from "./engine.ts";
+import { Engine, type Host, type HttpAnswer, type HttpRequest, type Store, hasEncryption } from "./engine.ts";
 import { RoveError } from "./error.ts";
 import { FileService, type FileStorage } from "./files/service.ts";
-import { type Dialer, HTTP_TIMEOUT_MS, Network } from "./network.ts";
+import { type Dialer, Network } from "./network.ts";
+import { seenIn } from "./obstacle.ts";
 import type { Options } from "./open.ts";
 import type { Args } from "./port.ts";
+import { unlessSilent } from "./silence.ts";
 import type { Carrier } from "./types.ts";
 
 /** A store that one engine uses alone, until it is closed. */
@@ -21,8 +23,8 @@ export interface OpenStore extends Store {
 export interface Io extends Dialer {
   readonly carriers: readonly Carrier[];
   readonly isBrowser?: boolean;
-  /** Makes one request without cookies, and follows no redirect. */
-  http(request: Parameters<Host["http"]>[0], signal: AbortSignal): ReturnType<Host["http"]>;
+  /** Makes one request without cookies. A redirect is an answer. `progress` marks signs of life. */
+  http(request: HttpRequest, signal: AbortSignal, progress?: () => void): Promise<HttpAnswer>;
 }
 
 /** How a platform changes to the wasm with encryption. */
@@ -52,20 +54,19 @@ export async function startShell(
   upgrade: Upgrade,
 ): Promise<Shell> {
   const network = new Network(io, (event) => engine.handle(event));
-  const files = new FileService(module, storage, io, () => engine);
+  const http: Io["http"] = (request, signal, progress) =>
+    io.http(request, signal, progress).catch((thrown) => engine.explain(seenIn(thrown, request.url)));
+  const files = new FileService(module, storage, { ...io, http }, () => engine);
   const requests = new Set<AbortController>();
   const host: Host = {
     store,
     network: (action) => network.act(action),
     files: (action) => files.act(action),
-    http(request) {
+    http(request, silenceMs) {
       const controller = new AbortController();
-      const timer = setTimeout(() => controller.abort(), HTTP_TIMEOUT_MS);
       requests.add(controller);
-      return io.http(request, controller.signal).finally(() => {
-        clearTimeout(timer);
-        requests.delete(controller);
-      });
+      const answer = unlessSilent(silenceMs, controller, (progress) => http(request, controller.signal, progress));
+      return answer.finally(() => requests.delete(controller));
     },
   };
 

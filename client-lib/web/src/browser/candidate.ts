@@ -37,8 +37,12 @@ export class Candidate {
     program.compile().catch(() => {});
     this.#worker = program.startWorker();
     this.#worker.onmessage = ({ data }: MessageEvent<FromWorker>) => this.#received(data);
-    this.#worker.onerror = ({ message = "its script cannot be loaded; see `configure`" }) =>
-      listener.failed({ kind: "internal", message: `the worker has failed: ${message}` });
+    // Only an error inside the script has a message.
+    this.#worker.onerror = ({ message }) =>
+      listener.failed({
+        kind: message ? "internal" : "offline",
+        message: `the worker has failed: ${message || "its script cannot be loaded; check the network, or see `configure`"}`,
+      });
     this.#request({ signal: this.#stopped.signal });
   }
 

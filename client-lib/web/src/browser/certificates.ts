@@ -4,14 +4,15 @@
 // hash means that the browser checks the certificate as usual.
 
 import { readBody } from "../network.ts";
+import { BARE } from "./diagnosis.ts";
 
 const CACHE = "rove-certificates";
 /** The key of the only entry. A cache needs a URL, which is never fetched. */
 const KEY = "https://rove.invalid/certificates";
 /** Limit of remembered nodes: as many as the engine stores. */
 const MAX_NODES = 16;
-/** Time-out of a discovery: that of an attempt to connect. */
-const DISCOVERY_MS = 10_000;
+/** Time-out of a discovery: it takes 15 s on a very slow link, and longer on a full one. */
+const DISCOVERY_MS = 60_000;
 
 const isHash = (hash: unknown): hash is string => typeof hash === "string" && /^([\w-]{43})?$/.test(hash);
 
@@ -31,18 +32,26 @@ export async function knownHash(origin: string): Promise<string | undefined> {
   return isHash(hash) ? hash : undefined;
 }
 
+/** The discoveries under way, by origin. A slow one outlives its attempt, and serves the next. */
+const asking = new Map<string, Promise<string | undefined>>();
+
 /** Asks a node for its hash, and remembers it. A failure leaves the known hash as it is. */
-export async function discoverHash(origin: string): Promise<string | undefined> {
+export function discoverHash(origin: string): Promise<string | undefined> {
+  const answer = asking.get(origin) ?? discover(origin).finally(() => asking.delete(origin));
+  asking.set(origin, answer);
+  return answer;
+}
+
+async function discover(origin: string): Promise<string | undefined> {
   try {
-    const signal = AbortSignal.timeout(DISCOVERY_MS);
-    const response = await fetch(`${origin}/v1/discovery`, {
-      signal,
-      credentials: "omit",
-      redirect: "error",
-      cache: "no-store",
-    });
-    const hash: unknown = JSON.parse(new TextDecoder().decode(await readBody(response.body))).certificate_sha256 ?? "";
-    if (!response.ok || !isHash(hash)) return undefined;
+    const response = await fetch(`${origin}/v1/discovery`, { ...BARE, signal: AbortSignal.timeout(DISCOVERY_MS) });
+    const {
+      nodes,
+      pins,
+      certificate_sha256: hash = "",
+    } = JSON.parse(new TextDecoder().decode(await readBody(response)));
+    // The JSON of a portal has no hash either, and must not erase the known one.
+    if (!response.ok || !Array.isArray(nodes) || !Array.isArray(pins) || !isHash(hash)) return undefined;
     const hashes = await known;
     if (hashes.get(origin) !== hash) {
       hashes.delete(origin);

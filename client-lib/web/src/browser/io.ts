@@ -1,8 +1,11 @@
 // The network of a browser: WebTransport, WebSocket and fetch.
 
 import { SESSION_PATH, closeTransport, readBody } from "../network.ts";
+import { Obstacle } from "../obstacle.ts";
 import type { Io } from "../shell.ts";
 import { discoverHash, knownHash } from "./certificates.ts";
+import { BARE, explainFetch, explainWebSocket, forgetFindings, statusOf } from "./diagnosis.ts";
+import { knock } from "./knocks.ts";
 import { webSocket } from "./sockets.ts";
 import { isWebKit } from "./webkit.ts";
 
@@ -15,25 +18,32 @@ export const io: Io = {
 
   isBrowser: true,
 
-  dial: ({ origin, carrier }, signal, dialing) =>
-    carrier === "webtransport" ? webTransport(origin, signal, dialing) : webSocket(origin, signal),
-
-  async knock(origin, signal) {
-    // Unanswered knocks fill their pool of sockets. Requests without credentials have another pool.
-    const response = await fetch(`${origin}/healthz`, {
-      signal,
-      credentials: "same-origin",
-      redirect: "error",
-      cache: "no-store",
-    });
-    const text = new TextDecoder().decode(await readBody(response.body));
-    if (text.trim() !== "ok") throw new Error("a portal or a proxy has answered in place of the node");
+  async dial({ origin, carrier }, signal, { dialing }) {
+    try {
+      const transport = await (carrier === "websocket"
+        ? webSocket(origin, signal)
+        : webTransport(origin, signal, dialing));
+      forgetFindings();
+      return transport;
+    } catch (error) {
+      const seen = carrier === "websocket" && !signal.aborted && explainWebSocket(origin);
+      throw seen ? new Obstacle(seen) : error;
+    }
   },
 
-  async http({ url, method, headers, body, expectedBytes }, signal) {
+  knock,
+
+  async http({ url, method, headers, body, expectedBytes }, signal, progress) {
     const request = { method, headers, body: body as BodyInit | undefined, signal };
-    const response = await fetch(url, { ...request, credentials: "omit", redirect: "error", cache: "no-store" });
-    return { status: response.status, headers: response.headers, body: await readBody(response.body, expectedBytes) };
+    const response = await fetch(url, { ...request, ...BARE }).catch(async () => {
+      signal.throwIfAborted();
+      throw new Obstacle(await explainFetch(new URL(url).origin, signal));
+    });
+    return {
+      status: statusOf(response),
+      headers: response.headers,
+      body: await readBody(response, expectedBytes, progress),
+    };
   },
 };
 

@@ -90,17 +90,30 @@ function compile(files: Files, withEncryption: boolean): Promise<WebAssembly.Mod
   const load = async () => {
     // With keys, the store has the only readable copy of encrypted messages.
     if (withEncryption) persist();
-    const response = await fetch(wasm).catch(() => undefined);
-    if (response?.ok) {
-      // Browsers cache the code only of a stream, and accept a stream only with exactly this type.
-      if (response.headers.get("content-type") === "application/wasm") return WebAssembly.compileStreaming(response);
-      return WebAssembly.compile(await response.arrayBuffer());
-    }
-    const kind = response ? "internal" : "offline";
-    throw new RoveError({ kind, message: `${wasm} cannot be loaded; check the network, or see \`configure\`` });
+    // The browser's cache may have kept the page of a portal.
+    return download(wasm, "default").catch(() => download(wasm, "reload"));
   };
   const index = Number(withEncryption);
   return (compiled[index] ??= load().catch((error) => ((compiled[index] = undefined), Promise.reject(error))));
+}
+
+/** Compiles a wasm. A page in its place and a download that breaks off are outages. */
+async function download(wasm: string | URL, cache: RequestCache): Promise<WebAssembly.Module> {
+  let seen = "no answer";
+  let isWasm = false;
+  try {
+    const response = await fetch(wasm, { cache });
+    seen = `HTTP status ${response.status}`;
+    // Browsers cache the code only of a stream, and accept a stream only with exactly this type.
+    isWasm = response.headers.get("content-type") === "application/wasm";
+    return await (isWasm ? WebAssembly.compileStreaming(response) : WebAssembly.compile(await response.arrayBuffer()));
+  } catch (error) {
+    if (isWasm && error instanceof WebAssembly.CompileError) throw error;
+    throw new RoveError({
+      kind: "offline",
+      message: `${wasm} cannot be loaded (${seen}); check the network, or see \`configure\``,
+    });
+  }
 }
 
 function startWorker({ worker = new URL("./worker.js", import.meta.url) }: Files): Worker {

@@ -7,6 +7,7 @@
 // 4. Some browsers freeze a tab without notice. So a visible tab pings the leader, and takes the
 //    lock if there is no answer. The epoch keeps the old leader from writing.
 // 5. If its engine loses the store or cannot open it, a tab tries once more with a new worker.
+// 6. If an open client cannot load the worker or the wasm, its calls wait until it can.
 
 import { type Failure, closed, toFailure } from "../error.ts";
 import type { Options } from "../open.ts";
@@ -18,6 +19,8 @@ import { renewIndexedDb } from "./webkit.ts";
 const PING_EVERY_MS = 1_000;
 /** A busy leader answers within 5 s. Pings are counted, because the whole device may have slept. */
 const MAX_UNANSWERED_PINGS = 5;
+/** 3 s: the pause before the worker and the wasm are loaded again. A portal stays for minutes. */
+const RELOAD_MS = 3_000;
 
 const INTERRUPTED: Failure = { kind: "interrupted", message: "the tab that ran the client has stopped; try again" };
 
@@ -135,6 +138,10 @@ export class Tab implements Port {
           this.#stand();
         },
         failed: (failure) => {
+          if (failure.kind === "offline" && this.#epoch > 0) {
+            this.#resign();
+            return void setTimeout(() => this.#stand(), RELOAD_MS);
+          }
           if (failure.kind !== "storeFailed" || this.#hasStoreFailed) return this.#fail(failure);
           this.#hasStoreFailed = true;
           renewIndexedDb();

@@ -1,111 +1,94 @@
-// The network of Node: WebSocket and HTTP/1.1, over TLS with the system's roots or with pins.
+// The network of Node: WebSocket and HTTP/1.1, directly or through a proxy.
 //
 // `fetch` and Node's own WebSocket cannot check pins, so both run on a socket that is made here.
 
-import { createHash } from "node:crypto";
-import { once } from "node:events";
-import * as http from "node:http";
-import * as net from "node:net";
-import { Readable } from "node:stream";
-import * as tls from "node:tls";
+import type * as net from "node:net";
 import NodeWebSocket from "ws";
-import { bytesOf } from "../files/segments.ts";
-import { SESSION_PATH, SUBPROTOCOL, overWebSocket, readBody } from "../network.ts";
+import { SESSION_PATH, SUBPROTOCOL, type Steps, overWebSocket } from "../network.ts";
+import { seenIn } from "../obstacle.ts";
 import type { Io } from "../shell.ts";
+import type { OutgoingProxy } from "./proxy.ts";
+import { Requests, notHttp } from "./requests.ts";
+import { firstOf, openTcp, secure } from "./socket.ts";
 
 /** Limit for a WebSocket message: one QMux record. */
 const MAX_RECORD = 16_382;
 /** How long a closing WebSocket waits for a silent server. It keeps the process alive meanwhile. */
 const CLOSE_TIMEOUT_MS = 1_000;
+/** The head start of a proxy. The native SDKs give it the same. */
+const PROXY_MS = 250;
 
-export const io: Io = {
-  carriers: ["websocket"],
+/** Creates the network of one client. `dropIdle` closes the connections that no request uses. */
+export function createIo(proxy?: OutgoingProxy): Io & { dropIdle(): void } {
+  const requests = new Requests();
+  return {
+    carriers: ["websocket"],
 
-  async dial({ origin, server }, signal) {
-    const socket = await connect(new URL(origin), server, signal);
-    const limits = { maxPayload: MAX_RECORD, perMessageDeflate: false, closeTimeout: CLOSE_TIMEOUT_MS };
-    const webSocket = new NodeWebSocket(origin + SESSION_PATH, SUBPROTOCOL, {
-      ...limits,
-      createConnection: () => socket,
+    async dial({ origin, server }, signal, steps) {
+      requests.dropIdle();
+      return upgrade(await connect(new URL(origin), server, proxy, signal, steps), origin, steps);
+    },
+
+    async knock(origin, signal) {
+      const url = new URL(origin);
+      const ways = [(race: AbortSignal) => openTcp(url, race)];
+      if (proxy && url.protocol === "https:") ways.push((race) => proxy.tunnel(url, race));
+      (await firstOf(ways, 0, signal)).destroy();
+    },
+
+    http(request, signal, progress) {
+      const open = () => connect(new URL(request.url), request.server, proxy, signal, { reached: progress });
+      return requests.send(request, open, signal, progress);
+    },
+
+    dropIdle: () => requests.dropIdle(),
+  };
+}
+
+/** Connects to a node of `server`. Only a path with a trusted certificate can win the race. */
+async function connect(
+  url: URL,
+  server: string,
+  proxy: OutgoingProxy | undefined,
+  signal: AbortSignal,
+  { reached, obstructed }: Partial<Steps>,
+): Promise<net.Socket> {
+  const step = (socket: net.Socket) => (reached?.(), socket);
+  // Only a server on this computer has no TLS. A proxy would see its passwords.
+  if (url.protocol === "http:") return openTcp(url, signal).then(step);
+  const withTls = async (tcp: Promise<net.Socket>, race: AbortSignal) =>
+    step(await secure(step(await tcp), url, server, race));
+  const direct = (race: AbortSignal) => withTls(openTcp(url, race), race);
+  if (!proxy) return direct(signal);
+  const proxied = (race: AbortSignal) =>
+    withTls(proxy.tunnel(url, race, reached), race).catch((thrown) => {
+      // A firewall may keep the direct path silent until the engine ends the attempt.
+      if (!race.aborted) obstructed?.(seenIn(thrown, url.href));
+      throw thrown;
     });
-    return overWebSocket(webSocket as unknown as WebSocket);
-  },
-
-  async knock(origin, signal) {
-    const socket = net.connect(placeOf(new URL(origin)));
-    await once(socket, "connect", { signal }).finally(() => socket.destroy());
-  },
-
-  async http({ url, method, headers, body: given, server, expectedBytes }, signal) {
-    const body = given && (await bytesOf(given));
-    const { host, pathname, search } = new URL(url);
-    const socket = await connect(new URL(url), server, signal);
-    const options = { method, path: pathname + search, headers: { ...headers, host }, signal };
-    const request = http.request({ ...options, createConnection: () => socket });
-    try {
-      // Without a length, Node sends the body of a DELETE without any framing.
-      if (body) request.setHeader("content-length", body.length);
-      const response = await new Promise<http.IncomingMessage>((resolve, reject) =>
-        request.on("response", resolve).on("error", reject).end(body),
-      );
-      return {
-        status: response.statusCode ?? 0,
-        headers: new Headers(response.headers as Record<string, string>),
-        body: await readBody(Readable.toWeb(response) as ReadableStream, expectedBytes),
-      };
-    } finally {
-      socket.destroy();
-    }
-  },
-};
-
-function placeOf(url: URL): { host: string; port: number } {
-  return { host: withoutBrackets(url.hostname), port: Number(url.port || (url.protocol === "http:" ? 80 : 443)) };
+  return firstOf([proxied, direct], PROXY_MS, signal).catch(({ errors = [signal.reason] }: Partial<AggregateError>) => {
+    // Outside the company, its proxy is gone, and the direct path may have met a portal.
+    const [first, second] = errors.map((thrown) => seenIn(thrown, url.href).cause);
+    throw errors[first === "proxyUnreachable" && (second === "certificate" || second === "noTls") ? 1 : 0];
+  });
 }
 
-/** Connects to a node of `server`, and checks its certificate before anything is sent. */
-async function connect(url: URL, server: string, signal: AbortSignal): Promise<net.Socket> {
-  const isPlain = url.protocol === "http:";
-  const place = placeOf(url);
-  const { name, pins } = trustOf(server);
-  const socket = isPlain
-    ? net.connect(place)
-    : tls.connect({
-        ...place,
-        servername: net.isIP(name) ? undefined : name,
-        minVersion: "TLSv1.3",
-        ALPNProtocols: ["http/1.1"],
-        rejectUnauthorized: pins.length === 0,
-        // A cluster has one name, whichever node the client connects to.
-        checkServerIdentity: (_, certificate) => tls.checkServerIdentity(name, certificate),
-      });
-  try {
-    await once(socket, isPlain ? "connect" : "secureConnect", { signal });
-    if (pins.length > 0 && !pins.includes(pinOf(socket))) {
-      throw new Error("the server's key does not match the pin; copy the address that `rove-server` prints");
-    }
-    return socket.setNoDelay();
-  } catch (error) {
-    socket.destroy();
-    throw error;
-  }
-}
-
-/** Returns the TLS name and the pins of `https://host:port` or `rove://host:port,…?pin=…`. */
-function trustOf(server: string): { name: string; pins: string[] } {
-  const [places = "", query] = server.split("?");
-  const pins = new URLSearchParams(query).getAll("pin").map((pin) => pin.replace(/=+$/, ""));
-  return { name: withoutBrackets(new URL(places.split(",")[0]!).hostname), pins };
-}
-
-/** Returns the SHA-256 of the peer's SubjectPublicKeyInfo. */
-function pinOf(socket: net.Socket): string {
-  const key = socket instanceof tls.TLSSocket ? socket.getPeerX509Certificate()?.publicKey : undefined;
-  if (!key) throw new Error("the server has no certificate, so its pin cannot be checked");
-  const info = key.export({ type: "spki", format: "der" });
-  return createHash("sha256").update(info).digest("base64url");
-}
-
-export function withoutBrackets(host: string): string {
-  return host.replace(/^\[|\]$/g, "");
+/** Asks for the WebSocket. It reports the cause of a refusal before the transport fails. */
+function upgrade(socket: net.Socket, origin: string, { obstructed }: Steps): WebTransport {
+  const limits = { maxPayload: MAX_RECORD, perMessageDeflate: false, closeTimeout: CLOSE_TIMEOUT_MS };
+  const webSocket = new NodeWebSocket(origin + SESSION_PATH, SUBPROTOCOL, {
+    ...limits,
+    createConnection: () => socket,
+  });
+  let status: number | undefined;
+  const failed = (error: Error) => {
+    if (status === 101) obstructed({ cause: "foreignAnswer", detail: error.message });
+    else obstructed(status ? { cause: "httpStatus", status } : seenIn(notHttp(error) ?? error, origin));
+  };
+  webSocket
+    .on("upgrade", (response) => (status = response.statusCode))
+    .on("unexpected-response", (_, response) => ((status = response.statusCode), webSocket.terminate()))
+    .on("error", failed)
+    .on("open", () => webSocket.off("error", failed));
+  return overWebSocket(webSocket as unknown as WebSocket);
 }

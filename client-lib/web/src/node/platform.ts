@@ -13,10 +13,12 @@ import { type Io, type OpenStore, startShell } from "../shell.ts";
 import type { FileUrl, Progress } from "../types.ts";
 import { FileStore } from "./file-store.ts";
 import { FileVault } from "./file-vault.ts";
-import { io, withoutBrackets } from "./io.ts";
+import { createIo } from "./io.ts";
 import { MemoryStore } from "./memory-store.ts";
+import { OutgoingProxy } from "./proxy.ts";
 import { Routes } from "./routes.ts";
 import { ShellPort } from "./shell-port.ts";
+import { withoutBrackets } from "./socket.ts";
 
 let small: WebAssembly.Module | undefined;
 let withEncryption: WebAssembly.Module | undefined;
@@ -31,6 +33,7 @@ async function compileEncryption(files: Files): Promise<WebAssembly.Module> {
 }
 
 export async function openPort(options: Options, files: Files): Promise<Port> {
+  const io = createIo(options.proxy ? new OutgoingProxy(options.proxy) : undefined);
   small ??= await WebAssembly.compile(await readFile(files.wasm ?? new URL("./rove.wasm", import.meta.url)));
   const opened: OpenStore = options.store === undefined ? new MemoryStore() : await FileStore.open(options.store);
   // The store stays locked while one shell replaces another.
@@ -38,15 +41,15 @@ export async function openPort(options: Options, files: Files): Promise<Port> {
   const cache = new MemoryStore();
   const vault = options.store === undefined ? new StoreVault(cache) : new FileVault(resolve(options.store, "outgoing"));
   const routes = new Routes();
-  const dial: Io["dial"] = (target, signal, dialing) => {
+  const dial: Io["dial"] = (target, signal, steps) => {
     routes.watch(withoutBrackets(new URL(target.origin).hostname));
-    return io.dial(target, signal, dialing);
+    return io.dial(target, signal, steps);
   };
   const load = () => compileEncryption(files);
   const port = await ShellPort.open(small, (module, restart) =>
     startShell(module, { store, vault, cache }, { ...io, dial }, options, { load, restart }),
   ).catch((error) => opened.close().then(() => Promise.reject(error)));
-  routes.start(() => port.networkChanged());
+  routes.start(() => (io.dropIdle(), port.networkChanged()));
   return {
     call(name, args) {
       // A change that the app reports must not be reported again.
@@ -55,7 +58,7 @@ export async function openPort(options: Options, files: Files): Promise<Port> {
     },
     close() {
       routes.close();
-      return port.close().finally(() => opened.close());
+      return port.close().finally(() => (io.dropIdle(), opened.close()));
     },
   };
 }

@@ -2,6 +2,7 @@ import { type Socket as UdpSocket, createSocket } from "node:dgram";
 import { once } from "node:events";
 import { type Socket, connect, createServer } from "node:net";
 import type { Scope } from "./basics.ts";
+import { type Page, page } from "./portal.ts";
 import { HOST, reservePort } from "./ports.ts";
 import type { Server } from "./servers.ts";
 
@@ -12,13 +13,12 @@ export interface Relay {
   network: number;
   /** If it returns true for a request, a captive portal answers that. */
   isCaptive(request: string): boolean;
+  portal: Page;
 }
-
-const PORTAL = "HTTP/1.1 200 OK\r\nconnection: close\r\n\r\nPlease log in";
 
 export async function startRelay(scope: Scope, server: Server): Promise<Relay> {
   const [port, target] = [await reservePort(), Number(server.place.split(":")[1])];
-  const relay: Relay = { url: `http://${HOST}:${port}`, network: 0, isCaptive: () => false };
+  const relay: Relay = { url: `http://${HOST}:${port}`, network: 0, isCaptive: () => false, portal: page(200) };
   const sockets: Socket[] = [];
   const tcp = createServer({ noDelay: true }, (near) => {
     const [own, far] = [relay.network, connect({ port: target, host: HOST, noDelay: true })];
@@ -30,7 +30,7 @@ export async function startRelay(scope: Scope, server: Server): Promise<Relay> {
       from.on("error", () => {}).on("close", () => own === relay.network && to.end());
       from.on("data", (bytes) => {
         if (own !== relay.network) return;
-        if (from === near && relay.isCaptive(bytes.toString())) near.end(PORTAL);
+        if (from === near && relay.isCaptive(bytes.toString())) near.end(relay.portal.text);
         else to.write(bytes);
       });
     }

@@ -22,6 +22,8 @@ export interface ClusterOptions extends ServerOptions {
   accounts?: string;
   /** More tables of the configuration. */
   tables?: string;
+  /** Returns the address that a node tells its clients, such as that of a relay. */
+  advertise?: (place: string) => Promise<string>;
 }
 
 const run = promisify(execFile);
@@ -140,8 +142,13 @@ export async function startCluster(scope: Scope, options: ClusterOptions = {}): 
     await command(program("rove-server"), `init --dir ${node} --host ${HOST} --listen ${place(node)}`);
     await command(program("rove-server"), `pki node --ca ca --node ${node} --out ${node}`);
     const config = join(dir, "rove.toml");
+    const advertised = await options.advertise?.(place(node));
+    const written = fs.readFileSync(config, "utf8");
     const lines = [
-      fs.readFileSync(config, "utf8").replace("\nnode_id = 1\n", `\nnode_id = ${node}\n`),
+      (advertised ? `advertise = "${advertised}"\n${written.replace(/^advertise = .*/m, "")}` : written).replace(
+        "\nnode_id = 1\n",
+        `\nnode_id = ${node}\n`,
+      ),
       `[accounts]\nrate_limits = false\n${accounts}`,
       `[cluster]\nname = "test"\nlisten = "${place(node, 1)}"\nca = "ca.pem"`,
       `certificate = "node-${node}.pem"\nkey = "node-${node}.key"`,

@@ -9,9 +9,9 @@ use std::task::{Context, Poll};
 use bytes::Bytes;
 use rove_client_core::api::{self, Api};
 use rove_client_core::client::{Action, Answer, CallId, Client as Core, Command, ConnectionId, Event, StreamId};
-use rove_client_core::error::Error;
+use rove_client_core::error::{Error, Outage};
 use rove_client_core::files::TransferId;
-use rove_client_core::http::{HttpFailure, HttpRequest, invalid_answer, refused};
+use rove_client_core::http::{self, HttpFailure, HttpRequest, invalid_answer};
 use rove_client_core::knock::{KNOCK_MS, KnockId};
 use rove_client_core::outbox::Outcome;
 use rove_client_core::timeline::ItemId;
@@ -24,6 +24,7 @@ use crate::failure::{Failure, Result};
 use crate::handles::Held;
 use crate::io::{Expected, Io, Lane, Slot, until};
 use crate::origin::Origin;
+use crate::outage;
 use crate::store;
 use crate::transfers::{self, files};
 use crate::types::{Show, Source, app};
@@ -31,6 +32,13 @@ use crate::value::{Value, record};
 
 /// How many other nodes an HTTP request tries, if the server's own address does not answer.
 const OTHER_NODES: usize = 2;
+/// The silence that ends an HTTP request on a good link. Hashing a password is slow under load.
+const HTTP_SILENCE_MS: u64 = 30_000;
+/// A browser shows no progress during DNS, TCP, TLS, a preflight and the request.
+const HTTP_ROUND_TRIPS: u64 = 5;
+
+/// The state of the connection, when it began in milliseconds of the Unix epoch, and its outage.
+pub(crate) type State = (ConnectionState, u64, Option<Outage>);
 
 /// The result of a command or a post.
 type Ended<T> = std::result::Result<T, Error>;
@@ -43,8 +51,9 @@ pub(crate) struct Client {
     pub(crate) io: Rc<Io>,
     pub(crate) origin: Origin,
     pub(crate) core: RefCell<Core>,
-    /// The state of the connection, and when it began in milliseconds of the Unix epoch.
-    pub(crate) state: RefCell<(ConnectionState, u64)>,
+    pub(crate) state: RefCell<State>,
+    /// The HTTP requests that have timed out since the last prompt answer.
+    http_time_outs: Cell<u32>,
     /// Counts the changes of anything that a tab can wait for.
     version: Cell<u64>,
     pub(crate) held: RefCell<Vec<Held>>,
@@ -70,7 +79,8 @@ impl Client {
             io: io.clone(),
             origin,
             core: RefCell::new(core),
-            state: RefCell::new((ConnectionState::Connecting, 0)),
+            state: RefCell::new((ConnectionState::Connecting, 0, None)),
+            http_time_outs: Cell::new(0),
             version: Cell::new(0),
             held: RefCell::default(),
             is_foreground: Cell::new(false),
@@ -182,6 +192,8 @@ impl Client {
         let code = input.field("code").to().map(ErrorCode);
         self.handle(match input.get("type")? {
             "dialing" => Event::Dialing { connection: connection()? },
+            "reached" => Event::Reached { connection: connection()? },
+            "obstructed" => Event::Outage { connection: connection()?, outage: outage::seen(input.field("seen")) },
             "knocked" => Event::KnockAnswered { id: KnockId(id("knock")?), node: input.get("node")? },
             "connected" => Event::Connected { connection: connection()?, early: None },
             "lost" => Event::ConnectionLost {
@@ -262,7 +274,7 @@ impl Client {
                 self.changed();
             }
             Action::Connection(state) => {
-                self.state.replace((state, self.io.wall_ms.get()));
+                self.state.replace((state, self.io.wall_ms.get(), core.outage().cloned()));
                 self.changed();
             }
             Action::Updated(_) | Action::ListUpdated | Action::PresenceUpdated => self.changed(),
@@ -314,7 +326,11 @@ impl Client {
     async fn http(&self, request: &HttpRequest) -> Ended<Bytes> {
         let mut nodes = self.core().nodes().elsewhere();
         nodes.splice(..0, self.core().nodes().home().map(str::to_owned));
-        let mut reason = String::new();
+        let patience = self.core().patience().after(self.http_time_outs.get());
+        // The platforms do not report the progress of an upload, so each byte adds 1 ms: 8 kbit/s.
+        let upload_ms = request.body.as_ref().map_or(0, |body| body.len() as u64);
+        let silence_ms = patience.allow_ms(HTTP_SILENCE_MS, HTTP_ROUND_TRIPS) + upload_ms;
+        let mut clearest: Option<Error> = None;
         for origin in self.origins(nodes) {
             let headers = record! {
                 "content-type": request.body.is_some().then_some(request.content_type()),
@@ -328,15 +344,29 @@ impl Client {
                 "server": &self.origin.server,
                 "headers": headers,
                 "body": request.body.clone(),
+                "silenceMs": silence_ms,
             };
-            match self.io.ask(action).await.map(|answer| (answer.field("status").to(), answer.field("body").to())) {
-                Ok((Some(200..300_u16), Some(body))) => return Ok(body),
-                Ok((Some(status), Some(body))) => return Err(refused(status, &body)),
-                Ok(_) => return Err(invalid_answer("an answer")),
-                Err(error) => reason = error,
+            let began_ms = self.io.clock_ms.get();
+            let answer = self.io.ask(action).await;
+            match (&answer, self.io.clock_ms.get() - began_ms < HTTP_SILENCE_MS) {
+                (Ok(_), true) => self.http_time_outs.set(0),
+                (Err(_), false) => self.http_time_outs.update(|count| count.saturating_add(1)),
+                _ => {}
             }
+            let error = match answer.map(|answer| (answer.field("status").to(), answer.field("body").to())) {
+                Ok((Some(status), Some(body))) => match http::answer(status, body) {
+                    Err(error) if error.outage().is_some() => error,
+                    of_server => return of_server,
+                },
+                Ok(_) => break,
+                Err(text) => Outage::named_in(&text).map_or(Error::Transport(TransportError::Lost(text)), Error::from),
+            };
+            clearest = Some(match clearest {
+                Some(earlier) => earlier.or_clearer(error),
+                None => error,
+            });
         }
-        Err(Error::Transport(TransportError::Lost(reason)))
+        Err(clearest.unwrap_or_else(|| invalid_answer("an answer")))
     }
 }
 

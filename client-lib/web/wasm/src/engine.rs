@@ -9,6 +9,7 @@ use rove_protocol::registry::ErrorCode;
 use crate::failure::Result;
 pub(crate) use crate::io::MAX_CALLS;
 use crate::io::{Io, Task};
+use crate::outage;
 use crate::tabs::Tabs;
 use crate::value::{Value, record};
 
@@ -44,6 +45,7 @@ impl Engine {
         match (input.get("type")?, self.tabs.clone()) {
             ("start", None) => self.tabs = Some(Rc::new(Tabs::new(io, &input)?)),
             ("woke", _) => self.timer_ms = None,
+            ("explain", _) => answer(&io, &input, Err(Error::from(outage::seen(input.field("seen"))).into())),
             ("done", _) => {
                 let error: Option<String> = input.get("error")?;
                 io.results.resolve(input.get("id")?, error.map_or_else(|| Ok(input.field("value").clone()), Err));

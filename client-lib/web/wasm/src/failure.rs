@@ -6,7 +6,8 @@ use rove_client_core::encryption::EncryptionStatus;
 use rove_client_core::error::{Error, ErrorKind};
 use rove_protocol::registry::ErrorCode;
 
-use crate::value::{FromValue, Value, record};
+use crate::types::{Show, app};
+use crate::value::{FromValue, Value, add, record};
 
 pub(crate) type Result<T> = std::result::Result<T, Failure>;
 
@@ -62,7 +63,14 @@ impl From<Error> for Failure {
             Error::Server { message, .. } => message.clone(),
             error => error.to_string(),
         };
-        Self::new(kind, error.code(), message, error.retry_after_ms())
+        // TypeScript has always had `unavailable` for a certificate. At a log-in, the core's code
+        // would mean a wrong password.
+        let code = if matches!(error, Error::Tls(_)) { ErrorCode::Unavailable } else { error.code() };
+        let mut failure = Self::new(kind, code, message, error.retry_after_ms());
+        if let (Some(outage), Some(Value::Record(fields))) = (error.outage(), Rc::get_mut(&mut failure.0)) {
+            add(fields, "outage", Show::<app::Outage>::show(&outage));
+        }
+        failure
     }
 }
 

@@ -7,7 +7,7 @@
 //! |---|---|
 //! | `engine` | inputs, and the loop that runs all tasks |
 //! | `io` | actions, and the futures that wait for their results |
-//! | `value`, `failure` | the values and the errors that cross the boundary |
+//! | `value`, `failure`, `outage` | the values and the errors that cross the boundary |
 //! | `tabs` | which tab has which client; log-in and log-out |
 //! | `client`, `origin` | drives the client core, and names its server |
 //! | `encryption`, `random` | the difference of the two builds, and the random numbers of MLS |
@@ -28,6 +28,7 @@ mod feeds;
 mod handles;
 mod io;
 mod origin;
+mod outage;
 #[cfg(all(target_arch = "wasm32", feature = "encryption"))]
 mod random;
 mod store;

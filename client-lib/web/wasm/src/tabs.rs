@@ -12,12 +12,12 @@ use rove_client_core::error::Error;
 use rove_client_core::handover::{Handover, other_account};
 use rove_client_core::reconnect::CAP_MS;
 use rove_client_core::store::{Change, Loaded};
-use rove_client_core::types::{Carrier, ConnectionState};
+use rove_client_core::types::Carrier;
 use rove_protocol::ids::{AccountId, DeviceId, WriterId};
 use rove_protocol::registry::ErrorCode;
 
 use crate::calls::{Call, Started, Tab};
-use crate::client::Client;
+use crate::client::{Client, State};
 use crate::encryption;
 use crate::failure::{Failure, Result};
 use crate::io::{Io, Lane, Turn};
@@ -29,7 +29,7 @@ use crate::value::{Value, list, record};
 include!(concat!(env!("OUT_DIR"), "/tabs.rs"));
 
 /// The server, the account, its handle, the device, and the state of the connection.
-type Attached = (String, AccountId, String, DeviceId, (ConnectionState, u64));
+type Attached = (String, AccountId, String, DeviceId, State);
 
 /// The server, the name of the device, an invitation, whether the platform checks pins, and whether
 /// the store must be kept.
