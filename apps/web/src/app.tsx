@@ -1,13 +1,13 @@
 import { useEffect, useErrorBoundary, useLayoutEffect } from "preact/hooks";
 import { ChatPage } from "./chat/page.tsx";
 import { Entry } from "./entry/entry.tsx";
-import { Later, loadExtras, showNewChat, withExtras } from "./later.tsx";
+import { Later, awaitExtras, showNewChat, withExtras } from "./later.tsx";
 import { Sidebar } from "./list/sidebar.tsx";
 import { followConversations } from "./state/conversations.ts";
 import { followEncryption } from "./state/encryption.ts";
-import { describe, ignore } from "./state/errors.ts";
+import { advise, describe } from "./state/errors.ts";
 import { pendingLink, route } from "./state/route.ts";
-import { connection, failure, may, phase } from "./state/session.ts";
+import { connection, failure, isStalled, may, phase } from "./state/session.ts";
 import { Empty, Logo } from "./ui/basics.tsx";
 import { Overlays } from "./ui/dialog.tsx";
 import { t } from "./ui/language.ts";
@@ -28,14 +28,16 @@ export function App() {
       </main>
     );
   }
+  const screen = isStalled.value ? "opening" : phase.value;
   return (
     <>
-      {phase.value === "opening" && (
-        <main class="empty" aria-busy="true">
+      {screen === "opening" && (
+        <main class="empty" aria-busy={!isStalled.value}>
           <Logo />
+          {isStalled.value && <p role="alert">{advise({})}</p>}
         </main>
       )}
-      {phase.value === "loggedOut" && <Entry />}
+      {screen === "loggedOut" && <Entry />}
       {phase.value === "loggedIn" && <Later isOptional show={({ PlayerBar }) => <PlayerBar />} />}
       {phase.value === "loggedIn" && <Workspace />}
       <Overlays />
@@ -51,7 +53,7 @@ function Workspace() {
   useLayoutEffect(followConversations, []);
   useLayoutEffect(followEncryption, []);
   useEffect(
-    () => void loadExtras().then((it) => (it.keepDrafts(), it.followAlerts(), it.followNews(), it.renewPush()), ignore),
+    () => void awaitExtras().then((it) => (it.keepDrafts(), it.followAlerts(), it.followNews(), it.renewPush())),
     [],
   );
   useEffect(() => void (link && withExtras((it) => it.showJoin(link))), [link]);

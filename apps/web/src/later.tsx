@@ -2,7 +2,7 @@
 
 import { signal } from "@preact/signals";
 import type { ComponentChild } from "preact";
-import { attempt, describe } from "./state/errors.ts";
+import { RETRY_MS, attempt, describe } from "./state/errors.ts";
 import { useLoad } from "./state/hooks.ts";
 import { Empty } from "./ui/basics.tsx";
 import { t } from "./ui/language.ts";
@@ -13,26 +13,47 @@ interface LaterProps<Part> {
   isOptional?: boolean;
 }
 
-function loadStyle(href: string | undefined): Promise<unknown> | undefined {
-  if (!href) return undefined;
+async function loadStyle(href: string): Promise<void> {
   const link = Object.assign(document.createElement("link"), { rel: "stylesheet", href });
-  return new Promise((onload, onerror) => document.head.append(Object.assign(link, { onload, onerror })));
+  try {
+    await new Promise((onload, onerror) => document.head.append(Object.assign(link, { onload, onerror })));
+    // The page of a portal may load as a style without rules.
+    if (!link.sheet?.cssRules.length) throw link;
+  } catch (error) {
+    link.remove();
+    throw error;
+  }
 }
 
-/** Describes the part `late/NAME.ts`, with the style `late/NAME.css` if that exists. */
+/**
+ * Describes the part `late/NAME.ts`, with the style `late/NAME.css` if that exists. `script` must
+ * be only an `import()`, because a second attempt reads the address from its text.
+ */
 export function part<Part>(name: string, script: () => Promise<Part>) {
   /** A component that reads it is drawn again when the part has arrived. */
   const loaded = signal<Part>();
   let loading: Promise<Part> | undefined;
+  /** Browsers remember a failed import, and may cache a portal's page. A new query avoids both. */
+  let query = "";
+  let exports: Part | undefined;
+  let style = ASSETS[`${name}.css`];
 
-  const load = () =>
-    (loading ??= Promise.all([script(), loadStyle(ASSETS[`${name}.css`])]).then(
-      ([exports]) => (loaded.value = exports),
-      () => {
-        loading = undefined;
-        throw new Error(t("A part of the page is missing. Check the connection, and load the page again."));
-      },
-    ));
+  async function download(): Promise<Part> {
+    await Promise.allSettled([
+      exports ?? (query ? import(String(script).split('"')[1] + query) : script()).then((it: Part) => (exports = it)),
+      style && loadStyle(style + query).then(() => (style = undefined)),
+    ]);
+    if (exports && !style) return (loaded.value = exports);
+    query = `?${Date.now()}`;
+    loading = undefined;
+    throw new Error(t("A part of the page is missing. Check the connection, and load the page again."));
+  }
+
+  const load = () => (loading ??= download());
+
+  /** Like `load`, but waits for the end of an outage. */
+  const eventually = (): Promise<Part> =>
+    load().catch(() => new Promise((done) => setTimeout(done, RETRY_MS)).then(eventually));
 
   /** Runs an action of the user that needs the part: at once, if the part is there. */
   function use(action: (part: Part) => unknown): void {
@@ -48,7 +69,7 @@ export function part<Part>(name: string, script: () => Promise<Part>) {
     ) : null;
   }
 
-  return { loaded, load, use, Later };
+  return { loaded, load, eventually, use, Later };
 }
 
 export type Extras = typeof import("./late/extras.ts");
@@ -56,6 +77,7 @@ export type Extras = typeof import("./late/extras.ts");
 export const {
   loaded: extras,
   load: loadExtras,
+  eventually: awaitExtras,
   use: withExtras,
   Later,
 } = part<Extras>("extras", () => import("./late/extras.ts"));

@@ -3,10 +3,8 @@
 import { signal } from "@preact/signals";
 import { useEffect } from "preact/hooks";
 import { part } from "../later.tsx";
+import { RETRY_MS, attempt } from "../state/errors.ts";
 import { useLoad } from "../state/hooks.ts";
-
-/** 3 s: after an outage, a user without a password waits this long for the button. */
-const RETRY_MS = 3_000;
 
 export const signOn = part("sign-on", () => import("../late/sign-on.ts"));
 
@@ -16,9 +14,11 @@ export const isSigningOn = signal(false);
 /** Returns the name of the provider, if the server offers single sign-on. */
 export function useProvider(): string | undefined {
   const { value, error, reload } = useLoad(async () => {
-    const response = await fetch("/v1/sign-on");
-    if (response.status >= 500) throw response;
-    return (await response.json()).name ?? undefined;
+    const response = await fetch("/v1/sign-on", { redirect: "error", cache: "no-store" });
+    const { name } = await response.json();
+    // Without single sign-on, the server says `null`.
+    if (!response.ok || name === undefined) throw response;
+    return name ?? undefined;
   }, []);
   useEffect(() => {
     const timer = error ? setTimeout(reload, RETRY_MS) : undefined;
@@ -31,5 +31,5 @@ const answer = location.search;
 if (/[?&](code|error|state)=/.test(answer)) {
   // The code must not stay in the history.
   history.replaceState(null, "", "/");
-  signOn.use((it) => it.finish(answer));
+  void attempt(signOn.eventually().then((it) => it.finish(answer)));
 }

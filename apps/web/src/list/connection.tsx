@@ -1,4 +1,5 @@
 import { useEffect, useState } from "preact/hooks";
+import { advise } from "../state/errors.ts";
 import { client, connection } from "../state/session.ts";
 import { t } from "../ui/language.ts";
 
@@ -6,7 +7,8 @@ import { t } from "../ui/language.ts";
 const PATIENCE_MS = 2_000;
 
 export function ConnectionBanner() {
-  const isConnected = connection.value.status === "connected";
+  const { status, outage } = connection.value;
+  const isConnected = status === "connected";
   const [isLong, setLong] = useState(false);
   useEffect(() => {
     setLong(false);
@@ -18,7 +20,9 @@ export function ConnectionBanner() {
     <div class="connection" role="status">
       {isLong && !isConnected && (
         <p class="banner warning">
-          <span class="grow">{t("No connection. Your messages are sent when it is back.")}</span>
+          <span class="grow" title={outage?.text}>
+            {t("No connection. Your messages are sent when it is back.")} {outage && navigator.onLine && advise(outage)}
+          </span>
           <button class="link" onClick={() => client.networkChanged()}>
             {t("Retry")}
           </button>

@@ -31,7 +31,11 @@ const sleep = (ms: number) => new Promise((done) => setTimeout(done, ms));
 
 /** Tells of new messages for as long as the page is open. */
 export function followAlerts(): void {
-  const skew = measureSkew().catch(() => 0);
+  const measured = measureSkew()
+    .catch(() => client.connected().then(measureSkew))
+    .catch(() => 0);
+  // On a slow link, the first alerts do not wait for the measurement.
+  const assumed = sleep(SKEW_MS).then(() => 0);
   // A tab with Web Push listens too, to close outdated notifications.
   effect(() => client.setListening(alerts.value.hasSound || mayNotify()));
   closeOutdated();
@@ -48,7 +52,7 @@ export function followAlerts(): void {
       // The name of a new author follows its message, and changes the item again.
       if (summary.last?.position === candidate.position && !summary.last.authorName) continue;
       decided.set(id, candidate.position);
-      consider(summary, candidate, skew).catch(ignore);
+      consider(summary, candidate, Promise.race([measured, assumed])).catch(ignore);
     }
   });
 }
@@ -56,8 +60,9 @@ export function followAlerts(): void {
 /** Returns how far the server's clock, which dates the messages, is ahead of this one. */
 async function measureSkew(): Promise<number> {
   const beforeMs = Date.now();
-  const { headers } = await fetch("/healthz", { cache: "no-store", signal: AbortSignal.timeout(SKEW_MS) });
-  const serverMs = Date.parse(headers.get("date") ?? "");
+  const response = await fetch("/healthz", { cache: "no-store", redirect: "error" });
+  if ((await response.text()).trim() !== "ok") throw new Error("a portal has answered, with its own clock");
+  const serverMs = Date.parse(response.headers.get("date") ?? "");
   return serverMs < beforeMs - SKEW_MS || serverMs > Date.now() + SKEW_MS ? serverMs - Date.now() : 0;
 }
 

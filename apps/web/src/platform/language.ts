@@ -8,8 +8,11 @@ export const CHOICE = "language";
 /** A key of `localStorage`: the last answer of the server, for a start without a network. */
 const KEPT = "texts";
 
-/** 5 s: the wait for the first translation. A later start uses the kept one, and does not wait. */
-const WAIT_MS = 5_000;
+/**
+ * The wait for the first translation: 5 s, and on a slow link as long as the page took to load. A
+ * later start uses the kept translation, and does not wait.
+ */
+const WAIT_MS = 5_000 + performance.now();
 
 /** The answer of `GET /language.json`. */
 export interface Answer extends Language {
@@ -29,9 +32,10 @@ function kept(): Answer | undefined {
 }
 
 async function download(): Promise<Answer> {
-  const response = await fetch(`${LANGUAGE}?wanted=${wanted}`);
+  const response = await fetch(`${LANGUAGE}?wanted=${wanted}`, { redirect: "error", cache: "no-cache" });
   const answer = (await response.json()) as Answer;
-  if (!response.ok) throw new Error(response.statusText);
+  // A portal may answer with JSON of its own.
+  if (!response.ok || !answer.tag || !answer.texts || !answer.available) throw new Error(response.statusText);
   // The service worker reads the cache. Without storage, the language still works until a reload.
   void (async () => {
     localStorage.setItem(KEPT, JSON.stringify([wanted, answer]));

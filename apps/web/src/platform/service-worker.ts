@@ -5,7 +5,8 @@
 
 import { serveFile } from "rove-client/service-worker";
 import { language, t } from "../ui/language.ts";
-import { replaceNotification } from "./notifications.ts";
+import { listNotifications, replaceNotification } from "./notifications.ts";
+import { ask } from "./server.ts";
 import {
   ALERTS,
   type Alerts,
@@ -56,7 +57,7 @@ interface Details {
   messages: { seq: number; from: string; text?: string }[];
 }
 
-/** 5 s: a notification without a text is better than a late one. */
+/** 5 s: a notification without a text is better than a late one. The text follows. */
 const DETAILS_MS = 5_000;
 
 /** The page names all other files by their hashes, so its own hash identifies the version. */
@@ -65,9 +66,16 @@ const CACHE = `shell-${SHELL["/"]}`;
 /** The files that are kept at their first use, and not at the installation. */
 const ON_DEMAND = [ASSETS["emoji.json"], ASSETS["rove-encryption.wasm"]];
 
-/** Fails if the server has another version of the file, as during an upgrade of a cluster. */
+/** Fails for the page of a portal, and for another version, as during an upgrade of a cluster. */
 async function download(path: string, cache: RequestCache): Promise<void> {
   await (await caches.open(CACHE)).add(new Request(path, { integrity: SHELL[path], cache }));
+}
+
+/** Downloads a file unless an interrupted installation has kept it. */
+async function keep(path: string): Promise<void> {
+  if (await caches.match(path, { cacheName: CACHE, ignoreVary: true })) return;
+  // The browser's own cache may have the page of a portal.
+  await download(path, "default").catch(() => download(path, "reload"));
 }
 
 /** Downloads a file only if its policy has changed. A new copy loses its compiled code. */
@@ -86,8 +94,7 @@ async function wasNeeded(path: string): Promise<boolean> {
 
 self.addEventListener("install", (event) => {
   // A store with keys cannot open without its wasm, so an update must bring that for offline use.
-  const install = async (path: string) =>
-    (!ON_DEMAND.includes(path) || (await wasNeeded(path))) && download(path, "default");
+  const install = async (path: string) => (!ON_DEMAND.includes(path) || (await wasNeeded(path))) && keep(path);
   event.waitUntil(Promise.all(Object.keys(SHELL).map(install)));
 });
 
@@ -105,9 +112,10 @@ self.addEventListener("fetch", (event) => {
   const { origin, pathname } = new URL(event.request.url);
   const path = pathname === "/j" ? "/" : pathname;
   if (origin !== location.origin || event.request.method !== "GET" || !SHELL[path]) return;
+  // Browsers end a worker that waits for minutes. So a second attempt goes past the worker.
+  if (ON_DEMAND.includes(path) && event.request.cache === "reload") return;
   const match = () => caches.match(path, { cacheName: CACHE, ignoreVary: true });
-  const keep = () => download(path, "default").then(match, () => undefined);
-  const cached = ON_DEMAND.includes(path) ? match().then((response) => response ?? keep()) : match();
+  const cached = ON_DEMAND.includes(path) ? keep(path).then(match, match) : match();
   event.respondWith(cached.then((response) => response ?? fetch(event.request)));
   // The security policy in the headers of these two names the nodes of the cluster, which change.
   if (path === "/" || path === ASSETS["worker.js"]) {
@@ -121,7 +129,19 @@ self.addEventListener("push", (event) => event.waitUntil(notify(event.data.json(
 async function notify(push: Push): Promise<void> {
   Object.assign(language, await readNote(LANGUAGE_CACHE, LANGUAGE));
   const { hasSound = true, hasPreview = true }: Partial<Alerts> = await readNote(PUSH_CACHE, ALERTS);
-  const details = hasPreview ? await loadDetails(push).catch(() => undefined) : undefined;
+  const loading = hasPreview ? loadDetails(push).catch(() => undefined) : undefined;
+  const early = await Promise.race([loading, new Promise<undefined>((done) => setTimeout(done, DETAILS_MS))]);
+  await show(push, early, { hasSound, hasPreview });
+  const late = !early && (await loading);
+  if (!late) return;
+  // The user may have closed the notification, or a newer one may have replaced it.
+  const { conversation, seq } = push.content;
+  const isOwn = ({ tag, data }: Notification) =>
+    tag === conversation && (data as Notified | null)?.at(-1)?.position === seq;
+  if ((await listNotifications(self.registration)).some(isOwn)) await show(push, late, { hasSound: false, hasPreview });
+}
+
+async function show(push: Push, details: Details | undefined, { hasSound, hasPreview }: Alerts): Promise<void> {
   // The message was read or deleted since the push began, or this device may no longer see it.
   const isVoid = details?.messages.length === 0;
   const sound = push.sound && hasSound && !isVoid;
@@ -157,12 +177,11 @@ function readNote(cacheName: string, key: string): Promise<object> {
 
 async function loadDetails({ content: { conversation, push } }: Push): Promise<Details | undefined> {
   const token = await (await caches.match(READER_TOKEN, { cacheName: PUSH_CACHE }))?.text();
-  const response = await fetch(`/v1/notification?${new URLSearchParams({ conversation, push })}`, {
+  const path = `/v1/notification?${new URLSearchParams({ conversation, push })}`;
+  const { status, value } = await ask<Details>(path, ["kind", "messages"], {
     headers: { authorization: `Bearer ${token}` },
-    signal: AbortSignal.timeout(DETAILS_MS),
   });
-  if (token && [401, 403, 404].includes(response.status)) return { kind: "", title: "", messages: [] };
-  return response.ok ? response.json() : undefined;
+  return token && [401, 403, 404].includes(status) ? { kind: "", title: "", messages: [] } : value;
 }
 
 self.addEventListener("notificationclick", (event) => {

@@ -5,6 +5,7 @@ import { client } from "../state/session.ts";
 import { t } from "../ui/language.ts";
 import { alerts, shareAlerts } from "./alert-settings.ts";
 import { forgetPush, isPushOn } from "./push.ts";
+import { ask } from "./server.ts";
 import { PUSH_CACHE, READER_TOKEN } from "./shared.ts";
 
 /** A key of `localStorage`: the account that has turned notifications on in this browser. */
@@ -13,8 +14,9 @@ const PUSH_ACCOUNT = "pushAccount";
 /** Returns the key with which browsers subscribe, if browser and server have Web Push. */
 async function pushKey(): Promise<string | undefined> {
   if (!("PushManager" in window)) return undefined;
-  const { services, public_key } = await (await fetch("/v1/push")).json();
-  return services.includes("webpush") ? public_key : undefined;
+  const { value, refusal } = await ask<{ services: string[]; public_key?: string }>("/v1/push", ["services"]);
+  if (refusal) throw new Error(refusal.message);
+  return value.services.includes("webpush") ? value.public_key : undefined;
 }
 
 /** Returns whether any tab has turned Web Push on. */

@@ -1,7 +1,7 @@
 // The service worker, and updates of the page.
 
 import { go } from "../state/route.ts";
-import { isVisible } from "../state/session.ts";
+import { connection, isVisible } from "../state/session.ts";
 import { HOUR_MS } from "../ui/format.ts";
 import { SERVICE_WORKER, hasUpdate, scriptUrl } from "./install.ts";
 
@@ -11,29 +11,36 @@ export function applyUpdate(): void {
   registration?.waiting?.postMessage("activate");
 }
 
+async function register(workers: ServiceWorkerContainer): Promise<void> {
+  const made = (registration = await workers.register(scriptUrl(SERVICE_WORKER)));
+  const check = () => (hasUpdate.value = !!made.waiting && !!made.active);
+  check();
+  made.installing?.addEventListener("statechange", check);
+  made.onupdatefound = () => made.installing?.addEventListener("statechange", check);
+}
+
 export async function installServiceWorker(): Promise<void> {
   const workers = navigator.serviceWorker as ServiceWorkerContainer | undefined;
-  // Private windows, and pages with an untrusted certificate, work without a service worker.
-  registration = await workers?.register(scriptUrl(SERVICE_WORKER)).catch(() => undefined);
-  if (!workers || !registration) return;
-  const { active, installing } = registration;
+  if (!workers) return;
 
   // All tabs share one client, so they change to a new version together.
-  let isInstalled = !!active;
+  let isInstalled = !!(await workers.getRegistration())?.active;
   workers.addEventListener("controllerchange", () => (isInstalled ? location.reload() : (isInstalled = true)));
   // The user has clicked a notification.
   workers.onmessage = ({ data }) => go(data);
 
-  const check = () => (hasUpdate.value = !!registration!.waiting && !!registration!.active);
-  check();
-  installing?.addEventListener("statechange", check);
-  registration.onupdatefound = () => registration!.installing?.addEventListener("statechange", check);
+  // Private windows, and pages with an untrusted certificate, work without a service worker.
+  await register(workers).catch(() => {});
+  // An outage may have ended the installation.
+  connection.subscribe(({ status }) => {
+    if (status === "connected" && !registration?.active && !registration?.installing) register(workers).catch(() => {});
+  });
 
   // A chat stays open for weeks, and browsers look for updates only when a page loads.
   let checkedMs = Date.now();
   isVisible.subscribe(() => {
     if (Date.now() - checkedMs < HOUR_MS) return;
     checkedMs = Date.now();
-    registration!.update().catch(() => {});
+    registration?.update().catch(() => {});
   });
 }

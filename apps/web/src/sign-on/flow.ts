@@ -10,6 +10,7 @@ import {
   generateRandomState,
   validateAuthResponse,
 } from "oauth4webapi";
+import { ask } from "../platform/server.ts";
 import { client } from "../state/session.ts";
 import { t } from "../ui/language.ts";
 
@@ -40,33 +41,27 @@ export interface Identity {
 /** A key of `sessionStorage`, so each tab has its own trip. */
 const TRIP = "signOn";
 const REDIRECT = `${location.origin}/`;
-/** 35 s: a little more than the server's deadline for a request. */
-const ANSWER_MS = 35_000;
 
 export const EXPIRED = t("The sign-on has expired, or was already used. Start it again.");
 export const FOREIGN = t("This answer does not belong to a sign-on of this tab. Start the sign-on again.");
 
-async function call<T>(path: string, body?: object): Promise<T> {
+async function call<T>(path: string, fields: (keyof T)[], body?: object): Promise<T> {
   const post = body && { method: "POST", headers: { "content-type": "application/json" }, body: JSON.stringify(body) };
-  const response = await fetch(`/v1/sign-on/${path}`, { ...post, signal: AbortSignal.timeout(ANSWER_MS) }).catch(() => {
-    throw new Error(t("There is no connection. Try again when you are online."));
-  });
-  if (response.ok) return response.json();
-  // A proxy answers without JSON.
-  const { error = {} } = await response.json().catch(() => ({}));
+  const { status, value, refusal: error } = await ask<T>(`/v1/sign-on/${path}`, fields, post);
+  if (!error) return value;
   const texts: Record<string, string> = {
     Unauthenticated: EXPIRED,
-    Forbidden: t("The answer of the provider is not valid: {reason}.", { reason: error.message ?? "" }),
+    Forbidden: t("The answer of the provider is not valid: {reason}.", { reason: error.message }),
     NotFound: t("This server has no single sign-on."),
     Internal: t("Single sign-on is not set up correctly. Tell the operator of this server."),
   };
   const text = texts[error.code] ?? t("The provider cannot be reached. Try again later.");
-  throw Object.assign(new Error(text), { retryAfterMs: response.status === 429 && error.retry_after_ms });
+  throw Object.assign(new Error(text), { retryAfterMs: status === 429 && error.retry_after_ms });
 }
 
 /** Leaves the page for the provider. With `asksAgain`, a session at the provider is not enough. */
 export async function start(purpose: Purpose, asksAgain = purpose !== "logIn"): Promise<void> {
-  const provider = await call<Trip["provider"]>("provider");
+  const provider = await call<Trip["provider"]>("provider", ["issuer", "authorization_endpoint", "client_id"]);
   const [state, verifier] = [generateRandomState(), generateRandomCodeVerifier()];
   const challenge = await calculatePKCECodeChallenge(verifier);
   const parameters = {
@@ -110,5 +105,9 @@ function codeOf({ provider, state }: Trip, answer: string): string {
 
 /** Exchanges the query with which the provider has sent the user back. */
 export function redeem(trip: Trip, answer: string): Promise<Identity> {
-  return call("token", { code: codeOf(trip, answer), code_verifier: trip.verifier, redirect_uri: REDIRECT });
+  return call<Identity>("token", ["id_token", "may_sign_up"], {
+    code: codeOf(trip, answer),
+    code_verifier: trip.verifier,
+    redirect_uri: REDIRECT,
+  });
 }

@@ -1,7 +1,10 @@
-import type { ErrorCode, ErrorKind, RoveError } from "rove-client";
+import type { ErrorCode, ErrorKind, Outage, RoveError } from "rove-client";
 import { formatDuration } from "../ui/format.ts";
 import { isEnglish, t } from "../ui/language.ts";
 import { toast } from "../ui/notices.tsx";
+
+/** 3 s: the pause before the page repeats a download. Users wait so long after an outage. */
+export const RETRY_MS = 3_000;
 
 /** Texts for the user, by the code or the kind of an error. */
 export type Explanations = Partial<Record<ErrorCode | ErrorKind | "noKeys", string>>;
@@ -29,9 +32,20 @@ const KINDS: Explanations = {
   damaged: t("This file is damaged, or not safe to show."),
 };
 
+/** Returns the advice for an outage. A browser shows a portal's certificate only as no answer. */
+export function advise({ mayNeedNetworkLogIn, status, text }: Partial<Outage>): string {
+  const reason = mayNeedNetworkLogIn
+    ? t("This network may need a log-in. Open another website to find out.")
+    : status || text?.includes("WebSocket")
+      ? t("The server is unavailable, or a proxy blocks it.")
+      : t("The server does not answer. A public Wi-Fi may need a log-in first.");
+  return status ? t("{reason} ({detail})", { reason, detail: `HTTP ${status}` }) : reason;
+}
+
 /** Returns a sentence about an error. `special` has the meanings of codes for one call. */
 export function describe(error: unknown, special: Explanations = {}): string {
-  const { kind, message, retryAfterMs, lacksKeys } = error as RoveError;
+  const { kind, message, retryAfterMs, lacksKeys, outage } = error as RoveError;
+  if (outage && navigator.onLine) return advise(outage);
   const code = lacksKeys ? "noKeys" : (error as RoveError).code;
   if (retryAfterMs) {
     return t("Too many attempts. Try again in {duration}.", {

@@ -6,7 +6,7 @@ import { forgetPush, isPushOn } from "../platform/push.ts";
 import { ALERTS } from "../platform/shared.ts";
 import { formatDate } from "../ui/format.ts";
 import { t } from "../ui/language.ts";
-import { ignore } from "./errors.ts";
+import { RETRY_MS, ignore } from "./errors.ts";
 
 /** A key of `localStorage`. It chooses the first screen before the store is open. */
 export const LOGGED_IN = "loggedIn";
@@ -28,6 +28,8 @@ export const phase = signal<"opening" | "loggedOut" | "loggedIn">(localStorage[L
 export const connection = signal<ConnectionState>({ status: "connecting" });
 /** An error that makes the whole page unusable. */
 export const failure = signal<unknown>();
+/** True while the worker or the wasm cannot be downloaded. */
+export const isStalled = signal(false);
 export const isVisible = signal(!document.hidden);
 /** The account that was logged out in this browser, and what only its store has. */
 export const kept = signal<{ handle: string; loss: Loss }>();
@@ -58,13 +60,23 @@ export function resumeSession(): Promise<void> {
 
 async function resume(): Promise<void> {
   try {
-    const opened = await Client.open(OPTIONS);
+    const opened = await Client.open(OPTIONS).finally(() => (isStalled.value = false));
     if (await opened.isLoggedIn()) return begin(opened);
     kept.value = { handle: opened.handle, loss: await opened.prepareLogOut() };
     await opened.close();
     if (phase.value === "opening") phase.value = "loggedOut";
   } catch (error) {
-    if ((error as RoveError).kind !== "loggedOut") failure.value = error;
+    const { kind } = error as RoveError;
+    if (kind === "offline") {
+      isStalled.value = true;
+      await new Promise((done) => setTimeout(done, RETRY_MS));
+      // The browser's cache may have kept the page of a portal.
+      await fetch(ASSETS["worker.js"], { cache: "reload" })
+        .then((it) => it.blob())
+        .catch(ignore);
+      return resume();
+    }
+    if (kind !== "loggedOut") failure.value = error;
     else if (phase.value !== "loggedIn") {
       forgetAccount();
       phase.value = "loggedOut";
