@@ -43,6 +43,9 @@ async def main(server: str, directory: str) -> None:
         await rove.Client.sign_up(server, "ame", PASSWORD, rove.Options(store=f"{directory}/file/directory.db"))
     with fails(E.LoggedOut):
         await rove.Client.open(options("nobody"))
+    with fails(E.InvalidInput, text="SOCKS"):
+        rove.set_proxy("socks5://127.0.0.1", no_proxy="*")
+    rove.set_proxy(None)
     with fails(E.Offline, text="use its whole address"):
         await rove.Client.log_in(server.split("?")[0], "ame", PASSWORD, options("pin"))
     with fails(E.Offline, text="does not match the pin", cause=rove.OutageCause.CERTIFICATE):

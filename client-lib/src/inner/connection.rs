@@ -12,7 +12,7 @@ use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
 
 use super::Inner;
-use crate::net::{Dialled, Early, EarlyData};
+use crate::net::{Dialled, Early, EarlyData, Step};
 use crate::{Error, Outage};
 
 /// Limit of streams that wait to be opened: more than a session has.
@@ -120,11 +120,16 @@ async fn dial(
     carrier: Carrier,
     resume: bool,
 ) -> Result<Dialled, Error> {
-    let reached = || inner.handle(Event::Reached { connection: id });
+    let report = |step| {
+        inner.handle(match step {
+            Step::Reached => Event::Reached { connection: id },
+            Step::Failed(outage) => Event::Outage { connection: id, outage },
+        });
+    };
     match carrier {
-        Carrier::Quic => Box::pin(inner.network.connect(&inner.server, node, resume, &reached)).await,
+        Carrier::Quic => Box::pin(inner.network.connect(&inner.server, node, resume, &report)).await,
         Carrier::WebSocket => {
-            let (connection, driver) = Box::pin(inner.network.websocket(&inner.server, node, &reached)).await?;
+            let (connection, driver) = Box::pin(inner.network.websocket(&inner.server, node, &report)).await?;
             inner.spawn(driver);
             Ok(Dialled { connection, early: None })
         }

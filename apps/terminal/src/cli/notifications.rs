@@ -28,13 +28,20 @@ pub async fn run(at: Option<&Path>, args: NotificationsArgs) -> Result<(), Failu
 
 async fn print(notifications: &mut Notifications, json: bool) -> Result<(), Failure> {
     let zone = TimeZone::system();
-    let mut interrupted = false;
+    // Each cause is printed once in an interruption, although the nodes take turns.
+    let mut causes = Vec::new();
     loop {
         let notification = notifications.next().await?;
-        let before = std::mem::replace(&mut interrupted, matches!(notification, Notice::Interrupted { .. }));
+        if let Notice::Interrupted { error } = &notification {
+            let cause = error.outage().map(|outage| (outage.cause, outage.status()));
+            if causes.contains(&cause) {
+                continue;
+            }
+            causes.push(cause);
+        } else {
+            causes.clear();
+        }
         match notification {
-            // Report only the first of several failed attempts.
-            Notice::Interrupted { .. } if before => {}
             Notice::Conversation(notice) if json => print_json(&to_json(&notice))?,
             Notice::Conversation(notice) => print_line(&to_text(&notice, &zone))?,
             Notice::Synced { id } if json => print_json(&json!({ "type": "synced", "id": id }))?,

@@ -556,6 +556,7 @@ impl App {
         if self.typing.is_some_and(|(_, key)| key.elapsed() > TYPING_IDLE) {
             self.stop_typing();
         }
+        self.state.upload_outage = self.client.upload_outage();
         if let Connection::Connected { rtt_ms, .. } = &mut self.state.connection {
             let rtt = self.client.stats().rtt;
             if !rtt.is_zero() {

@@ -401,6 +401,8 @@ pub struct State {
     pub handle: String,
     pub me: AccountId,
     pub connection: Connection,
+    /// Why files are not sent, although there may be a session.
+    pub upload_outage: Option<rove_client::Outage>,
     /// The list of conversations, in the order of the client.
     pub rows: Vec<Row>,
     /// True while the list has the archived conversations.
@@ -473,6 +475,7 @@ impl State {
             handle: handle.into(),
             me,
             connection: Connection::Connecting,
+            upload_outage: None,
             rows: Vec::new(),
             selected: 0,
             focus: Focus::List,

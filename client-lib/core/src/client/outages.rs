@@ -20,9 +20,18 @@ struct Route {
     carrier: Carrier,
     /// The last two attempts, because a second one may begin beside a slow one.
     attempts: [ConnectionId; 2],
-    /// Whether the shell has explained the failure that the link traces next.
-    is_explained: bool,
+    /// The clearest report about the running attempt, which may try several addresses and a proxy.
+    reported: Option<Outage>,
     outage: Option<Outage>,
+}
+
+impl Route {
+    fn explain(&mut self, io: &mut Io, outage: Outage) {
+        if self.outage.as_ref() != Some(&outage) {
+            io.trace(TraceEvent::Outage { node: self.node.clone(), carrier: self.carrier, outage: outage.clone() });
+            self.outage = Some(outage);
+        }
+    }
 }
 
 #[derive(Debug, Default)]
@@ -41,10 +50,17 @@ impl Outages {
     /// Takes the shell's reason for the failure of an attempt.
     pub(super) fn reported(&mut self, io: &mut Io, id: ConnectionId, outage: Outage) {
         let Some(route) = self.routes.iter_mut().find(|route| route.attempts.contains(&id)) else { return };
-        if route.outage.as_ref() != Some(&outage) {
-            io.trace(TraceEvent::Outage { node: route.node.clone(), carrier: route.carrier, outage: outage.clone() });
+        let is_clearer = |than: Option<&Outage>| than.is_none_or(|known| outage.clarity() > known.clarity());
+        if !is_clearer(route.reported.as_ref()) {
+            return;
         }
-        (route.is_explained, route.outage) = (true, Some(outage));
+        // A dead address is usual beside one that works, so it counts only when the attempt fails.
+        let is_dead =
+            matches!(outage.cause, OutageCause::NoAnswer | OutageCause::NameNotResolved | OutageCause::PortClosed);
+        if !is_dead && is_clearer(route.outage.as_ref()) {
+            route.explain(io, outage.clone());
+        }
+        route.reported = Some(outage);
         self.update(io);
     }
 
@@ -53,7 +69,7 @@ impl Outages {
         match action {
             Action::Connect { connection, node, carrier, .. } => self.began(*connection, node, *carrier),
             Action::Note(Note::Traced(TraceEvent::Failed { node, carrier, code, .. })) => {
-                self.failed(node, *carrier, *code);
+                self.failed(io, node, *carrier, *code);
                 self.update(io);
             }
             Action::Note(Note::Traced(TraceEvent::NetworkChanged)) => {
@@ -75,27 +91,20 @@ impl Outages {
 
     fn began(&mut self, id: ConnectionId, node: &str, carrier: Carrier) {
         if let Some(route) = self.route(node, carrier) {
-            (route.attempts, route.is_explained) = ([id, route.attempts[0]], false);
+            (route.attempts, route.reported) = ([id, route.attempts[0]], None);
             return;
         }
         if self.routes.len() == MAX_ROUTES {
             self.routes.remove(0);
         }
-        self.routes.push(Route {
-            node: node.to_owned(),
-            carrier,
-            attempts: [id; 2],
-            is_explained: false,
-            outage: None,
-        });
+        self.routes.push(Route { node: node.to_owned(), carrier, attempts: [id; 2], reported: None, outage: None });
     }
 
-    fn failed(&mut self, node: &str, carrier: Carrier, code: ErrorCode) {
+    fn failed(&mut self, io: &mut Io, node: &str, carrier: Carrier, code: ErrorCode) {
         let Some(route) = self.route(node, carrier) else { return };
-        if std::mem::take(&mut route.is_explained) {
-            return;
-        }
-        if matches!(code, ErrorCode::Timeout | ErrorCode::Unavailable) {
+        if let Some(outage) = route.reported.take() {
+            route.explain(io, outage);
+        } else if matches!(code, ErrorCode::Timeout | ErrorCode::Unavailable) {
             route.outage = Some(Outage::no_answer(node, ""));
         } else {
             // The server itself has given this code, so the path works.
@@ -116,14 +125,14 @@ impl Outages {
 
     fn forget(&mut self) {
         for route in &mut self.routes {
-            route.outage = None;
+            (route.reported, route.outage) = (None, None);
         }
     }
 
     /// Silence begins an outage only when the client waits: until then, another route may work.
     fn clearest(&self, is_waiting: bool) -> Option<Outage> {
         let all = self.routes.iter().rev().filter_map(|route| route.outage.as_ref());
-        let clearest = all.max_by_key(|outage| outage.weight())?;
+        let clearest = all.max_by_key(|outage| outage.clarity())?;
         (is_waiting || self.current.is_some() || clearest.cause != OutageCause::NoAnswer).then(|| clearest.clone())
     }
 

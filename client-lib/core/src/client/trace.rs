@@ -102,14 +102,14 @@ pub enum TraceEvent {
     Reachable {
         node: String,
     },
-    /// No node takes a file now, for example because the disks are almost full. Texts go on.
+    /// An upload waits, because of an outage or because no node takes the file now. Texts go on.
     #[non_exhaustive]
     UploadPostponed {
-        /// In the words of the server.
+        /// In the words of the server, or the text of the outage.
         reason: String,
         wait_ms: u64,
     },
-    /// The cause of the [`Self::Failed`] that follows. It is left out while it stays the same.
+    /// The cause of a [`Self::Failed`] before or after it. It is left out while it stays the same.
     #[non_exhaustive]
     Outage {
         node: String,

@@ -164,6 +164,11 @@ impl Outage {
         Self::new(OutageCause::HttpStatus, &[request, " has ", STATUS, &status.to_string(), ": ", meaning], "")
     }
 
+    /// Orders outages by their weight, and then by their details.
+    pub(crate) fn clarity(&self) -> (u8, bool) {
+        (self.weight(), self.text.ends_with(')'))
+    }
+
     /// Returns the HTTP status that was seen, if there was one.
     pub fn status(&self) -> Option<u16> {
         if !matches!(self.cause, OutageCause::HttpStatus | OutageCause::ForeignAnswer | OutageCause::ProxyRefused) {
@@ -177,7 +182,7 @@ impl Outage {
     pub fn may_need_network_log_in(&self) -> bool {
         match self.cause {
             OutageCause::Certificate | OutageCause::NoTls | OutageCause::ForeignAnswer => true,
-            OutageCause::HttpStatus => matches!(self.status(), Some(200..400 | 401 | 403 | 407 | 511)),
+            OutageCause::HttpStatus => matches!(self.status(), Some(200..=399 | 401 | 403 | 407 | 511)),
             _ => false,
         }
     }

@@ -22,6 +22,10 @@ fn step(shell: &mut Shell, outage: &Outage) {
     wake(shell);
     for (connection, .., carrier) in std::mem::take(&mut shell.connections) {
         if carrier == Carrier::WebSocket {
+            // The name has a dead address too.
+            let before = shell.client.outage().cloned();
+            shell.handle(Event::Outage { connection, outage: Outage::port_closed("a") });
+            assert_eq!(shell.client.outage(), before.as_ref());
             shell.handle(Event::Outage { connection, outage: outage.clone() });
             shell.handle(Event::ConnectionLost { connection, code: ErrorCode::Unavailable, by_peer: false });
         }
