@@ -11,8 +11,11 @@ use crate::net::{Http, Network};
 use crate::system::random;
 use crate::{Error, ServerAddress};
 
-/// Time-out for one call. Hashing a password is slow on purpose, and slower on a loaded server.
-const TIMEOUT: Duration = Duration::from_secs(30);
+/// Time-out for the start of an answer. Hashing a password is slow on purpose, and slower on a
+/// loaded server.
+const ANSWER_MS: u64 = 30_000;
+/// The further time for each byte of a request: half of a link with 16 kbit/s.
+const BYTE_MS: u64 = 1;
 
 /// Makes a call without a client. Repeats it with a backoff while the failure is temporary.
 pub(crate) async fn call(network: &Network, server: &ServerAddress, request: &HttpRequest) -> Result<Bytes, Error> {
@@ -35,18 +38,19 @@ pub(crate) async fn once(
     request: &HttpRequest,
     first: Carrier,
 ) -> Result<Bytes, HttpFailure> {
-    let mut was_reached = false;
-    // Boxed, so that the caller's future is not as large as an HTTP/3 connection.
-    let once = Box::pin(async {
-        let http = network.connect_http(server, first).await?;
-        was_reached = true;
-        exchange(http, request).await
-    });
-    let result = tokio::time::timeout(TIMEOUT, once).await.unwrap_or(Err(Error::Timeout("a request to the HTTP API")));
-    result.map_err(|error| HttpFailure { error, was_reached })
+    let mut may_detour = true;
+    loop {
+        let connected = network.connect_http(server, &server.nodes(), first).await;
+        let mut http = connected.map_err(|error| HttpFailure { error, was_reached: false })?;
+        // Boxed, so that the caller's future is not as large as an HTTP/3 request.
+        let answer = Box::pin(exchange(&mut http, request)).await;
+        if !(http.has_detour && std::mem::take(&mut may_detour)) {
+            return answer.map_err(|error| HttpFailure { error, was_reached: true });
+        }
+    }
 }
 
-async fn exchange(mut http: Http, call: &HttpRequest) -> Result<Bytes, Error> {
+async fn exchange(http: &mut Http, call: &HttpRequest) -> Result<Bytes, Error> {
     let mut request = Request::builder().method(call.method).header(header::CONTENT_TYPE, call.content_type());
     if call.method == "POST" {
         request = request.header("idempotency-key", &call.key);
@@ -54,6 +58,8 @@ async fn exchange(mut http: Http, call: &HttpRequest) -> Result<Bytes, Error> {
     if let Some(bearer) = &call.bearer {
         request = request.header(header::AUTHORIZATION, format!("Bearer {bearer}"));
     }
-    let mut body = http.ask(request, &call.path, call.body.clone().unwrap_or_default()).await?;
-    http.read_all(&mut body).await
+    let body = call.body.clone().unwrap_or_default();
+    let limit = Duration::from_millis(ANSWER_MS + BYTE_MS * body.len() as u64);
+    let answer = tokio::time::timeout(limit, http.send(request, &call.path, body.into())).await;
+    http.json(answer.map_err(|_| http.silence("a request to the HTTP API"))??).await
 }

@@ -1,44 +1,55 @@
 //! Sockets, name resolution, and connecting to a server.
 //!
-//! A name may have several addresses. The client tries them in parallel, each with a head start
-//! over the next one, and keeps the first connection.
+//! A server may have several nodes, and a name several addresses. They [`race`], and the client
+//! keeps the first connection.
 //!
 //! Early data (0-RTT, D5) is sent only to the address that answered last. It contains the session's
 //! first messages, and a race would send them several times. The server may reject it; the session
 //! then starts again on the same connection.
 
+mod causes;
+mod certificate;
 mod http;
 mod knock;
 mod lines;
 mod name;
 mod payload;
+mod race;
 mod routes;
 mod tcp;
+mod tunnel;
 
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use futures::stream::{FuturesUnordered, StreamExt};
+use futures::FutureExt as _;
 use parking_lot::Mutex;
-use quinn::{ConnectError, Connecting, EndpointConfig, TokioRuntime, TransportErrorCode, ZeroRttAccepted};
-use rove_protocol::registry::{self, ErrorCode};
-use rove_protocol::transport::TransportError;
+use quinn::{ConnectError, Connecting, EndpointConfig, TokioRuntime, TransportConfig, ZeroRttAccepted};
+use rove_client_core::error::Outage;
+use rove_protocol::registry;
 use socket2::{Domain, Protocol, Type};
-use tokio_rustls::rustls::AlertDescription;
+use tokio::time::{Instant, timeout};
 
-pub(crate) use self::http::{Body, Http};
+use self::causes::quic_error;
+use self::certificate::Verifier;
+pub(crate) use self::http::{Body, Http, has_type};
 use self::lines::Lines;
+pub(crate) use self::lines::{LINES, Line};
 pub(crate) use self::name::network_name;
 pub(crate) use self::payload::Payload;
+pub(crate) use self::race::Step;
+use self::race::{HANDSHAKE_MS, Pace, REACH_MS, Race, Report};
 use self::routes::Routes;
-pub(crate) use self::tcp::Tcp;
+use self::tcp::Tcp;
+use crate::proxy::proxy_for;
 use crate::socket::Socket;
 use crate::{Error, ServerAddress, SharedEndpoint, Trust};
 
-/// Head start of an address over the next one, as RFC 8305 recommends.
-const STAGGER: Duration = Duration::from_millis(250);
+/// The wait for the answer to a knock, after which a handshake begins anyway: a balancer may drop
+/// knocks. It covers a round trip of 3 s behind the packets of a handshake with a dead node.
+const KNOCK_WAIT: Duration = Duration::from_secs(8);
 /// The longest pause between two checks whether a handshake is confirmed: a short round trip.
 const CONFIRMED_POLL: Duration = Duration::from_millis(32);
 const H3: &[u8] = b"h3";
@@ -50,10 +61,12 @@ pub(crate) struct Network {
     /// One configuration for the client's lifetime, because it remembers TLS sessions.
     rove: quinn::ClientConfig,
     h3: quinn::ClientConfig,
+    transport: fn() -> TransportConfig,
     /// The address of the last complete handshake for `rove/1`.
     answered: Mutex<Option<SocketAddr>>,
     early: Counts,
-    pub(crate) tcp: Tcp,
+    tcp: Tcp,
+    pub(crate) pace: Pace,
     pub(crate) lines: Lines,
     pub(crate) routes: Routes,
 }
@@ -128,42 +141,36 @@ pub(crate) fn endpoint() -> Result<quinn::Endpoint, Error> {
         .map_err(|error| socket_error(&error))
 }
 
-fn config(trust: &Trust, alpn: &[u8]) -> Result<quinn::ClientConfig, Error> {
-    rove_quic::client_tls(trust, alpn).map_err(|error| Error::Tls(error.to_string()))
-}
-
 impl Network {
     pub(crate) fn new(trust: &Trust, shared: Option<&SharedEndpoint>) -> Result<Self, Error> {
-        let endpoint = match shared {
-            Some(shared) => shared.0.clone(),
-            None => endpoint()?,
-        };
-        let (rove, h3) = (config(trust, registry::ALPN)?, config(trust, H3)?);
-        Ok(Self {
-            endpoint: Mutex::new(Some(endpoint)),
-            shared: shared.is_some(),
-            rove,
-            h3,
-            answered: Mutex::default(),
-            early: Counts::default(),
-            tcp: Tcp::new(),
-            lines: Lines::new(),
-            routes: Routes::new(),
-        })
+        Self::with(trust, shared, rove_quic::client_transport)
     }
 
     /// Returns a network with small buffers, for one HTTP/3 call in a process with little memory.
     pub(crate) fn small(trust: &Trust) -> Result<Self, Error> {
-        let h3 = rove_quic::client_tls_with(trust, H3, rove_quic::call_transport())
-            .map_err(|error| Error::Tls(error.to_string()))?;
+        Self::with(trust, None, rove_quic::call_transport)
+    }
+
+    fn with(trust: &Trust, shared: Option<&SharedEndpoint>, transport: fn() -> TransportConfig) -> Result<Self, Error> {
+        let endpoint = match shared {
+            Some(shared) => shared.0.clone(),
+            None => endpoint()?,
+        };
+        let verifier = Verifier::new(trust)?;
+        let config = |alpn: &[u8]| {
+            rove_quic::tls::quic_config(verifier.config(alpn)?, transport())
+                .map_err(|error| Error::Tls(error.to_string()))
+        };
         Ok(Self {
-            endpoint: Mutex::new(Some(endpoint()?)),
-            shared: false,
-            rove: h3.clone(),
-            h3,
+            endpoint: Mutex::new(Some(endpoint)),
+            shared: shared.is_some(),
+            rove: config(registry::ALPN)?,
+            h3: config(H3)?,
+            transport,
             answered: Mutex::default(),
             early: Counts::default(),
-            tcp: Tcp::new(),
+            tcp: Tcp::new(&verifier)?,
+            pace: Pace::default(),
             lines: Lines::new(),
             routes: Routes::new(),
         })
@@ -173,6 +180,7 @@ impl Network {
     /// because it then stays.
     pub(crate) fn rebind(&self, socket: Option<UdpSocket>) -> Result<bool, Error> {
         self.lines.drop_all();
+        self.pace.measured(Duration::ZERO);
         if self.shared {
             return match socket {
                 None => Ok(false),
@@ -194,7 +202,7 @@ impl Network {
     /// Closes the socket when all connections are drained, or after `patience`.
     pub(crate) async fn pause(&self, patience: Duration) {
         self.lines.drop_all();
-        _ = tokio::time::timeout(patience, self.wait_idle()).await;
+        _ = timeout(patience, self.wait_idle()).await;
         if !self.shared {
             *self.endpoint.lock() = None;
         }
@@ -208,7 +216,9 @@ impl Network {
         }
         *current = Some(endpoint()?);
         // The new socket is on the new network already.
-        self.routes.have_changed();
+        if self.routes.have_changed() {
+            self.pace.measured(Duration::ZERO);
+        }
         Ok(true)
     }
 
@@ -217,7 +227,7 @@ impl Network {
     }
 
     /// Returns the addresses of the node `at` (`host:port`) for a session, and remembers them.
-    pub(crate) async fn resolve_node(&self, at: &str) -> Result<Vec<SocketAddr>, Error> {
+    async fn resolve_node(&self, at: &str) -> Result<Vec<SocketAddr>, Error> {
         resolve(at).await.inspect(|addresses| self.routes.resolved(at, addresses))
     }
 
@@ -227,12 +237,22 @@ impl Network {
     /// With `resume`, the connection may start with early data. That requires that the address
     /// answered last time and that the server's TLS session is known. Without it, the
     /// connection is returned only when its path has worked after the handshake.
-    pub(crate) async fn connect(&self, server: &ServerAddress, at: &str, resume: bool) -> Result<Dialled, Error> {
-        let mut addresses = self.resolve_node(at).await?;
+    pub(crate) async fn connect(
+        &self,
+        server: &ServerAddress,
+        at: &str,
+        resume: bool,
+        report: Report<'_>,
+    ) -> Result<Dialled, Error> {
+        // A proxy resolves the name itself, so the app must not hear of an outage yet.
+        let unresolved = |error| if proxy_for(at).is_some() { Outage::no_answer(at, "").into() } else { error };
+        let mut addresses = self.resolve_node(at).await.map_err(unresolved)?;
         let answered = (*self.answered.lock()).and_then(|last| addresses.iter().position(|address| *address == last));
         let mut begun = None;
-        if let Some(index) = answered.filter(|_| resume) {
+        if let Some(index) = answered {
             addresses.swap(0, index);
+        }
+        if resume && answered.is_some() {
             match self.dial(server, addresses[0], &self.rove)?.into_0rtt() {
                 Ok((connection, accepted)) => {
                     let has_other_addresses = addresses.len() > 1;
@@ -242,10 +262,9 @@ impl Network {
                 Err(connecting) => begun = Some(connecting),
             }
         }
-        let (connection, address) = self.race(server, addresses, begun, &self.rove).await?;
-        if !resume {
-            confirmed(&connection, server).await?;
-        }
+        let race = Race::new(&self.pace, Some(report));
+        let quic = Quic { network: self, server, at, config: &self.rove, race: &race, confirms: !resume };
+        let (connection, address) = quic.connect(addresses, begun).await?;
         *self.answered.lock() = Some(address);
         Ok(Dialled { connection: connection.into(), early: None })
     }
@@ -289,114 +308,87 @@ impl Network {
         }
         connecting.map_err(|error| Error::Address(error.to_string()))
     }
-
-    /// Returns the first connection whose handshake is complete, and its address. `begun` is an
-    /// attempt at the first address that is already in progress.
-    async fn race(
-        &self,
-        server: &ServerAddress,
-        addresses: Vec<SocketAddr>,
-        mut begun: Option<Connecting>,
-        config: &quinn::ClientConfig,
-    ) -> Result<(quinn::Connection, SocketAddr), Error> {
-        first_of(addresses, |address| {
-            let begun = begun.take();
-            async move {
-                let connecting = begun.map_or_else(|| self.dial(server, address, config), Ok)?;
-                connecting.await.map_err(|error| connection_error(error, server))
-            }
-        })
-        .await
-    }
 }
 
-/// Connects to all addresses, each with a head start over the next one. Returns the first
-/// connection, and its address.
-async fn first_of<T, F: Future<Output = Result<T, Error>>>(
-    addresses: Vec<SocketAddr>,
-    mut connect: impl FnMut(SocketAddr) -> F,
-) -> Result<(T, SocketAddr), Error> {
-    let mut attempts = FuturesUnordered::new();
-    for (index, address) in (0..).zip(addresses) {
-        let attempt = connect(address);
-        attempts.push(async move {
-            tokio::time::sleep(STAGGER * index).await;
-            attempt.await.map(|connection| (connection, address))
-        });
+/// The QUIC handshakes with one node.
+struct Quic<'a> {
+    network: &'a Network,
+    server: &'a ServerAddress,
+    at: &'a str,
+    config: &'a quinn::ClientConfig,
+    race: &'a Race<'a>,
+    /// Whether the path must also work after the handshake.
+    confirms: bool,
+}
+
+impl Quic<'_> {
+    /// Returns the first connection, and its address. `begun` is an attempt at the first address
+    /// that is already in progress.
+    async fn connect(
+        &self,
+        addresses: Vec<SocketAddr>,
+        mut begun: Option<Connecting>,
+    ) -> Result<(quinn::Connection, SocketAddr), Error> {
+        let attempts = addresses.into_iter().map(|address| self.attempt(address, begun.take()).boxed()).collect();
+        self.race.first_of(attempts).await
     }
-    let mut last = lost("the name has no address");
-    while let Some(result) = attempts.next().await {
-        match result {
-            Ok(connected) => return Ok(connected),
-            Err(error) => last = error,
+
+    /// Both ends repeat their first packets several times before a slow link answers, which costs
+    /// about 10 kB in each direction. So the later attempts of a race begin with a knock.
+    async fn attempt(
+        &self,
+        address: SocketAddr,
+        begun: Option<Connecting>,
+    ) -> Result<(quinn::Connection, SocketAddr), Error> {
+        let Self { network, server, at, config, race, confirms } = *self;
+        let (began, mut turn, mut reach_ms) = (Instant::now(), None, REACH_MS);
+        if !race.is_first_quic() {
+            match timeout(KNOCK_WAIT, knock::twice(address)).await {
+                Ok(Ok(())) => {
+                    race.report(Step::Reached);
+                    turn = Some(race.turn(began.elapsed()).await);
+                }
+                // The handshake may still pass: a socket of the app may have another route.
+                Ok(Err(_)) => {}
+                Err(_) => reach_ms -= 1_000 * KNOCK_WAIT.as_secs(),
+            }
         }
+        let failed = |error| {
+            let error = quic_error(at, error);
+            race.failed(&error);
+            error
+        };
+        let mut connecting = begun.map_or_else(|| network.dial(server, address, config), Ok)?;
+        race.within(reach_ms, at, async { connecting.handshake_data().await.map(drop).map_err(failed) }.boxed())
+            .await?;
+        race.report(Step::Reached);
+        let _turn = turn.unwrap_or_else(|| race.seize_turn(began.elapsed()));
+        let complete = async {
+            let connection = connecting.await.map_err(failed)?;
+            if confirms {
+                confirmed(&connection).await.map_err(failed)?;
+            }
+            race.pace.measured(connection.rtt());
+            Ok((connection, address))
+        };
+        race.within(HANDSHAKE_MS, at, complete.boxed()).await
     }
-    Err(last)
 }
 
 /// Waits for the server's first packet after the handshake, which takes one round trip. Some
 /// networks let a handshake pass and drop the rest. quinn has no signal for this, only a counter.
-async fn confirmed(connection: &quinn::Connection, server: &ServerAddress) -> Result<(), Error> {
+async fn confirmed(connection: &quinn::Connection) -> Result<(), quinn::ConnectionError> {
     let mut pause = Duration::from_millis(1);
     while connection.stats().frame_rx.handshake_done == 0 {
-        if let Ok(error) = tokio::time::timeout(pause, connection.closed()).await {
-            return Err(connection_error(error, server));
+        if let Ok(error) = timeout(pause, connection.closed()).await {
+            return Err(error);
         }
         pause = CONFIRMED_POLL.min(pause * 2);
     }
     Ok(())
 }
 
-fn lost(error: impl std::fmt::Display) -> Error {
-    Error::Transport(TransportError::Lost(error.to_string()))
-}
-
-/// Returns the error for a server that is full, or not ready.
-fn refusal() -> Error {
-    let reason = "it accepts no new connections at present; try again later".to_owned();
-    Error::Transport(TransportError::Closed { code: ErrorCode::Unavailable, reason })
-}
-
 async fn resolve(at: &str) -> Result<Vec<SocketAddr>, Error> {
     let found = tokio::net::lookup_host(at).await.map(Iterator::collect);
-    let failed = |error| format!("cannot resolve {at}; check the name and the network ({error})");
-    found.map_err(|error| lost(failed(error)))
-}
-
-/// Explains why the server's certificate is not trusted, and what the user can do.
-fn distrust(alert: AlertDescription, reason: String, trust: &Trust) -> String {
-    // Other alerts have a clear reason, such as an expired certificate.
-    match trust {
-        Trust::System if alert == AlertDescription::UnknownCA => {
-            "this system does not know the issuer of its certificate; if the server made its own \
-             certificate, use its whole address, which ends with ?pin=…"
-                .to_owned()
-        }
-        Trust::Pins(_) if alert == AlertDescription::AccessDenied => {
-            "its key does not match the pin in the address; copy the address that `rove-server` \
-             prints when it starts"
-                .to_owned()
-        }
-        _ => reason,
-    }
-}
-
-fn connection_error(error: quinn::ConnectionError, server: &ServerAddress) -> Error {
-    match error {
-        quinn::ConnectionError::ConnectionClosed(close)
-            if close.error_code == TransportErrorCode::CONNECTION_REFUSED =>
-        {
-            refusal()
-        }
-        // TLS alerts: the certificate is not trusted, or the server uses another protocol.
-        quinn::ConnectionError::TransportError(error) if (0x100..0x200).contains(&u64::from(error.code)) => {
-            let [.., alert] = u64::from(error.code).to_be_bytes();
-            Error::Tls(distrust(alert.into(), error.reason, &server.trust))
-        }
-        quinn::ConnectionError::ApplicationClosed(close) => Error::Transport(TransportError::Closed {
-            code: u32::try_from(close.error_code.into_inner()).map_or(ErrorCode::Internal, ErrorCode),
-            reason: String::from_utf8_lossy(&close.reason).into_owned(),
-        }),
-        error => lost(error),
-    }
+    found.map_err(|error| Outage::name_not_resolved(at, &error.to_string()).into())
 }

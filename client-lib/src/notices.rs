@@ -11,11 +11,14 @@ use rove_protocol::ids::{AccountId, ConversationId, Seq};
 use rove_protocol::registry::ErrorCode;
 use serde::Deserialize;
 
-use self::stream::Stream;
+use self::stream::{HEAD_MS, Stream};
 use crate::system::random;
 use crate::{Client, Error, Options};
 use rove_client_core::client::Command;
-use rove_client_core::types::AccountInfo;
+use rove_client_core::types::{AccountInfo, Carrier};
+
+/// The most nodes in one race. Each costs a knock, and more would fill a slow link.
+const RACING_NODES: usize = 3;
 
 /// An event of [`Notifications`].
 #[derive(Debug, Clone)]
@@ -185,11 +188,14 @@ impl Notifications {
             };
             let event = stream.next().await;
             match event {
-                Ok(Some(event)) => {
-                    if let Some(notification) = self.handle_event(event)? {
-                        return Ok(notification);
+                Ok(Some(event)) => match self.handle_event(event) {
+                    Ok(Some(notice)) => return Ok(notice),
+                    Ok(None) => {}
+                    Err(error) => {
+                        self.lost();
+                        return Ok(Notice::Interrupted { error });
                     }
-                }
+                },
                 Ok(None) | Err(_) => self.lost(),
             }
         }
@@ -264,10 +270,17 @@ impl Notifications {
         Ok(())
     }
 
-    async fn open_with(&self, access: &str) -> Result<(Stream, Vec<String>), Error> {
+    /// Other nodes race the chosen one, because a dead node and a slow link look the same at first.
+    async fn open_with(&mut self, access: &str) -> Result<(Stream, Vec<String>), Error> {
         let inner = &self.client.inner;
-        let http = inner.network.connect_http_at(&inner.server, &self.at).await?;
-        Stream::open(http, access, self.last_id.as_deref()).await
+        let others = self.nodes.elsewhere().into_iter().chain(self.nodes.home().map(str::to_owned));
+        let mut nodes = vec![self.at.clone()];
+        nodes.extend(others.filter(|node| *node != self.at).take(RACING_NODES - 1));
+        let http = inner.network.connect_http(&inner.server, &nodes, Carrier::Quic).await?;
+        if http.at != self.at {
+            self.nodes.failed(&std::mem::replace(&mut self.at, http.at.clone()));
+        }
+        Stream::open(http, access, self.last_id.as_deref(), inner.network.pace.allow(HEAD_MS)).await
     }
 
     /// Ends the stream and closes the store.

@@ -3,8 +3,10 @@
 //! The sender fetches the page. A server would fetch whatever strangers name, and readers would
 //! reveal their addresses to the site. The link may come from a stranger, too. So every request
 //! goes to a public address, which is checked after the name is resolved and then used as it is.
+//! A proxy gets that address too, so there is no preview if only the proxy can resolve the name.
 
 use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -16,7 +18,9 @@ use tokio::time::{Instant, timeout_at};
 use url::{Position, Url};
 
 use super::{Attachment, MediaDetails, blocking, picture};
-use crate::net::{Http, Payload, Tcp};
+use crate::address::authority;
+use crate::net::{Http, Payload};
+use crate::proxy::{Proxy, proxy_for};
 use crate::{Error, ServerAddress, Trust};
 
 /// The time for the page and its picture together. The user waits to see the preview.
@@ -37,12 +41,13 @@ const REDIRECTS: usize = 5;
 /// - [`Error::InvalidArgument`] for a link that is not allowed.
 /// - [`Error::NotFound`] if the page cannot be loaded in time, or has no title.
 pub async fn preview_page(url: &str) -> Result<Attachment, Error> {
-    Fetcher { trust: Trust::System, is_allowed: is_public, time: TIME }.preview(url).await
+    Fetcher { trust: Trust::System, is_allowed: is_public, proxy_for, time: TIME }.preview(url).await
 }
 
 struct Fetcher {
     trust: Trust,
     is_allowed: fn(IpAddr) -> bool,
+    proxy_for: fn(&str) -> Option<Arc<Proxy>>,
     time: Duration,
 }
 
@@ -126,8 +131,7 @@ impl Fetcher {
             return Err(not_allowed("it leads to an address that is not public"));
         }
         let site = ServerAddress { trust: self.trust.clone(), ..ServerAddress::pinned(host, port, Vec::new()) };
-        let (stream, _) = Box::pin(Tcp::new().connect(&site, addresses)).await.map_err(not_found)?;
-        Http::over_tcp(stream, &site).await.map_err(not_found)
+        Http::to_site(&site, addresses, (self.proxy_for)(&authority(host, port))).await.map_err(not_found)
     }
 }
 
@@ -182,7 +186,6 @@ impl Head {
 #[cfg(test)]
 mod tests {
     use std::net::Ipv4Addr;
-    use std::sync::Arc;
 
     use parking_lot::Mutex;
     use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
@@ -242,7 +245,8 @@ mod tests {
                     _ = stream.shutdown().await;
                 }
             });
-            let fetcher = Fetcher { trust, is_allowed: |address| address == Ipv4Addr::LOCALHOST, time: 12 * TIME };
+            let fetcher =
+                Fetcher { trust, is_allowed: |address| address == Ipv4Addr::LOCALHOST, proxy_for, time: 12 * TIME };
             Self { port, fetcher, requests, _task: task }
         }
 
@@ -272,6 +276,24 @@ mod tests {
             assert!(matches!(refused, Err(Error::InvalidArgument(_))), "{host}: {refused:?}");
         }
         assert_eq!(site.requests.lock().len(), 3);
+    }
+
+    #[tokio::test]
+    async fn a_proxy_is_asked_only_for_the_checked_address() {
+        static PROXY: Mutex<Option<Arc<Proxy>>> = Mutex::new(None);
+        let proxy = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.unwrap();
+        let silent = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.unwrap();
+        *PROXY.lock() = Some(Arc::new(proxy.local_addr().unwrap().to_string().parse().unwrap()));
+        let port = silent.local_addr().unwrap().port();
+        let (link, trust) = (format!("https://localhost:{port}"), Trust::Pins(vec![[0; 32]]));
+        let strict = Fetcher { trust, is_allowed: is_public, proxy_for: |_| PROXY.lock().clone(), time: 12 * TIME };
+        assert!(matches!(strict.preview(&link).await, Err(Error::InvalidArgument(_))));
+        let local = Fetcher { is_allowed: |address| address.is_loopback(), ..strict };
+        let asked = async { BufReader::new(proxy.accept().await.unwrap().0).lines().next_line().await.unwrap() };
+        tokio::select! {
+            line = asked => assert_eq!(line, Some(format!("CONNECT 127.0.0.1:{port} HTTP/1.1"))),
+            ended = local.preview(&link) => panic!("the proxy was not asked: {ended:?}"),
+        }
     }
 
     #[tokio::test]

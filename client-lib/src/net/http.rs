@@ -2,7 +2,7 @@
 //!
 //! The two kinds race only until one is connected. So a request is sent once, on the winner.
 
-use std::net::SocketAddr;
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::{Buf as _, Bytes};
@@ -13,31 +13,29 @@ use http_body_util::BodyExt as _;
 use hyper::client::conn::http1;
 use hyper_util::rt::TokioIo;
 use parking_lot::Mutex;
-use rove_client_core::carriers::HEAD_START_MS;
-use rove_client_core::http::{invalid_answer, refused};
+use rove_client_core::error::Outage;
+use rove_client_core::http::{answer, refused};
 use rove_client_core::types::Carrier;
-use rove_protocol::registry::ErrorCode;
-use rove_protocol::transport::TransportError;
-use tokio::net::TcpStream;
-use tokio_rustls::client::TlsStream;
+use tokio::time::{Instant, timeout};
 
-use super::{Network, Payload, confirmed, lost, resolve};
+use super::causes::{is_refusal, lost, timed_out};
+use super::race::{Attempt, HEAD_START, REACH_MS, Race};
+use super::tcp::{Opened, Target, Tcp, Way};
+use super::tunnel::MAX_HEADER;
+use super::{Network, Payload, Quic, resolve};
 use crate::address::authority;
 use crate::{Error, ServerAddress};
 
-/// Time-out for a connection to any node: several retransmissions on a bad mobile network.
-pub(super) const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
-/// Time-out for one of several nodes. It leaves time for an answer to the first packet and to its
-/// first retransmission, 1 s later.
-const NEXT_NODE_AFTER: Duration = Duration::from_secs(3);
+/// The round trip from which a handshake begins with the measured value. On a faster link, early
+/// retransmissions cost little.
+const SLOW: Duration = Duration::from_secs(1);
+/// Time-out for the next bytes of an answer. A TLS record of 16 KiB takes 8 s at 16 kbit/s, and
+/// other connections share the link.
+const SILENCE: Duration = Duration::from_secs(30);
 /// Pause before the next attempt if the server refuses connections: a restart takes about a second.
 const REFUSED_PAUSE: Duration = Duration::from_millis(250);
-/// Limit for the header of an answer, far above what a server sends.
-const MAX_HEADER: usize = 16 * 1024;
 /// Limit for the size of an answer that is read at once: a list of a few hundred devices.
 const MAX_ANSWER: usize = 256 * 1024;
-/// The subject of the error after a time-out.
-const CONNECTING: &str = "connecting to the server";
 
 pub(crate) struct Http {
     requests: Requests,
@@ -46,6 +44,11 @@ pub(crate) struct Http {
     driver: Mutex<Fuse<BoxFuture<'static, ()>>>,
     /// The server's name and port, whichever node receives the requests.
     authority: String,
+    /// The node, as `host:port`.
+    pub(crate) at: String,
+    way: Option<Way>,
+    /// Whether a web page has answered, and the next connection prefers another way to the server.
+    pub(crate) has_detour: bool,
 }
 
 enum Requests {
@@ -70,93 +73,59 @@ impl Drop for Closing {
 }
 
 impl Network {
-    /// Connects to the first node that answers. Each node has a head start over the next one, and
-    /// the transport of `first` over the other one.
-    pub(crate) async fn connect_http(&self, server: &ServerAddress, first: Carrier) -> Result<Http, Error> {
-        let connect = async |addresses: Vec<SocketAddr>| loop {
-            match self.connect_h3(server, addresses.clone()).await {
+    /// Connects to the first of `nodes` that answers. Each node has a head start over the next one,
+    /// and the transport of `first` over the other one.
+    pub(crate) async fn connect_http(
+        &self,
+        server: &ServerAddress,
+        nodes: &[String],
+        first: Carrier,
+    ) -> Result<Http, Error> {
+        let race = Race::new(&self.pace, None);
+        let quic = nodes.iter().map(|at| self.connect_h3(server, at, &race).boxed()).collect();
+        let tcp = nodes.iter().map(|at| Http::over_tcp(&self.tcp, server, Target::new(at), &race)).collect();
+        let mut carriers = vec![race.first_of(quic).boxed(), race.first_of(tcp).boxed()];
+        if first == Carrier::WebSocket {
+            carriers.reverse();
+        }
+        race.staggered(HEAD_START, carriers).await.inspect_err(|error| race.lose(error))
+    }
+
+    async fn connect_h3(&self, server: &ServerAddress, at: &str, race: &Race<'_>) -> Result<Http, Error> {
+        let addresses = race.within(REACH_MS, at, resolve(at).boxed()).await?;
+        let (mut config, began) = (self.h3.clone(), Instant::now());
+        if self.pace.round_trip() >= SLOW {
+            let mut transport = (self.transport)();
+            // The first retransmission follows after three times this value.
+            transport.initial_rtt(self.pace.round_trip() / 2);
+            config.transport_config(Arc::new(transport));
+        }
+        let quic = Quic { network: self, server, at, config: &config, race, confirms: true };
+        let closing = loop {
+            match quic.connect(addresses.clone(), None).await {
                 // The server is stopping or full. It may accept connections again before the
                 // time-out.
-                Err(Error::Transport(TransportError::Closed { code: ErrorCode::Unavailable, .. })) => {
-                    tokio::time::sleep(REFUSED_PAUSE).await;
-                }
-                result => return result,
+                Err(error) if is_refusal(&error) => {}
+                connected => break Closing(connected?.0),
             }
+            if began.elapsed() >= Duration::from_millis(REACH_MS) {
+                return Err(timed_out(&Outage::no_answer(at, "it accepts no new connections at present")));
+            }
+            tokio::time::sleep(REFUSED_PAUSE).await;
         };
-        let addresses = within(CONNECT_TIMEOUT, resolve_all(server)).await?;
-        let quic = within(CONNECT_TIMEOUT, connect(addresses.clone()));
-        race(quic, within(CONNECT_TIMEOUT, self.connect_http1(server, addresses)), first).await
-    }
-
-    /// Connects to the node `at` (`host:port`). Its certificate must be valid for the server's
-    /// name.
-    pub(crate) async fn connect_http_at(&self, server: &ServerAddress, at: &str) -> Result<Http, Error> {
-        let addresses = within(NEXT_NODE_AFTER, resolve(at)).await?;
-        let quic = within(NEXT_NODE_AFTER, self.connect_h3(server, addresses.clone()));
-        race(quic, within(NEXT_NODE_AFTER, self.connect_http1(server, addresses)), Carrier::Quic).await
-    }
-
-    async fn connect_h3(&self, server: &ServerAddress, addresses: Vec<SocketAddr>) -> Result<Http, Error> {
-        let closing = Closing(self.race(server, addresses, None, &self.h3).await?.0);
-        confirmed(&closing.0, server).await?;
         let quic = h3_quinn::Connection::new(closing.0.clone());
         let mut builder = h3::client::builder();
-        let (mut driver, requests) =
-            builder.max_field_section_size(MAX_HEADER as u64).build(quic).await.map_err(lost)?;
+        let build = async { builder.max_field_section_size(MAX_HEADER as u64).build(quic).await.map_err(lost) };
+        let (mut driver, requests) = race.within(REACH_MS, at, build.boxed()).await?;
         let driver = async move { _ = std::future::poll_fn(|context| driver.poll_close(context)).await };
-        Ok(Http::new(Requests::Quic { requests, _closing: closing }, driver.boxed(), server))
-    }
-
-    async fn connect_http1(&self, server: &ServerAddress, addresses: Vec<SocketAddr>) -> Result<Http, Error> {
-        Http::over_tcp(self.tcp.connect(server, addresses).await?.0, server).await
+        Ok(Http::new(Requests::Quic { requests, _closing: closing }, driver.boxed(), server, at))
     }
 }
 
-async fn resolve_all(server: &ServerAddress) -> Result<Vec<SocketAddr>, Error> {
-    let (mut addresses, mut failed) = (Vec::new(), None);
-    for node in server.nodes() {
-        match resolve(&node).await {
-            Ok(found) => addresses.extend(found),
-            Err(error) => failed = Some(error),
-        }
-    }
-    failed.filter(|_| addresses.is_empty()).map_or(Ok(addresses), Err)
-}
-
-/// Limits the time of `work`, from its first poll on. Boxed, because handshakes are large futures.
-pub(super) fn within<'a, T>(
-    limit: Duration,
-    work: impl Future<Output = Result<T, Error>> + Send + 'a,
-) -> BoxFuture<'a, Result<T, Error>> {
-    Box::pin(async move { tokio::time::timeout(limit, work).await.unwrap_or(Err(Error::Timeout(CONNECTING))) })
-}
-
-/// Returns the first connection. The second attempt begins after a head start, or when the first
-/// one fails.
-async fn race<'a, T>(
-    quic: BoxFuture<'a, Result<T, Error>>,
-    tcp: BoxFuture<'a, Result<T, Error>>,
-    first: Carrier,
-) -> Result<T, Error> {
-    let quic = quic.map(|result| (Carrier::Quic, result)).boxed();
-    let tcp = tcp.map(|result| (Carrier::WebSocket, result)).boxed();
-    let (mut first, second) = if first == Carrier::Quic { (quic, tcp) } else { (tcp, quic) };
-    let (ended, other) = match tokio::time::timeout(Duration::from_millis(HEAD_START_MS), &mut first).await {
-        Ok(ended) => (ended, second),
-        Err(_) => select(first, second).map(Either::into_inner).await,
-    };
-    match ended {
-        (_, Ok(connection)) => Ok(connection),
-        // TCP would show the same certificate. The reverse is not so: a portal may intercept TCP.
-        (Carrier::Quic, Err(error @ Error::Tls(_))) => Err(error),
-        // An untrusted certificate explains the most, and a closed TCP port the least.
-        (Carrier::Quic, Err(quic)) => other.await.1.map_err(|tcp| if is_tls(&tcp) { tcp } else { quic }),
-        (Carrier::WebSocket, Err(tcp)) => other.await.1.map_err(|quic| if is_tls(&tcp) { tcp } else { quic }),
-    }
-}
-
-fn is_tls(error: &Error) -> bool {
-    matches!(error, Error::Tls(_))
+/// Returns whether the body of an answer has this media type.
+pub(crate) fn has_type(answer: &Response<Body>, media_type: &str) -> bool {
+    let value = answer.headers().get(header::CONTENT_TYPE);
+    value.is_some_and(|value| value.as_bytes().to_ascii_lowercase().starts_with(media_type.as_bytes()))
 }
 
 /// Runs the driver until `work` is complete. `work` fails by itself if the connection ends.
@@ -168,26 +137,64 @@ async fn drive<T>(driver: &mut Fuse<BoxFuture<'static, ()>>, work: impl Future<O
 }
 
 impl Http {
-    fn new(requests: Requests, driver: BoxFuture<'static, ()>, server: &ServerAddress) -> Self {
-        Self { requests, driver: Mutex::new(driver.fuse()), authority: authority(&server.host, server.port) }
+    fn new(requests: Requests, driver: BoxFuture<'static, ()>, server: &ServerAddress, at: &str) -> Self {
+        let (driver, authority) = (Mutex::new(driver.fuse()), authority(&server.host, server.port));
+        Self { requests, driver, authority, at: at.to_owned(), way: None, has_detour: false }
     }
 
-    pub(crate) async fn over_tcp(stream: TlsStream<TcpStream>, server: &ServerAddress) -> Result<Self, Error> {
-        let handshake = http1::Builder::new().max_buf_size(MAX_HEADER).handshake(TokioIo::new(stream));
+    pub(super) fn over_tcp<'a>(
+        tcp: &'a Tcp,
+        server: &'a ServerAddress,
+        target: Target<'a>,
+        race: &'a Race<'a>,
+    ) -> Attempt<'a, Self> {
+        let at = target.at;
+        Box::pin(async move {
+            tcp.connect(&server.host, target, race, &|opened| Self::start(opened, server, at).boxed()).await
+        })
+    }
+
+    async fn start(opened: Opened, server: &ServerAddress, at: &str) -> Result<Self, Error> {
+        let handshake = http1::Builder::new().max_buf_size(MAX_HEADER).handshake(TokioIo::new(opened.stream));
         let (requests, driver) = handshake.await.map_err(lost)?;
-        Ok(Self::new(Requests::Tcp(requests), driver.map(drop).boxed(), server))
+        Ok(Self { way: opened.way, ..Self::new(Requests::Tcp(requests), driver.map(drop).boxed(), server, at) })
     }
 
-    /// Sends a request for `path`. Returns the body of the answer if its status means success.
-    pub(crate) async fn ask(
-        &mut self,
-        request: http::request::Builder,
-        path: &str,
-        body: Bytes,
-    ) -> Result<Body, Error> {
-        let answer = self.send(request, path, body.into()).await?;
-        let (status, mut body) = (answer.status(), answer.into_body());
-        if status.is_success() { Ok(body) } else { Err(refused(status.as_u16(), &self.read_all(&mut body).await?)) }
+    /// Connects to a web site at `addresses`, which the caller has checked. A proxy gets one of
+    /// them, and not the name, which it might resolve to a private address.
+    #[cfg(feature = "previews")]
+    pub(crate) async fn to_site(
+        site: &ServerAddress,
+        addresses: Vec<std::net::SocketAddr>,
+        proxy: Option<Arc<crate::proxy::Proxy>>,
+    ) -> Result<Self, Error> {
+        // Many proxies have no IPv6.
+        let at = addresses.iter().min_by_key(|address| address.is_ipv6()).map(ToString::to_string).unwrap_or_default();
+        let target = Target { addresses: std::future::ready(Ok(addresses)).boxed(), proxy, ..Target::new(&at) };
+        let (tcp, pace) = (Tcp::new(&super::Verifier::new(&site.trust)?)?, super::Pace::default());
+        Self::over_tcp(&tcp, site, target, &Race::new(&pace, None)).await
+    }
+
+    /// Returns the error for a request that the node has not answered in time.
+    pub(crate) fn silence(&self, request: &'static str) -> Error {
+        Error::Timeout(request).during(Some(&Outage::no_answer(&self.at, "")))
+    }
+
+    /// Returns the body of an answer of the JSON API, if it reports success.
+    pub(crate) async fn json(&mut self, mut response: Response<Body>) -> Result<Bytes, Error> {
+        if !response.status().is_success() || has_type(&response, "text/html") {
+            return Err(self.refusal(response).await);
+        }
+        answer(response.status().as_u16(), self.read_all(response.body_mut()).await?)
+    }
+
+    /// Returns the error for an unexpected answer. A web page is not read: it may be long.
+    pub(crate) async fn refusal(&mut self, mut response: Response<Body>) -> Error {
+        let status = response.status().as_u16();
+        if has_type(&response, "text/html") {
+            return refused(status, b"");
+        }
+        refused(status, &self.read_all(response.body_mut()).await.unwrap_or_default())
     }
 
     /// Sends a request for `path`. Returns the answer, whatever its status is.
@@ -204,7 +211,15 @@ impl Http {
             Requests::Tcp(_) => request.uri(path).header(header::HOST, &self.authority),
         };
         let request = request.body(()).map_err(|error| Error::InvalidArgument(error.to_string()))?;
-        drive(self.driver.get_mut(), self.requests.send(request, body)).await
+        let answer = drive(self.driver.get_mut(), self.requests.send(request, body)).await?;
+        // A company's filter may have a trusted certificate, and still block the server.
+        if let Some(way) =
+            self.way.as_ref().filter(|_| answer.status().is_redirection() || has_type(&answer, "text/html"))
+        {
+            way.works(false);
+            self.has_detour = true;
+        }
+        Ok(answer)
     }
 
     /// Returns the next bytes of a body, or `None` at its end. Cancel-safe.
@@ -214,9 +229,11 @@ impl Http {
 
     pub(crate) async fn read_all(&mut self, body: &mut Body) -> Result<Bytes, Error> {
         let mut answer = Vec::new();
-        while let Some(bytes) = self.read(body).await? {
+        while let Some(bytes) =
+            timeout(SILENCE, self.read(body)).await.map_err(|_| self.silence("reading an answer"))??
+        {
             if answer.len() + bytes.len() > MAX_ANSWER {
-                return Err(invalid_answer("an oversized answer"));
+                return Err(Outage::foreign_answer("it is too long").into());
             }
             answer.extend_from_slice(&bytes);
         }
@@ -258,43 +275,6 @@ impl Body {
                 // Only trailers are not data, and they end the body.
                 Ok(frame.and_then(|frame| frame.into_data().ok()))
             }
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use std::future::{pending, ready};
-
-    use super::*;
-
-    fn failure(error: Error) -> BoxFuture<'static, Result<&'static str, Error>> {
-        ready(Err(error)).boxed()
-    }
-
-    #[tokio::test]
-    async fn the_second_transport_is_not_tried_if_the_first_one_connects() {
-        let unused = || async { panic!("it was tried") }.boxed();
-        assert_eq!(race(ready(Ok("quic")).boxed(), unused(), Carrier::Quic).await.unwrap(), "quic");
-        assert_eq!(race(unused(), ready(Ok("tcp")).boxed(), Carrier::WebSocket).await.unwrap(), "tcp");
-        let distrusted = race(failure(Error::Tls(String::new())), unused(), Carrier::Quic).await;
-        assert!(distrusted.is_err_and(|error| is_tls(&error)));
-    }
-
-    #[tokio::test]
-    async fn the_second_transport_wins_if_the_first_one_hangs_or_fails() {
-        let tcp = || ready(Ok("tcp")).boxed();
-        assert_eq!(race(pending().boxed(), tcp(), Carrier::Quic).await.unwrap(), "tcp");
-        assert_eq!(race(failure(lost("no route")), tcp(), Carrier::Quic).await.unwrap(), "tcp");
-        let portal = failure(Error::Tls(String::new()));
-        assert_eq!(race(ready(Ok("quic")).boxed(), portal, Carrier::WebSocket).await.unwrap(), "quic");
-    }
-
-    #[tokio::test]
-    async fn an_untrusted_certificate_is_reported_instead_of_a_time_out() {
-        for first in [Carrier::Quic, Carrier::WebSocket] {
-            let failed = race(failure(Error::Timeout(CONNECTING)), failure(Error::Tls(String::new())), first).await;
-            assert!(failed.is_err_and(|error| is_tls(&error)));
         }
     }
 }

@@ -2,17 +2,21 @@
 //!
 //! A QUIC server answers a packet of an unknown version with the list of its versions (RFC 9000,
 //! section 6). That needs no state and no cryptography. Where UDP is blocked, the client opens a
-//! TCP connection and closes it again.
+//! TCP connection, or a tunnel of its proxy, and closes it again.
 
 use std::io;
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::time::Duration;
 
+use futures::FutureExt as _;
 use rove_client_core::knock::KNOCK_MS;
 use rove_client_core::types::Carrier;
-use tokio::net::{TcpStream, UdpSocket};
+use tokio::net::UdpSocket;
 
-use super::{Network, first_of, lost, resolve};
+use super::causes::lost;
+use super::race::Race;
+use super::tcp::Target;
+use super::{Network, resolve};
 use crate::system::random_bytes;
 
 /// A version that is reserved for this purpose (RFC 9000, section 15).
@@ -21,23 +25,38 @@ const UNKNOWN_VERSION: u32 = 0x1a2a_3a4a;
 const PACKET: usize = 1_200;
 /// The length of a connection id, as for the first packet of a handshake.
 const ID: u8 = 8;
+/// The time until a knock before a handshake is repeated. Each takes 0.6 s at 16 kbit/s.
+const REPEAT_AFTER: Duration = Duration::from_millis(1_500);
 
 impl Network {
     /// Returns whether `node` (`host:port`) answers within [`KNOCK_MS`].
     pub(crate) async fn knock(&self, node: &str, carrier: Carrier) -> bool {
-        let knock = async {
+        let race = Race::new(&self.pace, None);
+        let addresses = async {
             // A resolver blocks a thread for seconds in an outage, so it is the last resort.
-            let addresses = match self.routes.addresses(node) {
-                Some(addresses) => addresses,
-                None => resolve(node).await?,
-            };
-            let one = async |address| match carrier {
-                Carrier::Quic => over_udp(address).await.map_err(lost),
-                Carrier::WebSocket => TcpStream::connect(address).await.map(drop).map_err(lost),
-            };
-            first_of(addresses, one).await
+            match self.routes.addresses(node) {
+                Some(addresses) => Ok(addresses),
+                None => resolve(node).await,
+            }
         };
-        matches!(tokio::time::timeout(Duration::from_millis(KNOCK_MS), knock).await, Ok(Ok(_)))
+        let knock = async {
+            if carrier == Carrier::WebSocket {
+                let target = Target { addresses: addresses.boxed(), ..Target::new(node) };
+                return self.tcp.reach(target, &race, &|_| async { Ok(()) }.boxed()).await;
+            }
+            let one = |address| async move { over_udp(address).await.map_err(lost) }.boxed();
+            let knocks = addresses.await?.into_iter().map(one).collect();
+            race.first_of(knocks).await
+        };
+        matches!(tokio::time::timeout(Duration::from_millis(KNOCK_MS), knock).await, Ok(Ok(())))
+    }
+}
+
+/// Knocks at `address` at most twice, and waits for an answer or an error. No time limit.
+pub(super) async fn twice(address: SocketAddr) -> io::Result<()> {
+    tokio::select! {
+        first = over_udp(address) => first,
+        second = tokio::time::sleep(REPEAT_AFTER).then(|()| over_udp(address)) => second,
     }
 }
 

@@ -11,14 +11,15 @@ use tokio::net::TcpStream;
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 
-use super::http::{CONNECT_TIMEOUT, within};
-use super::{Http, Network, resolve};
+use super::race::Race;
+use super::tcp::Target;
+use super::{Http, Network};
 use crate::system::instant;
 use crate::{Error, ServerAddress};
 
 /// The most requests of downloads at once, and the most idle connections. A node serves 8 downloads
 /// of an account at once, so two are left for other devices.
-const LINES: usize = 6;
+pub(crate) const LINES: usize = 6;
 /// How long an idle connection is used again. A node closes it after 15 s.
 const IDLE_FOR: Duration = Duration::from_secs(10);
 /// The bytes that the system may hold before it sends them. By default it takes megabytes, and the
@@ -83,12 +84,9 @@ impl Network {
             return Ok(line);
         }
         let dropped = self.lines.dropped();
-        let connect = async {
-            let (stream, _) = self.tcp.connect(server, resolve(node).await?).await?;
-            tune(stream.get_ref().0);
-            Http::over_tcp(stream, server).await
-        };
-        Ok(Line { http: within(CONNECT_TIMEOUT, connect).await?, node: node.to_owned(), dropped })
+        let race = Race::new(&self.pace, None);
+        let http = Http::over_tcp(&self.tcp, server, Target { tune, ..Target::new(node) }, &race).await;
+        Ok(Line { http: http.inspect_err(|error| race.lose(error))?, node: node.to_owned(), dropped })
     }
 }
 

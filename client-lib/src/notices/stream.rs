@@ -3,20 +3,21 @@
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use http::{Request, header};
+use http::{Request, Response, header};
 use rove_client_core::event_stream::{EventStream, ServerEvent};
 use rove_client_core::http::{invalid_answer, parse};
 use serde::Deserialize;
 
 use crate::Error;
-use crate::net::{Body, Http};
+use crate::net::{Body, Http, has_type};
 
 /// Time-out for the start of the answer. A node that lags starts its answer before it has caught
 /// up.
-const HEAD: Duration = Duration::from_secs(10);
+pub(super) const HEAD_MS: u64 = 10_000;
 /// Time-out for the next bytes. A server sends at least every 15 s, so it is gone after three
 /// missed intervals.
 const SILENCE: Duration = Duration::from_secs(45);
+const EVENT_STREAM: &str = "text/event-stream";
 
 pub(super) struct Stream {
     http: Http,
@@ -35,32 +36,47 @@ struct Node {
     address: String,
 }
 
-async fn nodes(http: &mut Http) -> Result<Vec<String>, Error> {
-    let mut body = http.ask(Request::builder(), "/v1/discovery", Bytes::new()).await?;
-    let discovery: Discovery = parse(&http.read_all(&mut body).await?)?;
+async fn get(
+    http: &mut Http,
+    request: http::request::Builder,
+    path: &str,
+    limit: Duration,
+) -> Result<Response<Body>, Error> {
+    let answer = tokio::time::timeout(limit, http.send(request, path, Bytes::new().into())).await;
+    answer.map_err(|_| http.silence("a request for notifications"))?
+}
+
+async fn nodes(http: &mut Http, limit: Duration) -> Result<Vec<String>, Error> {
+    let answer = get(http, Request::builder(), "/v1/discovery", limit).await?;
+    let discovery: Discovery = parse(&http.json(answer).await?)?;
     Ok(discovery.nodes.into_iter().map(|node| node.address).collect())
 }
 
 impl Stream {
     /// Requests the notifications after `last_id`. Returns the stream and the addresses of the
-    /// cluster's nodes, best first.
+    /// cluster's nodes, best first. `limit` is the time-out for the start of each answer.
     pub(super) async fn open(
         mut http: Http,
         access: &str,
         last_id: Option<&str>,
+        limit: Duration,
     ) -> Result<(Self, Vec<String>), Error> {
         let mut request = Request::builder()
-            .header(header::ACCEPT, "text/event-stream")
+            .header(header::ACCEPT, EVENT_STREAM)
             .header(header::AUTHORIZATION, format!("Bearer {access}"));
         if let Some(id) = last_id {
             request = request.header("last-event-id", id);
         }
-        let answered = tokio::time::timeout(HEAD, async {
+        let nodes = match nodes(&mut http, limit).await {
             // The list is optional: without it, the client uses the nodes that it knows.
-            let nodes = nodes(&mut http).await.unwrap_or_default();
-            http.ask(request, "/v1/notifications", Bytes::new()).await.map(|body| (body, nodes))
-        });
-        let (body, nodes) = answered.await.map_err(|_| Error::Timeout("a request for notifications"))??;
+            Err(Error::Server { .. }) => Vec::new(),
+            nodes => nodes?,
+        };
+        let answer = get(&mut http, request, "/v1/notifications", limit).await?;
+        if !answer.status().is_success() || !has_type(&answer, EVENT_STREAM) {
+            return Err(http.refusal(answer).await);
+        }
+        let body = answer.into_body();
         Ok((Self { http, body, events: EventStream::default(), began: now() }, nodes))
     }
 

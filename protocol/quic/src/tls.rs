@@ -68,7 +68,14 @@ pub fn client_tls_with(
     alpn: &[u8],
     transport: quinn::TransportConfig,
 ) -> Result<quinn::ClientConfig, TlsError> {
-    let tls = rustls_config(trust, alpn)?;
+    quic_config(rustls_config(trust, alpn)?, transport)
+}
+
+/// Combines the settings of TLS and of the transport.
+pub fn quic_config(
+    tls: rustls::ClientConfig,
+    transport: quinn::TransportConfig,
+) -> Result<quinn::ClientConfig, TlsError> {
     let crypto = QuicClientConfig::try_from(tls).map_err(|error| TlsError::Config(error.to_string()))?;
     let mut config = quinn::ClientConfig::new(Arc::new(crypto));
     config.transport_config(Arc::new(transport));
@@ -77,20 +84,28 @@ pub fn client_tls_with(
 
 /// Creates the TLS part of [`client_tls`]. It also serves for TCP.
 pub fn rustls_config(trust: &Trust, alpn: &[u8]) -> Result<rustls::ClientConfig, TlsError> {
-    let provider = provider();
-    let builder = rustls::ClientConfig::builder_with_provider(provider.clone())
+    rustls_config_with(verifier(trust)?, alpn)
+}
+
+/// Creates the check of a server's certificate.
+pub fn verifier(trust: &Trust) -> Result<Arc<dyn ServerCertVerifier>, TlsError> {
+    Ok(match trust {
+        Trust::System => {
+            Arc::new(NoPanic(Verifier::new(provider()).map_err(|error| TlsError::NoRoots(error.to_string()))?))
+        }
+        Trust::Pins(pins) => Arc::new(PinVerifier::new(pins.clone(), provider())?),
+    })
+}
+
+/// Like [`rustls_config`], with a [`verifier`] that several configurations may share.
+pub fn rustls_config_with(
+    verifier: Arc<dyn ServerCertVerifier>,
+    alpn: &[u8],
+) -> Result<rustls::ClientConfig, TlsError> {
+    let builder = rustls::ClientConfig::builder_with_provider(provider())
         .with_protocol_versions(&[&rustls::version::TLS13])
         .map_err(|error| TlsError::Config(error.to_string()))?;
-    let mut tls = match trust {
-        Trust::System => {
-            let verifier = Verifier::new(provider).map_err(|error| TlsError::NoRoots(error.to_string()))?;
-            builder.dangerous().with_custom_certificate_verifier(Arc::new(NoPanic(verifier))).with_no_client_auth()
-        }
-        Trust::Pins(pins) => builder
-            .dangerous()
-            .with_custom_certificate_verifier(Arc::new(PinVerifier::new(pins.clone(), provider)?))
-            .with_no_client_auth(),
-    };
+    let mut tls = builder.dangerous().with_custom_certificate_verifier(verifier).with_no_client_auth();
     tls.alpn_protocols = vec![alpn.to_vec()];
     tls.resumption = rustls::client::Resumption::in_memory_sessions(crate::config::CLIENT_TLS_SESSIONS);
     // Early data of `rove/1` may be repeated without harm (D5). HTTP requests may not.
