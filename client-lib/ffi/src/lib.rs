@@ -27,6 +27,7 @@ mod log;
 mod notification;
 mod options;
 mod phone;
+mod proxy;
 mod runtime;
 mod signals;
 mod slot;

@@ -26,6 +26,7 @@ pub mod output;
 pub mod password;
 pub mod people;
 pub mod profile;
+pub mod proxy;
 pub mod question;
 pub mod replay;
 pub mod search;
@@ -38,6 +39,7 @@ pub mod target;
 pub mod threads;
 pub mod trace;
 pub mod unsent;
+pub mod waiting;
 pub mod warnings;
 
 use std::process::ExitCode;
@@ -48,6 +50,10 @@ use error::Failure;
 /// Runs a command and returns its exit code.
 pub async fn run(cli: Cli) -> ExitCode {
     let at = cli.profile.as_deref();
+    let proxy_hint = match cli.proxy.apply() {
+        Ok(hint) => hint,
+        Err(failure) => return failure.report(),
+    };
     let outcome = match cli.command {
         Command::SignUp(args) => account::sign_up(at, args).await,
         Command::LogIn(args) => account::log_in(at, args).await,
@@ -93,6 +99,12 @@ pub async fn run(cli: Cli) -> ExitCode {
     };
     match outcome {
         Ok(()) => rove_input::console::exit_code("rove"),
-        Err(failure) => failure.report(),
+        Err(failure) => {
+            // Exit code 3 includes an untrusted certificate.
+            if let (Some(hint), 3 | 4) = (proxy_hint, failure.exit_code()) {
+                note!("rove: {hint}");
+            }
+            failure.report()
+        }
     }
 }
