@@ -1,5 +1,6 @@
 //! Files for the chat and for the commands: how they are described, and where they are saved.
 
+use std::io::{self, Read, Seek};
 use std::path::{Path, PathBuf};
 
 use rove_client::{Attachment, Bytes, Client, Error, FileInfo, FileKind, Preview};
@@ -57,8 +58,20 @@ pub async fn read_picture(path: &Path) -> Result<Bytes, Error> {
     if inspect(path).map_err(Error::InvalidArgument)?.len() > AVATAR_SOURCE {
         return Err(Error::InvalidArgument(format!("{} is larger than {}", shown(path), size(AVATAR_SOURCE))));
     }
-    let read = tokio::fs::read(path).await;
+    let owned = path.to_owned();
+    let read = tokio::task::spawn_blocking(|| read_twice(std::fs::File::open(owned)?)).await;
+    let read = read.unwrap_or_else(|error| Err(error.into()));
     read.map(Bytes::from).map_err(|error| Error::InvalidArgument(format!("could not read {}: {error}", shown(path))))
+}
+
+/// Fails unless both reads agree. A decoder may accept a fragment, or a mix of two pictures.
+fn read_twice(mut file: impl Read + Seek) -> io::Result<Vec<u8>> {
+    let (mut first, mut second) = (Vec::new(), Vec::new());
+    for bytes in [&mut first, &mut second] {
+        file.rewind()?;
+        file.by_ref().take(AVATAR_SOURCE).read_to_end(bytes)?;
+    }
+    if first == second { Ok(first) } else { Err(io::Error::other("it has changed while it was read; try again")) }
 }
 
 /// Returns the present avatar of the account with this handle.
@@ -133,6 +146,28 @@ pub(crate) mod tests {
 
     pub(crate) fn info(kind: FileKind, name: &str, size: u64) -> FileInfo {
         FileInfo { kind, name: name.to_owned(), size, ..FileInfo::default() }
+    }
+
+    /// A file that has its next version after each seek.
+    struct Versions(Vec<&'static [u8]>);
+
+    impl Read for Versions {
+        fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+            self.0[0].read(buffer)
+        }
+    }
+
+    impl Seek for Versions {
+        fn seek(&mut self, _: io::SeekFrom) -> io::Result<u64> {
+            self.0.rotate_left(1);
+            Ok(0)
+        }
+    }
+
+    #[test]
+    fn a_picture_that_changes_while_it_is_read_is_refused() {
+        let read = |other: &'static str| read_twice(Versions(["old", other].map(str::as_bytes).into())).ok();
+        assert_eq!(["old", "new", "ol"].map(read), [Some(b"old".to_vec()), None, None]);
     }
 
     #[test]

@@ -1,6 +1,5 @@
 //! A file that the app wants to send, and how it becomes ciphertext.
 
-use std::fs::File;
 use std::io::{self, Cursor, Read, Seek};
 use std::path::PathBuf;
 
@@ -12,6 +11,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::folder::Folder;
 use super::location::{self, Patched};
+use super::snapshot::{Changed, Pinned, Snapshot};
 use super::{AttachedFile, Preview, cut};
 use crate::Error;
 
@@ -44,12 +44,35 @@ pub struct Attachment {
 #[derive(Debug, Clone)]
 enum Source {
     Path(PathBuf),
+    Pinned(PathBuf, Pinned),
     Bytes(Bytes),
 }
 
 trait Seekable: Read + Seek {}
 
 impl<T: Read + Seek> Seekable for T {}
+
+/// The contents of an attachment, from their beginning.
+struct Contents {
+    source: Box<dyn Seekable>,
+    size: u64,
+    format: Option<Format>,
+}
+
+impl Contents {
+    fn new(mut source: Box<dyn Seekable>, size: u64) -> io::Result<Self> {
+        let mut first = Vec::new();
+        source.rewind()?;
+        source.by_ref().take(FIRST_BYTES).read_to_end(&mut first)?;
+        source.rewind()?;
+        Ok(Self { source, size, format: Format::of(&first) })
+    }
+
+    fn of_bytes(bytes: Bytes) -> io::Result<Self> {
+        let size = bytes.len() as u64;
+        Self::new(Box::new(Cursor::new(bytes)), size)
+    }
+}
 
 /// The size of an attachment with its preview, before any work on it.
 pub(crate) struct Size {
@@ -84,6 +107,9 @@ impl Attachment {
     }
 
     /// Attaches a file of this device. Readers learn its name, but not its folder.
+    ///
+    /// Readers get one whole version. Sending fails if the file shrinks or is overwritten while it
+    /// is read. It may grow at its end, be deleted, or be replaced by a rename.
     pub fn from_path(path: impl Into<PathBuf>) -> Self {
         let path = path.into();
         let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
@@ -149,7 +175,7 @@ impl Attachment {
     /// # Errors
     /// [`Error::InvalidArgument`] if the file cannot be read.
     pub fn location_warning(&self) -> Result<Option<String>, Error> {
-        let (mut source, size, _) = self.open().map_err(|error| self.unreadable(&error))?;
+        let Contents { mut source, size, .. } = self.open().map_err(|error| self.unreadable(&error))?;
         Ok(self.removal(&mut source, size)?.warning)
     }
 
@@ -164,54 +190,71 @@ impl Attachment {
         location::scan(source, &self.name, size).map_err(|error| self.unreadable(&error))
     }
 
-    /// Blocks while it opens the file.
-    pub(crate) fn size(&self) -> Result<Size, Error> {
-        let (_, size, format) = self.open().map_err(|error| self.unreadable(&error))?;
+    /// Opens the file, and keeps it open for [`Attachment::seal`]. Blocks.
+    pub(crate) fn pinned(mut self) -> Result<(Self, Size), Error> {
+        if let Source::Path(path) = &self.source {
+            self.source = Source::Pinned(path.clone(), Pinned::open(path).map_err(|error| self.unreadable(&error))?);
+        }
+        let Contents { size, format, .. } = self.open().map_err(|error| self.unreadable(&error))?;
         let given = size + u64::from(self.info(format)?.preview_size);
         let may_shrink = !self.is_unchanged() && format.is_some_and(Format::is_picture);
-        Ok(Size { given, least: if may_shrink { 0 } else { given } })
+        Ok((self, Size { given, least: if may_shrink { 0 } else { given } }))
     }
 
     fn unreadable(&self, error: &io::Error) -> Error {
         let name = match &self.source {
-            Source::Path(path) => path.display().to_string(),
+            Source::Path(path) | Source::Pinned(path, _) => path.display().to_string(),
             Source::Bytes(_) => self.name.clone(),
         };
-        Error::InvalidArgument(format!("{name} cannot be read: {error}"))
+        let problem = if Changed::is_cause_of(error) { "" } else { "cannot be read: " };
+        Error::InvalidArgument(format!("{name} {problem}{error}"))
     }
 
-    /// Opens the source, and returns it with its size and its format.
-    fn open(&self) -> io::Result<(Box<dyn Seekable>, u64, Option<Format>)> {
-        let (mut source, size): (Box<dyn Seekable>, _) = match &self.source {
-            Source::Bytes(bytes) => (Box::new(Cursor::new(bytes.clone())), bytes.len() as u64),
-            // A device or a pipe may block or never end.
-            Source::Path(path) if !path.metadata()?.is_file() => return Err(io::Error::other("it is not a file")),
-            Source::Path(path) => (Box::new(File::open(path)?), path.metadata()?.len()),
-        };
-        let mut first = Vec::new();
-        source.by_ref().take(FIRST_BYTES).read_to_end(&mut first)?;
-        source.rewind()?;
-        Ok((source, size, Format::of(&first)))
+    /// Opens the source for a first look. A file may change between two reads.
+    fn open(&self) -> io::Result<Contents> {
+        self.open_with(|Pinned { file, size }| Contents::new(Box::new(file), size))
+    }
+
+    /// Opens one version of the source.
+    fn snapshot(&self, stop: &CancellationToken) -> io::Result<Contents> {
+        self.open_with(|pinned| {
+            if let Some(bytes) = pinned.generated()? {
+                return Contents::of_bytes(bytes.into());
+            }
+            let snapshot = Snapshot::new(pinned, stop)?;
+            let size = snapshot.size();
+            Contents::new(Box::new(snapshot), size)
+        })
+    }
+
+    fn open_with(&self, read: impl FnOnce(Pinned) -> io::Result<Contents>) -> io::Result<Contents> {
+        match &self.source {
+            Source::Path(path) => read(Pinned::open(path)?),
+            Source::Pinned(_, pinned) => read(pinned.clone()),
+            Source::Bytes(bytes) => Contents::of_bytes(bytes.clone()),
+        }
     }
 
     /// Replaces a picture by the bytes that are sent, and adds their details.
     #[cfg(feature = "previews")]
-    fn prepared(self) -> Result<Self, Error> {
+    fn prepared(self, contents: Contents) -> Result<(Self, Contents), Error> {
         use rove_client_core::files::PICTURE_BYTES;
 
-        let (source, _, format) = self.open().map_err(|error| self.unreadable(&error))?;
-        let (None, Some(format)) = (&self.details, format.filter(|format| format.is_picture())) else {
-            return Ok(self);
+        let (None, Some(format)) = (&self.details, contents.format.filter(|format| format.is_picture())) else {
+            return Ok((self, contents));
         };
         let mut bytes = Vec::new();
-        source.take(PICTURE_BYTES as u64 + 1).read_to_end(&mut bytes).map_err(|error| self.unreadable(&error))?;
+        let mut source = contents.source.take(PICTURE_BYTES as u64 + 1);
+        source.read_to_end(&mut bytes).map_err(|error| self.unreadable(&error))?;
         let advice = |error| Error::InvalidArgument(format!("{} can only be sent as a file: {error}", self.name));
         let (bytes, details) = super::picture::prepare(&bytes).map_err(advice)?;
         let mut name = PathBuf::from(self.name);
         if details.media_type != format.media_type() {
             name.set_extension(details.media_type.trim_start_matches("image/"));
         }
-        Ok(Self::from_bytes(&name.to_string_lossy(), bytes).with_details(details))
+        let this = Self::from_bytes(&name.to_string_lossy(), bytes).with_details(details);
+        let contents = this.open().map_err(|error| this.unreadable(&error))?;
+        Ok((this, contents))
     }
 
     /// Encrypts the file into the folder. Blocks, and fails soon after `stop` is cancelled.
@@ -222,11 +265,12 @@ impl Attachment {
         stop: &CancellationToken,
         check: impl FnOnce(u64) -> Result<(), Error>,
     ) -> Result<AttachedFile, Error> {
+        let contents = self.snapshot(stop).map_err(|error| self.unreadable(&error))?;
         #[cfg(feature = "previews")]
-        let this = self.prepared()?;
+        let (this, contents) = self.prepared(contents)?;
         #[cfg(not(feature = "previews"))]
         let this = self;
-        let (mut source, size, format) = this.open().map_err(|error| this.unreadable(&error))?;
+        let Contents { mut source, size, format } = contents;
         let mut info = this.info(format)?;
         let Removal { patches, warning } = this.removal(&mut source, size)?;
         let (source, size) = Patched::new(source, size, patches);
@@ -235,11 +279,15 @@ impl Attachment {
             // The warning has the name of the file, which does not belong in a log.
             tracing::warn!("a file may keep its location; call `location_warning` before sending, and ask the user");
         }
-        let preview = this.details.map(|details| details.preview).unwrap_or_default();
+        let preview = this.details.as_ref().map(|details| details.preview.clone()).unwrap_or_default();
         let plain = Stoppable { source: preview.as_ref().chain(source), stop };
-        let (file, key) = folder
-            .seal(plain)
-            .map_err(|error| crate::system::disk_error(format!("{} was not encrypted", info.name), &error))?;
+        let (file, key) = folder.seal(plain).map_err(|error| {
+            if Changed::is_cause_of(&error) {
+                this.unreadable(&error)
+            } else {
+                crate::system::disk_error(format!("{} was not encrypted", info.name), &error)
+            }
+        })?;
         info.key = key;
         info.size = segments::plain_size(file.size).unwrap_or(0).saturating_sub(info.preview_size.into());
         Ok(AttachedFile { file, info })
@@ -328,6 +376,47 @@ mod tests {
         let paths = ["/", "/dev/zero", "/no/such/file"].map(Attachment::from_path);
         for attachment in paths.into_iter().chain([Attachment::from_bytes("a", "").with_details(details)]) {
             assert!(matches!(sealed(attachment), Err(Error::InvalidArgument(_))));
+        }
+    }
+
+    #[test]
+    fn a_change_after_the_search_for_locations_leaves_nothing_behind() {
+        let directory = tempfile::tempdir().unwrap();
+        let folder = Folder::new(&StoreLocation::File(directory.path().join("a.db")), 0);
+        let path = directory.path().join("pump.log");
+        for size in [0, 300_000] {
+            std::fs::write(&path, vec![1; 300_000]).unwrap();
+            let change = |_| {
+                std::fs::write(&path, vec![2; size]).unwrap();
+                Ok(())
+            };
+            let error = Attachment::from_path(&path).seal(&folder, &CancellationToken::new(), change).unwrap_err();
+            assert!(matches!(&error, Error::InvalidArgument(why) if why.contains("pump.log has changed")), "{error}");
+            assert_eq!(directory.path().join("a.db.files/outgoing").read_dir().unwrap().count(), 0);
+        }
+    }
+
+    #[test]
+    fn a_file_that_waits_for_its_turn_may_be_deleted_but_not_emptied() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let waiting = |text: &str| {
+            std::fs::write(file.path(), text).unwrap();
+            Attachment::from_path(file.path()).pinned().unwrap().0
+        };
+        let (emptied, empty) = (waiting("text"), waiting(""));
+        assert!(sealed(emptied).is_err() && sealed(empty).unwrap().1.is_empty());
+        let deleted = waiting("text");
+        file.close().unwrap();
+        assert_eq!(sealed(deleted).unwrap().1, b"text");
+    }
+
+    #[cfg(target_os = "linux")]
+    #[test]
+    fn files_of_the_system_are_sent_although_their_size_is_wrong() {
+        // The first file differs for each reader.
+        for path in ["/proc/sys/kernel/random/uuid", "/sys/devices/system/cpu/online"] {
+            let sent = sealed(Attachment::from_path(path)).ok().map(|(_, plain)| plain.len());
+            assert_eq!(sent, std::fs::read(path).ok().map(|bytes| bytes.len()), "{path}");
         }
     }
 

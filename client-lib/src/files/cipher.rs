@@ -7,11 +7,17 @@ use ring::digest::{Context, SHA256};
 use rove_protocol::file::segments::{self, SEGMENT, TAG};
 use rove_protocol::file::{FileHash, FileKey, FileRef};
 
+use crate::system::random_bytes;
+
 /// The length of an encrypted segment that is not the last.
 pub(crate) const SEALED_SEGMENT: usize = SEGMENT + TAG;
 
 fn cipher(key: &FileKey) -> Option<LessSafeKey> {
     UnboundKey::new(&AES_256_GCM, &key.0).ok().map(LessSafeKey::new)
+}
+
+fn failed() -> io::Error {
+    io::Error::other("the encryption failed")
 }
 
 fn nonce(index: u64, is_last: bool) -> Nonce {
@@ -20,7 +26,6 @@ fn nonce(index: u64, is_last: bool) -> Nonce {
 
 /// Encrypts all of `plain`, with two segments in memory. `key` must be new.
 pub(super) fn seal(key: &FileKey, mut plain: impl Read, mut sealed: impl Write) -> io::Result<FileRef> {
-    let failed = || io::Error::other("the encryption failed");
     let cipher = cipher(key).ok_or_else(failed)?;
     let mut read = || {
         let mut segment = Vec::with_capacity(SEALED_SEGMENT);
@@ -28,7 +33,6 @@ pub(super) fn seal(key: &FileKey, mut plain: impl Read, mut sealed: impl Write) 
     };
     let (mut hash, mut size, mut segment) = (Context::new(&SHA256), 0, read()?);
     for index in 0.. {
-        // A short segment is the last one, also if the file grows meanwhile.
         let next = if segment.len() == SEGMENT { read()? } else { Vec::new() };
         cipher
             .seal_in_place_append_tag(nonce(index, next.is_empty()), Aad::empty(), &mut segment)
@@ -57,6 +61,28 @@ pub(crate) fn open(key: &FileKey, size: u64, offset: u64, sealed: &[u8]) -> Opti
         plain.truncate(start + length);
     }
     Some(plain)
+}
+
+pub(super) type Checksum = [u8; TAG];
+
+/// Computes checksums that only this process compares. They are tags of AES-GCM under a random key,
+/// because that is faster than SHA-256. No tag leaves the memory, so the nonce may repeat.
+pub(super) struct Checksums {
+    cipher: LessSafeKey,
+    scratch: Vec<u8>,
+}
+
+impl Checksums {
+    pub(super) fn new() -> io::Result<Self> {
+        Ok(Self { cipher: cipher(&FileKey(random_bytes())).ok_or_else(failed)?, scratch: Vec::new() })
+    }
+
+    pub(super) fn of(&mut self, bytes: &[u8]) -> io::Result<Checksum> {
+        self.scratch.clear();
+        self.scratch.extend_from_slice(bytes);
+        let tag = self.cipher.seal_in_place_separate_tag(nonce(0, true), Aad::empty(), &mut self.scratch);
+        tag.ok().and_then(|tag| tag.as_ref().try_into().ok()).ok_or_else(failed)
+    }
 }
 
 #[cfg(test)]

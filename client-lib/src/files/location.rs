@@ -33,9 +33,7 @@ impl<R> Patched<R> {
         let patched = patches.iter().fold(size, |size, Patch { range, bytes, zeros }| {
             size - (range.end - range.start) + bytes.len() as u64 + zeros
         });
-        // Bytes that are appended after the scan are not sent. Files in `/proc` have no size.
-        let end = if size == 0 { u64::MAX } else { size };
-        (Self { source, at: 0, end, patches: patches.into(), replacement: Box::new(io::empty()) }, patched)
+        (Self { source, at: 0, end: size, patches: patches.into(), replacement: Box::new(io::empty()) }, patched)
     }
 }
 

@@ -12,6 +12,7 @@ mod page;
 #[cfg(feature = "previews")]
 mod picture;
 mod preview;
+mod snapshot;
 
 use bytes::Bytes;
 

@@ -29,8 +29,9 @@ impl Conversation {
     ///
     /// # Errors
     /// The errors of [`Conversation::reply`], and [`Error::InvalidArgument`] if a file or a picture
-    /// cannot be read. Before anything is encrypted, [`Error::Server`] names a limit that the
-    /// server has announced: `BodyTooLarge` for one file, and `LimitExceeded` for all together.
+    /// cannot be read, or [changes](Attachment::from_path) meanwhile. Before anything is encrypted,
+    /// [`Error::Server`] names a limit that the server has announced: `BodyTooLarge` for one file,
+    /// and `LimitExceeded` for all together.
     pub async fn send_files(
         &self,
         files: Vec<Attachment>,
@@ -149,8 +150,9 @@ impl Conversation {
     }
 
     async fn seal(&self, files: Vec<Attachment>, caption: &str) -> Result<Sealed, Error> {
-        let files: Vec<_> =
-            blocking(|| files.into_iter().map(|file| file.size().map(|size| (file, size))).collect()).await?;
+        // Each file takes a descriptor. One above the limit is enough for the core's error.
+        let files = files.into_iter().take(limits::FILES_PER_POST + 1);
+        let files: Vec<_> = blocking(|| files.map(Attachment::pinned).collect()).await?;
         let sizes: Vec<_> = files.iter().map(|(_, size)| size.given).collect();
         let limits = self.api().file_limits(caption, &sizes).await?;
         Sealed::new(&self.client.inner, files, limits).await
