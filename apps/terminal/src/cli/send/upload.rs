@@ -1,21 +1,24 @@
 //! Sends files for `rove send`. A repeated command continues its upload instead of starting again.
+//!
+//! If a file has changed, the repeat cancels the earlier message. A command that differs in any
+//! other way may be meant as a second message, so it only warns.
 
-#[cfg(unix)]
-use std::os::unix::fs::MetadataExt as _;
-use std::path::{Path, PathBuf};
-use std::time::Duration;
+mod unfinished;
+
+use std::path::Path;
 
 use rove_client::registry::ErrorCode;
 use rove_client::{
-    Client, Conversation, CustomData, Delivery, Error, Feed, ItemId, Outcome, PostOptions, TimelineItem, TraceEvent,
+    Cancel, Client, Conversation, CustomData, Delivery, Error, Feed, ItemId, Outcome, PostOptions, TimelineItem,
+    TraceEvent,
 };
-use sha2::{Digest as _, Sha256};
 use tokio::time::Instant;
 
+use self::unfinished::{Note, Relation, Sending};
 use crate::cli::error::Failure;
 use crate::cli::meter::Meter;
-use crate::cli::output::hex;
 use crate::cli::target;
+use crate::cli::waiting::Limit;
 use crate::files::{self, Chosen};
 use crate::wrap::clean_line;
 
@@ -29,16 +32,24 @@ pub(super) async fn send(
     profile: &Path,
     conversation: &Conversation,
     (files, caption, data, options): (&[Chosen], &str, Option<&CustomData>, PostOptions),
-    patience: Duration,
+    patience: Limit,
 ) -> Result<Outcome, Failure> {
     let of_data = data.map(|data| format!(" {data:?}")).unwrap_or_default();
-    let note = Note::of(profile, &format!("{} {caption:?} {options:?}{of_data}", conversation.id()), files)?;
+    let sending = Sending::new(conversation.id(), &format!("{caption:?} {options:?}{of_data}"), files)?;
+    let mut notes = Note::all(profile);
+    // This comes first, because the client has begun to send its queue.
+    let cancelled = cancel_corrected(conversation, &sending, files, &mut notes).await?;
     let mut timeline = Timeline::open(conversation, options).await?;
-    let is_alive = |item: &TimelineItem| !item.files.is_empty() && !matches!(item.delivery, Delivery::Refused(_));
-    let id = if let Some(id) = note.read().filter(|id| timeline.find(*id).is_some_and(is_alive)) {
+    let is_continued =
+        |note: &Note| sending.relation(note) == Relation::Same && timeline.find(note.item).is_some_and(is_alive);
+    let note = if let Some(index) = notes.iter().position(is_continued) {
         note!("rove: continuing the message of the same command, which was interrupted");
-        id
+        notes.swap_remove(index)
     } else {
+        timeline.warn_of_unnoted(files, |id| cancelled.contains(&id) || notes.iter().any(|note| note.item == id));
+        for note in notes {
+            timeline.warn_of_earlier(conversation, sending.relation(&note), files, note);
+        }
         let attachments = files.iter().map(Chosen::attachment).collect();
         let id = match conversation.send_files_data(attachments, caption, data, options).await {
             Err(Error::InvalidArgument(why)) if files::needs_as_file(&why) => {
@@ -46,9 +57,11 @@ pub(super) async fn send(
             }
             queued => queued?.item(),
         };
-        note.write(id);
-        id
+        let note = Note::new(profile, id, sending);
+        note.write();
+        note
     };
+    let id = note.item;
     let outcome = tokio::select! {
         outcome = timeline.follow(conversation, id, patience) => outcome?,
         Ok(()) = tokio::signal::ctrl_c() => return Err(Failure::failed(format!("interrupted: {AGAIN}"))),
@@ -57,9 +70,53 @@ pub(super) async fn send(
         // The limit was not known in time. A retry cannot succeed, and the originals still exist.
         conversation.cancel(id).await?;
     }
-    // A note that stays makes the next equal command report this message again.
-    _ = std::fs::remove_file(note.0);
+    for seq in cancelled.iter().filter_map(|id| timeline.find(*id)?.seq) {
+        note!("rove: warning: the earlier version was posted already, as seq {seq}; `rove delete` removes it");
+    }
+    note.remove();
     Ok(outcome)
+}
+
+fn is_alive(item: &TimelineItem) -> bool {
+    !item.files.is_empty() && !matches!(item.delivery, Delivery::Refused(_))
+}
+
+/// Returns the first of `files` whose name a file of the message has.
+fn namesake<'a>(item: &TimelineItem, files: &'a [Chosen]) -> Option<&'a Chosen> {
+    files.iter().find(|file| item.files.iter().any(|sent| sent.info.name == file.attachment().name()))
+}
+
+/// Names an earlier message. It has no item if it is old, cancelled, or in another thread.
+fn warn(file: &Chosen, earlier: Option<&TimelineItem>) {
+    let state = match earlier.map(|item| item.seq) {
+        Some(Some(seq)) => format!("was posted already, as seq {seq}; `rove delete` removes it"),
+        Some(None) => "is still queued, and is sent too; cancel or delete it in `rove open`".to_owned(),
+        None => "was queued, and may be posted too; see `rove history`".to_owned(),
+    };
+    note!("rove: warning: an earlier message with a file named {} {state}", file.name());
+}
+
+/// Cancels the queued messages that this command corrects, and removes their notes.
+async fn cancel_corrected(
+    conversation: &Conversation,
+    sending: &Sending,
+    files: &[Chosen],
+    notes: &mut Vec<Note>,
+) -> Result<Vec<ItemId>, Failure> {
+    let mut cancelled = Vec::new();
+    for note in &*notes {
+        let Relation::Corrects(index) = sending.relation(note) else { continue };
+        let doubt = match conversation.cancel(note.item).await? {
+            Cancel::Done => "",
+            Cancel::Requested => ", unless the server has it already",
+            Cancel::TooLate => continue,
+        };
+        note!("rove: {} has changed: the message with the earlier version is cancelled{doubt}", files[index].name());
+        note.remove();
+        cancelled.push(note.item);
+    }
+    notes.retain(|note| !cancelled.contains(&note.item));
+    Ok(cancelled)
 }
 
 /// Describes why an upload makes no progress.
@@ -69,36 +126,6 @@ fn problem(client: &Client) -> String {
         _ => None,
     });
     postponed.unwrap_or_else(|| target::connection_problem(client))
-}
-
-/// A file in the profile with the id of the message that an unfinished command has queued.
-struct Note(PathBuf);
-
-impl Note {
-    /// Names the note by a hash of the message, and of the identity and the version of each file.
-    fn of(profile: &Path, message: &str, files: &[Chosen]) -> Result<Self, Failure> {
-        let mut hash = Sha256::new_with_prefix(message);
-        for file in files {
-            let found = files::inspect(&file.path).map_err(Failure::usage)?;
-            #[cfg(unix)]
-            let version = (found.ino(), found.len(), found.mtime(), found.mtime_nsec());
-            #[cfg(not(unix))]
-            let version = (found.created().ok(), found.len(), found.modified().ok());
-            hash.update(format!("{:?}", (file.name(), file.as_file, version)));
-        }
-        Ok(Self(profile.join(files::UNFINISHED).join(hex(&hash.finalize()))))
-    }
-
-    fn read(&self) -> Option<ItemId> {
-        std::fs::read_to_string(&self.0).ok()?.parse().ok()
-    }
-
-    fn write(&self, id: ItemId) {
-        let folder = self.0.parent().map_or(Ok(()), std::fs::create_dir_all);
-        if let Err(error) = folder.and_then(|()| std::fs::write(&self.0, id.to_string())) {
-            note!("rove: could not write {}: {error}; do not repeat the command", files::shown(&self.0));
-        }
-    }
 }
 
 /// The end of the timeline or thread that has the message.
@@ -135,14 +162,42 @@ impl Timeline {
         self.items.iter().rfind(|item| item.id == id)
     }
 
+    /// Warns if the message of an interrupted command may have another version of a file.
+    fn warn_of_earlier(&self, conversation: &Conversation, relation: Relation, files: &[Chosen], mut note: Note) {
+        let item = self.find(note.item);
+        let file = match relation {
+            Relation::Same => files.first(),
+            Relation::Corrects(index) | Relation::Resembles(index) => files.get(index),
+            Relation::Unknown => item.and_then(|item| namesake(item, files)),
+            Relation::Unrelated => None,
+        };
+        let Some(file) = file else { return };
+        let is_replaced = matches!(relation, Relation::Same | Relation::Corrects(_));
+        if item.is_none_or(is_alive) && (is_replaced || !note.is_reported) {
+            warn(file, item);
+        }
+        if is_replaced {
+            note.remove();
+        } else if !note.is_reported && item.map_or(conversation.queued() == 0, |item| item.seq.is_some()) {
+            // The note stays, because the user may still repeat its command.
+            note.is_reported = true;
+            note.write();
+        }
+    }
+
+    /// Warns of the queued messages without a note, such as those of the chat.
+    fn warn_of_unnoted(&self, files: &[Chosen], is_noted: impl Fn(ItemId) -> bool) {
+        for item in self.items.iter().filter(|item| item.seq.is_none() && is_alive(item) && !is_noted(item.id)) {
+            if let Some(file) = namesake(item, files) {
+                warn(file, Some(item));
+            }
+        }
+    }
+
     /// Shows the progress of a message until it is in the log or refused.
-    async fn follow(
-        &mut self,
-        conversation: &Conversation,
-        id: ItemId,
-        patience: Duration,
-    ) -> Result<Outcome, Failure> {
+    async fn follow(&mut self, conversation: &Conversation, id: ItemId, patience: Limit) -> Result<Outcome, Failure> {
         let (mut meter, mut progress, mut since) = (Meter::new("sending"), None, Instant::now());
+        let mut stalled = Box::pin(patience.passed(conversation.client()));
         loop {
             match self.find(id) {
                 Some(&TimelineItem { delivery: Delivery::Refused(code), .. }) => return Ok(Outcome::Refused(code)),
@@ -152,33 +207,20 @@ impl Timeline {
                 Some(&TimelineItem { upload: Some(now), .. }) if Some(now) != progress => {
                     meter.show(now.sent, now.total);
                     (progress, since) = (Some(now), Instant::now());
+                    stalled.set(patience.passed(conversation.client()));
                 }
                 _ => {}
             }
-            let Ok(changed) = tokio::time::timeout(patience.saturating_sub(since.elapsed()), self.changed()).await
-            else {
-                let (seconds, problem) = (patience.as_secs(), problem(conversation.client()));
+            let changed = tokio::select! {
+                biased;
+                changed = self.changed() => Some(changed),
+                () = &mut stalled => None,
+            };
+            let Some(changed) = changed else {
+                let (seconds, problem) = (since.elapsed().as_secs(), problem(conversation.client()));
                 return Err(Failure::unreachable(format!("no progress for {seconds} s ({problem}): {AGAIN}")));
             };
             changed?;
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_the_same_command_with_the_same_files_finds_its_note() {
-        let dir = tempfile::tempdir().unwrap();
-        let files = [Chosen { path: dir.path().join("report.txt"), as_file: false }];
-        std::fs::write(&files[0].path, "first").unwrap();
-        let note = |message| Note::of(dir.path(), message, &files).unwrap();
-        let id = ItemId::Event(rove_client::ids::Seq(7));
-        note("caption").write(id);
-        assert_eq!((note("caption").read(), note("other").read()), (Some(id), None));
-        std::fs::write(&files[0].path, "changed").unwrap();
-        assert_eq!(note("caption").read(), None);
     }
 }
