@@ -2,6 +2,7 @@
 //!
 //! An upload names the hash of its ciphertext. So a file is encrypted twice with the same key:
 //! first for the hash, then for the node. No copy is written, and one chunk is in memory.
+//! The import stops if the two passes differ, and a repeat continues with this file.
 
 use std::io::{self, Read};
 
@@ -25,6 +26,7 @@ use crate::admin::import::{FILES, FileLimit};
 
 /// Segments of one request. They stay below the 2 MB that the node accepts.
 const CHUNK_SEGMENTS: u64 = 30;
+const CHANGED: &str = "the file has changed during the import; run the command again when the export is complete";
 
 pub(super) struct Files<'a> {
     admin: &'a Admin,
@@ -40,6 +42,7 @@ struct Sealer {
     size: u64,
     /// The index of the next segment.
     next: u64,
+    hash: Context,
 }
 
 impl<'a> Files<'a> {
@@ -76,7 +79,13 @@ impl<'a> Files<'a> {
         }
         let (mut uploaded, mut infos) = (Vec::new(), Vec::new());
         for attached in &files {
-            let Ok((file, info)) = self.describe(attached) else {
+            let size = self.export.size(&attached.path);
+            let described = size.and_then(|size| self.describe(attached, size).ok());
+            // A repeat adds no file to a message, so a file that changes must not count as damaged.
+            if self.export.size(&attached.path) != size {
+                return Err(self.export.error(&attached.path, CHANGED).into());
+            }
+            let Some((file, info)) = described else {
                 let gap = if post.text.is_empty() { "" } else { "\n" };
                 post.text.extend([gap, "[file: ", &attached.short_name(), "]"]);
                 let location = self.export.location(&attached.path);
@@ -89,7 +98,7 @@ impl<'a> Files<'a> {
             };
             let unreadable = |error| self.export.error(&attached.path, error);
             let (mut sealer, mut offset) = (self.sealer(attached, &info).map_err(unreadable)?, 0);
-            while let Some(chunk) = sealer.chunk().map_err(unreadable)? {
+            while let Some(chunk) = sealer.chunk_of(file).map_err(unreadable)? {
                 let path = format!("{FILES}/{conversation}/{}/{}/{}/{offset}", post.author.0, file.sha256, file.size);
                 offset += chunk.len() as u64;
                 self.admin.runtime.block_on(ask_with_bytes(&self.admin.data_dir, Method::PUT, &path, chunk))?;
@@ -106,18 +115,14 @@ impl<'a> Files<'a> {
     }
 
     /// Draws the key of a file, and hashes its ciphertext.
-    fn describe(&self, attached: &Attachment) -> io::Result<(FileRef, FileInfo)> {
+    fn describe(&self, attached: &Attachment, size: u64) -> io::Result<(FileRef, FileInfo)> {
         let (mut first, mut key) = (Vec::new(), FileKey::default());
         self.open(attached)?.take(FIRST_BYTES as u64).read_to_end(&mut first)?;
         SystemRandom::new().fill(&mut key.0).map_err(failed)?;
-        let size = self.export.size(&attached.path).ok_or(io::ErrorKind::NotFound)?;
         let info = FileInfo { key, size, ..attached.info(&first) };
-        let (mut sealer, mut hash, mut sha256) = (self.sealer(attached, &info)?, Context::new(&SHA256), [0; 32]);
-        while let Some(chunk) = sealer.chunk()? {
-            hash.update(&chunk);
-        }
-        sha256.copy_from_slice(hash.finish().as_ref());
-        Ok((FileRef { sha256: FileHash(sha256), size: segments::sealed_size(size) }, info))
+        let mut sealer = self.sealer(attached, &info)?;
+        while sealer.chunk()?.is_some() {}
+        Ok((sealer.file(), info))
     }
 
     fn open(&self, attached: &Attachment) -> io::Result<Content> {
@@ -125,8 +130,7 @@ impl<'a> Files<'a> {
     }
 
     fn sealer(&self, attached: &Attachment, info: &FileInfo) -> io::Result<Sealer> {
-        let cipher = LessSafeKey::new(UnboundKey::new(&AES_256_GCM, &info.key.0).map_err(failed)?);
-        Ok(Sealer { plain: self.open(attached)?, cipher, size: info.size, next: 0 })
+        Sealer::new(self.open(attached)?, info)
     }
 }
 
@@ -135,6 +139,28 @@ fn failed(_: ring::error::Unspecified) -> io::Error {
 }
 
 impl Sealer {
+    fn new(plain: Content, info: &FileInfo) -> io::Result<Self> {
+        let cipher = LessSafeKey::new(UnboundKey::new(&AES_256_GCM, &info.key.0).map_err(failed)?);
+        Ok(Self { plain, cipher, size: info.size, next: 0, hash: Context::new(&SHA256) })
+    }
+
+    /// Names the ciphertext, after its last chunk.
+    fn file(&self) -> FileRef {
+        let mut sha256 = [0; 32];
+        sha256.copy_from_slice(self.hash.clone().finish().as_ref());
+        FileRef { sha256: FileHash(sha256), size: segments::sealed_size(self.size) }
+    }
+
+    /// Returns the next chunk of the second pass. The last one fails unless all chunks give `file`.
+    fn chunk_of(&mut self, file: FileRef) -> io::Result<Option<Vec<u8>>> {
+        let chunk = self.chunk();
+        let has_changed = match &chunk {
+            Ok(_) => self.next >= segments::count(self.size) && self.file() != file,
+            Err(error) => error.kind() == io::ErrorKind::UnexpectedEof,
+        };
+        if has_changed { Err(io::Error::other(CHANGED)) } else { chunk }
+    }
+
     fn chunk(&mut self) -> io::Result<Option<Vec<u8>>> {
         let (count, mut chunk) = (segments::count(self.size), Vec::new());
         for index in self.next..count.min(self.next + CHUNK_SEGMENTS) {
@@ -147,6 +173,24 @@ impl Sealer {
             chunk.extend_from_slice(tag.as_ref());
         }
         self.next += CHUNK_SEGMENTS;
+        self.hash.update(&chunk);
         Ok((!chunk.is_empty()).then_some(chunk))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_second_pass_fails_if_the_file_has_changed() {
+        let info = FileInfo { size: 3, ..FileInfo::default() };
+        let sealer = |text: &'static str| Sealer::new(Box::new(text.as_bytes()), &info).unwrap();
+        let mut first = sealer("old");
+        let chunk = first.chunk().unwrap();
+        assert_eq!(sealer("old").chunk_of(first.file()).unwrap(), chunk);
+        for text in ["new", "ol", ""] {
+            assert_eq!(sealer(text).chunk_of(first.file()).unwrap_err().to_string(), CHANGED);
+        }
     }
 }

@@ -23,7 +23,7 @@ use super::token::Access;
 use super::{downloads, parse, refused, segments};
 use crate::http::api::{Api, Peer};
 use crate::http::error::{ApiError, ErrorBody};
-use crate::http::request::{check_head, content_length};
+use crate::http::request::{check_head, check_length, content_length};
 use crate::http::{admitted, policy};
 use crate::media::Scope;
 
@@ -65,6 +65,7 @@ async fn store(api: &Api, from: IpAddr, head: &Parts, body: &mut PacedBody) -> R
         fits((jpeg.len() + part.len()) as u64)?;
         jpeg.extend_from_slice(&part);
     }
+    check_length(&head.headers, jpeg.len())?;
     let actor = incoming.access.actor;
     let stored = admitted(api, from, async {
         let file = put(api, actor.account, jpeg.into()).await?;
