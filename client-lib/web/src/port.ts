@@ -4,13 +4,14 @@ import type { Calls, SealedFile } from "./calls.ts";
 interface ShellCalls {
   /** Returns if the engine has encryption. Otherwise it replaces the engine, and is interrupted. */
   loadEncryption: { args: Record<never, never>; result: void };
-  seal: { args: { seal: string; size: number; start: number; piece: Blob }; result: void };
+  seal: { args: { seal: string; name: string; size: number; start: number; piece: Blob }; result: void };
   discardSeals: { args: { seals: readonly string[] }; result: void };
   readFile: { args: { id: string; start: number; end: number }; result: Uint8Array<ArrayBuffer> };
   readPicture: { args: { id: string }; result: Uint8Array<ArrayBuffer> };
   /** Returns nothing unless the file is a JPEG, PNG, WebP or GIF with a readable header. */
   examinePicture: { args: { data: Blob }; result: Examined | undefined };
   findLocation: { args: { data: Blob; name: string }; result: Removal };
+  checkVersion: { args: Source; result: string };
 }
 
 /** The changes that remove the location of a file; see `Removal` of the core. */
@@ -32,6 +33,16 @@ export interface Examined {
   /** The picture without its location and other metadata. */
   readonly stripped: Uint8Array<ArrayBuffer>;
 }
+
+/** A file as the app has given it. */
+export type Source = {
+  readonly data: Blob;
+  readonly name?: string;
+  /** The result of its first check. */
+  readonly version?: string;
+  /** If true, the check reads the whole file. */
+  readonly checksLength?: boolean;
+};
 
 /** A file as a tab names it. `files/service.ts` adds the key and the hash, which no tab sees. */
 export type Sealing = Omit<SealedFile, "key" | "sha256"> & { readonly seal: string };

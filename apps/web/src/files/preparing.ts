@@ -57,5 +57,10 @@ export async function sendPrepared(
   // A recording can end after the user has left the conversation, which closes the page's handle.
   return use(client.conversation(conversation), (target) =>
     target.sendFiles(outgoing, { ...options, signal: controller.signal, onProgress }),
-  );
+  ).catch(explainChange);
+}
+
+function explainChange(error: Error): never {
+  const file = /^the file (.+) has changed or/s.exec(error.message)?.[1];
+  throw file ? new Error(t("{file} has changed or is gone. Remove it, and attach it again.", { file })) : error;
 }

@@ -1,9 +1,11 @@
 // Encrypts the files that tabs hand over into the vault, and hashes the ciphertext on the way.
+// Each piece is read again at the end, so that a file is never a mix of two versions.
 
 import { Sha256 } from "../engine.ts";
-import { RoveError, unreadable } from "../error.ts";
+import { RoveError } from "../error.ts";
 import { type Bytes, Cipher, SEGMENT } from "./segments.ts";
 import type { Unfinished, Vault } from "./vault.ts";
+import { changed, readSlice } from "./versions.ts";
 
 /** Limit of files that no call has named yet: 16 messages with 16 files. */
 const MAX_SEALS = 256;
@@ -11,6 +13,7 @@ const MAX_SEALS = 256;
 /** A piece of plaintext, as `sender.ts` sends it. */
 export interface Piece {
   readonly seal: string;
+  readonly name?: string;
   /** The length of the whole plaintext. */
   readonly size: number;
   readonly start: number;
@@ -21,6 +24,8 @@ interface Seal {
   readonly tab: string;
   readonly key: Bytes;
   readonly cipher: Cipher;
+  /** The pieces so far, with the digests of their plaintext. */
+  readonly pieces: [Blob, string][];
   readonly opened: Promise<Unfinished>;
   /** Resolves when all pieces so far are written. */
   written: Promise<Writing>;
@@ -41,17 +46,20 @@ export class Sealer {
   ) {}
 
   /** Takes the next piece. It is written while the tab sends the one after it. */
-  async add(tab: string, { seal: id, size, start, piece }: Piece): Promise<void> {
+  async add(tab: string, { seal: id, name, size, start, piece }: Piece): Promise<void> {
     const seal = this.#seals.get(id) ?? (start === 0 ? this.#begin(tab, id, size) : undefined);
     if (seal?.next !== start) throw unknownSeal();
     seal.next += Math.max(piece.size, 1);
-    const plain = await piece.arrayBuffer().catch(unreadable);
-    const sealed = await seal.cipher.seal(start / SEGMENT, new Uint8Array(plain));
+    const read = (slice: Blob) => readSlice(slice).catch(() => changed(name));
+    const plain = await read(piece);
+    seal.pieces.push([piece, plain.digest]);
+    const sealed = await seal.cipher.seal(start / SEGMENT, plain.bytes);
     const writing = await seal.written.catch(notStored);
     const [file, sha256] = writing;
     (seal.written = file.append(sealed).then(() => writing)).catch(() => {});
     sha256.update(sealed);
     if (seal.next < size) return;
+    for (const [slice, digest] of seal.pieces.splice(0)) if ((await read(slice)).digest !== digest) changed(name);
     const hash = sha256.finish();
     await seal.written.then(() => file.finish(hash)).catch(notStored);
     seal.hash = hash;
@@ -82,7 +90,7 @@ export class Sealer {
     const [key, opened] = [crypto.getRandomValues(new Uint8Array(32)), this.vault.create()];
     const written = Promise.all([opened, Sha256.create(this.module)]);
     written.catch(() => {});
-    const seal = { tab, key, cipher: new Cipher(key, size), opened, written, next: 0 };
+    const seal = { tab, key, cipher: new Cipher(key, size), pieces: [], opened, written, next: 0 };
     this.#seals.set(id, seal);
     return seal;
   }

@@ -7,7 +7,7 @@
 import * as platform from "#platform";
 import type { Caller } from "../caller.ts";
 import { type RoveError, damaged } from "../error.ts";
-import type { ArgsOf, ResultOf, Sealing } from "../port.ts";
+import type { ArgsOf, ResultOf, Sealing, Source } from "../port.ts";
 import type { FileDescription, OutgoingFile, Progress } from "../types.ts";
 import { UNSAFE, formatOf } from "./formats.ts";
 import { withoutLocation } from "./location.ts";
@@ -20,13 +20,25 @@ const MAX_BARS = 128;
 /** A file as it is encrypted, and its description for the readers. */
 export type Prepared = FileDescription & { readonly data: Blob; readonly name: string; readonly type: string };
 
+/** The source of each prepared blob. Its preview and its patches fit only one version. */
+const sources = new WeakMap<Blob, Source>();
+
+/** Fails if the blob is prepared already, and its file has changed since then. */
+async function sourceOf(caller: Caller, data: Blob, name?: string, checksLength?: boolean): Promise<Source> {
+  const source = { data, name, ...sources.get(data) };
+  return { ...source, version: await caller.call("checkVersion", { ...source, checksLength }) };
+}
+
 /** Removes the location of a file, and describes it. Also returns why a location may remain. */
 export async function prepare(caller: Caller, given: Blob | OutgoingFile): Promise<[Prepared, string | undefined]> {
   const file: OutgoingFile = given instanceof Blob ? { data: given } : given;
   const name = file.name ?? (file.data as Partial<File>).name ?? "";
+  const source = await sourceOf(caller, file.data, name);
   const isUnchanged = file.asFile || file.described?.kind === "file";
   const { data, warning } = isUnchanged ? { data: file.data } : await withoutLocation(caller, file.data, name);
-  return [await describe(caller, { ...file, data }, name), warning];
+  const prepared = await describe(caller, { ...file, data }, name).finally(() => caller.call("checkVersion", source));
+  sources.set(prepared.data, source);
+  return [prepared, warning];
 }
 
 /** Prepares the files of a message. Fails if they break a limit of the server. */
@@ -66,13 +78,15 @@ async function describe(
 
 /** Returns the JPEG for an avatar or the picture of a group. */
 export async function prepareAvatar(caller: Caller, picture: Blob): Promise<Blob> {
+  const source = await sourceOf(caller, picture, "", true);
   const { width } = await formatOf(caller, picture);
   const jpeg = width && (await platform.toAvatar(picture, AVATAR_BYTES).catch(() => {}));
   if (!jpeg) throw damaged("this is no JPEG, PNG, WebP or GIF of at most 50 million pixels");
   // Only Node, which cannot scale a picture, can fail here.
   const bytes = await bytesOf(jpeg.slice(0, AVATAR_BYTES));
+  await caller.call("checkVersion", source);
   if (jpeg.size <= AVATAR_BYTES && (await caller.call("isSmallJpeg", { bytes }))) {
-    return (await withoutLocation(caller, jpeg, "")).data;
+    return (await withoutLocation(caller, new Blob([bytes]), "")).data;
   }
   throw damaged("the picture must be a JPEG of at most 128 KiB and 1 million pixels");
 }
@@ -107,14 +121,16 @@ async function sealAll(caller: Caller, files: readonly Prepared[], seals: string
   const total = plains.reduce((sum, { size }) => sum + size, 0);
   let done = 0;
   for (const [index, plain] of plains.entries()) {
+    const { data, name } = files[index]!;
     // An empty file has one piece.
     for (let start = 0; start < Math.max(plain.size, 1); start += PIECE_SEGMENTS * SEGMENT) {
       signal?.throwIfAborted();
       const piece = plain.slice(start, start + PIECE_SEGMENTS * SEGMENT);
-      await caller.once("seal", { seal: seals[index]!, size: plain.size, start, piece });
+      await caller.once("seal", { seal: seals[index]!, name, size: plain.size, start, piece });
       done += piece.size;
       onProgress?.(done, total);
     }
+    await sourceOf(caller, data, name, true);
   }
   signal?.throwIfAborted();
 }
