@@ -18,8 +18,8 @@ use rove_tests::{Server, http3, sign_up, until};
 use serde_json::json;
 
 /// A provider that publishes one key.
-struct Provider {
-    server: rove_push_fakes::Server,
+pub(crate) struct Provider {
+    pub(crate) server: rove_push_fakes::Server,
     published: Arc<AtomicU8>,
 }
 
@@ -30,6 +30,12 @@ fn key(number: u8) -> Ed25519KeyPair {
 impl Provider {
     /// Starts a provider, and a Rove server that trusts it.
     async fn start(dir: &Path, sign_up: bool) -> (Self, Server) {
+        let (provider, section) = Self::with_section(dir, sign_up).await;
+        (provider, Server::start_with(dir, &format!("key_reset_needs_proof = true\n{section}")))
+    }
+
+    /// Starts a provider, and returns `[oidc]` for it.
+    pub(crate) async fn with_section(dir: &Path, sign_up: bool) -> (Self, String) {
         let published = Arc::new(AtomicU8::new(1));
         let number = published.clone();
         let server = rove_push_fakes::Server::start(Http::One, move |head, _| {
@@ -46,10 +52,10 @@ impl Provider {
         std::fs::write(dir.join("id.pem"), server.certificate()).unwrap();
         let section =
             format!("[oidc]\nissuer = '{}'\nclient_ids = ['app']\nsign_up = {sign_up}\nca = 'id.pem'\n", server.url());
-        (Self { server, published }, Server::start_with(dir, &format!("key_reset_needs_proof = true\n{section}")))
+        (Self { server, published }, section)
     }
 
-    fn token(&self, key_number: u8, subject: &str, username: &str) -> String {
+    pub(crate) fn token(&self, key_number: u8, subject: &str, username: &str) -> String {
         let now = SystemTime::UNIX_EPOCH.elapsed().unwrap().as_secs();
         let claims = json!({
             "iss": self.server.url(), "sub": subject, "aud": "app", "iat": now, "exp": now + 300,

@@ -245,7 +245,7 @@ mod tests {
             sandbox: false,
         };
         let url = Endpoint::parse(&service.server.url()).unwrap();
-        let gateway = Apns::new(Client::new(tls, Reach::Anything), account, (url.clone(), url), "New".to_owned());
+        let gateway = Apns::new(Client::new(tls, "", Reach::Anything), account, (url.clone(), url), "New".to_owned());
         let target = Target::apns(&service.register(), service.topic(), Environment::Production).unwrap();
         (gateway, target)
     }

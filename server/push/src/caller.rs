@@ -6,12 +6,11 @@ use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use bytes::Bytes;
-use http::StatusCode;
-use reqwest::Url;
+use http::{StatusCode, Uri};
 use rustls::ClientConfig;
 
 use crate::endpoint::Endpoint;
-use crate::net::{Answer, Connector, Failure, Reach};
+use crate::net::{Answer, Connector, Failure, Https, Reach, late, post};
 use crate::target::Target;
 use crate::web_push::check_port;
 use crate::webhook::signed_headers;
@@ -63,18 +62,20 @@ pub enum Traffic {
 pub struct Caller {
     connector: Connector,
     ports: Vec<u16>,
-    http: [reqwest::Client; 2],
+    http: [Https; 2],
 }
 
 impl Caller {
-    pub(crate) fn new(tls: Arc<ClientConfig>, reach: Reach, ports: Vec<u16>) -> reqwest::Result<Self> {
-        let connector = Connector::new(tls, reach);
+    pub(crate) fn new(tls: Arc<ClientConfig>, reach: Reach, ports: Vec<u16>) -> Self {
+        let connector = Connector::new(tls, "push.webhook.ca_file", reach);
         let client = || {
-            let pooled = connector.builder().pool_idle_timeout(IDLE).pool_max_idle_per_host(IDLE_CONNECTIONS);
-            pooled.http2_keep_alive_interval(PING).http2_keep_alive_timeout(PING).build()
+            Https::new(&connector, |pool| {
+                pool.pool_idle_timeout(IDLE).pool_max_idle_per_host(IDLE_CONNECTIONS);
+                pool.http2_keep_alive_interval(PING).http2_keep_alive_timeout(PING)
+            })
         };
-        let http = [client()?, client()?];
-        Ok(Self { connector, ports, http })
+        let http = [client(), client()];
+        Self { connector, ports, http }
     }
 
     /// Checks the port and the present addresses of a URL, without a connection. A name that cannot
@@ -100,22 +101,22 @@ impl Caller {
         };
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();
         let (url, headers) = (self.url(url)?, signed_headers(secret.as_bytes(), now, &body));
-        let body = Bytes::from(body);
-        let send = || self.http[traffic as usize].post(url.clone()).headers(headers.clone()).body(body.clone()).send();
+        let request = post(url, headers, body.into());
+        let send = || self.http[traffic as usize].send(&request);
         let exchange = async {
             let response = match send().await {
                 // The host may have closed an old connection before it saw the request.
-                Err(error) if !error.is_connect() => send().await,
+                Err(error) if error.is_broken => send().await,
                 first => first,
             };
-            let answer = Answer::read(response.map_err(Failure::from)?).await;
+            let answer = Answer::read(response.map_err(|error| error.failure)?).await;
             Ok(Reply { status: answer.status, retry_after: answer.retry_after(), body: answer.body })
         };
-        let late = |_| Err(CallError::Failed(format!("no answer within {within:?}")));
+        let late = |_| Err(CallError::Failed(late(request.uri(), &format!("no answer within {within:?}"))));
         tokio::time::timeout(within, exchange).await.unwrap_or_else(late)
     }
 
-    fn url(&self, endpoint: &Endpoint) -> Result<Url, CallError> {
+    fn url(&self, endpoint: &Endpoint) -> Result<Uri, CallError> {
         check_port(endpoint, &self.ports)
             .map_err(|why| CallError::Impossible(format!("{why} (push.webhook.ports)")))?;
         Ok(self.connector.url(endpoint)?)
@@ -133,7 +134,7 @@ mod tests {
         let file = tempfile::NamedTempFile::new().unwrap();
         std::fs::write(file.path(), hook.server.certificate()).unwrap();
         let tls = Roots::system().client(Some(file.path()), Http::Any).unwrap();
-        Caller::new(tls, Reach::Public(Arc::new(Allowed::parse(allow).unwrap())), vec![port]).unwrap()
+        Caller::new(tls, Reach::Public(Arc::new(Allowed::parse(allow).unwrap())), vec![port])
     }
 
     async fn call(caller: &Caller, target: &Target) -> Result<Reply, CallError> {

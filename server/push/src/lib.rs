@@ -13,6 +13,7 @@
 //! 4. [`Sender::stop`] stops all tasks.
 //!
 //! [`Caller`] makes single signed calls to an app's back end, and returns their answers.
+//! [`Proxy`] is the outgoing proxy of the process.
 //!
 //! Users supply the URLs of WebPush endpoints and webhooks. The crate connects only to public
 //! addresses and to those that the operator allows, and checks this for every connection. It
@@ -44,7 +45,7 @@ pub use endpoint::{Endpoint, MAX_URL, UrlError};
 pub use gateway::{Gateway, Outcome};
 pub use key::{KeyError, PushKey};
 pub use message::{Excerpt, MAX_CONTENT, MAX_EXCERPT, MAX_TTL, Message, TooLarge, Urgency};
-pub use net::{DocumentError, Documents};
+pub use net::{DocumentError, Documents, Hop, Proxy, ProxyError, is_proxy_page};
 pub use seal::{Seal, SealError};
 pub use sender::{Counters, Job, Limits, Sender, SubmitError, TIMES_MS, Verdict, Wanted};
 pub use target::{Environment, Service, Target, TargetError, Token};

@@ -11,6 +11,7 @@ use instant_acme::{
     Account, AccountCredentials, AuthorizationStatus, BodyWrapper, BytesResponse, CertificateIdentifier, ChallengeType,
     Error, HttpClient, Identifier, NewAccount, NewOrder, Order, OrderStatus, Problem, RetryPolicy,
 };
+use rove_push::{Proxy, is_proxy_page};
 use serde::{Deserialize, Serialize};
 use x509_parser::extensions::ParsedExtension;
 
@@ -210,7 +211,10 @@ fn with_causes(error: &(dyn std::error::Error + 'static)) -> String {
 }
 
 #[derive(Clone)]
-struct Client(reqwest::Client);
+struct Client {
+    http: reqwest::Client,
+    is_direct: bool,
+}
 
 impl Client {
     fn new(section: &AcmeSection) -> Result<Self, String> {
@@ -225,16 +229,23 @@ impl Client {
         let is_local = |host: &str| {
             host == "localhost" || host.trim_matches(['[', ']']).parse::<IpAddr>().is_ok_and(|ip| ip.is_loopback())
         };
-        if section.directory.parse::<http::Uri>().is_ok_and(|uri| uri.host().is_some_and(is_local)) {
+        let proxy = Proxy::installed();
+        let is_direct =
+            proxy.is_none() && section.directory.parse::<http::Uri>().is_ok_and(|uri| uri.host().is_some_and(is_local));
+        if let Some(proxy) = proxy {
+            let all = reqwest::Proxy::all(proxy.secret_url()).map_err(|_| format!("{proxy} cannot be used"))?;
+            builder = builder.proxy(all.no_proxy(reqwest::NoProxy::from_string(proxy.exceptions())));
+        } else if is_direct {
             builder = builder.no_proxy();
         }
-        builder.build().map(Self).map_err(|error| with_causes(&error))
+        builder.build().map(|http| Self { http, is_direct }).map_err(|error| with_causes(&error))
     }
 }
 
 impl HttpClient for Client {
     fn request(&self, request: http::Request<BodyWrapper<Bytes>>) -> BoxFuture<'static, Result<BytesResponse, Error>> {
-        let client = self.0.clone();
+        let (client, url) = (self.http.clone(), request.uri().clone());
+        let hop = Proxy::hop_to(&url).filter(|_| !self.is_direct);
         Box::pin(async move {
             let (head, body) = request.into_parts();
             let Ok(body) = body.collect().await;
@@ -246,7 +257,16 @@ impl HttpClient for Client {
                 Error::Other(text.into())
             };
             let request = http::Request::from_parts(head, body.to_bytes()).try_into().map_err(failed)?;
-            let response = http::Response::<reqwest::Body>::from(client.execute(request).await.map_err(failed)?);
+            let response = match (client.execute(request).await, hop) {
+                (Err(error), Some(hop)) => {
+                    let text = failed(error).to_string();
+                    return Err(Error::Other(hop.explain(&url, text).await.into()));
+                }
+                (Ok(page), Some(hop)) if is_proxy_page(page.status(), page.headers()) => {
+                    return Err(Error::Other(hop.refusal(page.status(), url.host().unwrap_or_default()).into()));
+                }
+                (result, _) => http::Response::<reqwest::Body>::from(result.map_err(failed)?),
+            };
             Ok(response.map(|body| Limited::new(body, RESPONSE_BYTES)).into())
         })
     }

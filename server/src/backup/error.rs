@@ -119,7 +119,9 @@ impl BackupError {
     }
 
     pub(super) fn silent(url: String) -> Self {
-        Self::Store { url, why: "the store does not answer in time".to_owned() }
+        let proxy = rove_push::Proxy::installed().filter(|_| crate::config::directory_of(&url).is_none());
+        let advice = proxy.map(|proxy| format!("; also check {proxy}")).unwrap_or_default();
+        Self::Store { url, why: format!("the store does not answer in time{advice}") }
     }
 
     pub(super) fn restore(why: impl Display) -> Self {

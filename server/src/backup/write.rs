@@ -82,7 +82,7 @@ pub(super) fn back_up(
         Some(Err(error)) if error.is_damage() => Manifest::default(),
         previous => previous.transpose()?.unwrap_or_default(),
     };
-    let (settings, settings_files) = portable::pack(config).map_err(BackupError::Source)?;
+    let (settings, settings_files) = portable::pack(&config.without_proxy_password()).map_err(BackupError::Source)?;
     let release = config.release.version.to_owned();
     let mut writer = Writer {
         repository,

@@ -10,7 +10,7 @@ use super::{ConfigArgs, print};
   rove-server doctor --config rove.toml --json | jq '.findings[] | select(.level == \"fault\")'
 
 Checks the configuration, the owners and modes of files, the certificates, the clock, the disk, the
-limits of the system, the other nodes and the backups. The node may run or not.
+limits of the system, the other nodes, the proxy and the backups. The node may run or not.
 
 Run it as the node's user, or as root: it then becomes that user. It changes nothing.
 

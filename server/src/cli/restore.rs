@@ -21,7 +21,9 @@ use crate::output::word;
 The directory gets the data, the configuration and the certificate of the old cluster, so clients
 keep their pin. The node is a cluster of one, and the command prints how to add others. It never
 changes the backups. After a kill or a failure of the store, run it again: it continues. After any
-other error, the directory is as it was.")]
+other error, the directory is as it was.
+
+Behind a proxy, set ROVE_PROXY_URL and ROVE_PROXY_PASSWORD_FILE, or HTTPS_PROXY.")]
 pub(super) struct RestoreArgs {
     /// Directory or bucket with the backups
     #[arg(value_name = "URL")]
@@ -61,6 +63,7 @@ pub(super) struct RestoreArgs {
 
 pub(super) fn command(args: &RestoreArgs) -> Result<(), BackupCliError> {
     let (patience, mut placement) = (patience(), placement(args)?);
+    Environment::of_process().use_proxy()?;
     let repository = Repository::open(&args.bucket.destination(&args.url)?, Key::read(&args.key)?, patience.clone())?;
     let run = |placement: &Placement| restore(&repository, args.backup, (placement, &patience), &mut show_progress());
     let restored = match run(&placement) {

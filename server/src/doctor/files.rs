@@ -13,7 +13,7 @@ use crate::storage::private::NODE_FILES;
 use crate::user::{become_owner, owner};
 
 /// The ends of the keys that name a file, and what the file is.
-const FILE_KEYS: [(&str, FileKind); 11] = [
+const FILE_KEYS: [(&str, FileKind); 12] = [
     ("tls_cert", FileKind::Public),
     (".certificate", FileKind::Public),
     (".ca", FileKind::Public),
@@ -22,6 +22,7 @@ const FILE_KEYS: [(&str, FileKind); 11] = [
     (".key", FileKind::Secret),
     (".ca_key", FileKind::Secret),
     (".key_file", FileKind::Secret),
+    (".password_file", FileKind::Secret),
     (".token_file", FileKind::Secret),
     (".secrets_file", FileKind::Secret),
     (".service_account_file", FileKind::Secret),

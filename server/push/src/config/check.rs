@@ -94,6 +94,12 @@ impl Config {
         refused.map(|web| web.entry().wrong(what)).collect()
     }
 
+    /// Returns the URLs of the services that have a fixed address.
+    pub fn services(&self) -> impl Iterator<Item = &str> {
+        let apple = self.apns.iter().map(|apns| apns.url.as_deref().unwrap_or(APPLE));
+        apple.chain(self.fcm.iter().map(|fcm| fcm.url.as_deref().unwrap_or(GOOGLE)))
+    }
+
     /// Reads all files and checks all values. Sends nothing.
     pub fn check(&self) -> Result<Gateways, ConfigError> {
         let entry = Entry {
@@ -139,7 +145,7 @@ fn client(
 ) -> Result<Client, ConfigError> {
     let file = ca_file.unwrap_or(Path::new("")).display();
     let entry = Entry { key, value: &file, advice: CA_ADVICE };
-    Ok(Client::new(roots.client(ca_file, http).map_err(|error| entry.wrong(error))?, reach))
+    Ok(Client::new(roots.client(ca_file, http).map_err(|error| entry.wrong(error))?, key, reach))
 }
 
 fn check_ports(key: &'static str, ports: &[u16]) -> Result<(), ConfigError> {
@@ -287,6 +293,6 @@ impl Webhook {
         let file = self.ca_file.as_deref().unwrap_or(Path::new("")).display();
         let entry = Entry { key: "push.webhook.ca_file", value: &file, advice: CA_ADVICE };
         let tls = roots.client(self.ca_file.as_deref(), Http::Any).map_err(|error| entry.wrong(error))?;
-        Caller::new(tls, reach, self.ports.clone()).map_err(|error| entry.wrong(error))
+        Ok(Caller::new(tls, reach, self.ports.clone()))
     }
 }

@@ -34,10 +34,15 @@ impl Allowed {
         Ok(allowed)
     }
 
+    /// Returns whether `host` is allowed at every address.
+    pub(crate) fn names(&self, host: &str) -> bool {
+        self.hosts.iter().any(|name| name == host)
+    }
+
     /// Returns whether a connection to `host` at `address` is allowed.
     pub(crate) fn permits(&self, host: &str, address: IpAddr) -> bool {
         let within = |network: &IpNet| network.contains(&address);
-        is_public(address) || self.hosts.iter().any(|name| name == host) || self.networks.iter().any(within)
+        is_public(address) || self.names(host) || self.networks.iter().any(within)
     }
 }
 

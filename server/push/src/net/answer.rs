@@ -3,7 +3,9 @@
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use bytes::{Bytes, BytesMut};
-use http::{HeaderMap, StatusCode, header};
+use http::{HeaderMap, Response, StatusCode, header};
+use http_body_util::BodyExt as _;
+use hyper::body::Incoming;
 
 /// The part of a body that is read: 8 KiB. Error messages and access tokens are shorter.
 const MAX_BODY: usize = 8 * 1_024;
@@ -21,10 +23,11 @@ pub(crate) struct Answer {
 impl Answer {
     /// Reads up to 8 KiB of the body. An incomplete body is no error, because the status is the
     /// result of the request.
-    pub(crate) async fn read(mut response: reqwest::Response) -> Self {
+    pub(crate) async fn read(mut response: Response<Incoming>) -> Self {
         let mut read = BytesMut::new();
         let reading = async {
-            while let Ok(Some(data)) = response.chunk().await {
+            while let Some(Ok(frame)) = response.frame().await {
+                let data = frame.into_data().unwrap_or_default();
                 read.extend_from_slice(&data[..data.len().min(MAX_BODY - read.len())]);
                 if read.len() == MAX_BODY {
                     break;

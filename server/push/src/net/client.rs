@@ -1,8 +1,8 @@
 //! Sends HTTPS requests to push services.
 //!
 //! An HTTP/2 host has one shared connection, which is reopened when it closes. An HTTP/1.1 host
-//! gets a connection for each request. Each host has its own reqwest client, because the pool of
-//! one client has no limit of hosts, and users can name any number of them.
+//! gets a connection for each request. Each host has its own pool, because a pool has no limit of
+//! hosts, and users can name any number of them.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -10,14 +10,15 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
-use http::{HeaderMap, Version, header};
+use http::{HeaderMap, HeaderValue, Request, Response, Version, header};
+use hyper::body::Incoming;
 use parking_lot::Mutex;
-use reqwest::Url;
 use rustls::ClientConfig;
 use tokio::time::{Instant, timeout};
 
 use super::answer::Answer;
-use super::connect::{Connector, Failure, Reach};
+use super::https::{self, Https, Unanswered};
+use super::{Connector, Failure, Reach, late};
 use crate::endpoint::Endpoint;
 
 /// Time-out for the response headers, including a new connection: 10 s. Push services respond
@@ -31,7 +32,7 @@ const IDLE: Duration = Duration::from_secs(3_600);
 /// Interval of HTTP/2 pings: 60 s. They detect dead connections and keep NAT entries alive.
 const PING: Duration = Duration::from_secs(60);
 /// Maximum size of the response headers in HTTP/2: 16 KiB. Push services send less than 2 KiB. For
-/// HTTP/1.1, reqwest has a fixed limit of about 400 KiB.
+/// HTTP/1.1, hyper has a fixed limit of about 400 KiB.
 const MAX_HEAD: u32 = 16 * 1_024;
 /// HTTP/2 flow-control window of a stream: 16 KiB, twice the part of a body that is read. The
 /// connection's window is four times that.
@@ -57,7 +58,7 @@ pub(crate) struct Client {
 }
 
 struct Host {
-    http: reqwest::Client,
+    http: Https,
     /// Whether the host has answered over HTTP/2, so that `http` probably has a connection.
     is_open: AtomicBool,
     /// Locked by a request that must be alone on its new connection.
@@ -65,9 +66,9 @@ struct Host {
 }
 
 impl Client {
-    pub(crate) fn new(tls: Arc<ClientConfig>, reach: Reach) -> Self {
+    pub(crate) fn new(tls: Arc<ClientConfig>, ca_key: &'static str, reach: Reach) -> Self {
         let only_http2 = tls.alpn_protocols == [b"h2"];
-        Self { connector: Connector::new(tls, reach), only_http2, hosts: Mutex::default() }
+        Self { connector: Connector::new(tls, ca_key, reach), only_http2, hosts: Mutex::default() }
     }
 
     /// Closes all connections, each after its last request.
@@ -78,11 +79,14 @@ impl Client {
     /// Sends a request and returns the response, with any status.
     pub(crate) async fn post(&self, post: &Post) -> Result<Answer, Failure> {
         let (url, origin) = (self.connector.url(&post.endpoint)?, post.endpoint.origin());
+        let mut request = https::post(url, post.headers.clone(), post.body.clone());
+        // HTTP/2 leaves `Connection` out.
+        request.headers_mut().insert(header::CONNECTION, HeaderValue::from_static("close"));
         let mut repeated = false;
         loop {
-            let host = self.host(&origin)?;
+            let host = self.host(&origin);
             let was_open = host.is_open.load(Ordering::Relaxed);
-            let result = timeout(HEAD_TIME, self.send(&host, url.clone(), post)).await;
+            let result = timeout(HEAD_TIME, self.send(&host, &request)).await;
             if !matches!(result, Ok(Ok(_))) {
                 // Later requests must not use a connection that failed. Those in flight continue.
                 self.hosts.lock().retain(|_, (_, other)| !Arc::ptr_eq(other, &host));
@@ -90,51 +94,48 @@ impl Client {
             match result {
                 Ok(Ok(response)) => return Ok(Answer::read(response).await),
                 // The host may have closed an old connection before it saw the request.
-                Ok(Err(error)) if was_open && !repeated && !error.is_connect() => repeated = true,
-                Ok(Err(error)) => return Err(error.into()),
-                Err(_) => return Err(Failure::Later("no answer in time".to_owned())),
+                Ok(Err(error)) if was_open && !repeated && error.is_broken => repeated = true,
+                Ok(Err(error)) => return Err(error.failure),
+                Err(_) => return Err(Failure::Later(late(request.uri(), "no answer in time"))),
             }
         }
     }
 
-    async fn send(&self, host: &Host, url: Url, post: &Post) -> reqwest::Result<reqwest::Response> {
-        // APNs allows one stream on a new connection, until it has seen a valid token. reqwest has
-        // no setting for that. If it reconnects by itself, it repeats the streams that are refused.
+    async fn send(&self, host: &Host, request: &Request<Bytes>) -> Result<Response<Incoming>, Unanswered> {
+        // APNs allows one stream on a new connection, until it has seen a valid token. If the pool
+        // reconnects by itself, it repeats the streams that are refused.
         let is_new = || self.only_http2 && !host.is_open.load(Ordering::Relaxed);
         let _alone = if is_new() { Some(host.first.lock().await).filter(|_| is_new()) } else { None };
-        // HTTP/2 leaves `Connection` out.
-        let request = host.http.post(url).headers(post.headers.clone()).header(header::CONNECTION, "close");
-        let response = request.body(post.body.clone()).send().await?;
+        let response = host.http.send(request).await?;
         host.is_open.store(response.version() == Version::HTTP_2, Ordering::Relaxed);
         Ok(response)
     }
 
-    fn host(&self, origin: &str) -> Result<Arc<Host>, Failure> {
+    fn host(&self, origin: &str) -> Arc<Host> {
         let mut hosts = self.hosts.lock();
         let host = match hosts.remove(origin) {
             Some((used, host)) if used.elapsed() < IDLE => host,
-            _ => Arc::new(Host { http: self.build()?, is_open: false.into(), first: tokio::sync::Mutex::default() }),
+            _ => Arc::new(Host { http: self.build(), is_open: false.into(), first: tokio::sync::Mutex::default() }),
         };
         if hosts.len() >= HOSTS {
             let longest = hosts.iter().min_by_key(|(_, (used, _))| *used).map(|(origin, _)| origin.clone());
             longest.and_then(|origin| hosts.remove(&origin));
         }
         hosts.insert(origin.to_owned(), (Instant::now(), host.clone()));
-        Ok(host)
+        host
     }
 
-    fn build(&self) -> reqwest::Result<reqwest::Client> {
-        let builder = self
-            .connector
-            .builder()
-            .pool_idle_timeout(IDLE)
-            .pool_max_idle_per_host(1)
-            .http2_max_header_list_size(MAX_HEAD)
-            .http2_initial_stream_window_size(WINDOW)
-            .http2_initial_connection_window_size(4 * WINDOW)
-            .http2_keep_alive_interval(PING)
-            .http2_keep_alive_while_idle(true);
-        if self.only_http2 { builder.http2_prior_knowledge() } else { builder }.build()
+    fn build(&self) -> Https {
+        Https::new(&self.connector, |pool| {
+            pool.pool_idle_timeout(IDLE)
+                .pool_max_idle_per_host(1)
+                .http2_max_header_list_size(MAX_HEAD)
+                .http2_initial_stream_window_size(WINDOW)
+                .http2_initial_connection_window_size(4 * WINDOW)
+                .http2_keep_alive_interval(PING)
+                .http2_keep_alive_while_idle(true)
+                .http2_only(self.only_http2)
+        })
     }
 }
 
@@ -149,9 +150,9 @@ mod tests {
     async fn the_pool_keeps_a_limited_number_of_hosts() {
         let file = tempfile::NamedTempFile::new().unwrap();
         std::fs::write(file.path(), Webhook::start(rove_push_fakes::Http::Any).await.server.certificate()).unwrap();
-        let client = Client::new(Roots::system().client(Some(file.path()), Http::Any).unwrap(), Reach::Anything);
+        let client = Client::new(Roots::system().client(Some(file.path()), Http::Any).unwrap(), "", Reach::Anything);
         for number in 0..HOSTS + 10 {
-            client.host(&format!("https://{number}.example")).unwrap();
+            client.host(&format!("https://{number}.example"));
         }
         assert_eq!(client.hosts.lock().len(), HOSTS);
     }

@@ -1,21 +1,35 @@
-//! Decides where reqwest may connect. It gets the addresses of a name only from this resolver,
-//! which checks each of them. A host that is an address is not resolved, so it is checked before.
+//! Opens TLS connections, directly or through the proxy.
+//!
+//! A name from a user is resolved once for each connection, and all its addresses are checked. The
+//! proxy gets a checked address in place of the name, so a second lookup cannot lead elsewhere.
 
 use std::collections::BTreeSet;
-use std::error::Error;
+use std::convert::Infallible;
 use std::net::{IpAddr, SocketAddr, ToSocketAddrs as _};
+use std::pin::pin;
 use std::sync::Arc;
+use std::task::{Context, Poll};
 use std::time::Duration;
 
+use futures::future::{BoxFuture, Either, ready, select};
+use http::Uri;
+use hyper_rustls::MaybeHttpsStream;
+use hyper_util::client::legacy::connect::HttpConnector;
+use hyper_util::client::legacy::connect::dns::Name;
+use hyper_util::rt::TokioIo;
 use parking_lot::Mutex;
-use reqwest::dns::{Addrs, Name, Resolve, Resolving};
-use reqwest::{ClientBuilder, Url, redirect};
 use rustls::ClientConfig;
 use rustls_pki_types::ServerName;
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
+use tokio_rustls::TlsConnector;
+use tower::{Service, service_fn};
+use url::Url;
 
-use super::Allowed;
+use super::failure::cause;
+use super::proxy::{goes_by_name, host_of, is_loopback, late};
+use super::tunnel::{Tcp, authority, port_of};
+use super::{Allowed, Failure, Hop, Proxy};
 use crate::endpoint::Endpoint;
 
 /// Time-out of a DNS lookup: 5 s, one attempt of the system's resolver. The lookup itself may run
@@ -35,16 +49,13 @@ const LOOKUPS: usize = 32;
 /// forgotten.
 const FOUND: usize = 4_096;
 
-/// An error that prevented a response.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum Failure {
-    /// The address is not allowed. A retry is useless.
-    #[error("{0}")]
-    Refused(String),
-    /// The network or the service failed. A retry may succeed.
-    #[error("{0}")]
-    Later(String),
-}
+/// The lead of a direct connection over the proxy of the environment: 0.5 s. A firewall may drop
+/// packets silently, and the check of a post waits only 1.5 s.
+const HEAD_START: Duration = Duration::from_millis(500);
+/// Interval of TCP keep-alives: 15 s, below the time after which some NATs forget a connection.
+const KEEP_ALIVE: Duration = Duration::from_secs(15);
+
+type Tls = MaybeHttpsStream<Tcp>;
 
 /// The addresses that a client may connect to.
 #[derive(Debug, Clone)]
@@ -59,6 +70,8 @@ pub(crate) enum Reach {
 #[derive(Clone)]
 pub(crate) struct Connector {
     tls: Arc<ClientConfig>,
+    /// The setting that adds certificate authorities.
+    ca_key: &'static str,
     reach: Reach,
     lookups: Arc<Semaphore>,
     /// For names that were never resolved. Users can register any number of names without a server,
@@ -68,26 +81,13 @@ pub(crate) struct Connector {
 }
 
 impl Connector {
-    pub(crate) fn new(tls: Arc<ClientConfig>, reach: Reach) -> Self {
+    pub(crate) fn new(tls: Arc<ClientConfig>, ca_key: &'static str, reach: Reach) -> Self {
         let lookups = || Arc::new(Semaphore::new(LOOKUPS));
-        Self { tls, reach, lookups: lookups(), first_lookups: lookups(), found: Arc::default() }
-    }
-
-    /// Returns a builder of clients that follow these rules. Their URLs must come from
-    /// [`Connector::url`].
-    pub(crate) fn builder(&self) -> ClientBuilder {
-        reqwest::Client::builder()
-            .tls_backend_preconfigured(ClientConfig::clone(&self.tls))
-            .dns_resolver(self.clone())
-            .connect_timeout(CONNECT_TIME)
-            .https_only(true)
-            // Both would lead to an address that was not checked.
-            .redirect(redirect::Policy::none())
-            .no_proxy()
+        Self { tls, ca_key, reach, lookups: lookups(), first_lookups: lookups(), found: Arc::default() }
     }
 
     /// Returns the URL for a request, unless its host is an address that is not allowed.
-    pub(crate) fn url(&self, endpoint: &Endpoint) -> Result<Url, Failure> {
+    pub(crate) fn url(&self, endpoint: &Endpoint) -> Result<Uri, Failure> {
         let no_name = || Failure::Refused("the host is not a valid name for a certificate".to_owned());
         ServerName::try_from(&**endpoint.host()).map_err(|_| no_name())?;
         let url = Url::parse(&endpoint.url().to_string()).map_err(|_| no_name())?;
@@ -96,7 +96,99 @@ impl Connector {
         if let Ok(address) = host.parse::<IpAddr>() {
             self.check(host, &[SocketAddr::new(address, endpoint.port())])?;
         }
-        Ok(url)
+        url.as_str().parse().map_err(|_| no_name())
+    }
+
+    async fn connect(&self, url: &Uri, hop: Option<&Hop>) -> Result<Tls, Failure> {
+        match hop {
+            None => self.direct(url).await,
+            Some(hop) if hop.is_setting() => self.through(hop, url).await,
+            Some(hop) => self.direct_or_through(hop, url).await,
+        }
+    }
+
+    /// Prefers the direct path, because a variable may be meant for other programs.
+    async fn direct_or_through(&self, hop: &Hop, url: &Uri) -> Result<Tls, Failure> {
+        let (mut direct, proxied) = (pin!(self.direct(url)), pin!(self.through(hop, url)));
+        let first = match timeout(HEAD_START, &mut direct).await {
+            Ok(result) => Either::Left((result, proxied)),
+            Err(_) => select(direct, proxied).await,
+        };
+        let results = match first {
+            Either::Left((Err(Failure::Later(why)), proxied)) => (Err(Failure::Later(why)), proxied.await),
+            Either::Right((Err(failure), direct)) => (direct.await, Err(failure)),
+            Either::Left((result, _)) | Either::Right((result, _)) => return result,
+        };
+        match results {
+            (Err(Failure::Later(direct)), Err(proxied)) => {
+                Err(Failure::Later(format!("{direct}; {proxied}; the setting for a proxy is proxy.url")))
+            }
+            (Err(Failure::Later(_)), result) | (result, _) => result,
+        }
+    }
+
+    async fn direct(&self, url: &Uri) -> Result<Tls, Failure> {
+        let stream = tcp(url, self.addresses(host_of(url)).await?).await;
+        let stream = stream.map_err(|why| Failure::Later(format!("no connection: {why}")))?;
+        self.secure(stream, url).await.map_err(Failure::Later)
+    }
+
+    async fn through(&self, hop: &Hop, url: &Uri) -> Result<Tls, Failure> {
+        if !hop.is_plain() {
+            return Err(Failure::Later(format!("{hop} is not used, because it does not begin with http://")));
+        }
+        let targets = self.targets(hop, url).await?;
+        // The operator has named the proxy, so it may have any address.
+        let proxy = self.look_up(host_of(&hop.address).into()).await;
+        let proxy = proxy.map_err(|why| Failure::Later(hop.unreachable(why)))?;
+        let share = CONNECT_TIME / u32::try_from(targets.len().max(1)).unwrap_or(1);
+        let mut refusal = None;
+        for target in &targets {
+            let stream = tcp(&hop.address, proxy.clone()).await.map_err(|why| Failure::Later(hop.unreachable(why)))?;
+            match hop.tunnel(stream, target, share).await {
+                Ok(stream) => {
+                    return self
+                        .secure(stream, url)
+                        .await
+                        .map_err(|why| Failure::Later(format!("through {hop}: {why}")));
+                }
+                Err(why) => refusal = refusal.or(Some(why)),
+            }
+        }
+        Err(Failure::Later(refusal.unwrap_or_else(|| format!("{hop} cannot reach this machine; see proxy.except"))))
+    }
+
+    /// Returns each `host:port` for which the proxy may be asked.
+    async fn targets(&self, hop: &Hop, url: &Uri) -> Result<Vec<String>, Failure> {
+        let host = host_of(url);
+        let is_trusted = match &self.reach {
+            Reach::Anything => true,
+            Reach::Public(allowed) => allowed.names(host) || goes_by_name(Proxy::installed().as_deref(), host),
+        };
+        if is_trusted && (!is_loopback(url) || is_loopback(&hop.address)) {
+            return Ok(vec![authority(url)]);
+        }
+        let mut addresses = self.addresses(host).await.map_err(|failure| match failure {
+            Failure::Later(why) => Failure::Later(format!("{why}; proxy.by_name lets {hop} resolve it")),
+            refused @ Failure::Refused(_) => refused,
+        })?;
+        // A proxy on another machine would connect to its own loopback.
+        addresses.retain(|address| !address.ip().to_canonical().is_loopback() || is_loopback(&hop.address));
+        // The system orders addresses by the routes of this machine. Many proxies lack IPv6.
+        addresses.sort_by_key(SocketAddr::is_ipv6);
+        Ok(addresses.iter().take(ADDRESSES).map(|at| SocketAddr::new(at.ip(), port_of(url)).to_string()).collect())
+    }
+
+    async fn secure(&self, stream: Tcp, url: &Uri) -> Result<Tls, String> {
+        let name = ServerName::try_from(host_of(url).to_owned()).map_err(|error| error.to_string())?;
+        let secured = TlsConnector::from(self.tls.clone()).connect(name, TokioIo::new(stream)).await;
+        secured.map(|stream| Tls::Https(TokioIo::new(stream))).map_err(|error| match cause(&error).downcast_ref() {
+            Some(rustls::Error::InvalidCertificate(_)) => {
+                format!("TLS: {error}; to trust its certificate authority, add it to {}", self.ca_key)
+            }
+            Some(_) => format!("TLS: {error}"),
+            None => format!("no connection: {error}"),
+        })
     }
 
     /// Returns the addresses of a name, if all of them are allowed.
@@ -117,8 +209,11 @@ impl Connector {
         }
     }
 
-    /// Returns the addresses of a name, with the port 0. reqwest sets the port of the URL.
+    /// Returns the addresses of a name, with the port 0.
     async fn look_up(&self, name: Arc<str>) -> Result<Vec<SocketAddr>, Failure> {
+        if let Ok(address) = name.parse() {
+            return Ok(vec![SocketAddr::new(address, 0)]);
+        }
         let host = name.clone();
         let lookups = if self.found.lock().contains(&host) { &self.lookups } else { &self.first_lookups };
         let looking = async {
@@ -145,43 +240,35 @@ impl Connector {
     }
 }
 
-impl Resolve for Connector {
-    fn resolve(&self, name: Name) -> Resolving {
-        let connector = self.clone();
+/// Connects to the port of `url` at one of `addresses`.
+fn tcp(url: &Uri, mut addresses: Vec<SocketAddr>) -> BoxFuture<'static, Result<Tcp, String>> {
+    addresses.truncate(ADDRESSES);
+    let resolver = service_fn(move |_: Name| ready(Ok::<_, Infallible>(addresses.clone().into_iter())));
+    let mut connector = HttpConnector::new_with_resolver(resolver);
+    connector.enforce_http(false);
+    connector.set_nodelay(true);
+    connector.set_connect_timeout(Some(CONNECT_TIME));
+    connector.set_keepalive(Some(KEEP_ALIVE));
+    connector.set_keepalive_interval(Some(KEEP_ALIVE));
+    let connecting = connector.call(url.clone());
+    Box::pin(async { connecting.await.map_err(|error| cause(&error).to_string()) })
+}
+
+impl Service<Uri> for Connector {
+    type Response = Tls;
+    type Error = Failure;
+    type Future = BoxFuture<'static, Result<Tls, Failure>>;
+
+    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), Failure>> {
+        Poll::Ready(Ok(()))
+    }
+
+    fn call(&mut self, url: Uri) -> Self::Future {
+        let (connector, hop) = (self.clone(), Proxy::hop_to(&url));
         Box::pin(async move {
-            let addresses = connector.addresses(name.as_str()).await?;
-            Ok(Box::new(addresses.into_iter().take(ADDRESSES)) as Addrs)
+            let connected = timeout(CONNECT_TIME, Box::pin(connector.connect(&url, hop.as_ref()))).await;
+            connected.unwrap_or_else(|_| Err(Failure::Later(late(&url, "no connection in time"))))
         })
-    }
-}
-
-impl From<reqwest::Error> for Failure {
-    /// Takes the innermost cause. The outer ones only name the operation, and the secret URL.
-    fn from(error: reqwest::Error) -> Self {
-        let error = error.without_url();
-        let mut cause: &(dyn Error + 'static) = &error;
-        while let Some(inner) = inner(cause) {
-            cause = inner;
-        }
-        if let Some(failure) = cause.downcast_ref::<Self>() {
-            return failure.clone();
-        }
-        Self::Later(match cause.downcast_ref() {
-            Some(rustls::Error::InvalidCertificate(_)) => {
-                format!("TLS: {cause}; to trust its certificate authority, add it to ca_file of the service")
-            }
-            Some(_) => format!("TLS: {cause}"),
-            None if error.is_connect() => format!("no connection: {cause}"),
-            None => format!("no answer: {cause}"),
-        })
-    }
-}
-
-/// Returns the cause of an error. `source` of an I/O error would skip the error that it wraps.
-fn inner<'a>(error: &'a (dyn Error + 'static)) -> Option<&'a (dyn Error + 'static)> {
-    match error.downcast_ref::<std::io::Error>() {
-        Some(error) => Some(error.get_ref()?),
-        None => error.source(),
     }
 }
 
@@ -195,7 +282,7 @@ mod tests {
             .unwrap()
             .with_root_certificates(rustls::RootCertStore::empty())
             .with_no_client_auth();
-        let connector = Connector::new(Arc::new(tls), Reach::Public(Arc::new(Allowed::parse(allow).unwrap())));
+        let connector = Connector::new(Arc::new(tls), "", Reach::Public(Arc::new(Allowed::parse(allow).unwrap())));
         let addresses: Vec<SocketAddr> = addresses.iter().map(|text| text.parse().unwrap()).collect();
         connector.check(host, &addresses)
     }

@@ -1,22 +1,25 @@
-//! Downloads small documents from hosts that the operator has named.
+//! Downloads small documents from the OpenID provider that the operator has named.
 
 use std::path::Path;
 use std::time::Duration;
 
-use reqwest::{RequestBuilder, StatusCode};
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use bytes::Bytes;
+use http::request::Builder;
+use http::{Method, Request, StatusCode};
+use http_body_util::BodyExt as _;
 use serde::de::DeserializeOwned;
-use url::{Url, form_urlencoded};
+use url::form_urlencoded;
 
-use super::connect::Connector;
-use super::{Failure, Http, Reach, Roots};
+use super::failure::AnyError;
+use super::{Connector, Failure, Http, Https, Reach, Roots, late};
 use crate::Endpoint;
 
 /// Limit of a document: ten times the keys of a large OpenID provider.
 const BYTES: usize = 256 * 1024;
 /// Time limit for a download. A user who logs in may wait for two of them.
 const TIME: Duration = Duration::from_secs(5);
-
-type AnyError = Box<dyn std::error::Error + Send + Sync>;
 
 /// Why a document cannot be downloaded. The text is for the operator.
 #[derive(Debug, thiserror::Error)]
@@ -26,21 +29,20 @@ pub struct DocumentError(String);
 /// An HTTPS client for rare downloads. Each has its own connection. Redirects are not followed.
 pub struct Documents {
     connector: Connector,
-    http: reqwest::Client,
+    http: Https,
 }
 
 impl Documents {
     /// Creates a client that trusts the system's authorities, and those in the PEM file `ca`.
     pub fn new(ca: Option<&Path>) -> Result<Self, DocumentError> {
         let tls = Roots::system().client(ca, Http::Any).map_err(|error| DocumentError(error.to_string()))?;
-        let connector = Connector::new(tls, Reach::Anything);
-        let http = connector.builder().user_agent("rove").pool_max_idle_per_host(0).build();
-        Ok(Self { connector, http: http.map_err(|error| DocumentError(error.to_string()))? })
+        let connector = Connector::new(tls, "oidc.ca", Reach::Anything);
+        Ok(Self { http: Https::new(&connector, |pool| pool.pool_max_idle_per_host(0)), connector })
     }
 
     /// Returns the JSON document at `url`.
     pub async fn json<T: DeserializeOwned>(&self, url: &str) -> Result<T, DocumentError> {
-        self.call(url, |url| self.http.get(url), |status| status.is_success()).await
+        self.call(url, Request::builder(), String::new(), |status| status.is_success()).await
     }
 
     /// Posts a form to an endpoint of OAuth 2.0, and returns its JSON answer, also that of a
@@ -51,44 +53,48 @@ impl Documents {
         form: &[(&str, &str)],
         client: Option<(&str, &str)>,
     ) -> Result<T, DocumentError> {
-        let request = |url: Url| {
-            let encoded = |text: &str| form_urlencoded::byte_serialize(text.as_bytes()).collect::<String>();
-            let body = form_urlencoded::Serializer::new(String::new()).extend_pairs(form).finish();
-            let request = self.http.post(url).header("content-type", "application/x-www-form-urlencoded");
-            let request = request.header("accept", "application/json").body(body);
-            match client {
-                Some((id, secret)) => request.basic_auth(encoded(id), Some(encoded(secret))),
-                None => request,
-            }
-        };
-        self.call(url, request, |status| matches!(status.as_u16(), 200 | 400 | 401 | 403)).await
+        let encoded = |text: &str| form_urlencoded::byte_serialize(text.as_bytes()).collect::<String>();
+        let body = form_urlencoded::Serializer::new(String::new()).extend_pairs(form).finish();
+        let head = Request::builder().method(Method::POST).header("accept", "application/json");
+        let mut head = head.header("content-type", "application/x-www-form-urlencoded");
+        if let Some((id, secret)) = client {
+            let pair = STANDARD.encode(format!("{}:{}", encoded(id), encoded(secret)));
+            head = head.header("authorization", format!("Basic {pair}"));
+        }
+        self.call(url, head, body, |status| matches!(status.as_u16(), 200 | 400 | 401 | 403)).await
     }
 
     async fn call<T: DeserializeOwned>(
         &self,
         url: &str,
-        request: impl FnOnce(Url) -> RequestBuilder,
+        head: Builder,
+        body: String,
         has_document: fn(StatusCode) -> bool,
     ) -> Result<T, DocumentError> {
-        let bytes = tokio::time::timeout(TIME, self.read(url, request, has_document)).await;
-        let bytes = bytes.unwrap_or_else(|_| Err("no answer in time".into()));
-        let parsed = bytes.and_then(|bytes| Ok(serde_json::from_slice(&bytes)?));
-        parsed.map_err(|error| DocumentError(format!("{url}: {error}")))
+        let failed = |error: AnyError| DocumentError(format!("{url}: {error}"));
+        let request = self.request(url, head, body).map_err(failed)?;
+        let bytes = tokio::time::timeout(TIME, self.read(&request, has_document)).await;
+        let bytes = bytes.unwrap_or_else(|_| Err(late(request.uri(), "no answer in time").into()));
+        bytes.and_then(|bytes| Ok(serde_json::from_slice(&bytes)?)).map_err(failed)
     }
 
-    async fn read(
-        &self,
-        url: &str,
-        request: impl FnOnce(Url) -> RequestBuilder,
-        has_document: fn(StatusCode) -> bool,
-    ) -> Result<Vec<u8>, AnyError> {
+    fn request(&self, url: &str, head: Builder, body: String) -> Result<Request<Bytes>, AnyError> {
         let url = self.connector.url(&Endpoint::parse(url)?)?;
-        let mut response = request(url).send().await.map_err(Failure::from)?;
+        let mut request = head.uri(url).header("user-agent", "rove").body(Bytes::from(body))?;
+        if let Some(secret) = request.headers_mut().get_mut("authorization") {
+            secret.set_sensitive(true);
+        }
+        Ok(request)
+    }
+
+    async fn read(&self, request: &Request<Bytes>, has_document: fn(StatusCode) -> bool) -> Result<Vec<u8>, AnyError> {
+        let mut response = self.http.send(request).await.map_err(|error| error.failure)?;
         if !has_document(response.status()) {
             return Err(format!("status {}", response.status()).into());
         }
         let mut body = Vec::new();
-        while let Some(chunk) = response.chunk().await.map_err(Failure::from)? {
+        while let Some(frame) = response.frame().await {
+            let chunk = frame.map_err(|error| Failure::of(&error))?.into_data().unwrap_or_default();
             if body.len() + chunk.len() > BYTES {
                 return Err(format!("the document has more than {BYTES} bytes").into());
             }
@@ -103,6 +109,15 @@ mod tests {
     use rove_push_fakes::{Fault, Server};
 
     use super::*;
+
+    #[tokio::test]
+    async fn a_foreign_certificate_names_the_setting() {
+        let start = || Server::start(rove_push_fakes::Http::Any, |_, _| http::Response::new("7".to_owned()));
+        let (trusted, other, file) = (start().await, start().await, tempfile::NamedTempFile::new().unwrap());
+        std::fs::write(file.path(), trusted.certificate()).unwrap();
+        let error = Documents::new(Some(file.path())).unwrap().json::<u8>(&other.url()).await.unwrap_err();
+        assert!(error.to_string().contains("add it to oidc.ca"), "{error}");
+    }
 
     #[tokio::test]
     async fn a_document_has_a_limit_and_no_redirect() {

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use clap::Args;
 
 use super::BackupCliError;
-use crate::config::{BucketSection, directory_of};
+use crate::config::{BucketSection, directory_of, without_passwords};
 use crate::output::word;
 
 #[derive(Debug, Default, Args)]
@@ -30,6 +30,7 @@ impl BucketArgs {
         let destination = self.destination(url)?;
         let is_secret = |key: &str| ["secret", "key", "token"].iter().any(|part| key.contains(part));
         let option = |(key, value): (&String, &String)| {
+            let value = &if key.contains("proxy") { without_passwords(value) } else { value.clone() };
             format!(" --option {}", word(format!("{key}={}", if is_secret(key) { "…" } else { value })))
         };
         let secrets =

@@ -74,6 +74,7 @@ pub(super) fn run(args: &InitArgs) -> Result<(), BackupCliError> {
     let mut edit = BackupEdit::read(&file, &source).map_err(unchanged)?;
     let old_url = edit.section.url.clone();
     let section = &mut edit.section;
+    source.use_proxy_for(&args.url)?;
     let destination = args.bucket.destination(&args.url)?;
     let keeps_access =
         destination.url == old_url && destination.options.is_empty() && destination.secrets_file.as_os_str().is_empty();

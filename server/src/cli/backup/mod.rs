@@ -191,6 +191,7 @@ fn run(args: &RunArgs) -> Result<(), BackupCliError> {
         Ok(status) => block_on(wait(dir, status.requested))??,
         Err(AdminError::NotRunning { .. }) if args.alone => {
             user::become_owner(user::owner(dir));
+            config.use_proxy()?;
             backup::back_up_stopped(&config, section, (request, patience()), &mut show_progress())?
         }
         Err(error @ AdminError::NotRunning { .. }) => {
@@ -235,10 +236,12 @@ async fn wait(data_dir: &Path, number: u64) -> Result<Summary, BackupCliError> {
 
 fn open(args: &ReadArgs, patience: Patience) -> Result<Repository, BackupCliError> {
     if let (Some(url), Some(key)) = (&args.url, &args.key) {
+        args.config.source().use_proxy_for(url)?;
         return Ok(Repository::open(&args.bucket.destination(url)?, Key::read(key)?, patience)?);
     }
     let advice = "the configuration has no [backup]: give --config of the node that writes backups, or URL and --key";
     let section = args.config.source().read()?.backup.ok_or_else(|| BackupCliError::Usage(advice.to_owned()))?;
+    args.config.source().use_proxy_for(&section.url)?;
     Ok(Repository::of(&section, patience)?)
 }
 

@@ -15,6 +15,7 @@ mod backlog;
 mod marks;
 mod mover;
 mod objects;
+mod route;
 
 use std::ops::Range;
 use std::path::Path;

@@ -21,7 +21,8 @@ use object_store::{
 use rove_protocol::file::{FileHash, FileRef};
 use rove_protocol::ids::ConversationId;
 
-use crate::config::BucketSection;
+use super::route::Routes;
+use crate::config::{BucketSection, without_passwords};
 use crate::media::disk::Hasher;
 
 /// Bytes of a file that are in memory while it is sent. S3 needs parts of at least 5 MiB, and
@@ -70,7 +71,7 @@ pub(in crate::media) struct Objects {
 macro_rules! build {
     ($builder:expr, $section:expr, $within:expr) => {{
         let retry = RetryConfig { max_retries: RETRIES, retry_timeout: RETRY_WITHIN, ..RetryConfig::default() };
-        let mut builder = $builder.with_url(&$section.url).with_retry(retry);
+        let mut builder = $builder.with_url(&$section.url).with_retry(retry).with_http_connector(Routes);
         let timeout = option("timeout")?;
         if builder.get_config_value(&timeout) == ClientOptions::new().get_config_value(&ClientConfigKey::Timeout) {
             builder = builder.with_config(timeout, format!("{}ms", $within.as_millis()));
@@ -80,7 +81,7 @@ macro_rules! build {
         }
         let value = |key| builder.get_config_value(&option(key).ok()?);
         check_endpoint(value("endpoint").as_deref(), value("allow_http").as_deref())?;
-        Arc::new(builder.build().map_err(|error| error.to_string())?)
+        Arc::new(builder.build().map_err(|error| without_passwords(&error.to_string()))?)
     }};
 }
 
