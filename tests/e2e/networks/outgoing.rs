@@ -155,7 +155,7 @@ async fn a_private_proxy_opens_no_private_address_to_webhooks() {
     let target =
         |host: String| json!({ "service": "webhook", "url": format!("https://{host}/"), "secret": hook.secret() });
     push_to(&server, &hosts.map(target)).await;
-    until("the refusals", async || status(&server)["services"][0]["rejected"] == 3).await;
+    until("the refusals", async || status(&server)["services"][0]["failed"] == 3).await;
     server.wait_for_log("is not a public address").await;
     assert_eq!((proxy.requests().len(), hook.server.connections()), (0, 0));
 
