@@ -9,7 +9,7 @@ import { Icon } from "../ui/icon.tsx";
 import { t } from "../ui/language.ts";
 import { LINK } from "../ui/links.ts";
 import { Thumbnail } from "./thumbnail.tsx";
-import { Failure, Ring, UploadOutage, useDownload } from "./transfer.tsx";
+import { Failure, Ring, useDownload } from "./transfer.tsx";
 
 export const isVisual = ({ kind }: FileInfo) => kind === "picture" || kind === "video";
 export const isLink = ({ kind }: FileInfo) => kind === "link";
@@ -29,7 +29,7 @@ export function Attachments({ item, pane }: { item: TimelineItem; pane: Pane }) 
         </div>
       )}
       {item.files.map((file) => !isVisual(file) && !isLink(file) && <Card key={file.id} item={item} file={file} />)}
-      {item.upload && <UploadOutage />}
+      {item.upload && <Later isOptional show={({ UploadOutage }) => <UploadOutage />} />}
     </>
   );
 }

@@ -1,10 +1,10 @@
 // Downloads that the user has started, and the ring that shows the progress of a transfer.
 
 import { signal } from "@preact/signals";
-import { useLayoutEffect, useMemo, useState } from "preact/hooks";
+import { useLayoutEffect, useMemo } from "preact/hooks";
 import type { FileInfo, FileUrl } from "rove-client";
-import { type Explanations, advise, attempt, describe } from "../state/errors.ts";
-import { client, connection } from "../state/session.ts";
+import { type Explanations, attempt, describe } from "../state/errors.ts";
+import { client } from "../state/session.ts";
 import { Icon } from "../ui/icon.tsx";
 import { t } from "../ui/language.ts";
 
@@ -12,9 +12,6 @@ const ERRORS: Explanations = {
   damaged: t("This file is damaged, or not safe to show."),
   notFound: t("This file is no longer available."),
 };
-
-/** 2 s: most single failures of a request have passed by then. */
-const POLL_MS = 2_000;
 
 export const NOT_SHOWN = t("This file cannot be opened here. You can still save it.");
 
@@ -93,19 +90,6 @@ export function Ring({ share }: { share: number }) {
       <Icon name="close" />
     </span>
   );
-}
-
-/** The reason why an upload is stuck. The session may work meanwhile, so no banner shows it. */
-export function UploadOutage() {
-  const [text, setText] = useState("");
-  useLayoutEffect(() => {
-    const timer = setInterval(async () => {
-      const outage = await client.uploadOutage().catch(() => {});
-      setText(outage && connection.peek().status === "connected" ? advise(outage) : "");
-    }, POLL_MS);
-    return () => clearInterval(timer);
-  }, []);
-  return <Failure text={text} />;
 }
 
 export function Failure({ text }: { text: string }) {

@@ -24,6 +24,7 @@ export { showCamera } from "../files/camera.tsx";
 export { Recorder } from "../files/recorder.tsx";
 export { TrayView } from "../files/tray-view.tsx";
 export { PlayerBar, Sound } from "../files/sound.tsx";
+export { UploadOutage } from "../files/upload-outage.tsx";
 export { showViewer } from "../files/viewer.tsx";
 export { showJoin } from "../list/join.tsx";
 export { showRowMenu } from "../list/menus.tsx";
