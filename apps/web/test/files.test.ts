@@ -18,10 +18,10 @@ for (const name of BROWSERS) {
     await attach(world);
     await refuse(world);
     await view(world);
-    await change(world);
     await capture(world);
     await portray(world);
     await interrupt(world);
+    await change(world);
     assert.deepEqual(world.alice.problems, []);
   });
 }
@@ -136,36 +136,6 @@ async function refuse({ step, alice }: World): Promise<void> {
     await alice.screenshot("too-large");
     await alice.click("Remove large.bin");
     await alice.misses("large.bin", ".message");
-  });
-}
-
-async function change({ step, alice, arrived, bytesOf }: World): Promise<void> {
-  const content = await photo(alice.page, 90, 60, 40);
-  const [shorter, longer, picture] = [fileOf("a.txt", "90"), fileOf("b.txt", "90"), fileOf("c.jpg", content)];
-
-  await step("a file that has changed in the tray is named, and the draft stays", async () => {
-    await choose(alice, [shorter, picture, longer], "Attach", "Photos and videos");
-    await pictures(alice, ".tray", 1);
-    writeFileSync(shorter, "9");
-    writeFileSync(longer, "900");
-    writeFileSync(picture, content.toReversed());
-    await alice.fill({ Caption: "the offer" });
-    for (const name of ["a.txt", "c.jpg", "b.txt"]) {
-      await alice.click("Send");
-      await alice.wasTold(`${name} has changed`);
-      await alice.until("the caption is back", () => alice.page.$eval("textarea", (it) => it.value === "the offer"));
-      await alice.click(`Remove ${name}`);
-    }
-  });
-
-  await step("the file can be attached again, and a prepared photo may be deleted", async () => {
-    writeFileSync(picture, content);
-    await choose(alice, [longer, picture], "Attach", "Photos and videos");
-    await pictures(alice, ".tray", 1);
-    rmSync(picture);
-    await alice.click("Send");
-    const { files } = await arrived("the offer");
-    assert.deepEqual([Buffer.from(await bytesOf(files[0]!)), files[1]!.width], [readFileSync(longer), 60]);
   });
 }
 
@@ -379,5 +349,35 @@ async function interrupt({ step, server, alice, bob, group, arrived, bytesOf }: 
     await alice.send("that is all");
     await arrived("that is all");
     assert.ok((await group.items()).every(({ files }) => files[0]?.name !== "cancelled.bin"));
+  });
+}
+
+async function change({ step, alice, arrived, bytesOf }: World): Promise<void> {
+  const content = await photo(alice.page, 90, 60, 40);
+  const [shorter, longer, picture] = [fileOf("a.txt", "90"), fileOf("b.txt", "90"), fileOf("c.jpg", content)];
+
+  await step("a file that has changed in the tray is named, and the draft stays", async () => {
+    await choose(alice, [shorter, picture, longer], "Attach", "Photos and videos");
+    await pictures(alice, ".tray", 1);
+    writeFileSync(shorter, "9");
+    writeFileSync(longer, "900");
+    writeFileSync(picture, content.toReversed());
+    await alice.fill({ Caption: "the offer" });
+    for (const name of ["a.txt", "c.jpg", "b.txt"]) {
+      await alice.click("Send");
+      await alice.wasTold(`${name} has changed`);
+      await alice.until("the caption is back", () => alice.page.$eval("textarea", (it) => it.value === "the offer"));
+      await alice.click(`Remove ${name}`);
+    }
+  });
+
+  await step("the file can be attached again, and a prepared photo may be deleted", async () => {
+    writeFileSync(picture, content);
+    await choose(alice, [longer, picture], "Attach", "Photos and videos");
+    await pictures(alice, ".tray", 1);
+    rmSync(picture);
+    await alice.click("Send");
+    const { files } = await arrived("the offer");
+    assert.deepEqual([Buffer.from(await bytesOf(files[0]!)), files[1]!.width], [readFileSync(longer), 60]);
   });
 }
