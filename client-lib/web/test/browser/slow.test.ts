@@ -22,7 +22,9 @@ async function story(server: string, password: string, carriers: Carrier[] | nul
     const content = "x".repeat(20_000);
     await (await notes.sendFiles([{ data: new Blob([content]), name: "x.txt" }])).posted();
     note("uploaded");
-    const file = await client.download((await notes.items()).at(-1)!.files[0]!);
+    // The device reads its own copy until it has stored the message.
+    await (await notes.send("bye")).posted();
+    const file = await client.download((await notes.items()).at(-2)!.files[0]!);
     if ((await file.text()) === content) note("downloaded");
     return times.join(", ");
   } finally {

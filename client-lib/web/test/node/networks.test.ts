@@ -132,7 +132,9 @@ test("Node behind portals and proxies", { skip: !isInstalled("openssl") }, async
     t.after(() => bob.close());
     const [chat, content] = [await bob.notes(), "x".repeat(300_000)];
     await (await chat.sendFiles([{ data: new Blob([content]), name: "x.txt" }])).posted();
-    assert.equal(await (await bob.download((await chat.items()).at(-1)!.files[0]!)).text(), content);
+    // The device reads its own copy until it has stored the message.
+    await (await chat.send("bye")).posted();
+    assert.equal(await (await bob.download((await chat.items()).at(-2)!.files[0]!)).text(), content);
     await bob.close();
 
     assert.equal((await outageOf(logIn(address, proxy))).status, 407);
