@@ -61,12 +61,12 @@ impl Connection {
         }
     }
 
-    /// Returns the round-trip time. A WebSocket measures it only once, during the client's upgrade.
+    /// Returns the round-trip time. A WebSocket measures it only once, at its start.
     pub fn rtt(&self) -> Duration {
         match &self.0 {
             Inner::Quic(quic) => quic.rtt(),
             Inner::WebTransport(session) => session.quic.rtt(),
-            Inner::WebSocket(session) => session.rtt,
+            Inner::WebSocket(session) => session.rtt(),
         }
     }
 

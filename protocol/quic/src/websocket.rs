@@ -21,7 +21,7 @@ use tokio_tungstenite::tungstenite::protocol::{Role, WebSocketConfig};
 use tokio_tungstenite::tungstenite::{ClientRequestBuilder, Error};
 
 use crate::carriers::websocket::{Fair, start};
-use crate::config::{INITIAL_RTT, WEBSOCKET_BUFFER, WEBSOCKET_RECORD};
+use crate::config::{WEBSOCKET_BUFFER, WEBSOCKET_RECORD};
 use crate::{Connection, SESSION_PATH};
 
 /// The subprotocol of the WebSocket. Browsers do not allow the slash of `rove/1` in it.
@@ -60,7 +60,7 @@ where
     let request = ClientRequestBuilder::new(uri).with_sub_protocol(SUBPROTOCOL);
     let began = Instant::now();
     let (socket, _) = tokio_tungstenite::client_async_with_config(request, Fair::new(stream), Some(settings())).await?;
-    let (session, driver) = start(socket, Side::Client, remote, began.elapsed());
+    let (session, driver) = start(socket, Side::Client, remote, Some(began.elapsed()));
     Ok((Connection::websocket(session), driver))
 }
 
@@ -81,7 +81,7 @@ where
     S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
 {
     let socket = WebSocketStream::from_raw_socket(Fair::new(stream), Role::Server, Some(settings())).await;
-    let (session, driver) = start(socket, Side::Server, remote, INITIAL_RTT);
+    let (session, driver) = start(socket, Side::Server, remote, None);
     (Connection::websocket(session), driver)
 }
 
@@ -99,7 +99,7 @@ where
         })
     };
     let socket = tokio_tungstenite::accept_hdr_async_with_config(Fair::new(stream), respond, Some(settings())).await?;
-    let (session, driver) = start(socket, Side::Server, remote, INITIAL_RTT);
+    let (session, driver) = start(socket, Side::Server, remote, None);
     Ok((Connection::websocket(session), driver))
 }
 

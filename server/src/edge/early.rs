@@ -18,7 +18,7 @@ use rove_protocol::transport::Connection as _;
 use rove_quic::{Connection, RecvStream, SendStream};
 use tokio::sync::watch;
 
-use crate::limits::Place;
+use crate::limits::{Place, overtime};
 use crate::metrics::Counted;
 
 pub(super) struct Handshake {
@@ -67,7 +67,7 @@ pub(super) async fn begin(connecting: quinn::Connecting, counted: Counted, withi
             first = connection.accept() => first.ok().map(Some),
         }
     };
-    let first = tokio::time::timeout(within, begun).await.ok()??;
+    let first = overtime::within(within, connection.remote_address().ip(), begun).await??;
     // The handshake may have been completed since `select!` looked at it.
     let early = first.is_some() && handshake.complete().now_or_never().is_none();
     let handshake = early.then_some(handshake);

@@ -7,6 +7,7 @@
 //! inside a `select!`: a cancelled write keeps its progress.
 
 use std::collections::VecDeque;
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -19,6 +20,7 @@ use rove_quic::{RecvStream, SendStream};
 use tokio::time::Instant;
 
 use super::early::Passage;
+use super::inflow::{Inflow, Renewals};
 use crate::metrics::Counted;
 
 /// Limit of frames given to QUIC at once. One lock of the connection serves them all.
@@ -32,6 +34,8 @@ pub(super) struct Incoming {
     stream: RecvStream,
     decoder: FrameDecoder,
     deadline: FrameDeadline,
+    renewals: Renewals,
+    inflow: Arc<Inflow>,
     began: Instant,
     passage: Passage,
     /// The type of the stream was read. It comes before the first frame.
@@ -39,9 +43,18 @@ pub(super) struct Incoming {
 }
 
 impl Incoming {
-    pub(super) fn new(stream: RecvStream, limit: usize, passage: Passage) -> Self {
+    pub(super) fn new(stream: RecvStream, limit: usize, passage: Passage, inflow: Arc<Inflow>) -> Self {
         let (decoder, deadline) = (FrameDecoder::new(limit), FrameDeadline::default());
-        Self { stream, decoder, deadline, began: Instant::now(), passage, has_type: false }
+        Self {
+            stream,
+            decoder,
+            deadline,
+            renewals: inflow.begin(),
+            inflow,
+            began: Instant::now(),
+            passage,
+            has_type: false,
+        }
     }
 
     pub(super) fn set_limit(&mut self, limit: usize) {
@@ -72,6 +85,7 @@ impl Incoming {
             }
             if let Some(frame) = self.decoder.next_frame()? {
                 self.deadline.read(true, self.decoder.is_mid_frame(), self.now());
+                self.renewals = self.inflow.begin();
                 if let Some(frame) = self.passage.pass(frame) {
                     return Ok(Some(frame));
                 }
@@ -95,15 +109,24 @@ impl Incoming {
     }
 
     async fn more(&mut self) -> Result<bool, ReadError> {
+        if self.deadline.due_ms().is_none() {
+            self.renewals = self.inflow.begin();
+        }
         self.deadline.read(false, !self.has_type || self.decoder.is_mid_frame(), self.now());
-        let read = match self.deadline.due_ms() {
-            None => self.stream.read().await,
+        let read = loop {
+            let Some(due_ms) = self.deadline.due_ms() else { break self.stream.read().await };
+            let due = self.began + Duration::from_millis(due_ms);
             // Boxed: a frame is seldom incomplete, and a timer is large.
-            Some(due) => Box::pin(tokio::time::timeout_at(self.began + Duration::from_millis(due), self.stream.read()))
-                .await
-                .map_err(|_| Violation::Timeout { what: "a whole frame" })?,
+            if let Ok(read) = Box::pin(tokio::time::timeout_at(due, self.stream.read())).await {
+                break read;
+            }
+            if !self.inflow.renews(&mut self.renewals) {
+                return Err(Violation::Timeout { what: "a whole frame" }.into());
+            }
+            self.deadline.read(true, true, self.now());
         };
         let Some(bytes) = read? else { return Ok(false) };
+        self.inflow.count(bytes.len());
         self.decoder.feed(&bytes);
         Ok(true)
     }

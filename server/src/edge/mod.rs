@@ -43,6 +43,7 @@ mod groups;
 mod hub;
 mod identity;
 mod inbox;
+mod inflow;
 mod keys;
 mod notifications;
 mod people;
@@ -83,7 +84,7 @@ use crate::cluster::{Leaving, Wave};
 use crate::config::{Consents, Lifetimes};
 use crate::engine::Node;
 use crate::limits::table::{ANONYMOUS_PER_NETWORK, WEBSOCKET_NETWORKS};
-use crate::limits::{Limit, Place, Places, Share};
+use crate::limits::{Limit, Place, Places, Share, overtime};
 use crate::metrics::Counted;
 use crate::push::Push;
 use hub::{Group, HubState, PeopleRows};
@@ -104,7 +105,7 @@ const H3_EXCESSIVE_LOAD: u32 = 0x107;
 /// Limit of alternative nodes sent to a client: more than it tries in one pass.
 const MAX_ALTERNATIVES: usize = 8;
 /// Time limit for each half of a handshake: long enough for several retransmissions on a bad path.
-/// A stalled handshake holds its slot until then.
+/// A stalled handshake holds its slot until then, or until its [`overtime`] ends.
 const HANDSHAKE: Duration = Duration::from_secs(10);
 /// Interval of the presence digest. It shows that this node is alive, and reveals lost updates.
 const DIGEST_EVERY: Duration = Duration::from_secs(1);
@@ -131,6 +132,8 @@ pub struct EdgeConfig {
     /// Number of unfinished handshakes at which clients must first prove their address (QUIC
     /// Retry).
     pub retry_above: usize,
+    /// The time for `Hello`, and for the rest of a handshake with 0-RTT, without overtime.
+    pub hello_within: Duration,
     /// Interval of the reports of what accounts have posted, which the node sends to the
     /// directory.
     pub report_every: Duration,
@@ -163,6 +166,7 @@ impl Default for EdgeConfig {
             key_reset_needs_proof: false,
             lifetimes: Lifetimes::default(),
             retry_above: 256,
+            hello_within: Duration::from_millis(limits::HELLO_DEADLINE_MS),
             report_every: Duration::from_secs(60),
             drain: Duration::from_secs(5),
             nodes: None,
@@ -448,7 +452,7 @@ async fn shake_hands(incoming: quinn::Incoming, shared: Arc<Shared>) -> Option<B
         }
         Some(H3) => {
             // A request may change state, so none is read before the handshake is complete.
-            let connection = tokio::time::timeout(HANDSHAKE, connecting).await.ok()?.ok()?;
+            let connection = overtime::within(HANDSHAKE, connecting.remote_address().ip(), connecting).await?.ok()?;
             drop(handshaking);
             // After the handshake, so that a forged address cannot take the places of its owner.
             let Some(anonymous) = shared.enter_anonymous(connection.remote_address().ip()) else {
@@ -475,7 +479,8 @@ async fn shake_hands(incoming: quinn::Incoming, shared: Arc<Shared>) -> Option<B
 /// Reads the client's first TLS message and returns the protocol that was negotiated.
 async fn read_protocol(incoming: quinn::Incoming) -> Option<(Option<Vec<u8>>, quinn::Connecting)> {
     let mut connecting = incoming.accept().ok()?;
-    let data = tokio::time::timeout(HANDSHAKE, connecting.handshake_data()).await.ok()?.ok()?;
+    let data =
+        overtime::within(HANDSHAKE, connecting.remote_address().ip(), connecting.handshake_data()).await?.ok()?;
     let protocol = data.downcast::<HandshakeData>().ok()?.protocol;
     Some((protocol, connecting))
 }

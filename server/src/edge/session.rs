@@ -39,11 +39,13 @@ use super::early::{Begun, Confirm, Confirmed, Passage, confirmation};
 use super::entry::{Entry, Failed, authenticate, check_restore, control_stream_error, enter, entered, timed_out};
 use super::frames::{Duplex, Incoming, Outgoing};
 use super::hub::{Link, Subscriber};
+use super::inflow::{Inflow, may_be_slow};
 use super::stall::Writes;
 use super::stats::StreamKind;
 use super::{Shared, control, conversation, fetch, inbox};
 use crate::cluster::{Turn, Wave};
 use crate::engine::Node;
+use crate::limits::overtime;
 use crate::metrics::Counted;
 
 /// The deadline in `GoAway` when there is none: a session may stay on a node without a majority.
@@ -86,6 +88,7 @@ pub(super) struct Session {
     pub(super) subscriber: Arc<Subscriber>,
     pub(super) limits: Limits,
     pub(super) writes: Writes,
+    inflow: Arc<Inflow>,
     pub(super) commit: Mutex<CommitParts>,
     streams: Mutex<Streams>,
     confirmed: Confirmed,
@@ -130,21 +133,24 @@ pub(super) fn run(edge: Arc<Shared>, begun: Begun) -> impl Future<Output = ()> +
 
 /// Runs the session up to `Welcome`, and returns the future that serves it from then on.
 async fn begin(edge: Arc<Shared>, mut begun: Begun, closer: Closer) -> Option<BoxFuture<'static, ()>> {
-    let deadline = Instant::now() + Duration::from_millis(limits::HELLO_DEADLINE_MS);
+    let (limit, from) = (edge.config.hello_within, begun.connection.remote_address().ip());
+    // An early session has no measured round trip.
+    let is_early = begun.handshake.is_some();
+    let slow = || (is_early || may_be_slow(&closer.connection)).then_some(from);
     // Outlives a failed greeting. Its drop would end the stream, and a client over WebTransport
     // would see that before the close code.
     let mut first = None;
-    let greeted = tokio::time::timeout_at(deadline, greet(&edge, &mut begun, &mut first, &closer, deadline)).await;
+    let greeted = overtime::within_if(limit, slow, Box::pin(greet(&edge, &mut begun, &mut first, &closer))).await;
     let failed = match greeted {
-        Ok(Ok(greeted)) => return Some(Box::pin(serve(Box::new(greeted)))),
-        Ok(Err(failed)) => failed,
-        Err(_) => timed_out("Hello"),
+        Some(Ok(greeted)) => return Some(Box::pin(serve(Box::new(greeted)))),
+        Some(Err(failed)) => failed,
+        None => timed_out("Hello"),
     };
     let (code, reason) = failed.verdict()?;
     debug!(%code, reason, "no session");
-    if let Some(mut handshake) = begun.handshake {
+    if let Some(mut handshake) = begun.handshake.filter(|_| code != ErrorCode::Timeout) {
         // QUIC does not send the code before the handshake is complete (RFC 9000, section 10.2.3).
-        let _ = tokio::time::timeout_at(deadline, handshake.complete()).await;
+        overtime::within(limit, from, handshake.complete()).await;
     }
     closer.close(code, &reason);
     None
@@ -168,7 +174,6 @@ async fn greet(
     begun: &mut Begun,
     first: &mut Option<(SendStream, Incoming)>,
     closer: &Closer,
-    deadline: Instant,
 ) -> Result<Greeted, Failed> {
     let connection = begun.connection.clone();
     let early = begun.handshake.is_some();
@@ -180,9 +185,11 @@ async fn greet(
         Some(first) => first,
         None => connection.accept().await.map_err(ReadError::from)?,
     };
+    let inflow = Inflow::new(connection.clone());
     // No filter before `Hello`: a held frame would block `Hello`, which is needed to release it.
     // Frames before `Hello` have no effect anyway.
-    let (_, incoming) = first.insert((send, Incoming::new(recv, limits::FRAME_BEFORE_WELCOME, Passage::open())));
+    let (_, incoming) =
+        first.insert((send, Incoming::new(recv, limits::FRAME_BEFORE_WELCOME, Passage::open(), inflow.clone())));
     let Some(stream_type) = incoming.stream_type().await? else { return Err(ended()) };
     if let Admission::Stop(code) = streams.accept(stream_type)? {
         return Err(Failed::Code(code, "the first stream is not the control stream"));
@@ -220,9 +227,10 @@ async fn greet(
                 handshake.completed().await;
                 enter.await
             };
+            let (limit, from) = (edge.config.hello_within, connection.remote_address().ip());
             Entry::Entering(Box::pin(async move {
-                let entered = tokio::time::timeout_at(deadline, entered).await;
-                entered.unwrap_or_else(|_| Err(timed_out("the end of the handshake")))
+                let entered = overtime::within(limit, from, Box::pin(entered)).await;
+                entered.unwrap_or_else(|| Err(timed_out("the end of the handshake")))
             }))
         }
     };
@@ -243,6 +251,7 @@ async fn greet(
         subscriber,
         limits,
         writes: Writes::default(),
+        inflow,
         commit: Mutex::default(),
         streams: Mutex::new(streams),
         confirmed,
@@ -286,7 +295,7 @@ fn welcome(edge: &Shared, subscriber: &Subscriber, minor: u16, limits: &Limits) 
 async fn serve(greeted: Box<Greeted>) {
     let Greeted { session, entry, confirm, control, mut incoming, mut outgoing, state } = *greeted;
     let edge = session.edge.clone();
-    let _counted = edge.stats().count_session(session.connection.carrier());
+    let _counted = edge.stats().count_session(session.account(), &session.connection);
     let mut main = Main::new(&session, control);
     let mut wave = edge.wave();
     let (mut registered, mut entering) = match entry {
@@ -507,7 +516,8 @@ async fn opened(
     send: SendStream,
     recv: RecvStream,
 ) -> Result<Option<(StreamType, Serving)>, ReadError> {
-    let mut incoming = Incoming::new(recv, session.limits.frame as usize, session.confirmed.passage());
+    let mut incoming =
+        Incoming::new(recv, session.limits.frame as usize, session.confirmed.passage(), session.inflow.clone());
     let mut outgoing = Outgoing::new(send);
     let Some(stream_type) = incoming.stream_type().await? else { return Ok(None) };
     let admission = session.streams.lock().accept(stream_type)?;

@@ -26,7 +26,9 @@ use crate::edge::{Carried, ServeHttp};
 use tower::ServiceExt as _;
 
 use self::bounded::Bounded;
+use super::flow::while_sending;
 use super::{FIELDS_READ, IDLE, LINGER, RECEIVE};
+use crate::limits::overtime;
 use crate::limits::table::SLOWEST;
 
 /// Limit of concurrent requests on one connection. A client that opens and resets streams frees
@@ -96,7 +98,8 @@ async fn serve(
         };
         let idle = async {
             loop {
-                tokio::time::sleep(IDLE).await;
+                // The end of a response may still wait in QUIC's buffer.
+                while_sending(&connection, IDLE, std::future::pending::<()>()).await;
                 // One permit is for the next request.
                 if room.available_permits() + 1 == REQUESTS {
                     return;
@@ -122,7 +125,9 @@ async fn serve(
         let (router, connection) = (router.clone(), connection.clone());
         requests.spawn(async move {
             let _permit = permit;
-            let Ok(Ok((request, stream))) = tokio::time::timeout(RECEIVE, resolver.resolve_request()).await else {
+            let head =
+                overtime::within(RECEIVE, connection.remote_address().ip(), Box::pin(resolver.resolve_request()));
+            let Some(Ok((request, stream))) = head.await else {
                 return Outcome::Headless;
             };
             answer(request, stream, router, connection, unread).await.map_or(Outcome::Ended, Outcome::Session)
@@ -189,7 +194,7 @@ async fn answer(
     let body = if is_connect { Body::empty() } else { receiving.into_body() };
     let response = respond(request.map(|()| body), router, &connection).await?;
     let sent = tokio::select! {
-        sent = send(&mut sending, response, unread) => sent,
+        sent = send(&mut sending, response, &connection, unread) => sent,
         _ = connection.closed() => None,
     };
     if sent.is_none() {
@@ -241,26 +246,24 @@ async fn respond(mut request: Request<Body>, router: Router, connection: &quinn:
 }
 
 /// Sends a response. Returns `None` if its body fails, or if the client does not read a part of it
-/// within `unread`.
-async fn send(stream: &mut Sending, response: Response<Body>, unread: Duration) -> Option<()> {
+/// within `unread`, and little else.
+async fn send(
+    stream: &mut Sending,
+    response: Response<Body>,
+    connection: &quinn::Connection,
+    unread: Duration,
+) -> Option<()> {
     let (parts, mut body) = response.into_parts();
     let head = Response::from_parts(parts, ());
     let empty = head.status() == StatusCode::NO_CONTENT;
-    within_limit(stream.send_response(head), unread).await?;
+    while_sending(connection, unread, stream.send_response(head)).await?.ok()?;
     while let Some(frame) = body.frame().await {
         if let Ok(data) = frame.ok()?.into_data()
             && !data.is_empty()
             && !empty
         {
-            within_limit(stream.send_data(data), unread).await?;
+            while_sending(connection, unread, stream.send_data(data)).await?.ok()?;
         }
     }
-    within_limit(stream.finish(), unread).await
-}
-
-async fn within_limit(
-    sent: impl Future<Output = Result<(), ::h3::error::StreamError>>,
-    unread: Duration,
-) -> Option<()> {
-    tokio::time::timeout(unread, sent).await.ok()?.ok()
+    while_sending(connection, unread, stream.finish()).await?.ok()
 }

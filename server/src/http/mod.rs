@@ -28,6 +28,7 @@ mod export;
 mod extract;
 mod failed_log_ins;
 mod files;
+mod flow;
 mod h3;
 mod identities;
 mod key_reset;
@@ -92,7 +93,7 @@ const FIELDS_READ: u32 = 4 * FIELDS;
 const LINGER: Duration = Duration::from_secs(1);
 /// How long a connection may have no request. HTTP/1.1 has a shorter limit.
 const IDLE: Duration = Duration::from_secs(60);
-/// Time limit for the body of a request.
+/// Time limit for the body of a request, without overtime.
 const RECEIVE: Duration = Duration::from_secs(15);
 /// Time limit for a request. Password hashes wait up to 10 s; proxies usually wait 60 s.
 const DEADLINE: Duration = Duration::from_secs(30);

@@ -5,8 +5,10 @@
 //! clients (curl 7.88) then report an error instead of the response. Therefore the body is read
 //! even if the request is rejected. Of a body that is too large, some is read and discarded.
 
+use std::net::SocketAddr;
+
 use axum::body::{Body, Bytes, HttpBody as _};
-use axum::extract::Request;
+use axum::extract::{ConnectInfo, Request};
 use axum::middleware::Next;
 use axum::response::{IntoResponse as _, Response};
 use futures::StreamExt as _;
@@ -17,6 +19,7 @@ use rove_protocol::registry::ErrorCode;
 
 use super::error::ApiError;
 use super::{BODY, FIELDS, LINGER, RECEIVE};
+use crate::limits::overtime;
 
 /// Bytes that each field counts beside its name and value, as in RFC 9113, section 6.5.2.
 const FIELD_OVERHEAD: usize = 32;
@@ -48,11 +51,15 @@ pub(super) async fn refuse(head: Parts, mut body: Body, error: ApiError) -> Resp
 
 async fn read(head: &Parts, body: &mut Body, limit: usize) -> Result<Bytes, ApiError> {
     check(&head.uri, &head.headers, limit)?;
-    match tokio::time::timeout(RECEIVE, Limited::new(body, limit).collect()).await {
-        Ok(Ok(whole)) => Ok(whole.to_bytes()),
-        Ok(Err(error)) if error.is::<LengthLimitError>() => Err(ApiError::body_too_large(limit)),
-        Ok(Err(_)) => Err(ApiError::new(ErrorCode::Malformed, "the body ended too early")),
-        Err(_) => Err(ApiError::new(ErrorCode::Timeout, "the body did not arrive in time")),
+    let from = || head.extensions.get::<ConnectInfo<SocketAddr>>().map(|peer| peer.0.ip());
+    match overtime::within_if(RECEIVE, from, Limited::new(body, limit).collect()).await {
+        Some(Ok(whole)) => {
+            let bytes = whole.to_bytes();
+            check_length(&head.headers, bytes.len()).map(|()| bytes)
+        }
+        Some(Err(error)) if error.is::<LengthLimitError>() => Err(ApiError::body_too_large(limit)),
+        Some(Err(_)) => Err(ApiError::new(ErrorCode::Malformed, "the body ended too early")),
+        None => Err(ApiError::new(ErrorCode::Timeout, "the body did not arrive in time")),
     }
 }
 
@@ -93,6 +100,15 @@ fn check(uri: &Uri, fields: &HeaderMap, limit: usize) -> Result<(), ApiError> {
 
 pub(super) fn content_length(fields: &HeaderMap) -> Option<u64> {
     fields.get(header::CONTENT_LENGTH)?.to_str().ok()?.parse().ok()
+}
+
+/// Returns an error if a body is shorter than declared. h3 does not check that, and hyper takes a
+/// reset with `NO_ERROR` for the end of a body.
+pub(super) fn check_length(fields: &HeaderMap, received: usize) -> Result<(), ApiError> {
+    if content_length(fields).is_some_and(|declared| declared > received as u64) {
+        return Err(ApiError::new(ErrorCode::Malformed, "the body ended too early"));
+    }
+    Ok(())
 }
 
 /// Returns an error if the head is too large.

@@ -35,6 +35,13 @@ pub(crate) const WAITING_DOWNLOADS: usize = 64;
 pub(crate) const UNPOSTED_UPLOADS: usize = 1_000;
 /// The slowest transfer that keeps its place: 4 kbit/s, a fifth of a bad mobile link.
 pub(crate) const SLOWEST: Pace = Pace { bytes: 16 * 1_024, within: Duration::from_secs(30) };
+/// Handshakes and requests that may exceed their time limit at once. A browser opens 6 connections.
+pub(crate) const OVERTIME: Share = Share { total: 512, per_network: 32, local: 0 };
+/// Their further time, as a multiple of the limit. At a round trip of 3 s and 16 kbit/s, one lost
+/// packet behind a full queue costs about 20 s.
+pub(crate) const OVERTIME_FACTOR: u32 = 8;
+/// With this overtime, each limit stays below the 60 s that proxies wait.
+pub(crate) const LONGEST_OVERTIME: Duration = Duration::from_secs(40);
 /// The least time between two encodings of the metrics. 20 ms: a flood of requests gets a small
 /// part of one core, and Prometheus does not notice the wait.
 pub(crate) const METRICS_PAUSE: Duration = Duration::from_millis(20);

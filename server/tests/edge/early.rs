@@ -148,7 +148,9 @@ async fn world(sessions: Arc<dyn StoresServerSessions>) -> (World, rustls::Serve
     let (mut tls, pin) = tls();
     accept_early_data(&mut tls, Arc::new(SessionStore::new(0)));
     tls.session_storage = sessions;
-    let edge_config = EdgeConfig { drain: Duration::from_millis(300), ..EdgeConfig::default() };
+    // With its overtime, an early session has 9 s.
+    let hello_within = Duration::from_secs(1);
+    let edge_config = EdgeConfig { drain: Duration::from_millis(300), hello_within, ..EdgeConfig::default() };
     let world = World::start_on(edge_config, (tls.clone(), pin)).await;
     world.hub.set_rate_limits(false);
     let client = client_tls(&Trust::Pins(vec![pin]), ALPN).unwrap();

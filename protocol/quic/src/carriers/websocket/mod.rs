@@ -42,7 +42,7 @@ pub(crate) fn start<S>(
     socket: WebSocketStream<S>,
     side: Side,
     remote: SocketAddr,
-    rtt: Duration,
+    upgrade: Option<Duration>,
 ) -> (Arc<Session>, BoxFuture<'static, ()>)
 where
     S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
@@ -61,7 +61,7 @@ where
             () = lingered => {}
         }
     };
-    (Arc::new(Session { shared, remote, rtt }), Box::pin(driver))
+    (Arc::new(Session { shared, remote, upgrade }), Box::pin(driver))
 }
 
 /// Reads records until the socket ends. It continues after the end of the connection: closing a
@@ -70,7 +70,7 @@ async fn receive(mut source: impl Stream<Item = Result<Message, Error>> + Unpin,
     loop {
         let idle = shared.mux.lock().idle_timeout();
         match tokio::time::timeout(idle, source.next()).await {
-            Ok(Some(Ok(Message::Binary(record)))) => shared.change(|mux| mux.receive(&record)),
+            Ok(Some(Ok(Message::Binary(record)))) => shared.receive(&record),
             Ok(Some(Ok(Message::Text(_)))) => shared.change(|mux| mux.abort(Fault::TEXT)),
             Ok(Some(Ok(Message::Ping(_) | Message::Pong(_) | Message::Frame(_)))) => {}
             Ok(Some(Ok(Message::Close(_))) | None) => return shared.change(|mux| mux.lose(&"the socket was closed")),

@@ -2,9 +2,9 @@
 
 use std::future::poll_fn;
 use std::net::SocketAddr;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::task::Poll;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use parking_lot::Mutex;
@@ -21,11 +21,19 @@ pub(super) struct Shared {
     pub(super) mux: Mutex<Mux>,
     /// Wakes the tasks that wait for [`Mux::has_news`].
     news: Notify,
+    began: Instant,
+    rtt: OnceLock<Duration>,
 }
 
 impl Shared {
     pub(super) fn new(mux: Mux) -> Arc<Self> {
-        Arc::new(Self { mux: Mutex::new(mux), news: Notify::new() })
+        Arc::new(Self { mux: Mutex::new(mux), news: Notify::new(), began: Instant::now(), rtt: OnceLock::new() })
+    }
+
+    /// Takes a record of the peer. The first one of a client answers the upgrade.
+    pub(super) fn receive(&self, record: &[u8]) {
+        self.rtt.get_or_init(|| self.began.elapsed());
+        self.change(|mux| mux.receive(record));
     }
 
     /// Changes the connection, and wakes the tasks that may wait for the change.
@@ -64,10 +72,16 @@ impl Shared {
 pub(crate) struct Session {
     pub(super) shared: Arc<Shared>,
     pub(crate) remote: SocketAddr,
-    pub(crate) rtt: Duration,
+    /// The duration of the upgrade, which only a client knows.
+    pub(super) upgrade: Option<Duration>,
 }
 
 impl Session {
+    /// Returns the round trip. For a server that has no record yet, it is the time of its wait.
+    pub(crate) fn rtt(&self) -> Duration {
+        self.upgrade.or(self.shared.rtt.get().copied()).unwrap_or_else(|| self.shared.began.elapsed())
+    }
+
     pub(crate) async fn open(self: &Arc<Self>) -> Result<(SendStream, RecvStream), TransportError> {
         self.shared.wait(Mux::open).await.map(|id| self.streams(id))
     }
