@@ -18,6 +18,9 @@ pub struct Cli {
     #[arg(long, global = true, value_name = "DIR", env = "ROVE_PROFILE")]
     pub profile: Option<PathBuf>,
 
+    #[command(flatten)]
+    pub proxy: super::proxy::ProxyArgs,
+
     #[command(subcommand)]
     pub command: Command,
 }
@@ -353,9 +356,10 @@ pub struct ListArgs {
     #[arg(long)]
     pub json: bool,
 
-    /// Seconds to wait for the server before the list on this device is printed
-    #[arg(long, value_name = "SECONDS", default_value_t = 5)]
-    pub wait: u64,
+    /// Seconds to wait for the server before the list on this device is printed; the default grows
+    /// on a slow or silent link [default: 5]
+    #[arg(long, value_name = "SECONDS")]
+    pub wait: Option<u64>,
 }
 
 #[derive(Debug, Args)]

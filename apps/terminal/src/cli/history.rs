@@ -10,7 +10,7 @@ use rove_client::{Client, Conversation, Delivery, StoredEvent, TimelineItem};
 use super::args::HistoryArgs;
 use super::error::Failure;
 use super::output::print_event;
-use super::{lost, profile, target};
+use super::{lost, profile, target, waiting};
 use crate::recent::{self, Recent, load_from};
 use crate::wrap::clean_line;
 
@@ -120,7 +120,7 @@ pub async fn synchronize(client: &Client, conversation: &Conversation) -> Result
     });
     loop {
         let before = conversation.cursor();
-        match tokio::time::timeout(target::PATIENCE, &mut arrived).await {
+        match waiting::within(client, target::PATIENCE, &mut arrived).await {
             Ok(Ok(())) => return Ok(()),
             _ if target::is_closed(client) => return Err(profile::logged_out(client)),
             Err(_) if conversation.cursor() > before => {

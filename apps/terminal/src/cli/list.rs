@@ -11,6 +11,7 @@ use serde_json::json;
 use super::args::{ListArgs, NewGroupArgs};
 use super::error::Failure;
 use super::output::{file_json, local, print_json, print_line};
+use super::waiting::{self, Limit};
 use super::{profile, settings, target};
 use crate::caution::{Caution, with_protection};
 use crate::group::{NewGroup, NewMembersSee};
@@ -19,13 +20,15 @@ use crate::wrap::{clean_line, cut, pad};
 
 /// Time limit to load the name of one account. After it, the number of the account is shown.
 const NAMING: Duration = Duration::from_secs(2);
+/// The default of `--wait`.
+const WAIT: Duration = Duration::from_secs(5);
 const TITLE: usize = 28;
 /// The width of the last message. A line then has about 100 columns.
 const LAST: usize = 36;
 
 pub async fn run(at: Option<&Path>, args: &ListArgs) -> Result<(), Failure> {
     let client = profile::open(at).await?;
-    let synced = target::synced(&client, Duration::from_secs(args.wait)).await;
+    let synced = target::synced(&client, Limit::of(args.wait, WAIT)).await;
     if target::is_closed(&client) {
         let failure = profile::logged_out(&client);
         client.close().await;
@@ -77,9 +80,9 @@ async fn describe(client: &Client, last: Option<&TimelineItem>) -> String {
     let mut names = Names::default();
     view::line(last, &mut names);
     let is_connected = matches!(*client.state().borrow(), rove_client::ConnectionState::Connected { .. });
-    let patience = if is_connected { NAMING } else { Duration::ZERO };
+    let patience = if is_connected { Limit::Usual(NAMING) } else { Limit::Exact(Duration::ZERO) };
     for account in names.to_request() {
-        if let Ok(Ok(info)) = tokio::time::timeout(patience, client.account_info(account)).await {
+        if let Ok(Ok(info)) = waiting::within(client, patience, client.account_info(account)).await {
             names.learn(account, crate::consent::name(&info));
             names.learn_handle(&info);
         }
@@ -95,7 +98,7 @@ pub async fn load_names(client: &Client, summary: &mut ConversationSummary) {
 }
 
 pub async fn load_name(client: &Client, info: &mut AccountInfo) {
-    if let Ok(Ok(named)) = tokio::time::timeout(NAMING, client.account_info(info.account)).await {
+    if let Ok(Ok(named)) = waiting::within(client, NAMING, client.account_info(info.account)).await {
         *info = named;
     }
 }

@@ -18,6 +18,8 @@ pub struct Warning {
 impl Warning {
     /// Saves the history if that is possible, and describes the rest.
     pub async fn after_saving(client: &Client) -> Result<Self, Error> {
+        // The waits of the library grow only after the link has shown that it is slow.
+        super::waiting::is_online(client).await;
         let loss = with_meter(client, async { Ok(client.prepare_log_out().await) }).await?;
         let advice = if client.was_logged_out() {
             let (handle, server) = (client.handle(), client.server()?);

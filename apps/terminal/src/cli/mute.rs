@@ -9,7 +9,7 @@ use rove_client::{Client, NotifyPreference};
 
 use super::args::{MuteArgs, ReadArgs};
 use super::error::Failure;
-use super::{history, organize, profile, target};
+use super::{history, organize, profile, target, waiting};
 use crate::mute::{Mute, parse_time};
 use crate::ui::now_ms;
 
@@ -23,7 +23,7 @@ pub async fn mute(at: Option<&Path>, args: &MuteArgs) -> Result<(), Failure> {
     let client = profile::open(at).await?;
     let id = target::find_or_start(&client, &args.target).await?;
     mute.set(&client, id, now_ms()).await?;
-    let stored = tokio::time::timeout(PATIENCE, wait_until_stored(&client, id)).await;
+    let stored = waiting::within(&client, PATIENCE, wait_until_stored(&client, id)).await;
     client.close().await;
     match stored {
         Ok(preference) if preference.as_ref().is_ok_and(|preference| preference.level != mute.level) => {
@@ -66,7 +66,7 @@ pub async fn read(at: Option<&Path>, args: &ReadArgs) -> Result<(), Failure> {
         conversation.mark_threads_read().await?;
     }
     let result =
-        match tokio::time::timeout(target::PATIENCE, conversation.read_acknowledged()).await {
+        match waiting::within(&client, target::PATIENCE, conversation.read_acknowledged()).await {
             Ok(Ok(())) => organize::flags_sent(&client, id).await,
             Ok(Err(error)) => Err(error.into()),
             Err(_) => Err(Failure::unreachable(target::connection_problem(&client))

@@ -13,6 +13,7 @@ use super::link::{self, JoinArgs, LinkArgs};
 use super::output::{author, print_line};
 use super::settings::{self, MessageArgs, SettingsArgs};
 use super::threads::{self, ThreadsArgs};
+use super::waiting::{self, Limit};
 use super::{history, profile, target};
 use crate::wrap::clean_line;
 
@@ -97,7 +98,7 @@ pub async fn flags_sent(client: &Client, id: ConversationId) -> Result<(), Failu
         }
         Ok(())
     };
-    tokio::time::timeout(PATIENCE, sent).await.unwrap_or_else(|_| {
+    waiting::within(client, PATIENCE, sent).await.unwrap_or_else(|_| {
         note!("rove: the server has not answered: your other devices follow after the next connection");
         Ok(())
     })
@@ -126,7 +127,9 @@ async fn read_by(client: &Client, args: &MessageArgs) -> Result<(), Failure> {
             }
         }
     };
-    _ = tokio::time::timeout(RECEIPTS, complete).await;
+    // A member without receipts never appears, so the wait is short on every link.
+    let limit = Limit::Exact(RECEIPTS.max(3 * client.stats().rtt));
+    _ = waiting::within(client, limit, complete).await;
     for account in conversation.read_by(Seq(args.seq)).await? {
         print_line(&clean_line(&author(client, account).await))?;
     }

@@ -15,6 +15,7 @@ use rove_protocol::message::Body as _;
 use serde_json::{Value, json};
 
 use super::error::Failure;
+use super::waiting;
 use crate::caution::{Caution, protection_of, with_protection};
 use crate::files;
 use crate::wrap::{clean, clean_line};
@@ -301,7 +302,7 @@ pub async fn author(client: &Client, account: AccountId) -> String {
     if account == client.account() {
         return client.handle().to_owned();
     }
-    match tokio::time::timeout(super::target::PATIENCE, client.account_info(account)).await {
+    match waiting::within(client, super::target::PATIENCE, client.account_info(account)).await {
         Ok(Ok(info)) if info.is_deleted() => info.name,
         Ok(Ok(info)) => info.handle,
         _ => format!("#{account}"),

@@ -1,23 +1,19 @@
 //! The command `rove search`.
 
 use std::path::Path;
-use std::time::Duration;
 
 use jiff::tz::TimeZone;
 use rove_client::ids::ConversationId;
-use rove_client::{Client, ConnectionState, ConversationSummary, Found, SearchQuery};
+use rove_client::{Client, ConversationSummary, Found, SearchQuery};
 use serde_json::{Value, json};
 
 use super::args::SearchArgs;
 use super::error::Failure;
 use super::meter::Meter;
 use super::output::{author, file_json, local, print_json, print_line};
-use super::{list, profile, target};
+use super::{list, profile, target, waiting};
 use crate::caution::{Caution, with_protection};
 use crate::wrap::clean_line;
-
-/// How long the command waits for a connection. A search without one must still be quick.
-const CONNECT: Duration = Duration::from_secs(3);
 
 pub async fn run(at: Option<&Path>, args: SearchArgs) -> Result<(), Failure> {
     profile::run(at, async |client| search(client, &args).await).await
@@ -33,7 +29,7 @@ async fn query(client: &Client, args: &SearchArgs) -> Result<SearchQuery, Failur
     if query.from_ms.zip(query.until_ms).is_some_and(|(from, until)| from >= until) {
         return Err(Failure::usage("--since must be earlier than --before"));
     }
-    query.local = args.local || !is_online(client).await;
+    query.local = args.local || !waiting::is_online(client).await;
     if !query.local {
         target::decrypted(client).await;
     }
@@ -44,14 +40,6 @@ async fn query(client: &Client, args: &SearchArgs) -> Result<SearchQuery, Failur
         query.author = Some(crate::search::author(client, handle).await?);
     }
     Ok(query)
-}
-
-/// Waits for the result of the first attempt to connect.
-async fn is_online(client: &Client) -> bool {
-    let mut state = client.state();
-    let is_decided = |state: &ConnectionState| *state != ConnectionState::Connecting;
-    let decided = tokio::time::timeout(CONNECT, state.wait_for(is_decided)).await;
-    decided.is_ok_and(|state| state.is_ok_and(|state| matches!(*state, ConnectionState::Connected { .. })))
 }
 
 async fn search(client: &Client, args: &SearchArgs) -> Result<(), Failure> {

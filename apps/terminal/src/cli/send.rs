@@ -18,6 +18,7 @@ use super::data::DataArgs;
 use super::error::Failure;
 use super::history::NO_MESSAGE;
 use super::output::{print_json, print_line};
+use super::waiting::{self, Limit};
 use super::warnings::Warnings;
 use super::{history, profile, target};
 use crate::files::{self, Chosen};
@@ -38,6 +39,7 @@ pub enum Command {
   rove send '#build' --file screenshot.png --as-file
 
 If an upload is interrupted, repeat the command: it continues where it has stopped.
+If a file has changed since then, the repeat replaces the queued message.
 A rejected message stays on this device: retry or delete it in `rove open`.")]
     Send {
         #[command(flatten)]
@@ -114,9 +116,15 @@ pub struct PostArgs {
     json: bool,
 
     /// Seconds to wait for the server, or for progress of an upload; after that, the post stays
-    /// queued in the profile
-    #[arg(long, value_name = "SECONDS", default_value_t = 30)]
-    timeout: u64,
+    /// queued in the profile; the default grows on a slow link [default: 30]
+    #[arg(long, value_name = "SECONDS")]
+    timeout: Option<u64>,
+}
+
+impl PostArgs {
+    fn limit(&self) -> Limit {
+        Limit::of(self.timeout, Duration::from_secs(30))
+    }
 }
 
 #[derive(Debug, Args)]
@@ -233,7 +241,8 @@ async fn carry_out(
     if matches!(command, Command::Edit { .. }) || text.contains(rove_text::AT) {
         // Only a session can look up handles, and load the message that an edit changes. Without
         // one, the post is still queued, and the wait for its outcome reports the problem.
-        _ = tokio::time::timeout(target::PATIENCE.min(Duration::from_secs(args.timeout)), client.connected()).await;
+        let connected = waiting::within(client, target::PATIENCE, client.connected());
+        _ = waiting::within(client, args.limit(), connected).await;
     }
     let mut conversation = client.open_conversation(id).await?;
     let needs_keys = !matches!(command, Command::Delete(_) | Command::Forward { .. });
@@ -248,7 +257,7 @@ async fn carry_out(
             for warning in files.iter().filter_map(Chosen::location_warning) {
                 super::question::warn_or_ask(&warning, "Send it?", options.yes || args.json)?;
             }
-            let (message, patience) = ((&*files, text, data, options.to_options()), Duration::from_secs(args.timeout));
+            let (message, patience) = ((&*files, text, data, options.to_options()), args.limit());
             let outcome =
                 unless_held_back(&conversation, &warnings, upload::send(profile, &conversation, message, patience))
                     .await?;
@@ -279,7 +288,7 @@ async fn carry_out(
             ("reaction", conversation.react(Seq(message.seq), reaction.as_deref().unwrap_or_default()).await?)
         }
     };
-    let answered = outcome(client, post, what, args.timeout);
+    let answered = outcome(client, post, what, args.limit());
     let outcome = match command {
         Command::Delete(_) => answered.await?,
         _ => unless_held_back(&conversation, &warnings, answered).await?,
@@ -327,12 +336,13 @@ fn report(
     printed.map_err(|failure| failure.prefixed(&format!("the {what} is posted, but its seq is not printed")))
 }
 
-async fn outcome(client: &Client, post: PostHandle, what: &str, seconds: u64) -> Result<Outcome, Failure> {
-    match tokio::time::timeout(Duration::from_secs(seconds), post.outcome()).await {
+async fn outcome(client: &Client, post: PostHandle, what: &str, limit: Limit) -> Result<Outcome, Failure> {
+    match waiting::within(client, limit, post.outcome()).await {
         Ok(Err(Error::Server { message, .. })) => Err(Failure::rejected(format!("{message}, when rove runs again"))),
         Ok(outcome) => Ok(outcome?),
-        Err(_) => Err(Failure::unreachable(format!(
-            "no answer after {seconds} s ({}): the {what} is queued, and is sent when rove runs again",
+        Err(waited) => Err(Failure::unreachable(format!(
+            "no answer after {} s ({}): the {what} is queued, and is sent when rove runs again",
+            waited.as_secs(),
             target::connection_problem(client)
         ))),
     }

@@ -11,9 +11,10 @@ use rove_text::{bare_handle, handle_key, name_key, trim};
 use tokio::sync::watch;
 
 use super::error::Failure;
+use super::waiting::{self, Limit};
 
 /// How long a command waits for the server before it uses the data on this device. 10 s: twice the
-/// handshake on a bad mobile link.
+/// handshake on a bad mobile link. A slower link [extends](Limit::Usual) it.
 pub const PATIENCE: Duration = Duration::from_secs(10);
 
 /// The meaning of a command's target. A bare name is a handle. It is a title only after the server
@@ -248,8 +249,8 @@ pub async fn changed(client: &Client, updates: &mut watch::Receiver<Version>) ->
 ///
 /// # Errors
 /// The time limit has passed, or the client is closed.
-pub async fn synced(client: &Client, patience: Duration) -> Result<(), Failure> {
-    match tokio::time::timeout(patience, client.synced()).await {
+pub async fn synced(client: &Client, limit: impl Into<Limit>) -> Result<(), Failure> {
+    match waiting::connecting(client, limit.into(), client.synced()).await {
         Ok(outcome) => Ok(outcome?),
         Err(_) => Err(Failure::unreachable(connection_problem(client))),
     }
@@ -259,7 +260,7 @@ pub async fn synced(client: &Client, patience: Duration) -> Result<(), Failure> 
 /// than [`PATIENCE`].
 pub async fn decrypted(client: &Client) {
     if client.device_keys() != EncryptionStatus::Off
-        && tokio::time::timeout(PATIENCE, client.decrypted()).await.is_err()
+        && waiting::within(client, PATIENCE, client.decrypted()).await.is_err()
     {
         note!("rove: some encrypted messages are not opened yet; the next command continues with them");
     }
@@ -267,6 +268,9 @@ pub async fn decrypted(client: &Client) {
 
 /// Describes why there is no answer from the server.
 pub fn connection_problem(client: &Client) -> String {
+    if let Some(outage) = client.outage() {
+        return crate::explain::outage(&outage);
+    }
     match &*client.state().borrow() {
         ConnectionState::Disconnected { code, .. } => format!("not connected: {}", rove_client::describe(*code)),
         ConnectionState::Connecting => "the server does not answer: is it running, and is its port open?".into(),

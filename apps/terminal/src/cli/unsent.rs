@@ -6,6 +6,7 @@ use rove_client::{Client, Error};
 use serde_json::Value;
 
 use super::target;
+use super::waiting;
 use crate::wrap::clean_line;
 
 /// The cursor of the export's last part: the unsent posts and the drafts. It needs no server.
@@ -43,7 +44,7 @@ impl Outbox {
     /// Sends these posts of the profile's earlier device, and prints their outcomes.
     pub async fn send_after_log_in(&self, client: &Client) -> Result<(), Error> {
         // After a failure, the posts are still queued.
-        _ = client.send_queued(target::PATIENCE).await;
+        _ = waiting::within(client, target::PATIENCE, client.send_queued(std::time::Duration::MAX)).await;
         let left = Self::of(client).await?;
         let kept =
             |count: usize| format!("{count} message{} from before the log-in", if count == 1 { "" } else { "s" });

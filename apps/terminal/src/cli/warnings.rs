@@ -8,6 +8,7 @@ use rove_client::{Client, Conversation, ConversationSummary, EncryptionNotice, E
 
 use super::output::{author, notice};
 use super::target;
+use super::waiting;
 use crate::wrap::clean_line;
 
 /// Events per read from the store. The previous post of the device is usually among the first.
@@ -41,7 +42,7 @@ impl Warnings {
         let mut updates = conversation.updates();
         let is_stored = || Some(conversation.cursor()) >= posted;
         let stored = async { while !is_stored() && target::changed(client, &mut updates).await.is_ok() {} };
-        _ = tokio::time::timeout(target::PATIENCE, stored).await;
+        _ = waiting::within(client, target::PATIENCE, stored).await;
         let texts = self.newest_first(conversation, posted).await;
         for text in texts.iter().flatten().rev() {
             note!("rove: {}", clean_line(text));

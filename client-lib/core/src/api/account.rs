@@ -7,7 +7,7 @@ use rove_protocol::registry::Method;
 use super::reply::{only, response};
 use super::{Api, Reply, Shell, request};
 use crate::archive::check_reset_code;
-use crate::client::{Answer, Client, Command, Credentials, IdTokenLogIn, LogInMethods, PasswordChange};
+use crate::client::{Answer, Command, Credentials, IdTokenLogIn, LogInMethods, PasswordChange};
 use crate::encryption::EncryptionStatus;
 use crate::push::{PushRegistration, no_push};
 use crate::types::{DeviceDetails, DeviceInfo};
@@ -18,8 +18,6 @@ const SETTLE_MS: u64 = 1_000;
 pub(super) const CONNECT_MS: u64 = 5_000;
 /// Time-out of each step after a log-in with a kept store. The client registers its keys anyway.
 const FINISH_MS: u64 = 10_000;
-/// How often a waiting call looks at the client.
-const LOOK_MS: u64 = 20;
 
 impl<S: Shell> Api<S> {
     /// Creates an account with this device as its first.
@@ -77,19 +75,8 @@ impl<S: Shell> Api<S> {
         self.until(FINISH_MS, |core| core.encryption_status() != EncryptionStatus::Registering).await;
         if let Some(device) = revokes {
             // Usually the server has removed it already.
-            self.within(FINISH_MS, self.revoke_device(device)).await;
+            self.in_time(FINISH_MS, self.revoke_device(device)).await;
         }
-    }
-
-    /// Waits for a state of the client. Returns false after `ms`, or if the client is closed.
-    pub(super) async fn until(&self, ms: u64, is_so: fn(&Client) -> bool) -> bool {
-        for _ in 0..ms / LOOK_MS {
-            if self.0.look(|core| is_so(core) || core.is_closed()) {
-                break;
-            }
-            self.0.sleep(LOOK_MS).await;
-        }
-        self.0.look(is_so)
     }
 
     /// Gives queued posts and read positions one second to reach the server.

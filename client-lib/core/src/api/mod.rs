@@ -46,10 +46,7 @@ mod reports;
 mod search;
 mod threads;
 mod unsent;
-
-use std::future::poll_fn;
-use std::pin::pin;
-use std::task::Poll;
+mod waits;
 
 use rove_protocol::message::Body;
 use rove_protocol::registry::Method;
@@ -96,16 +93,6 @@ impl<S: Shell> Api<S> {
     /// Makes a request whose response does not matter to the caller.
     fn change(&self, request: Result<Command, Error>) -> Reply<S::Pending, ()> {
         self.ask(request, |answer| reply::body(answer).map(drop))
-    }
-
-    /// Returns `None` if `work` takes longer than `ms`.
-    async fn within<T>(&self, ms: u64, work: impl Future<Output = T>) -> Option<T> {
-        let (mut work, mut end) = (pin!(work), pin!(self.0.sleep(ms)));
-        poll_fn(|context| match work.as_mut().poll(context) {
-            Poll::Ready(result) => Poll::Ready(Some(result)),
-            Poll::Pending => end.as_mut().poll(context).map(|()| None),
-        })
-        .await
     }
 }
 

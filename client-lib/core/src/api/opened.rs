@@ -3,6 +3,7 @@
 use rove_protocol::ids::{ConversationId, Seq};
 use rove_protocol::message::Event;
 
+use super::waits::Wait;
 use super::{Api, Shell};
 use crate::client::{Client, Conversation};
 use crate::encryption::{IS_BUILT, Protection};
@@ -59,7 +60,8 @@ impl<S: Shell> Api<S> {
     /// Returns whether the server may get words that are meant for a conversation. Waits up to
     /// `patience_ms` for a conversation that the device does not know yet.
     pub(super) async fn is_plain(&self, id: ConversationId, patience_ms: u64) -> bool {
-        for _ in 0..patience_ms / LOOK_MS {
+        let mut wait = Wait::new(patience_ms);
+        while self.goes_on(&mut wait, LOOK_MS) {
             match self.0.look(|core| privacy(core, id)) {
                 Privacy::Unknown => self.0.sleep(LOOK_MS).await,
                 known => return known == Privacy::Plain,
@@ -74,9 +76,11 @@ impl<S: Shell> Api<S> {
             let cursor = core.conversation(id).map_or(Seq(0), |conv| conv.row.held.cursor);
             (is_reading(core) && cursor < seq).then_some(cursor)
         };
-        let (mut before, mut stalled_ms) = (None, 0);
-        while let Some(cursor) = self.0.look(look).filter(|_| stalled_ms < STALLED_MS) {
-            stalled_ms = if before.replace(cursor) == Some(cursor) { stalled_ms + LOOK_MS } else { 0 };
+        let (mut before, mut wait) = (None, Wait::new(STALLED_MS));
+        while let Some(cursor) = self.0.look(look).filter(|_| self.goes_on(&mut wait, LOOK_MS)) {
+            if before.replace(cursor) != Some(cursor) {
+                wait = Wait::new(STALLED_MS);
+            }
             self.0.sleep(LOOK_MS).await;
         }
     }

@@ -18,6 +18,7 @@ use rove_text::{bare_handle, fold, handle_key};
 
 use super::opened::if_built;
 use super::reply::response;
+use super::waits::Wait;
 use super::{Api, Shell, request};
 use crate::client::{Client, Conversation};
 use crate::encryption::IS_BUILT;
@@ -169,18 +170,17 @@ impl<S: Shell> Api<S> {
 
     /// Returns the response, or why the server cannot search.
     async fn search_server(&self, search: &Search) -> Result<Result<SearchPage, Partial>, Error> {
-        let (mut reply, mut offline_ms) = (None, 0);
+        let (mut reply, mut offline) = (None, Wait::new(CONNECT_MS));
         let answer: Result<SearchPage, Error> = loop {
             if self.0.look(|core| core.session_id().is_some() || core.is_closed()) {
-                offline_ms = 0;
+                offline = Wait::new(CONNECT_MS);
                 // The client repeats the request by itself if the session is lost.
                 if reply.is_none() {
                     reply = Some(self.ask(Ok(request(Method::Search, search)), response::<SearchPage>));
                 }
-            } else if offline_ms >= CONNECT_MS {
+            } else if !self.goes_on(&mut offline, POLL_MS) {
                 return Ok(Err(Partial::Offline));
             }
-            offline_ms += POLL_MS;
             let Some(reply) = &mut reply else {
                 self.0.sleep(POLL_MS).await;
                 continue;

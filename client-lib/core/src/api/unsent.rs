@@ -14,7 +14,7 @@ use crate::timeline::ItemId;
 
 /// Sending has stopped after this time without progress: enough for a change of the leader.
 const STALLED_MS: u64 = 5_000;
-/// The longest time for sending, because the user waits. 30 s: a few photos on a slow link.
+/// The longest time for sending on a good link, because the user waits. 30 s: a few photos.
 const SEND_MS: u64 = 30_000;
 
 fn is_refused(post: &Pending<'_>) -> bool {

@@ -18,7 +18,7 @@ use super::error::Failure;
 use super::output::{print_json, print_line};
 use super::password::ProofArgs;
 use super::warnings::Warnings;
-use super::{key_warning, list, profile, target};
+use super::{key_warning, list, profile, target, waiting};
 use crate::{consent, encryption};
 
 pub async fn run(at: Option<&Path>, command: Command) -> Result<(), Failure> {
@@ -129,7 +129,7 @@ async fn encrypt(client: &Client, name: &str, json: bool) -> Result<(), Failure>
         }
         Ok::<_, Failure>(())
     };
-    _ = tokio::time::timeout(target::PATIENCE, arrives).await;
+    _ = waiting::within(client, target::PATIENCE, arrives).await;
     if json {
         print_json(&json!({ "conversation": conversation.id().to_string(), "encrypted": true }))
             .map_err(Failure::after_change)
@@ -188,7 +188,7 @@ async fn send_waiting(client: &Client) {
     let is_sending = || !with_queued_posts(client).is_empty();
     let sent = async { while is_sending() && list.next().await.is_ok() {} };
     if client.changed_identities().is_empty() {
-        _ = tokio::time::timeout(target::PATIENCE, sent).await;
+        _ = waiting::within(client, target::PATIENCE, sent).await;
     }
     if is_sending() {
         note!("rove: some messages are still queued; see `rove encryption status`");

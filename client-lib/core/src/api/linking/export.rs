@@ -120,7 +120,7 @@ impl<S: Shell> Api<S> {
             let is_first = counted.replace(chunk.conversation) != Some(chunk.conversation);
             summary.conversations += u32::from(is_first && queue.iter().all(|(id, ..)| *id != chunk.conversation));
             summary.messages += chunk.kept.messages.len() as u64;
-            self.upload_parts(&mut sealer, (is_lasting, id), &mut index).await?;
+            while self.upload_part(&mut sealer, (is_lasting, id), &mut index).await? {}
         }
         while let Some((conversation, held, to)) = queue.pop_front() {
             turn.report(HistoryStep::Sending, done, total);
@@ -136,27 +136,33 @@ impl<S: Shell> Api<S> {
             tally.add(&chunk);
             summary.conversations += u32::from(to == held.cursor);
             summary.messages += chunk.events.iter().filter(|event| is_readable(event)).count() as u64;
-            done += to.0 - chunk.from.0 + 1;
             queue.extend((chunk.from > held.floor.next()).then(|| (conversation, held, Seq(chunk.from.0 - 1))));
-            self.upload_parts(&mut sealer, (is_lasting, id), &mut index).await?;
+            // A chunk can take minutes on a slow link, and a log-out gives up without progress. An
+            // event hardly exceeds a part, so each part counts as one.
+            let end = done + to.0 - chunk.from.0 + 1;
+            while self.upload_part(&mut sealer, (is_lasting, id), &mut index).await? {
+                done = end.min(done + 1);
+                turn.report(HistoryStep::Sending, done, total);
+            }
+            done = end;
         }
         let length = self.with_mls(|mls| Ok(sealer.end(mls)?))?;
-        self.upload_parts(&mut sealer, (is_lasting, id), &mut index).await?;
+        while self.upload_part(&mut sealer, (is_lasting, id), &mut index).await? {}
         Ok((ArchiveKey { id, key, length, summary }, tally))
     }
 
-    async fn upload_parts(
+    /// Uploads the next part. Returns false if none is complete.
+    async fn upload_part(
         &self,
         sealer: &mut Sealer,
         (is_lasting, id): (bool, u64),
         index: &mut u32,
-    ) -> Result<(), Error> {
-        while let Some(part) = sealer.part() {
-            let put = PutArchive::new(is_lasting, id, *index, part);
-            self.patiently(Method::PutArchive, &put, |answer| body(answer).map(drop)).await?;
-            *index += 1;
-        }
-        Ok(())
+    ) -> Result<bool, Error> {
+        let Some(part) = sealer.part() else { return Ok(false) };
+        let put = PutArchive::new(is_lasting, id, *index, part);
+        self.patiently(Method::PutArchive, &put, |answer| body(answer).map(drop)).await?;
+        *index += 1;
+        Ok(true)
     }
 
     /// Reads the chunk of the store that ends at `to`. It does not cut an unavailable range.

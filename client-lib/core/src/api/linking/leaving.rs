@@ -16,7 +16,7 @@ use crate::loss::{Loss, LossReason};
 const LOG_OUT_MS: u64 = 5_000;
 /// Saving has failed after this time without progress: enough for a change of the node.
 const STALLED_MS: u64 = 15_000;
-/// The longest time for saving. 10 min: about 70 MB at 1 Mbit/s.
+/// The longest time for saving on a good link. 10 min: about 70 MB at 1 Mbit/s.
 const SAVE_MS: u64 = 600_000;
 /// A log-out does not write an archive of this age again, unless there are new events. It is the
 /// time in which a user answers the question after [`Api::prepare_log_out`].
@@ -62,12 +62,12 @@ impl<S: Shell> Api<S> {
             .look(|core| loss(core, reason.map(|why| if core.was_logged_out() { LossReason::LoggedOut } else { why })))
     }
 
-    /// Sends and saves what it can. Returns whether the server has then revoked this device within
-    /// 5 s, or had done so before. The shell closes the client and empties the store.
+    /// Sends and saves what it can. Returns whether the server has then revoked this device in
+    /// time, or had done so before. The shell closes the client and empties the store.
     pub async fn log_out(&self) -> bool {
         // The store is emptied in any case. `prepare_log_out` tells an app of a failure.
         self.send_and_save().await;
-        let revoked = self.within(LOG_OUT_MS, self.run(Command::LogOut)).await;
+        let revoked = self.in_time(LOG_OUT_MS, self.run(Command::LogOut)).await;
         revoked.is_some_and(|revoked| revoked.err().is_none_or(|error| error.is_signed_out()))
     }
 
@@ -112,7 +112,7 @@ impl<S: Shell> Api<S> {
     ) -> Result<T, Error> {
         let mut before = None;
         for _ in 0..SAVE_MS / STALLED_MS {
-            if let Some(result) = self.within(STALLED_MS, &mut transfer).await {
+            if let Some(result) = self.in_time(STALLED_MS, &mut transfer).await {
                 return result;
             }
             let progress = self.history_progress();
