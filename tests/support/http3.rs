@@ -92,7 +92,8 @@ async fn send_as(server: &Server, method: Method, path: &str, token: &str, body:
     within_patience("the HTTP/3 answer", request(server, method, path, token, body)).await
 }
 
-async fn request(server: &Server, method: Method, path: &str, token: &str, body: Bytes) -> (u16, Vec<u8>) {
+/// Makes a request without a time limit.
+pub async fn request(server: &Server, method: Method, path: &str, token: &str, body: Bytes) -> (u16, Vec<u8>) {
     let (_endpoint, connection) = connect(server).await;
     let (mut driver, mut sender): (_, SendRequest<OpenStreams, Bytes>) =
         h3::client::new(h3_quinn::Connection::new(connection)).await.expect("HTTP/3 starts");
