@@ -80,12 +80,12 @@ impl Client {
     }
 
     pub(crate) fn slowness(&self) -> crate::patience::Slowness {
-        self.link.slowness(&self.io)
+        self.link.time_outs().slowness(&self.io)
     }
 
     /// Returns the round trip of a slow link, for the time-outs of a shell.
     pub fn patience(&self) -> crate::patience::Patience {
-        self.link.patience()
+        self.link.time_outs().patience()
     }
 
     /// Returns the carrier that probably works now. A shell may choose the transport of an HTTP

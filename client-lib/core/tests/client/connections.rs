@@ -129,7 +129,7 @@ fn an_app_that_comes_to_the_foreground_connects_at_once() {
 
 #[test]
 fn a_command_waits_longer_on_a_slow_link_and_while_its_answer_flows() {
-    for (round_trip_ms, flowing_s, time_out_s) in [(50, 0, 20), (2_000, 0, 44), (50, 100, 112)] {
+    for (round_trip_ms, flowing_s, time_out_s) in [(50, 0, 20), (2_000, 0, 60), (50, 40, 52)] {
         let mut shell = Shell::new(&["a"]);
         shell.command(0, Command::Start);
         shell.command(0, Command::Foreground(false));
@@ -140,7 +140,7 @@ fn a_command_waits_longer_on_a_slow_link_and_while_its_answer_flows() {
         shell.down(StreamType::Control, &welcome(&[]));
         shell.command(1, Command::Request(Method::NewTokens, Vec::new().into()));
         let answer =
-            Response { id: RequestId(1), code: ErrorCode::None, retry_after_ms: 0, body: vec![0; 60_000].into() };
+            Response { id: RequestId(1), code: ErrorCode::None, retry_after_ms: 0, body: vec![0; 30_000].into() };
         let (stream, frame) = (shell.stream(StreamType::Control), answer.to_frame());
         for (second, piece) in (1..=time_out_s).zip(frame.chunks(500)) {
             shell.now_ms += 1_000;

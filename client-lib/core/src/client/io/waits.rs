@@ -7,7 +7,7 @@ const BYTES_PER_S: u64 = 1_500;
 /// Limit of the time that sent bytes may explain: two of the longest posts.
 const MAX_SENDING_MS: u64 = 24_000;
 /// The round trips that a command gets on a slow link: a new session, and a few requests.
-const COMMAND_TRIPS: u64 = 6;
+const COMMAND_TRIPS: u64 = 10;
 /// The longest pause within an answer: one record of TLS on the narrowest link.
 pub(crate) const RECORD_MS: u64 = 12_000;
 /// Limit of the time that a flowing answer adds to a command: 450 kB on the narrowest link.
@@ -20,7 +20,7 @@ pub(crate) struct Waits {
     pub(crate) patience: Patience,
     /// When the narrowest link would have begun and ended to carry the unanswered bytes.
     sending: (u64, u64),
-    /// When a piece of a long answer has last arrived.
+    /// When a piece of a long answer has last arrived, or when a long request will have arrived.
     pub(crate) flowed_ms: Option<u64>,
 }
 
@@ -28,6 +28,10 @@ impl Waits {
     pub(super) fn sent(&mut self, bytes: usize, now_ms: u64) {
         let (from_ms, until_ms) = if self.sending.1 > now_ms { self.sending } else { (now_ms, now_ms) };
         self.sending = (from_ms, (until_ms + bytes as u64 * 1_000 / BYTES_PER_S).min(now_ms + MAX_SENDING_MS));
+        // The answer to a long request cannot begin before that request has arrived.
+        if bytes as u64 >= BYTES_PER_S && self.patience.round_trip_ms() > 0 {
+            self.flowed_ms = Some(self.sending.1);
+        }
     }
 
     pub(crate) fn all_sent(&mut self) {
@@ -42,7 +46,7 @@ impl Waits {
     /// Notes received bytes. On a slow link, an answer also waits behind the other streams.
     pub(super) fn received(&mut self, bytes: usize, is_answer: bool, now_ms: u64) {
         if bytes >= LONG_BYTES && (is_answer || self.patience.round_trip_ms() > 0) {
-            self.flowed_ms = Some(now_ms);
+            self.flowed_ms = self.flowed_ms.max(Some(now_ms));
         }
     }
 

@@ -76,6 +76,10 @@ enum Reason {
 }
 
 impl Connections {
+    fn has_answered_since_silence(&self, heard_ms: u64) -> bool {
+        matches!(self.reason(), Some(Reason::Silent(since_ms)) if heard_ms >= since_ms)
+    }
+
     fn reason(&self) -> Option<Reason> {
         self.candidate.as_ref().map(|candidate| candidate.reason)
     }
@@ -206,7 +210,7 @@ impl Link {
         if !self.is_fixed() || !matches!(self.connections.reason(), Some(Reason::Broken | Reason::Silent(_))) {
             return;
         }
-        let deadline_ms = io.now_ms() + self.replace_ms();
+        let deadline_ms = io.now_ms() + self.time_outs().replace_ms();
         let has_answered = self.liveness.timed_ms.is_none();
         if self.connections.reason() == Some(Reason::Broken)
             && !has_answered
@@ -227,7 +231,7 @@ impl Link {
     fn race_silent_session(&mut self, io: &mut Io) {
         let is_racing = matches!(self.connections.reason(), Some(Reason::Silent(_))) && self.loses_heartbeats();
         let sent_ms = self.unanswered_heartbeat_ms().filter(|sent_ms| is_racing && *sent_ms >= self.liveness.heard_ms);
-        match sent_ms.map(|sent_ms| sent_ms + RACE_EVERY_MS.max(self.lag_ms() / 2)) {
+        match sent_ms.map(|sent_ms| sent_ms + RACE_EVERY_MS.max(self.time_outs().lag_ms / 2)) {
             Some(due_ms) if due_ms <= io.now_ms() => self.send_heartbeat_now(io),
             Some(due_ms) => io.wake_at(due_ms),
             None => {}
@@ -238,8 +242,8 @@ impl Link {
     pub(super) fn advance_candidates(&mut self, io: &mut Io) {
         self.advance_leaving(io);
         self.race_silent_session(io);
-        if (self.connections.is_candidate_at_home() || self.lag_ms() > 0)
-            && self.has_answered_since_silence()
+        if (self.connections.is_candidate_at_home() || self.time_outs().lag_ms > 0)
+            && self.connections.has_answered_since_silence(self.liveness.heard_ms)
             && !self.connections.has_candidate_begun()
         {
             self.connections.drop_candidate(io);
@@ -259,7 +263,7 @@ impl Link {
             return;
         }
         // On a slow link, the handshake would delay the first messages of the session.
-        let settled_ms = session.welcomed_at_ms + self.handshake_ms(0);
+        let settled_ms = session.welcomed_at_ms + self.time_outs().handshake_ms(0);
         let (node, at_ms) = (session.node.clone(), self.connections.udp.next_try_ms().max(settled_ms));
         if at_ms <= io.now_ms() {
             self.next_candidate(io, [node].into(), Reason::Quic);
@@ -282,15 +286,15 @@ impl Link {
         let connection = match reason {
             // Without early data, `Hello` is sent only on a path that still works after the
             // handshake.
-            Reason::Quic => Connection::open(io, node, Carrier::Quic, false, self.handshake_ms(CONNECT_MS)),
+            Reason::Quic => Connection::open(io, node, Carrier::Quic, false, self.time_outs().handshake_ms(CONNECT_MS)),
             Reason::Silent(_) if is_home => {
                 // If the node is only slow, its answer arrives before the WebSocket is connected.
                 self.send_heartbeat_soon(io);
                 let carrier = if let Carriers::Only(only) = self.carriers { only } else { Carrier::WebSocket };
-                Connection::open(io, node, carrier, false, self.replace_ms())
+                Connection::open(io, node, carrier, false, self.time_outs().replace_ms())
             }
-            Reason::Silent(_) | Reason::Broken => self.new_attempt(io, node, true, self.replace_ms()),
-            Reason::Leaving => self.new_attempt(io, node, true, self.handshake_ms(CONNECT_NEXT_MS)),
+            Reason::Silent(_) | Reason::Broken => self.new_attempt(io, node, true, self.time_outs().replace_ms()),
+            Reason::Leaving => self.new_attempt(io, node, true, self.time_outs().handshake_ms(CONNECT_NEXT_MS)),
         };
         self.connections.candidate = Some(Candidate { connection, rest, reason });
     }
@@ -298,7 +302,9 @@ impl Link {
     /// Moves the session to the candidate. Returns false if the session's node was silent and has
     /// answered in the meantime.
     pub(super) fn take_over(&mut self, io: &mut Io) -> bool {
-        if self.has_answered_since_silence() && !self.connections.is_candidate_at_home() {
+        if self.connections.has_answered_since_silence(self.liveness.heard_ms)
+            && !self.connections.is_candidate_at_home()
+        {
             self.liveness.tried_unnecessarily(io);
             self.connections.drop_candidate(io);
             return false;
@@ -338,9 +344,9 @@ impl Link {
         let is_try = self.connections.reason() == Some(Reason::Quic);
         let Some(mut connection) = self.connections.take_candidate(io) else { return false };
         let (id, has_begun) = (connection.id, connection.control.is_some());
-        connection.deadline_ms = io.now_ms() + self.handshake_ms(CONNECT_NEXT_MS);
+        connection.deadline_ms = io.now_ms() + self.time_outs().handshake_ms(CONNECT_NEXT_MS);
         if is_try {
-            connection.fallback = Fallback::Due(io.now_ms() + self.patience().allow_ms(HEAD_START_MS, 1));
+            connection.fallback = Fallback::Due(io.now_ms() + self.time_outs().patience().allow_ms(HEAD_START_MS, 1));
         }
         self.connections.current = Some(connection);
         io.act(Action::Connection(ConnectionState::Connecting));
@@ -360,9 +366,5 @@ impl Link {
             self.connections.remember_udp(io, !by_peer);
         }
         self.next_candidate(io, lost.rest, lost.reason);
-    }
-
-    fn has_answered_since_silence(&self) -> bool {
-        matches!(self.connections.reason(), Some(Reason::Silent(since_ms)) if self.liveness.heard_ms >= since_ms)
     }
 }

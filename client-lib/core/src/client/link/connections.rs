@@ -215,6 +215,14 @@ pub(super) fn disconnect(io: &mut Io, id: ConnectionId, code: ErrorCode) {
 }
 
 impl Link {
+    pub(crate) fn likely_carrier(&self) -> Carrier {
+        match self.session() {
+            Some(session) => session.carrier,
+            None if self.connections.udp.is_blocked() || self.connections.was_on_websocket => Carrier::WebSocket,
+            None => self.carriers.first(),
+        }
+    }
+
     /// Returns the connection of the session. There is none before `Welcome`.
     pub(super) fn session(&self) -> Option<&Connection> {
         self.connections.current.as_ref().filter(|connection| connection.welcome.is_some())

@@ -74,11 +74,11 @@ impl Connections {
 }
 
 impl Link {
-    pub(crate) fn likely_carrier(&self) -> Carrier {
-        match self.session() {
-            Some(session) => session.carrier,
-            None if self.connections.udp.is_blocked() || self.connections.was_on_websocket => Carrier::WebSocket,
-            None => self.carriers.first(),
+    /// Handles a step of a handshake before its end.
+    pub(crate) fn reached(&mut self, io: &mut Io, id: ConnectionId) {
+        self.progressed(io, id, false);
+        if self.time_outs().lag_ms > 0 {
+            self.delay_fallback(io, id);
         }
     }
 
@@ -92,7 +92,7 @@ impl Link {
             }
             // After failures, the browser may hold WebTransport back.
             Carriers::Both if self.is_browser => Fallback::Due(io.now_ms()),
-            Carriers::Both => Fallback::Due(io.now_ms() + self.patience().allow_ms(HEAD_START_MS, 1)),
+            Carriers::Both => Fallback::Due(io.now_ms() + self.time_outs().patience().allow_ms(HEAD_START_MS, 1)),
             Carriers::Only(_) => Fallback::None,
         }
     }
@@ -106,10 +106,10 @@ impl Link {
 
     /// Gives QUIC more time, because its handshake is complete, or gets on over a slow link.
     pub(super) fn delay_fallback(&mut self, io: &mut Io, id: ConnectionId) {
-        let at_ms = io.now_ms() + self.patience().allow_ms(AFTER_HANDSHAKE_MS, 2);
+        let at_ms = io.now_ms() + self.time_outs().patience().allow_ms(AFTER_HANDSHAKE_MS, 2);
         // The `Welcome` over WebTransport takes as long as the handshake of a WebSocket. On a slow
         // link, each handshake delays the other one.
-        let ends_race = (self.is_browser || self.lag_ms() > 0) && !self.connections.udp.is_blocked();
+        let ends_race = (self.is_browser || self.time_outs().lag_ms > 0) && !self.connections.udp.is_blocked();
         let Some(Connection { fallback, .. }) = self.connections.get_mut(id) else { return };
         if matches!(fallback, Fallback::Due(_)) || (ends_race && fallback.connection().is_some()) {
             std::mem::replace(fallback, Fallback::Due(at_ms)).cancel(io);
@@ -133,8 +133,14 @@ impl Link {
 
     fn begin_fallback(&mut self, io: &mut Io, id: ConnectionId) {
         let Some(Connection { fallback: Fallback::Due(_), node, .. }) = self.connections.get_mut(id) else { return };
-        let (node, wait_ms) =
-            (node.clone(), if self.connections.is_current(id) { self.connect_ms(io) } else { self.replace_ms() });
+        let (node, wait_ms) = (
+            node.clone(),
+            if self.connections.is_current(id) {
+                self.time_outs().connect_ms(io)
+            } else {
+                self.time_outs().replace_ms()
+            },
+        );
         let fallback = Connection::open(io, node, Carrier::WebSocket, false, wait_ms);
         if let Some(connection) = self.connections.get_mut(id) {
             connection.fallback = Fallback::Connecting(Box::new(fallback));
@@ -153,7 +159,7 @@ impl Link {
     /// Continues without the fallback if `id` is one.
     pub(super) fn fallback_lost(&mut self, io: &mut Io, id: ConnectionId, code: ErrorCode) {
         let Some(began_ms) = self.connections.with_fallbacks(id).map(|fallback| fallback.began_ms) else { return };
-        let wait_ms = self.alone_ms(io.now_ms().saturating_sub(began_ms));
+        let wait_ms = self.time_outs().alone_ms(io.now_ms().saturating_sub(began_ms));
         let Some(quic) = self.connections.raced_by(id).and_then(|quic| self.connections.get_mut(quic)) else { return };
         if quic.steps == 0 {
             quic.deadline_ms = quic.deadline_ms.min(quic.began_ms + wait_ms);
@@ -187,7 +193,7 @@ impl Link {
     }
 
     pub(super) fn connect(&mut self, io: &mut Io, node: String, resume: bool) {
-        self.connections.current = Some(self.new_attempt(io, node, resume, self.connect_ms(io)));
+        self.connections.current = Some(self.new_attempt(io, node, resume, self.time_outs().connect_ms(io)));
         io.act(Action::Connection(ConnectionState::Connecting));
     }
 

@@ -4,18 +4,16 @@
 use rove_protocol::message::{Heartbeat, HeartbeatAck};
 
 use super::Link;
-use crate::client::io::{Io, LinkEvent, Output, RECORD_MS};
+use crate::client::io::{Io, LinkEvent, Output};
 use crate::client::{ConnectionId, TraceEvent};
 use crate::failover::FailoverBackoff;
-use crate::heartbeat::{Beat, Heartbeats, PROBE_MS, TRY_OTHERS_MS};
+use crate::heartbeat::{Beat, Heartbeats, TRY_OTHERS_MS};
 use crate::path::LIVELY_MS;
 use crate::types::Carrier;
 
 /// The least wait for the answer to a heartbeat on a connection that cannot move: enough for one
 /// retransmission of TCP.
 const FIXED_PATIENCE_MS: u64 = 700;
-/// Limit of the wait for a heartbeat. After three of them, the idle time-out ends the connection.
-const MAX_PROBE_MS: u64 = 20_000;
 
 #[derive(Debug, Default)]
 pub(super) struct Liveness {
@@ -158,21 +156,6 @@ impl Link {
         self.is_attentive().then_some(least_ms.max(slow_ms))
     }
 
-    /// Returns how long a silence says nothing, because the link is slow. 0 on a good link.
-    pub(super) fn usual_silence_ms(&self, io: &Io) -> u64 {
-        let is_narrow = self.connections.replacements.is_narrow(io.now_ms());
-        let answer_ms = (3 * self.lag_ms()).max(if is_narrow { RECORD_MS } else { 0 });
-        // The event of a post is as long as the post, and TLS shows none of it before its end.
-        if answer_ms > 0 { answer_ms + 2 * io.waits.sending_ms(self.liveness.heard_ms) } else { 0 }
-    }
-
-    /// Returns the wait for each of the three heartbeats that end a connection.
-    fn probe_ms(&self, io: &Io) -> u64 {
-        let wait_ms = PROBE_MS.max(self.usual_silence_ms(io));
-        // The heartbeats may wait behind a long post, also on a link that has seemed fast.
-        wait_ms.max(io.waits.sending_ms(self.liveness.heard_ms) / 2).min(MAX_PROBE_MS)
-    }
-
     /// Returns whether a heartbeat can be lost on a path that works.
     pub(super) fn loses_heartbeats(&self) -> bool {
         self.session().is_some_and(|session| session.carrier == Carrier::Quic)
@@ -192,7 +175,7 @@ impl Link {
             io.waits.all_sent();
         }
         let (usual_ms, probe_ms, awaited_ms) =
-            (self.usual_silence_ms(io), self.probe_ms(io), self.liveness.awaited_ms());
+            (self.time_outs().usual_silence_ms(io), self.time_outs().probe_ms(io), self.liveness.awaited_ms());
         let patience_ms = self.patience_ms(now_ms).map(|patience_ms| patience_ms.max(usual_ms));
         let long_ms = TRY_OTHERS_MS.max(usual_ms);
         let Liveness { beats, asked_ms, checking_ms, heard_ms, prompt_ms, failover, timed_ms, .. } = &mut self.liveness;

@@ -37,7 +37,7 @@ use liveness::Liveness;
 use roaming::Roaming;
 pub use roaming::SLEPT_MS;
 use sleep::Sleep;
-use time_outs::RoundTrip;
+use time_outs::{CONNECT_MS, RoundTrip};
 
 #[derive(Debug)]
 #[allow(clippy::struct_excessive_bools, reason = "independent facts about the app")]
@@ -117,7 +117,7 @@ impl Link {
 
     pub(super) fn set_foreground(&mut self, io: &mut Io, foreground: bool) {
         if !std::mem::replace(&mut self.foreground, foreground) && foreground {
-            self.shorten_attempts();
+            self.connections.shorten_attempts(self.time_outs().handshake_ms(CONNECT_MS));
         }
         io.trace(if foreground { TraceEvent::Foreground } else { TraceEvent::Background });
         self.probe(io);

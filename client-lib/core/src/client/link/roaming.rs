@@ -5,6 +5,7 @@ use super::Link;
 use crate::client::io::{Io, LinkEvent, Output};
 use crate::client::{Action, ConnectionId, Now, TraceEvent};
 use crate::knock::{KnockId, Knocks};
+use crate::nodes::Nodes;
 use crate::path::{Checks, SHORTEST_MS};
 use crate::patience::SLOW_ROUND_TRIP_MS;
 use crate::types::Carrier;
@@ -35,6 +36,15 @@ pub(super) struct Roaming {
 }
 
 impl Roaming {
+    /// Returns all nodes. The first one gets each knock.
+    fn knocked_nodes(&self, nodes: &Nodes) -> Vec<String> {
+        let mut nodes = nodes.home_first();
+        if let Some(at) = nodes.iter().position(|node| Some(node) == self.knocks.node()) {
+            nodes.swap(0, at);
+        }
+        nodes
+    }
+
     /// Notes a heartbeat that ends a silence of this length.
     pub(super) fn silence_ended(&mut self, io: &Io, silence_ms: u64) {
         if silence_ms >= SHORTEST_MS {
@@ -149,7 +159,7 @@ impl Link {
             }
         }
         let random = io.random();
-        if let Some(knock) = self.roaming.knocks.poll(since_ms, self.usual_silence_ms(io), now_ms, random) {
+        if let Some(knock) = self.roaming.knocks.poll(since_ms, self.time_outs().usual_silence_ms(io), now_ms, random) {
             let carrier = self.likely_carrier();
             // On a slow link without UDP, the knocks would hold up the WebSocket.
             let is_spared = carrier == Carrier::Quic && self.connections.has_reached_tcp();
@@ -160,31 +170,22 @@ impl Link {
             } else {
                 1
             };
-            for node in self.knocked_nodes().into_iter().take(count) {
+            for node in self.roaming.knocked_nodes(&self.connections.nodes).into_iter().take(count) {
                 io.act(Action::Knock { id: knock.id, node, carrier });
             }
         }
         io.wake_at(self.roaming.knocks.due_ms().unwrap_or(u64::MAX));
     }
 
-    /// Returns all nodes. The first one gets each knock.
-    fn knocked_nodes(&self) -> Vec<String> {
-        let mut nodes = self.connections.nodes.home_first();
-        if let Some(at) = nodes.iter().position(|node| Some(node) == self.roaming.knocks.node()) {
-            nodes.swap(0, at);
-        }
-        nodes
-    }
-
     pub(crate) fn knock_answered(&mut self, io: &mut Io, id: KnockId, node: String) {
         let (now_ms, random) = (io.now_ms(), io.random());
-        let is_other = self.knocked_nodes().first() != Some(&node);
+        let is_other = self.roaming.knocked_nodes(&self.connections.nodes).first() != Some(&node);
         let Some(sent_ms) = self.roaming.knocks.answered(id, &node, is_other, now_ms, random) else {
-            return self.lengthen_attempts();
+            return self.connections.lengthen_attempts(self.time_outs().handshake_ms(0));
         };
         // A slow link loses knocks while it is full, and its connections still get on.
-        let usual_ms = self.usual_silence_ms(io);
-        let usual_ms = if self.lag_ms() > 0 && now_ms < sent_ms + SLOW_ROUND_TRIP_MS { 0 } else { usual_ms };
+        let usual_ms = self.time_outs().usual_silence_ms(io);
+        let usual_ms = if self.time_outs().lag_ms > 0 && now_ms < sent_ms + SLOW_ROUND_TRIP_MS { 0 } else { usual_ms };
         io.trace(TraceEvent::Reachable { node: node.clone() });
         if self.session().is_some() {
             self.send_heartbeat_now(io);

@@ -22,8 +22,6 @@ use crate::types::{Carrier, ConnectionState};
 /// How long the address that answered last may take for a handshake, before the node's other
 /// addresses are tried. One packet in each direction may be lost and sent again.
 const EARLY_MS: u64 = 1_000;
-/// How long a busy server may take from the handshake to `Welcome`, on a good link.
-const WELCOME_MS: u64 = 10_000;
 /// The wait after another session of the same device has replaced this one. Two programs with one
 /// device must not replace each other in a tight loop.
 const REPLACED_MS: u64 = 5_000;
@@ -72,7 +70,7 @@ impl Link {
             io.wake_at(deadline_ms);
         }
         self.advance_goodbye(io);
-        io.waits.patience = self.patience();
+        io.waits.patience = self.time_outs().patience();
     }
 
     pub(crate) fn connected(&mut self, io: &mut Io, id: ConnectionId, early: Option<Early>, account: &AccountRow) {
@@ -82,7 +80,7 @@ impl Link {
             self.progressed(io, id, true);
             self.delay_fallback(io, id);
         }
-        let early_ms = self.patience().allow_ms(EARLY_MS, 1);
+        let early_ms = self.time_outs().patience().allow_ms(EARLY_MS, 1);
         let Some(connection) = self.connections.get_mut(id) else { return };
         connection.is_early = early.is_some();
         match early {
@@ -102,7 +100,7 @@ impl Link {
 
     pub(crate) fn handshake_done(&mut self, io: &mut Io, id: ConnectionId, early_accepted: bool, account: &AccountRow) {
         self.progressed(io, id, false);
-        let deadline_ms = io.now_ms() + self.welcome_ms();
+        let deadline_ms = io.now_ms() + self.time_outs().welcome_ms();
         let is_current = self.connections.is_current(id);
         self.delay_fallback(io, id);
         let Some(connection) = self.connections.get_mut(id) else { return };
@@ -120,16 +118,10 @@ impl Link {
         }
     }
 
-    /// Returns the time-out of `Welcome`. On a slow link, it may wait behind the other streams.
-    fn welcome_ms(&self) -> u64 {
-        let time_outs = if self.lag_ms() > 0 { self.connections.time_outs.min(1) } else { 0 };
-        self.patience().after(time_outs).allow_ms(WELCOME_MS, 3)
-    }
-
     /// Sends `Hello`. If the connection is for the session, its other streams follow at once.
     fn begin(&mut self, io: &mut Io, id: ConnectionId, account: &AccountRow) {
         self.send_hello(io, id, account);
-        let deadline_ms = io.now_ms() + self.welcome_ms();
+        let deadline_ms = io.now_ms() + self.time_outs().welcome_ms();
         if let Some(current) = self.connections.current.as_mut().filter(|current| current.id == id) {
             if current.phase == Phase::Complete {
                 current.deadline_ms = deadline_ms;
@@ -310,7 +302,7 @@ impl Link {
     fn next_after(&mut self, io: &mut Io, lost: &Connection, code: ErrorCode) -> Attempt {
         let random = io.random();
         let lived_ms = lost.welcome.as_ref().map(|_| io.now_ms().saturating_sub(lost.welcomed_at_ms));
-        let welcome_ms = self.welcome_ms();
+        let welcome_ms = self.time_outs().welcome_ms();
         let nodes = &mut self.connections.nodes;
         if code == ErrorCode::Replaced {
             let stray_ms = self.connections.stray_hello_ms.take();

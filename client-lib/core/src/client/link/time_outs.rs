@@ -1,4 +1,4 @@
-//! Decides how long an attempt to connect may take.
+//! Decides how long an attempt to connect may take, and how long a session may be silent.
 //!
 //! A short attempt leaves a dead node soon, and finds the end of a tunnel. Only a long one gets
 //! through a slow link. Three things make an attempt longer:
@@ -9,10 +9,13 @@
 
 use super::Link;
 use super::browser::TUNNEL_ATTEMPT_MS;
-use super::connections::Connection;
+use super::connections::{Connection, Connections};
+use super::liveness::Liveness;
 use crate::carriers::HEAD_START_MS;
 use crate::client::ConnectionId;
-use crate::client::io::Io;
+use crate::client::io::{Io, RECORD_MS};
+use crate::heartbeat::PROBE_MS;
+use crate::knock::Knocks;
 use crate::patience::{Patience, SLOW_ROUND_TRIP_MS, Slowness};
 use crate::types::Carrier;
 
@@ -39,10 +42,15 @@ const PATIENT_EVERY: u32 = 11;
 const ALONE_AFTER: u32 = 5;
 /// A longer measurement is an outage, and not a round trip.
 const MAX_ROUND_TRIP_MS: u64 = 10_000;
+/// How long a busy server may take from the handshake to `Welcome`, on a good link.
+const WELCOME_MS: u64 = 10_000;
+/// Limit of the wait for a heartbeat. After three of them, the idle time-out ends the connection.
+const MAX_PROBE_MS: u64 = 20_000;
 
 /// The round trip of the link: the smaller one of two measurements that do not overlap. So one lost
 /// packet or one short outage does not count.
 #[derive(Debug, Default)]
+#[allow(clippy::struct_field_names, reason = "the names have the unit")]
 pub(super) struct RoundTrip {
     estimate_ms: u64,
     last_ms: u64,
@@ -63,24 +71,32 @@ impl RoundTrip {
     }
 }
 
-impl Link {
-    /// Returns the round trip of a slow link, and 0 for a link that the base time-outs fit.
-    pub(super) fn lag_ms(&self) -> u64 {
-        let round_trip_ms = self.round_trip.estimate_ms.max(self.roaming.knocks.late_ms());
-        if round_trip_ms < SLOW_ROUND_TRIP_MS { 0 } else { round_trip_ms.min(MAX_ROUND_TRIP_MS) }
-    }
+/// The facts from which the time-outs follow.
+pub(crate) struct TimeOuts<'a> {
+    /// The round trip of a slow link, and 0 for a link that the base time-outs fit.
+    pub(super) lag_ms: u64,
+    /// The carrier that probably works.
+    carrier: Carrier,
+    is_fixed: bool,
+    is_browser: bool,
+    sessions: u64,
+    connections: &'a Connections,
+    knocks: &'a Knocks,
+    liveness: &'a Liveness,
+}
 
+impl TimeOuts<'_> {
     pub(crate) fn patience(&self) -> Patience {
         let mut patience = Patience::default();
-        patience.measured(self.lag_ms());
+        patience.measured(self.lag_ms);
         patience
     }
 
     pub(crate) fn slowness(&self, io: &Io) -> Slowness {
         let has_steps = |it: &Connection| it.steps > 0 || it.fallback.connection().is_some_and(|other| other.steps > 0);
-        let has_session = self.session().is_some();
+        let has_session = self.connections.current.as_ref().is_some_and(|current| current.welcome.is_some());
         let is_shaking_hands = !has_session && self.connections.current.as_ref().is_some_and(has_steps);
-        let lag_ms = if has_session || is_shaking_hands || self.sessions == 0 { self.lag_ms() } else { 0 };
+        let lag_ms = if has_session || is_shaking_hands || self.sessions == 0 { self.lag_ms } else { 0 };
         Slowness { lag_ms, is_shaking_hands, flowed_ms: io.waits.flowed_ms }
     }
 
@@ -92,17 +108,17 @@ impl Link {
     /// Returns the time-out of a candidate for a silent or broken connection.
     pub(super) fn replace_ms(&self) -> u64 {
         let slow_ms = 5 * self.liveness.round_trip_ms.unwrap_or(0);
-        self.handshake_ms(if self.is_fixed() { slow_ms.clamp(REPLACE_MS, CONNECT_MS) } else { CONNECT_NEXT_MS })
+        self.handshake_ms(if self.is_fixed { slow_ms.clamp(REPLACE_MS, CONNECT_MS) } else { CONNECT_NEXT_MS })
     }
 
     /// Returns the time-out of an attempt.
     pub(super) fn connect_ms(&self, io: &Io) -> u64 {
-        let (knocks, time_outs) = (&self.roaming.knocks, self.connections.time_outs);
+        let (knocks, time_outs) = (self.knocks, self.connections.time_outs);
         let nodes = u32::try_from(self.connections.nodes.count()).unwrap_or(1).max(1);
         // 12, 24 and 48 s, in turn: the first packet of a long attempt is repeated rarely.
         let long_ms = |turn: u32| Patience::default().after(2 + turn % 3).allow_ms(CONNECT_NEXT_MS, 0);
         // A proxy may answer a knock over TCP. Other answers show that only the node was at fault.
-        let is_fast = knocks.is_reachable() && self.lag_ms() == 0 && self.likely_carrier() == Carrier::Quic;
+        let is_fast = knocks.is_reachable() && self.lag_ms == 0 && self.carrier == Carrier::Quic;
         let is_narrow = self.connections.replacements.is_narrow(io.now_ms());
         let is_patient = time_outs % PATIENT_EVERY == PATIENT_EVERY - 1;
         let is_new = !self.connections.knows_network && time_outs < NEW_NETWORK_ATTEMPTS;
@@ -137,8 +153,7 @@ impl Link {
     /// Returns the time-out of QUIC after its WebSocket has failed within `failed_ms`. The node may
     /// be dead or restarting, and the next WebSocket must not wait long.
     pub(super) fn alone_ms(&self, failed_ms: u64) -> u64 {
-        let (is_blocked, has_others) =
-            (self.likely_carrier() == Carrier::WebSocket, self.connections.nodes.count() > 1);
+        let (is_blocked, has_others) = (self.carrier == Carrier::WebSocket, self.connections.nodes.count() > 1);
         let time_outs = self.connections.time_outs;
         let is_even = (time_outs % PATIENT_EVERY).is_multiple_of(2);
         let is_patient = if time_outs < ALONE_AFTER { !is_even && !is_blocked } else { is_even };
@@ -151,11 +166,63 @@ impl Link {
         self.handshake_ms(base_ms.max(if failed_ms < SLOW_ROUND_TRIP_MS { 0 } else { 2 * failed_ms }))
     }
 
-    /// Handles a step of a handshake before its end.
-    pub(crate) fn reached(&mut self, io: &mut Io, id: ConnectionId) {
-        self.progressed(io, id, false);
-        if self.lag_ms() > 0 {
-            self.delay_fallback(io, id);
+    /// Returns the time-out of `Welcome`. On a slow link, it may wait behind the other streams.
+    pub(super) fn welcome_ms(&self) -> u64 {
+        let time_outs = if self.lag_ms > 0 { self.connections.time_outs.min(1) } else { 0 };
+        self.patience().after(time_outs).allow_ms(WELCOME_MS, 3)
+    }
+
+    /// Returns how long a silence says nothing, because the link is slow. 0 on a good link.
+    pub(super) fn usual_silence_ms(&self, io: &Io) -> u64 {
+        let is_narrow = self.connections.replacements.is_narrow(io.now_ms());
+        let answer_ms = (3 * self.lag_ms).max(if is_narrow { RECORD_MS } else { 0 });
+        // The event of a post is as long as the post, and TLS shows none of it before its end.
+        if answer_ms > 0 { answer_ms + 2 * io.waits.sending_ms(self.liveness.heard_ms) } else { 0 }
+    }
+
+    /// Returns the wait for each of the three heartbeats that end a connection.
+    pub(super) fn probe_ms(&self, io: &Io) -> u64 {
+        let wait_ms = PROBE_MS.max(self.usual_silence_ms(io));
+        // The heartbeats may wait behind a long post, also on a link that has seemed fast.
+        wait_ms.max(io.waits.sending_ms(self.liveness.heard_ms) / 2).min(MAX_PROBE_MS)
+    }
+}
+
+impl Connections {
+    /// Gives the open attempts the time of a link that has turned out to be slow.
+    pub(super) fn lengthen_attempts(&mut self, wait_ms: u64) {
+        self.change_attempts(|attempt| attempt.deadline_ms = attempt.deadline_ms.max(attempt.began_ms + wait_ms));
+    }
+
+    /// Ends long attempts that have had no answer, because the user has begun to wait.
+    pub(super) fn shorten_attempts(&mut self, wait_ms: u64) {
+        self.change_attempts(|attempt| {
+            if attempt.steps == 0 {
+                attempt.deadline_ms = attempt.deadline_ms.min(attempt.began_ms + wait_ms);
+            }
+        });
+    }
+
+    fn change_attempts(&mut self, change: impl Fn(&mut Connection)) {
+        for attempt in self.all_mut() {
+            change(attempt);
+            attempt.fallback.connection_mut().map(&change);
+        }
+    }
+}
+
+impl Link {
+    pub(crate) fn time_outs(&self) -> TimeOuts<'_> {
+        let round_trip_ms = self.round_trip.estimate_ms.max(self.roaming.knocks.late_ms());
+        TimeOuts {
+            lag_ms: if round_trip_ms < SLOW_ROUND_TRIP_MS { 0 } else { round_trip_ms.min(MAX_ROUND_TRIP_MS) },
+            carrier: self.likely_carrier(),
+            is_fixed: self.is_fixed(),
+            is_browser: self.is_browser,
+            sessions: self.sessions,
+            connections: &self.connections,
+            knocks: &self.roaming.knocks,
+            liveness: &self.liveness,
         }
     }
 
@@ -168,32 +235,9 @@ impl Link {
         let all_trips = if attempt.carrier == Carrier::Quic { 2 } else { HANDSHAKE_TRIPS };
         let trips = if is_complete { all_trips } else { attempt.steps };
         self.round_trip.at_least(now_ms.saturating_sub(attempt.began_ms) / trips);
-        let deadline_ms = now_ms + self.handshake_ms(0);
+        let deadline_ms = now_ms + self.time_outs().handshake_ms(0);
         if let Some(attempt) = self.connections.with_fallbacks(id) {
             attempt.deadline_ms = attempt.deadline_ms.max(deadline_ms);
-        }
-    }
-
-    /// Gives the open attempts the time of a link that has turned out to be slow.
-    pub(super) fn lengthen_attempts(&mut self) {
-        let wait_ms = self.handshake_ms(0);
-        self.change_attempts(|attempt| attempt.deadline_ms = attempt.deadline_ms.max(attempt.began_ms + wait_ms));
-    }
-
-    /// Ends long attempts that have had no answer, because the user has begun to wait.
-    pub(super) fn shorten_attempts(&mut self) {
-        let wait_ms = self.handshake_ms(CONNECT_MS);
-        self.change_attempts(|attempt| {
-            if attempt.steps == 0 {
-                attempt.deadline_ms = attempt.deadline_ms.min(attempt.began_ms + wait_ms);
-            }
-        });
-    }
-
-    fn change_attempts(&mut self, change: impl Fn(&mut Connection)) {
-        for attempt in self.connections.all_mut() {
-            change(attempt);
-            attempt.fallback.connection_mut().map(&change);
         }
     }
 }

@@ -142,6 +142,7 @@ fn slow_paths() -> impl Iterator<Item = (Device, Path)> {
 }
 
 #[test]
+#[allow(clippy::disallowed_methods, reason = "only the test reads its seeds")]
 fn once_any_path_works_every_queued_message_arrives_once() {
     let seeds = std::env::var("ROVE_SEEDS").unwrap_or_else(|_| "0..200".to_owned());
     let (from, to) = seeds.split_once("..").unwrap();
