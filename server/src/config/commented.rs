@@ -169,6 +169,10 @@ listen_https = "{listen_https}"
 # address of the client first, with the PROXY protocol.
 # trusted_proxies = []
 
+# Addresses or networks of proxies that end TLS in front of listen_https, such as ["127.0.0.1"].
+# They must set X-Forwarded-For, which counts only from them. See docs/operating/nginx.md.
+# forwarding_proxies = []
+
 # 16 hexadecimal digits that the node puts into its QUIC connection ids, so that a load balancer
 # keeps a moving client at this node. Every node needs its own. See docs/operating/balancers.md.
 # quic_server_id = ""
@@ -292,6 +296,12 @@ key_reset_needs_proof = true
 #   web_client_id = "rove"
 #   sign_up = true
 
+# A proxy for the calls of the node: push, webhooks, OpenID, ACME and buckets.
+#   [proxy]
+#   url = "http://rove@proxy.example:3128"
+#   password_file = "proxy-password"
+#   except = ["corp.example"]
+
 {ACME}{ADMIN}{PUSH}# The cluster. `rove-server init` has prepared one in rove.cluster.toml: add nodes with
 # `rove-server cluster invite`. For a fixed list of nodes, write this section instead, and create
 # its files with `rove-server pki`. It is the same on every node, except listen, certificate, key.
@@ -364,7 +374,7 @@ mod tests {
         let all = uncommented(&text).replace("advertise = \"chat.example:7683\"", "advertise = \"\"");
         assert_eq!(load(&all).unwrap(), of_new_servers);
         let written: toml::Table = toml::from_str(&all).unwrap();
-        assert_eq!(written.len(), 35, "every key is written");
+        assert_eq!(written.len(), 36, "every key is written");
         assert_eq!(written["accounts"].as_table().unwrap().len(), 9);
         assert_eq!(written["policy"].as_table().unwrap().len(), 8);
         assert_eq!(written["media"].as_table().unwrap().len(), 13);

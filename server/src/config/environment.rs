@@ -13,7 +13,8 @@ use super::{Config, ConfigError, spelling};
 const PREFIX: &str = "ROVE_";
 /// Variables with this prefix that are not keys of the configuration. The command line, tests, the
 /// client and scripts use them.
-const OTHERS: [&str; 13] = [
+const OTHERS: [&str; 14] = [
+    super::proxy::PASSWORD,
     "ROVE_CONFIG",
     "ROVE_LOG",
     "ROVE_CRASH_AT",
@@ -45,6 +46,10 @@ pub fn keys(config: &Config) -> BTreeMap<String, Value> {
         for (name, value) in table {
             match value {
                 Value::Table(inner) => add(keys, inner, &format!("{prefix}{name}.")),
+                // An option of a bucket.
+                Value::String(url) if name.ends_with("proxy_url") => {
+                    keys.insert(format!("{prefix}{name}"), super::without_passwords(&url).into());
+                }
                 value => _ = keys.insert(format!("{prefix}{name}"), value),
             }
         }

@@ -18,6 +18,7 @@ mod media;
 mod policy;
 pub(crate) mod portable;
 pub(crate) mod prepared;
+mod proxy;
 #[cfg(test)]
 mod reference;
 mod spelling;
@@ -50,6 +51,8 @@ pub use environment::{Environment, keys};
 pub use media::{BucketSection, MediaSection};
 pub use policy::PolicySection;
 pub(crate) use policy::for_app;
+pub(crate) use proxy::without_passwords;
+pub use proxy::{ProxySection, ProxyUrl};
 pub(crate) use spelling::bare_authority;
 pub use web::NotificationLimits;
 use web::is_origin;
@@ -107,9 +110,9 @@ fn read(path: &Path) -> std::io::Result<String> {
 }
 
 /// Rewrites an error of the TOML library for operators: without the names of Rust types, and
-/// without the list of all keys.
+/// without passwords and the list of all keys.
 fn plain(error: &str) -> String {
-    let mut text = error.trim_end().replace("unknown field", "unknown key");
+    let mut text = without_passwords(error.trim_end()).replace("unknown field", "unknown key");
     for name in ["u64", "u32", "u16", "usize"] {
         text = text.replace(&format!("expected {name}"), "expected a whole number");
     }
@@ -150,6 +153,8 @@ pub struct Config {
     pub next_pins: Vec<String>,
     /// Load balancers for `listen_https` that send the address of the client first.
     pub trusted_proxies: Vec<IpNet>,
+    /// Proxies that end TLS, and name the client in `X-Forwarded-For`.
+    pub forwarding_proxies: Vec<IpNet>,
     /// 16 hexadecimal digits for the connection ids of QUIC, or empty.
     pub quic_server_id: String,
     /// The number of partitions for conversations. It never changes for a data directory.
@@ -197,6 +202,8 @@ pub struct Config {
     pub admin: Option<AdminSection>,
     /// Log-in through an OpenID provider; `None` disables it.
     pub oidc: Option<OidcSection>,
+    /// The proxy for outgoing calls; with `None`, the environment may name one.
+    pub proxy: Option<ProxySection>,
     /// Push notifications; `None` disables them.
     pub push: Option<rove_push::Config>,
     /// Backups; `None` disables them.
@@ -228,6 +235,7 @@ impl Default for Config {
             tls_key: "key.pem".into(),
             next_pins: Vec::new(),
             trusted_proxies: Vec::new(),
+            forwarding_proxies: Vec::new(),
             quic_server_id: String::new(),
             partitions: DEFAULT_PARTITIONS,
             cache_mib: 0,
@@ -264,6 +272,7 @@ impl Default for Config {
             acme: None,
             admin: None,
             oidc: None,
+            proxy: None,
             push: None,
             backup: None,
             cluster: None,
@@ -289,6 +298,7 @@ impl Source {
         if let Some(acme) = &config.acme {
             acme.roots()?;
         }
+        config.load_proxy()?;
         if let Some(admin) = &config.admin {
             admin.check_files()?;
         }
@@ -324,6 +334,8 @@ impl Source {
         }
         // Containers have variables such as ROVE_BACKUP_KEY_FILE before `backup init`.
         table.retain(|key, value| key != "backup" || has_backup || value.get("url").is_some());
+        // Containers may pass on empty variables, and release 0.1.0 refuses the table in a backup.
+        table.retain(|key, value| key != "proxy" || value.get("url") != Some(&"".into()));
         let unset = backup::unset(&table);
         let is_prepared = self.add_prepared(&mut table)?;
         spelling::clean(&mut table, self.dir()).map_err(|error| self.environment.blamed(error))?;
@@ -361,6 +373,7 @@ impl Config {
             acme: Some(AcmeSection::example()),
             admin: Some(AdminSection::example()),
             oidc: Some(OidcSection::example()),
+            proxy: Some(ProxySection::default()),
             push: Some(rove_push::Config::example()),
             backup: Some(BackupSection::default()),
             cluster: Some(ClusterSection::example()),
@@ -372,7 +385,7 @@ impl Config {
     /// Removes all settings with which a node calls others.
     pub(crate) fn cut_off(&mut self) {
         (self.push, self.acme, self.oidc, self.backup) = (None, None, None, None);
-        (self.media.bucket, self.media.old_bucket) = (None, None);
+        (self.media.bucket, self.media.old_bucket, self.proxy) = (None, None, None);
     }
 
     /// Makes relative paths relative to `dir`.
@@ -381,7 +394,8 @@ impl Config {
             // An absolute path is not changed by `join`.
             *path = dir.join(&path);
         }
-        for path in [&mut self.web_dir, &mut self.web_languages_dir] {
+        let password = self.proxy.as_mut().map(|proxy| &mut proxy.password_file);
+        for path in [&mut self.web_dir, &mut self.web_languages_dir].into_iter().chain(password) {
             if !path.as_os_str().is_empty() {
                 *path = dir.join(&path);
             }
@@ -423,13 +437,7 @@ impl Config {
                 return Err(wrong(key, &"\"\"", "give a path, absolute or relative to this file"));
             }
         }
-        if !self.advertise.is_empty() && !is_authority(&self.advertise) {
-            return Err(wrong(
-                "advertise",
-                &self.advertise,
-                "give host:port as clients reach the QUIC port, such as chat.example:7683",
-            ));
-        }
+        check_advertise(&self.advertise)?;
         for pin in &self.next_pins {
             if !is_pin(pin) {
                 return Err(wrong(
@@ -488,6 +496,7 @@ impl Config {
         }
         self.backup.iter().try_for_each(BackupSection::check)?;
         self.acme.iter().try_for_each(AcmeSection::check)?;
+        self.proxy.iter().try_for_each(ProxySection::check)?;
         self.check_server_id()?;
         self.check_oidc()?;
         self.media.check()?;
@@ -543,6 +552,17 @@ impl Config {
 fn is_authority(text: &str) -> bool {
     text.rsplit_once(':')
         .is_some_and(|(host, port)| !host.is_empty() && port.parse::<u16>().is_ok_and(|port| port != 0))
+}
+
+fn check_advertise(text: &str) -> Result<(), ConfigError> {
+    let advice = if crate::address::has_path(text) {
+        crate::address::NO_SUB_PATH
+    } else if text.is_empty() || is_authority(text) {
+        return Ok(());
+    } else {
+        "give host:port as clients reach the QUIC port, such as chat.example:7683"
+    };
+    Err(wrong("advertise", &text, advice))
 }
 
 fn is_pin(text: &str) -> bool {
@@ -606,6 +626,9 @@ pub(crate) mod tests {
             ("data_dir = \"\"", "data_dir"),
             ("listen_quic = \"localhost\"", "listen_quic"),
             ("advertise = \"chat.example\"", "advertise"),
+            ("advertise = 'https://example.org:443/chat/'", "sub-path"),
+            ("advertise = 'example.org/chat:443'", "sub-path"),
+            ("forwarding_proxies = ['nginx']", "forwarding_proxies"),
             ("next_pins = [\"x\"]", "next_pins"),
             ("quic_server_id = \"1\"", "quic_server_id"),
             ("quic_server_id = \"+000000000000001\"", "quic_server_id"),

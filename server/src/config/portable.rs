@@ -14,7 +14,7 @@ use super::{Config, PolicySection};
 use crate::engine::KEPT_LOG_MIB;
 
 /// The keys that name files, and the names of these files in the new directory.
-pub(crate) const FILES: [(&str, &str); 15] = [
+pub(crate) const FILES: [(&str, &str); 16] = [
     ("tls_cert", "cert.pem"),
     ("tls_key", "key.pem"),
     ("acme.ca_file", "acme-ca.pem"),
@@ -23,6 +23,7 @@ pub(crate) const FILES: [(&str, &str); 15] = [
     ("oidc.web_secret_file", "oidc-web-secret"),
     ("media.bucket.secrets_file", "bucket-secrets.toml"),
     ("media.old_bucket.secrets_file", "old-bucket-secrets.toml"),
+    ("proxy.password_file", "proxy-password"),
     ("push.key_file", "push.pem"),
     ("push.web.ca_file", "push-web-ca.pem"),
     ("push.apns.key_file", "push-apns.p8"),
@@ -45,6 +46,7 @@ pub(crate) fn pack(config: &Config) -> Result<(String, BTreeMap<String, String>)
         keys.retain(|key, value| key != "web_languages_dir" || value.as_str() != Some(""));
         keys.retain(|key, _| key != "rehearsal" || config.rehearsal);
         keys.retain(|key, _| key != "key_reset_needs_proof" || config.key_reset_needs_proof);
+        keys.retain(|key, _| key != "forwarding_proxies" || !config.forwarding_proxies.is_empty());
         drop_new_defaults(keys);
     }
     let mut files = BTreeMap::new();

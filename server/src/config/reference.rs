@@ -39,7 +39,7 @@ const PUSH: &str = "server/push/src/config/mod.rs";
 const MEDIA: &str = "server/src/config/media.rs";
 
 /// Each table: its name, the file and the name of its struct, and what it is for.
-const TABLES: [(&str, &str, &str, &str); 16] = [
+const TABLES: [(&str, &str, &str, &str); 17] = [
     ("", "server/src/config/mod.rs", "Config", "These keys stand before the first table."),
     ("accounts", "server/src/config/accounts.rs", "Accounts", "See [accounts.md](../operating/accounts.md)."),
     (
@@ -64,6 +64,12 @@ const TABLES: [(&str, &str, &str, &str); 16] = [
         "The admin interface over HTTPS. Without this table, only `admin.sock` in the data directory has it.",
     ),
     ("oidc", "server/src/oidc/mod.rs", "OidcSection", "Enables log-in with ID tokens of an OpenID provider."),
+    (
+        "proxy",
+        "server/src/config/proxy.rs",
+        "ProxySection",
+        "Sends the calls of the node through a [proxy](../operating/proxy.md).",
+    ),
     (
         "push",
         PUSH,

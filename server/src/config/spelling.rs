@@ -4,10 +4,12 @@
 //! name. So a new key needs no code here. Other wrong values stay, and the parser reports them.
 
 use std::collections::BTreeMap;
+use std::net::IpAddr;
 use std::path::Path;
 use std::sync::LazyLock;
 use std::time::Duration;
 
+use ipnet::IpNet;
 use rove_input::{Invalid, count_of, trim, unquote};
 use toml::{Table, Value};
 
@@ -88,6 +90,9 @@ fn string(key: &str, text: &str) -> String {
     match key {
         "advertise" | "cluster.address" | "cluster.peers" => bare_authority(text).to_owned(),
         "web_origins" => text.trim_end_matches('/').to_ascii_lowercase(),
+        "trusted_proxies" | "forwarding_proxies" => {
+            text.parse::<IpAddr>().map_or_else(|_| text.to_owned(), |one| IpNet::from(one.to_canonical()).to_string())
+        }
         "next_pins" => rove_text::bare_pin(text),
         _ if CHOICES.contains(&key) => rove_input::folded(text),
         _ => text.to_owned(),
@@ -150,6 +155,7 @@ mod tests {
     #[test]
     fn a_value_gives_the_result_of_its_clean_spelling() {
         for (typed, clean) in [
+            ("forwarding_proxies = '::1, ::ffff:10.0.0.9'", "forwarding_proxies = ['::1/128', '10.0.0.9/32']"),
             ("drain_s = '2 min'\nflush_s = ' 20'", "drain_s = 120\nflush_s = 20"),
             ("keep_days = '2 Weeks'", "keep_days = 14"),
             ("disk_reserve = '1.5g'", "disk_reserve = 1536"),

@@ -50,7 +50,7 @@ pub(crate) enum RunError {
     #[error(transparent)]
     Push(#[from] rove_push::ConfigError),
     #[error(transparent)]
-    Bucket(#[from] crate::config::ConfigError),
+    Config(#[from] crate::config::ConfigError),
     #[error(transparent)]
     Oidc(crate::oidc::SetupError),
     #[error("{what}: {source}")]

@@ -7,8 +7,9 @@ use crate::config::{ConfigError, LogFormat};
 
 /// Directives that apply unless `log_level` overrides them. The HTTP/2 library warns about clients
 /// that break the protocol, for example with a flood of resets. These are no faults of this server,
-/// which logs the end of such a connection at `debug`.
-const DEFAULTS: &str = "h2=error";
+/// which logs the end of such a connection at `debug`. reqwest would log the end of a proxy's
+/// password that has an `@`.
+const DEFAULTS: &str = "h2=error,reqwest::connect=off";
 
 /// Changes the log level.
 pub(crate) struct LogLevel(Box<dyn Fn(EnvFilter) -> Result<(), reload::Error> + Send + Sync>);

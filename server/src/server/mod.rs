@@ -110,6 +110,7 @@ pub(crate) fn run(config: &Config, start: Start) -> Result<(), RunError> {
     let quic = served.quic(sessions.clone())?;
     let quic = rove_quic::server_config(quic).map_err(|error| RunError::Quic(error.to_string()))?;
     let tcp_tls = Arc::new(served.tcp()?);
+    config.use_proxy()?;
     let gateways = config.push.as_ref().map(crate::push::gateways).transpose()?;
     let buckets = Buckets::open(&config.media, &config.media.directory(&config.data_dir))?;
     let (udp, tcp) = bind(config.listen_quic, config.listen_https)?;
@@ -127,8 +128,7 @@ pub(crate) fn run(config: &Config, start: Start) -> Result<(), RunError> {
         let tcp_tls = TcpTls { config: tcp_tls, optional_on_loopback: web.plain };
         let waiting = Arc::<Waiting>::default();
         let api = ApiSlot::new(api_config(config).public_metrics.then(|| waiting.clone()));
-        let proxies = TrustedProxies::new(config.trusted_proxies.clone());
-        let https = Https::start(tcp, api, proxies, tcp_tls, shutdown.clone())?;
+        let https = Https::start(tcp, api, proxies(config), tcp_tls, shutdown.clone())?;
         let mut interface = admin::Starting::new(config.data_dir.clone(), remote, waiting.clone());
         let joined = tokio::select! {
             joined = join(config, &start.source, https.refusals.clone(), &mut interface) => joined?,
@@ -252,6 +252,10 @@ fn about(config: &Config, quic: SocketAddr, pin: &str) -> About {
 fn acme(config: &Config, served: &Arc<Served>) -> Result<Option<Arc<Acme>>, RunError> {
     let Some(section) = &config.acme else { return Ok(None) };
     Ok(Some(Acme::open(config, section, served.clone(), listen::bind_acme(section.listen)?)))
+}
+
+fn proxies(config: &Config) -> TrustedProxies {
+    TrustedProxies::new(config.trusted_proxies.clone()).with_forwarding(config.forwarding_proxies.clone())
 }
 
 fn endpoint_secret(config: &Config) -> Result<EndpointSecret, RunError> {
@@ -390,7 +394,7 @@ impl Running {
         let h3 = http::h3_server(router.clone());
         let edge = Edge::start(edge_config, hub.clone(), node.clone(), quic, udp, h3, shutdown.clone())
             .map_err(system("the UDP socket cannot be used"))?;
-        https.api.fill(router.layer(axum::Extension(edge.entrance())));
+        https.api.fill(proxies(config).before(router, hub.stats().clone()).layer(axum::Extension(edge.entrance())));
         let expiry = Expiry::new(node.clone(), served.clone(), transport.clone());
         let renewing =
             acme.clone().map(|it| it.watch(node.clone(), transport.clone(), expiry.clone(), shutdown.clone()));

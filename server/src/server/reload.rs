@@ -75,7 +75,7 @@ const AT_ONCE: [&str; 41] = [
 /// Returns whether a key, or a table that was added or removed, takes effect without a restart.
 pub(crate) fn is_at_once(key: &str) -> bool {
     // The first invitation changes may_found, which matters only at a start.
-    AT_ONCE.contains(&key) || key == "cluster.may_found" || key.split('.').next() == Some("backup")
+    AT_ONCE.contains(&key) || key == "cluster.may_found" || matches!(key.split('.').next(), Some("backup" | "proxy"))
 }
 
 /// Returns whether the admin interface can change a key. The others name files and addresses, or
@@ -149,6 +149,7 @@ fn differences(one: &Config, other: &Config) -> BTreeSet<String> {
         ("media.bucket", one.media.bucket.is_some() != other.media.bucket.is_some()),
         ("media.old_bucket", one.media.old_bucket.is_some() != other.media.old_bucket.is_some()),
         ("oidc", one.oidc.is_some() != other.oidc.is_some()),
+        ("proxy", one.proxy.is_some() != other.proxy.is_some()),
         ("push", one.push.is_some() != other.push.is_some()),
     ];
     let named = |key: &String| {
@@ -195,6 +196,7 @@ impl Reloader {
         let mut current = self.current.lock();
         let config = (self.read_config)()?;
         let filter = logging::filter(&config.log_level)?;
+        let proxy = config.load_proxy()?;
         let identity = Identity::load(&config.tls_cert, &config.tls_key)?;
         let renewed = identity.chain() != self.parts.served.configured().chain();
         if renewed {
@@ -210,6 +212,10 @@ impl Reloader {
         let at_once = |key: &String| is_at_once(key);
         let mut changed: BTreeSet<_> = differences(&current, &config).into_iter().filter(at_once).collect();
         changed.extend(files.into_iter().chain(renewed.then_some("tls_cert")).map(str::to_owned));
+        // No key shows a new password.
+        if rove_push::Proxy::install(proxy) && !changed.iter().any(|key| key.starts_with("proxy")) {
+            changed.insert("proxy".to_owned());
+        }
         let mut needs_restart = differences(&self.started, &config);
         needs_restart.retain(|key| !at_once(key));
         if changed.contains("log_level") {
@@ -325,7 +331,7 @@ mod tests {
         for key in crate::config::tests::every_key() {
             let column = if is_at_once(&key) { 1 } else { 2 };
             let named = match key.split_once('.') {
-                Some((table @ ("accounts" | "backup" | "media" | "oidc" | "policy" | "push"), _)) => {
+                Some((table @ ("accounts" | "backup" | "media" | "oidc" | "policy" | "proxy" | "push"), _)) => {
                     format!("`[{table}]`")
                 }
                 _ => format!("`{key}`"),
@@ -342,7 +348,8 @@ mod tests {
         other.accounts.rate_limits = false;
         assert_eq!(Vec::from_iter(differences(&one, &other)), ["accounts.rate_limits", "drain_s"]);
         let complete = crate::config::tests::complete();
-        let tables = ["acme", "admin", "backup", "cluster", "media.bucket", "media.old_bucket", "oidc", "push"];
+        let tables =
+            ["acme", "admin", "backup", "cluster", "media.bucket", "media.old_bucket", "oidc", "proxy", "push"];
         assert_eq!(Vec::from_iter(differences(&one, &complete)), tables);
         assert!(differences(&complete, &complete).is_empty());
     }
