@@ -9,7 +9,7 @@ pub(crate) use rove_client_core::compose::PostOptions;
 pub(crate) use rove_client_core::consent::{Report, Standing};
 pub(crate) use rove_client_core::drafts::{DraftSubject, RefusedEdit, SavedDraft};
 pub(crate) use rove_client_core::encryption::{EncryptionNotice, EncryptionStatus, KeyWarning, Readers, SafetyNumber};
-pub(crate) use rove_client_core::error::Error;
+pub(crate) use rove_client_core::error::{Error, Outage, OutageCause};
 pub(crate) use rove_client_core::feed::timeline::{End, LINES};
 pub(crate) use rove_client_core::files::{Attachment, Progress};
 pub(crate) use rove_client_core::format::{Span, SpanKind, spans};

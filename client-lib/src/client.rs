@@ -200,6 +200,17 @@ impl Client {
         self.inner.connection.subscribe()
     }
 
+    /// Returns why the attempts to connect fail. `None` while the client is connected or paused,
+    /// and before an attempt has failed. [`Client::state`] also announces each change of it.
+    pub fn outage(&self) -> Option<crate::Outage> {
+        self.inner.client().outage().cloned()
+    }
+
+    /// Returns why uploads do not reach the server. They use TCP, so the session may still work.
+    pub fn upload_outage(&self) -> Option<crate::Outage> {
+        self.api().upload_outage()
+    }
+
     /// Waits until the client is connected. There is no time limit.
     ///
     /// # Errors
@@ -412,6 +423,12 @@ impl Client {
     /// ```
     pub fn trace_updates(&self) -> watch::Receiver<Version> {
         self.inner.trace.subscribe()
+    }
+
+    /// Returns when a wait for the server should end: after `base`, rounded up to 250 ms, or later
+    /// on a slow link. Race it against a call without a time-out, such as [`Client::synced`].
+    pub async fn time_out(&self, base: Duration) {
+        self.api().time_out(u64::try_from(base.as_millis()).unwrap_or(u64::MAX)).await;
     }
 
     /// Returns statistics for tests, benchmarks and support.

@@ -44,6 +44,7 @@ mod notices;
 mod notification;
 mod options;
 mod phone;
+mod proxy;
 mod socket;
 mod store;
 mod system;
@@ -65,6 +66,7 @@ pub use notices::{ConversationNotice, Notice, Notifications};
 pub use notification::{Notification, NotificationAccess, NotificationSource, NotifiedMessage, read_notification};
 pub use options::{Options, SharedEndpoint};
 pub use phone::{Phone, PhoneSystem};
+pub use proxy::{Proxy, set_proxy};
 pub use rove_client_core::archive::{HistoryProgress, HistoryStep, HistorySummary, RecoveryStatus};
 pub use rove_client_core::client::{
     ConversationQuery, Filter, LogInMethods, PasswordChange, Proof, TRACE_ENTRIES, TraceEntry, TraceEvent,
@@ -75,7 +77,7 @@ pub use rove_client_core::drafts::{DraftSubject, RefusedEdit, SavedDraft};
 pub use rove_client_core::encryption::{
     EncryptionNotice, EncryptionStatus, KeyWarning, Protection, Readers, SafetyNumber,
 };
-pub use rove_client_core::error::{Error, ErrorKind, Obstacle, describe, describe_wait};
+pub use rove_client_core::error::{Error, ErrorKind, Obstacle, Outage, OutageCause, describe, describe_wait};
 pub use rove_client_core::feed::Change;
 pub use rove_client_core::files::{AvatarId, Format, Progress, clean_name};
 pub use rove_client_core::format::{Span, SpanKind, Style, spans};

@@ -43,8 +43,10 @@ impl Client {
     }
 }
 
-fn shown(state: &RustState) -> ConnectionState {
-    state.show()
+fn shown(state: &RustState, outage: Option<rove_client::Outage>) -> ConnectionState {
+    // The outage may be a moment ahead of the state.
+    let is_trying = matches!(state, RustState::Connecting | RustState::Disconnected { .. });
+    (state.clone(), outage.filter(|_| is_trying)).show()
 }
 
 fn presences(all: &PresenceMap) -> Vec<Presence> {
@@ -156,19 +158,19 @@ impl Client {
 
     /// Returns the current state of the connection.
     pub fn state(&self) -> Result<ConnectionState, RoveError> {
-        let state = self.get()?.state();
-        let state = shown(&state.borrow());
+        let client = self.get()?;
+        let state = shown(&client.state().borrow(), client.outage());
         Ok(state)
     }
 
     /// Waits until the state of the connection differs from `seen`, and returns the new one. No
     /// state follows `ConnectionStatus::Closed`.
     pub async fn state_after(&self, seen: ConnectionState) -> Result<ConnectionState, RoveError> {
-        let mut state = self.get()?.state();
+        let client = self.get()?;
         wait(async move {
-            let differs = |now: &RustState| is_closed(now) || shown(now) != seen;
-            let now = state.wait_for(differs).await.map(|now| shown(&now));
-            now.ok().filter(|now| *now != seen).ok_or_else(|| RoveError::closed("the client"))
+            let (mut states, mut now) = (client.state(), None);
+            _ = states.wait_for(|state| *now.insert(shown(state, client.outage())) != seen || is_closed(state)).await;
+            now.filter(|now| *now != seen).ok_or_else(|| RoveError::closed("the client"))
         })
         .await
     }

@@ -9,6 +9,7 @@
 
 mod connection;
 mod download;
+mod fetch;
 mod files;
 mod roaming;
 mod shell;

@@ -67,6 +67,7 @@ export interface Calls {
   "removeRecoveryCode": { args: Record<never, never>; result: void };
   "recoveryStatus": { args: Record<never, never>; result: T.RecoveryStatus | undefined };
   "historyProgress": { args: Record<never, never>; result: T.HistoryProgress | undefined };
+  "uploadOutage": { args: Record<never, never>; result: T.Outage | undefined };
   "summary": { args: { conversation: string }; result: T.ConversationSummary };
   "can": { args: { right: T.Right } & { conversation: string }; result: boolean };
   "items": { args: { last?: number } & { conversation: string }; result: T.TimelineItem[] };
@@ -154,6 +155,10 @@ export interface Calls {
   /** The answers of the calls named `shell.…` have keys or tokens, which no tab gets. */
   "shell.locate": { args: { id: string; isPicture: boolean; start?: number; end?: number }; result: Located };
   "shell.target": { args: { path: string; rejected?: string }; result: Target };
+  /** `bytes` and `tookMs` are those of the last range. */
+  "shell.stride": { args: { bytes: number; tookMs: number; timeOuts: number }; result: Stride };
+  /** Returns the place of an answer's body in the file, or nothing if it is not of the file. */
+  "shell.bodyStart": { args: { path: string; start: number; status: number; contentRange: string; etag: string }; result: number | undefined };
   /** Fails with the error of an HTTP answer. */
   "shell.refuse": { args: { status: number; body: Uint8Array }; result: void };
 }
@@ -242,6 +247,12 @@ export interface Located {
   readonly path?: string;
   /** Absent for an avatar, which is not encrypted. */
   readonly sealed?: SealedPart;
+}
+
+export interface Stride {
+  /** The limit of a download's next range. Absent on a good link. */
+  readonly slowRange?: number;
+  readonly silenceMs: number;
 }
 
 export interface SealedPart {

@@ -848,6 +848,14 @@ export class Client {
   async historyProgress(): Promise<T.HistoryProgress | undefined> {
     return this.#caller.call("historyProgress", {});
   }
+
+  /**
+   * Returns why uploads do not reach the server, also while the session works. Poll it while a
+   * message shows its upload.
+   */
+  async uploadOutage(): Promise<T.Outage | undefined> {
+    return this.#caller.call("uploadOutage", {});
+  }
 }
 
 function fail(thrown: unknown): never {

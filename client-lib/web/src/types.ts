@@ -178,6 +178,36 @@ export interface ExportPage {
  */
 export type Carrier = "webtransport" | "websocket";
 
+/**
+ * The kind of an outage.
+ * - `nameNotResolved`: The name of the server is not found.
+ * - `portClosed`: The host refuses TCP connections to the port.
+ * - `noTls`: The port answers with something other than TLS.
+ * - `certificate`: The certificate has an unknown issuer, another name or another key, or it has
+ *   expired.
+ * - `httpStatus`: A redirect or an error page came instead of the server's answer.
+ * - `foreignAnswer`: An answer reports success, but is not that of a Rove server.
+ * - `proxyUnreachable`: The client's outgoing proxy cannot be reached.
+ * - `proxyRefused`: The client's outgoing proxy opens no tunnel. With status 407, it needs another
+ *   password.
+ * - `noAnswer`: Nothing has answered, or the cause is unknown.
+ */
+export type OutageCause = "nameNotResolved" | "portClosed" | "noTls" | "certificate" | "httpStatus" | "foreignAnswer" | "proxyUnreachable" | "proxyRefused" | "noAnswer";
+
+/**
+ * The reason why the client does not reach its server. The device stays logged in, and its messages
+ * wait.
+ */
+export interface Outage {
+  readonly cause: OutageCause;
+  /** A description in English that names the certificate, the port or the status. */
+  readonly text: string;
+  /** The HTTP status that was seen. */
+  readonly status?: number;
+  /** Whether the portal of a Wi-Fi may be the cause. Ask the user to open a web page. */
+  readonly mayNeedNetworkLogIn: boolean;
+}
+
 /** The state of the connection. */
 export interface ConnectionState {
   /**
@@ -197,6 +227,8 @@ export interface ConnectionState {
   readonly carrier?: Carrier;
   /** The time of the next attempt, while disconnected. */
   readonly retryAtMs?: number;
+  /** The reason why the attempts to connect fail. It stays during the next attempt. */
+  readonly outage?: Outage;
 }
 
 /** An event of the connection. */
