@@ -46,7 +46,7 @@ cache_dir() { printf '%s\n' "${ROVE_CACHE_DIR:-${XDG_CACHE_HOME:-$HOME/.cache}/r
 # Adds the programs that scripts/tools.sh has put into the cache to PATH, after those of the system.
 use_tools() {
     local tool
-    for tool in {cargo-deny,cargo-machete,cargo-nextest,lychee,packaging-tools,promtool/usr}/bin {haproxy,nginx}/usr/sbin; do
+    for tool in {cargo-deny,cargo-machete,cargo-nextest,lychee,packaging-tools,{promtool,tinyproxy}/usr}/bin {haproxy,nginx}/usr/sbin; do
         tool=$(cache_dir)/$tool
         [[ :$PATH: == *":$tool:"* ]] || PATH=$PATH:$tool
     done

@@ -130,7 +130,7 @@ rust_tests() {
 }
 
 # Stories of the web chat that take 20 s or more, and check code that seldom changes.
-long_stories=({groups,language,lost,people,readers}.test.ts)
+long_stories=({groups,language,lost,people,portal,readers}.test.ts)
 
 # The npm package in Node and in browsers, and the web chat.
 web_tests() {
@@ -140,7 +140,7 @@ web_tests() {
         return
     fi
     check "tests in Node" web_npm test
-    if [ "$tier" = rest ]; then TEST_SKIP=${long_stories[*]} tests_in chromium; else browser_tests; fi
+    if [ "$tier" = rest ]; then TEST_SKIP="${long_stories[*]} slow.test.ts" tests_in chromium; else browser_tests; fi
 }
 
 browser_tests() {
@@ -193,6 +193,7 @@ case $tier in
         else
             tests_in firefox
             ROVE_BROWSER=chromium check "long tests of the web chat" chat_npm test -- "${long_stories[@]}"
+            ROVE_BROWSER=chromium check "a slow link in Node and Chromium" web_npm run test:browser -- slow.test.ts
         fi
         ;;
     *) for part in $parts; do "${part}_tests"; done ;;

@@ -1,0 +1,11 @@
+//! Slow links, portals and proxies.
+
+mod changes;
+mod client_proxy;
+mod nginx;
+mod notices;
+mod outgoing;
+mod portals;
+mod slow;
+mod slow_http;
+mod transfers;
