@@ -80,6 +80,9 @@ impl Host {
         let key = |of: &Value, name| of.get::<Bytes>(name).unwrap().to_vec();
         let value = match action.get("type").unwrap() {
             "answer" => return self.answers.insert(id, action.clone()).map(|_| panic!("two answers")),
+            "http" if action.get::<&str>("url").unwrap().ends_with("/v1/log-out") => {
+                record! { "status": 204_u64, "body": Bytes::new() }
+            }
             "http" => record! { "status": 200_u64, "body": Bytes::from(SIGNED_IN) },
             "write" if self.is_disk_full => return Some(record! { "type": "done", "id": id, "error": "full" }),
             "write" => {
