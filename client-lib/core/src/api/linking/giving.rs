@@ -1,7 +1,7 @@
 //! The old device of a link: it waits for the new device's key, and seals everything to it.
 
 use rove_protocol::limits;
-use rove_protocol::message::Vault;
+use rove_protocol::message::{Vault, VaultId};
 use rove_protocol::registry::{ErrorCode, VaultStage};
 
 use super::{ASK_EVERY_MS, USED, not_found, refused};
@@ -9,10 +9,12 @@ use crate::api::{Api, Shell};
 use crate::archive::{ArchiveKey, Code, Contents, Envelope, Giving, HistoryStep, HistorySummary, VaultKey};
 use crate::client::Client;
 use crate::encryption::PublicKey;
-use crate::error::Error;
+use crate::error::{Error, ErrorKind};
 
 /// The time for an offer after the vault was taken. It needs three requests, or one reconnect.
 const OFFER_MS: u64 = 30_000;
+/// The looks at a vault that may fail in a row. During an outage, each takes a minute.
+const FAILED_LOOKS: u64 = limits::LINK_MS / 60_000;
 
 impl<S: Shell> Api<S> {
     pub(super) async fn invite(&self, is_bound: bool) -> Result<String, Error> {
@@ -47,7 +49,7 @@ impl<S: Shell> Api<S> {
     async fn await_taker(&self, key: &VaultKey, is_bound: bool) -> Result<(), Error> {
         let mut silent_ms = 0;
         for _ in 0..2 * limits::LINK_MS / ASK_EVERY_MS {
-            let Vault { is_lasting, stage, archive, .. } = self.valid_vault(key.id).await?;
+            let Vault { is_lasting, stage, archive, .. } = self.awaited_vault(key.id).await?;
             if is_lasting {
                 return Err(Error::InvalidArgument("this is a history code, which needs no other device".to_owned()));
             } else if stage == VaultStage::Registered {
@@ -65,6 +67,17 @@ impl<S: Shell> Api<S> {
             self.0.sleep(ASK_EVERY_MS).await;
         }
         Err(refused(ErrorCode::Timeout, "the new device did not go on; make a new code"))
+    }
+
+    /// Returns the vault of a code that the user sees. It outlasts an outage, as the code does.
+    async fn awaited_vault(&self, id: VaultId) -> Result<Vault, Error> {
+        let mut looks = 1;
+        loop {
+            match self.valid_vault(id).await {
+                Err(error) if error.kind() == ErrorKind::Offline && looks < FAILED_LOOKS => looks += 1,
+                result => return result,
+            }
+        }
     }
 
     fn answered(&self, key: &VaultKey) -> Option<PublicKey> {
@@ -101,5 +114,50 @@ impl<S: Shell> Api<S> {
         let contents = Contents { shared: self.shared()?, recovery: None, archive, renewal: None };
         let sealed = self.with_mls(|mls| Ok(contents.seal(mls, key, account, nonce)?))?;
         self.put_vault(key.id, false, archive.is_some(), archive, sealed).await
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::cell::Cell;
+    use std::future::{Ready, ready};
+    use std::pin::pin;
+    use std::task::{Context, Poll, Waker};
+
+    use super::*;
+    use crate::client::{Answer, Command};
+
+    /// Lets requests time out for these seconds. Then the server says that it has no vault.
+    struct Portal(Cell<u64>);
+
+    impl Shell for Portal {
+        type Pending = Ready<Result<Answer, Error>>;
+        type Sleep = Ready<()>;
+
+        fn call(&self, _command: Command) -> Self::Pending {
+            let left = self.0.replace(self.0.get().saturating_sub(20));
+            ready(Err(if left > 0 { Error::Timeout("a request") } else { not_found(USED) }))
+        }
+
+        fn look<T>(&self, _look: impl FnOnce(&Client) -> T) -> T {
+            unreachable!("a request does not read the client")
+        }
+
+        fn sleep(&self, _ms: u64) -> Ready<()> {
+            ready(())
+        }
+
+        fn random(&self) -> [u8; 16] {
+            [0; 16]
+        }
+    }
+
+    #[test]
+    fn a_link_waits_through_an_outage_as_long_as_its_code_lasts() {
+        for (seconds, kind) in [(0, ErrorKind::NotFound), (580, ErrorKind::NotFound), (620, ErrorKind::Offline)] {
+            let api = Api(Portal(Cell::new(seconds)));
+            let polled = pin!(api.awaited_vault(VaultId::default())).poll(&mut Context::from_waker(Waker::noop()));
+            assert!(matches!(polled, Poll::Ready(Err(error)) if error.kind() == kind), "{seconds} s");
+        }
     }
 }
