@@ -2,6 +2,7 @@
 
 use std::io::IsTerminal as _;
 use std::path::Path;
+use std::time::Duration;
 
 use jiff::tz::TimeZone;
 use rove_client::registry::ErrorCode;
@@ -211,6 +212,9 @@ pub async fn export(at: Option<&Path>) -> Result<(), Failure> {
     exported
 }
 
+/// How long a log-out waits to learn the cause of an outage.
+const FIRST_ATTEMPT: Duration = Duration::from_secs(3);
+
 /// Logs this device out and deletes its data from the profile.
 pub async fn log_out(at: Option<&Path>, yes: bool) -> Result<(), Failure> {
     let client = Client::open(profile::existing(at)?).await?;
@@ -218,9 +222,9 @@ pub async fn log_out(at: Option<&Path>, yes: bool) -> Result<(), Failure> {
     // After a suspension, the server accepts the device again, which can then save its history.
     client.is_logged_in().await;
     let confirmed = Warning::save_and_confirm(&client, &before, "Log out?", yes).await;
-    if let Some(outage) = client.outage() {
-        note!("rove: {}", crate::explain::outage(&outage));
-    }
+    // With nothing to save, the first attempt to connect has only just begun.
+    _ = tokio::time::timeout(FIRST_ATTEMPT, super::waiting::is_online(&client)).await;
+    target::note_outage(&client);
     if let Err(failure) = confirmed {
         client.close().await;
         return Err(failure);

@@ -24,6 +24,9 @@ pub async fn mute(at: Option<&Path>, args: &MuteArgs) -> Result<(), Failure> {
     let id = target::find_or_start(&client, &args.target).await?;
     mute.set(&client, id, now_ms()).await?;
     let stored = waiting::within(&client, PATIENCE, wait_until_stored(&client, id)).await;
+    if stored.is_err() {
+        target::note_outage(&client);
+    }
     client.close().await;
     match stored {
         Ok(preference) if preference.as_ref().is_ok_and(|preference| preference.level != mute.level) => {

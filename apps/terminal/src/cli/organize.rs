@@ -99,6 +99,7 @@ pub async fn flags_sent(client: &Client, id: ConversationId) -> Result<(), Failu
         Ok(())
     };
     waiting::within(client, PATIENCE, sent).await.unwrap_or_else(|_| {
+        target::note_outage(client);
         note!("rove: the server has not answered: your other devices follow after the next connection");
         Ok(())
     })

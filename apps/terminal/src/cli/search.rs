@@ -86,6 +86,9 @@ async fn search(client: &Client, args: &SearchArgs) -> Result<(), Failure> {
         meter.show_percent(step.percent);
     }
     drop(meter);
+    if partial.is_some() && !is_local {
+        target::note_outage(client);
+    }
     match (printed, partial.filter(|_| !is_local).map(crate::search::why_partial)) {
         (0, Some(why)) => Err(Failure::failed(format!("no message found; {why}"))),
         (0, None) if is_local => Err(Failure::failed("no message found on this device")),

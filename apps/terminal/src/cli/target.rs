@@ -266,6 +266,15 @@ pub async fn decrypted(client: &Client) {
     }
 }
 
+/// Names the outage of the session or of the uploads on standard error, if there is one.
+pub fn note_outage(client: &Client) {
+    if let Some(outage) = client.outage() {
+        note!("rove: {}", crate::explain::outage(&outage));
+    } else if let Some(outage) = client.upload_outage() {
+        note!("rove: files wait: {outage}");
+    }
+}
+
 /// Describes why there is no answer from the server.
 pub fn connection_problem(client: &Client) -> String {
     if let Some(outage) = client.outage() {

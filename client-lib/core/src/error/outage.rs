@@ -84,10 +84,15 @@ impl Outage {
         Self::new(OutageCause::NoTls, &[at], detail)
     }
 
-    /// `names` are the subject and the issuer.
+    /// `names` are the subject and the issuer. In `why`, advice may follow a semicolon.
     pub fn certificate(at: &str, why: &str, names: Option<(&str, &str)>) -> Self {
         let names = names.map(|(subject, issuer)| ["issued to ", subject, " by ", issuer].concat());
-        Self::new(OutageCause::Certificate, &[at, ": ", why], &names.unwrap_or_default())
+        match (why.split_once(';'), names) {
+            (Some((reason, advice)), Some(names)) => {
+                Self::new(OutageCause::Certificate, &[at, ": ", reason, " (", &names, ");", advice], "")
+            }
+            (_, names) => Self::new(OutageCause::Certificate, &[at, ": ", why], &names.unwrap_or_default()),
+        }
     }
 
     pub fn http_status(status: u16) -> Self {

@@ -59,6 +59,12 @@ fn every_outage_is_read_back_from_its_error() {
 }
 
 #[test]
+fn the_names_of_a_certificate_come_before_the_advice() {
+    let text = Outage::certificate("a:1", "another key; copy the address", Some(("lobby", "hotel"))).to_string();
+    assert!(text.contains("a:1: another key (issued to lobby by hotel); copy the address;"), "{text}");
+}
+
+#[test]
 fn a_cause_on_tcp_outlasts_the_time_outs_of_quic() {
     let mut shell = Shell::with_carriers(&["a", "b"], Loaded::default(), Carriers::Both);
     let portal = Outage::certificate("a", "unknown issuer", None);
