@@ -199,15 +199,6 @@ async fn nginx_carries_chat_files_notices_and_a_failover_of_three_nodes() {
     assert!(his.read_file(item.id, 0, 0..u64::MAX).await.unwrap() == data);
     until("the download in the log", async || nginx.access_log().contains("GET /v1/files/")).await;
 
-    // The second notice comes on a stream that is already open.
-    let mut notices = Notifications::open(options("bob"), None).await.unwrap();
-    for text in ["one", "two"] {
-        let seq = say(&hers, text).await;
-        let noticed =
-            async { while !matches!(notices.next().await.unwrap(), Notice::Conversation(it) if it.head == seq) {} };
-        within_patience("a notice", noticed).await;
-    }
-
     let busy = answered("a node with a session", async || {
         for node in cluster.ids() {
             if http3::metric(cluster.node(node), "rove_sessions").await > 0 {
@@ -219,4 +210,15 @@ async fn nginx_carries_chat_files_notices_and_a_failover_of_three_nodes() {
     .await;
     cluster.node_mut(busy).kill();
     wait_for_events(&his, say(&hers, "after").await).await;
+    drop(his);
+    bob.close().await;
+
+    // The second notice comes on a stream that is already open.
+    let mut notices = Notifications::open(options("bob"), None).await.unwrap();
+    for text in ["one", "two"] {
+        let seq = say(&hers, text).await;
+        let noticed =
+            async { while !matches!(notices.next().await.unwrap(), Notice::Conversation(it) if it.head == seq) {} };
+        within_patience("a notice", noticed).await;
+    }
 }
