@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use futures::FutureExt as _;
-use rove_client_core::error::Outage;
+use rove_client_core::error::{Outage, OutageCause};
 use rove_quic::Connection;
 use rove_quic::websocket::{self, Driver, UpgradeError};
 use tokio::time::Instant;
@@ -99,7 +99,16 @@ impl Tcp {
         };
         let Some(proxy) = &proxy else { return direct.boxed().await };
         let tunnel = attempt(tunnel::through(proxy, at, tune, race).boxed(), way(false), race, then);
-        let mut ways = vec![tunnel.boxed(), direct.boxed()];
+        // A filter may cut an open tunnel. That explains more than the failure of the direct path.
+        let cut = |error: Error| match error.outage().map(|outage| outage.cause) {
+            Some(OutageCause::NoAnswer) => {
+                let error = Outage::proxy_refused(&proxy.address(), None).into();
+                race.failed(&error);
+                error
+            }
+            _ => error,
+        };
+        let mut ways = vec![async { tunnel.await.map_err(cut) }.boxed(), direct.boxed()];
         if self.prefers_direct.load(Ordering::Relaxed) {
             ways.reverse();
         }
