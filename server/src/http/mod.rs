@@ -64,7 +64,7 @@ use axum::extract::{MatchedPath, Request, State};
 use axum::middleware::{self, Next};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{delete, get, post, put};
-use http::StatusCode;
+use http::{HeaderValue, StatusCode, header};
 use rove_protocol::registry::ErrorCode;
 
 use crate::limits::Limit;
@@ -145,7 +145,16 @@ pub fn router(api: Api) -> Router {
         .merge(app::routes(&api).method_not_allowed_fallback(wrong_method))
         .layer(web::cors(api.clone()))
         .layer(middleware::from_fn_with_state(api.clone(), count))
+        .layer(middleware::from_fn(forbid_caching))
         .with_state(api)
+}
+
+/// Keeps a response out of caches, unless it has its own rule. The cache of nginx ignores
+/// `Authorization`, and would give the response for one user to everybody.
+async fn forbid_caching(request: Request, next: Next) -> Response {
+    let mut response = next.run(request).await;
+    response.headers_mut().entry(header::CACHE_CONTROL).or_insert(HeaderValue::from_static("no-store"));
+    response
 }
 
 async fn wrong_method(request: Request) -> Response {

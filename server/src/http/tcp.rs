@@ -80,6 +80,10 @@ pub struct TcpTls {
     pub optional_on_loopback: bool,
 }
 
+/// The answer to a GET without TLS. nginx would pass a TLS alert on as the page.
+const NEEDS_TLS: &str = "HTTP/1.1 400 Bad Request\r\ncontent-type: text/plain\r\nconnection: close\r\n\r\n\
+                         This port of Rove needs TLS. Use https://, also in the proxy_pass of nginx.\n";
+
 type Stream = Either<TlsStream<Metered>, Metered>;
 
 /// Accepts connections until `shutdown`, then waits a limited time for requests in progress.
@@ -122,7 +126,10 @@ async fn serve_patiently(
         connections.spawn(async move {
             let peer = match proxies.client(&mut stream, peer).await {
                 Ok(peer) => peer,
-                Err(error) => return tracing::warn!(%peer, %error, "a trusted proxy does not name its client"),
+                Err(error) => {
+                    let hint = "a proxy that ends TLS belongs in forwarding_proxies, not in trusted_proxies";
+                    return tracing::warn!(%peer, %error, "a trusted proxy does not name its client; {hint}");
+                }
             };
             let places = if proxies.forwards(peer.ip()) { places.of_proxy() } else { places };
             // Without a free place, the connection is closed at once.
@@ -157,14 +164,17 @@ async fn handshake(
     let _ = stream.set_nodelay(true);
     #[cfg(target_os = "linux")]
     let _ = socket2::SockRef::from(&stream).set_tcp_notsent_lowat(UNSENT);
-    let stream = Metered(stream, flow);
+    let mut stream = Metered(stream, flow);
     let accepted = Box::pin(async {
-        if tls.optional_on_loopback && peer.ip().to_canonical().is_loopback() {
-            let mut first = [0];
-            stream.0.peek(&mut first).await?;
-            if first != [TLS_HANDSHAKE] {
-                return Ok(Either::Right(stream));
-            }
+        let mut first = [0];
+        stream.0.peek(&mut first).await?;
+        if first != [TLS_HANDSHAKE] && tls.optional_on_loopback && peer.ip().to_canonical().is_loopback() {
+            return Ok(Either::Right(stream));
+        }
+        if first == *b"G" {
+            stream.write_all(NEEDS_TLS.as_bytes()).await?;
+            Box::pin(close(Either::Right(stream))).await;
+            return Err(std::io::Error::other("a request without TLS"));
         }
         TlsAcceptor::from(tls.config).accept(stream).await.map(Either::Left)
     });
@@ -365,6 +375,14 @@ mod tests {
         let mut bytes = Vec::new();
         let _ = tokio::time::timeout(LONG, stream.read_to_end(&mut bytes)).await.expect("the connection ends");
         String::from_utf8_lossy(&bytes).into_owned()
+    }
+
+    #[tokio::test]
+    async fn a_request_without_tls_is_told_to_use_it() {
+        let server = Server::start(checked(), PATIENCE).await;
+        let mut plain = TcpStream::connect(server.address).await.unwrap();
+        plain.write_all(b"GET / HTTP/1.1\r\nhost: localhost\r\n\r\n").await.unwrap();
+        assert_eq!(rest(&mut plain).await, NEEDS_TLS);
     }
 
     #[tokio::test]

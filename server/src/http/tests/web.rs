@@ -30,6 +30,16 @@ async fn the_page_may_connect_only_to_its_host_and_the_nodes() {
 }
 
 #[tokio::test]
+async fn no_cache_may_keep_an_answer_of_the_api() {
+    let server = Server::start().await;
+    let alice = server.sign_up("alice").await;
+    for path in ["/v1/devices", "/v1/export", "/v1/discovery", "/v1/app/events", "/readyz", "/assets/missing"] {
+        let answer = server.answer(get(path).bearer(alice.secret("access_token"))).await;
+        assert_eq!(answer.fields["cache-control"], "no-store", "{path}");
+    }
+}
+
+#[tokio::test]
 async fn files_are_compressed_and_revalidated() {
     let server = Server::start().await;
     let page = server.answer(get("/").with("accept-encoding", "gzip, br")).await;

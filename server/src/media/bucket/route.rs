@@ -12,8 +12,8 @@ use object_store::{ClientConfigKey, ClientOptions};
 use parking_lot::Mutex;
 use rove_push::{Hop, Proxy, is_proxy_page};
 
-/// Headers that S3, Azure and Google Cloud Storage add to their responses.
-const OF_STORES: [&str; 3] = ["x-amz-request-id", "x-ms-request-id", "x-guploader-uploadid"];
+/// Headers that S3, its imitations, Azure and Google Cloud Storage add to their responses.
+const OF_STORES: [&str; 4] = ["x-amz-request-id", "x-amzn-requestid", "x-ms-request-id", "x-guploader-uploadid"];
 
 /// Creates the HTTP clients of a bucket.
 #[derive(Debug)]
@@ -120,6 +120,7 @@ mod tests {
     fn a_page_of_the_proxy_is_no_answer_of_the_store() {
         for (status, name, value, forwarded, tunnelled) in [
             (404, "x-amz-request-id", "7", Some(true), true),
+            (404, "x-amzn-requestid", "7", Some(true), true),
             (404, "content-type", "application/xml", Some(true), true),
             (404, "content-type", "text/html", None, false),
             (404, "server", "small", None, true),
