@@ -127,9 +127,11 @@ impl Outage {
             OutageCause::PortClosed => 2,
             OutageCause::ProxyUnreachable => 3,
             OutageCause::NoTls => 4,
+            // A wrong password comes before the foreign certificate of an office's direct path.
+            OutageCause::ProxyRefused if matches!(self.status(), Some(401 | 407)) => 7,
             OutageCause::ProxyRefused => 5,
             OutageCause::Certificate => 6,
-            OutageCause::HttpStatus | OutageCause::ForeignAnswer => 7,
+            OutageCause::HttpStatus | OutageCause::ForeignAnswer => 8,
         }
     }
 

@@ -152,3 +152,10 @@ fn a_foreign_answer_to_a_deletion_does_not_hide_a_later_log_out() {
     shell.handle(Event::ConnectionLost { connection, code: ErrorCode::Revoked, by_peer: true });
     assert!(shell.client.was_logged_out());
 }
+
+#[test]
+fn a_wrong_password_of_the_proxy_explains_more_than_a_certificate() {
+    let certificate = Outage::certificate("a:1", "unknown issuer", None).weight();
+    let is_clearer = [401, 407, 403].map(|status| Outage::proxy_refused("p:1", Some(status)).weight() > certificate);
+    assert_eq!(is_clearer, [true, true, false]);
+}

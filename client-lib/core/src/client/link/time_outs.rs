@@ -100,6 +100,14 @@ impl TimeOuts<'_> {
         Slowness { lag_ms, is_shaking_hands, flowed_ms: io.waits.flowed_ms }
     }
 
+    /// Returns whether one of the first two attempts at a cluster is under way. The link may be
+    /// slow, and knocks over UDP would hold up the handshake that shows this.
+    pub(super) fn is_measuring(&self) -> bool {
+        let Connections { current, nodes, time_outs, .. } = self.connections;
+        let is_first = self.sessions == 0 && *time_outs < 2 && current.is_some();
+        is_first && nodes.count() > 1 && self.carrier == Carrier::Quic && !self.is_browser
+    }
+
     /// Returns the time-out of a handshake that gets `base_ms` on a good link.
     pub(super) fn handshake_ms(&self, base_ms: u64) -> u64 {
         self.patience().allow_ms(base_ms, HANDSHAKE_TRIPS)
