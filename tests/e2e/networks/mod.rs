@@ -1,5 +1,6 @@
 //! Slow links, portals and proxies.
 
+mod causes;
 mod changes;
 mod client_proxy;
 mod nginx;
