@@ -80,7 +80,7 @@ impl Knocks {
     }
 
     /// Returns a knock if one is due. The client has waited for its server since `since_ms`.
-    /// `slow_ms` is the usual silence of a slow link, and `random` any uniformly distributed number.
+    /// `slow_ms` is the usual silence of a slow link. `random` is uniformly distributed.
     pub fn poll(&mut self, since_ms: u64, slow_ms: u64, now_ms: u64, random: u64) -> Option<Knock> {
         let outage = self.outage.get_or_insert_with(|| Outage {
             since_ms,

@@ -10,10 +10,11 @@ const POLL_MS = 2_000;
 export function UploadOutage() {
   const [text, setText] = useState("");
   useLayoutEffect(() => {
-    const timer = setInterval(async () => {
+    const look = async (): Promise<void> => {
       const outage = await client.uploadOutage().catch(() => {});
       setText(outage && connection.peek().status === "connected" ? advise(outage) : "");
-    }, POLL_MS);
+    };
+    const timer = setInterval(() => void look(), POLL_MS);
     return () => clearInterval(timer);
   }, []);
   return <Failure text={text} />;

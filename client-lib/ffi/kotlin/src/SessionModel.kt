@@ -131,7 +131,9 @@ class SessionModel(private val phone: Phone, scope: CoroutineScope) : ScreenMode
         if (client == null) return
         watching = load {
             // The store stays, for the next log-in of its account.
-            client.states.onEach { mutableOutage.value = it.outage }.firstOrNull { it.status == ConnectionStatus.CLOSED }
+            client.states
+                .onEach { mutableOutage.value = it.outage }
+                .firstOrNull { it.status == ConnectionStatus.CLOSED }
             mutableOutage.value = null
             mutableState.value = SessionState.LoggedOut
         }
