@@ -49,7 +49,7 @@ pub async fn within<T>(client: &Client, limit: impl Into<Limit>, work: impl Futu
 }
 
 /// Like [`within`], for work that needs the first session. A short usual limit grows to
-/// [`FIRST_ANSWER`] while the network is only silent.
+/// `FIRST_ANSWER` while the network is only silent.
 pub async fn connecting<T>(client: &Client, limit: Limit, work: impl Future<Output = T>) -> Result<T, Duration> {
     let mut work = std::pin::pin!(work);
     match (within(client, limit, &mut work).await, limit) {
