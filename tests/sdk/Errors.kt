@@ -7,10 +7,12 @@ import chat.rove.ConnectionStatus
 import chat.rove.ErrorCode
 import chat.rove.Member
 import chat.rove.Options
+import chat.rove.OutageCause
 import chat.rove.Role
 import chat.rove.RoveException
 import chat.rove.code
 import chat.rove.items
+import chat.rove.outage
 import chat.rove.presences
 import chat.rove.reason
 import chat.rove.states

@@ -338,6 +338,8 @@ async function organize({ step, alice }: World, direct: Conversation, group: Con
     await titles(["Harbour news"]);
     await alice.click("Back to all chats");
     await alice.enter("Carla");
+    // The mark stays until the messages have been on the screen.
+    await alice.misses("Carla Mendes", ".row[data-unread=true]");
     await alice.enter(GROUP);
     await alice.sees("New", ".divider");
     await alice.click("Unread");
