@@ -53,6 +53,8 @@ strict=(-swift-version 6 -warnings-as-errors)
 if ! same swift/Sources checked; then
     "$swift" swiftc "${strict[@]}" -typecheck -wmo -module-name Rove -package-name rove -I swift/Sources/RoveFFI \
         -module-cache-path .build/modules swift/Sources/Rove/{,*/}*.swift
+    # The package manager keeps the objects of programs that use a struct whose size has changed.
+    rm -rf .build/*-linux-*
     update swift/Sources checked
 fi
 
