@@ -33,6 +33,12 @@ fn build(options: &ClientOptions, proxy: Option<&Proxy>) -> object_store::Result
     if let (Some(proxy), None) = (proxy, options.get_config_value(&ClientConfigKey::ProxyUrl)) {
         options = options.with_proxy_url(proxy.secret_url()).with_proxy_excludes(proxy.exceptions());
     }
+    // Without a tunnel, tinyproxy leaves a connection open after an empty response, and never
+    // answers the next request on it.
+    let is_plain = options.get_config_value(&ClientConfigKey::AllowHttp).is_some_and(|value| value == "true");
+    if is_plain && options.get_config_value(&ClientConfigKey::ProxyUrl).is_some() {
+        options = options.with_pool_max_idle_per_host(0);
+    }
     ReqwestConnector::default().connect(&options)
 }
 
