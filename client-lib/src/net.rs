@@ -317,7 +317,7 @@ struct Quic<'a> {
     at: &'a str,
     config: &'a quinn::ClientConfig,
     race: &'a Race<'a>,
-    /// Whether the path must also work after the handshake.
+    /// True if the path must also work after the handshake.
     confirms: bool,
 }
 

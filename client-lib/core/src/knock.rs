@@ -40,7 +40,7 @@ pub struct KnockId(pub u64);
 #[derive(Debug, Clone, Copy)]
 pub struct Knock {
     pub id: KnockId,
-    /// Whether it goes to several nodes.
+    /// True if the knock goes to several nodes.
     pub is_wide: bool,
     sent_ms: u64,
 }

@@ -47,7 +47,7 @@ pub(crate) struct Http {
     /// The node, as `host:port`.
     pub(crate) at: String,
     way: Option<Way>,
-    /// Whether a web page has answered, and the next connection prefers another way to the server.
+    /// True if a web page has answered, and the next connection prefers another way to the server.
     pub(crate) has_detour: bool,
 }
 

@@ -33,7 +33,7 @@ pub(crate) const BOB: AccountId = AccountId(2);
 pub(crate) struct Shell {
     pub(crate) client: Client,
     pub(crate) now_ms: u64,
-    /// Whether each event checks the updates for the app. Long runs save the time.
+    /// True if each event checks the updates for the app. Long runs save the time.
     pub(crate) checks_updates: bool,
     /// Actions that no test has checked yet.
     pub(crate) actions: Vec<Action>,

@@ -18,7 +18,7 @@ const REPEATS: usize = 2;
 /// A request without a response of the host.
 pub(crate) struct Unanswered {
     pub(crate) failure: Failure,
-    /// Whether an open connection has failed.
+    /// True if an open connection has failed.
     pub(crate) is_broken: bool,
 }
 

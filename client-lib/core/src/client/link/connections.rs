@@ -101,9 +101,9 @@ pub(super) struct Connections {
     pub(super) replacements: Replacements,
     /// The attempts that have timed out since the last session or change of the network.
     pub(super) time_outs: u32,
-    /// Whether there was a session since the last change of the network.
+    /// True if there was a session since the last change of the network.
     pub(super) knows_network: bool,
-    /// Whether the last attempt had an answer before it timed out.
+    /// True if the last attempt had an answer before it timed out.
     pub(super) was_reached: bool,
     /// Since when the network seems to wait for a log-in.
     pub(super) portal_ms: Option<u64>,
