@@ -45,6 +45,17 @@ async function typeAndReload({ page }: Tab, text: string, key = ""): Promise<voi
   await Promise.all([page.waitForNavigation(), page.$eval("main textarea", type, text, key)]);
 }
 
+/** Cuts the channels from a tab to the client, so that its calls wait for ever. */
+async function cutOff({ page }: Tab): Promise<void> {
+  await page.evaluate(() => {
+    const postMessage = Reflect.get(BroadcastChannel.prototype, "postMessage");
+    MessagePort.prototype.postMessage = Worker.prototype.postMessage = () => {};
+    BroadcastChannel.prototype.postMessage = function (message) {
+      if (this.name === "trays") postMessage.call(this, message);
+    };
+  });
+}
+
 async function attach(tab: Tab, name: string): Promise<void> {
   const paste = (field: Element, name: string) => {
     const clipboardData = new DataTransfer();
@@ -107,6 +118,25 @@ async function subjects({ step, alice, crew }: World): Promise<void> {
       }),
     );
   });
+
+  await step("a replaced text does not return while the last page's writing is saved", async () => {
+    const { page } = alice;
+    await alice.fill({ Message: "old words" });
+    await alice.enter("Garden");
+    await alice.sees("old words", ".last-message");
+    await alice.enter("Crew");
+    await hasTyped(alice, "old words");
+    const { identifier } = await page.evaluateOnNewDocument(() => {
+      void navigator.locks.request("unsaved", () => new Promise((resume) => Object.assign(window, { resume })));
+    });
+    await cutOff(alice);
+    await typeAndReload(alice, "new words", "Enter");
+    await page.removeScriptToEvaluateOnNewDocument(identifier);
+    await alice.sees("the rope?", ".text");
+    assert.equal(await page.$eval("main textarea", ({ value }) => value), "");
+    await page.evaluate("resume()");
+    await hasTyped(alice, "new words");
+  });
 }
 
 async function tabs(world: World): Promise<void> {
@@ -129,14 +159,7 @@ async function tabs(world: World): Promise<void> {
     await third.sees("the rope?", ".text");
     await attach(third, "map.txt");
     await second.sees("map.txt", ".tray");
-    // Without its channels to the client, the tab prepares for ever.
-    await third.page.evaluate(() => {
-      const postMessage = Reflect.get(BroadcastChannel.prototype, "postMessage");
-      MessagePort.prototype.postMessage = Worker.prototype.postMessage = () => {};
-      BroadcastChannel.prototype.postMessage = function (message) {
-        if (this.name === "trays") postMessage.call(this, message);
-      };
-    });
+    await cutOff(third);
     await third.click("Send");
     await second.misses("map.txt", ".tray");
     await third.page.close();

@@ -118,7 +118,7 @@ async function recover({ conversation, versions, sending }: Unsaved): Promise<vo
   const draft = Draft.of(conversation, versions[0]!.thread);
   try {
     for (const [at, version] of versions.slice(1).entries())
-      await client.updateDraft(conversation, version, versions[at]);
+      draft.follow([await client.updateDraft(conversation, version, versions[at])]);
   } catch (error) {
     if ((error as RoveError).kind === "notFound") return;
     // The store is full, or the text too long. This page keeps it, and leaves it again.
@@ -129,7 +129,7 @@ async function recover({ conversation, versions, sending }: Unsaved): Promise<vo
   }
 }
 
-function recoverAll(): void {
+async function recoverAll(): Promise<void> {
   if (!localStorage[UNSAVED]) return;
   const recovering = navigator.locks.request(UNSAVED, async () => {
     for (const entry of readUnsaved()) {
@@ -137,7 +137,17 @@ function recoverAll(): void {
       removeUnsaved([entry]);
     }
   });
-  recovering.catch(console.error);
+  await recovering.catch(console.error);
+}
+
+/** Lets the drafts follow the store, once it has the writing of the last page. */
+function followStore(): void {
+  if (!Draft.isStoreBehind) return;
+  Draft.isStoreBehind = false;
+  for (const draft of drafts.peek())
+    use(client.conversation(draft.conversation), async (open) => draft.follow((await open.summary()).drafts)).catch(
+      ignore,
+    );
 }
 
 /** Keeps the drafts and their files from now on. */
@@ -154,7 +164,7 @@ export function keepDrafts(): void {
   addEventListener("pagehide", leaveUnsaved);
   // A page that returns from the browser's cache still has its drafts.
   addEventListener("pageshow", () => removeUnsaved(left));
-  addEventListener("storage", recoverAll);
-  recoverAll();
+  addEventListener("storage", () => void recoverAll());
+  void recoverAll().then(followStore);
   keepTrays();
 }

@@ -3,6 +3,7 @@
 import { signal } from "@preact/signals";
 import type { SavedDraft, TimelineItem } from "rove-client";
 import { Tray } from "../files/tray.ts";
+import { UNSAVED } from "../state/session.ts";
 import type { Chat, Pane } from "./model.ts";
 
 export const NO_MESSAGE = { text: "", isVerbatim: false, reply: undefined };
@@ -25,6 +26,9 @@ export const draftOf = (chat: Chat, pane: Pane) => Draft.of(chat.conversation.id
 const lines = (...texts: (string | undefined)[]) => texts.filter(Boolean).join("\n");
 
 export class Draft {
+  /** True until the store has the writing of the last page. It may still have a sent text. */
+  static isStoreBehind = !!localStorage[UNSAVED];
+
   readonly content;
   readonly empty: SavedDraft;
   /** The last version that the client has given or stored. Any other `content` is unsaved. */
@@ -65,7 +69,7 @@ export class Draft {
 
   /** Takes the stored version. If this tab has changes, its next save merges both instead. */
   follow(stored: readonly SavedDraft[]): void {
-    if (this.content.peek() !== this.base || this.isComposing) return;
+    if (this.content.peek() !== this.base || this.isComposing || Draft.isStoreBehind) return;
     this.content.value = this.base = stored.find(({ thread }) => thread === this.empty.thread) ?? this.empty;
   }
 
