@@ -212,7 +212,7 @@ impl Attachment {
 
     /// Opens the source for a first look. A file may change between two reads.
     fn open(&self) -> io::Result<Contents> {
-        self.open_with(|Pinned { file, size }| Contents::new(Box::new(file), size))
+        self.open_with(|Pinned { file, size, .. }| Contents::new(Box::new(file), size))
     }
 
     /// Opens one version of the source.

@@ -18,6 +18,8 @@ use super::cipher::{Checksum, Checksums};
 
 /// 256 KiB: the checksums of 1 GiB take 64 KiB.
 const BLOCK: u64 = 256 << 10;
+/// 4 KiB: one page. A log keeps these first bytes while it grows.
+const HEAD: u64 = 4 << 10;
 /// The limit of a file without a true size, which is held in memory. 256 MiB: about 20 times
 /// `/proc/kallsyms`.
 const GENERATED_BYTES: u64 = 256 << 20;
@@ -50,6 +52,8 @@ pub(super) struct Pinned {
     pub(super) file: Arc<File>,
     /// The size at the time of opening.
     pub(super) size: u64,
+    /// The first bytes at that time.
+    head: Vec<u8>,
 }
 
 impl Pinned {
@@ -58,8 +62,17 @@ impl Pinned {
         if !path.metadata()?.is_file() {
             return Err(io::Error::other("it is not a file"));
         }
-        let file = File::open(path)?;
-        Ok(Self { size: file.metadata()?.len(), file: file.into() })
+        let mut file = File::open(path)?;
+        let (size, mut head) = (file.metadata()?.len(), Vec::new());
+        (&file).take(size.min(HEAD)).read_to_end(&mut head)?;
+        file.rewind()?;
+        Ok(Self { file: file.into(), size, head })
+    }
+
+    fn has_same_head(&self) -> io::Result<bool> {
+        let mut now = Vec::new();
+        self.read(0, self.head.len() as u64, &mut now)?;
+        Ok(now == self.head)
     }
 
     /// Returns the contents of a file that the system makes anew for each reader. Such a file
@@ -121,7 +134,7 @@ pub(super) struct Snapshot {
 }
 
 impl Snapshot {
-    /// Reads the whole file. Fails if it has shrunk since it was opened.
+    /// Reads the whole file. Fails if its size has changed since it was opened, except for a log.
     pub(super) fn new(pinned: Pinned, stop: &CancellationToken) -> io::Result<Self> {
         let mut this = Self {
             stamp: Stamp { size: pinned.size, modified: None },
@@ -144,6 +157,8 @@ impl Snapshot {
             this.stamp = stamp;
             this.expected = this.read_all()?;
         }
+        // The writer of a longer version may not have reached its end.
+        unchanged(this.size() == this.pinned.size || this.pinned.has_same_head()?)?;
         Ok(this)
     }
 
@@ -268,7 +283,8 @@ mod tests {
             ("shorten", "error", "error"),
             ("overwrite", "new", "error"),
             ("overwrite the start", "new", "error"),
-            ("overwrite with more", "new", "error"),
+            // The writer may be in the middle of a still longer version.
+            ("overwrite with more", "error", "error"),
             ("restore the time", "new", "error"),
             ("append", "new", "old"),
             ("touch", "old", "old"),
