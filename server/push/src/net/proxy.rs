@@ -7,7 +7,7 @@ use http::Uri;
 use hyper_util::client::proxy::matcher::Matcher;
 use ipnet::IpNet;
 use parking_lot::RwLock;
-use percent_encoding::{NON_ALPHANUMERIC, percent_decode_str, percent_encode};
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, percent_encode};
 use url::Url;
 
 use super::Hop;
@@ -21,7 +21,11 @@ const EVERYTHING: &str = "*,0.0.0.0/0,::/0";
 const BROWSERS: [&str; 4] = ["fcm.googleapis.com", "push.services.mozilla.com", "push.apple.com", "notify.windows.com"];
 
 static INSTALLED: RwLock<Option<Arc<Proxy>>> = RwLock::new(None);
-static ENVIRONMENT: LazyLock<Matcher> = LazyLock::new(Matcher::from_env);
+static ENVIRONMENT: LazyLock<Matcher> = LazyLock::new(|| {
+    let read = |name: &str| std::env::var(name).or_else(|_| std::env::var(name.to_lowercase())).unwrap_or_default();
+    let [all, http, https] = ["ALL_PROXY", "HTTP_PROXY", "HTTPS_PROXY"].map(|name| escape_credentials(&read(name)));
+    Matcher::builder().all(all).http(http).https(https).no(read("NO_PROXY")).build()
+});
 
 /// A wrong key of `[proxy]`. It has no part of the URL, which may contain a password anywhere.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -102,7 +106,7 @@ impl Proxy {
 
     /// Returns the proxy for `target` that a bucket has in its own options.
     pub fn hop_of_bucket(url: &str, exceptions: &str, target: &Uri) -> Option<Hop> {
-        hop(&Matcher::builder().all(url).no(exceptions).build(), target, "the option proxy_url")
+        hop(&Matcher::builder().all(escape_credentials(url)).no(exceptions).build(), target, "the option proxy_url")
     }
 
     fn hop(&self, target: &Uri) -> Option<Hop> {
@@ -124,10 +128,16 @@ impl std::fmt::Debug for Proxy {
 
 fn hop(matcher: &Matcher, target: &Uri, source: &'static str) -> Option<Hop> {
     let found = matcher.intercept(target)?;
-    // The library leaves the end of a password with an `@` in the address.
-    let authority = found.uri().authority()?.as_str().rsplit('@').next()?;
-    let address = format!("{}://{authority}", found.uri().scheme()?).parse().ok()?;
-    Some(Hop::new(address, found.basic_auth().cloned(), source))
+    Some(Hop::new(found.uri().clone(), found.basic_auth().cloned(), source))
+}
+
+/// Escapes the user and the password in a URL. The library would take a part of a password with
+/// `@`, `#`, `/` or `?` for the host, which errors show.
+fn escape_credentials(url: &str) -> String {
+    const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b':').remove(b'%');
+    let Some((head, place)) = url.rsplit_once('@') else { return url.to_owned() };
+    let (scheme, credentials) = head.split_once("://").unwrap_or(("http", head));
+    format!("{scheme}://{}@{place}", percent_encode(credentials.as_bytes(), ESCAPED))
 }
 
 /// Returns the text of a time-out, with the proxy that may have caused it.
@@ -224,6 +234,17 @@ mod tests {
         }
         for url in ["socks5://me:rope@p", "http://me:rope", "p:3128:me:rope", "http://:rope@p", "http://p/rope", ""] {
             assert!(!format!("{:?}", proxy(url, "", "").unwrap_err()).contains("rope"));
+        }
+    }
+
+    #[test]
+    fn no_part_of_an_unescaped_password_becomes_the_host() {
+        let target = Uri::from_static("https://a.example");
+        for c in (' '..='~').chain(['ü']) {
+            for url in [format!("http://me:a@rope{c}1@p.example:3128/"), format!("me:2024{c}rope@p.example:3128")] {
+                let shown = Proxy::hop_of_bucket(&url, "", &target).map(|hop| hop.to_string());
+                assert_eq!(shown.as_deref(), Some("the proxy p.example:3128 (the option proxy_url)"), "{url}");
+            }
         }
     }
 
