@@ -42,14 +42,20 @@ pub(super) fn variable(key: &str) -> String {
 /// Returns all keys of a configuration with their values. A key in a table has the name of the
 /// table and a dot in front.
 pub fn keys(config: &Config) -> BTreeMap<String, Value> {
+    let shown = |(key, value): (String, Value)| match value {
+        // An option of a bucket.
+        Value::String(url) if key.ends_with("proxy_url") => (key, super::without_passwords(&url).into()),
+        value => (key, value),
+    };
+    secret_keys(config).into_iter().map(shown).collect()
+}
+
+/// Like [`keys`], but with the password of a bucket's proxy. No output may have these values.
+pub(crate) fn secret_keys(config: &Config) -> BTreeMap<String, Value> {
     fn add(keys: &mut BTreeMap<String, Value>, table: Table, prefix: &str) {
         for (name, value) in table {
             match value {
                 Value::Table(inner) => add(keys, inner, &format!("{prefix}{name}.")),
-                // An option of a bucket.
-                Value::String(url) if name.ends_with("proxy_url") => {
-                    keys.insert(format!("{prefix}{name}"), super::without_passwords(&url).into());
-                }
                 value => _ = keys.insert(format!("{prefix}{name}"), value),
             }
         }

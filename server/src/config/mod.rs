@@ -47,6 +47,7 @@ pub(crate) use backup::{BackupEdit, directory_of};
 pub use cluster::{ClusterSection, DEFAULT_CLUSTER_PORT, PeerEntry};
 pub use commented::commented;
 pub(crate) use edit::{change_file, set_value};
+pub(crate) use environment::secret_keys;
 pub use environment::{Environment, keys};
 pub use media::{BucketSection, MediaSection};
 pub use policy::PolicySection;

@@ -20,7 +20,7 @@ use crate::acme::Acme;
 use crate::admin::{Reload, Reloaded, Settings};
 use crate::backup::Backups;
 use crate::cluster::Drainer;
-use crate::config::{ClusterSection, Config, ConfigError, Source, keys, set_value};
+use crate::config::{ClusterSection, Config, ConfigError, Source, keys, secret_keys, set_value};
 use crate::edge::{EdgeLimits, Hub};
 use crate::expiry::Expiry;
 use crate::http::Api;
@@ -138,7 +138,7 @@ fn is_other_cluster(one: &Config, other: &Config) -> bool {
 
 /// Returns the keys in which two configurations differ.
 fn differences(one: &Config, other: &Config) -> BTreeSet<String> {
-    let (left, right) = (keys(one), keys(other));
+    let (left, right) = (secret_keys(one), secret_keys(other));
     let different = left.keys().chain(right.keys()).filter(|key| left.get(*key) != right.get(*key));
     // A table that was added or removed counts as one change.
     let tables = [
@@ -352,5 +352,14 @@ mod tests {
             ["acme", "admin", "backup", "cluster", "media.bucket", "media.old_bucket", "oidc", "proxy", "push"];
         assert_eq!(Vec::from_iter(differences(&one, &complete)), tables);
         assert!(differences(&complete, &complete).is_empty());
+    }
+
+    #[test]
+    fn a_new_password_of_the_proxy_of_a_bucket_is_a_difference() {
+        let [one, other] = ["old", "new"].map(|password| {
+            let text = format!("[media.bucket]\noptions = {{ proxy_url = 'http://me:{password}@p:1' }}");
+            toml::from_str(&text).unwrap()
+        });
+        assert_eq!(Vec::from_iter(differences(&one, &other)), ["media.bucket.options.proxy_url"]);
     }
 }
