@@ -17,16 +17,37 @@ const MAX_RECORD = 16_382;
 const CLOSE_TIMEOUT_MS = 1_000;
 /** The head start of a proxy. The native SDKs give it the same. */
 const PROXY_MS = 250;
+/** The head start of the direct path after a page of the proxy: a handshake on a mobile link. */
+const DIRECT_MS = 2_000;
+
+/** The paths of one client, and its experience with them. */
+interface Paths {
+  readonly proxy: OutgoingProxy | undefined;
+  /** True if the proxy has carried the last connection. */
+  isProxied?: boolean;
+  prefersDirect?: boolean;
+}
 
 /** Creates the network of one client. `dropIdle` closes the connections that no request uses. */
 export function createIo(proxy?: OutgoingProxy): Io & { dropIdle(): void } {
   const requests = new Requests();
+  const paths: Paths = { proxy };
+  /**
+   * Notes a foreign page: a company's filter may have a trusted certificate, and still block the
+   * server. Returns whether the direct path now goes first.
+   */
+  const notePage = (status: number): boolean => {
+    // After an error of a gateway, the server may have the request.
+    if (!proxy || (status >= 500 && status !== 511)) return false;
+    requests.dropIdle();
+    return (paths.prefersDirect = !!paths.isProxied);
+  };
   return {
     carriers: ["websocket"],
 
     async dial({ origin, server }, signal, steps) {
       requests.dropIdle();
-      return upgrade(await connect(new URL(origin), server, proxy, signal, steps), origin, steps);
+      return upgrade(await connect(new URL(origin), server, paths, signal, steps), origin, steps, notePage);
     },
 
     async knock(origin, signal) {
@@ -36,9 +57,13 @@ export function createIo(proxy?: OutgoingProxy): Io & { dropIdle(): void } {
       (await firstOf(ways, 0, signal)).destroy();
     },
 
-    http(request, signal, progress) {
-      const open = () => connect(new URL(request.url), request.server, proxy, signal, { reached: progress });
-      return requests.send(request, open, signal, progress);
+    async http(request, signal, progress) {
+      const open = () => connect(new URL(request.url), request.server, paths, signal, { reached: progress });
+      const send = () => requests.send(request, open, signal, progress);
+      const answer = await send();
+      const { status, headers } = answer;
+      const isPage = headers.get("content-type")?.startsWith("text/html") || (status >= 300 && headers.has("location"));
+      return isPage && notePage(status) ? send().catch(() => answer) : answer;
     },
 
     dropIdle: () => requests.dropIdle(),
@@ -49,10 +74,11 @@ export function createIo(proxy?: OutgoingProxy): Io & { dropIdle(): void } {
 async function connect(
   url: URL,
   server: string,
-  proxy: OutgoingProxy | undefined,
+  paths: Paths,
   signal: AbortSignal,
   { reached, obstructed }: Partial<Steps>,
 ): Promise<net.Socket> {
+  const { proxy, prefersDirect } = paths;
   const step = (socket: net.Socket) => (reached?.(), socket);
   // Only a server on this computer has no TLS. A proxy would see its passwords.
   if (url.protocol === "http:") return openTcp(url, signal).then(step);
@@ -60,21 +86,38 @@ async function connect(
     step(await secure(step(await tcp), url, server, race));
   const direct = (race: AbortSignal) => withTls(openTcp(url, race), race);
   if (!proxy) return direct(signal);
+  let tunnel: net.Socket | undefined;
   const proxied = (race: AbortSignal) =>
-    withTls(proxy.tunnel(url, race, reached), race).catch((thrown) => {
-      // A firewall may keep the direct path silent until the engine ends the attempt.
-      if (!race.aborted) obstructed?.(seenIn(thrown, url.href));
-      throw thrown;
-    });
-  return firstOf([proxied, direct], PROXY_MS, signal).catch(({ errors = [signal.reason] }: Partial<AggregateError>) => {
+    withTls(proxy.tunnel(url, race, reached), race).then(
+      (socket) => (tunnel = socket),
+      (thrown) => {
+        // A firewall may keep the direct path silent until the engine ends the attempt.
+        if (!race.aborted) obstructed?.(seenIn(thrown, url.href));
+        throw thrown;
+      },
+    );
+  const racing = prefersDirect
+    ? firstOf([direct, proxied], DIRECT_MS, signal)
+    : firstOf([proxied, direct], PROXY_MS, signal);
+  const winner = await racing.catch(({ errors = [signal.reason] }: Partial<AggregateError>) => {
+    if (prefersDirect) errors.reverse();
+    paths.prefersDirect = false;
     // Outside the company, its proxy is gone, and the direct path may have met a portal.
     const [first, second] = errors.map((thrown) => seenIn(thrown, url.href).cause);
     throw errors[first === "proxyUnreachable" && (second === "certificate" || second === "noTls") ? 1 : 0];
   });
+  paths.isProxied = winner === tunnel;
+  if (paths.isProxied) paths.prefersDirect = false;
+  return winner;
 }
 
 /** Asks for the WebSocket. It reports the cause of a refusal before the transport fails. */
-function upgrade(socket: net.Socket, origin: string, { obstructed }: Steps): WebTransport {
+function upgrade(
+  socket: net.Socket,
+  origin: string,
+  { obstructed }: Steps,
+  onPage: (status: number) => unknown,
+): WebTransport {
   const limits = { maxPayload: MAX_RECORD, perMessageDeflate: false, closeTimeout: CLOSE_TIMEOUT_MS };
   const webSocket = new NodeWebSocket(origin + SESSION_PATH, SUBPROTOCOL, {
     ...limits,
@@ -87,7 +130,7 @@ function upgrade(socket: net.Socket, origin: string, { obstructed }: Steps): Web
   };
   webSocket
     .on("upgrade", (response) => (status = response.statusCode))
-    .on("unexpected-response", (_, response) => ((status = response.statusCode), webSocket.terminate()))
+    .on("unexpected-response", (_, response) => (onPage((status = response.statusCode ?? 0)), webSocket.terminate()))
     .on("error", failed)
     .on("open", () => webSocket.off("error", failed));
   return overWebSocket(webSocket as unknown as WebSocket);

@@ -151,6 +151,16 @@ test("Node behind portals and proxies", { skip: !isInstalled("openssl") }, async
     await refused.connected();
   });
 
+  await t.test("a proxy's trusted page hides no direct path", { skip: !isInstalled("tinyproxy") }, async (t) => {
+    const proxy = `http://${PROXY_USER}:${PROXY_PASSWORD}@${await startTinyproxy(t)}`;
+    const [filter, store] = [portal(node.dir, page(403)), temporaryDirectory()];
+    use((socket) => (socket.remoteAddress === PROXY_SOURCE ? filter : open)(socket));
+    await (await Client.signUp(address, "carol", PASSWORD, { store, proxy })).close();
+    const carol = await Client.open({ store, proxy });
+    t.after(() => carol.close());
+    await until("a session", () => carol.state.status === "connected");
+  });
+
   await t.test("an invalid proxy is refused without its password", async () => {
     const invalid = [
       `socks5://u:secret@${HOST}:1`,
