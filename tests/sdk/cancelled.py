@@ -18,7 +18,7 @@ async def main(server: str, directory: str) -> None:
     # Messages that are sent at the same time arrive in the order of the calls.
     posts = await asyncio.gather(*(chat.send(str(number)) for number in range(40)))
     await asyncio.gather(*(post.posted() for post in posts))
-    texts = [item.text for item in await chat.items(40)]
+    texts = [item.text for item in await chat.items(100) if item.kind == rove.ItemKind.MESSAGE]
     assert texts == [str(number) for number in range(40)], texts
 
     # A new loop starts with the current list, not with the one at which the last loop ended.
