@@ -277,6 +277,7 @@ impl Conversation {
             if self.look(|conv| conv.read_confirmed >= conv.row.read) {
                 return Ok(());
             }
+            inner.submit(Command::AwaitRead(self.id));
             let mut connection = inner.connection.subscribe();
             tokio::select! {
                 changed = updates.changed() => changed.map_err(|_| Error::Closed(ErrorCode::None))?,

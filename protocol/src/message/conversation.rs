@@ -65,6 +65,18 @@ impl Open {
         self.extensions.get(OpenExtension::Retracts.0).is_some()
     }
 
+    /// Lets the server delay inbox entries that only confirm this stream, until the client repeats
+    /// a [`Mark`].
+    #[must_use]
+    pub fn quiet(self) -> Self {
+        Self { extensions: self.extensions.with(OpenExtension::Quiet.0, bytes::Bytes::new()), ..self }
+    }
+
+    /// Returns whether inbox entries that only confirm this stream may wait long.
+    pub fn is_quiet(&self) -> bool {
+        self.extensions.get(OpenExtension::Quiet.0).is_some()
+    }
+
     /// Returns the fence of the stream's first posts. `None` if the client does not use fences.
     pub fn fence(&self) -> Option<u64> {
         let fence = Fence::decode_body(self.extensions.get(OpenExtension::Fence.0)?.clone());

@@ -10,9 +10,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rove_protocol::ids::AccountId;
+use rove_protocol::ids::{AccountId, Seq};
 use rove_protocol::limits;
 use rove_protocol::registry::StreamMode;
+
+use crate::command::Actor;
 
 /// A set of accounts with a known size.
 pub trait Accounts {
@@ -88,6 +90,9 @@ pub enum Held {
     Closed,
     /// A stream is open and carries every event.
     Live,
+    /// Like `Live`, and the client of this device needs no entry that only confirms the stream. It
+    /// has itself reported the read positions up to this seq.
+    Quiet(Actor, Seq),
     /// A stream is open and carries no events. The inbox entry has the newest seq.
     Pull,
 }

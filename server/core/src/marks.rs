@@ -6,11 +6,13 @@
 use rove_protocol::ids::Seq;
 
 /// The time between two turns. A person does not notice a receipt that is this late.
-pub const TURN_MS: u64 = 100;
+const TURN_MS: u64 = 100;
+/// The same between two people, where no other receipt can share the packet. A client delays its
+/// acknowledgements for 25 ms, so on a short path one covers the answer to a post and the receipt.
+const PAIR_TURN_MS: u64 = 20;
 
-/// The turns that pass after a proposal before the next one. Limits what a client can add to the
-/// log.
-const TURNS_BETWEEN_PROPOSALS: u64 = 2;
+/// The least time between two proposals. Limits what a client can add to the log.
+const PROPOSE_EVERY_MS: u64 = 200;
 
 /// The positions of one member on one stream.
 #[derive(Debug)]
@@ -21,14 +23,16 @@ pub struct Marks {
     /// The highest positions that were passed on.
     shown: Seq,
     proposed: Seq,
+    turn_ms: u64,
     /// The first turn in which a read position may be proposed.
-    free_turn: u64,
+    free_ms: u64,
 }
 
 impl Marks {
     /// Begins with the read position that the log has.
-    pub fn new(read: Seq) -> Self {
-        Self { delivered: Seq(0), read, shown: Seq(0), proposed: read, free_turn: 0 }
+    pub fn new(read: Seq, members: u32) -> Self {
+        let turn_ms = if members <= 2 { PAIR_TURN_MS } else { TURN_MS };
+        Self { delivered: Seq(0), read, shown: Seq(0), proposed: read, turn_ms, free_ms: 0 }
     }
 
     pub fn report_delivered(&mut self, delivered: Seq) {
@@ -47,15 +51,14 @@ impl Marks {
     /// Returns the time of the next turn, if anything waits for it.
     pub fn next_turn_ms(&self, now_ms: u64) -> Option<u64> {
         let waits = self.read > self.proposed || self.delivered > self.shown;
-        waits.then(|| (now_ms / TURN_MS + 1) * TURN_MS)
+        waits.then(|| (now_ms + 1).next_multiple_of(self.turn_ms))
     }
 
     /// Takes a turn. `propose` gets a new read position, and returns false if the node refuses it.
     /// Returns the position of delivery that the other members must be told.
     pub fn take_turn(&mut self, now_ms: u64, propose: impl FnOnce(Seq) -> bool) -> Option<Seq> {
-        let turn = now_ms / TURN_MS;
-        if self.read > self.proposed && turn >= self.free_turn {
-            self.free_turn = turn + TURNS_BETWEEN_PROPOSALS;
+        if self.read > self.proposed && now_ms >= self.free_ms {
+            self.free_ms = now_ms - now_ms % self.turn_ms + PROPOSE_EVERY_MS;
             if propose(self.read) {
                 self.proposed = self.read;
                 // The receipt for a read event also says that it was delivered.
@@ -69,7 +72,7 @@ impl Marks {
 
     /// Like [`Marks::take_turn`], at once, for a stream that ends.
     pub fn finish(&mut self, propose: impl FnOnce(Seq) -> bool) -> Option<Seq> {
-        self.free_turn = 0;
+        self.free_ms = 0;
         self.take_turn(0, propose)
     }
 }
@@ -87,15 +90,24 @@ mod tests {
 
     #[test]
     fn streams_that_report_at_different_times_share_a_turn() {
-        let mut marks = Marks::new(Seq(1));
+        let mut marks = Marks::new(Seq(1), 3);
         assert_eq!(marks.next_turn_ms(1_001), None);
         marks.report_read(Seq(2));
         assert_eq!([1_000, 1_001, 1_099].map(|now_ms| marks.next_turn_ms(now_ms)), [Some(1_100); 3]);
     }
 
     #[test]
+    fn two_people_have_more_turns_but_no_more_proposals() {
+        let mut marks = Marks::new(Seq(1), 2);
+        marks.report_read(Seq(2));
+        assert_eq!((marks.next_turn_ms(1_001), turn(&mut marks, 1_021)), (Some(1_020), (Some(2), None)));
+        marks.report_read(Seq(3));
+        assert_eq!([1_200, 1_220].map(|now_ms| turn(&mut marks, now_ms).0), [None, Some(3)]);
+    }
+
+    #[test]
     fn a_turn_passes_on_only_the_highest_positions_and_only_once() {
-        let mut marks = Marks::new(Seq(1));
+        let mut marks = Marks::new(Seq(1), 3);
         for (delivered, read) in [(3, 2), (7, 5), (4, 3)] {
             marks.report_delivered(Seq(delivered));
             marks.report_read(Seq(read));
@@ -106,7 +118,7 @@ mod tests {
 
     #[test]
     fn a_read_position_stands_for_its_delivery() {
-        let mut marks = Marks::new(Seq(1));
+        let mut marks = Marks::new(Seq(1), 3);
         marks.report_delivered(Seq(4));
         marks.report_read(Seq(4));
         assert_eq!(turn(&mut marks, 100), (Some(4), None));
@@ -114,7 +126,7 @@ mod tests {
 
     #[test]
     fn a_refused_read_position_is_repeated_and_the_delivery_is_shown() {
-        let mut marks = Marks::new(Seq(1));
+        let mut marks = Marks::new(Seq(1), 3);
         marks.report_delivered(Seq(4));
         marks.report_read(Seq(4));
         assert_eq!(marks.take_turn(100, |_| false), Some(Seq(4)));
@@ -125,7 +137,7 @@ mod tests {
 
     #[test]
     fn a_position_that_an_own_post_has_moved_is_not_proposed() {
-        let mut marks = Marks::new(Seq(1));
+        let mut marks = Marks::new(Seq(1), 3);
         marks.report_read(Seq(2));
         marks.moved_by_post(Seq(3));
         assert_eq!((marks.next_turn_ms(0), turn(&mut marks, 100)), (None, (None, None)));
@@ -133,7 +145,7 @@ mod tests {
 
     #[test]
     fn a_stream_that_ends_does_not_wait_for_its_turn() {
-        let mut marks = Marks::new(Seq(1));
+        let mut marks = Marks::new(Seq(1), 3);
         marks.report_read(Seq(2));
         assert_eq!(turn(&mut marks, 100), (Some(2), None));
         marks.report_read(Seq(3));

@@ -14,6 +14,7 @@ use futures::stream::FuturesUnordered;
 use futures::{FutureExt as _, StreamExt as _};
 use rove_core::command::{ConversationCommand, ConversationOutcome, FileCheck, Verdict};
 use rove_core::conversation::check::Question;
+use rove_core::fanout::Held;
 use rove_core::marks::Marks;
 use rove_core::streams::{
     Confirmation, ConversationStream, EventRange, Events, Host, Live, Opening, Outcome, RETRY_AFTER_MS, Refusal,
@@ -277,6 +278,10 @@ impl Host for Shell<'_> {
             let at = marks.next_turn_ms(now_ms()).map(|at_ms| *ORIGIN + Duration::from_millis(at_ms));
             self.turn = at.map(|at| Box::pin(tokio::time::sleep_until(at)));
         }
+    }
+
+    fn hold(&mut self, held: Held) {
+        self.session.subscriber.hold(self.id, held);
     }
 
     fn show_delivered(&mut self, delivered: Seq) {

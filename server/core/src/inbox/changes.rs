@@ -3,18 +3,21 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use rove_protocol::ids::{AccountId, ConversationId, MessageId};
+use rove_protocol::ids::{AccountId, ConversationId, DeviceId, MessageId, Seq};
+use rove_protocol::message::{Body as _, Event, InboxLine};
+use rove_protocol::registry::EventKind;
 
 use crate::command::Effect;
-use crate::conversation::read::EventPrefix;
 
 /// The kind of a change. It decides how long the entry may wait. Later variants are more urgent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Change {
-    /// The account's read position has advanced.
-    Read,
-    /// A message, an edit, a deletion or a reaction. A client that has the event updates its list
-    /// by itself.
+    /// The account's read position has advanced to this seq.
+    Read(Seq),
+    /// New messages of one device, outside of threads. Their events tell all that the entry would.
+    Message(AccountId, DeviceId),
+    /// Other messages, an edit, a deletion or a reaction. A client that has the event updates its
+    /// list by itself, except for threads and for messages that it lacks.
     Post,
     /// Other state that the members share, such as the title.
     Shared,
@@ -24,7 +27,18 @@ pub enum Change {
 
 impl Change {
     fn of_event(body: &Bytes) -> Self {
-        if EventPrefix::of(body).is_ok_and(|event| event.kind.is_posted()) { Self::Post } else { Self::Shared }
+        let Some(event) = Event::decode_body(body.clone()).ok().filter(|event| event.kind.is_posted()) else {
+            return Self::Shared;
+        };
+        let is_plain = event.kind == EventKind::Message
+            && event.extensions.thread().is_none()
+            && !InboxLine::is_backdated(event.message_id, event.time_ms);
+        if is_plain { Self::Message(event.author, event.device) } else { Self::Post }
+    }
+
+    /// Returns a kind that is as urgent as both, for every member.
+    fn and(self, other: Self) -> Self {
+        if self == other { self } else { self.max(other).max(Self::Post) }
     }
 }
 
@@ -55,8 +69,8 @@ impl Changes {
                         all.for_account(*account, *conversation, id, Change::Own);
                     }
                 }
-                Effect::Read { conversation, account, changed, .. } => {
-                    all.for_account(*account, *conversation, *changed, Change::Read);
+                Effect::Read { conversation, account, changed, read } => {
+                    all.for_account(*account, *conversation, *changed, Change::Read(*read));
                 }
                 Effect::Own { conversation, account, changed, .. } => {
                     all.for_account(*account, *conversation, *changed, Change::Own);
@@ -70,7 +84,7 @@ impl Changes {
     fn for_members(&mut self, conversation: ConversationId, id: MessageId, change: Change) {
         self.newest = self.newest.max(id);
         let known = self.of_members.entry(conversation).or_insert((id, change));
-        *known = (known.0.max(id), known.1.max(change));
+        *known = (known.0.max(id), known.1.and(change));
     }
 
     fn for_account(&mut self, account: AccountId, conversation: ConversationId, id: MessageId, change: Change) {

@@ -12,6 +12,9 @@ pub(super) const CONVERSATIONS: usize = 1_024;
 /// How long an entry waits that only confirms what the client knows from a stream. A message, its
 /// read mark and a quick answer then share one entry.
 pub(super) const GATHER_MS: u64 = 200;
+/// The same for a quiet stream, whose entry only moves the inbox cursor. Clients check their path
+/// for 30 s after a message, so the entry wakes no radio.
+pub(super) const QUIET_MS: u64 = 20_000;
 /// Gathered entries are due at multiples of this time, so that sessions share wake-ups and reads.
 pub(super) const GRID_MS: u64 = 50;
 /// The least time between two entries of a conversation. Nobody reads a list faster.
@@ -56,9 +59,8 @@ impl Dirty {
         if conversations.insert(located) && conversations.len() > CONVERSATIONS {
             partitions.extend(std::mem::take(conversations).into_iter().map(|(partition, _)| partition));
         }
-        let is_known = matches!((change, held), (Change::Post, Held::Live) | (Change::Read, Held::Live | Held::Pull));
-        let due_ms = if is_known && now_ms >= self.gathers_from_ms {
-            (now_ms + GATHER_MS).next_multiple_of(GRID_MS)
+        let due_ms = if let Some(wait_ms) = gather_ms(change, held).filter(|_| now_ms >= self.gathers_from_ms) {
+            (now_ms + wait_ms).next_multiple_of(GRID_MS)
         } else if change == Change::Own {
             now_ms
         } else {
@@ -74,9 +76,15 @@ impl Dirty {
         self.due_by(0)
     }
 
-    /// Ends the wait of a conversation whose stream was closed, perhaps before its last events.
-    pub fn closed(&mut self, conversation: ConversationId) -> bool {
+    /// Ends the wait of a conversation. Its stream is no longer quiet, or was closed, perhaps
+    /// before its last events.
+    pub fn end_wait(&mut self, conversation: ConversationId) -> bool {
         self.changed.conversations.iter().any(|(_, id)| *id == conversation) && self.due_by(0)
+    }
+
+    /// Lets the entries of quiet streams wait no longer than others.
+    pub(super) fn end_quiet(&mut self, now_ms: u64) {
+        self.due_ms = self.due_ms.map(|due_ms| due_ms.min((now_ms + GATHER_MS).next_multiple_of(GRID_MS)));
     }
 
     fn due_by(&mut self, due_ms: u64) -> bool {
@@ -116,5 +124,19 @@ impl Dirty {
         let room = RECENT.saturating_sub(self.recent.len());
         self.recent.extend(self.changed.conversations.iter().take(room).map(|(_, id)| (*id, now_ms)));
         std::mem::take(&mut self.changed)
+    }
+}
+
+/// Returns how long an entry waits, if the session knows the change from its stream.
+fn gather_ms(change: Change, held: Held) -> Option<u64> {
+    match (change, held) {
+        (Change::Read(read), Held::Quiet(_, reported)) if read <= reported => Some(QUIET_MS),
+        // A message from another device of the account may have moved the read position.
+        (Change::Message(author, device), Held::Quiet(own, _)) if author != own.account || device == own.device => {
+            Some(QUIET_MS)
+        }
+        (Change::Read(_) | Change::Message(..) | Change::Post, Held::Live | Held::Quiet(..))
+        | (Change::Read(_), Held::Pull) => Some(GATHER_MS),
+        _ => None,
     }
 }

@@ -107,6 +107,10 @@ impl Inbox {
             if !self.ahead.is_empty() && is_published && dirty.is_among(&self.last_read) {
                 return self.synced();
             }
+            if !self.ahead.is_empty() {
+                // `InboxSynced` waits for these entries.
+                dirty.end_quiet(now_ms);
+            }
             if !dirty.is_due(now_ms) {
                 return Step::Wait(if is_published { dirty.due_ms() } else { Some(now_ms + PUBLISHING_MS) });
             }

@@ -5,7 +5,7 @@ use rove_protocol::ids::{AccountId, DeviceId, MessageId, Seq};
 use rove_protocol::message::{InboxLine, InboxOpen, PartitionCursor};
 use rove_protocol::registry::Role;
 
-use super::dirty::{BURST_MS, CONVERSATIONS, GATHER_MS, GRID_MS, YOUNG_MS};
+use super::dirty::{BURST_MS, CONVERSATIONS, GATHER_MS, GRID_MS, QUIET_MS, YOUNG_MS};
 use super::*;
 use crate::apply_version::ApplyVersions;
 use crate::command::{Actor, Batch, ConversationCommand, Envelope, Gate, Origin};
@@ -192,16 +192,50 @@ fn only_what_a_stream_has_told_is_gathered() {
         assert!(dirty.mark(located(1), change, held, now_ms));
         dirty.due_ms().unwrap() - now_ms
     };
-    for (change, held) in [(Change::Post, Held::Live), (Change::Read, Held::Live), (Change::Read, Held::Pull)] {
+    for (change, held) in
+        [(Change::Post, Held::Live), (Change::Read(Seq(2)), Held::Live), (Change::Read(Seq(2)), Held::Pull)]
+    {
         assert!((GATHER_MS..GATHER_MS + GRID_MS).contains(&wait(change, held)));
     }
-    let others = [(Change::Post, Held::Pull), (Change::Post, Held::Closed), (Change::Read, Held::Closed)];
+    let others = [(Change::Post, Held::Pull), (Change::Post, Held::Closed), (Change::Read(Seq(2)), Held::Closed)];
     for (change, held) in others.into_iter().chain([(Change::Shared, Held::Live), (Change::Own, Held::Live)]) {
         assert_eq!(wait(change, held), 0, "{change:?} {held:?}");
     }
     let mut young = Dirty::new(0);
-    young.mark(located(1), Change::Read, Held::Live, 5);
+    young.mark(located(1), Change::Read(Seq(2)), Held::Live, 5);
     assert_eq!(young.due_ms(), Some(5));
+}
+
+#[test]
+fn only_what_a_quiet_stream_has_told_in_full_waits_long() {
+    let (own, other) = (Actor { account: BOB, device: DeviceId(1) }, AccountId(77));
+    for (change, wait_ms) in [
+        (Change::Read(Seq(5)), QUIET_MS),
+        (Change::Read(Seq(6)), GATHER_MS),
+        (Change::Message(other, DeviceId(3)), QUIET_MS),
+        (Change::Message(BOB, DeviceId(1)), QUIET_MS),
+        (Change::Message(BOB, DeviceId(2)), GATHER_MS),
+        (Change::Post, GATHER_MS),
+        (Change::Shared, 0),
+        (Change::Own, 0),
+    ] {
+        let mut dirty = Dirty::new(0);
+        dirty.mark(located(1), change, Held::Quiet(own, Seq(5)), YOUNG_MS);
+        assert_eq!(dirty.due_ms(), Some(YOUNG_MS + wait_ms), "{change:?}");
+    }
+}
+
+#[test]
+fn a_quiet_entry_waits_for_other_news_or_its_stream() {
+    let quiet = Held::Quiet(Actor { account: BOB, device: DeviceId(1) }, Seq(5));
+    let ends: [fn(&mut Dirty) -> bool; 2] =
+        [|dirty| dirty.mark(located(2), Change::Post, Held::Closed, YOUNG_MS), |dirty| dirty.end_wait(located(1).1)];
+    for end in ends {
+        let mut dirty = Dirty::new(0);
+        dirty.mark(located(1), Change::Read(Seq(5)), quiet, YOUNG_MS);
+        assert!(!dirty.is_due(YOUNG_MS) && end(&mut dirty) && dirty.is_due(YOUNG_MS));
+        assert!(dirty.take(YOUNG_MS).conversations.contains(&located(1)));
+    }
 }
 
 #[test]
@@ -209,7 +243,7 @@ fn gathered_changes_wake_once_and_do_not_raise_the_version() {
     let mut dirty = Dirty::new(0);
     let wakes = (0..100).filter(|ms| dirty.mark(located(1), Change::Post, Held::Live, YOUNG_MS + ms)).count();
     assert_eq!((wakes, dirty.version(YOUNG_MS + 100)), (1, 0));
-    assert!(!dirty.closed(located(2).1) && dirty.closed(located(1).1));
+    assert!(!dirty.end_wait(located(2).1) && dirty.end_wait(located(1).1));
     assert_eq!(dirty.version(YOUNG_MS + 100), 1);
     assert_eq!(dirty.take(YOUNG_MS + 100).conversations.len(), 1);
     assert_eq!((dirty.version(u64::MAX), dirty.due_ms()), (1, None));

@@ -47,6 +47,8 @@ pub struct ConversationStream<T> {
     receipts: bool,
     receipts_version: u64,
     marks: Marks,
+    last_mark: Option<Mark>,
+    held: Held,
     has_input_ended: bool,
     end: End,
 }
@@ -85,7 +87,13 @@ impl<T> ConversationStream<T> {
             posts: Posts::new(actor, open, view.row.backend()),
             receipts,
             receipts_version: 0,
-            marks: Marks::new(view.member.read),
+            marks: Marks::new(view.member.read, view.row.member_count),
+            last_mark: None,
+            held: match mode {
+                StreamMode::Pull => Held::Pull,
+                _ if open.is_quiet() => Held::Quiet(actor, Seq(0)),
+                _ => Held::Live,
+            },
             member: view.member,
             has_input_ended: false,
             end: End::Open,
@@ -94,7 +102,7 @@ impl<T> ConversationStream<T> {
 
     /// Returns how the session's inbox treats the conversation.
     pub fn held(&self) -> Held {
-        if self.mode == StreamMode::Pull { Held::Pull } else { Held::Live }
+        self.held
     }
 
     /// Returns whether the stream still follows the log.
@@ -210,6 +218,7 @@ impl<T> ConversationStream<T> {
     /// Records how far the client has received and read, at most up to the head.
     fn mark(&mut self, mark: &Mark, host: &mut impl Host) {
         self.head = self.head.max(host.live().head());
+        self.hold_after(mark, host);
         if !self.member.is_member() {
             return;
         }
@@ -218,6 +227,18 @@ impl<T> ConversationStream<T> {
         }
         self.marks.report_read(mark.read.min(self.head));
         host.await_turn(&self.marks);
+    }
+
+    /// Decides whether the inbox entry for a mark may wait. A client that has not read all that it
+    /// has may need new counts.
+    fn hold_after(&mut self, mark: &Mark, host: &mut impl Host) {
+        let Held::Quiet(actor, reported) = self.held else { return };
+        if self.last_mark.replace(mark.clone()).as_ref() == Some(mark) {
+            self.held = Held::Live;
+        } else if mark.read == mark.delivered {
+            self.held = Held::Quiet(actor, reported.max(mark.read.min(self.head)));
+        }
+        host.hold(self.held);
     }
 
     /// Passes on the client's positions at the time of [`Host::await_turn`].

@@ -8,6 +8,7 @@ use rove_protocol::registry::ErrorCode;
 use super::{Confirmation, EventRange, Live};
 use crate::command::ConversationCommand;
 use crate::conversation::check::Question;
+use crate::fanout::Held;
 use crate::marks::Marks;
 
 /// Retry delay in milliseconds, sent with `Busy` and `Unavailable`. An election usually takes less
@@ -72,6 +73,10 @@ pub trait Host {
 
     /// Sets a timer for [`Marks::next_turn_ms`], unless one is set. The timer calls `take_turn`.
     fn await_turn(&mut self, marks: &Marks);
+
+    /// Tells the session's inbox how it has to treat the conversation from now on. Unless that is
+    /// [`Held::Quiet`], a waiting entry becomes due.
+    fn hold(&mut self, held: Held);
 
     /// Tells the other members how far this device has received the conversation.
     fn show_delivered(&mut self, delivered: Seq);

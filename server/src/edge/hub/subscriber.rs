@@ -67,8 +67,8 @@ impl Subscriber {
 
     /// Marks a conversation as changed, if there is an inbox stream. Returns whether to wake it.
     pub(crate) fn mark(&self, located: Located, change: Change, now_ms: u64) -> bool {
-        let held = self.held(located.1);
-        self.dirty.lock().as_mut().is_some_and(|dirty| dirty.mark(located, change, held, now_ms))
+        // `held` is read under the lock, so that a later `end_wait` finds this change.
+        self.dirty.lock().as_mut().is_some_and(|dirty| dirty.mark(located, change, self.held(located.1), now_ms))
     }
 
     /// Marks a whole partition as changed, if there is an inbox stream.
@@ -106,7 +106,19 @@ impl Subscriber {
             }
         }
         drop(open);
-        if self.dirty.lock().as_mut().is_some_and(|dirty| dirty.closed(conversation)) {
+        self.end_wait(conversation);
+    }
+
+    /// Changes how the session has a conversation open.
+    pub(crate) fn hold(&self, conversation: ConversationId, held: Held) {
+        self.open.lock().entry(conversation).and_modify(|(how, _)| *how = held);
+        if !matches!(held, Held::Quiet(..)) {
+            self.end_wait(conversation);
+        }
+    }
+
+    fn end_wait(&self, conversation: ConversationId) {
+        if self.dirty.lock().as_mut().is_some_and(|dirty| dirty.end_wait(conversation)) {
             self.inbox_wake.notify_one();
         }
     }

@@ -113,9 +113,9 @@ impl Running {
         Ok(())
     }
 
-    /// Tells an inbox that its session has closed the stream of a conversation.
-    pub(super) fn stream_closed(&mut self, session: SessionId, id: ConversationId, context: &mut Context<'_>) {
-        if self.inboxes.streams.get_mut(&session).is_some_and(|stream| stream.dirty.closed(id)) {
+    /// Tells an inbox that the stream of a conversation is closed, or no longer quiet.
+    pub(super) fn end_inbox_wait(&mut self, session: SessionId, id: ConversationId, context: &mut Context<'_>) {
+        if self.inboxes.streams.get_mut(&session).is_some_and(|stream| stream.dirty.end_wait(id)) {
             self.poll_inbox(session, context);
         }
     }

@@ -204,3 +204,15 @@ fn a_second_removal_does_not_reveal_the_first_absence() {
         assert_eq!(bob.gets(), if sees_first { "" } else { "closed Behind after 1" });
     }
 }
+
+#[test]
+fn rove_6_5_4_a_repeated_mark_ends_the_quiet_of_a_stream() {
+    let quiet = |read| Held::Quiet(bob(), Seq(read));
+    assert_eq!(Bob::behind(0).stream.held(), Held::Live);
+    assert_eq!(Bob::open(0, StreamMode::Pull, Open::quiet).unwrap().stream.held(), Held::Pull);
+    let mut bob = Bob::open(4, StreamMode::Live, Open::quiet).unwrap();
+    for (delivered, read, held) in [(2, 2, quiet(2)), (4, 3, quiet(2)), (4, 3, Held::Live), (5, 5, Held::Live)] {
+        bob.sends(&Mark { delivered: Seq(delivered), read: Seq(read) });
+        assert_eq!((bob.stream.held(), bob.shell.held), (held, Some(held)));
+    }
+}

@@ -13,6 +13,7 @@ use crate::apply_version::ApplyVersions;
 use crate::command::ConversationCommand;
 use crate::conversation::check::Question;
 use crate::conversation::tests::support::{PARTITION, World, alice, bob, writer_of};
+use crate::fanout::Held;
 use crate::marks::Marks;
 use crate::streams::{Confirmation, ConversationStream, EventRange, Host, Live, Opening, Publication, Refusal};
 
@@ -31,6 +32,7 @@ pub(super) struct Shell {
     pub(super) hides_activity: bool,
     pub(super) turn_ms: Option<u64>,
     pub(super) delivered: Seq,
+    pub(super) held: Option<Held>,
 }
 
 impl Host for Shell {
@@ -88,6 +90,10 @@ impl Host for Shell {
 
     fn await_turn(&mut self, marks: &Marks) {
         self.turn_ms = marks.next_turn_ms(0);
+    }
+
+    fn hold(&mut self, held: Held) {
+        self.held = Some(held);
     }
 
     fn show_delivered(&mut self, delivered: Seq) {

@@ -164,7 +164,7 @@ impl<'a, 'b> Shell<'a, 'b> {
             let ready = |post: Result<&mut Ticket, _>| post.map_or_else(|why| Some(Err(why)), |ticket| ticket.take());
             if machine.is_done() {
                 machine.finish(&mut self);
-                self.node.stream_closed(self.io.key.0, self.io.id, self.context);
+                self.node.end_inbox_wait(self.io.key.0, self.io.id, self.context);
                 *slot = None;
             } else if let Some(outcome) = machine.oldest_post().and_then(ready) {
                 machine.answer(&outcome, &mut self);
@@ -339,6 +339,12 @@ impl Host for Shell<'_, '_> {
                 shell.io.awaits_turn = false;
                 machine.take_turn(shell.context.now_us / 1_000, shell);
             });
+        }
+    }
+
+    fn hold(&mut self, held: Held) {
+        if !matches!(held, Held::Quiet(..)) {
+            self.node.end_inbox_wait(self.io.key.0, self.io.id, self.context);
         }
     }
 

@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rove_protocol::ids::ConversationId;
+use rove_protocol::ids::{AccountId, ConversationId};
 use rove_protocol::limits;
-use rove_protocol::message::{Confirm, Fence, Limits, Message as _};
+use rove_protocol::message::{Confirm, Fence, Limits, Message as _, Typing};
 use rove_protocol::session::client as machines;
 
 use crate::client::conversations::table::{Changed, Conversation, Table};
@@ -41,6 +41,8 @@ pub(crate) struct Subscriptions {
     touched: BTreeSet<ConversationId>,
     /// Whether the conversations have to be selected again.
     reselect: bool,
+    /// True while the client waits for the server before it closes or pauses.
+    is_closing: bool,
 }
 
 impl Subscriptions {
@@ -94,6 +96,11 @@ impl Subscriptions {
 
     pub(crate) fn touch_all(&mut self) {
         self.touched.extend(self.all.keys());
+    }
+
+    pub(crate) fn set_closing(&mut self, is_closing: bool) {
+        self.is_closing = is_closing;
+        self.touch_all();
     }
 
     pub(super) fn take_touched(&mut self) -> BTreeSet<ConversationId> {
@@ -159,6 +166,7 @@ impl Subscriptions {
         let all: Vec<ConversationId> = self.all.keys().copied().collect();
         for id in all.into_iter().filter(|id| !selection.contains(id)) {
             if let Some(Subscription { stream: Ok(stream), .. }) = self.all.remove(&id) {
+                stop_typing(io, table, id, stream, u64::MAX);
                 io.end_stream(stream, Action::Finish);
             }
             table.outbox(id).stream_lost();
@@ -198,8 +206,8 @@ impl Subscriptions {
         }
     }
 
-    /// Sends the posts whose numbers are stored, and a `Mark` that is due. Returns whether new
-    /// events of a large group have to be fetched.
+    /// Sends the posts whose numbers are stored, and the marks and the end of typing that are due.
+    /// Returns whether new events of a large group have to be fetched.
     pub(super) fn send(&mut self, io: &mut Io, table: &mut Table, id: ConversationId, may_confirm: bool) -> bool {
         let now_ms = io.now_ms();
         let Some(subscription) = self.all.get_mut(&id) else { return false };
@@ -211,7 +219,7 @@ impl Subscriptions {
             return false;
         };
         let outbox = table.outbox(id);
-        let mut is_misused = false;
+        let (mut is_misused, mut has_posted) = (false, false);
         if may_confirm && outbox.needs_confirmation() {
             is_misused |= machine.confirms().is_err();
             if outbox.has_old_posts() {
@@ -225,19 +233,25 @@ impl Subscriptions {
             // The outbox has the same limit. If they ever disagree, a new stream resolves it.
             is_misused |= machine.posted(post.post_no).is_err();
             post.put_frame(&mut stream.out);
+            has_posted = true;
         }
-        let mark_ms = match table.next_mark(id, now_ms) {
-            Ok(mark) => {
-                mark.put_frame(&mut stream.out);
-                None
+        let mark_ms = loop {
+            match table.next_mark(id, now_ms, self.is_closing) {
+                Ok(mark) => mark.put_frame(&mut stream.out),
+                Err(due_ms) => break due_ms,
             }
-            Err(due_ms) => due_ms,
         };
+        let is_open = machine.is_open();
+        if has_posted {
+            table.transit(id).typist.posted(now_ms);
+        }
+        stop_typing(io, table, id, stream_id, if self.is_closing { u64::MAX } else { now_ms });
         let conv = table.get_or_add(id);
+        let stop_ms = conv.transit.typist.stop_ms();
         let has_marked = conv.row.read_sent > read_sent;
-        subscription.look_at_ms = [conv.outbox.retry_at_ms(now_ms), mark_ms].into_iter().flatten().min();
+        subscription.look_at_ms = [conv.outbox.retry_at_ms(now_ms), mark_ms, stop_ms].into_iter().flatten().min();
         let look_at_ms = subscription.look_at_ms;
-        let is_behind = machine.is_open() && conv.transit.pulls && !conv.row.held.is_up_to_date();
+        let is_behind = is_open && conv.transit.pulls && !conv.row.held.is_up_to_date();
         let pulls = is_behind && !subscription.is_pulling;
         subscription.is_pulling |= pulls;
         if is_misused || conv.outbox.wants_reopen() {
@@ -329,5 +343,14 @@ impl Subscriptions {
         self.touch(id);
         self.active(io, id, 0);
         true
+    }
+}
+
+/// Reports the end of the user's typing, if that waits and is due by this time.
+fn stop_typing(io: &mut Io, table: &mut Table, id: ConversationId, stream: StreamId, by_ms: u64) {
+    if table.transit(id).typist.take_stop(by_ms)
+        && let Some(connection) = io.stream(stream).map(|stream| stream.connection)
+    {
+        io.send_datagram(connection, &Typing { conversation: id, account: AccountId(0), typing: false });
     }
 }

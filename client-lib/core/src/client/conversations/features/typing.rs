@@ -8,8 +8,6 @@ use crate::client::io::Io;
 
 /// How long another account counts as typing without a repeat, as the protocol defines.
 const TYPING_MS: u64 = 6_000;
-/// How often `Typing` is repeated: twice in that time, so that one may be lost.
-const TYPING_EVERY_MS: u64 = 3_000;
 
 pub(crate) fn received(io: &mut Io, base: &mut Base, typing: &Typing) {
     let until_ms = io.now_ms() + TYPING_MS;
@@ -28,14 +26,14 @@ pub(crate) fn received(io: &mut Io, base: &mut Base, typing: &Typing) {
 }
 
 pub(crate) fn set(io: &mut Io, base: &mut Base, id: ConversationId, typing: bool) {
-    let now_ms = io.now_ms();
-    let transit = base.table.transit(id);
-    let recently_sent = transit.typing_sent_ms.is_some_and(|sent_ms| now_ms < sent_ms + TYPING_EVERY_MS);
-    if typing == recently_sent || (!typing && transit.typing_sent_ms.is_none()) {
-        return;
+    let subscriptions = &mut base.exchange.subscriptions;
+    let typist = &mut base.table.transit(id).typist;
+    let is_due =
+        if typing { typist.start(io.now_ms()) } else { typist.stop(io.now_ms(), subscriptions.has_stream(id)) };
+    if typist.stop_ms().is_some() {
+        subscriptions.touch(id);
     }
-    transit.typing_sent_ms = typing.then_some(now_ms);
-    if let Some(session) = base.exchange.session_id() {
+    if let Some(session) = base.exchange.session_id().filter(|_| is_due) {
         io.send_datagram(session, &Typing { conversation: id, account: AccountId(0), typing });
     }
 }

@@ -1,9 +1,10 @@
 //! How the beginning, the confirmation and the end of its stream change a conversation.
 
-use rove_protocol::ids::{ConversationId, Seq};
+use rove_protocol::ids::ConversationId;
 use rove_protocol::message::{Confirmed, Mark, Open, Opened};
 use rove_protocol::registry::{ErrorCode, EventKind, Role, StreamMode};
 
+use super::changed::Changed;
 use super::conversation::Conversation;
 use super::log::Next;
 use super::{Table, erasing};
@@ -19,12 +20,13 @@ impl Table {
         self.choose_start(id);
         let Conversation { row, outbox, transit, .. } = self.all.untracked(id);
         outbox.stream_opening(window);
-        // The server does not remember the last `Mark` of another stream.
-        (transit.marked, transit.limited_until_ms, transit.pulls) = (None, 0, false);
+        transit.marks.forget_stream();
+        (transit.limited_until_ms, transit.pulls) = (0, false);
         let held = row.held;
         let open = Open::new(id, held.cursor, held.head, outbox.open_writer())
             .with_known(held.known)
-            .with_fence(transit.fence);
+            .with_fence(transit.fence)
+            .quiet();
         if row.role == Role::None && outbox.begin_retracting() { open.retracting() } else { open }
     }
 
@@ -53,7 +55,7 @@ impl Table {
         conv.read_confirmed = conv.read_confirmed.max(opened.read);
         conv.row.read_sent = conv.row.read_sent.max(opened.read);
         conv.transit.pulls = opened.mode == StreamMode::Pull;
-        conv.transit.marked = Some(Mark { delivered: Seq(0), read: opened.read });
+        conv.transit.marks.opened(opened.read);
         conv.outbox.stream_opened(opened.last_post_no, opened.head);
         self.store_row(io, id);
         Next::Continue
@@ -99,8 +101,14 @@ impl Table {
     }
 
     /// Returns the `Mark` that is due, or when one will be.
-    pub(crate) fn next_mark(&mut self, id: ConversationId, now_ms: u64) -> Result<Mark, Option<u64>> {
-        self.all.untracked(id).mark(now_ms)
+    pub(crate) fn next_mark(&mut self, id: ConversationId, now_ms: u64, is_closing: bool) -> Result<Mark, Option<u64>> {
+        self.all.untracked(id).mark(now_ms, is_closing)
+    }
+
+    /// Asks the server to confirm the read position soon.
+    pub(crate) fn await_read(&mut self, id: ConversationId) {
+        self.all.untracked(id).await_read();
+        self.record(id, Changed::Sendable);
     }
 
     /// Handles the end of the session, for a conversation that had a stream.
