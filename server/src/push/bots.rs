@@ -47,6 +47,9 @@ pub(super) async fn look(push: &Push, partition: PartitionId, due: &Due) -> Opti
     };
     let named = messages.iter().flat_map(|(event, members)| members.iter().copied().chain([event.author])).collect();
     let accounts = accounts(push, named).await?;
+    for (account, _) in accounts.values() {
+        push.news.known.write().learn(account);
+    }
     let messages = messages.iter().map(|(event, members)| {
         let jobs = members.iter().filter_map(|member| {
             let (bot, Some(webhook)) = accounts.get(member)? else { return None };

@@ -59,6 +59,9 @@ pub(super) async fn look(push: &Push, partition: PartitionId, due: &Due, from: A
         // The conversation does not exist any more.
         return Some(Page { members: 0, wait: Vec::new(), prepared: Vec::new(), next: None });
     };
+    if recipients.is_empty() {
+        return Some(Page { members: news.row.member_count, wait, prepared: Vec::new(), next });
+    }
     let services: BTreeMap<AccountId, Services> = due.again.iter().flatten().copied().collect();
     let authors: Vec<AccountId> = events.values().map(|event| event.author).collect();
     let accounts: Vec<AccountId> = recipients.iter().map(|recipient| recipient.account).collect();

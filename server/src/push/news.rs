@@ -4,12 +4,14 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use parking_lot::Mutex;
+use bytes::Bytes;
+use parking_lot::{Mutex, RwLock};
 use rove_core::command::Effect;
 use rove_core::conversation::read::{self, EventPrefix};
+use rove_core::push::bots::KnownPeople;
 use rove_core::push::{CONVERSATIONS, Recent};
 use rove_core::store::StateRead;
-use rove_protocol::ids::{ConversationId, MessageId, PartitionId, Seq};
+use rove_protocol::ids::{AccountId, ConversationId, MessageId, PartitionId, Seq};
 use rove_protocol::registry::EventKind;
 use tokio::sync::Notify;
 
@@ -30,6 +32,7 @@ pub(super) struct Changes {
 pub struct News {
     pub(super) people: Arc<Records>,
     pub(super) bots: Arc<Records>,
+    pub(super) known: RwLock<KnownPeople>,
     /// Indexed by partition. Followers keep it too, for the time when they begin to lead.
     recent: Box<[Mutex<Recent>]>,
 }
@@ -46,7 +49,8 @@ impl News {
     /// Creates the records for this many conversation partitions. This node leads none of them yet.
     pub fn new(partitions: u16) -> Self {
         let recent = (0..=partitions).map(|_| Mutex::default()).collect();
-        Self { people: Arc::new(Records::new(partitions)), bots: Arc::new(Records::new(partitions)), recent }
+        let [people, bots] = [(); 2].map(|()| Arc::new(Records::new(partitions)));
+        Self { people, bots, known: RwLock::default(), recent }
     }
 
     /// Notes where the record of recent events begins in partitions that have had none yet.
@@ -88,49 +92,22 @@ impl Records {
     pub(super) fn wake(&self) {
         self.wake.notify_one();
     }
-}
 
-impl EffectSink for News {
-    fn publish(&self, partition: PartitionId, effects: &[Effect]) {
-        // This comes first. A new leader starts its records and then reads the recent events, so it
-        // finds each event in one of the two.
-        if let Some(recent) = self.recent.get(usize::from(partition.0)) {
-            let mut recent = recent.lock();
-            for effect in effects {
-                if let Effect::Event { conversation, message_id, .. } = effect {
-                    recent.event(*conversation, *message_id);
-                }
-            }
-        }
-        self.people.publish(partition, effects);
-        self.bots.publish(partition, effects);
-    }
-
-    fn reset(&self, partition: PartitionId, last_hi: u64) {
-        if let Some(recent) = self.recent.get(usize::from(partition.0)) {
-            *recent.lock() = Recent::after(MessageId::last(last_hi));
-        }
-        self.people.reset(partition, last_hi);
-        self.bots.reset(partition, last_hi);
-    }
-}
-
-impl EffectSink for Records {
-    fn publish(&self, partition: PartitionId, effects: &[Effect]) {
+    /// Records the first event of each conversation that needs a look, judged by peers and body.
+    fn record(&self, partition: PartitionId, effects: &[Effect], needs_look: impl Fn([AccountId; 2], &Bytes) -> bool) {
         let Some(notes) = self.partitions.get(usize::from(partition.0)) else { return };
         let mut notes = notes.lock();
         let Some(changes) = notes.as_mut() else { return };
         let before = changes.messages.len();
         for effect in effects {
             match effect {
-                Effect::Event { conversation, seq, message_id, body } => {
+                Effect::Event { conversation, seq, message_id, body, peers } => {
                     changes.newest = changes.newest.max(*message_id);
-                    // The event was only just encoded, so it can be decoded.
-                    if !EventPrefix::of(body).is_ok_and(|event| event.kind == EventKind::Message) {
+                    if changes.messages.contains_key(conversation) || !needs_look(*peers, body) {
                         continue;
                     }
-                    if changes.messages.len() < CONVERSATIONS || changes.messages.contains_key(conversation) {
-                        changes.messages.entry(*conversation).or_insert((*seq, *message_id));
+                    if changes.messages.len() < CONVERSATIONS {
+                        changes.messages.insert(*conversation, (*seq, *message_id));
                     } else {
                         changes.missed.get_or_insert(*message_id);
                     }
@@ -155,19 +132,41 @@ impl EffectSink for Records {
             self.wake.notify_one();
         }
     }
+}
 
-    /// Only a follower receives a snapshot. If this node becomes the leader later, it reads the
-    /// state again.
-    fn reset(&self, partition: PartitionId, _last_hi: u64) {
-        if let Some(notes) = self.partitions.get(usize::from(partition.0)) {
-            *notes.lock() = None;
+impl EffectSink for News {
+    fn publish(&self, partition: PartitionId, effects: &[Effect]) {
+        // This comes first. A new leader starts its records and then reads the recent events, so it
+        // finds each event in one of the two.
+        if let Some(recent) = self.recent.get(usize::from(partition.0)) {
+            let mut recent = recent.lock();
+            for effect in effects {
+                if let Effect::Event { conversation, message_id, .. } = effect {
+                    recent.event(*conversation, *message_id);
+                }
+            }
         }
+        // The event was only just encoded, so it can be decoded.
+        self.people.record(partition, effects, |_, body| {
+            EventPrefix::of(body).is_ok_and(|event| event.kind == EventKind::Message)
+        });
+        let known = self.known.read();
+        self.bots.record(partition, effects, |peers, body| known.needs_look(peers, body));
+    }
+
+    fn reset(&self, partition: PartitionId, last_hi: u64) {
+        if let Some(recent) = self.recent.get(usize::from(partition.0)) {
+            *recent.lock() = Recent::after(MessageId::last(last_hi));
+        }
+        // Only a follower receives a snapshot. If this node becomes the leader later, it reads the
+        // state again.
+        self.people.lead(partition, false);
+        self.bots.lead(partition, false);
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use bytes::Bytes;
     use rove_core::store::MemoryStore;
 
     use super::*;
@@ -179,7 +178,13 @@ mod tests {
         let (news, conversation) = (News::new(1), ConversationId([1; 16]));
         news.begin(&MemoryStore::new());
         assert_eq!(news.since(PARTITION, MessageId::last(0)), Some(Vec::new()));
-        let event = Effect::Event { conversation, seq: Seq(2), message_id: MessageId::last(5), body: Bytes::new() };
+        let event = Effect::Event {
+            conversation,
+            seq: Seq(2),
+            message_id: MessageId::last(5),
+            body: Bytes::new(),
+            peers: [AccountId(0); 2],
+        };
         news.publish(PARTITION, &[event]);
         assert_eq!(news.since(PARTITION, MessageId::last(4)), Some(vec![conversation]));
         news.reset(PARTITION, 9);

@@ -63,6 +63,8 @@ pub enum Effect {
         message_id: MessageId,
         /// The body of the `Event` frame, verbatim.
         body: Bytes,
+        /// The two accounts of a direct conversation. Both are 0 in a group.
+        peers: [AccountId; 2],
     },
     /// Members were added or removed, or have new roles. Follows the [`Effect::Event`] of this
     /// change.

@@ -22,9 +22,8 @@ pub const TRIM_STEP_MS: u64 = 600_000;
 pub const TRIMMED_AT_ONCE: usize = 1_024;
 
 impl<S: StateRead> Applier<'_, S> {
-    /// Adds a new event to the table of its conversation's back end, if there is one.
-    pub(super) fn list_event(&mut self, pointer: EventPointerRow) -> Result<(), ReadError> {
-        let Some(backend) = self.conversation(pointer.conversation)?.backend() else { return Ok(()) };
+    /// Adds a new event to the table of its conversation's back end.
+    pub(super) fn list_event(&mut self, backend: AccountId, pointer: EventPointerRow) -> Result<(), ReadError> {
         let mut table = self.event_table(backend)?;
         table.last = Position { number: table.last.number + 1, id: pointer.id };
         let key = keys::event_pointer(self.rows.partition, backend, table.last.number);

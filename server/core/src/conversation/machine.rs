@@ -342,12 +342,16 @@ impl<S: StateRead> Applier<'_, S> {
     /// Appends an event to the log. The caller must also update the conversation's row with
     /// [`advance`].
     pub(super) fn append(&mut self, conversation: ConversationId, draft: Draft) -> Result<(), ReadError> {
-        self.list_event(EventPointerRow { id: draft.message_id, conversation, seq: draft.seq })?;
+        let row = self.conversation(conversation)?;
+        let peers = row.peers;
+        if let Some(backend) = row.backend() {
+            self.list_event(backend, EventPointerRow { id: draft.message_id, conversation, seq: draft.seq })?;
+        }
         self.row.last_hi = draft.hi;
         let key = Bytes::from(keys::event(self.rows.partition, conversation, draft.seq));
         let body = draft.row.body();
         self.hash.row(&key, &draft.row.bytes);
-        self.effects.push(Effect::Event { conversation, seq: draft.seq, message_id: draft.message_id, body });
+        self.effects.push(Effect::Event { conversation, seq: draft.seq, message_id: draft.message_id, body, peers });
         self.rows.appended.insert(key, draft.row.bytes);
         Ok(())
     }

@@ -41,6 +41,11 @@ pub use unsettled::{Unsettled, UnsettledPage, unsettled, unsettled_among};
 pub use withheld::is_withheld;
 pub(crate) use withheld::{message_of, shown_to};
 
+/// The most events that are looked up one by one. A look-up finds a new event in memory, but a scan
+/// reads a block of older events in every level of the store. With more events, the look-ups
+/// cost more than these blocks.
+const LOOKED_UP_EVENTS: u64 = 16;
+
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct StoredEvent {
     pub seq: Seq,
@@ -307,6 +312,31 @@ pub fn events(
     max_bytes: usize,
 ) -> Result<Vec<StoredEvent>, ReadError> {
     let from = Seq(from.0.max(1));
+    if to.0.saturating_sub(from.0) >= LOOKED_UP_EVENTS {
+        return scan_events(store, (partition, id), from, to, max_bytes);
+    }
+    let (mut found, mut bytes) = (Vec::new(), 0);
+    for seq in (from.0..=to.0).map(Seq) {
+        let Some(value) = store.get(&keys::event(partition, id, seq))? else {
+            // Only a scan tells a hole from the end of the log.
+            return scan_events(store, (partition, id), from, to, max_bytes);
+        };
+        bytes += value.len();
+        if bytes > max_bytes && !found.is_empty() {
+            break;
+        }
+        found.push(StoredEvent { seq, body: EventRow::read(value)?.body() });
+    }
+    Ok(found)
+}
+
+fn scan_events(
+    store: &impl StateRead,
+    (partition, id): (PartitionId, ConversationId),
+    from: Seq,
+    to: Seq,
+    max_bytes: usize,
+) -> Result<Vec<StoredEvent>, ReadError> {
     let mut found: Vec<StoredEvent> = Vec::new();
     let mut failed = None;
     let mut bytes = 0;

@@ -3,14 +3,18 @@
 //! A person gets one notification for a burst of messages, but a bot gets each message that
 //! addresses it. So bots have their own [`Planner`](super::Planner) and their own settled id. A
 //! look reads one page of the log, and the next look continues after it.
+//!
+//! Nearly all messages address no bot. They cause no look: see [`KnownPeople`].
 
 use std::collections::BTreeSet;
 
+use bytes::Bytes;
 use rove_protocol::ids::{AccountId, ConversationId, MessageId, PartitionId, Seq};
 use rove_protocol::message::{Body as _, Event};
-use rove_protocol::registry::{ContentType, ConversationKind, EventKind, PostExtension};
+use rove_protocol::registry::{ContentType, EventKind, PostExtension};
 
 use crate::conversation::{ConversationRow, ReadError, SERVICES, View, read};
+use crate::directory::AccountRow;
 use crate::store::StateRead;
 
 /// The number under which the settled id of bots is stored. Push services count up from 1.
@@ -25,6 +29,30 @@ pub const CALLS: usize = 256;
 const EVENTS: u64 = 128;
 /// Limit of bytes in a page: eight of the largest events.
 const BYTES: usize = 256 * 1024;
+/// Limit of the accounts in one generation of [`KnownPeople`]: about 2 MB. There are two.
+const KNOWN_PEOPLE: usize = 100_000;
+
+/// The accounts that earlier looks have found to be no bots. An account never becomes a bot.
+#[derive(Debug, Default)]
+pub struct KnownPeople {
+    young: BTreeSet<AccountId>,
+    old: BTreeSet<AccountId>,
+}
+
+impl KnownPeople {
+    /// Remembers the account, unless it is a bot. A forgotten account costs one more look.
+    pub fn learn(&mut self, account: &AccountRow) {
+        if !account.is_bot() && self.young.insert(account.id) && self.young.len() >= KNOWN_PEOPLE {
+            self.old = std::mem::take(&mut self.young);
+        }
+    }
+
+    /// Returns whether a new event may address a bot, and so needs a look.
+    pub fn needs_look(&self, peers: [AccountId; 2], body: &Bytes) -> bool {
+        let Ok(event) = Event::decode_body(body.clone()) else { return true };
+        addressed(peers, &event).any(|account| !self.young.contains(&account) && !self.old.contains(&account))
+    }
+}
 
 /// A page of the log of a conversation.
 #[derive(Debug, Clone)]
@@ -48,13 +76,14 @@ impl Page {
         after: Seq,
     ) -> Result<Option<Self>, ReadError> {
         let Some(row) = read::conversation(store, partition, id)? else { return Ok(None) };
+        let to = row.head.min(Seq(after.0 + EVENTS));
         let mut page = Self { row, messages: Vec::new(), last: after, rest: None };
-        for stored in read::events(store, partition, id, after.next(), Seq(after.0 + EVENTS), BYTES)? {
+        for stored in read::events(store, partition, id, after.next(), to, BYTES)? {
             let event = decode(stored)?;
             page.last = event.seq;
             page.rest = (event.seq < page.row.head).then_some(event.message_id);
             let mut members = Vec::new();
-            for account in addressed(&page.row, &event) {
+            for account in addressed(page.row.peers, &event).collect::<BTreeSet<_>>() {
                 members.extend(is_addressee(store, partition, id, account, event.seq)?.then_some(account));
             }
             if !members.is_empty() {
@@ -93,13 +122,10 @@ fn is_for_bots(event: &Event) -> bool {
 }
 
 /// Returns the mentioned accounts, and the other account of a direct conversation.
-fn addressed(row: &ConversationRow, event: &Event) -> BTreeSet<AccountId> {
-    if !is_for_bots(event) {
-        return BTreeSet::new();
-    }
-    let peers = row.peers.into_iter().filter(|_| row.kind == ConversationKind::Direct);
+fn addressed(peers: [AccountId; 2], event: &Event) -> impl Iterator<Item = AccountId> {
+    let peers = peers.into_iter().filter(|peer| *peer != AccountId(0));
     let mentioned = event.mentions.iter().map(|mention| mention.account);
-    peers.chain(mentioned).filter(|account| *account != event.author).collect()
+    peers.chain(mentioned).filter(|account| *account != event.author && is_for_bots(event))
 }
 
 /// Shared history is not news: a bot must not answer a message from before it joined.

@@ -177,7 +177,7 @@ impl World {
         self.store.write(&self.machine.take_batch()).unwrap();
         for effect in effects {
             match effect {
-                Effect::Event { conversation, seq, message_id, body } => {
+                Effect::Event { conversation, seq, message_id, body, .. } => {
                     if read::EventPrefix::of(&body).unwrap().kind == EventKind::Message {
                         self.planner.message(conversation, seq, message_id, self.now);
                     } else {

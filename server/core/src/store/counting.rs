@@ -11,16 +11,22 @@ use super::{StateRead, StoreError};
 pub struct CountingStore<S> {
     store: S,
     rows: Cell<u64>,
+    scans: Cell<u64>,
 }
 
 impl<S> CountingStore<S> {
     pub fn new(store: S) -> Self {
-        Self { store, rows: Cell::new(0) }
+        Self { store, rows: Cell::new(0), scans: Cell::new(0) }
     }
 
     /// Returns the cost so far: one for each look-up, each scan, and each row that a scan visits.
     pub fn rows(&self) -> u64 {
         self.rows.get()
+    }
+
+    /// Returns the number of scans. On a large store, each reads a block in every level.
+    pub fn scans(&self) -> u64 {
+        self.scans.get()
     }
 
     fn count(&self) {
@@ -42,6 +48,7 @@ impl<S: StateRead> StateRead for CountingStore<S> {
         visit: &mut dyn FnMut(&[u8], &[u8]) -> bool,
     ) -> Result<(), StoreError> {
         self.count();
+        self.scans.set(self.scans.get() + 1);
         self.store.scan(from, to, descending, &mut |key, value| {
             self.count();
             visit(key, value)

@@ -1,11 +1,14 @@
 //! Counts the rows that a job reads at a usual size, and at ten times that.
 
 use rove_protocol::ids::{AccountId, ConversationId, DeviceId, MessageId, Seq};
+use rove_protocol::message::AccountRef;
 use rove_protocol::registry::{ContentType, Role};
 
 use super::support::*;
 use crate::command::{Batch, ConversationCommand, ConversationOutcome, Effect, Envelope, Gate, Origin};
 use crate::conversation::{EARLIER_STAYS, PartitionMachine, erasure_step, read};
+use crate::directory::{AccountRow, AccountState};
+use crate::push::bots::{KnownPeople, Page};
 use crate::push::look::{Members, News};
 use crate::push::{Planner, Recent};
 use crate::store::{CountingStore, StateStore as _};
@@ -128,6 +131,45 @@ fn push_reads_a_busy_group_of_any_size_at_the_same_rate() {
     });
     println!("rows of a look, and ms until the next: {costs:?}");
     assert!(costs.iter().all(|(rows, pause_ms)| rows * 1_000 / pause_ms < 1_050), "{costs:?}");
+}
+
+#[test]
+fn push_finds_a_new_message_without_a_scan() {
+    let mut world = World::raised();
+    let id = world.direct(alice(), bob());
+    world.say(id, alice(), 1, "hello");
+    let store = CountingStore::new(&world.store);
+    News::read(&store, PARTITION, id, Seq(1)).unwrap().unwrap();
+    assert_eq!(Page::read(&store, PARTITION, id, Seq(1)).unwrap().unwrap().messages.len(), 1);
+    assert_eq!(store.scans(), 0);
+}
+
+#[test]
+fn only_messages_to_bots_and_unknown_accounts_cause_a_look_for_bots() {
+    let (mut world, mut known) = (World::raised(), KnownPeople::default());
+    let (human, bot, unknown) = (bob(), carol(), dave());
+    for (actor, hash) in [(human, ""), (bot, AccountRow::BOT)] {
+        let (handle, handle_key, name, created_ms) = Default::default();
+        let (id, password_hash, state) = (actor.account, hash.to_owned(), AccountState::Active);
+        known.learn(&AccountRow { id, handle, handle_key, name, password_hash, state, created_ms });
+    }
+    let group = world.group(alice(), &[human, bot, unknown].map(|actor| (actor, Role::Member)));
+    let needs_look = |world: &World| {
+        let last = world.effects.iter().rfind(|effect| matches!(effect, Effect::Event { .. }));
+        let Some(Effect::Event { peers, body, .. }) = last else { panic!("no event") };
+        known.needs_look(*peers, body)
+    };
+    world.say(group, alice(), 1, "to nobody");
+    assert!(!needs_look(&world));
+    for (no, other) in (2..).zip([human, bot, unknown]) {
+        let direct = world.direct(alice(), other);
+        world.say(direct, alice(), 1, "hello");
+        assert_eq!(needs_look(&world), other != human);
+        let mut post = message(no, "hello");
+        post.mentions = vec![AccountRef { account: other.account }].into();
+        posted(world.post(group, alice(), &post));
+        assert_eq!(needs_look(&world), other != human);
+    }
 }
 
 #[test]

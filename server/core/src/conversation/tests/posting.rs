@@ -39,8 +39,13 @@ fn an_event_is_sent_with_the_bytes_that_are_stored() {
     let id = world.direct(alice(), bob());
     let outcome = world.say(id, alice(), 1, "hello");
     let stored = read::event(&world.store, PARTITION, id, Seq(2)).unwrap().unwrap();
-    let expected =
-        Effect::Event { conversation: id, seq: Seq(2), message_id: outcome.message_id, body: stored.body.clone() };
+    let expected = Effect::Event {
+        conversation: id,
+        seq: Seq(2),
+        message_id: outcome.message_id,
+        body: stored.body.clone(),
+        peers: world.conversation(id).peers,
+    };
     assert_eq!(world.effects, [expected]);
     assert_eq!(&Event::decode_body(stored.body).unwrap().body[..], b"hello");
 }

@@ -46,6 +46,19 @@ fn the_byte_limit_allows_at_least_one_event() {
 }
 
 #[test]
+fn a_short_range_has_the_same_events_as_the_start_of_a_long_one() {
+    let (world, id) = chatted(20);
+    for (from, count) in (0..23).flat_map(|from| (0..20).map(move |count| (from, count))) {
+        for max_bytes in [0, 200, 1_000, usize::MAX] {
+            let events = |to| read::events(&world.store, PARTITION, id, Seq(from), Seq(to), max_bytes).unwrap();
+            let mut expected = events(1_000);
+            expected.retain(|event| event.seq.0 <= from + count);
+            assert_eq!(events(from + count), expected);
+        }
+    }
+}
+
+#[test]
 fn a_missing_event_is_an_error() {
     let (world, id) = chatted(5);
     let mut batch = WriteBatch::default();
