@@ -401,10 +401,10 @@ pub(crate) struct Digest([u8; 8]);
 
 impl Digest {
     pub(crate) fn of(bytes: &[u8]) -> Self {
-        use sha2::Digest as _;
-        let hash = sha2::Sha256::digest(bytes);
+        // On a processor without SHA instructions, `ring` takes half the time of `sha2`.
+        let hash = ring::digest::digest(&ring::digest::SHA256, bytes);
         let mut cut = [0; 8];
-        cut.copy_from_slice(&hash[..8]);
+        cut.copy_from_slice(&hash.as_ref()[..8]);
         Self(cut)
     }
 
