@@ -457,6 +457,16 @@ registry! {
         Fence = 0x04,
         /// The stream stays open although the account has left, for deletions. Empty.
         Retracts = 0x06,
+        /// Inbox entries that only confirm this stream may wait long. Empty.
+        Quiet = 0x08,
+    }
+}
+
+registry! {
+    /// The extensions of `Heartbeat`.
+    HeartbeatExtension(u32) {
+        /// The client needs an answer only if the server has news. Empty.
+        Quiet = 0x02,
     }
 }
 

@@ -49,6 +49,7 @@ mod operation;
 mod operations_page;
 mod own_state;
 mod packaging;
+mod packets;
 mod people;
 mod phone;
 mod profiles;

@@ -36,6 +36,7 @@
 //! | [`receipts`], [`presence`], [`preference`] | small states of which the newest value wins |
 //! | [`http`], [`event_stream`] | the HTTP API, and server-sent events for notifications |
 //! | [`store`], [`erasure`] | the rows on disk, and the texts that leave them |
+//! | [`first_page`] | the part of a large store that a phone loads first |
 //! | [`handover`], [`loss`] | when a log-in keeps a store, and what is lost if it is emptied |
 //! | [`types`], [`error`] | types that an app receives |
 
@@ -57,6 +58,7 @@ pub mod event_stream;
 pub mod failover;
 pub mod feed;
 pub mod files;
+pub mod first_page;
 pub mod format;
 pub mod handover;
 pub mod heartbeat;
@@ -90,4 +92,5 @@ pub mod sync;
 pub mod threads;
 pub mod timeline;
 pub mod types;
+mod typist;
 pub mod unread;

@@ -94,6 +94,7 @@ fn shared() -> TransportConfig {
         // Heartbeats keep the connection alive. A client in the background must be silent.
         .keep_alive_interval(None)
         .initial_rtt(INITIAL_RTT)
+        .congestion_controller_factory(Arc::new(crate::congestion::TolerantCubicConfig::default()))
         .mtu_discovery_config(Some(mtu))
         .datagram_send_buffer_size(DATAGRAM_SEND);
     config

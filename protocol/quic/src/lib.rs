@@ -8,6 +8,7 @@
 
 mod carriers;
 pub mod config;
+mod congestion;
 mod connection;
 mod errors;
 mod sessions;

@@ -23,6 +23,7 @@ use tokio::time::Instant;
 use self::signals::Signals;
 use super::hub::{Group, Members};
 use super::session::Session;
+use super::stall;
 
 /// Rate limit of one session, in datagrams a second. Clients normally send a heartbeat every 20 s
 /// and typing once a second.
@@ -67,6 +68,8 @@ pub(super) struct Datagrams {
     signals: Signals,
     lookups: FuturesUnordered<Lookup>,
     updates: Updates,
+    /// [`stall::activity`] at the last heartbeat.
+    activity: Option<u64>,
 }
 
 impl Datagrams {
@@ -78,6 +81,7 @@ impl Datagrams {
             signals: Signals::default(),
             lookups: FuturesUnordered::new(),
             updates: Updates::default(),
+            activity: None,
         }
     }
 
@@ -100,8 +104,9 @@ impl Datagrams {
             if let Some(signal) = Signal::of_frame(&frame) {
                 self.signals.add(&self.session, signal);
             }
+            let is_quiet = frame.frame_type == FrameType::Heartbeat && Heartbeat::is_quiet(frame.body.clone());
             match DatagramUp::decode(frame)? {
-                Some(DatagramUp::Heartbeat(heartbeat)) => self.heartbeat(&heartbeat, state),
+                Some(DatagramUp::Heartbeat(heartbeat)) => self.heartbeat(&heartbeat, is_quiet, state),
                 Some(DatagramUp::Typing(typing)) => later = self.typing(&typing).or(later),
                 None => {}
             }
@@ -124,7 +129,7 @@ impl Datagrams {
         }
     }
 
-    fn heartbeat(&mut self, heartbeat: &Heartbeat, state: ClientState) {
+    fn heartbeat(&mut self, heartbeat: &Heartbeat, is_quiet: bool, state: ClientState) {
         let (hub, subscriber) = (&self.session.edge.hub, &self.session.subscriber);
         // Other heartbeats were sent before the app left the foreground, or only test a path.
         if state == ClientState::Foreground {
@@ -135,7 +140,14 @@ impl Datagrams {
             inbox_version: subscriber.inbox_version(hub.now_ms()),
             presence_version: self.updates.version(),
         };
-        self.session.connection.send_datagram(ack.to_frame().into());
+        // The acknowledgement of an answer makes QUIC repeat lost data (ROVE-3.6-8).
+        let before = std::mem::replace(&mut self.activity, stall::activity(&self.session));
+        let has_news = before.is_none()
+            || before != self.activity
+            || (ack.inbox_version, ack.presence_version) != (heartbeat.inbox_version, heartbeat.presence_version);
+        if has_news || !is_quiet {
+            self.session.connection.send_datagram(ack.to_frame().into());
+        }
         if self.updates.seen(heartbeat.presence_version) {
             self.presence();
         }

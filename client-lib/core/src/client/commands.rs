@@ -103,6 +103,7 @@ impl Client {
                 return pages.more(io, base, feeds, call, feed, (end, items));
             }
             Command::CloseFeed(feed) => feeds.close(feed),
+            Command::AwaitRead(id) => base.table.await_read(id),
             Command::Typing(id, typing) => typing::set(io, base, id, typing),
             Command::Signal(signal) => {
                 if let Some(session) = link.session_id() {

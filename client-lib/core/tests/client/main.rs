@@ -26,6 +26,8 @@ mod journeys;
 mod jumps;
 mod last_messages;
 mod lists;
+mod many;
+mod marks;
 mod outages;
 mod paths;
 mod pauses;

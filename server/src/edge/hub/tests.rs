@@ -44,6 +44,7 @@ fn join(hub: &Arc<Hub>, session: u64, account: u64) -> (Arc<Subscriber>, Arc<Fak
 
 fn event(seq: u64) -> Effect {
     Effect::Event {
+        peers: [AccountId(0); 2],
         conversation: CHAT,
         seq: Seq(seq),
         message_id: MessageId(seq * 100),

@@ -56,7 +56,8 @@ pub(crate) fn drop_all(table: &mut Table, io: &mut Io, line: &InboxLine) {
     }
     erasing::listed(conv, MessageId(0));
     conv.typing.clear();
-    (conv.transit.marked, conv.transit.fence) = (None, 0);
+    conv.transit.marks.forget_stream();
+    conv.transit.fence = 0;
     conv.outbox.end(&mut effects);
     table.outbox_effects(io, id, effects);
     table.store_row(io, id);
