@@ -4,6 +4,8 @@
 const REPEAT_MS: u64 = 3_000;
 /// How long a stop waits for a post, whose event says the same. Apps report the stop first.
 const STOP_WAIT_MS: u64 = 250;
+/// How long it then waits for that event. The server may refuse the post.
+const EVENT_WAIT_MS: u64 = 1_000;
 /// The event of a post may overtake a start that is younger than this. Then the stop is needed.
 const OVERTAKEN_MS: u64 = 100;
 
@@ -33,7 +35,12 @@ impl Typist {
 
     /// Notes that a post was sent.
     pub(crate) fn posted(&mut self, now_ms: u64) {
-        self.started_ms.take_if(|at_ms| *at_ms + OVERTAKEN_MS <= now_ms);
+        let started_ms = self.started_ms.take_if(|at_ms| *at_ms + OVERTAKEN_MS <= now_ms);
+        self.stop_ms = self.stop_ms.or(started_ms).map(|_| now_ms + EVENT_WAIT_MS);
+    }
+
+    /// Notes the event of a post, which the other members get too.
+    pub(crate) fn appended(&mut self) {
         self.stop_ms = None;
     }
 

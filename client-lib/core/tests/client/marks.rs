@@ -108,9 +108,12 @@ fn a_client_that_waits_for_its_read_position_repeats_one_mark() {
 
 #[test]
 fn a_post_replaces_the_end_of_typing_unless_it_may_overtake() {
-    for (typed_ms, posts, expected) in
-        [(500, true, vec![true]), (500, false, vec![true, false]), (10, true, vec![true, false])]
-    {
+    for (typed_ms, posts, is_appended, expected) in [
+        (500, true, true, vec![true]),
+        (500, true, false, vec![true, false]),
+        (500, false, false, vec![true, false]),
+        (10, true, true, vec![true, false]),
+    ] {
         let mut shell = reader();
         shell.command(0, Command::Typing(ROOM, true));
         wait(&mut shell, typed_ms);
@@ -120,6 +123,10 @@ fn a_post_replaces_the_end_of_typing_unless_it_may_overtake() {
             shell.command(0, hello());
             shell.store();
             assert_eq!(shell.posts(), 1);
+            wait(&mut shell, 750);
+        }
+        if is_appended {
+            receive(&mut shell, &own(2));
         }
         wait(&mut shell, 250);
         assert_eq!(typing(&mut shell), expected);

@@ -78,6 +78,14 @@ impl Changes {
                 _ => {}
             }
         }
+        // A reply that accepts a request has changed a standing. A consent alone causes no entry.
+        for effect in effects {
+            if let Effect::Consent { conversation, .. } = effect
+                && let Some((_, change)) = all.of_members.get_mut(conversation)
+            {
+                *change = change.and(Change::Post);
+            }
+        }
         all
     }
 

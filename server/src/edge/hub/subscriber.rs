@@ -133,6 +133,9 @@ impl Subscriber {
 pub(super) mod tests {
     use std::sync::Arc;
 
+    use rove_core::command::Actor;
+    use rove_protocol::ids::Seq;
+
     use super::*;
 
     #[derive(Default)]
@@ -170,6 +173,19 @@ pub(super) mod tests {
         subscriber.listen(0);
         assert_eq!([mark(), mark()], [true, false]);
         assert_eq!(subscriber.take_dirty(0).conversations.len(), 1);
+    }
+
+    #[test]
+    fn the_entry_of_a_stream_is_due_when_its_quiet_ends() {
+        let (subscriber, _) = subscriber(1, 1, 1);
+        let quiet = |read| Held::Quiet(Actor { account: AccountId(1), device: DeviceId(1) }, Seq(read));
+        subscriber.listen(0);
+        subscriber.opened(conversation(1), quiet(0));
+        subscriber.hold(conversation(1), quiet(5));
+        subscriber.mark((PartitionId(1), conversation(1)), Change::Read(Seq(5)), 2_000);
+        assert_eq!(subscriber.inbox_version(9_000), 0);
+        subscriber.hold(conversation(1), Held::Live);
+        assert_eq!(subscriber.inbox_version(9_000), 1);
     }
 
     #[test]

@@ -7,6 +7,7 @@ use rove_protocol::registry::{Audience, ErrorCode, EventKind, ReportReason, Role
 use super::support::*;
 use crate::command::{Actor, ConversationCommand, ConversationOutcome, Effect};
 use crate::conversation::{Consent, PrivacyRow, Standing, read};
+use crate::inbox::{Change, Changes};
 
 const DONE: ConversationOutcome = ConversationOutcome::Done;
 
@@ -55,6 +56,16 @@ fn rove_6_11_2_a_request_has_a_limited_number_of_events() {
     assert_eq!(answer(&mut world, alice(), id, true), failed(ErrorCode::InvalidArgument), "not her own request");
     assert_eq!(answer(&mut world, bob(), id, true), DONE);
     world.say(id, alice(), last + 2, "thanks");
+}
+
+#[test]
+fn the_entry_for_a_reply_that_accepts_is_not_quiet() {
+    let mut world = World::raised();
+    let id = request(&mut world, bob(), alice());
+    for (no, change) in [(1, Change::Post), (2, Change::Message(alice().account, alice().device))] {
+        world.say(id, alice(), no, "all right");
+        assert_eq!(Changes::of(&world.effects).of_members[&id].1, change);
+    }
 }
 
 #[test]

@@ -53,6 +53,7 @@ impl Conversation {
     /// Notes a post or a commit of this device. It counts as read if everything before it does.
     pub(super) fn posted(&mut self, event: &Event) {
         let seq = event.seq;
+        self.transit.typist.appended();
         if self.row.read.next() == seq {
             self.row.read = seq;
         }
