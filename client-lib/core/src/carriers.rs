@@ -5,6 +5,9 @@
 //! session answers no heartbeat, does the network count as one without UDP. Later tries follow at
 //! intervals that double.
 //!
+//! A command or a bot may end before that try does. So if QUIC has had no answer at all, the store
+//! lists the network at once. The next process then begins both carriers together.
+//!
 //! A session that works and soon falls silent has probably met another change of the network. But
 //! some firewalls end each flow of UDP early, so many such sessions in a row delay the next try.
 
@@ -50,6 +53,8 @@ pub(crate) struct Udp {
     network: String,
     /// The networks without UDP, newest first.
     blocked: Vec<String>,
+    /// Whether the store lists one more network than `blocked`.
+    has_stored_suspect: bool,
     first_interval_ms: u64,
     /// The tries since QUIC last worked on this network.
     tries: u32,
@@ -61,7 +66,15 @@ pub(crate) struct Udp {
 impl Udp {
     pub(crate) fn new(mut blocked: Vec<String>, first_interval_ms: u64) -> Self {
         blocked.truncate(MAX_NETWORKS);
-        Self { network: String::new(), blocked, first_interval_ms, tries: 0, short: 0, next_try_ms: 0 }
+        Self {
+            network: String::new(),
+            blocked,
+            has_stored_suspect: false,
+            first_interval_ms,
+            tries: 0,
+            short: 0,
+            next_try_ms: 0,
+        }
     }
 
     pub(crate) fn set_network(&mut self, mut name: String) {
@@ -81,9 +94,10 @@ impl Udp {
     /// Remembers whether UDP works on this network. Returns the networks to store, if they have
     /// changed.
     pub(crate) fn set_blocked(&mut self, is_blocked: bool) -> Option<Vec<String>> {
-        if self.is_blocked() == is_blocked {
+        if self.is_blocked() == is_blocked && (is_blocked || !self.has_stored_suspect) {
             return None;
         }
+        self.has_stored_suspect = false;
         if is_blocked {
             self.blocked.insert(0, self.network.clone());
             self.blocked.truncate(MAX_NETWORKS);
@@ -91,6 +105,14 @@ impl Udp {
             self.blocked.retain(|network| *network != self.network);
         }
         Some(self.blocked.clone())
+    }
+
+    /// Notes that QUIC has had no answer so far. Returns the networks to store, if they differ.
+    pub(crate) fn suspect(&mut self) -> Option<Vec<String>> {
+        let known = self.blocked.clone();
+        let stored = self.set_blocked(true)?;
+        (self.blocked, self.has_stored_suspect) = (known, true);
+        Some(stored)
     }
 
     pub(crate) fn next_try_ms(&self) -> u64 {

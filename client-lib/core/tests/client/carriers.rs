@@ -52,6 +52,7 @@ impl Device {
         device.pass(500);
         let websocket = device.last(WebSocket);
         device.connect(websocket);
+        device.stored();
         device.welcome(websocket, others);
         device.open_room();
         (device, websocket)
@@ -336,7 +337,20 @@ fn slow_quic_gets_the_session_back_and_is_not_remembered() {
     device.welcome(quic, &[]);
     assert!(device.is_disconnected(websocket));
     assert!(matches!(device.states()[..], [ConnectionState::Connected { carrier: Quic, .. }]));
-    assert_eq!(device.stored(), None);
+    assert_eq!(device.stored(), Some(vec![]));
+}
+
+#[test]
+fn a_short_process_tells_the_next_one_that_quic_had_no_answer() {
+    for has_answer in [false, true] {
+        let mut device = Device::start();
+        if has_answer {
+            device.shell.handle(Event::Reached { connection: device.last(Quic) });
+        }
+        device.pass(500);
+        device.connect(device.last(WebSocket));
+        assert_eq!(device.stored(), (!has_answer).then(hotel));
+    }
 }
 
 #[test]
@@ -352,7 +366,7 @@ fn a_failed_try_of_quic_is_remembered_and_leaves_the_session_alone() {
 fn a_try_that_the_server_refuses_proves_that_udp_works() {
     let (mut device, websocket) = Device::on_websocket(&[]);
     device.close(device.last(Quic), ErrorCode::Unavailable);
-    assert_eq!((device.stored(), device.session()), (None, Some(websocket)));
+    assert_eq!((device.stored(), device.session()), (Some(vec![]), Some(websocket)));
 }
 
 #[test]
@@ -366,6 +380,15 @@ fn tries_of_quic_follow_after_five_minutes_and_then_double() {
         device.pass(1);
         assert_eq!(device.attempts()[attempts..], [Quic]);
     }
+}
+
+#[test]
+fn only_the_first_try_of_quic_is_long() {
+    let (mut device, _) = Device::on_websocket(&[]);
+    device.pass(9_000);
+    assert!(!device.is_disconnected(device.last(Quic)));
+    device.pass(QUIC_RETRY_MS + 3_000);
+    assert!(device.attempts() == [Quic, WebSocket, Quic, Quic] && device.is_disconnected(device.last(Quic)));
 }
 
 #[test]

@@ -153,6 +153,14 @@ impl Link {
             && let Some(lost) = self.fall_back(io, quic, ErrorCode::Timeout)
         {
             self.connections.abandon(io, &lost);
+            // A page lives long enough for the try of QUIC.
+            if self.sessions == 0
+                && lost.steps == 0
+                && !self.is_browser
+                && let Some(networks) = self.connections.udp.suspect()
+            {
+                io.write(Change::NetworksWithoutUdp(networks));
+            }
         }
     }
 
