@@ -171,11 +171,20 @@ impl Network {
         report: Report<'_>,
     ) -> Result<(Connection, Driver), Error> {
         let (race, authority) = (Race::new(&self.pace, Some(report)), authority(&server.host, server.port));
-        let target = Target { addresses: self.resolve_node(at).boxed(), ..Target::new(at) };
+        let target = Target { addresses: self.resolve_node(at).boxed(), tune: repeat_evenly, ..Target::new(at) };
         let upgrade = |opened| upgrade(opened, at, &authority, &race).boxed();
         let (connection, driver) = self.tcp.connect(&server.host, target, &race, &upgrade).await?;
         Ok((connection, Box::pin(self.tcp.websockets.track_future(driver))))
     }
+}
+
+/// Keeps the first six time-outs of TCP from doubling while fewer than four packets are in flight.
+/// A WebSocket then continues soon after a short outage. Other systems lack the option.
+fn repeat_evenly(stream: &tokio::net::TcpStream) {
+    #[cfg(any(target_os = "linux", target_os = "android"))]
+    let _ = socket2::SockRef::from(stream).set_tcp_thin_linear_timeouts(true);
+    #[cfg(not(any(target_os = "linux", target_os = "android")))]
+    let _ = stream;
 }
 
 async fn upgrade(opened: Opened, at: &str, authority: &str, race: &Race<'_>) -> Result<(Connection, Driver), Error> {

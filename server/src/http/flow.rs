@@ -61,17 +61,34 @@ impl Flow {
 }
 
 /// A socket that counts its writes.
-pub(super) struct Metered(pub(super) TcpStream, pub(super) Flow);
+pub(super) struct Metered {
+    pub(super) socket: TcpStream,
+    /// `None` for a WebSocket, whose session has its own time limits.
+    flow: Option<Flow>,
+}
+
+impl Metered {
+    pub(super) fn new(socket: TcpStream, flow: Flow) -> Self {
+        Self { socket, flow: Some(flow) }
+    }
+
+    /// Prepares the socket for a WebSocket.
+    pub(super) fn upgrade(&mut self) {
+        self.flow = None;
+        #[cfg(target_os = "linux")]
+        super::prompt::tune(&self.socket);
+    }
+}
 
 impl AsyncRead for Metered {
     fn poll_read(mut self: Pin<&mut Self>, context: &mut Context<'_>, into: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.0).poll_read(context, into)
+        Pin::new(&mut self.socket).poll_read(context, into)
     }
 }
 
 impl AsyncWrite for Metered {
-    fn poll_write(mut self: Pin<&mut Self>, context: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.0).poll_write(context, bytes).map_ok(|written| self.1.count(written))
+    fn poll_write(self: Pin<&mut Self>, context: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
+        self.poll_write_vectored(context, &[IoSlice::new(bytes)])
     }
 
     fn poll_write_vectored(
@@ -79,18 +96,23 @@ impl AsyncWrite for Metered {
         context: &mut Context<'_>,
         parts: &[IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.0).poll_write_vectored(context, parts).map_ok(|written| self.1.count(written))
+        #[cfg(target_os = "linux")]
+        if self.flow.is_none() {
+            return super::prompt::poll_write(&self.socket, context, parts);
+        }
+        let result = Pin::new(&mut self.socket).poll_write_vectored(context, parts);
+        result.map_ok(|written| self.flow.as_ref().map_or(written, |flow| flow.count(written)))
     }
 
     fn is_write_vectored(&self) -> bool {
-        self.0.is_write_vectored()
+        self.socket.is_write_vectored()
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.0).poll_flush(context)
+        Pin::new(&mut self.socket).poll_flush(context)
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.0).poll_shutdown(context)
+        Pin::new(&mut self.socket).poll_shutdown(context)
     }
 }

@@ -42,6 +42,8 @@ mod operation;
 mod password;
 mod passwords;
 mod policy;
+#[cfg(target_os = "linux")]
+mod prompt;
 mod proxied;
 mod push;
 mod rate_limit;

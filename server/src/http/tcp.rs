@@ -164,10 +164,10 @@ async fn handshake(
     let _ = stream.set_nodelay(true);
     #[cfg(target_os = "linux")]
     let _ = socket2::SockRef::from(&stream).set_tcp_notsent_lowat(UNSENT);
-    let mut stream = Metered(stream, flow);
+    let mut stream = Metered::new(stream, flow);
     let accepted = Box::pin(async {
         let mut first = [0];
-        stream.0.peek(&mut first).await?;
+        stream.socket.peek(&mut first).await?;
         if first != [TLS_HANDSHAKE] && tls.optional_on_loopback && peer.ip().to_canonical().is_loopback() {
             return Ok(Either::Right(stream));
         }
@@ -234,7 +234,8 @@ async fn serve(
             }
         };
         // A client sends nothing between its upgrade and the response, so hyper has no unread data.
-        if let Some(stream) = upgrade.start(connection.into_parts().io.into_inner()).await {
+        let stream = connection.into_parts().io.into_inner();
+        if let Some(stream) = upgrade.start(stream, |stream| socket(stream).upgrade()).await {
             close(stream).await;
         }
         result
@@ -244,15 +245,18 @@ async fn serve(
     }
 }
 
+fn socket(stream: &mut Stream) -> &mut Metered {
+    match stream {
+        Either::Left(tls) => tls.get_mut().0,
+        Either::Right(tcp) => tcp,
+    }
+}
+
 /// Ends the connection, then reads what the client still sends, for at most [`LINGER`].
 async fn close(mut stream: Stream) {
     let closed = async {
         stream.shutdown().await?;
-        let tcp = match &mut stream {
-            Either::Left(tls) => tls.get_mut().0,
-            Either::Right(tcp) => tcp,
-        };
-        tokio::io::copy(tcp, &mut tokio::io::sink()).await
+        tokio::io::copy(socket(&mut stream), &mut tokio::io::sink()).await
     };
     // Ignored: the client is gone, or has sent for too long.
     let _ = tokio::time::timeout(LINGER, closed).await;

@@ -25,11 +25,12 @@ pub(super) struct Upgrade(Arc<Mutex<Option<(Admitted, IpAddr)>>>);
 
 impl Upgrade {
     /// Starts the session on `stream`. Returns the stream instead if no session was admitted.
-    pub(super) async fn start<S>(&self, stream: S) -> Option<S>
+    pub(super) async fn start<S>(&self, mut stream: S, prepare: fn(&mut S)) -> Option<S>
     where
         S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
     {
         let Some((admitted, from)) = self.0.lock().take() else { return Some(stream) };
+        prepare(&mut stream);
         let (connection, driver) = websocket::accept(stream, SocketAddr::new(from, 0)).await;
         admitted.start(Carried { connection, driver });
         None
