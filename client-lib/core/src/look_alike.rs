@@ -70,8 +70,9 @@ fn looks(info: &AccountInfo) -> Vec<(String, AccountId)> {
     names.map(|text| (look(text), info.account)).collect()
 }
 
-/// Returns the skeleton (UTS 39) of a name, without case, accents, spaces and punctuation.
-fn look(name: &str) -> String {
+/// Returns the skeleton (UTS 39) of a name, without case, accents, spaces and punctuation. Stores
+/// index it, so a change of the rule needs a migration.
+pub(crate) fn look(name: &str) -> String {
     let lower: String = skeleton(name).chars().flat_map(char::to_lowercase).collect();
     let lower = skeleton(&lower);
     let letters = lower.chars().filter(|c| AT.contains(c) || (c.is_alphanumeric() && !FILLERS.contains(c)));

@@ -58,6 +58,18 @@ impl AccountRow {
     }
 }
 
+/// Tells a store whether the [first page](crate::first_page) needs a row.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Listed {
+    /// Only if its conversation has posts in the outbox.
+    No,
+    /// If this rank is among the highest. The higher id wins a tie.
+    At(MessageId),
+    /// Always: other rows depend on it, or its rank depends on the time.
+    Needed,
+}
+
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ConversationRow {
     pub id: ConversationId,
@@ -85,6 +97,10 @@ pub struct ConversationRow {
     pub settings: Settings,
     /// The accounts that ask to join.
     pub asking: Vec<AccountId>,
+    /// See [`ConversationRow::counted`]. The client fills this field and the next one only in the
+    /// rows that it writes.
+    pub unread: Bytes,
+    pub listed: Listed,
 }
 
 impl ConversationRow {
@@ -110,7 +126,16 @@ impl ConversationRow {
             flags: Flags::default(),
             settings: Settings::default(),
             asking: Vec::new(),
+            unread: Bytes::new(),
+            listed: Listed::Needed,
         }
+    }
+
+    /// Returns the row's part of [`Loaded::unread`], and a seq. The store adds the events after
+    /// that seq, up to the cursor. Usually there are none.
+    pub fn counted(&self) -> (Unread, Seq) {
+        let (unread, until) = Unread::decode(self.unread.clone()).unwrap_or_default();
+        (unread, until.max(self.read))
     }
 }
 
@@ -146,6 +171,10 @@ pub struct Loaded {
     /// True if the store looked like a copy when it was opened, and has a new writer since.
     pub was_copy: bool,
     pub conversations: Vec<ConversationRow>,
+    /// The conversations whose rows an earlier release has written. The client writes them again.
+    pub outdated: Vec<ConversationId>,
+    /// True if this is only the [first page](crate::first_page) of the store.
+    pub is_first_page: bool,
     /// The stored messages of other accounts after the read position.
     pub unread: BTreeMap<ConversationId, Unread>,
     /// In the order in which they were queued.

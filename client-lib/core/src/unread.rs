@@ -6,13 +6,21 @@
 //!
 //! [`Unread`] counts the messages that the device has. The server counts the others
 //! ([`ServerCount`]).
+//!
+//! The row of a conversation stores both, so a start reads no events to count them.
 
 use std::collections::VecDeque;
 
+use bytes::Bytes;
 use rove_protocol::ids::{AccountId, Seq};
 use rove_protocol::limits;
 use rove_protocol::message::{self, Event};
 use rove_protocol::registry::{ContentType, EventKind, PostExtension};
+use rove_protocol::wire::{Reader, Wire as _};
+
+/// Limit of the runs in a row, which each message writes again: about one page of a database. A
+/// start counts the events after them.
+const STORED_RUNS: usize = 1_000;
 
 /// Consecutive messages of one account.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -52,6 +60,34 @@ pub struct Unread {
 }
 
 impl Unread {
+    /// Encodes the messages up to `cursor` for the store. Blocks are not a part of that.
+    pub(crate) fn encode(&self, cursor: Seq) -> Bytes {
+        let (mut out, mut before) = (Vec::new(), 0);
+        self.runs.get(STORED_RUNS).map_or(cursor.0, |run| run.first.0 - 1).put(&mut out);
+        for run in self.runs.iter().take(STORED_RUNS) {
+            for number in [run.first.0.saturating_sub(before), run.last.0 - run.first.0, run.author.0] {
+                number.put(&mut out);
+            }
+            before = run.last.0;
+        }
+        out.into()
+    }
+
+    /// Returns the stored messages, and the seq up to which they are complete.
+    pub(crate) fn decode(stored: Bytes) -> Option<(Self, Seq)> {
+        let (reader, mut unread, mut last) = (&mut Reader::new(stored), Self::default(), 0);
+        let until = u64::take(reader).ok()?;
+        while reader.remaining() > 0 {
+            let mut number = || u64::take(reader).ok();
+            let first = number().filter(|gap| *gap > 0)?.checked_add(last)?;
+            last = number()?.checked_add(first).filter(|last| *last <= until)?;
+            let author = AccountId(number()?);
+            unread.runs.push_back(Run { first: Seq(first), last: Seq(last), author, is_hidden: false });
+        }
+        unread.recount();
+        Some((unread, Seq(until)))
+    }
+
     /// Handles an event that is newer than all others.
     pub fn newer(&mut self, event: &Event, me: AccountId) {
         if event.kind == EventKind::Deletion {
@@ -92,6 +128,9 @@ impl Unread {
                 Some(before) if before.is_continued_by(&run) => before.last = run.last,
                 _ => self.runs.insert(at, run),
             }
+        } else {
+            // It may delete an earlier message.
+            self.newer(event, me);
         }
     }
 
@@ -259,7 +298,6 @@ pub(crate) fn erases_author(event: &Event) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use bytes::Bytes;
     use proptest::prelude::*;
     use rove_protocol::extension::Extensions;
     use rove_protocol::ids::{DeviceId, MessageId, PostNo, WriterId};
@@ -305,6 +343,19 @@ mod tests {
             unread.newer(&event(seq, author, kind), ME);
         }
         assert_eq!([0, 1, 2, 4, 5, 6, 9].map(|read| unread.count(Seq(read))), [3, 3, 2, 2, 1, 0, 0]);
+    }
+
+    #[test]
+    fn a_row_has_a_limited_number_of_runs_and_says_where_they_end() {
+        let message = |seq: u64| event(seq, AccountId(2 + seq % 2), EventKind::Message);
+        let mut unread = Unread::default();
+        (1..=3_000).for_each(|seq| unread.newer(&message(seq), ME));
+        let stored = unread.encode(Seq(3_000));
+        assert!(stored.len() < 4_096);
+        let (mut loaded, until) = Unread::decode(stored.clone()).unwrap();
+        (until.0 + 1..=3_000).for_each(|seq| loaded.newer(&message(seq), ME));
+        assert_eq!(loaded, unread);
+        assert_eq!(Unread::decode(stored.slice(..stored.len() - 1)), None);
     }
 
     fn mentioning(seq: u64) -> Event {

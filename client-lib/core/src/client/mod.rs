@@ -26,6 +26,7 @@
 //! | `commands`, `frames`, `relay` | which part gets a command, a frame, or the event of a part |
 //! | `queries`, `data` | the state that the shell may read |
 //! | `outages` | the reason why there is no session |
+//! | `quiet` | the acknowledgements of QUIC that answer heartbeats |
 //! | `trace` | the record of the connection, for app developers |
 
 mod account;
@@ -39,6 +40,7 @@ mod link;
 mod lost;
 mod outages;
 mod queries;
+mod quiet;
 mod relay;
 mod trace;
 
@@ -61,6 +63,7 @@ use io::Io;
 use link::Link;
 pub use link::SLEPT_MS;
 use outages::Outages;
+pub use quiet::QuietHeartbeat;
 pub use trace::{TRACE_ENTRIES, TraceEntry, TraceEvent};
 
 /// More than a user writes offline in one conversation, for example on a flight. With the longest
@@ -106,7 +109,10 @@ impl Client {
         let account = Account::new(loaded.account.take().unwrap_or_default());
         let (nodes, networks) = (take(&mut loaded.nodes), take(&mut loaded.networks_without_udp));
         let restore = loaded.inbox.iter().find(|(partition, _)| *partition == crate::store::RESTORE);
-        let io = Io::new(restore.map_or(0, |(_, time)| time.0));
+        let mut io = Io::new(restore.map_or(0, |(_, time)| time.0));
+        for id in &loaded.outdated {
+            io.write_row(*id);
+        }
         let mut conversations = Conversations::new(&options, loaded);
         conversations.base.table.set_account(account.row());
         let link = Link::new(options, nodes, networks);
@@ -194,7 +200,7 @@ impl Client {
         self.link.advance_roaming(&mut self.io);
         self.relay();
         encryption::store_keys(&mut self.io, &mut self.conversations.base);
-        self.io.advance_writes(|id| self.conversations.base.table.get(id).map(|conv| &conv.row));
+        self.io.advance_writes(|id| self.conversations.base.table.get(id).map(Conversation::stored_row));
         self.link.advance_pause(&mut self.io);
         self.relay();
         let is_busy = self.io.is_writing() || self.io.is_reading() || self.conversations.pages.waits_to_read();

@@ -202,6 +202,11 @@ impl Client {
         self.table().iter()
     }
 
+    /// Returns how often the client has looked at a conversation. Tests guard costs with it.
+    pub fn visits(&self) -> u64 {
+        self.table().visits()
+    }
+
     /// Returns whether the conversation list is up to date and unread messages are counted.
     pub fn is_up_to_date(&self) -> bool {
         self.conversations.is_up_to_date()

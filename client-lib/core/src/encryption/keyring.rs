@@ -38,6 +38,12 @@ pub(super) enum Row {
     Recovery,
 }
 
+/// Returns the beginnings of the names of the rows that a list of these conversations depends on.
+pub(crate) fn listed_rows(ids: impl Iterator<Item = ConversationId>) -> Vec<Vec<u8>> {
+    let own = ids.flat_map(|id| [GROUP, AUDIENCE].map(|kind| [&[kind][..], &id.to_bytes()[..]].concat()));
+    [OWN, PIN, DECIDED].into_iter().map(|kind| vec![kind]).chain(own).collect()
+}
+
 /// A list in a row.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Many<T>(pub(crate) Vec<T>);

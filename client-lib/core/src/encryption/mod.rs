@@ -46,7 +46,7 @@ use rove_protocol::message::Event;
 use rove_protocol::registry::ErrorCode;
 
 pub(crate) use self::former::with_former_device;
-pub(crate) use self::keyring::{Keyring, Many, stored};
+pub(crate) use self::keyring::{Keyring, Many, listed_rows, stored};
 pub use self::notice::EncryptionNotice;
 pub(crate) use self::own::{Check, Wish};
 pub(crate) use self::pins::safety_number;

@@ -32,7 +32,9 @@ impl List {
         let last = self.shown.last().copied();
         if let Some(before) = self.ranks.remove(&id) {
             self.order.remove(&before);
-            self.shown.remove(&before);
+            if self.shown.remove(&before) {
+                self.feed.mark(id);
+            }
         }
         if let Some(newest) = newest {
             let rank = Reverse((newest, id));
@@ -40,9 +42,9 @@ impl List {
             self.order.insert(rank);
             if Some(rank) <= last {
                 self.shown.insert(rank);
+                self.feed.mark(id);
             }
         }
-        self.feed.mark(id);
     }
 
     /// Raises the limit. Returns whether the list then has all conversations.

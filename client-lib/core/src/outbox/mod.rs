@@ -320,6 +320,11 @@ impl Outbox {
         self.all().next().is_none()
     }
 
+    /// Returns whether there is any post, also a refused one or one that waits for its event.
+    pub(crate) fn has_rows(&self) -> bool {
+        !self.is_empty() || !self.kept.is_empty()
+    }
+
     /// Returns whether a post of an earlier run may already be in the log. The client must then
     /// read the log from its cursor, without skipping a part.
     pub fn is_unchecked(&self) -> bool {

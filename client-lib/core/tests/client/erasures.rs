@@ -14,6 +14,8 @@ use rove_protocol::message::{
 use rove_protocol::registry::{ErasureKind, ErrorCode, EventKind, LineExtension, MINOR, Method, Role, StreamType};
 
 use super::deliveries::{line, session, synced, wait};
+use super::many::store;
+use super::restored::Disk;
 use super::shell::{Shell, Up, event, opened};
 use super::{ROOM, hello};
 
@@ -179,4 +181,19 @@ fn a_client_settles_only_when_it_has_the_event_of_its_edit() {
     assert!(shell.done(2).is_none());
     shell.down(StreamType::Conversation, &Event { kind: EventKind::Edit, refers_to: Seq(1), ..event(2, 3) });
     assert!(shell.done(2).is_some());
+}
+
+#[test]
+fn an_erasure_of_the_journal_lowers_the_stored_count() {
+    for kind in [ErasureKind::Deleted, ErasureKind::Purged] {
+        let (mut shell, mut disk) = (synced(MINOR), Disk::default());
+        shell.down(StreamType::Inbox, &line(ROOM, 3, Standing::Normal, &event(1, 5)));
+        let (mut line, journal) =
+            (line(ROOM, 3, Standing::Normal, &event(2, 5)), JournalHead::new(MessageId(9), MessageId(9)));
+        line.extensions = line.extensions.with(LineExtension::Erasures.0, journal.encode_body().into());
+        shell.down(StreamType::Inbox, &line);
+        assert_eq!(store(&mut shell, &mut disk), 2);
+        assert_eq!(answer(&mut shell, 9, kind), 1);
+        assert_eq!(store(&mut shell, &mut disk), 1);
+    }
 }

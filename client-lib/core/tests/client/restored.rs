@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use bytes::Bytes;
 use rove_client_core::client::{Action, Command, ConnectionId, Event, Query, Rows, StreamId};
 use rove_client_core::outbox;
-use rove_client_core::store::{Change, Loaded, OutboxRow};
+use rove_client_core::store::{Change, ConversationRow, Loaded, OutboxRow};
 use rove_client_core::unread::counts;
 use rove_protocol::ids::{AccountId, ConversationId, DeviceId, MessageId, PartitionId, PostNo, Seq, WriterId};
 use rove_protocol::message::{
@@ -28,20 +28,44 @@ pub(crate) struct Disk {
 }
 
 impl Disk {
+    /// Writes a transaction. A crash may follow, so the stored counts must equal a recount.
+    pub(crate) fn write(&mut self, changes: &[Change]) {
+        for change in changes {
+            self.apply(change);
+        }
+        for row in &self.loaded.conversations {
+            let (stored, until) = row.counted();
+            assert!(until >= row.held.cursor, "a start would read events");
+            assert_eq!(stored.count(row.read), self.recount(row, None), "{row:?}");
+        }
+    }
+
+    /// Counts the unread messages among the stored events, without those of a blocked account.
+    pub(crate) fn recount(&self, row: &ConversationRow, blocked: Option<AccountId>) -> u64 {
+        let rows = self.before(row.id, row.held.cursor.next(), usize::MAX).into_iter();
+        let events = rows.map(|(_, encoded)| LogEvent::decode_body(encoded).unwrap());
+        events.filter(|event| event.seq > row.read && counts(event, ME) && Some(event.author) != blocked).count() as u64
+    }
+
     fn apply(&mut self, change: &Change) {
-        let Loaded { conversations, inbox, names, .. } = &mut self.loaded;
+        let Loaded { conversations, inbox, names, expiring, .. } = &mut self.loaded;
         match change.clone() {
             Change::Conversation(row) => {
                 conversations.retain(|other| other.id != row.id);
                 conversations.push(*row);
             }
             Change::Event { conversation, seq, encoded, .. } => _ = self.events.insert((conversation, seq), encoded),
-            Change::Erase { erasure, .. } => {
-                for event in self.events.values_mut() {
+            Change::Expires { conversation, seq, at_ms } => _ = expiring.insert((at_ms, conversation, seq)),
+            Change::Expired { conversation, seq } => expiring.retain(|one| (one.1, one.2) != (conversation, seq)),
+            Change::Erase { conversation, erasure } => {
+                for (_, event) in self.events.iter_mut().filter(|((of, _), _)| *of == conversation) {
                     *event = erasure.apply_to_row(event).unwrap_or_else(|| event.clone());
                 }
             }
-            Change::Forget(id) => self.events.retain(|(of, _), _| *of != id),
+            Change::Forget(id) => {
+                self.events.retain(|(of, _), _| *of != id);
+                expiring.retain(|(_, of, _)| *of != id);
+            }
             Change::Inbox(partition, id) => {
                 inbox.retain(|(other, _)| *other != partition);
                 inbox.push((partition, id));
@@ -73,11 +97,8 @@ impl Disk {
     }
 
     fn load(&self) -> Loaded {
-        let mut loaded = self.loaded.clone();
-        for ((id, _), encoded) in &self.events {
-            loaded.unread.entry(*id).or_default().newer(&LogEvent::decode_body(encoded.clone()).unwrap(), ME);
-        }
-        loaded
+        let unread = self.loaded.conversations.iter().map(|row| (row.id, row.counted().0)).collect();
+        Loaded { unread, ..self.loaded.clone() }
     }
 
     fn before(&self, id: ConversationId, before: Seq, limit: usize) -> Vec<(Seq, Bytes)> {
@@ -204,7 +225,7 @@ impl World {
     pub(crate) fn step(&mut self) -> bool {
         let is_read = |action: &Action| matches!(action, Action::Read { .. });
         if !self.shell.writes.is_empty() {
-            self.shell.writes.remove(0).iter().for_each(|change| self.disk.apply(change));
+            self.disk.write(&self.shell.writes.remove(0));
             self.writes_left -= 1;
             self.shell.handle(Event::Stored(Ok(())));
         } else if let Some(index) = self.shell.actions.iter().position(is_read) {

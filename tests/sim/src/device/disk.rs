@@ -7,7 +7,6 @@ use rove_client_core::client::{Query, Rows as Read};
 use rove_client_core::outbox;
 use rove_client_core::store::{AccountRow, Change, ConversationRow, Expiring, Loaded, OutboxRow};
 use rove_client_core::timeline::{LocalId, UnavailableRange};
-use rove_client_core::unread::Unread;
 use rove_core::command::Actor;
 use rove_protocol::ids::{ConversationId, MessageId, PartitionId, PostNo, Seq, WriterId};
 use rove_protocol::limits;
@@ -132,8 +131,8 @@ impl Rows {
 
     pub(crate) fn load(&self) -> Loaded {
         let unread = |row: &ConversationRow| {
-            let mut unread = Unread::default();
-            for event in (row.read.0 + 1..=row.held.cursor.0).filter_map(|seq| self.event(row.id, Seq(seq))) {
+            let (mut unread, until) = row.counted();
+            for event in (until.0 + 1..=row.held.cursor.0).filter_map(|seq| self.event(row.id, Seq(seq))) {
                 unread.newer(&event, self.account.account);
             }
             (row.id, unread)

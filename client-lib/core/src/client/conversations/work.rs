@@ -5,7 +5,7 @@ use rove_protocol::message::LineDetails;
 use super::Conversations;
 use super::exchange::RequestTicket;
 use super::features::expiry;
-use super::table::Conversation;
+use super::table::{Concern, Conversation};
 use crate::client::io::{Io, Session};
 use crate::client::{Answer, CallId};
 use crate::nodes::Nodes;
@@ -64,6 +64,7 @@ impl Conversations {
 
     pub(crate) fn settle(&mut self, call: CallId) {
         self.settling.push(call);
+        self.base.exchange.subscriptions.set_closing(true);
     }
 
     /// Answers [`Command::Settle`](crate::client::Command::Settle) when the server has acknowledged
@@ -71,9 +72,10 @@ impl Conversations {
     pub(crate) fn advance_settling(&mut self, io: &mut Io) {
         let is_settled = || {
             !self.base.exchange.requests.has(RequestTicket::Delivered)
-                && self.base.table.iter().all(Conversation::is_settled)
+                && self.base.table.with(Concern::Sending).all(Conversation::is_settled)
         };
         if !self.settling.is_empty() && (self.base.exchange.session().is_none() || is_settled()) {
+            self.base.exchange.subscriptions.set_closing(false);
             for call in std::mem::take(&mut self.settling) {
                 io.done(call, Ok(Answer::Done));
             }

@@ -124,6 +124,10 @@ impl Io {
     pub(crate) fn write(&mut self, change: Change) {
         self.revisions.follow(&change);
         self.loaded_data.follow(&change);
+        if let Change::Erase { conversation, .. } = change {
+            // The row has the last message and the unread ones.
+            self.write_row(conversation);
+        }
         self.writes.bytes += event_bytes(&change);
         self.writes.pending.push(change);
     }
@@ -175,7 +179,7 @@ impl Io {
     }
 
     /// Begins the next transaction. `row` returns the present row of a conversation.
-    pub(crate) fn advance_writes<'a>(&mut self, row: impl Fn(ConversationId) -> Option<&'a ConversationRow>) {
+    pub(crate) fn advance_writes(&mut self, row: impl Fn(ConversationId) -> Option<ConversationRow>) {
         if self.writes.under_way.is_none() {
             self.begin_write(row);
         }
@@ -185,7 +189,7 @@ impl Io {
         }
     }
 
-    fn begin_write<'a>(&mut self, row: impl Fn(ConversationId) -> Option<&'a ConversationRow>) {
+    fn begin_write(&mut self, row: impl Fn(ConversationId) -> Option<ConversationRow>) {
         let now_ms = self.now.clock_ms;
         let is_due = now_ms >= self.writes.retry_account_at_ms;
         if let Some(row) = self.writes.account.take_if(|_| is_due) {
@@ -209,7 +213,7 @@ impl Io {
             self.writes.merged_until_ms = None;
             let mut changes = std::mem::take(&mut self.writes.pending);
             for row in std::mem::take(&mut self.writes.rows).into_iter().filter_map(row) {
-                changes.push(Change::Conversation(Box::new(row.clone())));
+                changes.push(Change::Conversation(Box::new(row)));
             }
             let waiting = self.writes.take_waiting(false);
             self.transact(changes, waiting);

@@ -44,8 +44,13 @@ pub(crate) async fn load(io: &Io) -> Result<Loaded> {
     while unread.peek().is_some() {
         let mut scans = Vec::new();
         for row in unread.by_ref().take(SCANS_AT_ONCE) {
-            let log = Table::Event.of(row.id);
-            let scan = Scan::new(io, log.number(row.read.0).end(), log.end());
+            let (log, (counted, until)) = (Table::Event.of(row.id), row.counted());
+            *loaded.unread.entry(row.id).or_default() = counted;
+            if row.unread.is_empty() {
+                loaded.outdated.push(row.id);
+            }
+            // Usually the range is empty, and the database is not asked.
+            let scan = Scan::new(io, log.number(until.0).end(), log.number(row.held.cursor.0).end());
             scans.push((row.id, scan.ask(), scan));
         }
         for (id, mut next, mut scan) in scans {

@@ -5,7 +5,7 @@ use bytes::Bytes;
 use rove_client_core::consent::Standing;
 use rove_client_core::drafts::Drafts;
 use rove_client_core::outbox::{Draft, Item, LocalId};
-use rove_client_core::store::{AccountRow, ConversationRow};
+use rove_client_core::store::{AccountRow, ConversationRow, Listed};
 use rove_client_core::sync::Held;
 use rove_client_core::unread::ServerCount;
 use rove_protocol::error::DecodeError;
@@ -95,6 +95,7 @@ pub(super) fn conversation(row: &ConversationRow) -> Bytes {
         row.settings.to_bytes(),
         many(&row.asking),
         row.drafts.encode(),
+        row.unread,
     ]
 }
 
@@ -132,6 +133,8 @@ pub(super) fn take_conversation(reader: &mut Reader) -> Decoded<ConversationRow>
         asking: take_many(reader)?,
         // The rows of release 0.1.0 end before this field.
         drafts: take(reader).map(Drafts::decode).unwrap_or_default(),
+        unread: take(reader).unwrap_or_default(),
+        listed: Listed::Needed,
     })
 }
 

@@ -105,6 +105,22 @@ fn the_unread_messages_of_many_conversations_are_all_counted() {
     for (id, count) in counts() {
         assert_eq!(loaded.unread[&id].count(Seq(0)), count);
     }
+    assert_eq!(loaded.outdated.len(), counts().count());
+}
+
+#[test]
+fn only_the_events_after_a_stored_count_are_read() {
+    // Up to seq 3 or 4, the row names one message: seq 3 of account 2.
+    for (until, count) in [(4, 1), (3, 2)] {
+        let mut host = new_store();
+        let row = ConversationRow { read: Seq(0), unread: vec![until, 3, 0, 2].into(), ..full_row() };
+        let account = AccountRow { account: ME, ..AccountRow::default() };
+        let mut changes = vec![Change::Account(Box::new(account)), Change::Conversation(Box::new(row))];
+        changes.extend((1..=4).map(|seq| stored(ROOM, &event(seq, EventKind::Message, 0, "text"))));
+        host.write(changes);
+        let loaded = reload(&mut host).unwrap();
+        assert_eq!((loaded.unread[&ROOM].count(Seq(0)), loaded.outdated.len()), (count, 0));
+    }
 }
 
 #[test]

@@ -10,8 +10,9 @@ use rove_protocol::ids::ConversationId;
 use super::Feature;
 use crate::client::conversations::base::Base;
 use crate::client::conversations::exchange::FetchTicket;
-use crate::client::conversations::table::{Changed, Conversation};
+use crate::client::conversations::table::{Changed, Concern, Conversation};
 use crate::client::io::{Io, LinkEvent};
+use crate::small;
 
 /// The shortest time between two counts. A busy conversation causes one page in this time, and not
 /// one for each inbox entry.
@@ -81,7 +82,7 @@ impl Counting {
     }
 
     fn session_over(&mut self, base: &mut Base) {
-        let uncounted = base.table.iter().filter(|conv| conv.is_uncounted()).map(|conv| conv.row.id).collect();
+        let uncounted = small::tree(base.table.ids_with(Concern::Uncounted));
         *self = Counting { uncounted, ..Counting::default() };
     }
 }

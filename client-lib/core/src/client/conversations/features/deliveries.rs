@@ -10,14 +10,13 @@ use std::collections::BTreeMap;
 use rove_protocol::ids::{ConversationId, MessageId, Seq};
 use rove_protocol::limits;
 use rove_protocol::message::{Body as _, Delivered, MarkDelivered};
-use rove_protocol::registry::{ConversationKind, Method, Role};
+use rove_protocol::registry::Method;
 
 use super::Feature;
 use crate::client::conversations::base::Base;
 use crate::client::conversations::exchange::{FetchTicket, RequestTicket};
-use crate::client::conversations::table::{Changed, Conversation};
+use crate::client::conversations::table::{Changed, Concern};
 use crate::client::io::{Io, LinkEvent};
-use crate::consent::Standing;
 
 /// The first minor version of the protocol with `MarkDelivered`.
 const WITH_DELIVERIES: u16 = 3;
@@ -45,13 +44,6 @@ pub(crate) struct Deliveries {
     not_before_ms: u64,
 }
 
-/// Returns the number of members, if they send each other receipts.
-fn members_with_receipts(conv: &Conversation) -> Option<u32> {
-    let members = if conv.row.kind == ConversationKind::Direct { 2 } else { conv.row.member_count };
-    let takes_part = conv.row.role != Role::None && conv.row.standing == Standing::Normal;
-    (takes_part && (2..=limits::RECEIPT_MEMBERS).contains(&members)).then_some(members)
-}
-
 impl Deliveries {
     /// Plans a report, after an inbox entry or the end of a stream.
     fn plan_report(&mut self, io: &mut Io, base: &mut Base, id: ConversationId) {
@@ -64,11 +56,11 @@ impl Deliveries {
     /// Plans the reports of the newest unread conversations. A new device does not fetch all.
     fn begin_reports(&mut self, io: &mut Io, base: &mut Base) {
         self.has_begun = true;
-        for id in base.table.ids() {
+        for id in base.table.ids_with(Concern::Reported) {
             base.table.transit(id).reported = Seq(0);
         }
         let mut newest: Vec<(MessageId, ConversationId)> = Vec::new();
-        for conv in base.table.iter().filter(|conv| report_wait_ms(base, conv.row.id).is_some()) {
+        for conv in base.table.with(Concern::Delivering).filter(|conv| report_wait_ms(base, conv.row.id).is_some()) {
             let last = conv.row.last_message_id;
             newest.insert(newest.partition_point(|(other, _)| *other > last), (last, conv.row.id));
             newest.truncate(limits::DELIVERIES);
@@ -158,7 +150,7 @@ fn report_wait_ms(base: &Base, id: ConversationId) -> Option<u64> {
     let conv = base.table.get(id)?;
     let is_news =
         conv.row.held.head > conv.row.read.max(conv.transit.reported) && !base.exchange.subscriptions.has_stream(id);
-    members_with_receipts(conv).filter(|_| is_news).map(|members| WAIT_PER_MEMBER_MS * u64::from(members))
+    conv.members_with_receipts().filter(|_| is_news).map(|members| WAIT_PER_MEMBER_MS * u64::from(members))
 }
 
 impl Feature for Deliveries {

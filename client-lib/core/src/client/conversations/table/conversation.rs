@@ -5,11 +5,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use bytes::Bytes;
 use rove_protocol::ids::{AccountId, MessageId, PartitionId, Seq};
 use rove_protocol::limits;
-use rove_protocol::message::{Body as _, Event, KnownEvent, Mark};
-use rove_protocol::registry::{ContentType, EventKind, PostExtension, Role, Setting};
+use rove_protocol::message::{Body as _, Event, KnownEvent};
+use rove_protocol::registry::{ContentType, ConversationKind, EventKind, PostExtension, Role, Setting};
 use rove_protocol::wire::Wire as _;
 
 use super::backdated;
+use super::marks::Marks;
 use crate::client::{CallId, ConnectionId};
 use crate::consent::Standing;
 use crate::encryption::is_meant_for;
@@ -19,11 +20,9 @@ use crate::preference::Flag;
 use crate::receipts::Receipts;
 use crate::store::ConversationRow;
 use crate::timeline::{self, LocalId, is_line};
+use crate::typist::Typist;
 use crate::unread::{self, Unread};
 
-/// The shortest time between two `Mark`s of a conversation. Each is forwarded to every other
-/// member, so a fast reader sends a few per second and not one per event.
-const MARK_EVERY_MS: u64 = 300;
 /// An extension of the last event that is never sent: the seq of the edit whose text it has.
 const EDIT: PostExtension = PostExtension(u32::MAX - 11);
 /// A setting that only the store has: the device has [dropped](super::deleted) the conversation.
@@ -64,18 +63,15 @@ pub(crate) struct Transit {
     pub(crate) reported: Seq,
     /// The epoch of the log, a root, and the reply up to which the user has seen its thread.
     pub(crate) seen_reply: Option<(u64, Seq, Seq)>,
-    /// When this device last sent that its user is typing.
-    pub(crate) typing_sent_ms: Option<u64>,
+    pub(crate) typist: Typist,
     /// Whether the client has asked the server to create the conversation, since the last post.
     pub(crate) was_requested: bool,
     /// When the server accepts posts on the current stream again, after a rate limit.
     pub(super) limited_until_ms: u64,
     /// The last session in which the server has opened the conversation, and so has compared its
     /// log.
-    pub(super) compared: Option<ConnectionId>,
-    /// The last `Mark` on the current stream.
-    pub(super) marked: Option<Mark>,
-    marked_at_ms: u64,
+    pub(crate) compared: Option<ConnectionId>,
+    pub(super) marks: Marks,
     /// The highest seq of a plain text that the app has got from the server in this run.
     pub(super) plain_until: Seq,
     /// The timer of an own event that has overtaken the answer to its request.
@@ -132,6 +128,7 @@ impl Conversation {
     }
 
     pub(super) fn new(mut row: ConversationRow, mut outbox: Outbox) -> Self {
+        row.unread = Bytes::new();
         if row.settings.is_encrypted() {
             outbox.set_privacy(Privacy::Encrypted);
         } else if row.partition == PartitionId(0) {
@@ -183,10 +180,6 @@ impl Conversation {
             || (self.row.role != Role::None && self.row.read > self.row.read_sent)
     }
 
-    pub(crate) fn is_settled(&self) -> bool {
-        !self.has_unsent() && self.transit.marked.as_ref().is_none_or(|marked| marked.read <= self.read_confirmed)
-    }
-
     pub fn typing(&self, now_ms: u64) -> Vec<AccountId> {
         self.typing.iter().filter(|(_, until_ms)| now_ms < **until_ms).map(|(account, _)| *account).collect()
     }
@@ -195,37 +188,6 @@ impl Conversation {
     pub(crate) fn may_start_anywhere(&self) -> bool {
         // If the store is a copy, queued posts may be in the part of the log that would be skipped.
         self.row.held.cursor == Seq(0) && !self.outbox.is_unchecked()
-    }
-
-    /// Returns the `Mark` that is due, or when one will be.
-    pub(super) fn mark(&mut self, now_ms: u64) -> Result<Mark, Option<u64>> {
-        let Some(marked) = &self.transit.marked else { return Err(None) };
-        // `Mark` confirms that this device has the events, so they must be in the store.
-        let delivered = self.transit.stored;
-        let read = self.row.read.min(delivered);
-        // Large groups have no delivery receipts.
-        let has_receipts = self.row.member_count <= limits::RECEIPT_MEMBERS;
-        if read <= marked.read && (!has_receipts || delivered <= marked.delivered) {
-            return Err(None);
-        }
-        let due_ms = self.transit.marked_at_ms.saturating_add(MARK_EVERY_MS);
-        if now_ms < due_ms {
-            return Err(Some(due_ms));
-        }
-        let mark = Mark { delivered, read };
-        self.transit.marked_at_ms = now_ms;
-        self.transit.marked = Some(mark.clone());
-        self.row.read_sent = self.row.read_sent.max(read);
-        Ok(mark)
-    }
-
-    /// Handles the loss of the stream. Returns whether the read position has to be sent again.
-    pub(super) fn mark_lost(&mut self) -> bool {
-        let is_lost = self.transit.marked.is_some() && self.row.read_sent > self.read_confirmed;
-        if is_lost {
-            self.row.read_sent = self.read_confirmed;
-        }
-        is_lost
     }
 
     /// Counts events that are older than all others. `blocked` has the blocked accounts.
@@ -253,6 +215,13 @@ impl Conversation {
         if event.seq > self.listed {
             self.row.server_count.event(event, me, &self.unread);
         }
+    }
+
+    /// Returns the number of members, if they send each other receipts.
+    pub(crate) fn members_with_receipts(&self) -> Option<u32> {
+        let members = if self.row.kind == ConversationKind::Direct { 2 } else { self.row.member_count };
+        let takes_part = self.row.role != Role::None && self.row.standing == Standing::Normal;
+        (takes_part && (2..=limits::RECEIPT_MEMBERS).contains(&members)).then_some(members)
     }
 
     /// Returns whether events are missing that the server has not counted.

@@ -81,24 +81,29 @@ pub(super) fn in_store(conv: &mut Conversation, io: &mut Io, erasure: Erasure) {
     io.write(Change::Erase { conversation: conv.row.id, erasure });
 }
 
-/// Repeats the erasures that may have overtaken the older page which the store has just got.
-pub(super) fn prepended(conv: &mut Conversation, io: &mut Io) {
-    for erasure in std::mem::take(&mut conv.transit.erased_below) {
-        io.write(Change::Erase { conversation: conv.row.id, erasure });
-    }
-}
-
-/// Erases texts in the store, the list and the feeds, although the device has no event for that.
-/// The server's number of unread messages is without them already.
-pub(crate) fn without_event(table: &mut Table, io: &mut Io, id: ConversationId, erasure: Erasure) {
-    let Some(conv) = table.all.edit_known(id) else { return };
+/// Removes erased messages from the unread ones. The server's number is without them already.
+fn uncount(conv: &mut Conversation, erasure: &Erasure) {
     let before = conv.unread.count(conv.row.read);
-    match erasure {
+    match *erasure {
         Erasure::Deleted(seq) => conv.unread.remove(seq),
         Erasure::Purged { until, .. } => conv.unread.purge(until),
         _ => {}
     }
     conv.row.server_count.received(before, conv.unread.count(conv.row.read));
+}
+
+/// Repeats the erasures that may have overtaken the older page which the store has just got.
+pub(super) fn prepended(conv: &mut Conversation, io: &mut Io) {
+    for erasure in std::mem::take(&mut conv.transit.erased_below) {
+        uncount(conv, &erasure);
+        io.write(Change::Erase { conversation: conv.row.id, erasure });
+    }
+}
+
+/// Erases texts in the store, the list and the feeds, although the device has no event for that.
+pub(crate) fn without_event(table: &mut Table, io: &mut Io, id: ConversationId, erasure: Erasure) {
+    let Some(conv) = table.all.edit_known(id) else { return };
+    uncount(conv, &erasure);
     if let Some(unheld) =
         conv.row.server_count.unheld.as_mut().filter(|_| conv.row.held.missing_after(conv.row.read) == 0)
     {

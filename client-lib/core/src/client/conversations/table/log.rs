@@ -60,9 +60,8 @@ impl Table {
         if event.author == me && event.post_no > PostNo(0) {
             conv.outbox.own_event(&event, &mut effects);
         }
-        // If the user had read everything before, an own post or commit counts as read too.
-        if (event.author, event.device) == (me, device) && conv.row.read.next() == event.seq {
-            conv.row.read = event.seq;
+        if (event.author, event.device) == (me, device) {
+            conv.posted(&event);
         }
         let encoded = self.store_event(io, id, &event);
         let conv = self.all.edit(id);
@@ -183,6 +182,9 @@ impl Table {
             conv.row.last_event = Bytes::new();
         }
         let before = conv.unread.count(conv.row.read);
+        for seq in &merged.dropped {
+            conv.unread.remove(*seq);
+        }
         for event in &merged.events {
             self.import_event(io, conversation, event);
         }

@@ -7,6 +7,7 @@
 //! | module | contents |
 //! |---|---|
 //! | `conversation`, `tracked` | one conversation; all of them, and which have changed |
+//! | `concern`, `stored` | the reasons to visit a conversation; its counts and its rank on disk |
 //! | `rows` | how inbox entries and answers change a row |
 //! | `log` | how events enter and leave the device's range |
 //! | `erasing` | how texts leave the store and the list |
@@ -22,17 +23,20 @@
 
 mod backdated;
 mod changed;
+mod concern;
 mod conversation;
 pub(crate) mod deleted;
 pub(crate) mod erasing;
 mod log;
 pub(crate) mod lost;
+mod marks;
 pub(crate) mod mentions;
 mod outboxes;
 mod own;
 mod profiles;
 mod rows;
 mod selection;
+mod stored;
 mod streams;
 pub(crate) mod timer;
 mod tracked;
@@ -53,6 +57,7 @@ use crate::store::{AccountRow, Expiring, Loaded};
 use crate::timeline::LocalId;
 use crate::types::ClientStats;
 pub(crate) use changed::{Changed, Listing};
+pub(crate) use concern::Concern;
 pub use conversation::Conversation;
 use conversation::Transit;
 pub(crate) use log::Next;
@@ -134,6 +139,7 @@ impl Table {
         for row in loaded.outbox {
             new.all.untracked(row.conversation).outbox.restore_item(row.item, row.refused);
         }
+        new.all.index();
         new
     }
 
@@ -145,13 +151,26 @@ impl Table {
         self.all.untracked(id)
     }
 
-    /// Returns all conversations, ascending by id.
+    /// Returns all conversations, ascending by id. Work of each session uses [`Self::with`].
     pub(crate) fn iter(&self) -> impl Iterator<Item = &Conversation> {
         self.all.iter()
     }
 
     pub(crate) fn ids(&self) -> Vec<ConversationId> {
         self.iter().map(|conv| conv.row.id).collect()
+    }
+
+    /// Returns some conversations, ascending by id, and does not visit the others.
+    pub(crate) fn with(&self, concern: Concern) -> impl Iterator<Item = &Conversation> {
+        self.all.with(concern).into_iter()
+    }
+
+    pub(crate) fn ids_with(&self, concern: Concern) -> Vec<ConversationId> {
+        self.with(concern).map(|conv| conv.row.id).collect()
+    }
+
+    pub(crate) fn visits(&self) -> u64 {
+        self.all.visits()
     }
 
     /// Returns a conversation for a change, and records this for the app. Adds an unknown one.
@@ -209,6 +228,7 @@ impl Table {
     pub(crate) fn tell_app(&mut self, io: &mut Io) {
         // A new writer or a restore has queued a change of every conversation.
         self.changes.shrink_to(USUAL_CHANGES);
+        self.all.index();
         for id in self.all.take_updated() {
             io.act(Action::Updated(id));
         }

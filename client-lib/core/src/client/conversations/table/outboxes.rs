@@ -3,8 +3,8 @@
 use rove_protocol::ids::{ConversationId, PostTag, Seq, WriterId};
 use rove_protocol::registry::ErrorCode;
 
-use super::Table;
 use super::changed::Changed;
+use super::{Concern, Table};
 use crate::client::io::{Io, Waiting};
 use crate::client::{Action, Answer, CallId, Note};
 use crate::drafts::Drafts;
@@ -271,11 +271,11 @@ impl Table {
 
     /// Stores the acknowledgements of posts whose events the session has not brought.
     pub(crate) fn store_acknowledged(&mut self, io: &mut Io) {
-        for conv in self.all.all_untracked() {
+        for id in self.ids_with(Concern::Sending) {
             let mut effects = Effects::default();
-            conv.outbox.store_acknowledged(&mut effects);
+            self.outbox(id).store_acknowledged(&mut effects);
             for change in effects.changes {
-                io.write(Change::Outbox { conversation: conv.row.id, change });
+                io.write(Change::Outbox { conversation: id, change });
             }
         }
     }
@@ -283,8 +283,8 @@ impl Table {
     /// Tells the commands that wait for an outcome that the client is closed. Their posts stay in
     /// the store.
     pub(crate) fn end_calls(&mut self, io: &mut Io, code: ErrorCode) {
-        for conv in self.all.all_untracked() {
-            for call in std::mem::take(&mut conv.calls).into_values().flatten() {
+        for id in self.ids_with(Concern::Sending) {
+            for call in std::mem::take(&mut self.all.untracked(id).calls).into_values().flatten() {
                 io.act(Action::Ended { call, outcome: Err(Error::Closed(code)) });
             }
         }

@@ -90,8 +90,7 @@ impl Table {
     /// not send it.
     fn counted(&mut self, id: ConversationId, (head, read): (Seq, Seq), details: &LineDetails) {
         let conv = self.all.edit(id);
-        conv.read_confirmed = conv.read_confirmed.max(read);
-        conv.row.read_sent = conv.row.read_sent.max(read);
+        conv.confirm_read(head, read);
         conv.unread.read(conv.row.read);
         let Some(unread) = &details.unread else {
             conv.row.server_count.unheld = None;
@@ -155,17 +154,7 @@ impl Table {
     fn block_changed(&mut self, direct: ConversationId, account: AccountId) {
         self.record(direct, Changed::Block);
         self.profiles.show_again(account);
-        let mut counted = Vec::new();
-        for conv in self.all.all_untracked() {
-            let before = conv.unread.count(conv.row.read);
-            conv.unread.hide(&|author| self.blocked.contains(&author));
-            if conv.unread.count(conv.row.read) != before {
-                counted.push(conv.row.id);
-            }
-        }
-        for id in counted {
-            self.show_again(id);
-        }
+        self.all.hide(&self.blocked);
     }
 
     /// Notes what the server says about a conversation. An encrypted one stays encrypted, whatever

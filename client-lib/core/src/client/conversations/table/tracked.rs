@@ -1,9 +1,11 @@
-//! The conversations, and which of them the app has to read again.
+//! The conversations, their indexes, and which of them the app has to read again.
 
+use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
 
-use rove_protocol::ids::{ConversationId, WriterId};
+use rove_protocol::ids::{AccountId, ConversationId, WriterId};
 
+use super::concern::Concern;
 use super::conversation::Conversation;
 use crate::outbox::Outbox;
 use crate::store::ConversationRow;
@@ -13,6 +15,11 @@ pub(super) struct Tracked {
     /// Boxed, because a node of the map would move its large values, and is a third empty.
     all: BTreeMap<ConversationId, Box<Conversation>>,
     updated: BTreeSet<ConversationId>,
+    /// For each [`Concern`], its conversations at the last [`Self::index`].
+    concerned: [BTreeSet<ConversationId>; Concern::ALL.len()],
+    /// The conversations that may have changed since then.
+    unindexed: BTreeSet<ConversationId>,
+    visits: Cell<u64>,
     pub(super) writer: WriterId,
     pub(super) outbox_posts: usize,
 }
@@ -23,15 +30,57 @@ impl Tracked {
     }
 
     pub(super) fn load(&mut self, row: ConversationRow) {
+        self.unindexed.insert(row.id);
         self.all.insert(row.id, Box::new(Conversation::new(row, Outbox::new(self.writer, self.outbox_posts))));
+        self.index();
+    }
+
+    fn visit(&self, conversations: usize) {
+        self.visits.set(self.visits.get() + conversations as u64);
+    }
+
+    pub(super) fn visits(&self) -> u64 {
+        self.visits.get()
+    }
+
+    pub(super) fn index(&mut self) {
+        while let Some(conv) = self.unindexed.pop_first().and_then(|id| self.all.get(&id)) {
+            for concern in Concern::ALL {
+                let ids = &mut self.concerned[concern as usize];
+                if concern.applies(conv) {
+                    ids.insert(conv.row.id);
+                } else {
+                    ids.remove(&conv.row.id);
+                }
+            }
+        }
+    }
+
+    /// Returns the conversations to which a concern applies now, ascending by id.
+    pub(super) fn with(&self, concern: Concern) -> Vec<&Conversation> {
+        let ids = self.concerned[concern as usize].union(&self.unindexed);
+        ids.filter_map(|id| self.get(*id)).filter(|conv| concern.applies(conv)).collect()
+    }
+
+    /// Counts all unread messages again after a change of the blocks.
+    pub(super) fn hide(&mut self, blocked: &BTreeSet<AccountId>) {
+        self.visit(self.all.len());
+        for conv in self.all.values_mut() {
+            let before = conv.unread.count(conv.row.read);
+            conv.unread.hide(&|author| blocked.contains(&author));
+            if conv.unread.count(conv.row.read) != before {
+                self.updated.insert(conv.row.id);
+            }
+        }
     }
 
     pub(super) fn get(&self, id: ConversationId) -> Option<&Conversation> {
+        self.visit(1);
         self.all.get(&id).map(Box::as_ref)
     }
 
     pub(super) fn iter(&self) -> impl Iterator<Item = &Conversation> {
-        self.all.values().map(Box::as_ref)
+        self.all.values().map(Box::as_ref).inspect(|_| self.visit(1))
     }
 
     /// Returns a conversation for a change, and records this for the app. Adds an unknown one.
@@ -48,12 +97,10 @@ impl Tracked {
     /// Returns a conversation for a change that the app cannot see, or that the table records after
     /// it has succeeded. Adds an unknown one.
     pub(super) fn untracked(&mut self, id: ConversationId) -> &mut Conversation {
+        self.visit(1);
+        self.unindexed.insert(id);
         let outbox = || Outbox::new(self.writer, self.outbox_posts);
         self.all.entry(id).or_insert_with(|| Box::new(Conversation::new(ConversationRow::new(id), outbox())))
-    }
-
-    pub(super) fn all_untracked(&mut self) -> impl Iterator<Item = &mut Conversation> {
-        self.all.values_mut().map(Box::as_mut)
     }
 
     pub(super) fn show_again(&mut self, id: ConversationId) {

@@ -10,7 +10,7 @@ use rove_protocol::reaction::is_wordless;
 use rove_protocol::registry::{ConversationKind, ErrorCode, EventKind, NotifyLevel, Role, Setting};
 
 use super::conversation::{Conversation, DROPPED};
-use super::{Table, backdated, erasing, mentions, timer, witness};
+use super::{Concern, Table, backdated, erasing, mentions, timer, witness};
 use crate::consent::Standing;
 use crate::encryption::IS_BUILT;
 use crate::error::{Error, describe};
@@ -144,7 +144,7 @@ fn with_progress(table: &Table, id: ConversationId, item: TimelineItem) -> Timel
 
 pub(crate) fn unsent(table: &Table) -> Unsent {
     let mut unsent = Unsent::default();
-    for outbox in table.iter().map(|conv| &conv.outbox).filter(|outbox| !outbox.is_empty()) {
+    for outbox in table.with(Concern::Sending).map(|conv| &conv.outbox).filter(|outbox| !outbox.is_empty()) {
         unsent.posts += outbox.queued();
         for post in outbox.pending().iter().filter(|post| outbox.waits_for_files(post.local)) {
             let files = post.draft.files();

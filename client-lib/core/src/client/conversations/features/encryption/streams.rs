@@ -5,7 +5,7 @@ use rove_protocol::registry::Role;
 
 use super::Encryption;
 use crate::client::conversations::base::Base;
-use crate::client::conversations::table::Conversation;
+use crate::client::conversations::table::{Concern, Conversation};
 use crate::client::io::Io;
 use crate::consent::Standing;
 use crate::encryption::{EncryptionStatus, Keyring};
@@ -35,7 +35,7 @@ impl Encryption {
     }
 
     pub(super) fn want_encrypted_streams(&mut self, base: &mut Base) {
-        for id in encrypted(base).map(|conv| conv.row.id).collect::<Vec<_>>() {
+        for id in base.table.ids_with(Concern::Encrypted) {
             self.want_stream(base, id);
             base.exchange.subscriptions.touch(id);
         }
@@ -43,7 +43,7 @@ impl Encryption {
 }
 
 pub(super) fn encrypted(base: &Base) -> impl Iterator<Item = &Conversation> {
-    base.table.iter().filter(|conv| conv.is_encrypted())
+    base.table.with(Concern::Encrypted)
 }
 
 /// Returns the keys for work on a conversation. They know the time and its other account.
