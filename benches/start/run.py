@@ -1,8 +1,9 @@
 #!/usr/bin/env python3
-"""Measures the start of a phone app without a network: run.py FOLDER_OF_THE_PROGRAMS.
+"""Measures the start of a phone app without a network: run.py FOLDER_OF_THE_PROGRAMS [STORES].
 
 A real client stores a few conversations of 100 messages. This script copies their rows until the
 store has 1,000 conversations, and 10,000. Then new processes open each store in turns. Needs Linux.
+The folder STORES keeps the stores for later runs of the same programs.
 """
 
 import json
@@ -49,6 +50,9 @@ def multiply(seed_store: Path, store: Path, conversations: int) -> None:
             model = rows[UNREAD[key % len(UNREAD)]]
             row = model | {"conversation": key, "id": dice.randbytes(16), "title": f"Group number {key}"}
             row["last_message_id"] = model["last_message_id"] - dice.randrange(1 << 40)
+            if "listed" in row:
+                # The first start computes the rank.
+                row["listed"] = None
             copy.execute(f"INSERT INTO conversations VALUES ({', '.join('?' * len(row))})", list(row.values()))
             events = "INSERT INTO events SELECT ?, seq, refers_to, event FROM events WHERE conversation = ?"
             copy.execute(events, (key, model["conversation"]))
@@ -56,30 +60,36 @@ def multiply(seed_store: Path, store: Path, conversations: int) -> None:
     copy.close()
 
 
-def show(programs: Path, store: Path, conversations: int) -> tuple[float, float]:
-    """Returns the milliseconds until the list, and the highest memory in MB."""
+def show(programs: Path, store: Path, conversations: int) -> tuple[float, float, float]:
+    """Returns the milliseconds until the list and until all is loaded, and the highest memory in MB."""
     shown = json.loads(subprocess.check_output([programs / "rove-start", "show", store]))
     if (shown["conversations"], shown["unread"]) != (conversations, conversations * sum(UNREAD) // len(UNREAD)):
         sys.exit(f"the list is wrong: {shown}")
-    return shown["list_ms"], shown["peak_kb"] * 1_024 / 1e6
+    return shown["list_ms"], shown.get("whole_ms", shown["list_ms"]), shown["peak_kb"] * 1_024 / 1e6
 
 
-def main(programs: Path) -> None:
+def main(programs: Path, kept: Path | None = None) -> None:
     with tempfile.TemporaryDirectory() as name:
-        seed_store = seed(programs, Path(name))
-        stores = {size: Path(name) / f"{size}.db" for size in SIZES}
-        for size, store in stores.items():
-            print(f"writing {size:,} conversations", file=sys.stderr)
-            multiply(seed_store, store, size)
+        folder = kept or Path(name)
+        stores = {size: folder / f"{size}.db" for size in SIZES}
+        if not (folder / "filled").exists():
+            folder.mkdir(parents=True, exist_ok=True)
+            seed_store = seed(programs, Path(name))
+            for size, store in stores.items():
+                print(f"writing {size:,} conversations", file=sys.stderr)
+                multiply(seed_store, store, size)
+                show(programs, store, size)
+            (folder / "filled").touch()
         runs = [{size: show(programs, store, size) for size, store in stores.items()} for _ in range(RUNS)]
     medians = []
     for size in SIZES:
-        times, memory = zip(*(run[size] for run in runs), strict=True)
+        times, whole, memory = zip(*(run[size] for run in runs), strict=True)
         medians.append(statistics.median(times))
         print(f"{size:>6,} conversations, {100 * size:>9,} messages: ", end="")
-        print(f"list after {medians[-1]:.1f} ms (at most {max(times):.1f}), {max(memory):.1f} MB")
+        print(f"list after {medians[-1]:.1f} ms (at most {max(times):.1f}), ", end="")
+        print(f"all after {statistics.median(whole):.1f} ms, {max(memory):.1f} MB")
     print(f"ten times the store takes {medians[1] / medians[0]:.1f} times as long")
 
 
 if __name__ == "__main__":
-    main(Path(sys.argv[1]))
+    main(*map(Path, sys.argv[1:3]))

@@ -35,10 +35,11 @@ pub use self::data::Signals;
 pub use self::feed::Feed;
 use crate::inner::{Inner, Native, remove_orphans};
 use crate::net::Network;
-use crate::store::Store;
+use crate::store::{Extent, Store};
 use crate::system::{random_bytes, wall_ms};
 use crate::{Error, Options, ServerAddress, SharedEndpoint, net};
 use rove_client_core::client::{Command, Filter, Shows, TraceEntry};
+use rove_client_core::first_page;
 use rove_client_core::store::Loaded;
 use rove_client_core::types::{
     ClientStats, ConnectionState, ConversationSummary, DeviceDetails, DeviceInfo, PresenceMap, Version,
@@ -47,9 +48,6 @@ use rove_client_core::types::{
 /// Time-out for the network when the client closes. The goodbye needs one round trip; if it is
 /// lost, the session's lease expires.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
-
-/// The initial length of the list of conversations: a few screens.
-const FIRST_CONVERSATIONS: usize = 100;
 
 /// One device of one account, with its local store and its connection.
 ///
@@ -103,10 +101,14 @@ impl Drop for Guard {
     }
 }
 
-/// Opens the store on a thread for blocking work.
 async fn open_store(options: &Options) -> Result<(Store, Loaded), Error> {
+    open_extent(options, Extent::Whole).await
+}
+
+/// Opens the store on a thread for blocking work.
+async fn open_extent(options: &Options, extent: Extent) -> Result<(Store, Loaded), Error> {
     let (location, secrets) = (options.store.clone(), options.secrets.clone());
-    tokio::task::spawn_blocking(move || Store::open(&location, secrets, WriterId(random_bytes())))
+    tokio::task::spawn_blocking(move || Store::open(&location, secrets, WriterId(random_bytes()), extent))
         .await
         .map_err(|error| Error::Store(error.to_string()))?
 }
@@ -127,7 +129,13 @@ impl Client {
     /// - [`Error::Store`] if the disk or the database fails, or if the store has encryption keys
     ///   and the crate was built without the feature `encryption`.
     pub async fn open(options: Options) -> Result<Self, Error> {
-        let client = Self::open_without_session(options).await?;
+        Self::start(options, Extent::Whole).await
+    }
+
+    /// Like [`Client::open`], but returns as soon as `extent` is loaded.
+    pub(crate) async fn start(options: Options, extent: Extent) -> Result<Self, Error> {
+        let client = Self::load(options, extent).await?;
+        client.inner.load_in_background();
         remove_orphans(&client.inner).await;
         client.inner.submit(Command::Start);
         client.keep_archives();
@@ -136,7 +144,11 @@ impl Client {
 
     /// Opens an existing store without connecting.
     pub(crate) async fn open_without_session(options: Options) -> Result<Self, Error> {
-        let (store, loaded) = open_store(&options).await?;
+        Self::load(options, Extent::Whole).await
+    }
+
+    pub(crate) async fn load(options: Options, extent: Extent) -> Result<Self, Error> {
+        let (store, loaded) = open_extent(&options, extent).await?;
         if loaded.account.as_ref().is_some_and(|account| account.secret.is_empty()) {
             return Err(Error::NotLoggedIn);
         }
@@ -177,12 +189,12 @@ impl Client {
 
     /// Returns the id of the account.
     pub fn account(&self) -> AccountId {
-        self.inner.client().account().account
+        self.inner.client_now().account().account
     }
 
     /// Returns the id of this device.
     pub fn device(&self) -> DeviceId {
-        self.inner.client().account().device
+        self.inner.client_now().account().device
     }
 
     /// Returns the account's handle, as given when signing up or logging in.
@@ -203,7 +215,7 @@ impl Client {
     /// Returns why the attempts to connect fail. `None` while the client is connected or paused,
     /// and before an attempt has failed. [`Client::state`] also announces each change of it.
     pub fn outage(&self) -> Option<crate::Outage> {
-        self.inner.client().outage().cloned()
+        self.inner.client_now().outage().cloned()
     }
 
     /// Returns why uploads do not reach the server. They use TCP, so the session may still work.
@@ -243,7 +255,7 @@ impl Client {
     /// Returns the list of conversations as a feed: favourites first, then by the newest message.
     /// The list starts with 100 conversations; [`Feed::older`] adds more.
     pub fn conversations(&self, filter: Filter) -> Feed<ConversationSummary> {
-        Feed::conversations(self, Shows::Conversations(filter, FIRST_CONVERSATIONS))
+        Feed::conversations(self, Shows::Conversations(filter, first_page::ROWS))
     }
 
     /// Returns the conversations of [`Filter::All`] as they are now, in the order of the feed.
@@ -268,7 +280,7 @@ impl Client {
     /// lost in a restore from a backup. They stay in the timeline until [`Conversation::retry`] or
     /// [`Conversation::cancel`].
     pub fn refused_messages(&self, id: ConversationId) -> usize {
-        self.inner.client().conversation(id).map_or(0, |conv| conv.outbox.refused_messages())
+        self.inner.client_listing(id).conversation(id).map_or(0, |conv| conv.outbox.refused_messages())
     }
 
     /// Returns the conversations that match a filter as they are now, in the order of the feed.
@@ -285,6 +297,7 @@ impl Client {
     /// # Errors
     /// If the conversation is not in the store, the errors of [`Client::details`].
     pub async fn open_conversation(&self, id: ConversationId) -> Result<Conversation, Error> {
+        self.inner.loaded().await?;
         let is_known = self.inner.client().conversation(id).is_some();
         if !is_known {
             self.details(id, AccountId(0)).await?;

@@ -69,6 +69,11 @@ impl Phone {
     /// Returns the client, or `None` if no account is logged in. The first call opens the store,
     /// which needs no network.
     ///
+    /// With many conversations, the call returns when the first 100 rows of
+    /// [`Filter::All`](crate::Filter::All) are loaded. Calls that need more wait for the rest. If
+    /// that is damaged, the client closes with the code `Internal`, and this call then fails. The
+    /// closed client knows only those rows.
+    ///
     /// # Errors
     /// The errors of [`Client::open`] and [`Client::resume`]; see [`Error::obstacle`]. The next
     /// call tries again.

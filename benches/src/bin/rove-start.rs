@@ -20,7 +20,7 @@ const MESSAGES: u64 = 100;
 enum Command {
     /// Creates a store with one group for each number of unread messages, which is its title
     Seed { server: ServerAddress, store: PathBuf, unread: Vec<u64> },
-    /// Opens a store, and prints the time until the list of conversations, and the memory
+    /// Opens a store, and prints the times until the list and the total of unread messages
     Show { store: PathBuf },
 }
 
@@ -65,12 +65,22 @@ async fn show(store: &Path) -> Result {
     let started = Instant::now();
     let phone = Phone::new(Options::new(StoreLocation::File(store.to_owned())), Arc::new(NoJobs));
     let client = phone.client().await?.ok_or("the store has no account")?;
-    client.conversations(Filter::All).next().await?;
+    let (mut feed, mut page) = (client.conversations(Filter::All), Vec::new());
+    for change in feed.next().await? {
+        change.apply(&mut page);
+    }
     let list_ms = started.elapsed().as_secs_f64() * 1_000.0;
-    let peak_kb = peak_kb()?;
+    client.total_unread().next().await?;
+    let (whole_ms, peak_kb) = (started.elapsed().as_secs_f64() * 1_000.0, peak_kb()?);
     let all = client.conversation_list();
+    if !all.iter().take(100).eq(&page) {
+        return Err("the first rows differ from the whole list".into());
+    }
     let unread: u64 = all.iter().map(|summary| summary.unread).sum();
-    println!("{}", json!({ "list_ms": list_ms, "peak_kb": peak_kb, "conversations": all.len(), "unread": unread }));
+    let shown = json!({
+        "list_ms": list_ms, "whole_ms": whole_ms, "peak_kb": peak_kb, "conversations": all.len(), "unread": unread
+    });
+    println!("{shown}");
     client.close().await;
     Ok(())
 }

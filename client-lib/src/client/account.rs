@@ -132,7 +132,7 @@ impl Client {
     /// Returns whether the server has rejected this device, now or in an earlier run. The store
     /// stays, for the next log-in of its account.
     pub fn was_logged_out(&self) -> bool {
-        self.inner.client().was_logged_out()
+        self.inner.client_now().was_logged_out()
     }
 
     /// Returns false if the server has rejected this device. An app then shows its log-in screen,

@@ -19,19 +19,19 @@ impl Client {
     /// posts, and at least the last 1,000 messages with data from [`Conversation::items`] and
     /// [`Conversation::message`]. For a result of a search, load its message first.
     pub fn item_data(&self, conversation: ConversationId, item: &TimelineItem) -> Option<CustomData> {
-        self.inner.client().item_data(conversation, item)
+        self.inner.client_listing(conversation).item_data(conversation, item)
     }
 
     /// Returns whether an account is a bot, such as the app's back end. It works offline, and is
     /// false until the device has loaded the profile once. Feeds then send the items again.
     pub fn is_bot(&self, account: AccountId) -> bool {
-        self.inner.client().is_bot(account)
+        self.inner.client_naming(account).is_bot(account)
     }
 
     /// Returns the id that the app's back end has for an account. The device knows it after
     /// [`Client::profile`], or when a feed has loaded the account's name.
     pub fn user_id(&self, account: AccountId) -> Option<String> {
-        self.inner.client().user_id(account)
+        self.inner.client_naming(account).user_id(account)
     }
 
     /// Returns what the server lets its users do. `None` if the client has had no session since its

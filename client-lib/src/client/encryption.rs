@@ -130,13 +130,13 @@ impl Client {
     /// Returns whether a message of this conversation was encrypted. In an encrypted conversation,
     /// mark every other result than [`Protection::Encrypted`]: the server may have written it.
     pub fn protection(&self, conversation: ConversationId, item: &TimelineItem) -> Protection {
-        self.inner.client().protection(conversation, item)
+        self.inner.client_listing(conversation).protection(conversation, item)
     }
 
     /// Returns who can open the messages that this device sends in an encrypted conversation. The
     /// answer comes from the device's keys, and not from the server's list of members.
     pub fn readers(&self, conversation: ConversationId) -> Readers {
-        self.inner.client().readers(conversation)
+        self.inner.client_listing(conversation).readers(conversation)
     }
 
     /// Sets whether posts wait for [`Readers::unaccepted`], until this client is closed. Turn it on

@@ -115,7 +115,7 @@ impl<T> Feed<T> {
             };
             self.version.borrow_and_update();
             let changes = {
-                let mut core = inner.client();
+                let mut core = inner.client_now();
                 self.is_newest = core.is_newest(self.open.id);
                 (self.take)(&mut core, self.open.id)
             };

@@ -108,7 +108,11 @@ impl Client {
     pub(super) fn keep_archives(&self) {
         if IS_BUILT {
             let (api, stop) = (Api(Native(self.inner.clone())), self.inner.stop.clone());
-            self.inner.spawn(async move { _ = stop.run_until_cancelled(api.keep_archives()).await });
+            self.inner.spawn(async move {
+                if api.0.0.loaded().await.is_ok() {
+                    stop.run_until_cancelled(api.keep_archives()).await;
+                }
+            });
         }
     }
 }

@@ -9,7 +9,7 @@ impl Client {
     /// Returns the number of [lost messages](Conversation::lost_messages) of a conversation. When
     /// it changes, feeds report the conversation's summary again.
     pub fn lost_count(&self, id: ConversationId) -> usize {
-        self.inner.client().lost_count(id)
+        self.inner.client_listing(id).lost_count(id)
     }
 }
 

@@ -70,6 +70,7 @@ impl Client {
     /// [`Error::TooLong`] for a text of more than 1,024 bytes, and `RateLimited` if the account has
     /// searched too much. The step can then be repeated.
     pub async fn search_history(&self, query: &SearchQuery) -> Result<SearchResults, Error> {
+        self.inner.loaded().await?;
         let stored = |wanted: Wanted, filters: Filters| async move {
             match self.search_filtered(wanted.clone(), filters.clone()).await {
                 // A store in memory has no index.
@@ -93,6 +94,7 @@ impl Client {
     /// # Errors
     /// [`Error::Server`] if the server refuses, with its reason.
     pub async fn find_author(&self, name: &str, local: bool) -> Result<Option<AccountId>, Error> {
+        self.inner.loaded().await?;
         self.api().find_author(name, local).await
     }
 
@@ -104,6 +106,7 @@ impl Client {
     }
 
     async fn search_filtered(&self, mut wanted: Wanted, filters: Filters) -> Result<Vec<Found>, Error> {
+        self.inner.loaded().await?;
         // A read of nothing ends when all that the app has seen is in the store.
         _ = self.api().events_after(ConversationId::default(), Seq(0), 0).await;
         let (mut all, before) = (Vec::new(), wanted.before);

@@ -33,7 +33,7 @@ impl Drop for Composing {
 impl Client {
     /// Returns the drafts of a conversation and of its threads, without the empty ones.
     pub fn drafts(&self, conversation: ConversationId) -> Vec<SavedDraft> {
-        self.inner.client().drafts(conversation)
+        self.inner.client_listing(conversation).drafts(conversation)
     }
 
     /// Saves the draft of a conversation or a thread on this device, and returns the stored draft.
@@ -57,14 +57,14 @@ impl Client {
 
     /// Returns the edits that the server has refused, oldest first.
     pub fn refused_edits(&self, conversation: ConversationId) -> Vec<RefusedEdit> {
-        self.inner.client().refused_edits(conversation)
+        self.inner.client_listing(conversation).refused_edits(conversation)
     }
 
     /// Returns how many posts and files wait to be sent, in all conversations.
     pub fn unsent(&self) -> Unsent {
         // In this order, because a message is in the outbox before it is no longer counted here.
         let composing = *self.inner.composing.borrow();
-        let mut unsent = self.inner.client().unsent();
+        let mut unsent = self.inner.client_now().unsent();
         unsent.posts = unsent.posts.max(composing);
         unsent
     }

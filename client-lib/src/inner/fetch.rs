@@ -112,7 +112,7 @@ impl Fetcher {
     }
 
     fn limit(&self, inner: &Inner) -> Option<u64> {
-        slow_range(inner.client().patience(), self.last.0, self.last.1)
+        slow_range(inner.client_now().patience(), self.last.0, self.last.1)
     }
 
     /// Appends the bytes of one request to `bytes`. Returns whether they are complete.

@@ -33,7 +33,7 @@ pub(super) fn act(inner: &Arc<Inner>, action: FileAction) {
 
 /// Deletes the ciphertext that no post of the outbox needs. Call it before the app can send files.
 pub(crate) async fn remove_orphans(inner: &Arc<Inner>) {
-    let needed = inner.client().sealed_files();
+    let needed = inner.client_now().sealed_files();
     _ = inner.spawn_blocking(move |inner| inner.folder.remove_orphans(&needed)).await;
 }
 

@@ -7,22 +7,24 @@
 //!    results as new events.
 //! 3. After the lock is released, the app is notified of changes.
 
+mod acks;
 mod connection;
 mod download;
 mod fetch;
 mod files;
+mod loading;
 mod roaming;
 mod shell;
 mod upload;
 mod writing;
 
 use std::collections::{HashMap, VecDeque};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Once};
 use std::time::{Duration, Instant};
 
 use futures::FutureExt as _;
-use parking_lot::{MappedMutexGuard, Mutex, MutexGuard, ReentrantMutex};
+use parking_lot::{Mutex, MutexGuard, ReentrantMutex};
 use rove_client_core::carriers::Carriers;
 use rove_client_core::client::{
     Action, Answer, CallId, Client as Core, Command, ConnectionId, Event, Note, Now, Options as CoreOptions, StreamId,
@@ -51,12 +53,16 @@ use crate::{Error, Options, ServerAddress};
 use connection::{ConnectionHandle, Outgoing, StreamHandle};
 pub(crate) use download::{Download, avatar, save};
 pub(crate) use files::{Sealed, remove_orphans};
+use loading::Loading;
 pub(crate) use shell::{Done, Native};
 
 type OutcomeSender = oneshot::Sender<Result<Outcome, Error>>;
 
 pub(crate) struct Inner {
     state: Mutex<State>,
+    loads_once: Once,
+    /// Cancelled when the whole store is loaded, or that has failed.
+    has_loaded: CancellationToken,
     pub(crate) store: Store,
     pub(crate) folder: Folder,
     pub(crate) network: Network,
@@ -94,6 +100,8 @@ pub(crate) struct Inner {
 
 struct State {
     core: Core,
+    /// Present while `core` has only the first page.
+    loading: Option<Loading>,
     last_call: u64,
     calls: HashMap<CallId, oneshot::Sender<Result<Answer, Error>>>,
     outcomes: HashMap<CallId, OutcomeSender>,
@@ -106,6 +114,7 @@ struct State {
     /// The connection of the current or the last session.
     session: Option<Connection>,
     rebinds: u64,
+    acks: acks::Acks,
     /// The next wake-up of the timer task.
     wake_ms: Option<u64>,
 }
@@ -121,17 +130,23 @@ enum News {
 }
 
 #[cfg(feature = "encryption")]
-fn new_core(options: CoreOptions, loaded: Loaded) -> Result<Core, Error> {
+fn core_of_build(options: CoreOptions, loaded: Loaded) -> Result<Core, Error> {
     let rules = rove_client_core::encryption::Rules::default();
     Core::with_encryption(options, loaded, Box::new(rove_mls::OpenMls::new()), rules)
 }
 
 #[cfg(not(feature = "encryption"))]
-fn new_core(options: CoreOptions, loaded: Loaded) -> Result<Core, Error> {
+fn core_of_build(options: CoreOptions, loaded: Loaded) -> Result<Core, Error> {
     if !loaded.keys.is_empty() {
         return Err(rove_client_core::encryption::unsupported_store());
     }
     Ok(Core::new(options, loaded))
+}
+
+fn new_core(options: CoreOptions, loaded: Loaded) -> Result<Core, Error> {
+    let mut core = core_of_build(options, loaded)?;
+    core.allow_quiet_heartbeats();
+    Ok(core)
 }
 
 impl Inner {
@@ -152,7 +167,12 @@ impl Inner {
             carriers: Carriers::Both,
             quic_retry_ms: u64::try_from(options.quic_retry.as_millis()).unwrap_or(u64::MAX),
         };
+        let (loading, has_loaded) = (Loading::of(&core, &loaded), CancellationToken::new());
+        if loading.is_none() {
+            has_loaded.cancel();
+        }
         let state = State {
+            loading,
             core: new_core(core, loaded)?,
             last_call: 0,
             calls: HashMap::new(),
@@ -164,10 +184,13 @@ impl Inner {
             transfers: HashMap::new(),
             session: None,
             rebinds: 0,
+            acks: acks::Acks::default(),
             wake_ms: None,
         };
         let inner = Arc::new(Self {
             state: Mutex::new(state),
+            loads_once: Once::new(),
+            has_loaded,
             store,
             folder: Folder::new(&options.store, options.cache_bytes),
             network,
@@ -194,10 +217,6 @@ impl Inner {
         inner.spawn(keep_time(inner.clone()));
         inner.watch_network();
         Ok(inner)
-    }
-
-    pub(crate) fn client(&self) -> MappedMutexGuard<'_, Core> {
-        MutexGuard::map(self.state.lock(), |state| &mut state.core)
     }
 
     /// Returns the milliseconds since the client was created, from a monotonic clock.
@@ -286,7 +305,7 @@ impl Inner {
 
     pub(crate) async fn resume(self: Arc<Self>) -> Result<(), Error> {
         let _pausing = self.pausing.lock().await;
-        if self.client().is_closed() {
+        if self.client_now().is_closed() {
             return Err(Error::Closed(ErrorCode::None));
         }
         let store = self.store.clone();
@@ -304,9 +323,18 @@ impl Inner {
     }
 
     fn handle_with(self: &Arc<Self>, mut guard: MutexGuard<'_, State>, event: Event) {
-        let state = &mut *guard;
-        let mut events = VecDeque::from([event]);
+        if guard.loading.as_ref().is_some_and(Loading::is_full) {
+            MutexGuard::unlocked(&mut guard, || self.load_whole());
+        }
+        acks::before_event(&mut guard, self.now_ms());
+        self.run(&mut guard, VecDeque::from([event]));
+        drop(guard);
+        self.notify_app();
+    }
+
+    fn run(self: &Arc<Self>, state: &mut State, mut events: VecDeque<Event>) {
         while let Some(event) = events.pop_front() {
+            let Some(event) = self.unless_loading(state, event) else { continue };
             state.core.handle(event, self.now());
             while let Some(action) = state.core.poll_action() {
                 events.extend(self.carry_out(state, action));
@@ -317,8 +345,6 @@ impl Inner {
             state.wake_ms = wake_ms;
             self.earlier.notify_one();
         }
-        drop(guard);
-        self.notify_app();
     }
 
     /// Notifies the app of changes. The state is not locked here, for two reasons: an app that
@@ -455,6 +481,7 @@ impl Inner {
                 }
             }
             Action::SendDatagram { connection, bytes } => {
+                acks::before_datagram(state);
                 if let Some(connection) = connection_of(state, connection) {
                     connection.send_datagram(bytes);
                 }

@@ -44,7 +44,7 @@ impl Inner {
         let is_news = self.network.routes.have_changed();
         let is_chosen = socket.is_some();
         let was_chosen = self.has_chosen_socket.load(Ordering::Relaxed);
-        if is_news || is_chosen || was_chosen || !self.client().has_noticed_change(self.now_ms()) {
+        if is_news || is_chosen || was_chosen || !self.client_now().has_noticed_change(self.now_ms()) {
             self.rebind(socket)?;
         }
         self.has_chosen_socket.store(is_chosen, Ordering::Relaxed);

@@ -11,10 +11,11 @@ use tokio_util::sync::CancellationToken;
 
 use super::push::Push;
 use super::{PhoneSystem, millis};
+use crate::store::Extent;
 use crate::system::instant;
 use crate::{Client, Error, Options, Unsent};
 
-/// The shortest time between two looks at the queue, each of which visits all conversations.
+/// The shortest time between two looks at the queue. A burst of changes shares one look.
 const LOOK_EVERY: Duration = Duration::from_millis(50);
 
 pub(super) struct Shared {
@@ -43,6 +44,9 @@ struct State {
     /// True while the driver schedules or cancels a job. The lifecycle counts that as done already,
     /// but the app must not be suspended before the call returns.
     is_scheduling: bool,
+    /// The part of the store to wait for. Only the first client starts with the first page: if the
+    /// rest is damaged, that client closes, and the next attempt returns the error.
+    extent: Extent,
 }
 
 impl State {
@@ -55,13 +59,20 @@ impl State {
 }
 
 fn is_closed(client: &Client) -> bool {
-    client.inner.client().is_closed()
+    client.inner.client_now().is_closed()
 }
 
 impl Shared {
     pub(super) fn start(options: Options, system: Arc<dyn PhoneSystem>) -> Arc<Self> {
         let lifecycle = Lifecycle::new(options.foreground);
-        let state = State { lifecycle, client: None, unsent: Unsent::default(), failure: None, is_scheduling: false };
+        let state = State {
+            lifecycle,
+            client: None,
+            unsent: Unsent::default(),
+            failure: None,
+            is_scheduling: false,
+            extent: Extent::FirstPage,
+        };
         let shared = Arc::new(Self {
             options,
             system,
@@ -132,6 +143,7 @@ impl Shared {
     pub(super) fn opened(&self, client: Client, foreground: bool) -> Client {
         self.change(|state, now_ms| {
             state.client = Some(client.clone());
+            state.extent = Extent::Whole;
             state.lifecycle.handle(Event::Opened(foreground), now_ms);
         });
         client
@@ -174,8 +186,8 @@ impl Shared {
             return failure.map_or(Ok(Some(client)), Err);
         }
         let options = self.options_now();
-        let foreground = options.foreground;
-        let client = match Box::pin(Client::open(options)).await {
+        let (foreground, extent) = (options.foreground, self.state.lock().extent);
+        let client = match Box::pin(Client::start(options, extent)).await {
             Err(Error::NotLoggedIn) => return Ok(None),
             opened => opened?,
         };
@@ -270,7 +282,9 @@ impl<'a> Hold<'a> {
 
     /// Opens or resumes the client.
     pub(super) async fn client(&self) -> Result<Option<Client>, Error> {
-        self.shared.client().await?;
+        if let Some(client) = self.shared.client().await? {
+            client.inner.loaded().await?;
+        }
         let running = |state: &State, now_ms| {
             if state.lifecycle.is_blocked(now_ms) {
                 return state.failure.clone().map(Err);

@@ -31,7 +31,7 @@ impl Phone {
         let mut checked = Checked::new();
         loop {
             let client = self.shared.running().await;
-            if client.inner.client().is_up_to_date() {
+            if client.inner.client_now().is_up_to_date() {
                 let outdated = look(&client, id, shown, &mut checked).await;
                 if !outdated.is_empty() {
                     return outdated;

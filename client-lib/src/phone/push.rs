@@ -36,6 +36,7 @@ impl Shared {
     pub(super) async fn register_push(self: Arc<Self>, client: Client) {
         let registration = self.push.lock().registration.clone();
         let register = async {
+            client.inner.loaded().await?;
             let access = client.register_push(registration.ok_or_else(|| needs("an address"))?).await?.to_string();
             self.with_secrets(move |secrets| secrets.put(ACCESS, access.as_bytes())).await
         };

@@ -15,7 +15,7 @@ use std::sync::Arc;
 
 use rove_client_core::client::{Query, Rows};
 use rove_client_core::search::{Entry, Wanted};
-use rove_client_core::store::{Change, Loaded};
+use rove_client_core::store::{AccountRow, Change, Loaded};
 use rove_protocol::ids::{ConversationId, WriterId};
 
 use crate::Error;
@@ -23,6 +23,8 @@ pub use secrets::SecretStore;
 use secrets::Secrets;
 pub(crate) use secrets::failed as secrets_failed;
 pub(crate) use sidecar::open_private;
+#[cfg(test)]
+pub(crate) use sqlite::BACK_TO_14;
 #[cfg(feature = "encryption")]
 pub(crate) use sqlite::Peek;
 
@@ -36,6 +38,14 @@ pub enum StoreLocation {
     /// In memory, for tests and for replaying logs. All data is lost when the client ends.
     /// Encrypted attachments are in a temporary folder until then.
     Memory,
+}
+
+/// The part of a store that is loaded when it opens.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Extent {
+    Whole,
+    /// Only if the store has one: see [`Loaded::is_first_page`].
+    FirstPage,
 }
 
 /// The store of one client. Clones share the same store.
@@ -73,6 +83,7 @@ impl Store {
         location: &StoreLocation,
         secrets: Option<Arc<dyn SecretStore>>,
         writer: WriterId,
+        extent: Extent,
     ) -> Result<(Self, Loaded), Error> {
         match location {
             StoreLocation::Memory => {
@@ -80,10 +91,18 @@ impl Store {
                 Ok((Self::Memory(Arc::default()), loaded))
             }
             StoreLocation::File(path) => {
-                let opened = sqlite::SqliteStore::open(path, secrets.map(Secrets), writer);
+                let opened = sqlite::SqliteStore::open(path, secrets.map(Secrets), writer, extent);
                 let (store, loaded) = opened.map_err(|error| in_file(path, error))?;
                 Ok((Self::Sqlite(Arc::new(store)), loaded))
             }
+        }
+    }
+
+    /// Loads all after a first page. Nothing may be written between the two.
+    pub(crate) fn load_whole(&self, account: AccountRow) -> Result<Loaded, Error> {
+        match self {
+            Self::Sqlite(store) => store.load_whole(account).map_err(|error| self.named(error)),
+            Self::Memory(_) => Err(Error::Store("a store in memory has no first page".to_owned())),
         }
     }
 

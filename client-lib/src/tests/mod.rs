@@ -7,6 +7,7 @@ mod erased;
 mod failover;
 mod fake;
 mod feeds;
+mod first_page;
 mod https;
 mod items;
 mod notification;
@@ -27,7 +28,7 @@ use rove_protocol::ids::{Seq, WriterId};
 use rove_protocol::registry::ErrorCode;
 
 use crate::net::Network;
-use crate::store::Store;
+use crate::store::{Extent, Store};
 use crate::system::random_bytes;
 use crate::{
     Cancel, Client, ConnectionState, Content, Conversation, Delivery, Error, Options, Outcome, ServerAddress,
@@ -45,7 +46,8 @@ async fn soon<T>(what: impl Future<Output = T>) -> T {
 
 /// Returns a client in the state after logging in, without a call of the HTTP API.
 fn logged_in(server: &ServerAddress, options: Options) -> Client {
-    let (store, mut loaded) = Store::open(&options.store, options.secrets.clone(), WriterId(random_bytes())).unwrap();
+    let (store, mut loaded) =
+        Store::open(&options.store, options.secrets.clone(), WriterId(random_bytes()), Extent::Whole).unwrap();
     let account = AccountRow {
         server: server.to_string(),
         account: ALICE.0,

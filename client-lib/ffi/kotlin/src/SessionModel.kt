@@ -131,11 +131,17 @@ class SessionModel(private val phone: Phone, scope: CoroutineScope) : ScreenMode
         if (client == null) return
         watching = load {
             // The store stays, for the next log-in of its account.
-            client.states
+            val closed = client.states
                 .onEach { mutableOutage.value = it.outage }
                 .firstOrNull { it.status == ConnectionStatus.CLOSED }
             mutableOutage.value = null
-            mutableState.value = SessionState.LoggedOut
+            if (closed?.code == ErrorCode.INTERNAL) {
+                // A part of the store could not be loaded. Another attempt shows the error.
+                isBusy.firstOrNull { !it }
+                open()
+            } else {
+                mutableState.value = SessionState.LoggedOut
+            }
         }
     }
 }

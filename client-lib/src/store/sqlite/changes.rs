@@ -5,8 +5,9 @@ use rove_protocol::wire::Wire as _;
 use rusqlite::{OptionalExtension, Transaction, params};
 
 use super::values::{blob, int, numbers_blob, uint};
-use super::{keys, outbox, search};
+use super::{first_page, keys, outbox, search};
 use rove_client_core::erasure::Erasure;
+use rove_client_core::first_page::look;
 use rove_client_core::store::{Change, ConversationRow};
 
 pub(super) fn change_conversation(change: &Change) -> Option<ConversationId> {
@@ -118,16 +119,18 @@ pub(super) fn apply(transaction: &Transaction<'_>, key: i64, change: &Change) ->
         Change::ForgetNames => _ = transaction.execute("DELETE FROM names", [])?,
         Change::Name(row) => {
             let (info, app) = (&row.info, &row.app);
-            transaction.prepare_cached("INSERT OR REPLACE INTO names VALUES (?1, ?2, ?3, ?4, ?5, ?6)")?.execute(
-                params![
+            transaction
+                .prepare_cached("INSERT OR REPLACE INTO names VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8)")?
+                .execute(params![
                     int(info.account.0),
                     info.handle,
                     info.name,
                     info.avatar.map(|avatar| avatar.0),
                     app.is_bot,
-                    app.user_id
-                ],
-            )?;
+                    app.user_id,
+                    look(&info.handle),
+                    look(&info.name)
+                ])?;
         }
     }
     Ok(())
@@ -183,7 +186,7 @@ fn write_conversation(transaction: &Transaction<'_>, key: i64, row: &Conversatio
              epoch = ?13, last_event = ?14, unheld = ?15, mentions = ?16, notify = ?17, draft = ?18,
              read_sent = ?19, known_seq = ?20, known_id = ?21, standing = ?22, standing_by = ?23,
              mentioned_by = ?24, flags = ?25, settings = ?26, asking = ?27, threads = ?28,
-             drafts = ?29 WHERE conversation = ?1",
+             drafts = ?29, unread = ?30 WHERE conversation = ?1",
         )?
         .execute(params![
             key,
@@ -215,6 +218,7 @@ fn write_conversation(transaction: &Transaction<'_>, key: i64, row: &Conversatio
             numbers_blob(row.asking.iter().map(|account| account.0)),
             numbers_blob(row.server_count.threads.iter().flat_map(|one| [one.seq.0, one.thread.0, one.author.0])),
             &row.drafts.encode()[..],
+            &row.unread[..],
         ])?;
-    Ok(())
+    first_page::set_listed(transaction, key, row.listed)
 }

@@ -85,15 +85,25 @@ pub(super) fn load_without_lost(connection: &Connection) -> rusqlite::Result<Vec
     select(connection, &[rove_client_core::lost::ROW])
 }
 
+/// Returns the rows whose names begin with `prefix`.
+pub(super) fn within(connection: &Connection, prefix: &[u8]) -> rusqlite::Result<Vec<(Bytes, Bytes)>> {
+    let from =
+        "SELECT name, sealed, secret FROM keys CROSS JOIN key_secrets USING (slot) WHERE name >= ?1 ORDER BY name";
+    let mut statement = connection.prepare_cached(from)?;
+    let rows = statement.query_map([prefix], unsealed)?;
+    rows.take_while(|row| !row.as_ref().is_ok_and(|(name, _)| !name.starts_with(prefix))).collect()
+}
+
+fn unsealed(row: &Row<'_>) -> rusqlite::Result<(Bytes, Bytes)> {
+    let (name, secret): (Bytes, Secret) = (blob(row, 0)?, row.get(2)?);
+    let value = unseal(&secret, &name, row.get(1)?).map_err(damaged)?;
+    Ok((name, value))
+}
+
 /// Returns the rows whose names have another first byte than `skipped`.
 fn select(connection: &Connection, skipped: &[u8]) -> rusqlite::Result<Vec<(Bytes, Bytes)>> {
-    let read = |row: &Row<'_>| {
-        let (name, secret): (Bytes, Secret) = (blob(row, 0)?, row.get(2)?);
-        let value = unseal(&secret, &name, row.get(1)?).map_err(damaged)?;
-        Ok((name, value))
-    };
     let all = "SELECT name, sealed, secret FROM keys JOIN key_secrets USING (slot) WHERE substr(name, 1, 1) != ?1";
-    connection.prepare(all)?.query_map([skipped], read)?.collect()
+    connection.prepare(all)?.query_map([skipped], unsealed)?.collect()
 }
 
 #[cfg(test)]
@@ -106,9 +116,10 @@ mod tests {
 
     use super::super::SqliteStore;
     use super::*;
+    use crate::store::Extent;
 
     fn open(folder: &Path) -> (SqliteStore, BTreeMap<Bytes, Bytes>) {
-        let (store, loaded) = SqliteStore::open(&folder.join("a.db"), None, WriterId([1; 16])).unwrap();
+        let (store, loaded) = SqliteStore::open(&folder.join("a.db"), None, WriterId([1; 16]), Extent::Whole).unwrap();
         (store, loaded.keys.into_iter().collect())
     }
 
@@ -191,7 +202,7 @@ mod tests {
         store.write(&change(&[("a", Some("1"))])).unwrap();
         store.inner().unwrap().connection.execute("UPDATE keys SET sealed = zeroblob(17)", []).unwrap();
         drop(store);
-        let opened = SqliteStore::open(&folder.path().join("a.db"), None, WriterId([1; 16]));
+        let opened = SqliteStore::open(&folder.path().join("a.db"), None, WriterId([1; 16]), Extent::Whole);
         assert!(opened.err().unwrap().to_string().contains("encryption keys is damaged"));
     }
 }

@@ -10,11 +10,11 @@ use rove_protocol::ids::{AccountId, ConversationId, DeviceId, MessageId, Partiti
 use rove_protocol::message::{AvatarId, Body as _, Event, KnownEvent, LineStanding, UnreadMention};
 use rove_protocol::registry::{self, ConversationKind, Role};
 use rove_protocol::wire::Wire;
-use rusqlite::{Connection, OptionalExtension, Row};
+use rusqlite::{Connection, OptionalExtension, Params, Row};
 
-use super::values::{blob, numbers, sixteen, small, uint};
+use super::values::{blob, int, numbers, sixteen, small, uint};
 use super::{keys, outbox};
-use rove_client_core::store::{AccountRow, AppInfo, ConversationRow, Loaded, NameRow};
+use rove_client_core::store::{AccountRow, AppInfo, ConversationRow, Listed, Loaded, NameRow};
 use rove_client_core::types::AccountInfo;
 
 fn all<T>(
@@ -47,58 +47,79 @@ pub(super) fn account(connection: &Connection) -> rusqlite::Result<Option<Accoun
 
 /// Loads all data that the client has in memory, except the writer.
 pub(super) fn load(connection: &Connection) -> rusqlite::Result<Loaded> {
+    let outdated = "SELECT id FROM conversations WHERE listed IS NULL";
+    Ok(Loaded {
+        outdated: all(connection, outdated, |row| sixteen(row, 0).map(ConversationId))?,
+        numbers: all(
+            connection,
+            "SELECT id, writer, last FROM numbers JOIN conversations USING (conversation)",
+            |row| Ok((ConversationId(sixteen(row, 0)?), WriterId(sixteen(row, 1)?), PostNo(uint(row, 2)?))),
+        )?,
+        names: names(connection, "", [])?,
+        keys: keys::load(connection)?,
+        ..conversations(connection, "")?
+    })
+}
+
+/// Loads the conversations of a WHERE clause, the outbox, and the tables that are always small.
+pub(super) fn conversations(connection: &Connection, selected: &str) -> rusqlite::Result<Loaded> {
     let account = account(connection)?;
-    let unread = account.as_ref().map_or(Ok(BTreeMap::new()), |account| load_unread(connection, account.account))?;
+    let conversations = all(connection, &format!("SELECT * FROM conversations {selected}"), load_conversation)?;
+    let unread =
+        account.as_ref().map_or(Ok(BTreeMap::new()), |me| load_unread(connection, &conversations, me.account))?;
     let last_local = connection.query_row("SELECT last_local FROM writer", [], |row| uint(row, 0)).optional()?;
+    let expiring = format!("SELECT at_ms, id, seq FROM expiring JOIN conversations USING (conversation) {selected}");
     let expiring =
-        all(connection, "SELECT at_ms, id, seq FROM expiring JOIN conversations USING (conversation)", |row| {
-            Ok((uint(row, 0)?, ConversationId(sixteen(row, 1)?), Seq(uint(row, 2)?)))
-        })?;
+        all(connection, &expiring, |row| Ok((uint(row, 0)?, ConversationId(sixteen(row, 1)?), Seq(uint(row, 2)?))))?;
     Ok(Loaded {
         account,
-        writer: WriterId::default(),
-        was_copy: false,
-        conversations: all(connection, "SELECT * FROM conversations", load_conversation)?,
+        conversations,
         unread,
         outbox: all(
             connection,
             "SELECT outbox.*, id FROM outbox JOIN conversations USING (conversation) ORDER BY local",
             outbox::load,
         )?,
-        numbers: all(
-            connection,
-            "SELECT id, writer, last FROM numbers JOIN conversations USING (conversation)",
-            |row| Ok((ConversationId(sixteen(row, 0)?), WriterId(sixteen(row, 1)?), PostNo(uint(row, 2)?))),
-        )?,
         inbox: all(connection, "SELECT partition, message_id FROM inbox", |row| {
             Ok((PartitionId(row.get(0)?), MessageId(uint(row, 1)?)))
         })?,
         nodes: all(connection, "SELECT address FROM nodes ORDER BY rank", |row| row.get(0))?,
         networks_without_udp: all(connection, "SELECT name FROM networks_without_udp ORDER BY rank", |row| row.get(0))?,
-        names: all(connection, "SELECT account, handle, name, avatar, is_bot, user_id FROM names", load_name)?,
         last_local: last_local.unwrap_or(0),
         expiring: expiring.into_iter().collect(),
-        keys: keys::load(connection)?,
+        ..Loaded::default()
     })
 }
 
 /// Returns the messages of other accounts than `me` after each conversation's read position.
-fn load_unread(connection: &Connection, me: AccountId) -> rusqlite::Result<BTreeMap<ConversationId, Unread>> {
-    let mut unread: BTreeMap<ConversationId, Unread> = BTreeMap::new();
-    // With CROSS JOIN, SQLite keeps this order of the tables. Each conversation is then one range
-    // of the events' primary key. Most conversations are read, and cost no look-up there.
-    let mut statement = connection.prepare(
-        "SELECT id, event FROM conversations CROSS JOIN events USING (conversation)
-         WHERE read < cursor AND seq > read ORDER BY conversation, seq",
-    )?;
-    let mut rows = statement.query([])?;
-    while let Some(row) = rows.next()? {
-        // A damaged event is reported when it is shown.
-        if let Ok(event) = Event::decode_body(blob(row, 1)?) {
-            unread.entry(ConversationId(sixteen(row, 0)?)).or_default().newer(&event, me);
+fn load_unread(
+    connection: &Connection,
+    rows: &[ConversationRow],
+    me: AccountId,
+) -> rusqlite::Result<BTreeMap<ConversationId, Unread>> {
+    let uncounted = "SELECT event FROM conversations CROSS JOIN events USING (conversation)
+                     WHERE id = ?1 AND seq > ?2 AND seq <= cursor ORDER BY seq";
+    let mut all = BTreeMap::new();
+    for row in rows.iter().filter(|row| row.read < row.held.cursor) {
+        let (mut unread, until) = row.counted();
+        if until < row.held.cursor {
+            let mut statement = connection.prepare_cached(uncounted)?;
+            for event in statement.query_map((row.id.0, int(until.0)), |row| blob(row, 0))? {
+                // A damaged event is reported when it is shown.
+                if let Ok(event) = Event::decode_body(event?) {
+                    unread.newer(&event, me);
+                }
+            }
         }
+        all.insert(row.id, unread);
     }
-    Ok(unread)
+    Ok(all)
+}
+
+/// Loads the names of a WHERE clause.
+pub(super) fn names(connection: &Connection, selected: &str, values: impl Params) -> rusqlite::Result<Vec<NameRow>> {
+    let sql = format!("SELECT account, handle, name, avatar, is_bot, user_id FROM names {selected}");
+    connection.prepare_cached(&sql)?.query_map(values, load_name)?.collect()
 }
 
 fn load_name(row: &Row<'_>) -> rusqlite::Result<NameRow> {
@@ -144,5 +165,7 @@ fn load_conversation(row: &Row<'_>) -> rusqlite::Result<ConversationRow> {
         flags: Wire::from_bytes(&blob(row, 25)?).unwrap_or_default(),
         settings: Wire::from_bytes(&blob(row, 26)?).unwrap_or_default(),
         asking: numbers(row, 27)?.into_iter().map(AccountId).collect(),
+        unread: blob(row, 30)?,
+        listed: Listed::Needed,
     })
 }

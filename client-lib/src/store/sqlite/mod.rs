@@ -2,6 +2,7 @@
 
 mod changes;
 mod checkpoints;
+mod first_page;
 mod keys;
 mod load;
 mod outbox;
@@ -20,6 +21,7 @@ use rove_protocol::ids::{ConversationId, WriterId};
 use rove_protocol::registry::ErrorCode;
 use rusqlite::{Connection, OptionalExtension, params};
 
+use super::Extent;
 use super::secrets::Secrets;
 use super::sidecar::{Sidecar, StoreLock};
 use crate::Error;
@@ -28,7 +30,9 @@ use changes::{apply, change_conversation, conversation_key};
 use checkpoints::Checkpoints;
 #[cfg(feature = "encryption")]
 pub(crate) use peek::Peek;
-use rove_client_core::store::{Change, Loaded};
+use rove_client_core::store::{AccountRow, Change, Loaded};
+#[cfg(test)]
+pub(crate) use schema::BACK_TO_14;
 use values::{failed, int, sixteen, uint};
 
 struct Inner {
@@ -92,6 +96,7 @@ impl SqliteStore {
         path: &Path,
         secrets: Option<Secrets>,
         new_writer: WriterId,
+        extent: Extent,
     ) -> Result<(Self, Loaded), Error> {
         // The app may change its working directory before the store is opened again.
         let path = &std::path::absolute(path).map_err(|error| disk_error(path.display(), &error))?;
@@ -99,9 +104,14 @@ impl SqliteStore {
             std::fs::create_dir_all(folder).map_err(|error| disk_error(folder.display(), &error))?;
         }
         let (lock, checkpoints, connection) = connect(path)?;
-        let mut loaded = load::load(&connection).map_err(failed)?;
-        let (mut sidecar, beside) = Sidecar::open(path)?;
-        let (writer, commits) = match (numbers(&connection)?, beside) {
+        let ((mut sidecar, beside), stored) = (Sidecar::open(path)?, numbers(&connection)?);
+        let page = if extent == Extent::FirstPage && stored == beside {
+            first_page::load(&connection).map_err(failed)?
+        } else {
+            None
+        };
+        let mut loaded = page.map_or_else(|| load::load(&connection), Ok).map_err(failed)?;
+        let (writer, commits) = match (stored, beside) {
             (Some(stored), Some(beside)) if stored == beside => stored,
             (stored, _) => {
                 loaded.was_copy = stored.is_some();
@@ -126,6 +136,12 @@ impl SqliteStore {
             _ = store.scrub();
         }
         Ok((store, loaded))
+    }
+
+    /// Loads all after a first page, which has brought the `account` with its secrets.
+    pub(in crate::store) fn load_whole(&self, account: AccountRow) -> Result<Loaded, Error> {
+        let inner = self.inner()?;
+        Ok(Loaded { account: Some(account), writer: inner.writer, ..load::load(&inner.connection).map_err(failed)? })
     }
 
     /// Adds the account's secrets from the app's store. If they are still in the database, moves

@@ -1,17 +1,20 @@
 //! The tables, and the migration from earlier versions.
 
+use rove_client_core::first_page::look;
+use rove_client_core::store::NameRow;
 use rove_client_core::timeline::thread_of;
 use rove_protocol::message::{Body as _, Event};
 use rusqlite::Connection;
 
 use super::keys::KEYS;
+use super::load;
 use super::search::TEXTS;
 use super::values::{blob, failed, int};
 use crate::Error;
 
 /// The version of the tables, stored in `user_version`. A newer database is rejected, and an older
 /// one is migrated step by step.
-const SCHEMA_VERSION: i64 = 15;
+const SCHEMA_VERSION: i64 = 16;
 
 /// The large tables refer to a conversation by a small integer. That saves 16 bytes for each event,
 /// and again in its index.
@@ -143,6 +146,30 @@ ALTER TABLE names ADD COLUMN user_id TEXT;
 ALTER TABLE conversations ADD COLUMN drafts BLOB NOT NULL DEFAULT x'';
 ";
 
+/// Migrates version 15 to 16: adds the unread messages, and the indexes for the first page.
+/// `listed` is NULL until the client has written the row again.
+const FIRST_PAGE: &str = "
+ALTER TABLE conversations ADD COLUMN unread BLOB NOT NULL DEFAULT x'';
+ALTER TABLE conversations ADD COLUMN listed INTEGER;
+ALTER TABLE conversations ADD COLUMN rank INTEGER NOT NULL DEFAULT 0;
+CREATE INDEX ranks ON conversations (listed, rank, id);
+ALTER TABLE names ADD COLUMN handle_look TEXT;
+ALTER TABLE names ADD COLUMN name_look TEXT;
+CREATE INDEX handle_looks ON names (handle_look);
+CREATE INDEX name_looks ON names (name_look);
+";
+
+/// Undoes the steps since release 0.1.0.
+#[cfg(test)]
+pub(crate) const BACK_TO_14: &str = "
+DROP INDEX ranks; DROP INDEX handle_looks; DROP INDEX name_looks;
+ALTER TABLE conversations DROP COLUMN unread; ALTER TABLE conversations DROP COLUMN listed;
+ALTER TABLE conversations DROP COLUMN rank; ALTER TABLE conversations DROP COLUMN drafts;
+ALTER TABLE names DROP COLUMN handle_look; ALTER TABLE names DROP COLUMN name_look;
+ALTER TABLE names DROP COLUMN is_bot; ALTER TABLE names DROP COLUMN user_id;
+PRAGMA user_version = 14;
+";
+
 /// The steps from each version to the next, beginning with version 1.
 const MIGRATIONS: &[&[&str]] = &[
     &[TAGS],
@@ -159,6 +186,7 @@ const MIGRATIONS: &[&[&str]] = &[
     &[AVATARS],
     &[TOKENS, TEXTS, KEYS],
     &[APPS],
+    &[FIRST_PAGE],
 ];
 
 /// Removes the words of a deleted entry at once. Otherwise they stay in the file until the index is
@@ -187,7 +215,7 @@ const TABLES: &[&str] = &[
 pub(super) fn migrate(connection: &mut Connection) -> Result<(), Error> {
     let found: i64 = connection.pragma_query_value(None, "user_version", |row| row.get(0)).map_err(failed)?;
     let steps = match found {
-        0 => vec![SCHEMA, THREADS, NETWORKS, AVATARS, TOKENS, TEXTS, KEYS, APPS],
+        0 => vec![SCHEMA, THREADS, NETWORKS, AVATARS, TOKENS, TEXTS, KEYS, APPS, FIRST_PAGE],
         1..SCHEMA_VERSION => (1..)
             .zip(MIGRATIONS)
             .filter(|(from, _)| *from >= found)
@@ -200,12 +228,23 @@ pub(super) fn migrate(connection: &mut Connection) -> Result<(), Error> {
     for step in &steps {
         transaction.execute_batch(step).map_err(failed)?;
     }
+    if steps.contains(&FIRST_PAGE) {
+        index_looks(&transaction).map_err(failed)?;
+    }
     if steps.contains(&THREADS) {
         index_extensions(&transaction).map_err(failed)?;
     }
     transaction.execute_batch(ERASES).map_err(failed)?;
     transaction.pragma_update(None, "user_version", SCHEMA_VERSION).map_err(failed)?;
     transaction.commit().map_err(failed)
+}
+
+fn index_looks(connection: &Connection) -> rusqlite::Result<()> {
+    let mut update = connection.prepare("UPDATE names SET handle_look = ?2, name_look = ?3 WHERE account = ?1")?;
+    for NameRow { info, .. } in load::names(connection, "", [])? {
+        update.execute((int(info.account.0), look(&info.handle), look(&info.name)))?;
+    }
+    Ok(())
 }
 
 /// Indexes the replies and disappearing messages that an earlier version stored as plain messages.

@@ -12,6 +12,7 @@ use rove_protocol::message::AvatarId;
 use rove_protocol::registry::ContentType;
 
 use super::*;
+use crate::store::{BACK_TO_14, Extent};
 
 fn id(room: u8) -> ConversationId {
     ConversationId([room; 16])
@@ -40,7 +41,7 @@ fn event(room: u8, seq: u64, kind: EventKind, refers_to: u64, text: &str) -> Cha
 
 fn store() -> (tempfile::TempDir, SqliteStore) {
     let folder = tempfile::tempdir().unwrap();
-    let (store, _) = SqliteStore::open(&folder.path().join("a.db"), None, WriterId([1; 16])).unwrap();
+    let (store, _) = SqliteStore::open(&folder.path().join("a.db"), None, WriterId([1; 16]), Extent::Whole).unwrap();
     (folder, store)
 }
 
@@ -110,7 +111,7 @@ fn removed_events_leave_the_index_with_their_edits_and_expiries() {
     assert_eq!(find(&store, &Wanted::new("first")), [(1, 1)]);
     assert_eq!(bodies(&store, 1), ["first", ""]);
     drop(store);
-    let (_, loaded) = SqliteStore::open(&folder.path().join("a.db"), None, WriterId([1; 16])).unwrap();
+    let (_, loaded) = SqliteStore::open(&folder.path().join("a.db"), None, WriterId([1; 16]), Extent::Whole).unwrap();
     assert_eq!(loaded.expiring, [(1, id(1), Seq(1))].into());
 }
 
@@ -148,6 +149,7 @@ fn the_texts_of_an_erased_account_leave_the_log_and_the_index() {
 fn messages_of_a_store_from_before_the_index_are_found() {
     let (folder, store) = store();
     store.write(&[event(1, 1, EventKind::Message, 0, "old")]).unwrap();
+    store.inner().unwrap().connection.execute_batch(BACK_TO_14).unwrap();
     store
         .inner()
         .unwrap()
@@ -167,13 +169,11 @@ fn messages_of_a_store_from_before_the_index_are_found() {
              ALTER TABLE conversations DROP COLUMN threads; DROP TABLE expiring;
              ALTER TABLE conversations DROP COLUMN known_id; DROP TABLE networks_without_udp;
              ALTER TABLE names DROP COLUMN avatar;
-             ALTER TABLE conversations DROP COLUMN drafts;
-             ALTER TABLE names DROP COLUMN is_bot; ALTER TABLE names DROP COLUMN user_id;
              PRAGMA user_version = 4",
         )
         .unwrap();
     drop(store);
-    let (store, _) = SqliteStore::open(&folder.path().join("a.db"), None, WriterId([1; 16])).unwrap();
+    let (store, _) = SqliteStore::open(&folder.path().join("a.db"), None, WriterId([1; 16]), Extent::Whole).unwrap();
     assert_eq!(find(&store, &Wanted::new("old")), [(1, 1)]);
 }
 
@@ -189,12 +189,11 @@ fn replies_and_expiries_of_an_older_store_are_indexed() {
     let downgrade = "ALTER TABLE outbox DROP COLUMN extensions; ALTER TABLE conversations DROP COLUMN threads;
                      DROP TABLE expiring; DROP TABLE networks_without_udp;
                      ALTER TABLE names DROP COLUMN avatar;
-                     ALTER TABLE conversations DROP COLUMN drafts;
-                     ALTER TABLE names DROP COLUMN is_bot; ALTER TABLE names DROP COLUMN user_id;
                      PRAGMA user_version = 10";
-    store.inner().unwrap().connection.execute_batch(downgrade).unwrap();
+    store.inner().unwrap().connection.execute_batch(&[BACK_TO_14, downgrade].concat()).unwrap();
     drop(store);
-    let (store, loaded) = SqliteStore::open(&folder.path().join("a.db"), None, WriterId([1; 16])).unwrap();
+    let (store, loaded) =
+        SqliteStore::open(&folder.path().join("a.db"), None, WriterId([1; 16]), Extent::Whole).unwrap();
     assert_eq!(loaded.expiring, [(5_000, id(1), Seq(3))].into());
     assert_eq!(store.referring(id(1), Seq(1), Seq(1)).unwrap().len(), 1);
 }
@@ -228,13 +227,11 @@ fn files_are_found_by_caption_and_name_until_their_key_is_erased() {
 #[test]
 fn a_store_of_version_12_gets_avatars_and_finds_its_files() {
     let (folder, store) = store();
-    let open = || SqliteStore::open(&folder.path().join("a.db"), None, WriterId([1; 16])).unwrap();
+    let open = || SqliteStore::open(&folder.path().join("a.db"), None, WriterId([1; 16]), Extent::Whole).unwrap();
     store.write(&[with_file(event(1, 1, EventKind::Message, 0, ""))]).unwrap();
     let downgrade = "DELETE FROM texts; ALTER TABLE names DROP COLUMN avatar;
-                     ALTER TABLE conversations DROP COLUMN drafts;
-                     ALTER TABLE names DROP COLUMN is_bot; ALTER TABLE names DROP COLUMN user_id;
                      PRAGMA user_version = 12";
-    store.inner().unwrap().connection.execute_batch(downgrade).unwrap();
+    store.inner().unwrap().connection.execute_batch(&[BACK_TO_14, downgrade].concat()).unwrap();
     drop(store);
     let (store, _) = open();
     assert_eq!(find(&store, &Wanted::new("lease")), [(1, 1)]);
@@ -264,7 +261,7 @@ fn a_search_covers_one_or_all_conversations_and_has_pages() {
     store.write(&[Change::Forget(id(2))]).unwrap();
     assert_eq!(find(&store, &wanted), []);
     store.wipe().unwrap();
-    let (store, _) = SqliteStore::open(&folder.path().join("a.db"), None, WriterId([1; 16])).unwrap();
+    let (store, _) = SqliteStore::open(&folder.path().join("a.db"), None, WriterId([1; 16]), Extent::Whole).unwrap();
     assert_eq!(find(&store, &Wanted::new("noon")), []);
 }
 
@@ -294,7 +291,7 @@ fn the_cases_of_all_back_ends_are_found() {
 #[test]
 fn the_index_of_version_13_is_built_again_by_the_first_search() {
     let (folder, store) = store();
-    let open = || SqliteStore::open(&folder.path().join("a.db"), None, WriterId([1; 16])).unwrap().0;
+    let open = || SqliteStore::open(&folder.path().join("a.db"), None, WriterId([1; 16]), Extent::Whole).unwrap().0;
     let entries = |store: &SqliteStore| -> u32 {
         store.inner().unwrap().connection.query_row("SELECT count(*) FROM texts", [], |row| row.get(0)).unwrap()
     };
@@ -302,13 +299,11 @@ fn the_index_of_version_13_is_built_again_by_the_first_search() {
     store.write(&(1..=u64::from(BATCH) + 3).map(|seq| message(1, seq)).collect::<Vec<_>>()).unwrap();
     store.write(&[message(2, 1), message(2, 2), message(2, 3)]).unwrap();
     let downgrade = "DROP TABLE unindexed; DROP TABLE texts;
-                     ALTER TABLE conversations DROP COLUMN drafts;
-                     ALTER TABLE names DROP COLUMN is_bot; ALTER TABLE names DROP COLUMN user_id;
                      PRAGMA user_version = 13;
         CREATE VIRTUAL TABLE texts USING fts5(
             text, message_id UNINDEXED, tokenize = 'unicode61 remove_diacritics 2');
         INSERT INTO texts (rowid, text, message_id) VALUES ((1 << 40) + 1, '明日の会議', 11)";
-    store.inner().unwrap().connection.execute_batch(downgrade).unwrap();
+    store.inner().unwrap().connection.execute_batch(&[BACK_TO_14, downgrade].concat()).unwrap();
     drop(store);
     let store = open();
     assert_eq!(entries(&store), 0);
