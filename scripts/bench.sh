@@ -7,7 +7,7 @@ cd "$(dirname "$0")/.."
 what=${1:-}
 shift || true
 case $what in
-    quick | real | backend | import | start | micro | load | peers) scripts/bootstrap.sh ;;
+    quick | real | backend | import | start | trace | micro | load | peers) scripts/bootstrap.sh ;;
 esac
 case $what in
     quick | real | load | instructions) "scripts/bench-$what.sh" "$@" ;;
@@ -27,6 +27,10 @@ case $what in
         cargo build --release --locked --workspace --bin rove-server --bin rove-start
         benches/start/run.py "$(target_dir)/release" "$@"
         ;;
+    trace)
+        cargo build --release --locked --workspace --bin rove-server --bin rove-bench
+        benches/trace/run.py "$(target_dir)/release" "$@"
+        ;;
     *)
         cat <<'END'
 usage: make bench WHAT=NAME [ARGS=…]     without WHAT, micro and load
@@ -39,6 +43,7 @@ usage: make bench WHAT=NAME [ARGS=…]     without WHAT, micro and load
   backend        an app's back end on three nodes: ARGS="--only table,check,webhooks"
   import         the import of a Slack export, up to a million messages
   start          the start of a phone app with 1,000 and 10,000 conversations
+  trace          each packet, wake-up and sync of one message (needs root): ARGS="--nodes 1"
   peers          NATS, etcd, Mosquitto and others: ARGS="--only nats,etcd --seconds 5"
   roaming        Socket.IO and MQTT on a changing network (needs root): ARGS="--skip idle"
 END

@@ -64,6 +64,7 @@ mod report;
 pub mod sample;
 mod schedule;
 mod svg;
+mod threads;
 mod timer;
 #[cfg(feature = "work")]
 pub mod work;
@@ -75,3 +76,4 @@ pub use progress::{Progress, say};
 pub use report::{Output, Report};
 pub use schedule::{Arrivals, Due, Plan, Schedule, Span};
 pub use svg::{Bar, Series};
+pub use threads::{ThreadUsage, Threads};

@@ -44,6 +44,16 @@ pub fn loopback() -> io::Result<u64> {
     Ok(line.split_whitespace().next().and_then(|bytes| bytes.parse().ok()).unwrap_or(0))
 }
 
+/// Returns the UDP datagrams that all processes of this network namespace have sent over IPv4. A
+/// batch of one system call (GSO) counts once.
+pub fn udp_sent() -> io::Result<u64> {
+    let counters = std::fs::read_to_string("/proc/net/snmp")?;
+    let mut lines = counters.lines().filter(|line| line.starts_with("Udp:")).map(str::split_whitespace);
+    let column = lines.next().and_then(|mut names| names.position(|name| name == "OutDatagrams"));
+    let count = column.and_then(|column| lines.next()?.nth(column)?.parse().ok());
+    count.ok_or_else(|| io::Error::other("/proc/net/snmp has no count of UDP datagrams"))
+}
+
 pub fn cpu_of(pids: &[u32]) -> io::Result<Duration> {
     pids.iter().map(|pid| cpu(*pid)).sum()
 }

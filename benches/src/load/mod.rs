@@ -28,6 +28,7 @@ pub mod server;
 pub mod service;
 pub mod session;
 mod socket;
+mod tally;
 
 pub use accounts::{Accounts, Credentials};
 pub use app::App;
@@ -40,3 +41,4 @@ pub use provider::Provider;
 pub use server::Server;
 pub use service::Service;
 pub use session::{Conversation, Dialer, Session};
+pub use tally::Tally;

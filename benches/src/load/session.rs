@@ -2,7 +2,7 @@
 
 use std::net::SocketAddr;
 use std::ops::Range;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
@@ -25,6 +25,7 @@ use super::accounts::Credentials;
 use super::error::{LoadError, io};
 use super::server::Server;
 use super::socket;
+use super::tally::Tally;
 use crate::sample;
 
 /// The writer of [`Session::visit`].
@@ -40,6 +41,7 @@ pub struct Dialer {
     config: ClientConfig,
     server: SocketAddr,
     trust: Trust,
+    tally: OnceLock<Tally>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -94,7 +96,12 @@ impl Dialer {
         let endpoint = socket::endpoint(None)?;
         let trust = server.trust().clone();
         let config = rove_quic::client_tls(&trust, ALPN).map_err(connect_error)?;
-        Ok(Self { endpoint, config, server: address, trust })
+        Ok(Self { endpoint, config, server: address, trust, tally: OnceLock::new() })
+    }
+
+    /// Adds later connections of apps and sessions to `tally`. Only the first call has an effect.
+    pub fn count_in(&self, tally: &Tally) {
+        self.tally.get_or_init(|| tally.clone());
     }
 
     pub(super) fn server(&self) -> SocketAddr {
@@ -103,7 +110,11 @@ impl Dialer {
 
     /// Makes a connection, and waits for the end of its handshake.
     pub(super) async fn connect(&self) -> Result<Connection, LoadError> {
-        Ok(self.connecting(&self.config)?.await.map_err(connect_error)?.into())
+        let connection = self.connecting(&self.config)?.await.map_err(connect_error)?;
+        if let Some(tally) = self.tally.get() {
+            tally.add(connection.clone());
+        }
+        Ok(connection.into())
     }
 
     /// Changes the socket, as a phone does that leaves its network.

@@ -14,6 +14,9 @@ fn pairs_on_different_nodes_get_every_message() {
     let report = report("--nodes 3 pairs --pairs 2 --rate 4 --seconds 3 --warm-up 0");
     assert_eq!(count(&report, "delivered"), Some(12), "{report:#}");
     assert!(report["figures"]["typing_notices"].as_u64() > Some(0), "{report:#}");
+    for key in ["datagrams_to_servers", "datagrams_to_clients", "datagrams_between_nodes", "switches", "syncs"] {
+        assert!(report["figures"][key].as_f64() > Some(0.0), "{key}: {report:#}");
+    }
 }
 
 #[test]

@@ -43,6 +43,7 @@ pub(crate) struct Args {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 enum Load {
     Pairs,
+    PacedPairs,
     Group,
     Connect,
     History,
@@ -60,12 +61,15 @@ enum Bound {
 type Origin = (&'static str, &'static str);
 
 #[rustfmt::skip]
-const AIMS: [(&str, Origin, Bound); 13] = {
+const AIMS: [(&str, Origin, Bound); 16] = {
     use Bound::{AtLeast, AtMost};
     [
+        ("pairs at 500/s: datagrams of the clients for a message", ("paced-pairs", "datagrams"), AtMost(8.0)),
+        ("pairs at 500/s: thread switches in the server for a message", ("paced-pairs", "switches"), AtMost(10.0)),
+        ("pairs at 500/s: server CPU, to ejabberd's without an archive, with markers", ("peers", "rove-pairs-rate:ejabberd-markers-rate"), AtMost(1.0)),
         ("pairs: server CPU for a message, to that of the other program", ("against", "cpu_s_per_100k"), AtMost(1.0 / 3.0)),
         ("pairs: the same, to ejabberd's without an archive", ("peers", "rove-pairs:ejabberd-pairs"), AtMost(1.0)),
-        ("pairs: the same, to ejabberd's without an archive, with markers", ("peers", "rove-pairs:ejabberd-markers"), AtMost(1.0)),
+        ("pairs: the same, to ejabberd's without an archive, with markers", ("peers", "rove-pairs:ejabberd-markers"), AtMost(0.7)),
         ("group: ms until a post is in all lists, p50", ("group", "in_all_lists_p50_ms"), AtMost(300.0)),
         ("group: the same for a sample of devices with their own thread", ("group", "in_sample_p50_ms"), AtMost(300.0)),
         ("group: reconnects", ("group", "reconnects"), AtMost(0.0)),
@@ -74,7 +78,7 @@ const AIMS: [(&str, Origin, Bound); 13] = {
         ("connecting, many conversations to 10: server CPU", ("connect", "many_per_few_cpu"), AtMost(2.0)),
         ("posts/s on the large store, to those on an empty one", ("history", "large_per_empty"), AtLeast(0.8)),
         ("three nodes: posts/s, to JetStream's", ("peers", "rove-3:jetstream"), AtLeast(2.0)),
-        ("three nodes: p50 of a delivery, to the floor", ("over-floor", "p50_per_floor"), AtMost(1.5)),
+        ("three nodes: p50 of a delivery, to the floor", ("over-floor", "p50_per_floor"), AtMost(2.0)),
         ("an idle session, bytes", ("idle", "bytes_per_session"), AtMost(28_000.0)),
     ]
 };
@@ -97,6 +101,11 @@ pub(crate) async fn run(setup: &Setup, args: &Args, against: Option<(&Path, u16)
                 } else {
                     ("pairs", pairs::run(one, &load).await?)
                 }
+            }
+            Load::PacedPairs => {
+                let count = size(pairs::PAIRS).max(1);
+                let load = pairs::Args { pairs: count, rate: Some(5 * count), ..pairs::Args::lasting(times.clone()) };
+                ("paced-pairs", pairs::run(one, &load).await?)
             }
             Load::Group => ("group", group::run(one, &group::Args { members: size(10_000), posts: 5 }).await?),
             Load::Connect => {

@@ -20,7 +20,9 @@ mod baseline;
 mod catch_up;
 mod compare;
 mod connect;
+mod counts;
 mod crowd;
+mod dialogue;
 mod encryption;
 mod fan_out;
 mod floor;
@@ -28,6 +30,7 @@ mod group;
 mod history;
 mod idle;
 mod latency;
+mod library;
 mod logs;
 mod over_floor;
 mod pairs;
@@ -142,6 +145,9 @@ enum Mode {
     Floor(floor::Args),
     /// Check in a few minutes for large slowdowns: ratios to the floor, compared with a file
     Quick(quick::Args),
+    /// The load of `benches/trace/run.py`
+    #[command(hide = true)]
+    Dialogue,
     /// The server of `floor`
     #[command(hide = true)]
     EchoServer,
@@ -225,6 +231,7 @@ async fn run(args: Args) -> Result<ExitCode, LoadError> {
 async fn measure(setup: &Setup, mode: &Mode) -> Result<Report, LoadError> {
     match mode {
         Mode::Pairs(args) => pairs::run(setup, args).await,
+        Mode::Dialogue => dialogue::run(setup).await,
         Mode::Logs(args) => logs::run(setup, args).await,
         Mode::Group(args) => group::run(setup, args).await,
         Mode::Connect(args) => connect::run(setup, args).await,

@@ -6,13 +6,14 @@
 use std::sync::Arc;
 use std::time::Instant;
 
-use rove_benches::load::{App, Credentials, Dialer, LoadError, Pace, Service, app};
+use rove_benches::load::{App, Credentials, Dialer, LoadError, Pace, Service, Tally, app};
 use rove_benches::{Histogram, Report, Span, rounded, sample};
 use rove_client_core::client::{Answer, Command};
 use rove_protocol::ids::{ConversationId, Seq};
 use rove_protocol::message::{Body as _, ConversationInfo, CreateDirect};
 use rove_protocol::registry::{Method, PresenceStatus};
 
+use crate::counts::Counts;
 use crate::crowd::{self, Crowd, Ticket};
 use crate::run::{self, ArrivalArgs, Setup, Times};
 
@@ -78,13 +79,21 @@ pub(crate) async fn run(setup: &Setup, args: &Args) -> Result<Report, LoadError>
 
 async fn measure(service: &Service, accounts: &[Credentials], args: &Args) -> Result<Report, LoadError> {
     let (mut crowd, dialers) = (Crowd::new(), crowd::dialers(service, accounts.len())?);
+    let tally = Tally::default();
+    for dialer in &dialers {
+        dialer.count_in(&tally);
+    }
     for (part, (accounts, dialers)) in (0..).zip(accounts.chunks_exact(2).zip(dialers.chunks_exact(2))) {
         let people = [0, 1].map(|side| (accounts[side].clone(), dialers[side].clone()));
         crowd.spawn(|ticket| talk(ticket, people, part, args.clone()));
     }
     crowd.gather("connecting pairs").await?;
     let span = args.times.span(crowd.release());
-    let (usage, results) = run::measure(&service.pids(), span, "talking", crowd.tasks).await?;
+    let pids = service.pids();
+    let (counts, (usage, results)) = tokio::try_join!(
+        Box::pin(Counts::during(span, service, &tally)),
+        run::measure(&pids, span, "talking", crowd.tasks)
+    )?;
     let sum = |of: fn(&PairResult) -> u64| results.iter().map(of).sum::<u64>();
     let mut times = Histogram::new();
     for result in &results {
@@ -108,6 +117,7 @@ async fn measure(service: &Service, accounts: &[Credentials], args: &Args) -> Re
         .config("rate", args.rate)
         .config("typing", !args.no_typing)
         .config("bytes", sample::TEXT);
+    let report = counts.describe(report, arrived);
     Ok(args.times.describe(if args.rate.is_some() { args.arrivals.describe(report) } else { report }))
 }
 

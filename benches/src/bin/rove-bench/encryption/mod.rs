@@ -8,18 +8,16 @@ use std::time::{Duration, Instant};
 
 use futures::future::try_join_all;
 use rove_benches::load::{LoadError, Service};
-use rove_benches::{Histogram, Progress, Report, milliseconds, sample};
-use rove_client::{Client, Conversation, Options, Outcome, ServerAddress, StoreLocation};
-use rove_protocol::ids::{AccountId, ConversationId, Seq};
+use rove_benches::{Histogram, Progress, Report, milliseconds};
+use rove_client::{Client, Conversation, Options, ServerAddress, StoreLocation};
+use rove_protocol::ids::{AccountId, ConversationId};
 use rove_protocol::registry::Role;
 
+use crate::library::{PASSWORD, PATIENCE, address, app, in_time, read, say};
 use crate::run::{self, Setup};
 
 mod tree;
 
-const PASSWORD: &str = "correct horse battery";
-/// Time limit for one step. The longest one takes seconds.
-const PATIENCE: Duration = Duration::from_secs(60);
 /// Posts that wait in an outbox while the messages for a catch-up are written.
 const QUEUED: u64 = 50;
 /// Pairs of posts that are not measured: they open the streams and make the first commit.
@@ -49,31 +47,6 @@ pub(crate) struct Args {
     /// Leaves of the group that is measured without a server
     #[arg(long, default_value_t = 800, value_parser = clap::value_parser!(u16).range(3..=800))]
     leaves: u16,
-}
-
-fn app(error: impl std::fmt::Display) -> LoadError {
-    LoadError::App(error.to_string())
-}
-
-async fn in_time<T>(work: impl Future<Output = Result<T, rove_client::Error>>) -> Result<T, LoadError> {
-    tokio::time::timeout(PATIENCE, work).await.map_err(|_| app("a step has not ended in time"))?.map_err(app)
-}
-
-async fn say(conversation: &Conversation, number: u64) -> Result<Seq, LoadError> {
-    match in_time(async { conversation.post(&sample::numbered(number)).await?.outcome().await }).await? {
-        Outcome::Posted { seq, .. } => Ok(seq),
-        Outcome::Refused(code) => Err(LoadError::Refused { what: "a post", code }),
-    }
-}
-
-/// Waits until a message is in the store of a reader, and fails unless it has its text.
-async fn read(conversation: &Conversation, seq: Seq, number: u64) -> Result<(), LoadError> {
-    let mut updates = conversation.updates();
-    let stored = in_time(async {
-        _ = updates.wait_for(|_| conversation.cursor() >= seq).await.map(drop);
-        conversation.events_after(Seq(seq.0 - 1), 1).await
-    });
-    run::check_number(stored.await?.first().and_then(|stored| stored.text()).unwrap_or_default().as_bytes(), number)
 }
 
 /// Signs up an account with keys.
@@ -205,9 +178,7 @@ async fn changes(
 
 async fn measure(service: &Service, args: &Args) -> Result<Report, LoadError> {
     service.ready().await?;
-    let (node, dir) = (service.first(), service.dir());
-    let (host, port) = (node.quic().ip().to_string(), node.quic().port());
-    let server = ServerAddress { host, port, others: Vec::new(), trust: node.trust().clone() };
+    let (server, dir) = (address(service.first()), service.dir());
     let writer = sign_up(&server, "writer", StoreLocation::File(dir.join("writer.db"))).await?;
     let reader = sign_up(&server, "reader", StoreLocation::File(dir.join("reader.db"))).await?;
     let report = Report::new("encryption", format!("{}, clients with stores on disk", service.words()));
