@@ -40,6 +40,7 @@ fn registries_of_code() -> BTreeMap<String, Entries> {
         HelloExtension,
         WelcomeExtension,
         OpenExtension,
+        HeartbeatExtension,
         ProfileExtension,
         LineExtension,
         Preference,

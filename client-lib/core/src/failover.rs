@@ -31,6 +31,11 @@ impl FailoverBackoff {
         now_ms >= self.allowed_ms(heard_ms)
     }
 
+    /// Returns whether the backoff lasts until the node answers promptly again.
+    pub fn needs_answer(&self, prompt_ms: u64) -> bool {
+        self.unnecessary > 0 && prompt_ms <= self.not_before_ms
+    }
+
     /// Returns from when [`FailoverBackoff::allows_attempt`] is true.
     pub fn allowed_ms(&self, heard_ms: u64) -> u64 {
         self.not_before_ms.max(heard_ms.saturating_add(TRY_OTHERS_MS))

@@ -18,6 +18,13 @@
 //! for step 1. An app that listens in the background counts as in the foreground here.
 //!
 //! On a slow link, these waits are longer ([`Heartbeats::set_waits`]).
+//!
+//! Two rules save packets:
+//!
+//! - A routine heartbeat may be *quiet* (ROVE-3.6-8). The acknowledgement of QUIC is then its
+//!   answer, so it costs two packets instead of three.
+//! - After three undisturbed intervals, the interval may grow by a quarter
+//!   ([`Heartbeats::stretch`]).
 
 use std::collections::VecDeque;
 
@@ -35,6 +42,10 @@ pub const TRY_OTHERS_MS: u64 = 1_000;
 const TRY_OTHERS_UNANSWERED: u32 = 2;
 /// Limit of the heartbeats whose times are kept: those of a race in a queue of 8 s.
 const TIMED: usize = 64;
+/// Undisturbed intervals after which the interval grows. Two are enough to find a NAT that forgets.
+const CALM_INTERVALS: u32 = 3;
+/// Limit of a grown interval: many NATs forget UDP after 30 s.
+const LONGEST_MS: u64 = 25_000;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Beat {
@@ -47,6 +58,12 @@ pub enum Beat {
 #[derive(Debug, Clone)]
 pub struct Heartbeats {
     interval_ms: u64,
+    /// The interval after [`CALM_INTERVALS`].
+    calm_interval_ms: u64,
+    /// The intervals in a row that had one heartbeat, and its answer.
+    calm: u32,
+    /// The number of the last quiet heartbeat.
+    quiet: Option<u64>,
     probe_ms: u64,
     try_others_ms: u64,
     number: u64,
@@ -71,6 +88,9 @@ impl Heartbeats {
         let interval_ms = interval_ms.max(PROBE_MS);
         Self {
             interval_ms,
+            calm_interval_ms: interval_ms,
+            calm: 0,
+            quiet: None,
             probe_ms: PROBE_MS,
             try_others_ms: TRY_OTHERS_MS,
             number: 0,
@@ -83,6 +103,35 @@ impl Heartbeats {
             unanswered_since_ms: now_ms,
             timed: VecDeque::new(),
         }
+    }
+
+    /// Lets the interval grow. A lease of presence lasts three of the server's intervals, so it
+    /// still outlasts a lost heartbeat.
+    pub fn stretch(&mut self) {
+        self.calm_interval_ms = (self.interval_ms.saturating_mul(5) / 4).min(LONGEST_MS).max(self.interval_ms);
+    }
+
+    /// Returns whether the next heartbeat only keeps the lease and the path, so that no part of the
+    /// client needs its answer.
+    pub fn is_routine(&self) -> bool {
+        !self.probing && !self.extra && self.unanswered == 0
+    }
+
+    /// Notes that the heartbeat of the last [`Heartbeats::poll`] is quiet.
+    pub fn sent_quiet(&mut self) {
+        self.quiet = Some(self.number);
+    }
+
+    /// Returns the number of the newest heartbeat, if it is quiet and nothing has arrived since.
+    pub fn unanswered_quiet(&self) -> Option<u64> {
+        self.quiet.filter(|number| *number == self.number && self.unanswered > 0)
+    }
+
+    /// Ends the wait for an answer, and plans the next heartbeat.
+    pub fn settle(&mut self) {
+        let interval_ms = if self.calm >= CALM_INTERVALS { self.calm_interval_ms } else { self.interval_ms };
+        self.unanswered = 0;
+        self.due_ms = self.sent_at_ms.saturating_add(interval_ms);
     }
 
     /// Replaces [`PROBE_MS`] and [`TRY_OTHERS_MS`], also for a heartbeat that is unanswered.
@@ -99,6 +148,7 @@ impl Heartbeats {
     }
 
     pub fn poll(&mut self, now_ms: u64) -> Beat {
+        let is_calm = self.is_routine() && now_ms >= self.sent_at_ms.saturating_add(self.interval_ms);
         let is_extra = std::mem::take(&mut self.extra);
         if self.due_ms().is_some_and(|due_ms| due_ms <= now_ms) {
             if self.unanswered >= limits::UNANSWERED_HEARTBEATS {
@@ -115,6 +165,7 @@ impl Heartbeats {
             return Beat::Wait;
         }
         self.number += 1;
+        self.calm = if is_calm { self.calm.saturating_add(1) } else { 0 };
         if self.timed.len() == TIMED {
             self.timed.pop_front();
         }
@@ -127,8 +178,7 @@ impl Heartbeats {
         if number == 0 || number > self.number {
             return None;
         }
-        self.unanswered = 0;
-        self.due_ms = self.sent_at_ms.saturating_add(self.interval_ms);
+        self.settle();
         let index = self.timed.iter().position(|(timed, _)| *timed == number)?;
         self.timed.drain(..=index).next_back().map(|(_, sent_ms)| sent_ms)
     }
@@ -145,7 +195,10 @@ impl Heartbeats {
 
     /// Returns when the newest heartbeat was sent, if it has no answer.
     pub fn newest_unanswered_ms(&self) -> Option<u64> {
-        self.timed.back().map(|(_, sent_ms)| *sent_ms)
+        self.timed
+            .back()
+            .filter(|(number, _)| self.unanswered > 0 || self.quiet != Some(*number))
+            .map(|(_, sent_ms)| *sent_ms)
     }
 
     /// Makes a heartbeat due at once. If others are unanswered, it does not end the connection any
@@ -157,8 +210,9 @@ impl Heartbeats {
 
     pub fn heard(&mut self, at_ms: u64) {
         if self.unanswered > 0 && at_ms > self.sent_at_ms {
-            self.unanswered = 0;
-            self.due_ms = self.sent_at_ms.saturating_add(self.interval_ms);
+            // The heartbeat may be lost, and the lease needs the next one in time.
+            self.calm = 0;
+            self.settle();
         }
     }
 
@@ -173,8 +227,9 @@ impl Heartbeats {
         None
     }
 
-    /// Makes a heartbeat due at once, unless one is unanswered.
+    /// Makes a heartbeat due at once, unless the server will answer an earlier one.
     pub fn probe_if_idle(&mut self, now_ms: u64) {
+        self.extra |= self.unanswered_quiet().is_some();
         if self.unanswered == 0 {
             self.probe(now_ms);
         }
@@ -187,6 +242,11 @@ impl Heartbeats {
             silent_since_ms.is_some_and(|since_ms| now_ms >= since_ms.saturating_add(self.try_others_ms));
         let is_overdue = now_ms >= self.unanswered_since_ms.saturating_add(self.try_others_ms);
         probe_if_silent || (is_overdue && self.unanswered >= TRY_OTHERS_UNANSWERED)
+    }
+
+    /// Makes the next routine heartbeat due at once.
+    pub fn hurry(&mut self, now_ms: u64) {
+        self.due_ms = now_ms;
     }
 
     /// Makes a heartbeat due at once, to test the path.
@@ -255,6 +315,17 @@ mod tests {
         assert_eq!(beats.poll(9_000), Beat::Send(3));
         beats.heard(9_500);
         assert_eq!(beats.poll(13_000), Beat::Wait, "anything from the server proves the path");
+    }
+
+    #[test]
+    fn a_quiet_heartbeat_does_not_delay_one_that_needs_an_answer() {
+        let mut beats = Heartbeats::new(20_000, 0);
+        beats.poll(0);
+        beats.sent_quiet();
+        for expected in [Beat::Send(2), Beat::Wait] {
+            beats.probe_if_idle(10);
+            assert_eq!((beats.is_routine(), beats.poll(10)), (false, expected));
+        }
     }
 
     #[test]

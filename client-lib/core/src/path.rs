@@ -19,6 +19,8 @@ const NEXT_CHECK_MS: u64 = 2_000;
 const NEXT_FIXED_CHECK_MS: u64 = 1_500;
 /// The shortest learned silence. A mapping that ends earlier has not timed out.
 pub const SHORTEST_MS: u64 = 4_000;
+/// A longer silence counts as this one, so that a grown interval does not slow down the learning.
+const USUAL_MS: u64 = 20_000;
 /// Two losses count if they are this close. A single one may be a router that has restarted.
 const REPEATED_MS: u64 = 600_000;
 /// How long a learned silence is used. Many networks have the same name, so it must not stay.
@@ -87,7 +89,8 @@ impl Checks {
     pub fn lost(&mut self, silence_ms: u64, now_ms: u64) {
         match self.current.lost.take().filter(|(_, at_ms)| now_ms < at_ms + REPEATED_MS) {
             Some((earlier_ms, _)) => {
-                self.current.learned = Some(((silence_ms.max(earlier_ms) * 2 / 3).max(SHORTEST_MS), now_ms));
+                self.current.learned =
+                    Some(((silence_ms.max(earlier_ms).min(USUAL_MS) * 2 / 3).max(SHORTEST_MS), now_ms));
             }
             None => self.current.lost = Some((silence_ms, now_ms)),
         }

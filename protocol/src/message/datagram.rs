@@ -1,10 +1,14 @@
 //! Messages that may be lost: heartbeats, presence and typing. A datagram may contain several.
 
-use super::{body, message};
+use bytes::Bytes;
+
+use super::{Body as _, Message as _, body, message};
+use crate::extension::Extensions;
+use crate::frame::put_frame;
 use crate::ids::{AccountId, ConversationId};
 use crate::limits;
-use crate::registry::PresenceStatus;
-use crate::wire::{List, wire_struct};
+use crate::registry::{HeartbeatExtension, PresenceStatus};
+use crate::wire::{List, Reader, Wire as _, wire_struct};
 
 wire_struct! {
     /// Keeps the device online. Sent in the foreground every
@@ -18,6 +22,23 @@ wire_struct! {
     }
 }
 message!(Heartbeat);
+
+impl Heartbeat {
+    /// Encodes the frame with [`HeartbeatExtension::Quiet`].
+    pub fn to_quiet_frame(&self) -> Vec<u8> {
+        let (mut body, mut frame) = (self.encode_body(), Vec::new());
+        Extensions::default().with(HeartbeatExtension::Quiet.0, Bytes::new()).put(&mut body);
+        put_frame(Self::TYPE, &body, &mut frame);
+        frame
+    }
+
+    /// Returns whether the body of a heartbeat has [`HeartbeatExtension::Quiet`].
+    pub fn is_quiet(body: Bytes) -> bool {
+        let mut reader = Reader::new(body);
+        let extensions = Self::take(&mut reader).and_then(|_| Extensions::take_rest(reader));
+        extensions.is_ok_and(|extensions| extensions.get(HeartbeatExtension::Quiet.0).is_some())
+    }
+}
 
 wire_struct! {
     /// Acknowledges a heartbeat. If the heartbeat named an older presence version, a datagram was

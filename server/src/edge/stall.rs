@@ -124,6 +124,13 @@ fn look(Watch { session, before, is_late, .. }: Watch) {
     }
 }
 
+/// Counts the probes for unacknowledged data, and the challenges of new addresses. While the count
+/// stays the same, the probe time-out has not grown. A WebSocket has no count.
+pub(super) fn activity(session: &Session) -> Option<u64> {
+    let frames = session.connection.quinn()?.stats().frame_tx;
+    Some(frames.ping + frames.immediate_ack + frames.path_challenge)
+}
+
 #[derive(Debug)]
 struct Counts {
     received: u64,

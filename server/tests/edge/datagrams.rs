@@ -242,3 +242,31 @@ async fn rove_3_6_4_typing_goes_to_the_other_members_of_small_conversations() {
     assert_eq!(acknowledged(&b, 5).await, [], "no typing in larger conversations");
     world.stop().await;
 }
+
+/// Sends heartbeats that are quiet or not. Returns whether the last quiet one has got an answer.
+async fn answers_quiet(client: &Client, quiet: &[bool], inbox_version: u64) -> bool {
+    for (number, is_quiet) in (1..).zip(quiet.iter().chain([&false])) {
+        let heartbeat = Heartbeat { number, inbox_version, presence_version: 0 };
+        let frame = if *is_quiet { heartbeat.to_quiet_frame() } else { heartbeat.to_frame() };
+        client.connection.send_datagram(frame.into());
+    }
+    let mut answered = Vec::new();
+    while answered.last() != Some(&(quiet.len() as u64 + 1)) {
+        if let DatagramDown::HeartbeatAck(ack) = datagram(client).await {
+            answered.push(ack.number);
+        }
+    }
+    answered.contains(&(quiet.len() as u64))
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn rove_3_6_8_a_quiet_heartbeat_is_answered_only_with_news() {
+    let world = World::start().await;
+    let a = world.session(&world.user("alice").await).await;
+    // A probe of QUIC between two heartbeats counts as news.
+    soon("no answer", async { while answers_quiet(&a, &[false, true], 0).await {} }).await;
+    assert!(answers_quiet(&a, &[true], 1).await, "the versions differ");
+    world.endpoint.rebind(std::net::UdpSocket::bind("127.0.0.1:0").unwrap()).unwrap();
+    assert!(answers_quiet(&a, &[true], 0).await, "the address is new");
+    world.stop().await;
+}

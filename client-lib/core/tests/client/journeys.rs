@@ -353,7 +353,9 @@ fn a_hidden_app_that_listens_is_back_after_one_heartbeat_and_is_away() {
     for kind in KINDS {
         let mut world = World::new(kind, 0);
         world.shell.command(0, Command::Foreground(false));
-        for (is_listening, heartbeats) in [(true, 30), (false, 0), (true, 30)] {
+        let every_ms = if kind.0 { 20_000 } else { 25_000 };
+        let beats = if kind.0 { 30 } else { 24 };
+        for (is_listening, heartbeats) in [(true, beats), (false, 0), (true, beats)] {
             world.shell.command(0, Command::Listening(is_listening));
             world.pass(60_000);
             world.heartbeats = 0;
@@ -364,7 +366,7 @@ fn a_hidden_app_that_listens_is_back_after_one_heartbeat_and_is_away() {
         for ms in (40_000..60_000).step_by(1_900) {
             world.pass(ms);
             world.network += 1;
-            world.deliver(false, 23_000);
+            world.deliver(false, every_ms + 3_000);
         }
         world.tunnel(Outage::Silent, 60_000);
         world.deliver(false, 2_000);

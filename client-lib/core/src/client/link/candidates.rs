@@ -32,6 +32,8 @@ const CANDIDATES: usize = 4;
 /// The pause between heartbeats while a candidate races a silent session: less than a handshake,
 /// and within the ten datagrams a second that a server takes.
 const RACE_EVERY_MS: u64 = 125;
+/// Time-out of a try of QUIC after a failed one: two retransmissions. A long try costs 15 kB.
+const RETRY_QUIC_MS: u64 = 2_000;
 /// How many short sessions in a row follow `GoAway` at once: one for each node of a usual cluster.
 const PROMPT_MOVES: u32 = 3;
 
@@ -286,7 +288,12 @@ impl Link {
         let connection = match reason {
             // Without early data, `Hello` is sent only on a path that still works after the
             // handshake.
-            Reason::Quic => Connection::open(io, node, Carrier::Quic, false, self.time_outs().handshake_ms(CONNECT_MS)),
+            Reason::Quic => {
+                let has_failed = self.connections.udp.has_tried() && self.connections.udp.is_blocked();
+                // A browser delays WebTransport after a failure.
+                let wait_ms = if has_failed && !self.is_browser { RETRY_QUIC_MS } else { CONNECT_MS };
+                Connection::open(io, node, Carrier::Quic, false, self.time_outs().handshake_ms(wait_ms))
+            }
             Reason::Silent(_) if is_home => {
                 // If the node is only slow, its answer arrives before the WebSocket is connected.
                 self.send_heartbeat_soon(io);

@@ -1,11 +1,11 @@
 //! Sends heartbeats. [`heartbeat`](crate::heartbeat) explains how the client notices that its node
 //! is dead.
 
-use rove_protocol::message::{Heartbeat, HeartbeatAck};
+use rove_protocol::message::{Heartbeat, HeartbeatAck, Message as _};
 
 use super::Link;
 use crate::client::io::{Io, LinkEvent, Output};
-use crate::client::{ConnectionId, TraceEvent};
+use crate::client::{Action, ConnectionId, TraceEvent};
 use crate::failover::FailoverBackoff;
 use crate::heartbeat::{Beat, Heartbeats, TRY_OTHERS_MS};
 use crate::path::LIVELY_MS;
@@ -14,9 +14,15 @@ use crate::types::Carrier;
 /// The least wait for the answer to a heartbeat on a connection that cannot move: enough for one
 /// retransmission of TCP.
 const FIXED_PATIENCE_MS: u64 = 700;
+/// How long heartbeats may be quiet after an answer. QUIC also acknowledges for a session that
+/// hangs. This costs six packets in an hour.
+const QUIET_FOR_MS: u64 = 600_000;
+/// The longest round trip with quiet heartbeats. The server delays its acknowledgement, which must
+/// arrive before the heartbeat is repeated.
+const QUIET_ROUND_TRIP_MS: u64 = 350;
 
 #[derive(Debug, Default)]
-pub(super) struct Liveness {
+pub(crate) struct Liveness {
     /// `None` before `Welcome`.
     beats: Option<Heartbeats>,
     awaits: bool,
@@ -36,6 +42,28 @@ pub(super) struct Liveness {
 }
 
 impl Liveness {
+    /// Returns whether a routine heartbeat needs no answer of the node.
+    fn allows_quiet(&self, now_ms: u64) -> bool {
+        self.round_trip_ms.is_some_and(|round_trip_ms| round_trip_ms <= QUIET_ROUND_TRIP_MS)
+            && now_ms < self.prompt_ms + QUIET_FOR_MS
+            && !self.awaits
+            && !self.failover.needs_answer(self.prompt_ms)
+    }
+
+    pub(crate) fn unanswered_quiet(&self) -> Option<u64> {
+        self.beats.as_ref()?.unanswered_quiet()
+    }
+
+    /// Takes an acknowledgement of QUIC as the answer to the quiet heartbeat.
+    pub(crate) fn acknowledged(&mut self, now_ms: u64) {
+        if let Some(beats) = &mut self.beats {
+            beats.settle();
+            // The shell does not know when the acknowledgement has arrived.
+            let arrived_ms = beats.sent_at_ms() + self.round_trip_ms.unwrap_or(0);
+            self.heard_ms = self.heard_ms.max(arrived_ms.min(now_ms));
+        }
+    }
+
     /// Returns since when a post or request has waited, and nothing has arrived.
     fn awaited_ms(&self) -> Option<u64> {
         self.awaits.then_some(self.heard_ms.max(self.asked_ms))
@@ -66,6 +94,10 @@ impl Link {
         let now_ms = io.now_ms();
         let mut beats = Heartbeats::new(u64::from(interval_ms), now_ms);
         beats.set_active(self.is_attentive(), now_ms);
+        // A browser finds most changes of the network only by its heartbeats.
+        if !self.is_browser {
+            beats.stretch();
+        }
         self.roaming.checks.is_fixed = self.is_fixed();
         self.liveness.heard_ms = now_ms;
         self.liveness.beats = Some(beats);
@@ -178,6 +210,7 @@ impl Link {
             (self.time_outs().usual_silence_ms(io), self.time_outs().probe_ms(io), self.liveness.awaited_ms());
         let patience_ms = self.patience_ms(now_ms).map(|patience_ms| patience_ms.max(usual_ms));
         let long_ms = TRY_OTHERS_MS.max(usual_ms);
+        let allows_quiet = self.sees_acknowledgements && !is_fixed && self.liveness.allows_quiet(now_ms);
         let Liveness { beats, asked_ms, checking_ms, heard_ms, prompt_ms, failover, timed_ms, .. } = &mut self.liveness;
         let beats = beats.as_mut()?;
         beats.heard(*heard_ms);
@@ -190,7 +223,7 @@ impl Link {
         let is_idle = is_attentive && beats.unanswered_since_ms().is_none();
         let check_ms = self.roaming.checks.due_ms(proven_ms, beats.sent_at_ms()).filter(|_| is_idle);
         if check_ms.is_some_and(|check_ms| check_ms <= now_ms) {
-            beats.probe(now_ms);
+            beats.hurry(now_ms);
         }
         // A heartbeat after a change or after time in the background says nothing about the NAT.
         let is_regular = is_idle && timed_ms.is_none();
@@ -203,7 +236,11 @@ impl Link {
         if repeat_ms(beats).is_some_and(|repeat_ms| repeat_ms <= now_ms) {
             beats.send_now(now_ms);
         }
+        let is_quiet = allows_quiet && is_regular && beats.is_routine();
         let beat = beats.poll(now_ms);
+        if is_quiet && beat != Beat::Wait {
+            beats.sent_quiet();
+        }
         let check_ms = check_ms.filter(|_| beat == Beat::Wait);
         let overdue_ms = beats.unanswered_since_ms().zip(patience_ms).map(|(since_ms, wait_ms)| since_ms + wait_ms);
         let should_try =
@@ -220,7 +257,9 @@ impl Link {
         let session = self.session()?.id;
         match beat {
             Beat::Send(number) => {
-                io.send_datagram(session, &Heartbeat { number, inbox_version, presence_version });
+                let heartbeat = Heartbeat { number, inbox_version, presence_version };
+                let frame = if is_quiet { heartbeat.to_quiet_frame() } else { heartbeat.to_frame() };
+                io.act(Action::SendDatagram { connection: session, bytes: frame.into() });
                 self.roaming.silence_ended(io, silence_ms);
             }
             Beat::Dead => return Some(Silence::Dead(session)),

@@ -49,6 +49,8 @@ pub(super) struct Link {
     /// Whether the app needs its messages at once, also in the background.
     is_listening: bool,
     is_browser: bool,
+    /// Whether the shell reports the acknowledgements of QUIC.
+    pub(super) sees_acknowledgements: bool,
     /// Whether the app has asked for a log-out or a deletion.
     is_leaving: bool,
     /// How many sessions have begun.
@@ -56,7 +58,7 @@ pub(super) struct Link {
     /// From the last `Welcome`.
     pub(super) file_limits: Option<FileLimits>,
     connections: Connections,
-    liveness: Liveness,
+    pub(super) liveness: Liveness,
     roaming: Roaming,
     round_trip: RoundTrip,
     sleep: Sleep,
@@ -71,6 +73,7 @@ impl Link {
             foreground: options.foreground,
             is_listening: false,
             is_browser: false,
+            sees_acknowledgements: false,
             is_leaving: false,
             sessions: 0,
             file_limits: None,
