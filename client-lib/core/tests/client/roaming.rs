@@ -1,12 +1,18 @@
 //! A client behind a NAT and in tunnels, in virtual time.
 
-use rove_client_core::client::{Action, Command, ConnectionId, Event, Now, TraceEvent};
+use rove_client_core::client::{Action, Command, ConnectionId, Event, Now, QuietHeartbeat, TraceEvent};
+use rove_client_core::encryption::KeysCommand;
 use rove_client_core::path::LIVELY_MS;
+use rove_client_core::store::{Change, Loaded};
 use rove_protocol::frame::datagram_frames;
-use rove_protocol::message::{Body as _, Event as LogEvent, GoAway, Heartbeat, HeartbeatAck, Message as _};
-use rove_protocol::registry::{ErrorCode, StreamType};
+use rove_protocol::ids::Seq;
+use rove_protocol::message::{
+    AccountKeys, Body as _, Closed, ControlUp, Event as LogEvent, FetchUp, GoAway, Heartbeat, HeartbeatAck,
+    Message as _, Opened, Page, Response, Unavailable, Welcome,
+};
+use rove_protocol::registry::{ErrorCode, Method, StreamMode, StreamType, UnavailableReason};
 
-use super::shell::{Shell, alternatives, event};
+use super::shell::{ROOM, Shell, Up, alternatives, event, opened, welcome};
 
 const ROUND_TRIP_MS: u64 = 50;
 const HOUR_MS: u64 = 3_600_000;
@@ -15,6 +21,7 @@ const HOUR_MS: u64 = 3_600_000;
 enum Arrival {
     Event(Event),
     Welcome(ConnectionId),
+    Acknowledgement(QuietHeartbeat),
 }
 
 /// A client and its path. Nothing that was lost is sent again, as after a long time-out of QUIC.
@@ -27,9 +34,13 @@ struct World {
     is_busy: bool,
     /// A connection that gets no answers any more.
     stuck: Option<ConnectionId>,
+    /// A connection on which only QUIC works.
+    hanging: Option<ConnectionId>,
     /// After this silence, the NAT gives the client a new port.
     mapping_ms: u64,
     heartbeats: Vec<u64>,
+    /// The packets of heartbeats, their answers and acknowledgements.
+    packets: usize,
     knocks: usize,
     /// When each attempt to connect began.
     attempts: Vec<u64>,
@@ -45,14 +56,17 @@ impl World {
             can_knock: true,
             is_busy: false,
             stuck: None,
+            hanging: None,
             mapping_ms: u64::MAX,
             heartbeats: Vec::new(),
+            packets: 0,
             knocks: 0,
             attempts: Vec::new(),
             arrivals: Vec::new(),
             seq: 0,
         };
         world.shell.connections.clear();
+        world.shell.client.allow_quiet_heartbeats();
         world.pass(10_000);
         world
     }
@@ -63,13 +77,21 @@ impl World {
         }
     }
 
-    fn heartbeat(&mut self, connection: ConnectionId, number: u64) {
+    fn heartbeat(&mut self, connection: ConnectionId, number: u64, mut is_quiet: bool) {
         let now_ms = self.shell.now_ms;
         if self.heartbeats.last().is_some_and(|last_ms| now_ms - last_ms > self.mapping_ms) {
             self.answer(1, Arrival::Event(Event::Rebound { connection }));
+            is_quiet = false;
         }
         self.heartbeats.push(now_ms);
-        if !self.is_busy && self.stuck != Some(connection) {
+        self.packets += if is_quiet { 2 } else { 3 };
+        if self.is_busy || self.stuck == Some(connection) {
+            return;
+        }
+        if let Some(heartbeat) = self.shell.client.quiet_heartbeat() {
+            self.answer(1, Arrival::Acknowledgement(heartbeat));
+        }
+        if !is_quiet && self.hanging != Some(connection) {
             let bytes = HeartbeatAck { number, inbox_version: 0, presence_version: 0 }.to_frame().into();
             self.answer(1, Arrival::Event(Event::Datagram { connection, bytes }));
         }
@@ -80,7 +102,8 @@ impl World {
             match action {
                 Action::SendDatagram { connection, bytes } => {
                     let frame = datagram_frames(bytes).unwrap().remove(0);
-                    self.heartbeat(connection, Heartbeat::decode_body(frame.body).unwrap().number);
+                    let is_quiet = Heartbeat::is_quiet(frame.body.clone());
+                    self.heartbeat(connection, Heartbeat::decode_body(frame.body).unwrap().number, is_quiet);
                 }
                 Action::Knock { id, node, .. } if self.can_knock => {
                     self.knocks += 1;
@@ -118,6 +141,7 @@ impl World {
             match (next_ms == arrival_ms).then(|| self.arrivals.remove(0).1) {
                 Some(Arrival::Event(event)) => self.shell.handle(event),
                 Some(Arrival::Welcome(_)) => _ = self.shell.welcome(&[]),
+                Some(Arrival::Acknowledgement(heartbeat)) => self.shell.client.acknowledged(heartbeat, next_ms),
                 None => self.shell.handle(Event::Woke),
             }
         }
@@ -167,7 +191,77 @@ fn a_lively_conversation_checks_the_path_and_an_idle_one_does_not() {
     world.message(0);
     let lively = world.heartbeats_in(LIVELY_MS);
     assert_eq!((lively[0], longest_gap(&lively), lively.len()), (1_000, 2_000 + ROUND_TRIP_MS, 15));
-    assert_eq!((world.heartbeats_in(HOUR_MS).len(), world.knocks), (180, 0));
+    world.packets = 0;
+    let idle = world.heartbeats_in(HOUR_MS);
+    assert_eq!((longest_gap(&idle[..3]), longest_gap(&idle), world.knocks), (20_000, 25_000, 0));
+    assert!(world.packets <= 300, "{} packets in an idle hour", world.packets);
+}
+
+#[test]
+fn quiet_heartbeats_find_a_dead_path_and_a_session_that_hangs() {
+    for (hangs, within_ms) in [(false, 32_000), (true, 632_000)] {
+        let mut world = World::new();
+        world.pass(100_000);
+        let old = world.shell.client.session_id();
+        *(if hangs { &mut world.hanging } else { &mut world.stuck }) = old;
+        assert!(world.pass_until(HOUR_MS, |world| world.shell.client.session_id() != old) < within_ms);
+    }
+}
+
+#[test]
+fn a_fetch_overtakes_the_events_that_went_to_the_old_address() {
+    let (mut shell, _) = Shell::in_room(&[]);
+    let cursor = |shell: &Shell| shell.client.conversations().next().unwrap().row.held.cursor.0;
+    shell.down(StreamType::Conversation, &event(1, 1));
+    let stream = shell.stream(StreamType::Conversation);
+    shell.command(0, Command::NetworkChanged);
+    shell.command(0, Command::NetworkChanged);
+    shell.down(StreamType::Fetch, &event(2, 1));
+    shell.down(StreamType::Fetch, &Page { conversation: ROOM, first: Seq(2), last: Seq(2), head: Seq(3) });
+    assert_eq!(shell.client.conversations().next().unwrap().row.held.head, Seq(2));
+    assert!(matches!(&shell.fetches[..], [FetchUp::Fetch(fetch)] if fetch.at == 2));
+    assert_eq!(cursor(&shell), 2);
+
+    // Neither a refusal nor the stream's copy disturbs the stream.
+    shell.command(0, Command::NetworkChanged);
+    shell.down(StreamType::Fetch, &Closed { code: ErrorCode::Busy, last_seq: Seq(0) });
+    (2..=3).for_each(|seq| shell.down(StreamType::Conversation, &event(seq, 1)));
+    assert_eq!((cursor(&shell), shell.client.stats().events, shell.stream(StreamType::Conversation)), (3, 3, stream));
+
+    shell.command(0, Command::Foreground(false));
+    shell.command(0, Command::NetworkChanged);
+    assert_eq!(shell.fetches.len(), 2);
+}
+
+#[test]
+#[cfg_attr(not(feature = "encryption"), ignore = "needs the feature `encryption`")]
+fn a_part_of_a_fetched_page_is_stored_with_its_cursor() {
+    let mut shell = Shell::with_encryption(Loaded::default());
+    shell.command(0, Command::Start);
+    shell.handle(Event::Connected { connection: shell.connections[0].0, early: None });
+    shell.down(StreamType::Control, &Welcome { minor: 3, ..welcome(&[]) });
+    shell.command(1, Command::Keys(KeysCommand::Enable));
+    while let Some((_, up)) = shell.up.pop() {
+        if let Up::Control(ControlUp::Request(request)) = up
+            && request.method == Method::GetKeys
+        {
+            let body = AccountKeys::new(None, None, 0, 0).encode_body().into();
+            shell.down(
+                StreamType::Control,
+                &Response { id: request.id, code: ErrorCode::None, retry_after_ms: 0, body },
+            );
+        }
+    }
+    shell.command(0, Command::Open(ROOM));
+    shell.down(StreamType::Conversation, &Opened { mode: StreamMode::Encrypted, ..opened(0) });
+    shell.store();
+    shell.command(0, Command::NetworkChanged);
+    shell.down(StreamType::Fetch, &event(1, 1));
+    // The range may hide commits, which the client must fetch first.
+    shell.down(StreamType::Fetch, &Unavailable { from: Seq(2), to: Seq(3), reason: UnavailableReason::Hidden });
+    shell.down(StreamType::Fetch, &Page { conversation: ROOM, first: Seq(1), last: Seq(3), head: Seq(3) });
+    let has_cursor = |change: &Change| matches!(change, Change::Conversation(row) if row.held.cursor == Seq(1));
+    assert!(shell.writes[0].iter().any(has_cursor));
 }
 
 #[test]

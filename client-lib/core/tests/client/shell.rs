@@ -117,7 +117,7 @@ impl Shell {
 
     /// Returns the row of each conversation in the list, and who is typing there.
     fn shown(&self) -> BTreeMap<ConversationId, (ConversationSummary, Vec<AccountId>)> {
-        let all = self.client.conversations().filter(|_| self.checks_updates);
+        let all = self.client.conversations().take_while(|_| self.checks_updates);
         all.map(|conv| (conv.row.id, (self.client.summary(conv, self.now_ms), conv.typing(self.now_ms)))).collect()
     }
 
@@ -162,7 +162,7 @@ impl Shell {
                 StreamType::Conversation => {
                     self.up.push((id, Up::Conversation(ConversationUp::decode(frame).unwrap().unwrap())));
                 }
-                StreamType::Fetch => self.fetches.push(FetchUp::decode(frame).unwrap().unwrap()),
+                StreamType::Fetch => self.fetches.extend(FetchUp::decode(frame).unwrap()),
                 _ => self.inboxes.push(InboxOpen::decode_body(frame.body).unwrap()),
             }
         }

@@ -8,7 +8,7 @@ use rove_protocol::registry::ErrorCode;
 use super::Conversations;
 use super::exchange::{FetchTicket, Fetched, FetchedPage, RequestTicket, refusal_by_policy};
 use super::features::pages::LoadedMessage;
-use super::features::{erasures, healing, last_messages};
+use super::features::{erasures, healing, last_messages, shortcut};
 use super::table::{Changed, deleted, view, witness};
 use crate::client::io::{Io, Read, ReadTicket, Waiting};
 use crate::client::{Answer, CallId, Rows};
@@ -85,6 +85,19 @@ impl Conversations {
                     Err(code) => Some(code),
                 };
                 self.base.exchange.pulled(io, &mut self.base.table, id, failure);
+            }
+            FetchTicket::Shortcut => {
+                // The stream reports errors itself.
+                if let Ok(mut page) = page
+                    && shortcut::is_live(&self.base, id)
+                {
+                    // Later events come on the stream, and no inbox entry has counted them.
+                    page.end.head = page.end.last;
+                    if !self.append(io, id, page) {
+                        self.base.exchange.subscriptions.reopen(io, &mut self.base.table, id);
+                    }
+                    self.base.exchange.subscriptions.touch(id);
+                }
             }
             FetchTicket::Count => {
                 let is_taken = page.is_ok_and(|page| self.append_missing(io, id, page));

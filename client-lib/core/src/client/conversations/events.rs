@@ -84,6 +84,13 @@ impl Conversations {
 
     /// Appends a page that continues at the cursor. Returns false if it does not.
     pub(super) fn append(&mut self, io: &mut Io, id: ConversationId, page: FetchedPage) -> bool {
+        let is_whole = self.append_events(io, id, page);
+        // Also after a part of the page: the cursor must be stored together with the used keys.
+        self.base.table.caught_up(io, id);
+        is_whole
+    }
+
+    fn append_events(&mut self, io: &mut Io, id: ConversationId, page: FetchedPage) -> bool {
         let mut ranges = page.unavailable.into_iter().peekable();
         for event in page.events {
             while let Some(range) = ranges.next_if(|range| range.from < event.seq) {
@@ -101,7 +108,6 @@ impl Conversations {
             }
         }
         self.base.table.edit(id).row.held.raise_head(page.end.head);
-        self.base.table.caught_up(io, id);
         true
     }
 

@@ -62,6 +62,7 @@ pub(super) struct Conversations {
     deliveries: features::deliveries::Deliveries,
     erasures: features::erasures::Erasures,
     last_messages: features::last_messages::LastMessages,
+    shortcut: features::shortcut::Shortcut,
 }
 
 impl Conversations {
@@ -74,7 +75,7 @@ impl Conversations {
     }
 
     /// Returns the features that react to changes, and what they work with.
-    fn features(&mut self) -> (&mut Base, [&mut dyn Feature; 15]) {
+    fn features(&mut self) -> (&mut Base, [&mut dyn Feature; 16]) {
         (
             &mut self.base,
             [
@@ -93,6 +94,7 @@ impl Conversations {
                 &mut self.deliveries,
                 &mut self.erasures,
                 &mut self.last_messages,
+                &mut self.shortcut,
             ],
         )
     }

@@ -36,6 +36,8 @@ pub(crate) enum LinkEvent {
         inbox_version: u64,
     },
     NetworkChanged,
+    /// The session continues from a new address, on a fast link, and the user waits for messages.
+    Migrated,
     /// A pause is over.
     Resumed,
     /// The client will never connect again.

@@ -99,6 +99,10 @@ impl Link {
         self.connections.nodes.hurry();
         self.leave_network(io);
         io.emit(Output::Link(LinkEvent::NetworkChanged));
+        let migrates = self.session().is_some_and(|session| self.can_migrate(session));
+        if migrates && self.is_attentive() && self.time_outs().lag_ms == 0 {
+            io.emit(Output::Link(LinkEvent::Migrated));
+        }
         self.check_path(io);
         self.connections.hurry(io);
     }

@@ -2,14 +2,21 @@
 
 use std::collections::VecDeque;
 
+use rove_protocol::frame::put_frame;
 use rove_protocol::ids::{ConversationId, Seq};
-use rove_protocol::message::{self, Event, Fetch, FetchDown, FetchUp, Unavailable};
-use rove_protocol::registry::{Anchor, ErrorCode};
+use rove_protocol::message::{self, Event, Fetch, FetchDown, FetchUp, Message as _, Unavailable};
+use rove_protocol::registry::{Anchor, ErrorCode, FrameType};
 use rove_protocol::session::client as machines;
 
 use super::tickets::FetchTicket;
 use crate::client::io::{Io, Kind};
 use crate::client::{Action, ConnectionId, StreamId};
+
+/// The type of a frame that every server skips (ROVE-2.6-1).
+const GREASE: FrameType = FrameType(126);
+/// The padding after a [`FetchTicket::Shortcut`]. A server sends at most three times the received
+/// bytes to a new address, in full packets. This allows four more of them.
+const PADDING: usize = 1_700;
 
 #[derive(Debug)]
 pub(crate) struct FetchedPage {
@@ -53,12 +60,16 @@ impl Fetches {
         self.ask(ticket, FetchUp::Fetch(fetch));
     }
 
+    pub(crate) fn is_idle(&self) -> bool {
+        self.queue.is_empty()
+    }
+
     /// Sends the next request, unless one is unanswered.
     pub(crate) fn send(&mut self, io: &mut Io, connection: ConnectionId) {
         if self.is_sent {
             return;
         }
-        let Some((_, request)) = self.queue.front() else { return };
+        let Some((ticket, request)) = self.queue.front() else { return };
         let id = match self.stream {
             Some(id) => id,
             None => io.open_stream(connection, Kind::Fetch(machines::Fetch::new())),
@@ -72,10 +83,15 @@ impl Fetches {
                 FetchUp::FetchRelated(fetch) => machine.sent_related(fetch),
             };
         }
+        let Some(stream) = io.stream(id) else { return };
         match request {
-            FetchUp::Fetch(fetch) => io.put(id, fetch),
-            FetchUp::FetchRelated(fetch) => io.put(id, fetch),
+            FetchUp::Fetch(fetch) => fetch.put_frame(&mut stream.out),
+            FetchUp::FetchRelated(fetch) => fetch.put_frame(&mut stream.out),
         }
+        if *ticket == FetchTicket::Shortcut {
+            put_frame(GREASE, &[0; PADDING], &mut stream.out);
+        }
+        io.transmit(id);
     }
 
     /// Handles a frame. The last one of a page returns the page.

@@ -126,7 +126,7 @@ impl Exchange {
                 table.store_acknowledged(io);
             }
             LinkEvent::Answered { sent_ms, inbox_version } => self.inbox.heartbeat_answered(sent_ms, inbox_version),
-            LinkEvent::NetworkChanged => {}
+            LinkEvent::NetworkChanged | LinkEvent::Migrated => {}
             // Commands from the time of the pause get their full time-out.
             LinkEvent::Resumed => self.requests.renew(io.now_ms() + PATIENCE_MS),
             LinkEvent::Closed(code) => {

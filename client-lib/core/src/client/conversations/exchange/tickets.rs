@@ -72,4 +72,6 @@ pub(crate) enum FetchTicket {
     Compare,
     /// A queued post answers or edits a message that the device does not have.
     Target,
+    /// The session has a new address, and the newest events may have gone to the old one.
+    Shortcut,
 }

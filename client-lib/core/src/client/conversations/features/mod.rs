@@ -21,6 +21,7 @@
 //! | `counting` | missing events that may be unread messages |
 //! | `deliveries` | reports of stored messages, for conversations without a stream |
 //! | `last_messages` | last messages that inbox entries name and do not contain |
+//! | `shortcut` | events that went to the old address of the session |
 //! | `erasures` | texts that were erased without an event for this device |
 //! | `expiry` | disappearing messages |
 //! | `typing` | who is typing |
@@ -43,6 +44,7 @@ pub(crate) mod posts;
 pub(crate) mod preferences;
 pub(crate) mod reading;
 pub(crate) mod resolving;
+pub(crate) mod shortcut;
 pub(crate) mod typing;
 
 use rove_protocol::ids::ConversationId;
