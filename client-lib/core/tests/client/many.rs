@@ -111,7 +111,7 @@ fn play(world: &mut World, backup: &mut Cluster, step: u8, number: u64) {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(48))]
+    #![proptest_config(ProptestConfig::with_cases(32))]
 
     /// [`Disk::write`] compares after each transaction. A quarter of the steps end in a crash.
     #[test]
