@@ -74,12 +74,14 @@ struct State {
     /// For each [`Way`]: when its queue is empty, and the bytes that it has taken.
     empty_at: [Instant; 2],
     carried: [usize; 2],
+    packets: u64,
 }
 
 impl State {
     /// Queues a packet, and returns when it arrives.
     fn send(&mut self, way: Way, bytes: usize) -> Instant {
         self.carried[way as usize] += bytes;
+        self.packets += 1;
         let empty_at = &mut self.empty_at[way as usize];
         *empty_at = Instant::now().max(*empty_at) + self.shape.time_of(bytes);
         *empty_at + self.shape.round_trip / 2
@@ -127,7 +129,7 @@ impl SlowLink {
 
     fn start<'a>(nodes: impl IntoIterator<Item = (SocketAddr, &'a Server)>, shape: Shape) -> Self {
         let runtime = Builder::new_multi_thread().worker_threads(1).enable_all().build().expect("a runtime");
-        let wire = Arc::new(Mutex::new(State { shape, empty_at: [Instant::now(); 2], carried: [0; 2] }));
+        let wire = Arc::new(Mutex::new(State { shape, empty_at: [Instant::now(); 2], carried: [0; 2], packets: 0 }));
         let mut fronts = Vec::new();
         for (front, node) in nodes {
             let _inside = runtime.enter();
@@ -159,6 +161,11 @@ impl SlowLink {
     /// Returns the bytes that the link has carried to the nodes, and to the clients.
     pub fn carried(&self) -> [usize; 2] {
         self.wire.lock().unwrap().carried
+    }
+
+    /// Returns the packets that the link has carried, in both directions.
+    pub fn packets(&self) -> u64 {
+        self.wire.lock().unwrap().packets
     }
 }
 
