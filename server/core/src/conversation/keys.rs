@@ -161,6 +161,18 @@ pub(crate) fn conversation_of_writer_page(key: &[u8]) -> Option<ConversationId> 
     first_conversation(key, table::WRITER_PAGE)
 }
 
+/// Returns the conversation if a key is that of its own row, of a member or of a writer. Each post
+/// reads these rows several times.
+pub fn conversation_of_head_row(key: &[u8]) -> Option<ConversationId> {
+    [table::CONVERSATION, table::MEMBER, table::WRITER].into_iter().find_map(|table| first_conversation(key, table))
+}
+
+/// Returns the result of [`conversation_of_head_row`] if it is the same for all keys of a range.
+pub fn conversation_of_head_rows(from: &[u8], to: &[u8]) -> Option<ConversationId> {
+    let id = conversation_of_head_row(from)?;
+    (from.get(..3) == to.get(..3) && conversation_of_head_row(to) == Some(id)).then_some(id)
+}
+
 fn first_conversation(key: &[u8], table: u8) -> Option<ConversationId> {
     let ([_, _, found], rest) = key.split_first_chunk()?;
     rest.first_chunk().filter(|_| *found == table).map(|bytes| ConversationId(*bytes))

@@ -60,7 +60,7 @@ use crate::versioned::VersionedError;
 pub use deletion::{blank, unfinished_deletions};
 pub use erase_account::{ErasureStep, erasure_step};
 pub(crate) use keys::is_member as is_member_key;
-pub use keys::{partition as partition_key, partition_range};
+pub use keys::{conversation_of_head_row, conversation_of_head_rows, partition as partition_key, partition_range};
 pub use machine::PartitionMachine;
 pub use purge::{PurgeCount, PurgeStep, purge_step};
 pub use rows::{

@@ -17,6 +17,7 @@
 
 mod database;
 mod generation;
+mod heads;
 mod options;
 mod salvage;
 mod scrub;
@@ -34,6 +35,7 @@ use rove_protocol::ids::PartitionId;
 
 use database::{Database, error};
 use generation::{Generations, Table};
+use heads::Heads;
 
 use crate::storage::damaged::Damage;
 
@@ -51,6 +53,7 @@ pub struct StateDb {
     /// entries need not.
     staged: WriteOptions,
     generations: Generations,
+    heads: Heads,
     cache_scale: usize,
 }
 
@@ -75,7 +78,7 @@ impl StateDb {
     fn new(db: DB, generations: Generations, cache_scale: usize) -> Self {
         let mut staged = unlogged();
         staged.set_low_pri(true);
-        Self { db: Database::new(db), unlogged: unlogged(), staged, generations, cache_scale }
+        Self { db: Database::new(db), unlogged: unlogged(), staged, generations, heads: Heads::new(), cache_scale }
     }
 
     /// Returns whether files of the state were found to be damaged. The node must then replace its
@@ -166,7 +169,8 @@ impl StateDb {
 impl StateRead for StateDb {
     fn get(&self, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
         // `Generations::with` keeps the generation from being deleted during the read.
-        self.generations.with(|table| get(&self.db, &table.physical(key)?, &ReadOptions::default()))
+        self.heads
+            .get(key, || self.generations.with(|table| get(&self.db, &table.physical(key)?, &ReadOptions::default())))
     }
 
     fn scan(
@@ -179,9 +183,12 @@ impl StateRead for StateDb {
         if from >= to {
             return Ok(());
         }
-        // An iterator has its own snapshot.
-        let rows = self.generations.with(|table| rows(&self.db, ReadOptions::default(), table.range(from, to)?))?;
-        scan(&self.db, rows, descending, visit)
+        let read = |visit: &mut dyn FnMut(&[u8], &[u8]) -> bool| {
+            // An iterator has its own snapshot.
+            let rows = self.generations.with(|table| rows(&self.db, ReadOptions::default(), table.range(from, to)?))?;
+            scan(&self.db, rows, descending, visit)
+        };
+        if descending { read(visit) } else { self.heads.scan((from, to), visit, read) }
     }
 }
 
@@ -202,7 +209,7 @@ impl StateStore for StateDb {
                 }
             }
         }
-        self.db.write_opt(ops, &self.unlogged).map_err(|source| self.db.error(source))
+        self.heads.write(batch, || self.db.write_opt(ops, &self.unlogged).map_err(|source| self.db.error(source)))
     }
 }
 

@@ -157,7 +157,7 @@ impl StateDb {
     /// A write fails. It is then unknown which state is current, and the node must stop.
     pub fn install(&self, staging: &Staging, install: &Install) -> Result<(), StoreError> {
         self.write_installed(staging, install)?;
-        let before = self.generations.flip(staging.partition, staging.generation);
+        let before = self.heads.replace(|| self.generations.flip(staging.partition, staging.generation));
         self.delete(staging.partition, before)
     }
 

@@ -72,6 +72,36 @@ fn a_look_up_reads_a_piece_of_a_filter_that_is_larger_than_the_cache() {
 }
 
 #[test]
+fn head_rows_are_read_from_the_files_once_until_a_snapshot() {
+    let directory = tempfile::tempdir().unwrap();
+    let db = open(directory.path());
+    let member = |account: u8| [&PARTITION.0.to_be_bytes()[..], &[3], &[7; 16], &[account]].concat();
+    let join = |account: u8| {
+        db.write(&WriteBatch { ops: vec![Op::Put(member(account).into(), vec![account].into())] }).unwrap();
+        db.flush().unwrap();
+    };
+    set_perf_stats(PerfStatsLevel::EnableCount);
+    // Returns the members, and whether RocksDB has searched for them.
+    let members = || {
+        let (mut counts, mut found) = (PerfContext::default(), Vec::new());
+        counts.reset();
+        let mut add = |_: &[u8], value: &[u8]| {
+            found.push(value[0]);
+            true
+        };
+        db.scan(&member(0), &member(9), false, &mut add).unwrap();
+        assert_eq!(db.get(&member(1)).unwrap().is_some(), found.contains(&1));
+        (found, counts.metric(PerfMetric::UserKeyComparisonCount) > 0)
+    };
+    join(1);
+    assert_eq!(members(), (vec![1], true));
+    join(2);
+    assert_eq!(members(), (vec![1, 2], false));
+    db.install(&db.stage(PARTITION).unwrap(), &install(1)).unwrap();
+    assert!(members().0.is_empty());
+}
+
+#[test]
 fn files_with_whole_filters_and_with_pieces_are_read_both_ways() {
     let directory = tempfile::tempdir().unwrap();
     fill_even(&open_as_released(directory.path(), 8 << 20), 500_000);
