@@ -32,7 +32,7 @@ pub(crate) struct Args {
     #[arg(long, value_name = "DIR")]
     pub(crate) keep: Option<PathBuf>,
 
-    /// The server's `cache_mib`; 0 lets the server choose
+    /// The server's `cache_mib`; 0 lets the server choose. With 64, the load measures both
     #[arg(long, default_value_t = CACHE_MIB)]
     pub(crate) cache_mib: u32,
 
@@ -63,33 +63,39 @@ pub(crate) async fn run(setup: &Setup, args: &Args) -> Result<Report, LoadError>
         shape.conversations(),
         large.bytes()? as f64 / 1e6
     );
-    let (mut report, mut all) = (Report::new("history", what), Vec::new());
-    for (key, store) in [("empty", empty), ("large", large)] {
-        say(format_args!("the {key} store"));
-        let measured = setup.with_many(0, async |service, _| measure(service, &store, args).await).await?;
+    let mut runs = vec![("empty", "empty", &empty, args.cache_mib), ("large", "large", &large, args.cache_mib)];
+    // The empty store fits into any cache, so it needs no second run.
+    runs.extend((args.cache_mib == CACHE_MIB).then_some(("default cache", "default_cache", &large, 0)));
+    let (mut report, mut of_empty) = (Report::new("history", what), None::<f64>);
+    for (name, key, store, cache_mib) in runs {
+        say(format_args!("measuring: {name}"));
+        let measured =
+            setup.with_many(0, async |service, _| measure(service, store, cache_mib, &args.times).await).await?;
         let (rate, cpu) = (measured.per_second, measured.usage.cpu_per_100k(measured.times.count()));
         report = report
-            .figure(format!("{key}: posts/s"), format!("{rate:.0}"), &format!("{key}_per_second"), rounded(rate))
-            .times(format!("{key}: acknowledged after"), key, &measured.times)
-            .number(format!("{key}: server CPU, s/100k"), &format!("{key}_cpu_s_per_100k"), cpu)
+            .figure(format!("{name}: posts/s"), format!("{rate:.0}"), &format!("{key}_per_second"), rounded(rate))
+            .times(format!("{name}: acknowledged after"), key, &measured.times)
+            .number(format!("{name}: server CPU, s/100k"), &format!("{key}_cpu_s_per_100k"), cpu)
             .detail(&format!("{key}_load_cores"), measured.usage.load.div_duration_f64(measured.usage.elapsed))
             .others(measured.usage.others);
-        all.push(rate);
+        match of_empty {
+            Some(empty) => report = report.number(format!("{name} : empty"), &format!("{key}_per_empty"), rate / empty),
+            None => of_empty = Some(rate),
+        }
     }
-    let report = report.number("large : empty", "large_per_empty", all[1] / all[0]);
     Ok(args.times.describe(report.config("messages", shape.messages()).config("cache_mib", args.cache_mib)))
 }
 
-async fn measure(service: &mut Service, store: &Store, args: &Args) -> Result<Measured, LoadError> {
+async fn measure(service: &mut Service, store: &Store, cache_mib: u32, times: &Times) -> Result<Measured, LoadError> {
     // A variable, because older programs reject the key.
-    service.set_variable("ROVE_CACHE_MIB", &args.cache_mib.to_string());
+    service.set_variable("ROVE_CACHE_MIB", &cache_mib.to_string());
     service.restart_after(|home: &Path| store.copy_to(home)).await?;
     service.ready().await?;
     let dialer = Dialer::new(service.first())?;
     let sessions = try_join_all(store.accounts.iter().map(|account| dialer.session(account))).await?;
     run::at_rest(service).await?;
     store::evict(service.first_home())?;
-    let (span, mut tasks) = (args.times.span(Instant::now()), JoinSet::new());
+    let (span, mut tasks) = (times.span(Instant::now()), JoinSet::new());
     for (session, account) in sessions.into_iter().zip(&store.accounts) {
         tasks.spawn(post_everywhere(session, account.clone(), store.shape, span));
     }

@@ -21,6 +21,8 @@ const VISIT: u64 = 50;
 const MAX_ACCOUNTS: u64 = 100;
 /// Conversations of an account on the empty store: several for each open stream.
 const EMPTY_GROUPS: u64 = 32;
+/// Waits of up to 30 s after the filling. On a busy machine, the compactions lag by minutes.
+const RESTS: usize = 10;
 const DATA: &str = "data";
 /// The file with the shape and the accounts. It is written last, so it marks a complete store.
 const CONTENTS: &str = "contents.json";
@@ -122,7 +124,9 @@ async fn fill(service: &mut Service, accounts: &[Credentials], shape: Shape, dir
         progress.at(posted.load(Ordering::Relaxed), shape.messages());
     }
     // Otherwise every measurement would repeat the last compactions.
-    run::at_rest(service).await?;
+    for _ in 0..RESTS {
+        run::at_rest(service).await?;
+    }
     let accounts: Vec<_> = accounts.iter().map(Credentials::to_json).collect();
     let contents = json!({ "messages": shape.messages(), "accounts": accounts }).to_string();
     let keep = |home: &Path| {
