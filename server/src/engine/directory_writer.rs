@@ -11,7 +11,7 @@ use rove_core::command::Origin;
 use rove_core::directory::{DirectoryEffect, DirectoryError, DirectoryOutcome, DirectoryRead as _};
 use rove_core::node::{Applied, DIRECTORY_WRITER, Event, GATES_AT_ONCE};
 use rove_core::raft::{Committed, Install};
-use tokio::sync::mpsc::{Receiver, Sender};
+use tokio::sync::mpsc::Receiver;
 
 use super::crash_points::Point;
 use super::error::FatalError;
@@ -19,6 +19,7 @@ use super::handle::Shared;
 use super::machine::SqlDirectory;
 use super::sinks::DirectorySink;
 use super::state_writer::log_halted;
+use super::turns::Turns;
 use crate::storage::directory::StagedDirectory;
 
 #[derive(Default)]
@@ -39,7 +40,7 @@ pub(super) struct DirectoryWriter {
     pub(super) shared: Arc<Shared>,
     pub(super) directory: SqlDirectory,
     pub(super) sink: Arc<dyn DirectorySink>,
-    pub(super) reports: Sender<Event>,
+    pub(super) turns: Arc<Turns>,
     /// Answers that wait for a gate, by the gate's number.
     pub(super) gated: BTreeMap<u64, Vec<(Origin, DirectoryOutcome)>>,
     /// Tickets of this node's commands that are applied but not reported yet.
@@ -61,18 +62,19 @@ impl DirectoryWriter {
                     let applied = self.apply(&entries).map_err(failed)?;
                     let partitions = applied.map(|applied| (DIRECTORY, applied)).into_iter().collect();
                     // The core needs this report before that of the install.
-                    self.report(Event::Applied { writer: DIRECTORY_WRITER, rounds: 1, partitions });
+                    self.turns.report(Event::Applied { writer: DIRECTORY_WRITER, rounds: 1, partitions });
                     if self.halted {
-                        self.report(Event::Halted(DIRECTORY));
+                        self.turns.report(Event::Halted(DIRECTORY));
                     }
                     let Some((install, staged)) = install else { continue };
                     self.install(staged, &install).map_err(failed)?;
                     self.shared.crash_points.passed(Point::Installed);
-                    self.report(Event::Installed { partition: DIRECTORY, state_hash: self.directory.state_hash() });
+                    self.turns
+                        .report(Event::Installed { partition: DIRECTORY, state_hash: self.directory.state_hash() });
                 }
                 DirectoryWork::Checkpoint => {
                     let durable = self.directory.checkpoint().map_err(failed)?;
-                    self.report(Event::Checkpointed(durable));
+                    self.turns.report(Event::Checkpointed(durable));
                 }
             }
         }
@@ -83,12 +85,6 @@ impl DirectoryWriter {
         Ok(())
     }
 
-    /// Sends an event to the core. This fails only if the driver has ended. Then the channel of
-    /// work ends as well.
-    fn report(&self, event: Event) {
-        let _ = self.reports.blocking_send(event);
-    }
-
     fn load_hooks(&self) -> Result<(), DirectoryError> {
         self.shared.hooks.send_replace(self.directory.rows().hooks()?);
         Ok(())
@@ -96,7 +92,7 @@ impl DirectoryWriter {
 
     fn report_outbox(&self) -> Result<(), DirectoryError> {
         let rows = self.directory.rows().outbox(GATES_AT_ONCE)?;
-        self.report(Event::Outbox(rows));
+        self.turns.report(Event::Outbox(rows));
         Ok(())
     }
 

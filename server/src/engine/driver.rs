@@ -1,8 +1,7 @@
 //! Drives the node core ([`rove_core::node`]): gives it events, and carries out its actions. The
 //! driver decides nothing and never waits for a disk.
 //!
-//! It is a task of the [`ReplicaRuntime`](super::ReplicaRuntime), which also runs the transport
-//! between nodes.
+//! Several threads run it in [turns](super::turns).
 //!
 //! The core has at most [`ROUNDS`] rounds of work in progress at each writer, and a writer's
 //! channel has room for as many. So sending a round never blocks. The driver always reads the
@@ -12,7 +11,7 @@ use std::collections::HashMap;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use rove_core::command::Envelope;
 use rove_core::node::{Action, ApplyRound, DIRECTORY_WRITER, Event, LogRound, Now, ROUNDS};
@@ -21,8 +20,6 @@ use rove_core::raft::{Membership, ReplicaRole, node_of};
 use rove_protocol::ids::PartitionId;
 use tokio::sync::mpsc::{Receiver, Sender};
 use tokio::sync::oneshot;
-use tokio::task::yield_now;
-use tokio::time::{MissedTickBehavior, interval};
 
 use super::admission::Admission;
 use super::directory_writer::{DirectoryRound, DirectoryWork};
@@ -43,18 +40,15 @@ pub(super) const fn room_for_reports(state_writers: usize) -> usize {
 }
 
 /// The most events taken from a channel before the core is asked for actions: about 1 ms of work.
-const MAX_TAKEN: usize = 8_192;
+pub(super) const MAX_TAKEN: usize = 8_192;
 
-/// The channels from which the driver gets events.
-pub(super) struct Inputs {
-    pub(super) proposals: Receiver<Event>,
-    pub(super) peers: Receiver<Event>,
-    /// Reports of the writers. A writer's thread may wait for room in this channel, so it is always
-    /// read.
-    pub(super) reports: Receiver<Event>,
-    pub(super) reads: Receiver<ReadRequest>,
-    pub(super) handovers: Receiver<HandoverRequest>,
-    pub(super) snapshots: Receiver<SnapshotEvent>,
+/// An event that the replica thread brings.
+pub(super) enum Input {
+    Tick,
+    Peer(Event),
+    Read(ReadRequest),
+    Handover(HandoverRequest),
+    Snapshot(Box<SnapshotEvent>),
 }
 
 /// The channels to the threads that write, and to the reader of the log.
@@ -70,12 +64,15 @@ pub(super) struct Writers {
 pub(super) struct Driver {
     pub(super) shared: Arc<Shared>,
     pub(super) core: rove_core::node::Node,
-    pub(super) inputs: Inputs,
+    pub(super) proposals: Receiver<Event>,
+    /// Reports of the writers. A writer may wait for room in this channel, so each turn reads it.
+    pub(super) reports: Receiver<Event>,
     pub(super) peers: Arc<dyn Peers>,
     pub(super) writers: Writers,
     pub(super) snapshots: SnapshotJobs,
     pub(super) waiting: Waiting,
-    pub(super) tick: Duration,
+    /// Set when the node has stopped, has failed or was killed. No action follows.
+    pub(super) end: Option<Result<(), FatalError>>,
     pub(super) started: Instant,
 }
 
@@ -88,61 +85,69 @@ pub(super) struct Waiting {
 }
 
 impl Driver {
-    /// Runs until the node has stopped and all accepted commands are done, or until it is killed.
-    pub(super) async fn run(mut self) -> Result<(), FatalError> {
-        // Missed ticks are skipped. Otherwise, a leader would step down after a short pause of its
-        // process.
-        let mut tick = interval(self.tick);
-        tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        loop {
-            if self.shared.killed.load(Ordering::Acquire) {
-                return Ok(());
-            }
-            // The channel may still have commands that were accepted before the stop.
-            if self.shared.phase() == Phase::Stopping && self.inputs.proposals.is_empty() {
-                self.core.handle(Event::Stop, self.now());
-            }
-            while let Some(action) = self.core.poll_action() {
-                if self.carry_out(action)?.is_break() {
-                    return Ok(());
-                }
-            }
-            self.shared.stats.replica_rounds.inc();
-            self.shared.stats.log_entries_proposed.inner().store(self.core.entries_proposed(), Ordering::Relaxed);
-            // Lets the transport run: under load, there is always another event here.
-            yield_now().await;
-            tokio::select! {
-                Some(report) = self.inputs.reports.recv() => self.core.handle(report, self.now()),
-                Some(event) = self.inputs.peers.recv() => self.core.handle(event, self.now()),
-                Some(proposal) = self.inputs.proposals.recv() => self.core.handle(proposal, self.now()),
-                Some(event) = self.inputs.snapshots.recv() => self.snapshot_event(event),
-                Some(read) = self.inputs.reads.recv() => self.read(read),
-                Some(handover) = self.inputs.handovers.recv() => self.hand_over(handover),
-                _ = tick.tick() => self.tick(),
-            }
-            self.handle_pending_events();
+    pub(super) fn handle(&mut self, inputs: impl Iterator<Item = Input>) {
+        if self.end.is_some() {
+            return;
         }
+        let mut now = None;
+        for input in inputs {
+            if !matches!(input, Input::Peer(_)) {
+                now = None;
+            }
+            match input {
+                Input::Tick => self.tick(),
+                Input::Peer(event) => self.handle_at(event, &mut now),
+                Input::Read(read) => self.read(read),
+                Input::Handover(handover) => self.hand_over(handover),
+                Input::Snapshot(event) => self.snapshot_event(*event),
+            }
+        }
+    }
+
+    pub(super) fn take_reports(&mut self) {
+        let mut now = None;
+        while let Ok(report) = self.reports.try_recv() {
+            self.handle_at(report, &mut now);
+        }
+    }
+
+    /// Gives the core the queued commands. Returns false if some may be left.
+    pub(super) fn take_commands(&mut self) -> bool {
+        let mut now = None;
+        for _ in 0..MAX_TAKEN {
+            let Ok(proposal) = self.proposals.try_recv() else { return true };
+            self.handle_at(proposal, &mut now);
+        }
+        false
+    }
+
+    /// Carries out all actions of the core.
+    pub(super) fn act(&mut self) {
+        if self.shared.killed.load(Ordering::Acquire) {
+            self.end.get_or_insert(Ok(()));
+        }
+        // The channel may still have commands that were accepted before the stop.
+        if self.shared.phase() == Phase::Stopping && self.proposals.is_empty() {
+            self.core.handle(Event::Stop, self.now());
+        }
+        while self.end.is_none()
+            && let Some(action) = self.core.poll_action()
+        {
+            self.end = self.carry_out(action).map(ControlFlow::break_value).transpose();
+        }
+        self.shared.stats.replica_rounds.inc();
+        self.shared.stats.log_entries_proposed.inner().store(self.core.entries_proposed(), Ordering::Relaxed);
     }
 
     fn now(&self) -> Now {
         Now { clock: self.started.elapsed(), time_ms: self.shared.clock.known_ms() }
     }
 
-    /// Gives the core all other events that have arrived, so that their work shares a round.
-    fn handle_pending_events(&mut self) {
-        let now = self.now();
-        while let Ok(report) = self.inputs.reports.try_recv() {
-            self.core.handle(report, now);
-        }
-        for events in [&mut self.inputs.peers, &mut self.inputs.proposals] {
-            for _ in 0..MAX_TAKEN {
-                let Ok(event) = events.try_recv() else { break };
-                self.core.handle(event, now);
-            }
-        }
-        for _ in 0..MAX_TAKEN {
-            let Ok(read) = self.inputs.reads.try_recv() else { break };
-            self.read(read);
+    /// Gives the core one of several events that share a reading of the clocks.
+    fn handle_at(&mut self, event: Event, now: &mut Option<Now>) {
+        if self.end.is_none() {
+            let now = *now.get_or_insert_with(|| self.now());
+            self.core.handle(event, now);
         }
     }
 
@@ -178,8 +183,7 @@ impl Driver {
     /// Carries out an action. Breaks when the node may end.
     fn carry_out(&mut self, action: Action) -> Result<ControlFlow<()>, FatalError> {
         match action {
-            // A closed channel means that the writer has failed. Its supervisor stops this task as
-            // well.
+            // A closed channel means that the writer has failed. Its supervisor stops the node.
             Action::WriteLog(round) => _ = self.writers.log.try_send(round),
             // The channel has room for one read of each partition.
             Action::ReadLog { partition, entries } => _ = self.writers.log_reader.try_send((partition, entries)),

@@ -10,10 +10,10 @@ use crossbeam_channel::{Receiver, RecvTimeoutError};
 use rove_core::node::Event;
 use rove_core::store::StoreError;
 use rove_protocol::ids::PartitionId;
-use tokio::sync::mpsc::Sender;
 
 use super::error::FatalError;
 use super::handle::{Phase, Shared};
+use super::turns::Turns;
 use crate::storage::raft_log::RaftLog;
 use crate::storage::space::used_by;
 use crate::storage::state::StateDb;
@@ -33,7 +33,7 @@ pub(super) struct Flusher {
 
 impl Flusher {
     /// Runs until the driver has ended.
-    pub(super) fn run(self, requests: &Receiver<()>, reports: &Sender<Event>) -> Result<(), FatalError> {
+    pub(super) fn run(self, requests: &Receiver<()>, turns: &Turns) -> Result<(), FatalError> {
         let mut has_aside = true;
         let mut measure_at = Instant::now();
         loop {
@@ -50,7 +50,7 @@ impl Flusher {
                 return Ok(());
             }
             match request {
-                Ok(()) => self.flush(reports)?,
+                Ok(()) => self.flush(turns)?,
                 Err(RecvTimeoutError::Timeout) => {}
                 Err(RecvTimeoutError::Disconnected) => return Ok(()),
             }
@@ -95,7 +95,7 @@ impl Flusher {
         }
     }
 
-    fn flush(&self, reports: &Sender<Event>) -> Result<(), FatalError> {
+    fn flush(&self, turns: &Turns) -> Result<(), FatalError> {
         let begun = Instant::now();
         let failed = |error: StoreError| FatalError::Flush(error.to_string());
         self.state.flush().map_err(failed)?;
@@ -104,7 +104,7 @@ impl Flusher {
             .collect::<Result<_, FatalError>>()?;
         self.shared.stats.state_flushes.inc();
         self.shared.stats.state_flush_time_seconds.inc_by(begun.elapsed().as_secs_f64());
-        let _ = reports.blocking_send(Event::Flushed(durable));
+        turns.report(Event::Flushed(durable));
         // Deletes the log entries that earlier flushes have made unnecessary. The next flush
         // deletes those that this one has made unnecessary.
         self.log.purge()?;

@@ -38,6 +38,7 @@ use super::start::Opened;
 use super::stats::{NodeStats, PartitionStats};
 use super::supervisor::Supervisor;
 use super::tickets::{TicketTable, Waiter};
+use super::turns::Turns;
 use crate::limits::Refusals;
 use crate::storage::damaged::{Damage, Store, StoreFiles};
 use crate::storage::quarantine::Quarantine;
@@ -132,6 +133,7 @@ impl Shared {
 
 pub(super) struct Inner {
     pub(super) shared: Arc<Shared>,
+    pub(super) turns: Arc<Turns>,
     pub(super) proposals: Sender<Event>,
     pub(super) linearizable: Sender<ReadRequest>,
     pub(super) handovers: Sender<HandoverRequest>,
@@ -456,6 +458,7 @@ impl Node {
                 TrySendError::Closed(_) => ProposeError::Stopping,
             });
         }
+        self.0.turns.command_queued();
         shared.stats.commands_queued.inc();
         Ok(())
     }

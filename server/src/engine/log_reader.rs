@@ -8,10 +8,10 @@ use crossbeam_channel::{Receiver, bounded};
 use rove_core::node::Event;
 use rove_core::raft::MAX_MESSAGE_BYTES;
 use rove_protocol::ids::PartitionId;
-use tokio::sync::mpsc::Sender;
 
 use super::error::StartError;
 use super::supervisor::{Stage, Supervisor};
+use super::turns::Turns;
 use crate::storage::raft_log::RaftLog;
 
 /// The entries to read of a partition.
@@ -23,18 +23,18 @@ pub(super) fn start(
     supervisor: &mut Supervisor,
     partitions: u16,
     log: &Arc<RaftLog>,
-    reports: &Sender<Event>,
+    turns: &Arc<Turns>,
 ) -> Result<crossbeam_channel::Sender<LogRead>, StartError> {
     let (reads, to_read) = bounded(usize::from(partitions) + 1);
-    let (log, reports) = (Arc::clone(log), reports.clone());
+    let (log, turns) = (Arc::clone(log), Arc::clone(turns));
     supervisor.spawn(Stage::Pipeline, "log-reader", move || {
-        run(&log, &to_read, &reports);
+        run(&log, &to_read, &turns);
         Ok(())
     })?;
     Ok(reads)
 }
 
-fn run(log: &RaftLog, reads: &Receiver<LogRead>, reports: &Sender<Event>) {
+fn run(log: &RaftLog, reads: &Receiver<LogRead>, turns: &Turns) {
     for (partition, entries) in reads {
         let read = log.read(partition, &entries, usize::try_from(MAX_MESSAGE_BYTES).unwrap_or(usize::MAX));
         let entries = read.unwrap_or_else(|error| {
@@ -42,7 +42,6 @@ fn run(log: &RaftLog, reads: &Receiver<LogRead>, reports: &Sender<Event>) {
             tracing::warn!(%partition, %error, "a replica that lags may need another snapshot");
             Vec::new()
         });
-        // This fails only if the driver has ended. Then the channel of reads ends as well.
-        let _ = reports.blocking_send(Event::LogRead { partition, entries });
+        turns.report(Event::LogRead { partition, entries });
     }
 }

@@ -5,11 +5,13 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use rove_core::node::{Event, LogRound};
-use tokio::sync::mpsc::{Receiver, Sender};
+use tokio::runtime::Handle;
+use tokio::sync::mpsc::Receiver;
 
 use super::crash_points::Point;
 use super::error::FatalError;
 use super::handle::Shared;
+use super::turns::Turns;
 use crate::storage::raft_log::{LogWrite, RaftLog, persist_bytes};
 use crate::storage::watermark::SyncedLogs;
 
@@ -17,16 +19,28 @@ use crate::storage::watermark::SyncedLogs;
 /// third of a second for them, and a larger write gains nothing.
 const MAX_WRITE_BYTES: usize = 32 * 1024 * 1024;
 
+/// Waits for a round. On a node without peers, this thread makes it from the new commands.
+async fn next_round(rounds: &mut Receiver<LogRound>, turns: &Turns) -> Option<LogRound> {
+    loop {
+        tokio::select! {
+            biased;
+            round = rounds.recv() => return round,
+            () = turns.take_commands() => {}
+        }
+    }
+}
+
 /// Runs until the driver has ended. Then syncs the rest, unless the node was killed.
 pub(super) fn run(
     shared: &Shared,
     log: &Arc<RaftLog>,
     synced: &SyncedLogs,
     rounds: &mut Receiver<LogRound>,
-    reports: &Sender<Event>,
+    turns: &Turns,
+    runtime: &Handle,
 ) -> Result<(), FatalError> {
     let mut written_to = synced.get();
-    while let Some(first) = rounds.blocking_recv() {
+    while let Some(first) = runtime.block_on(next_round(rounds, turns)) {
         if shared.killed.load(Ordering::Acquire) {
             return Ok(());
         }
@@ -59,8 +73,7 @@ pub(super) fn run(
             shared.stats.log_sync_duration_seconds.observe(time);
             shared.crash_points.passed(Point::Persisted);
         }
-        // This fails only if the driver has ended. Then the channel of rounds ends as well.
-        let _ = reports.blocking_send(Event::LogWritten { rounds: merged });
+        turns.report(Event::LogWritten { rounds: merged });
     }
     if !shared.killed.load(Ordering::Acquire) {
         log.sync()?;

@@ -51,6 +51,11 @@ impl SharedMembers {
         !alone && !groups.is_empty() && groups.iter().all(|group| group.voters.len() > 1)
     }
 
+    /// Returns whether no Raft group has a second replica.
+    pub(super) fn is_alone(&self) -> bool {
+        self.groups.lock().iter().all(|group| group.voters.len() + group.learners.len() == 1)
+    }
+
     pub(super) fn set_groups(&self, groups: Vec<Group>) {
         *self.groups.lock() = groups;
     }

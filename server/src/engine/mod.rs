@@ -18,8 +18,8 @@
 //! 1. A caller proposes it through [`Node`]. During an election, it waits in the partition's queue.
 //!    It is rejected if the queue is full, or if there has been no leader for 1.5 s; clients then
 //!    send it again after a backoff.
-//! 2. The driver gives it to the core. The driver never waits for a disk, and shares its thread
-//!    with the transport between nodes.
+//! 2. The driver gives it to the core. The driver never waits for a disk. The writers and the
+//!    replica thread run it in turns (`turns.rs`), so no thread wakes only to pass work on.
 //! 3. The log writer writes the new entries of all partitions with one sync.
 //! 4. When an entry is committed, a state writer or the directory writer applies it. Then that
 //!    writer answers the caller and publishes the effects.
@@ -69,6 +69,7 @@ mod supervisor;
 #[cfg(test)]
 mod tests;
 mod tickets;
+mod turns;
 mod watermark_writer;
 
 pub use clock::Clock;

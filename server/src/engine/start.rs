@@ -19,7 +19,7 @@ use rove_core::cluster::life::Life;
 use rove_core::cluster::membership::MemberMap;
 use rove_core::cluster::placement::DIRECTORY;
 use rove_core::directory::{DirectoryError, DirectoryRead as _, OutboxRow};
-use rove_core::node::{self as core, Event, Found, GATES_AT_ONCE, Now, ROUNDS};
+use rove_core::node::{self as core, Found, GATES_AT_ONCE, Now, ROUNDS};
 use rove_core::raft::{ReplicaConfig, member_of};
 use rove_protocol::ids::{NodeId, PartitionId};
 use tokio::runtime::Handle;
@@ -30,7 +30,7 @@ use super::clock::Clock;
 use super::config::{MAX_PARTITIONS, NodeConfig};
 use super::crash_points::CrashPoints;
 use super::directory_writer::DirectoryWriter;
-use super::driver::{Driver, Inputs, Waiting, Writers, room_for_reports};
+use super::driver::{Driver, Waiting, Writers, room_for_reports};
 use super::error::StartError;
 use super::flusher::Flusher;
 use super::handle::{Inner, Node, NodeRunner, Phase, Shared};
@@ -47,6 +47,7 @@ use super::state_writer::{StateRound, StateWriter};
 use super::stores::{LoadedDirectory, load_directory, load_state, open_store};
 use super::supervisor::{Stage, Supervisor};
 use super::tickets::TicketTable;
+use super::turns::{Inputs, ReplicaTask, Turns};
 use super::{log_reader, log_writer, raft_logger, read_pool, scrubber, watermark_writer};
 use crate::storage::damaged::{Damage, Store, StoreFiles};
 use crate::storage::directory::{DirectoryFiles, DirectoryReader};
@@ -237,6 +238,7 @@ fn run(
     let (handovers, handovers_asked) = mpsc::channel(HANDOVERS);
     let appliers = Layout::of(config.cores, config.partitions).appliers;
     let (reports, reported) = mpsc::channel(room_for_reports(appliers));
+    let turns = Arc::new(Turns::new(reports));
     let (log_rounds, mut to_log) = mpsc::channel(ROUNDS);
     let (state_rounds, to_state): (Vec<_>, Vec<_>) = (0..appliers).map(|_| mpsc::channel(ROUNDS)).unzip();
     let (directory_work, to_directory) = mpsc::channel(ROUNDS);
@@ -244,19 +246,22 @@ fn run(
 
     let partitions = config.partitions;
     let stores = Stores { log: Arc::clone(&log), state: Arc::clone(&state), directory: files.clone(), partitions };
-    let inner = Inner { shared: Arc::clone(&shared), proposals, linearizable, handovers, reads, stores, lock };
+    let (of, out) = (Arc::clone(&shared), Arc::clone(&turns));
+    let inner = Inner { shared: of, turns: out, proposals, linearizable, handovers, reads, stores, lock };
     let node = Node(Arc::new(inner), None);
     let mut runner = NodeRunner { node: node.clone(), supervisor, runtime: None };
     // Declared after the runner, so dropped before it. If a thread cannot be started, the channels
     // close and the others end.
-    let log_reader = log_reader::start(&mut runner.supervisor, config.partitions, &log, &reports)?;
+    let log_reader = log_reader::start(&mut runner.supervisor, config.partitions, &log, &turns)?;
     let writers =
         Writers { log: log_rounds, log_reader, state: state_rounds, directory: directory_work, flusher: flushes };
     let supervisor = &mut runner.supervisor;
 
-    let (of, log_of, synced_of, out) = (Arc::clone(&shared), Arc::clone(&log), Arc::clone(&synced), reports.clone());
-    supervisor
-        .spawn(Stage::Pipeline, "log-writer", move || log_writer::run(&of, &log_of, &synced_of, &mut to_log, &out))?;
+    let (of, log_of, synced_of, out) = (Arc::clone(&shared), Arc::clone(&log), Arc::clone(&synced), Arc::clone(&turns));
+    let on = runtime.clone();
+    supervisor.spawn(Stage::Pipeline, "log-writer", move || {
+        log_writer::run(&of, &log_of, &synced_of, &mut to_log, &out, &on)
+    })?;
 
     let snapshots = Snapshots {
         shared: Arc::clone(&shared),
@@ -276,13 +281,13 @@ fn run(
         reclaims: snapshots.reclaims,
         halted: Vec::new(),
     };
-    start_appliers(supervisor, writer, to_state, &reports)?;
+    start_appliers(supervisor, writer, to_state, &turns)?;
 
     let writer = DirectoryWriter {
         shared: Arc::clone(&shared),
         directory,
         sink: sinks.directory,
-        reports: reports.clone(),
+        turns: Arc::clone(&turns),
         gated: BTreeMap::new(),
         answered: Vec::new(),
         halted: false,
@@ -291,7 +296,8 @@ fn run(
 
     scrubber::start(supervisor, &config, &shared, &state, &log)?;
     let flusher = Flusher { shared: Arc::clone(&shared), state, log, log_dir: config.data_dir.join("raft") };
-    supervisor.spawn(Stage::Pipeline, "flusher", move || flusher.run(&to_flush, &reports))?;
+    let out = Arc::clone(&turns);
+    supervisor.spawn(Stage::Pipeline, "flusher", move || flusher.run(&to_flush, &out))?;
 
     let (of, end) = (Arc::clone(&shared), supervisor.end());
     supervisor.spawn(Stage::Helper, "watermark", move || watermark_writer::run(&of, &synced, &end))?;
@@ -299,24 +305,20 @@ fn run(
     let driver = Driver {
         shared,
         core,
-        inputs: Inputs {
-            proposals: proposed,
-            peers: mail.events,
-            reports: reported,
-            reads: reads_asked,
-            handovers: handovers_asked,
-            snapshots: snapshots.events,
-        },
+        proposals: proposed,
+        reports: reported,
         peers,
         writers,
         snapshots: snapshots.jobs,
         waiting: Waiting::default(),
-        tick: config.tick,
+        end: None,
         started,
     };
     // Callers may ask for the status before the first tick.
     driver.show_status();
-    supervisor.spawn_on(runtime, Stage::Pipeline, "replicas", driver.run());
+    let inputs =
+        Inputs { peers: mail.events, reads: reads_asked, handovers: handovers_asked, snapshots: snapshots.events };
+    supervisor.spawn_on(runtime, Stage::Pipeline, "replicas", ReplicaTask::new(turns, driver, inputs).run(config.tick));
     Ok((node, runner))
 }
 
@@ -324,11 +326,11 @@ fn start_appliers(
     supervisor: &mut Supervisor,
     writer: StateWriter,
     channels: Vec<mpsc::Receiver<StateRound>>,
-    reports: &mpsc::Sender<Event>,
+    turns: &Arc<Turns>,
 ) -> Result<(), StartError> {
     for (writer, rounds) in writer.divide(channels.len()).into_iter().zip(channels) {
-        let reports = reports.clone();
-        supervisor.spawn(Stage::Pipeline, "state-writer", move || writer.run(rounds, &reports))?;
+        let turns = Arc::clone(turns);
+        supervisor.spawn(Stage::Pipeline, "state-writer", move || writer.run(rounds, &turns))?;
     }
     Ok(())
 }

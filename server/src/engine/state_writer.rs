@@ -25,6 +25,7 @@ use super::error::FatalError;
 use super::handle::Shared;
 use super::machine::Applier;
 use super::sinks::EffectSink;
+use super::turns::Turns;
 use crate::storage::state::{Staging, StateDb};
 
 /// The most rows in one write. The row of a busy conversation is written once for many posts.
@@ -87,11 +88,7 @@ impl StateWriter {
     }
 
     /// Runs until the driver has ended. Then flushes the state, unless the node was killed.
-    pub(super) fn run(
-        mut self,
-        mut rounds: mpsc::Receiver<StateRound>,
-        reports: &mpsc::Sender<Event>,
-    ) -> Result<(), FatalError> {
+    pub(super) fn run(mut self, mut rounds: mpsc::Receiver<StateRound>, turns: &Turns) -> Result<(), FatalError> {
         while let Some(first) = rounds.blocking_recv() {
             if self.shared.killed.load(Ordering::Acquire) {
                 return Ok(());
@@ -109,11 +106,11 @@ impl StateWriter {
                     self.write_out()?;
                     rows = 0;
                     // The core needs this report before that of the install.
-                    let _ = reports.blocking_send(self.report(0));
+                    turns.report(self.report(0));
                     for (install, staging) in &round.installs {
                         let state_hash = self.install(install, staging)?;
                         self.shared.crash_points.passed(Point::Installed);
-                        let _ = reports.blocking_send(Event::Installed { partition: staging.partition(), state_hash });
+                        turns.report(Event::Installed { partition: staging.partition(), state_hash });
                     }
                 }
                 next = if rows < MAX_ROWS { rounds.try_recv().ok() } else { None };
@@ -123,9 +120,9 @@ impl StateWriter {
             let took = begun.elapsed();
             self.shared.stats.apply_time_seconds.inc_by(took.as_secs_f64());
             self.shared.stats.apply_duration_seconds.observe(took);
-            let _ = reports.blocking_send(report);
+            turns.report(report);
             for partition in self.halted.drain(..) {
-                let _ = reports.blocking_send(Event::Halted(partition));
+                turns.report(Event::Halted(partition));
             }
         }
         if !self.shared.killed.load(Ordering::Acquire) {

@@ -1,6 +1,7 @@
 //! Tests of a whole node on a real disk. The node must keep everything that it has answered.
 
 mod cluster;
+mod threads;
 
 use std::path::Path;
 use std::sync::{Arc, OnceLock};
@@ -154,7 +155,8 @@ async fn a_log_whose_end_was_replaced_by_a_lower_term_counts_as_sound() {
         let ((send, mut rounds), (reports, _reported)) = (mpsc::channel(1), mpsc::channel(1));
         send.try_send(LogRound { persists: vec![(partition, persist)], ..LogRound::default() }).unwrap();
         drop(send);
-        let run = || log_writer::run(&node.0.shared, &log, &synced, &mut rounds, &reports).unwrap();
+        let (turns, runtime) = (turns::Turns::new(reports), tokio::runtime::Handle::current());
+        let run = || log_writer::run(&node.0.shared, &log, &synced, &mut rounds, &turns, &runtime).unwrap();
         std::thread::scope(|scope| scope.spawn(run).join().unwrap());
     };
     write(7, 7, 80);
