@@ -47,6 +47,10 @@ impl Coalescer {
     pub(super) fn add(&mut self, to: NodeId, partition: PartitionId, message: PeerMessage) {
         let repeated =
             message.accepts().is_some_and(|up_to| self.accepted.insert((to, partition), up_to) == Some(up_to));
+        // An acknowledgement replaces the repeated one that waits.
+        if let (Some(_), Some(waiting)) = (message.accepts(), self.waiting.get_mut(&to)) {
+            waiting.remove(&(partition, message.to(), Kind::Accepted));
+        }
         let kind = match () {
             () if message.is_heartbeat() => Kind::Heartbeat,
             () if message.is_sign_of_life() => Kind::SignOfLife,
@@ -247,8 +251,9 @@ mod tests {
         coalescer.add(NODE, PartitionId(1), answer());
         beat(&mut coalescer);
         assert_eq!(sent(&mut coalescer), [(NODE, 2)], "neither replaces the other");
+        coalescer.add(NODE, PartitionId(1), accepted(3, 7, false));
         coalescer.add(NODE, PartitionId(1), accepted(3, 8, false));
-        assert_eq!(sent(&mut coalescer), [(NODE, 1)]);
+        assert_eq!(sent(&mut coalescer), [(NODE, 1)], "the new one replaces the repeated one");
     }
 
     #[test]

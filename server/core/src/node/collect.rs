@@ -12,7 +12,7 @@ impl Node {
     pub(super) fn collect(&mut self) {
         self.deliver_gates();
         // A partition has no work while a snapshot replaces its state.
-        let all = self.partitions.keys().copied();
+        let all = self.partitions.iter().filter(|(_, one)| one.touched).map(|(partition, _)| *partition);
         let asked: Vec<PartitionId> = all.filter(|partition| !self.snapshots.is_installing(*partition)).collect();
         for partition in asked {
             // New entries would only wait. Proposals gather instead, and batches grow.
@@ -28,6 +28,8 @@ impl Node {
                     Err(reason) => break Err(reason),
                 }
             };
+            // Commands may still wait: for room, for the time, or for their way to a new leader.
+            one.touched = time_ms.is_none() || outputs.leadership_changed;
             if let Err(reason) = asked {
                 return self.fail(partition, reason);
             }

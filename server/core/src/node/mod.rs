@@ -157,6 +157,8 @@ struct Slot {
     /// The value of the last [`Action::Open`].
     open: bool,
     unapplied: Unapplied,
+    /// Whether the partition may have work. The others are not asked for it.
+    touched: bool,
 }
 
 impl Slot {
@@ -211,8 +213,10 @@ impl Node {
             let mut replica = replica.map_err(|reason| (partition, reason))?;
             replica.campaign_if_alone();
             let one = Partition::new(replica, config.node, life, durable);
-            partitions
-                .insert(partition, Slot { partition: one, state_hash, open: true, unapplied: Unapplied::default() });
+            partitions.insert(
+                partition,
+                Slot { partition: one, state_hash, open: true, unapplied: Unapplied::default(), touched: true },
+            );
         }
         Ok(Self {
             now,
@@ -241,6 +245,17 @@ impl Node {
     pub fn handle(&mut self, event: Event, now: Now) {
         self.now = now;
         self.asks = true;
+        // The events on the path of a post touch only their own partitions.
+        if !matches!(
+            event,
+            Event::Propose { .. }
+                | Event::Forward { .. }
+                | Event::Raft { .. }
+                | Event::LogWritten { .. }
+                | Event::Applied { .. }
+        ) {
+            self.partitions.values_mut().for_each(|one| one.touched = true);
+        }
         match event {
             Event::Tick => self.tick(),
             Event::Stop => _ = self.stop_at.get_or_insert(now.clock + self.config.stop_within),
@@ -343,6 +358,7 @@ impl Node {
 
     fn with(&mut self, partition: PartitionId, work: impl FnOnce(&mut Partition)) {
         if let Some(one) = self.partitions.get_mut(&partition) {
+            one.touched = true;
             work(&mut one.partition);
         }
     }
@@ -414,6 +430,7 @@ impl Node {
             if message.carries_entries() && one.has_too_much() {
                 continue;
             }
+            one.touched = true;
             match one.partition.step(from, message) {
                 Ok(()) => {}
                 Err(StepError::Message(error)) => {
@@ -439,6 +456,7 @@ impl Node {
 
     fn applied(&mut self, partition: PartitionId, applied: &Applied) {
         let Some(one) = self.partitions.get_mut(&partition) else { return };
+        one.touched = true;
         one.state_hash = applied.state_hash;
         one.unapplied.applied(applied.index);
         let (mut commands, mut bytes) = (0, 0);
@@ -476,6 +494,7 @@ impl Node {
         let partitions = self.partitions.iter().map(|(partition, one)| (*partition, one.partition.is_open()));
         for (partition, envelope) in self.gates.next(leads, partitions) {
             if let Some(one) = self.partitions.get_mut(&partition) {
+                one.touched = true;
                 one.partition.queue(envelope);
             }
         }
