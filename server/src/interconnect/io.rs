@@ -1,6 +1,7 @@
 //! Reads and writes the frames of a QUIC stream, and defines the errors of a link.
 
 use bytes::Bytes;
+use futures::FutureExt as _;
 use quinn::{Connection, ConnectionError, ReadError, RecvStream, SendStream, VarInt, WriteError};
 use rove_protocol::error::DecodeError;
 use rove_protocol::frame::FrameDecoder;
@@ -160,6 +161,11 @@ impl FrameReader {
             skip(frame_type)?;
         }
         Ok(None)
+    }
+
+    /// Reads the end of the stream, if it has arrived. QUIC would send `STOP_SENDING` otherwise.
+    pub(super) fn finish(mut self) {
+        _ = self.more().now_or_never();
     }
 
     pub(super) fn stop(&mut self, code: CloseCode) {

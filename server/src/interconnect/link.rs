@@ -61,6 +61,7 @@ impl Link {
             let _ = send.finish();
             let mut recv = FrameReader::new(recv, limit + registry::FRAME_OVERHEAD);
             let reply: Option<CallReply> = recv.expect().await?;
+            recv.finish();
             Ok::<_, LinkError>(reply)
         };
         match tokio::time::timeout(registry::CALL_TIMEOUT, asking).await {
@@ -292,6 +293,7 @@ async fn serve_call(
     let _ = send.set_priority(CALL_PRIORITY);
     let serving = async {
         let Some(Call { question }) = reader.expect().await? else { return Err(LinkError::Ended(StreamType::CALL)) };
+        reader.finish();
         let answer = context.shared.sink.call(from, question).await;
         if answer.len() > registry::CALL_BYTES {
             tracing::error!(node = %from, bytes = answer.len(), "an answer to another node is too large and was not sent");

@@ -31,6 +31,7 @@
 //!
 //! `docs/internals/cluster-protocol.md` describes the bytes.
 
+mod acks;
 mod files;
 mod frame;
 mod hello;

@@ -18,7 +18,7 @@ use rustls::{CertificateError, RootCertStore};
 use rustls_pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
 
 use super::pki::node_name;
-use super::{joining, registry};
+use super::{acks, joining, registry};
 use crate::tls::{self, Validity};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -284,7 +284,7 @@ fn configs(
     server.session_storage = Arc::new(NoServerSessionStorage {});
     server.send_tls13_tickets = 0;
 
-    let transport = Arc::new(transport());
+    let transport = Arc::new(acks::sparse(transport()));
     let crypto = QuicClientConfig::try_from(client).map_err(|error| error.to_string())?;
     let mut client = ClientConfig::new(Arc::new(crypto));
     client.transport_config(transport.clone());

@@ -35,6 +35,28 @@ async fn two_nodes_exchange_every_class_in_both_directions() {
 }
 
 #[tokio::test]
+async fn a_node_sends_few_packets_without_news() {
+    let fixture = Fixture::new(2);
+    let (one, two) = (fixture.start(1), fixture.start(2));
+    one.sink.up(2).await;
+    two.sink.up(1).await;
+    one.cluster.call(NodeId(2), Bytes::new()).await.unwrap();
+    let link = two.cluster.0.peer(NodeId(1)).unwrap().link().unwrap();
+    let (begun, before) = (std::time::Instant::now(), link.connection.stats().udp_tx.datagrams);
+    for number in 0..250_u8 {
+        one.cluster.send_presence(NodeId(2), vec![number].into()).unwrap();
+        two.sink.exactly(Received::Presence(1, vec![number].into())).await;
+    }
+    let stats = link.connection.stats();
+    // One for five packets, one for each expired timer, and a few that search for the path's MTU.
+    let (sent, most) = (stats.udp_tx.datagrams - before, 50 + begun.elapsed().as_millis() / 25 + 20);
+    assert!(u128::from(sent) <= most, "{sent} packets");
+    assert_eq!((stats.frame_tx.stop_sending, stats.frame_rx.stop_sending), (0, 0), "a call is read to its end");
+    one.stop().await;
+    two.stop().await;
+}
+
+#[tokio::test]
 async fn three_nodes_have_one_connection_for_each_pair_and_keep_it() {
     let fixture = Fixture::new(3);
     let nodes = [fixture.start(1), fixture.start(2), fixture.start(3)];
