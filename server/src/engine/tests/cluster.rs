@@ -511,7 +511,8 @@ async fn a_damaged_state_is_replaced_by_copies_while_the_node_votes() {
     let damaged = async {
         damage_state(&world.path(NodeId(3)));
         let mut number = 1;
-        while let Ok(Ok(_)) = world.node(3).read(read).await {
+        // A flush may find the damage first. The node then stops, and its cache still serves reads.
+        while world.node(3).has_caught_up() && matches!(world.node(3).read(read).await, Ok(Ok(_))) {
             // The cache may have all blocks. New posts cause new files and compactions.
             if let Ok(answer) = propose_post(world.node(1), id, ALICE, 2, number, vec![7; 4_000].into()) {
                 number += u64::from(answer.await.is_ok());
