@@ -29,8 +29,8 @@ const LOSS_BURST: u64 = 9_000;
 /// A path has a queue if its round trip has grown by a quarter, or by this time. One burst of the
 /// pacer takes as long at 5 Mbit/s.
 const QUEUE: Duration = Duration::from_millis(25);
-/// A longer round trip always counts as a queue. On such a link, the handshake alone causes one.
-const SLOW: Duration = Duration::from_secs(1);
+/// A path with a longer round trip gets plain CUBIC. One full packet takes 600 ms at 16 kbit/s.
+const SLOW: Duration = Duration::from_millis(500);
 
 /// Creates the controller of each path.
 #[derive(Debug, Default)]
@@ -47,30 +47,30 @@ struct TolerantCubic {
     cubic: Cubic,
     config: Arc<CubicConfig>,
     mtu: u16,
-    /// Whether the average round trip shows a queue.
+    /// Whether the average round trip or the last one shows a queue.
     has_queue: bool,
-    /// Whether the last packet has met a queue, or its acknowledgement was delayed.
-    was_late: bool,
+    is_slow: bool,
     /// The lost bytes above the rate of [`LOSS_ONE_IN`]. Limited, so that an outage is forgotten.
     excess: u64,
 }
 
 impl TolerantCubic {
     fn new(config: Arc<CubicConfig>, now: Instant, mtu: u16) -> Self {
-        Self { cubic: Cubic::new(config.clone(), now, mtu), config, mtu, has_queue: false, was_late: false, excess: 0 }
+        Self { cubic: Cubic::new(config.clone(), now, mtu), config, mtu, has_queue: false, is_slow: false, excess: 0 }
     }
 }
 
 impl Controller for TolerantCubic {
     fn on_ack(&mut self, now: Instant, sent: Instant, bytes: u64, app_limited: bool, rtt: &RttEstimator) {
-        let usual = SLOW.min(rtt.min() + QUEUE.min(rtt.min() / 4));
-        (self.has_queue, self.was_late) = (rtt.get() > usual, now > sent + usual);
+        let usual = rtt.min() + QUEUE.min(rtt.min() / 4);
+        self.is_slow = rtt.get() > SLOW;
+        self.has_queue = self.is_slow || rtt.get() > usual || now > sent + usual;
         self.excess = self.excess.saturating_sub(bytes / LOSS_ONE_IN);
         self.cubic.on_ack(now, sent, bytes, app_limited, rtt);
     }
 
     fn on_end_acks(&mut self, now: Instant, in_flight: u64, app_limited: bool, _: Option<u64>) {
-        if in_flight == 0 && app_limited && !self.has_queue && self.window() < self.initial_window() {
+        if in_flight == 0 && app_limited && !self.is_slow && self.window() < self.initial_window() {
             self.cubic = Cubic::new(self.config.clone(), now, self.mtu);
         }
     }
@@ -78,7 +78,7 @@ impl Controller for TolerantCubic {
     fn on_congestion_event(&mut self, now: Instant, sent: Instant, is_persistent: bool, lost_bytes: u64) {
         self.excess = (self.excess + lost_bytes).min(2 * LOSS_BURST);
         let is_marked = lost_bytes == 0;
-        if self.has_queue || self.was_late || self.excess > LOSS_BURST || is_marked || is_persistent {
+        if self.has_queue || self.excess > LOSS_BURST || is_marked || is_persistent {
             self.cubic.on_congestion_event(now, sent, is_persistent, lost_bytes);
         }
     }

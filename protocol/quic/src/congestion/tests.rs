@@ -50,11 +50,11 @@ fn a_mark_and_persistent_congestion_always_reduce_the_window() {
 }
 
 #[test]
-fn only_an_idle_sender_without_a_queue_gets_its_first_window_back() {
+fn only_an_idle_sender_on_a_fast_path_gets_its_first_window_back() {
     let cases = [(0, true, false, true), (1, true, false, false), (0, false, false, false), (0, true, true, false)];
-    for (in_flight, app_limited, has_queue, restores) in cases {
+    for (in_flight, app_limited, is_slow, restores) in cases {
         let now = Instant::now();
-        let mut path = TolerantCubic { has_queue, ..TolerantCubic::new(Arc::default(), now, 1_200) };
+        let mut path = TolerantCubic { is_slow, ..TolerantCubic::new(Arc::default(), now, 1_200) };
         path.on_congestion_event(now, now, true, 1_200);
         path.on_end_acks(now, in_flight, app_limited, None);
         assert_eq!(path.window() == path.initial_window(), restores);
