@@ -22,6 +22,7 @@ ARGUMENTS = {
     "encrypt": f"length=%cx:u32 header=%r8:u32 {WORDS}",
     "decrypt": "w0=+0(%dx):x64",
 }
+TAG_BYTES = 16
 LINE = re.compile(r" *(.+?) +(\d+)/(\d+) +([\d.]+): +(?:\w+:)?(\w+):? *(.*)")
 
 
@@ -38,6 +39,9 @@ class Record(NamedTuple):
 
     def packet(self) -> bytes:
         return b"".join(int(word, 16).to_bytes(8, "little") for word in re.findall(r"0x\w+", self.fields))
+
+    def payload(self) -> bytes:
+        return self.packet()[self.number("header") : self.number("length") - TAG_BYTES]
 
 
 def output(*command: str | Path) -> str:

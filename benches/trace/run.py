@@ -21,7 +21,6 @@ PEOPLE = ("Alice", "Bob")
 ROUTINE = {"RaftHeartbeat", "RaftHeartbeatResponse", "Digest", "Call"}
 # The picture begins with the post, and includes the read receipt.
 PICTURE_SECONDS = 0.5
-TAG_BYTES = 16
 # These bytes of a short header are in the connection id.
 CONNECTION = slice(1, 8)
 
@@ -86,7 +85,7 @@ class Trace:
         elif one.kind == "encrypt" and (packet := one.packet())[0] < 0x80:
             to = self.receivers.get(packet[CONNECTION], "nobody")
             between_nodes = one.pid in self.nodes and to not in PEOPLE
-            names = contents(packet[one.number("header") : one.number("length") - TAG_BYTES], between_nodes)
+            names = contents(one.payload(), between_nodes)
             thread.chain.is_routine &= between_nodes and all(name in ROUTINE or name.isupper() for name in names)
             self.add(one, "packet", ", ".join(names), to)
 
@@ -157,7 +156,11 @@ def main() -> None:
     turn = figures["turns"][-1]
     steps = [step for step in Trace(records, figures["pids"]).steps if turn["typed"] <= step.time < turn["ended"]]
     if not any(step.to == "Bob" and "Event" in step.text for step in steps):
-        sys.exit("no packet carries the message to Bob: compare the probes in recording.py with quinn's PacketKey")
+        print_list([step for step in steps if step.to and not step.chain.is_routine], turn["posted"])
+        sys.exit(
+            "no packet of QUIC carries the event to Bob. On a busy machine, he may use a WebSocket: repeat the trace. "
+            "If that fails too, compare the probes in recording.py with quinn's PacketKey."
+        )
     listed = [step for step in steps if args.routine or not step.chain.is_routine]
     listed.append(Step(turn["shown"], "Bob", "Bob", "shows", "the message", Chain()))
     listed.sort(key=lambda step: step.time)
