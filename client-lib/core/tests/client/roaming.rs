@@ -1,9 +1,11 @@
 //! A client behind a NAT and in tunnels, in virtual time.
 
+use rove_client_core::carriers::Carriers;
 use rove_client_core::client::{Action, Command, ConnectionId, Event, Now, QuietHeartbeat, TraceEvent};
 use rove_client_core::encryption::KeysCommand;
 use rove_client_core::path::LIVELY_MS;
 use rove_client_core::store::{Change, Loaded};
+use rove_client_core::types::Carrier;
 use rove_protocol::frame::datagram_frames;
 use rove_protocol::ids::Seq;
 use rove_protocol::message::{
@@ -306,6 +308,26 @@ fn the_client_learns_how_long_a_mapping_lasts_on_each_network() {
     world.shell.command(0, Command::SetNetwork("hotel".to_owned()));
     world.shell.command(0, Command::NetworkChanged);
     assert_eq!(longest_gap(&world.heartbeats_in(60_000)), learned_ms);
+}
+
+#[test]
+fn resets_that_follow_heartbeats_on_a_websocket_show_a_lost_mapping() {
+    for (after_ms, gap_ms) in [(10, 13_300..13_400), (5_000, 20_000..25_001)] {
+        let mut shell = Shell::with_carriers(&["a"], Loaded::default(), Carriers::Only(Carrier::WebSocket));
+        shell.command(0, Command::Start);
+        let mut world = World { shell, ..World::new() };
+        world.heartbeats.clear();
+        for _ in 0..2 {
+            world.pass(10_000);
+            let before = world.heartbeats.len();
+            world.pass_until(60_000, |world| world.heartbeats.len() > before);
+            world.pass(after_ms);
+            let connection = world.shell.client.session_id().unwrap();
+            world.shell.handle(Event::ConnectionLost { connection, code: ErrorCode::Unavailable, by_peer: false });
+        }
+        let longest_ms = longest_gap(&world.heartbeats_in(60_000));
+        assert!(gap_ms.contains(&longest_ms), "{longest_ms}");
+    }
 }
 
 #[test]

@@ -273,6 +273,10 @@ impl Link {
         if !self.sleep.is_awake() {
             return;
         }
+        // A server resets TCP from a new mapping. In a browser, a new network looks the same.
+        if !by_peer && !self.is_browser && lost.carrier == Carrier::WebSocket && lost.welcome.is_some() {
+            self.roaming.mapping_lost(io);
+        }
         self.note_replacement(io, &lost);
         if self.continue_with_candidate(io) {
             return;
