@@ -120,7 +120,8 @@ def print_picture(steps: list[Step], zero: float) -> None:
         if step.to:
             print(f"    {step.place}{'-->>' if step.text.isupper() else '->>'}{step.to}: {time} {text}")
         else:
-            print(f"    Note over {step.place}: {time} {step.kind} {text}")
+            thread = "" if step.place in PEOPLE else f"{step.thread.removeprefix('rove-')}: "
+            print(f"    Note over {step.place}: {time} {thread}{step.kind} {text}")
     print("```")
 
 
