@@ -194,6 +194,8 @@ pub enum Command {
     SaveDraft(ConversationId, String),
     /// Store a draft. With a second one, store only the changes since that version.
     UpdateDraft(ConversationId, Box<(SavedDraft, Option<SavedDraft>)>),
+    /// Ask the server to confirm the read position soon.
+    AwaitRead(ConversationId),
     Typing(ConversationId, bool),
     /// Send a signal, or drop it if there is no session.
     Signal(Signal),
