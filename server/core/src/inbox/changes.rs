@@ -14,8 +14,8 @@ use crate::command::Effect;
 pub enum Change {
     /// The account's read position has advanced to this seq.
     Read(Seq),
-    /// New messages of one device, outside of threads. Their events tell all that the entry would.
-    Message(AccountId, DeviceId),
+    /// A new message outside of threads. Its event tells other accounts all that the entry would.
+    Message(AccountId, DeviceId, Seq),
     /// Other messages, an edit, a deletion or a reaction. A client that has the event updates its
     /// list by itself, except for threads and for messages that it lacks.
     Post,
@@ -33,7 +33,7 @@ impl Change {
         let is_plain = event.kind == EventKind::Message
             && event.extensions.thread().is_none()
             && !InboxLine::is_backdated(event.message_id, event.time_ms);
-        if is_plain { Self::Message(event.author, event.device) } else { Self::Post }
+        if is_plain { Self::Message(event.author, event.device, event.seq) } else { Self::Post }
     }
 
     /// Returns a kind that is as urgent as both, for every member.

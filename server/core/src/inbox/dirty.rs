@@ -131,8 +131,11 @@ impl Dirty {
 fn gather_ms(change: Change, held: Held) -> Option<u64> {
     match (change, held) {
         (Change::Read(read), Held::Quiet(_, reported)) if read <= reported => Some(QUIET_MS),
-        // A message from another device of the account may have moved the read position.
-        (Change::Message(author, device), Held::Quiet(own, _)) if author != own.account || device == own.device => {
+        // An own message may move the read position. A client knows that only of a message that it
+        // has posted right after the position.
+        (Change::Message(author, device, seq), Held::Quiet(own, reported))
+            if author != own.account || (device == own.device && seq <= reported.next()) =>
+        {
             Some(QUIET_MS)
         }
         (Change::Read(_) | Change::Message(..) | Change::Post, Held::Live | Held::Quiet(..))

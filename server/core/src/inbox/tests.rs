@@ -212,9 +212,10 @@ fn only_what_a_quiet_stream_has_told_in_full_waits_long() {
     for (change, wait_ms) in [
         (Change::Read(Seq(5)), QUIET_MS),
         (Change::Read(Seq(6)), GATHER_MS),
-        (Change::Message(other, DeviceId(3)), QUIET_MS),
-        (Change::Message(BOB, DeviceId(1)), QUIET_MS),
-        (Change::Message(BOB, DeviceId(2)), GATHER_MS),
+        (Change::Message(other, DeviceId(3), Seq(9)), QUIET_MS),
+        (Change::Message(BOB, DeviceId(1), Seq(6)), QUIET_MS),
+        (Change::Message(BOB, DeviceId(1), Seq(7)), GATHER_MS),
+        (Change::Message(BOB, DeviceId(2), Seq(6)), GATHER_MS),
         (Change::Post, GATHER_MS),
         (Change::Shared, 0),
         (Change::Own, 0),

@@ -209,6 +209,12 @@ impl<T> ConversationStream<T> {
             && posted.read
         {
             self.marks.moved_by_post(posted.seq);
+            if let Held::Quiet(actor, reported) = self.held
+                && reported.next() == posted.seq
+            {
+                self.held = Held::Quiet(actor, posted.seq);
+                host.hold(self.held);
+            }
         }
         if self.protocol.answered(post_no) {
             host.send_answer(frame_of(post_no, outcome));
