@@ -53,7 +53,7 @@ pub(crate) struct Udp {
     network: String,
     /// The networks without UDP, newest first.
     blocked: Vec<String>,
-    /// Whether the store lists one more network than `blocked`.
+    /// True if the store lists one more network than `blocked`.
     has_stored_suspect: bool,
     first_interval_ms: u64,
     /// The tries since QUIC last worked on this network.

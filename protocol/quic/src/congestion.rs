@@ -47,7 +47,7 @@ struct TolerantCubic {
     cubic: Cubic,
     config: Arc<CubicConfig>,
     mtu: u16,
-    /// Whether the average round trip or the last one shows a queue.
+    /// True if the average round trip or the last one shows a queue.
     has_queue: bool,
     is_slow: bool,
     /// The lost bytes above the rate of [`LOSS_ONE_IN`]. Limited, so that an outage is forgotten.

@@ -41,11 +41,11 @@ pub(super) struct Turns {
     /// `None` before the start and after the end. A panic poisons the lock, which ends all turns.
     driver: Mutex<Option<Driver>>,
     reports: Sender<Event>,
-    /// Whether a writer has asked for a turn that has not begun.
+    /// True if a writer has asked for a turn that has not begun.
     wanted: AtomicBool,
-    /// Whether the queue has new commands. Only the first one wakes a thread.
+    /// True if the queue has new commands. Only the first one wakes a thread.
     commands: AtomicBool,
-    /// Whether no Raft group has a second replica, as of the last tick.
+    /// True if no Raft group has a second replica, as of the last tick.
     alone: AtomicBool,
     replica_thread: Notify,
     log_writer: Notify,

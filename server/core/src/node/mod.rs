@@ -157,7 +157,7 @@ struct Slot {
     /// The value of the last [`Action::Open`].
     open: bool,
     unapplied: Unapplied,
-    /// Whether the partition may have work. The others are not asked for it.
+    /// True if the partition may have work. The others are not asked for it.
     touched: bool,
 }
 

@@ -49,7 +49,7 @@ pub(super) struct Link {
     /// Whether the app needs its messages at once, also in the background.
     is_listening: bool,
     is_browser: bool,
-    /// Whether the shell reports the acknowledgements of QUIC.
+    /// True if the shell reports the acknowledgements of QUIC.
     pub(super) sees_acknowledgements: bool,
     /// Whether the app has asked for a log-out or a deletion.
     is_leaving: bool,
