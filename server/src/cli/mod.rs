@@ -282,6 +282,7 @@ pub fn main_as(release: Release) -> ExitCode {
     match done {
         Ok(()) => rove_input::console::exit_code("rove-server"),
         Err(error) => {
+            logging::end();
             say(&format!("rove-server: {error}"));
             ExitCode::from(error.exit_code())
         }

@@ -1,6 +1,10 @@
 //! Writes the log to standard error. The level can change while the node runs.
 
+use std::io::Write;
+use std::sync::atomic::{AtomicBool, Ordering};
+
 use tracing_subscriber::filter::LevelFilter;
+use tracing_subscriber::fmt::writer::OptionalWriter;
 use tracing_subscriber::{EnvFilter, reload};
 
 use crate::config::{ConfigError, LogFormat};
@@ -10,6 +14,20 @@ use crate::config::{ConfigError, LogFormat};
 /// which logs the end of such a connection at `debug`. reqwest would log the end of a proxy's
 /// password that has an `@`.
 const DEFAULTS: &str = "h2=error,reqwest::connect=off";
+
+static HAS_ENDED: AtomicBool = AtomicBool::new(false);
+
+/// Drops all further lines. Tasks may run until the process exits, and the reason of a failure must
+/// stay the last line.
+pub(crate) fn end() {
+    HAS_ENDED.store(true, Ordering::SeqCst);
+}
+
+/// Takes a `locked` output, so that no line can pass the check before the end and be written after
+/// the reason.
+fn unless_ended<W: Write>(has_ended: &AtomicBool, locked: W) -> OptionalWriter<W> {
+    (!has_ended.load(Ordering::SeqCst)).then_some(locked).into()
+}
 
 /// Changes the log level.
 pub(crate) struct LogLevel(Box<dyn Fn(EnvFilter) -> Result<(), reload::Error> + Send + Sync>);
@@ -46,7 +64,8 @@ pub(super) fn filter(level: &str) -> Result<EnvFilter, ConfigError> {
 
 /// Starts logging.
 pub(crate) fn start(format: LogFormat, level: &str) -> Result<LogLevel, ConfigError> {
-    let builder = tracing_subscriber::fmt().with_env_filter(filter(level)?).with_writer(std::io::stderr);
+    let writer = || unless_ended(&HAS_ENDED, std::io::stderr().lock());
+    let builder = tracing_subscriber::fmt().with_env_filter(filter(level)?).with_writer(writer);
     // The library would report a failed write with `eprintln!`, which then panics.
     let builder = builder.log_internal_errors(false);
     // `try_init` fails only in tests, where logging was started before.
@@ -69,7 +88,6 @@ pub(crate) fn start(format: LogFormat, level: &str) -> Result<LogLevel, ConfigEr
 
 #[cfg(test)]
 mod tests {
-    use std::io::Write;
     use std::sync::Arc;
 
     use parking_lot::Mutex;
@@ -115,6 +133,15 @@ mod tests {
         assert_eq!(logged("debug"), "WARN ours; ERROR failed");
         assert_eq!(logged("info,h2=debug"), "WARN reset flood; WARN ours; ERROR failed");
         assert_eq!(logged(""), "ERROR failed");
+    }
+
+    #[test]
+    fn no_line_follows_the_end_of_the_log() {
+        let (has_ended, mut written) = (AtomicBool::new(false), Vec::new());
+        unless_ended(&has_ended, &mut written).write_all(b"before").unwrap();
+        has_ended.store(true, Ordering::SeqCst);
+        unless_ended(&has_ended, &mut written).write_all(b"after").unwrap();
+        assert_eq!(written, b"before");
     }
 
     #[test]
