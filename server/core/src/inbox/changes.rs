@@ -1,13 +1,13 @@
 //! Finds the changes of inboxes among the effects of applied entries.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use rove_protocol::ids::{AccountId, ConversationId, DeviceId, MessageId, Seq};
 use rove_protocol::message::{Body as _, Event, InboxLine};
 use rove_protocol::registry::EventKind;
 
-use crate::command::Effect;
+use crate::command::{ConversationOutcome, Effect};
 
 /// The kind of a change. It decides how long the entry may wait. Later variants are more urgent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -15,7 +15,8 @@ pub enum Change {
     /// The account's read position has advanced to this seq.
     Read(Seq),
     /// A new message outside of threads. Its event tells other accounts all that the entry would.
-    Message(AccountId, DeviceId, Seq),
+    /// Has its seq if it has moved its author's read position.
+    Message(AccountId, DeviceId, Option<Seq>),
     /// Other messages, an edit, a deletion or a reaction. A client that has the event updates its
     /// list by itself, except for threads and for messages that it lacks.
     Post,
@@ -26,20 +27,26 @@ pub enum Change {
 }
 
 impl Change {
-    fn of_event(body: &Bytes) -> Self {
+    fn of_event(body: &Bytes, is_read: bool) -> Self {
         let Some(event) = Event::decode_body(body.clone()).ok().filter(|event| event.kind.is_posted()) else {
             return Self::Shared;
         };
         let is_plain = event.kind == EventKind::Message
             && event.extensions.thread().is_none()
             && !InboxLine::is_backdated(event.message_id, event.time_ms);
-        if is_plain { Self::Message(event.author, event.device, event.seq) } else { Self::Post }
+        if is_plain { Self::Message(event.author, event.device, is_read.then_some(event.seq)) } else { Self::Post }
     }
 
     /// Returns a kind that is as urgent as both, for every member.
     fn and(self, other: Self) -> Self {
         if self == other { self } else { self.max(other).max(Self::Post) }
     }
+}
+
+/// Returns the id of a post that has moved its author's read position.
+fn read_by_author(effect: &Effect) -> Option<MessageId> {
+    let Effect::Answer { outcome: ConversationOutcome::Posted(posted), .. } = effect else { return None };
+    posted.read.then_some(posted.message_id)
 }
 
 /// The changes of one partition in one write of the state.
@@ -56,10 +63,11 @@ pub struct Changes {
 impl Changes {
     pub fn of(effects: &[Effect]) -> Self {
         let mut all = Self::default();
+        let read: BTreeSet<_> = effects.iter().filter_map(read_by_author).collect();
         for effect in effects {
             match effect {
                 Effect::Event { conversation, message_id, body, .. } => {
-                    all.for_members(*conversation, *message_id, Change::of_event(body));
+                    all.for_members(*conversation, *message_id, Change::of_event(body, read.contains(message_id)));
                 }
                 Effect::Shared { conversation, changed } => all.for_members(*conversation, *changed, Change::Shared),
                 // A removed account is no longer among the members, but must be notified too.

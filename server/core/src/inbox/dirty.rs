@@ -131,10 +131,10 @@ impl Dirty {
 fn gather_ms(change: Change, held: Held) -> Option<u64> {
     match (change, held) {
         (Change::Read(read), Held::Quiet(_, reported)) if read <= reported => Some(QUIET_MS),
-        // An own message may move the read position. A client knows that only of a message that it
-        // has posted right after the position.
-        (Change::Message(author, device, seq), Held::Quiet(own, reported))
-            if author != own.account || (device == own.device && seq <= reported.next()) =>
+        // A client expects a message that it has posted right after its read position to move it.
+        // It must learn soon of any other result, as for a post that has overtaken its mark.
+        (Change::Message(author, device, read), Held::Quiet(own, reported))
+            if author != own.account || (device == own.device && read.is_some_and(|read| read <= reported.next())) =>
         {
             Some(QUIET_MS)
         }

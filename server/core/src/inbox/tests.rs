@@ -1,7 +1,7 @@
 use std::cell::Cell;
 
 use bytes::Bytes;
-use rove_protocol::ids::{AccountId, DeviceId, MessageId, Seq};
+use rove_protocol::ids::{AccountId, DeviceId, MessageId, NodeId, Seq};
 use rove_protocol::message::{InboxLine, InboxOpen, PartitionCursor};
 use rove_protocol::registry::Role;
 
@@ -9,6 +9,7 @@ use super::dirty::{BURST_MS, CONVERSATIONS, GATHER_MS, GRID_MS, QUIET_MS, YOUNG_
 use super::*;
 use crate::apply_version::ApplyVersions;
 use crate::command::{Actor, Batch, ConversationCommand, Envelope, Gate, Origin};
+use crate::conversation::tests::support::{message, post_command, writer_of};
 use crate::conversation::{PartitionMachine, read};
 use crate::fanout::{Accounts, Held};
 use crate::store::{MemoryStore, StateRead, StateStore, StoreError};
@@ -67,7 +68,8 @@ impl Node {
     }
 
     fn write(&mut self, command: &ConversationCommand) -> Changes {
-        let commands = vec![Envelope { origin: Origin::NONE, command: command.encode().into() }];
+        let origin = Origin { node: NodeId(1), ticket: 1 };
+        let commands = vec![Envelope { origin, command: command.encode().into() }];
         let (entry, mut effects) = (Batch { time_ms: 1_700_000_000_000, commands }.encode(), Vec::new());
         self.machine.apply(&self.state.store, self.machine.applied() + 1, &entry, &mut effects).unwrap();
         self.state.store.write(&self.machine.take_batch()).unwrap();
@@ -207,15 +209,29 @@ fn only_what_a_stream_has_told_is_gathered() {
 }
 
 #[test]
+fn a_change_tells_whether_a_message_has_moved_the_read_position() {
+    let mut node = Node::new();
+    let id = node.groups(BOB, 1)[0];
+    // Bob's post is applied before his mark for Alice's message.
+    for (account, read) in [(ALICE, Some(Seq(2))), (BOB, None)] {
+        let actor = Actor { account, device: DeviceId(account.0) };
+        let changes = node.write(&post_command(id, actor, writer_of(actor), &message(1, "hi")));
+        assert_eq!(changes.of_members[&id].1, Change::Message(account, actor.device, read));
+    }
+}
+
+#[test]
 fn only_what_a_quiet_stream_has_told_in_full_waits_long() {
     let (own, other) = (Actor { account: BOB, device: DeviceId(1) }, AccountId(77));
     for (change, wait_ms) in [
         (Change::Read(Seq(5)), QUIET_MS),
         (Change::Read(Seq(6)), GATHER_MS),
-        (Change::Message(other, DeviceId(3), Seq(9)), QUIET_MS),
-        (Change::Message(BOB, DeviceId(1), Seq(6)), QUIET_MS),
-        (Change::Message(BOB, DeviceId(1), Seq(7)), GATHER_MS),
-        (Change::Message(BOB, DeviceId(2), Seq(6)), GATHER_MS),
+        (Change::Message(other, DeviceId(3), Some(Seq(9))), QUIET_MS),
+        (Change::Message(BOB, DeviceId(1), Some(Seq(6))), QUIET_MS),
+        (Change::Message(BOB, DeviceId(1), Some(Seq(7))), GATHER_MS),
+        (Change::Message(BOB, DeviceId(1), None), GATHER_MS),
+        (Change::Message(other, DeviceId(3), None), QUIET_MS),
+        (Change::Message(BOB, DeviceId(2), Some(Seq(6))), GATHER_MS),
         (Change::Post, GATHER_MS),
         (Change::Shared, 0),
         (Change::Own, 0),

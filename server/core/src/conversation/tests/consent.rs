@@ -62,7 +62,7 @@ fn rove_6_11_2_a_request_has_a_limited_number_of_events() {
 fn the_entry_for_a_reply_that_accepts_is_not_quiet() {
     let mut world = World::raised();
     let id = request(&mut world, bob(), alice());
-    for (no, change) in [(1, Change::Post), (2, Change::Message(alice().account, alice().device, Seq(3)))] {
+    for (no, change) in [(1, Change::Post), (2, Change::Message(alice().account, alice().device, None))] {
         world.say(id, alice(), no, "all right");
         assert_eq!(Changes::of(&world.effects).of_members[&id].1, change);
     }
