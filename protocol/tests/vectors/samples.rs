@@ -219,6 +219,7 @@ fn conversation_up() -> Vec<Sample> {
             "Events after 300. The client has the event 300 and knows of 305.",
             Open { after: Seq(300), seen: Seq(305), ..open() }.with_known(Some(known_event())).to_frame(),
         ),
+        ("Open that is quiet", "Inbox entries that only confirm this stream may wait.", open().quiet().to_frame()),
         ("Confirm", "A frame without fields.", Confirm {}.to_frame()),
         ("Fence to raise", "The client has posts of an earlier run.", Fence { number: 0, raise: true }.to_frame()),
         ("Post", "A message of text.", post(1).to_frame()),
@@ -379,6 +380,7 @@ pub fn datagrams() -> Vec<Sample> {
     let typing = |account| Typing { conversation: CONVERSATION, account: AccountId(account), typing: true };
     vec![
         ("Heartbeat", "Keeps the device online.", heartbeat.to_frame()),
+        ("Heartbeat that is quiet", "The extension Quiet follows the fields.", heartbeat.to_quiet_frame()),
         ("Heartbeat and Typing", "Two frames in one datagram.", [heartbeat.to_frame(), typing(0).to_frame()].concat()),
         ("HeartbeatAck", "The inbox is at version 13: an inbox entry is in flight.", ack.to_frame()),
         (
