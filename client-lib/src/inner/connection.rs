@@ -12,6 +12,7 @@ use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
 
 use super::Inner;
+use super::portions::Portion;
 use crate::net::{Dialled, Early, EarlyData, Step};
 use crate::{Error, Outage};
 
@@ -227,9 +228,14 @@ async fn stream(inner: Arc<Inner>, opening: Opening, mut send: SendStream, mut r
         }
     };
     let read = async {
+        let mut portion = Portion::default();
         while listen.wait_for(|on| *on).await.is_ok() {
             match recv.read().await {
-                Ok(Some(bytes)) => inner.handle(Event::Received { stream: id, bytes }),
+                Ok(Some(bytes)) => {
+                    let length = bytes.len();
+                    inner.handle(Event::Received { stream: id, bytes });
+                    portion.add(length, &inner.transactions).await;
+                }
                 Ok(None) => {
                     inner.handle(Event::StreamEnded { stream: id, code: None });
                     break;

@@ -30,12 +30,14 @@ impl Inner {
         if !self.store.is_blocking() {
             return Some(Event::Stored(self.store.write(&changes)));
         }
+        self.transactions.begin();
         self.spawn_blocking(move |inner| {
             let result = inner.store.write(&changes);
             if changes.iter().any(destroys) {
                 inner.plan_scrub();
             }
             inner.handle(Event::Stored(result));
+            inner.transactions.end();
         });
         None
     }
