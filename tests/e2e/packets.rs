@@ -1,4 +1,4 @@
-//! The datagrams and syncs of a message between two real clients.
+//! The datagrams, syncs and wake-ups of a message between two real clients.
 //!
 //! Heartbeats and a busy machine add packets. So the people talk until one exchange is within the
 //! limits. `benches/trace/run.py` shows the reason of each packet.
@@ -64,6 +64,41 @@ async fn a_message_with_typing_and_its_receipt_needs_few_datagrams() {
         eprintln!("two messages: {datagrams} datagrams, {syncs} syncs");
         assert!(datagrams >= 8 && syncs >= 2, "the counters miss the messages");
         datagrams <= 2 * DATAGRAMS && syncs <= 2 * SYNCS
+    })
+    .await;
+}
+
+/// Returns how often a thread of a process has gone to sleep.
+#[cfg(target_os = "linux")]
+fn sleeps(pid: u32, thread: &str) -> u128 {
+    let threads = std::fs::read_dir(format!("/proc/{pid}/task")).unwrap().flatten();
+    let mut statuses = threads.filter_map(|entry| std::fs::read_to_string(entry.path().join("status")).ok());
+    let status = statuses.find(|status| status.starts_with(&format!("Name:\t{thread}\n"))).unwrap();
+    status.lines().find_map(|line| line.strip_prefix("voluntary_ctxt_switches:")).unwrap().trim().parse().unwrap()
+}
+
+#[cfg(target_os = "linux")]
+#[tokio::test]
+async fn posts_to_a_single_node_do_not_wake_its_replica_thread() {
+    const POSTS: u128 = 20;
+    /// A tick wakes the thread, which may then wait for a writer's turn.
+    const TICK_MS: u128 = 50;
+    let dir = tempfile::tempdir().unwrap();
+    let (server, link) = SlowLink::server(dir.path(), "", Shape { round_trip: Duration::ZERO, ..Shape::FAST });
+    let address = link.address(&server);
+    let sign_up = async |name: &str| {
+        Box::pin(Client::sign_up(&address, name, PASSWORD, Options::new(StoreLocation::Memory))).await.unwrap()
+    };
+    let (alice, _bob) = tokio::join!(sign_up("alice"), sign_up("bob"));
+    let hers = alice.open_conversation(alice.create_direct("bob").await.unwrap()).await.unwrap();
+    until("posts within the limit", async || {
+        let (start, before) = (std::time::Instant::now(), sleeps(server.pid(), "rove-replicas"));
+        for _ in 0..POSTS {
+            say(&hers, "Hello").await;
+        }
+        let (woken, ticks) = (sleeps(server.pid(), "rove-replicas") - before, start.elapsed().as_millis() / TICK_MS);
+        eprintln!("{POSTS} posts and {ticks} ticks: {woken} wake-ups");
+        woken <= 2 * ticks + POSTS / 2
     })
     .await;
 }

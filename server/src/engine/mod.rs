@@ -46,7 +46,7 @@ mod files;
 mod flusher;
 mod handle;
 mod handover;
-mod layout;
+pub(crate) mod layout;
 mod linearizable;
 mod listeners;
 mod log_reader;

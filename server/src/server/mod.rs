@@ -30,7 +30,7 @@ use futures::future::OptionFuture;
 use rove_core::cluster::formation::FormationError;
 use rove_quic::SessionStore;
 use rove_quic::config::TLS_SESSIONS;
-use tokio::runtime::Runtime;
+use tokio::runtime::{Builder, Runtime};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
@@ -116,7 +116,7 @@ pub(crate) fn run(config: &Config, start: Start) -> Result<(), RunError> {
     let (udp, tcp) = bind(config.listen_quic, config.listen_https)?;
     let admin = config.admin.as_ref().map(|admin| listen::bind_admin(admin.listen)).transpose()?;
     let acme = acme(config, &served)?;
-    let runtime = Runtime::new().map_err(system("the runtime cannot start"))?;
+    let runtime = session_runtime().map_err(system("the runtime cannot start"))?;
     let result = runtime.block_on(async {
         let mut signals = Signals::new().map_err(system("signals cannot be handled"))?;
         // For `rove-server dev`, SIGHUP means that the terminal was closed, and stops the node.
@@ -173,6 +173,16 @@ pub(crate) fn run(config: &Config, start: Start) -> Result<(), RunError> {
     // Does not wait for password hashes in progress: their clients are disconnected.
     runtime.shutdown_background();
     result
+}
+
+fn session_runtime() -> std::io::Result<Runtime> {
+    let mut builder = Builder::new_multi_thread();
+    // Tokio reads this variable only if the program sets no number.
+    if std::env::var_os("TOKIO_WORKER_THREADS").is_none() {
+        let cores = std::thread::available_parallelism().map_or(1, usize::from);
+        builder.worker_threads(crate::engine::layout::session_threads(cores));
+    }
+    builder.enable_all().build()
 }
 
 /// The parts that [`Running::start`] connects.
