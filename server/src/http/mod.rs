@@ -146,15 +146,13 @@ pub fn router(api: Api) -> Router {
         .merge(files::streamed_routes())
         .merge(app::routes(&api).method_not_allowed_fallback(wrong_method))
         .layer(web::cors(api.clone()))
-        .layer(middleware::from_fn_with_state(api.clone(), count))
-        .layer(middleware::from_fn(forbid_caching))
+        .layer(middleware::from_fn_with_state(api.clone(), count_and_finish))
         .with_state(api)
 }
 
 /// Keeps a response out of caches, unless it has its own rule. The cache of nginx ignores
 /// `Authorization`, and would give the response for one user to everybody.
-async fn forbid_caching(request: Request, next: Next) -> Response {
-    let mut response = next.run(request).await;
+fn forbid_caching(mut response: Response) -> Response {
     response.headers_mut().entry(header::CACHE_CONTROL).or_insert(HeaderValue::from_static("no-store"));
     response
 }
@@ -165,8 +163,9 @@ async fn wrong_method(request: Request) -> Response {
     request::refuse(head, body, error).await
 }
 
-/// Counts requests. This includes those that are rejected before they reach a handler.
-async fn count(State(api): State<Api>, request: Request, next: Next) -> Response {
+/// Counts requests, also those that are rejected before they reach a handler, and finishes their
+/// responses. A layer for each of these would add to the memory of every waiting request.
+async fn count_and_finish(State(api): State<Api>, request: Request, next: Next) -> Response {
     let began = Instant::now();
     let route = request.extensions().get::<MatchedPath>().map(|path| path.as_str().to_owned());
     let response = next.run(request).await;
@@ -178,7 +177,7 @@ async fn count(State(api): State<Api>, request: Request, next: Next) -> Response
     if response.status() == StatusCode::INTERNAL_SERVER_ERROR {
         tracing::warn!(took_ms = began.elapsed().as_millis(), "a request was answered with 500");
     }
-    if streams { notifications::retry_instead_of_error(response) } else { response }
+    forbid_caching(if streams { notifications::retry_instead_of_error(response) } else { response })
 }
 
 /// Admits requests that have arrived completely. Health checks are always answered.

@@ -1,6 +1,5 @@
 //! Serves HTTP/1.1 and HTTP/2 over TLS on TCP.
 
-use std::convert::Infallible;
 use std::future::poll_fn;
 use std::net::SocketAddr;
 use std::pin::pin;
@@ -205,12 +204,9 @@ async fn serve(
         request.extensions_mut().insert(offered.clone());
         request.extensions_mut().insert(ConnectInfo(peer));
         request.extensions_mut().insert(slot.clone());
-        let (router, in_progress) = (router.clone(), slot.request());
+        let in_progress = slot.request();
         // Boxed because hyper takes the connection apart at its end, which needs a movable future.
-        Box::pin(async move {
-            let _in_progress = in_progress;
-            Ok::<_, Infallible>(router.oneshot(request).await.unwrap_or_else(|never| match never {}))
-        })
+        Box::pin(futures::FutureExt::inspect(router.clone().oneshot(request), move |_| drop(in_progress)))
     });
     // The ALPN decides. Guessing from the first bytes would wait for them without a limit.
     let h2 = matches!(&stream, Either::Left(tls) if tls.get_ref().1.alpn_protocol() == Some(b"h2"));
@@ -444,7 +440,7 @@ mod tests {
             let on_drop = NotifyOnDrop(on_drop);
             let events = futures::stream::repeat_with(move || {
                 let _kept = &on_drop;
-                Ok::<_, Infallible>(vec![b'x'; 10_000])
+                Ok::<_, std::convert::Infallible>(vec![b'x'; 10_000])
             });
             Body::from_stream(slot.stream(events))
         });
