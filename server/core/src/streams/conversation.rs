@@ -236,13 +236,13 @@ impl<T> ConversationStream<T> {
     }
 
     /// Decides whether the inbox entry for a mark may wait. A client that has not read all that it
-    /// has may need new counts.
+    /// has may need new counts. One that marks beyond the head does not know the result.
     fn hold_after(&mut self, mark: &Mark, host: &mut impl Host) {
         let Held::Quiet(actor, reported) = self.held else { return };
         if self.last_mark.replace(mark.clone()).as_ref() == Some(mark) {
             self.held = Held::Live;
-        } else if mark.read == mark.delivered {
-            self.held = Held::Quiet(actor, reported.max(mark.read.min(self.head)));
+        } else if mark.read == mark.delivered && mark.read <= self.head {
+            self.held = Held::Quiet(actor, reported.max(mark.read));
         }
         host.hold(self.held);
     }

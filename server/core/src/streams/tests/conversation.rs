@@ -211,7 +211,8 @@ fn rove_6_5_4_a_repeated_mark_ends_the_quiet_of_a_stream() {
     assert_eq!(Bob::behind(0).stream.held(), Held::Live);
     assert_eq!(Bob::open(0, StreamMode::Pull, Open::quiet).unwrap().stream.held(), Held::Pull);
     let mut bob = Bob::open(4, StreamMode::Live, Open::quiet).unwrap();
-    for (delivered, read, held) in [(2, 2, quiet(2)), (4, 3, quiet(2)), (4, 3, Held::Live), (5, 5, Held::Live)] {
+    let marks = [(2, 2, quiet(2)), (99, 99, quiet(2)), (4, 3, quiet(2)), (4, 3, Held::Live), (5, 5, Held::Live)];
+    for (delivered, read, held) in marks {
         bob.sends(&Mark { delivered: Seq(delivered), read: Seq(read) });
         assert_eq!((bob.stream.held(), bob.shell.held), (held, Some(held)));
     }
