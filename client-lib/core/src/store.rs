@@ -80,7 +80,7 @@ pub struct ConversationRow {
     pub peer: AccountId,
     pub last_message_id: MessageId,
     pub read: Seq,
-    /// The last read position that was sent to the server.
+    /// The last read position that was sent to the server. A store gets only confirmed ones.
     pub read_sent: Seq,
     pub member_count: u32,
     pub held: Held,

@@ -118,7 +118,7 @@ impl Client {
             // A session needs both of these streams.
             Kind::Control(_) | Kind::Inbox(_) => link.refused(io, connection, code),
             Kind::Conversation(conversation, _) => {
-                conversations.base.exchange.stream_closed(io, &mut conversations.base.table, conversation, code);
+                conversations.base.exchange.stream_closed(io, &mut conversations.base.table, conversation, code, None);
             }
             Kind::Fetch(_) => {
                 if let Some(fetched) = conversations.base.exchange.fetches.closed(io, code) {

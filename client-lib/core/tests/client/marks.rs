@@ -1,14 +1,15 @@
 //! The marks and the typing that a message costs.
 
-use rove_client_core::client::{Action, Command};
+use rove_client_core::client::{Action, Command, Event as Input};
 use rove_client_core::consent::Standing;
+use rove_client_core::store::{Change, Loaded};
 use rove_protocol::frame::datagram_frames;
 use rove_protocol::ids::{AccountId, DeviceId, PostNo, Seq};
-use rove_protocol::message::{DatagramUp, Event, InboxLine};
-use rove_protocol::registry::StreamType;
+use rove_protocol::message::{Closed, ConversationUp, DatagramUp, Event, InboxLine, Opened};
+use rove_protocol::registry::{ErrorCode, MINOR, StreamType};
 
-use super::deliveries::{line, wait};
-use super::shell::{Shell, event};
+use super::deliveries::{line, session, wait};
+use super::shell::{Shell, Up, event, opened};
 use super::{ROOM, hello};
 
 fn own(seq: u64) -> Event {
@@ -103,6 +104,68 @@ fn a_client_that_waits_for_its_read_position_repeats_one_mark() {
         assert_eq!(marks(&mut shell), [(2, 2), (2, 2)]);
         confirm(&mut shell, &own(2), 2);
         assert!(shell.done(1).is_some());
+    }
+}
+
+/// Kills the client after its next writes, and starts another one on the last stored row.
+fn restarted(mut shell: Shell) -> Shell {
+    let mut conversations = Vec::new();
+    while !shell.writes.is_empty() {
+        for change in shell.writes.remove(0).iter() {
+            if let Change::Conversation(row) = change {
+                conversations = vec![(**row).clone()];
+            }
+        }
+        shell.handle(Input::Stored(Ok(())));
+    }
+    assert_eq!(conversations[0].read, Seq(2));
+    let mut shell = Shell::with(&["a"], Loaded { conversations, ..Loaded::default() });
+    shell.command(0, Command::Start);
+    shell
+}
+
+fn reconnected(mut shell: Shell) -> Shell {
+    let connection = shell.client.session_id().unwrap();
+    shell.handle(Input::ConnectionLost { connection, code: ErrorCode::None, by_peer: false });
+    shell.up.clear();
+    wait(&mut shell, 1_000);
+    shell
+}
+
+fn has_opened(shell: &Shell) -> bool {
+    shell.up.iter().any(|(_, frame)| matches!(frame, Up::Conversation(ConversationUp::Open(_))))
+}
+
+#[test]
+fn a_read_position_is_sent_in_each_session_until_it_is_confirmed() {
+    let leaves: [fn(&mut Shell); 2] = [
+        |shell| shell.command(0, Command::Release(ROOM)),
+        |shell| {
+            shell.down(StreamType::Conversation, &Closed { code: ErrorCode::Busy, last_seq: Seq(2) });
+            wait(shell, 900);
+            assert!(has_opened(shell));
+            shell.command(0, Command::Release(ROOM));
+        },
+    ];
+    for (leave, next) in leaves.into_iter().flat_map(|leave| [(leave, restarted as fn(_) -> _), (leave, reconnected)]) {
+        for is_confirmed in [false, true] {
+            let mut shell = reader();
+            receive(&mut shell, &event(2, 1));
+            shell.command(0, Command::MarkRead(ROOM, Seq(2).into()));
+            assert_eq!(marks(&mut shell), [(2, 2)]);
+            leave(&mut shell);
+            if is_confirmed {
+                let entry = InboxLine { read: Seq(2), ..line(ROOM, 2, Standing::Normal, &event(2, 1)) };
+                shell.down(StreamType::Inbox, &entry);
+            }
+            let mut shell = next(shell);
+            session(&mut shell, MINOR);
+            assert_eq!(has_opened(&shell), !is_confirmed);
+            if !is_confirmed {
+                shell.down(StreamType::Conversation, &Opened { read: Seq(1), ..opened(2) });
+                assert_eq!(marks(&mut shell), [(2, 2)]);
+            }
+        }
     }
 }
 

@@ -2,14 +2,16 @@
 
 use bytes::Bytes;
 use rove_client_core::client::{Action, Command, Event, StreamId};
+use rove_client_core::consent::Standing;
 use rove_client_core::error::Error;
 use rove_protocol::extension::Extensions;
 use rove_protocol::ids::{AccountId, MessageId, PartitionId, PostNo, Seq};
 use rove_protocol::message::{
-    Body, Confirmed, ControlUp, ConversationUp, InboxLine, Message as _, Response, Typing, Welcome,
+    Body, Closed, Confirmed, ControlUp, ConversationUp, InboxLine, Message as _, Response, Typing, Welcome,
 };
 use rove_protocol::registry::{ConversationKind, ErrorCode, Method, Role, StreamType};
 
+use super::deliveries::{line, wait};
 use super::shell::{Shell, Up, event, opened, welcome};
 use super::{BOB, ROOM, hello};
 
@@ -129,4 +131,27 @@ fn the_app_learns_that_typing_ends_with_the_session() {
     shell.actions.clear();
     shell.handle(Event::ConnectionLost { connection, code: ErrorCode::Timeout, by_peer: false });
     assert!(shell.actions.iter().any(|action| matches!(action, Action::Updated(ROOM))));
+}
+
+#[test]
+fn an_entry_that_overtakes_the_end_of_a_stream_opens_one_more() {
+    // The stream ends at the removal, seq 2. A later entry is from after a return.
+    for (listed, has_returned) in [(1, false), (3, true), (5, true)] {
+        let (mut shell, _) = Shell::in_room(&[]);
+        let ends = |shell: &mut Shell, last_seq| {
+            let before = shell.stream(StreamType::Conversation);
+            shell.down(StreamType::Conversation, &Closed { code: ErrorCode::Forbidden, last_seq });
+            shell.store();
+            wait(shell, 2_000);
+            let is_member = shell.client.conversation(ROOM).unwrap().row.role == Role::Member;
+            (is_member, shell.stream(StreamType::Conversation) != before)
+        };
+        (1..=2).for_each(|seq| shell.down(StreamType::Conversation, &event(seq, 1)));
+        shell.down(StreamType::Inbox, &line(ROOM, 3, Standing::Normal, &event(listed, 1)));
+        assert_eq!(ends(&mut shell, Seq(2)), (has_returned, has_returned));
+        if has_returned {
+            let cursor = shell.client.conversation(ROOM).unwrap().row.held.cursor;
+            assert_eq!(ends(&mut shell, cursor), (false, false), "the second stream has known the entry");
+        }
+    }
 }

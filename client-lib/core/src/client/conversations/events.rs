@@ -165,7 +165,7 @@ impl Conversations {
                 (Next::Continue, false)
             }
             ConversationDown::Closed(closed) => {
-                self.base.exchange.stream_closed(io, &mut self.base.table, id, closed.code);
+                self.base.exchange.stream_closed(io, &mut self.base.table, id, closed.code, Some(closed.last_seq));
                 (Next::Continue, false)
             }
         };

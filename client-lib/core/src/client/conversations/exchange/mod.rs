@@ -120,7 +120,7 @@ impl Exchange {
             LinkEvent::Ended => {
                 (self.connection, self.session) = (None, None);
                 self.inbox.session_over();
-                self.subscriptions.session_over(io, table);
+                self.subscriptions.session_over(table);
                 self.requests.session_over();
                 self.fetches = Fetches::default();
                 table.store_acknowledged(io);
@@ -236,18 +236,27 @@ impl Exchange {
         if self.subscriptions.pulled(io, id)
             && let Some(code) = failure
         {
-            self.stream_closed(io, table, id, code);
+            self.stream_closed(io, table, id, code, None);
         }
     }
 
-    /// Handles a conversation's stream that the server has ended.
-    pub(crate) fn stream_closed(&mut self, io: &mut Io, table: &mut Table, id: ConversationId, code: ErrorCode) {
+    /// Handles a conversation's stream that the server has ended. `Closed` tells its `last_seq`.
+    pub(crate) fn stream_closed(
+        &mut self,
+        io: &mut Io,
+        table: &mut Table,
+        id: ConversationId,
+        code: ErrorCode,
+        last_seq: Option<Seq>,
+    ) {
         io.act(Action::Note(Note::StreamClosed { conversation: id, code }));
         self.doubts.refused(table, id, code);
         table.show_again(id);
-        // In pull mode, the stream has not brought the last events before its end. The next one
-        // brings them.
-        let unseen = table.transit(id).pulls && code == ErrorCode::Forbidden;
+        // The next stream brings further events: in pull mode the last ones before the end, and
+        // those after a return.
+        let conv = table.get_or_add(id);
+        let unseen =
+            code == ErrorCode::Forbidden && (conv.transit.pulls || last_seq.is_some_and(|seq| conv.has_returned(seq)));
         let is_shut_out =
             [ErrorCode::Forbidden, ErrorCode::NotFound].contains(&code) && !unseen && !self.is_healing(id);
         let retracts = code == ErrorCode::Forbidden && table.outbox(id).may_retract();

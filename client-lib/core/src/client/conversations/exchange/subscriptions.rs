@@ -151,10 +151,11 @@ impl Subscriptions {
         }
     }
 
-    pub(super) fn session_over(&mut self, io: &mut Io, table: &mut Table) {
+    pub(super) fn session_over(&mut self, table: &mut Table) {
         for id in std::mem::take(&mut self.all).into_keys() {
-            table.session_lost(io, id);
+            table.session_lost(id);
         }
+        table.marks_lost();
     }
 
     /// Ends and plans streams, so that at most `limit` conversations have one.
@@ -259,7 +260,7 @@ impl Subscriptions {
             return false;
         }
         if has_marked {
-            table.store_row(io, id);
+            table.record(id, Changed::Row);
         }
         if let Some(look_at_ms) = look_at_ms {
             io.wake_at(look_at_ms);

@@ -25,7 +25,12 @@ impl Concern {
     /// Depends only on the conversation: the index changes only when that does.
     pub(super) fn applies(self, conv: &Conversation) -> bool {
         match self {
-            Self::Sending => conv.outbox.has_rows() || !conv.calls.is_empty() || !conv.is_settled(),
+            Self::Sending => {
+                conv.outbox.has_rows()
+                    || !conv.calls.is_empty()
+                    || !conv.is_settled()
+                    || conv.read_arrived() < conv.row.read_sent
+            }
             Self::Uncounted => conv.is_uncounted(),
             Self::Delivering => conv.row.held.head > conv.row.read && conv.members_with_receipts().is_some(),
             Self::Reported => conv.transit.reported > Seq(0),

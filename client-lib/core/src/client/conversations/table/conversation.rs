@@ -71,6 +71,8 @@ pub(crate) struct Transit {
     /// The last session in which the server has opened the conversation, and so has compared its
     /// log.
     pub(crate) compared: Option<ConnectionId>,
+    /// The head that the last `Open` has named.
+    pub(super) opened_head: Seq,
     pub(super) marks: Marks,
     /// The highest seq of a plain text that the app has got from the server in this run.
     pub(super) plain_until: Seq,
@@ -125,6 +127,12 @@ impl Conversation {
     /// Returns false if the account has left, or blocks the other one.
     pub(crate) fn gets_events(&self) -> bool {
         self.row.role != Role::None && !matches!(self.row.standing, Standing::Blocked(_))
+    }
+
+    /// Returns whether the account has returned since its stream ended at `last_seq`: an inbox entry
+    /// from after that end has overtaken it. The next stream names the entry, so its end is final.
+    pub(crate) fn has_returned(&self, last_seq: Seq) -> bool {
+        self.gets_events() && self.listed > last_seq.max(self.transit.opened_head)
     }
 
     pub(super) fn new(mut row: ConversationRow, mut outbox: Outbox) -> Self {

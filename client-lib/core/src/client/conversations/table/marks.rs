@@ -2,7 +2,8 @@
 //!
 //! A reader sends one for "delivered" and "read" together. An author sends none for its own
 //! message, which has moved the read position at the server. Streams are quiet: the server confirms
-//! read positions late, unless the client repeats a `Mark`.
+//! read positions late, unless the client repeats a `Mark`. A position that is unconfirmed when its
+//! session or its process ends is sent again.
 
 use rove_protocol::ids::Seq;
 use rove_protocol::limits;
@@ -31,12 +32,14 @@ pub(super) struct Marks {
     is_awaited: bool,
     /// True if the current stream has repeated a `Mark`.
     has_repeated: bool,
+    /// True if this process has sent a read position. Until then, `read_sent` is a confirmed one.
+    has_sent: bool,
 }
 
 impl Marks {
     /// The server does not remember the `Mark`s of another stream.
     pub(super) fn forget_stream(&mut self) {
-        *self = Self { sent_ms: self.sent_ms, is_awaited: self.is_awaited, ..Self::default() };
+        *self = Self { sent_ms: self.sent_ms, is_awaited: self.is_awaited, has_sent: self.has_sent, ..Self::default() };
     }
 
     pub(super) fn opened(&mut self, read: Seq) {
@@ -69,7 +72,13 @@ impl Conversation {
     fn count_as_sent(&mut self) {
         if let Some(last) = &self.transit.marks.last {
             self.row.read_sent = self.row.read_sent.max(self.transit.marks.implied(last.read).min(self.row.read));
+            self.transit.marks.has_sent = true;
         }
+    }
+
+    /// Returns the part of the sent read position that can no longer get lost.
+    pub(super) fn read_arrived(&self) -> Seq {
+        if self.transit.marks.has_sent { self.row.read_sent.min(self.read_confirmed) } else { self.row.read_sent }
     }
 
     /// Takes the read position of an inbox entry. An own message does not move it at an old server,
@@ -124,12 +133,10 @@ impl Conversation {
         Ok(mark)
     }
 
-    /// Handles the loss of the stream. Returns whether the read position has to be sent again.
+    /// Handles the end of the session. Returns whether the read position has to be sent again.
     pub(super) fn mark_lost(&mut self) -> bool {
-        let is_lost = self.transit.marks.last.take().is_some() && self.row.read_sent > self.read_confirmed;
-        if is_lost {
-            self.row.read_sent = self.read_confirmed;
-        }
-        is_lost
+        self.transit.marks.last = None;
+        let arrived = self.read_arrived();
+        std::mem::replace(&mut self.row.read_sent, arrived) > arrived
     }
 }

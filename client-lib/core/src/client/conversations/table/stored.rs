@@ -11,7 +11,8 @@ use crate::store::{ConversationRow, Listed};
 impl Conversation {
     /// Returns the row to write.
     pub fn stored_row(&self) -> ConversationRow {
-        ConversationRow { unread: self.unread.encode(self.row.held.cursor), listed: listed(self), ..self.row.clone() }
+        let unread = self.unread.encode(self.row.held.cursor);
+        ConversationRow { unread, listed: listed(self), read_sent: self.read_arrived(), ..self.row.clone() }
     }
 }
 

@@ -7,7 +7,7 @@ use rove_protocol::registry::{ErrorCode, EventKind, Role, StreamMode};
 use super::changed::Changed;
 use super::conversation::Conversation;
 use super::log::Next;
-use super::{Table, erasing};
+use super::{Concern, Table, erasing};
 use crate::client::ConnectionId;
 use crate::client::io::Io;
 use crate::erasure::Erasure;
@@ -23,6 +23,7 @@ impl Table {
         transit.marks.forget_stream();
         (transit.limited_until_ms, transit.pulls) = (0, false);
         let held = row.held;
+        transit.opened_head = held.head;
         let open = Open::new(id, held.cursor, held.head, outbox.open_writer())
             .with_known(held.known)
             .with_fence(transit.fence)
@@ -112,12 +113,19 @@ impl Table {
     }
 
     /// Handles the end of the session, for a conversation that had a stream.
-    pub(crate) fn session_lost(&mut self, io: &mut Io, id: ConversationId) {
+    pub(crate) fn session_lost(&mut self, id: ConversationId) {
         let conv = self.all.edit(id);
         conv.outbox.stream_lost();
         conv.typing.clear();
-        if conv.mark_lost() {
-            self.store_row(io, id);
+        conv.transit.marks.forget_stream();
+    }
+
+    /// Lets the next session send the unconfirmed read positions, also those of ended streams.
+    pub(crate) fn marks_lost(&mut self) {
+        for id in self.ids_with(Concern::Sending) {
+            if self.all.untracked(id).mark_lost() {
+                self.record(id, Changed::Row);
+            }
         }
     }
 
