@@ -161,12 +161,15 @@ impl World {
             _ => self.look(at, |core| core.protection(id, item)).unwrap_or(Protection::Plain),
         };
         let is_encrypted = protection == Protection::Encrypted;
-        if self.devices[at].screen.view(id).shown.insert((text.to_owned(), is_encrypted)) {
+        let view = self.devices[at].screen.view(id);
+        view.forged_edits.extend((is_forged && item.edited).then_some(seq));
+        let is_forgeable = !is_encrypted || view.forged_edits.contains(&seq);
+        if view.shown.insert((text.to_owned(), is_encrypted)) {
             self.note(at, format_args!("shows {text} as {protection:?} at {seq} in {}", name(id)));
             if is_forged {
                 self.judge_forgery((at, id), item, protection)?;
             // A message that the server can forge has no text if it edits it, and loses the edit.
-            } else if !(text.is_empty() && item.edited && !is_encrypted) {
+            } else if !(text.is_empty() && item.edited && is_forgeable) {
                 self.judge_text((at, id), item, is_encrypted)?;
             }
         }

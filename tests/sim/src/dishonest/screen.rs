@@ -49,6 +49,8 @@ pub(super) struct View {
     pub(super) restores: u64,
     /// The texts that were shown, each with whether it was shown as encrypted.
     pub(super) shown: BTreeSet<(String, bool)>,
+    /// The messages that have shown a forged edit.
+    pub(super) forged_edits: BTreeSet<Seq>,
     /// When the own leaf last got a new key.
     pub(super) renewed_ms: Option<u64>,
 }
