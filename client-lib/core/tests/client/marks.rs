@@ -170,6 +170,21 @@ fn a_read_position_is_sent_in_each_session_until_it_is_confirmed() {
 }
 
 #[test]
+fn an_entry_without_the_mark_of_an_ended_stream_causes_another_one() {
+    for (is_released, listed, repeats) in [(true, 1, true), (true, 2, false), (false, 1, false)] {
+        let mut shell = reader();
+        receive(&mut shell, &event(2, 1));
+        read(&mut shell, 2);
+        assert_eq!(marks(&mut shell), [(2, 2)]);
+        if is_released {
+            shell.command(0, Command::Release(ROOM));
+        }
+        confirm(&mut shell, &event(2, 1), listed);
+        assert_eq!(has_opened(&shell), repeats);
+    }
+}
+
+#[test]
 fn a_post_replaces_the_end_of_typing_unless_it_may_overtake() {
     for (typed_ms, posts, is_appended, expected) in [
         (500, true, true, vec![true]),

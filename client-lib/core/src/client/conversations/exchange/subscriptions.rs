@@ -67,6 +67,8 @@ impl Subscriptions {
                 self.wanted.used(id);
                 self.wake(io, id);
             }
+            // A node without a leader drops the last `Mark` of a stream that ends.
+            Changed::Listed(_) if !self.all.contains_key(&id) => table.mark_lost(id),
             // After an inbox entry, there may be a `Mark` to send, or new events of a large group.
             Changed::Sendable | Changed::Listed(_) => self.wake(io, id),
             _ => {}

@@ -133,7 +133,7 @@ impl Conversation {
         Ok(mark)
     }
 
-    /// Handles the end of the session. Returns whether the read position has to be sent again.
+    /// Gives up the last stream's marks. Returns whether the read position has to be sent again.
     pub(super) fn mark_lost(&mut self) -> bool {
         self.transit.marks.last = None;
         let arrived = self.read_arrived();

@@ -123,9 +123,14 @@ impl Table {
     /// Lets the next session send the unconfirmed read positions, also those of ended streams.
     pub(crate) fn marks_lost(&mut self) {
         for id in self.ids_with(Concern::Sending) {
-            if self.all.untracked(id).mark_lost() {
-                self.record(id, Changed::Row);
-            }
+            self.mark_lost(id);
+        }
+    }
+
+    /// Lets a conversation without a stream send its read position again, unless it is confirmed.
+    pub(crate) fn mark_lost(&mut self, id: ConversationId) {
+        if self.all.untracked(id).mark_lost() {
+            self.record(id, Changed::Row);
         }
     }
 
