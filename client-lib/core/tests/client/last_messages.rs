@@ -2,7 +2,8 @@
 
 use rove_client_core::client::{Command, Event as Input};
 use rove_client_core::consent::Standing;
-use rove_client_core::store::Change;
+use rove_client_core::store::{Change, ConversationRow, Loaded};
+use rove_client_core::sync::Held;
 use rove_protocol::ids::{ConversationId, MessageId, Seq};
 use rove_protocol::message::{
     Body as _, Closed, Event, FetchUp, InboxLine, InboxSynced, LastMessage, LineDetails, Page, Unread,
@@ -175,4 +176,18 @@ fn the_event_that_removed_the_account_is_fetched_too() {
     // The node has left the event out, because a stream was still open there.
     tell(&mut shell, &InboxLine { role: Role::None, ..line(5, None) });
     assert_eq!(fetched(&mut shell), [(ROOM, 5)]);
+}
+
+#[test]
+fn an_older_page_that_comes_first_gives_the_list_its_last_message() {
+    let held = Held { floor: Seq(2), cursor: Seq(3), head: Seq(3), ..Held::default() };
+    let conversations = vec![ConversationRow { held, ..ConversationRow::new(ROOM) }];
+    let mut shell = Shell::with(&["a"], Loaded { conversations, ..Loaded::default() });
+    shell.command(0, Command::Start);
+    shell.welcome(&[]);
+    shell.command(1, Command::FetchOlder(ROOM, Seq(3), 2));
+    tell(&mut shell, &line(3, Some(2)));
+    (1..=2).for_each(|seq| shell.down(StreamType::Fetch, &event(seq, 5)));
+    shell.down(StreamType::Fetch, &Page { conversation: ROOM, first: Seq(1), last: Seq(2), head: Seq(3) });
+    assert_eq!(room(&shell).last.and_then(|last| last.seq), Some(Seq(2)));
 }

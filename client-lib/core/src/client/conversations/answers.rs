@@ -59,6 +59,7 @@ impl Conversations {
             (FetchTicket::Older(_) | FetchTicket::Jump(_), Ok(page)) => {
                 let events = std::mem::take(&mut page.events).into_iter();
                 page.events = events.map(|event| witness::without_keys(&mut self.base.table, id, event)).collect();
+                self.last_messages.take_from(io, &mut self.base, id, &page.events);
             }
             (
                 FetchTicket::Count | FetchTicket::Deliver | FetchTicket::Edits | FetchTicket::LastMessage(_),

@@ -150,6 +150,18 @@ impl LastMessages {
         }
     }
 
+    /// Takes the missing events that another page has. Once that page has extended the device's
+    /// range, they no longer count as missing.
+    pub(crate) fn take_from(&self, io: &mut Io, base: &mut Base, id: ConversationId, page: &[Event]) {
+        let wanted = self.wanted.iter().find(|one| one.conversation == id && !base.exchange.doubts.has(id));
+        let (Some(wanted), Some(floor)) = (wanted, base.table.get(id).map(|conv| conv.row.held.floor)) else { return };
+        for event in page.iter().filter(|event| event.seq <= floor && wanted.seqs.contains(&event.seq)) {
+            base.table.take_last(io, id, event.clone());
+            base.table.store_row(io, id);
+            base.table.record(id, Changed::LastMessage);
+        }
+    }
+
     /// Handles the end of the fetch for the event `seq`.
     pub(crate) fn fetched(&mut self, io: &Io, id: ConversationId, seq: Seq, refusal: Option<ErrorCode>) {
         self.is_fetching = false;
