@@ -110,7 +110,8 @@ private func write(as ann: Client, to atBen: Conversation) async throws {
     try await until { timeline.items.texts.first == "one!" }
     let again = ComposerModel(client: ann, conversationId: id)
     await again.run()
-    expect(again.text, "a draft")
+    // The first model saves the draft after the edit is queued.
+    try await until { again.text == "a draft" }
 
     // A failure keeps the text and the reply.
     let long = String(repeating: "x", count: 20_000)
