@@ -4,6 +4,7 @@
 use std::time::Duration;
 
 use nix::sys::signal::Signal;
+use rove_core::apply_version::ApplyVersions;
 use tokio::time::Instant;
 
 use super::Fired;
@@ -17,7 +18,7 @@ const STOPS_WITHIN: Duration = Duration::from_secs(30);
 /// The time until a node is in step again, or the apply version is raised. Both are checked once a
 /// second.
 const SETTLES_WITHIN: Duration = Duration::from_secs(30);
-/// The log message of every node when the new version is in force.
+/// The log message when a new version is in force. A node that starts at that moment may lack it.
 const RAISED: &str = "the apply version is raised";
 /// The error of the old version on a disk where the new apply version is in force.
 const REFUSED: &str = "start the binary that the other nodes run";
@@ -42,8 +43,10 @@ pub(super) async fn rolling(arena: &mut Arena, until: Instant) -> Result<Fired, 
             start_again(arena, leader).await?;
         }
     }
-    let raised = |arena: &mut Arena| NODES.into_iter().all(|node| arena.nodes.log(node).contains(RAISED));
-    arena.until("the apply version is raised everywhere", SETTLES_WITHIN, raised).await?;
+    // A new cluster has logged a raise too, to the version of this build.
+    let line = format!("{RAISED} version={}", ApplyVersions::THIS.highest + 1);
+    let raised = |arena: &mut Arena| NODES.into_iter().any(|node| arena.nodes.log(node).contains(&line));
+    arena.until("the apply version is raised", SETTLES_WITHIN, raised).await?;
     arena.accepts_everywhere().await?;
     loop {
         let node = arena.watch.busiest();
