@@ -129,8 +129,9 @@ impl Conversation {
         self.row.role != Role::None && !matches!(self.row.standing, Standing::Blocked(_))
     }
 
-    /// Returns whether the account has returned since its stream ended at `last_seq`: an inbox entry
-    /// from after that end has overtaken it. The next stream names the entry, so its end is final.
+    /// Returns whether the account has returned since its stream ended at `last_seq`: an inbox
+    /// entry from after that end has overtaken it. The next stream names the entry, so its end is
+    /// final.
     pub(crate) fn has_returned(&self, last_seq: Seq) -> bool {
         self.gets_events() && self.listed > last_seq.max(self.transit.opened_head)
     }
