@@ -21,13 +21,14 @@ use crate::server::{self, Announce, Start};
   rove-server dev --temporary --listen 127.0.0.1:0    any free port, and no files left behind
   rove-server dev --data-dir /tmp/rove --listen 0.0.0.0:7683
   rove-server dev --app                               for the chat in your own app
+  rove-server dev --consent                           strangers must ask first, as in production
   ROVE_DATA_DIR=rove-data rove-server admin settings  a command for the running node
 
 The web chat is at http://localhost:7683/. Only this machine can use the port without TLS.
 Variables such as ROVE_POLICY_LEAVE=false set the keys of [policy].
 
 Not for production: the certificate is self-signed, attempts to sign up or log in are not limited,
-and everybody can talk to everybody without asking first.")]
+and without --consent everybody can talk to everybody without asking first.")]
 pub(super) struct DevArgs {
     /// Address for both the UDP and the TCP port; port 0 picks a free port
     #[arg(long, value_name = "ADDRESS", default_value_t = SocketAddr::from((Ipv4Addr::LOCALHOST, DEFAULT_PORT)))]
@@ -42,6 +43,9 @@ pub(super) struct DevArgs {
     /// receiver has the cert.pem and key.pem of the data directory
     #[arg(long)]
     app: bool,
+    /// Make direct messages of strangers requests, and let groups invite them, as in production
+    #[arg(long)]
+    consent: bool,
     /// File to which the node also writes the line with its addresses
     #[arg(long, value_name = "FILE")]
     ready_file: Option<PathBuf>,
@@ -93,13 +97,14 @@ pub(super) fn run(args: &DevArgs) -> Result<(), CliError> {
         .map_err(|source| InitError::Write { path: dir.clone(), source })?;
     let _scratch = Scratch(args.temporary.then(|| dir.clone()));
     certificate(&dir, &[]).map_err(InitError::from)?;
+    let consent = if args.consent { Consents::Ask } else { Consents::Open };
     let mut config = Config {
         data_dir: dir.clone(),
         listen_quic: args.listen,
         listen_https: args.listen,
         tls_cert: dir.join("cert.pem"),
         tls_key: dir.join("key.pem"),
-        accounts: Accounts { rate_limits: false, consent: Consents::Open, ..Accounts::default() },
+        accounts: Accounts { rate_limits: false, consent, ..Accounts::default() },
         log_level: args.log_level.clone(),
         web_dir: args.web_dir.clone().unwrap_or_default(),
         web_languages_dir: args.web_languages_dir.clone().unwrap_or_default(),
