@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 """A minimal client of rove/1, which reads and writes one conversation over QUIC.
 
-"A minimal client" in README.md walks through this file and client_codec.py. It needs Python 3.10
-and aioquic. It reads commands as lines of JSON, which tests/conformance/ADAPTERS.md defines.
+"A minimal client" in README.md walks through this file, client_codec.py and client_device.py. It
+needs Python 3.10 and aioquic. Its commands are lines of JSON: see tests/conformance/ADAPTERS.md.
 """
 
 from __future__ import annotations
@@ -10,8 +10,6 @@ from __future__ import annotations
 import asyncio
 import base64
 import contextlib
-import hashlib
-import http.client
 import itertools
 import json
 import math
@@ -23,63 +21,41 @@ import ssl
 import sys
 import time
 from collections.abc import Callable
-from dataclasses import asdict, dataclass, field
 from functools import partial
-from pathlib import Path
 from typing import Any, cast
-from urllib.parse import parse_qs, urlsplit
 
 from aioquic.asyncio.protocol import QuicConnectionProtocol
 from aioquic.quic import events
 from aioquic.quic.configuration import QuicConfiguration
 from aioquic.quic.connection import QuicConnection
-from client_codec import CODES, CONTROL, CONVERSATION, DATAGRAMS, INFO, Frame, Reader, RoveError, encode, require, sized
-from cryptography import x509
-from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
+from client_codec import (
+    CODES,
+    CONTROL,
+    CONVERSATION,
+    DATAGRAMS,
+    INFO,
+    PAGES,
+    Frame,
+    Reader,
+    RoveError,
+    encode,
+    require,
+    sized,
+)
+from client_device import Server, Store, host_and_port
 
 # The numbers of registry.toml. A server's limits are never lower than these.
-FRAME, BODY, UNANSWERED_POSTS = 32768, 16384, 64
-HELLO, REQUEST, SUSPEND, OPEN, POST, MARK, CONFIRM, HEARTBEAT = 0x01, 0x03, 0x06, 0x20, 0x24, 0x27, 0x2A, 0x40
-CREATE_DIRECT, FIND_ACCOUNTS, FOREGROUND, LEAVING, KNOWN_EVENT = 0x01, 0x05, 1, 3, 0x02
-MESSAGE, EDIT, DELETION, TEXT = 1, 2, 3, 1
+FRAME, BODY, UNANSWERED_POSTS, PAGE_EVENTS = 32768, 16384, 64, 512
+HELLO, REQUEST, SUSPEND, HEARTBEAT = 0x01, 0x03, 0x06, 0x40
+OPEN, POST, MARK, CONFIRM, FETCH = 0x20, 0x24, 0x27, 0x2A, 0x30
+CREATE_DIRECT, FIND_ACCOUNTS, KNOWN_EVENT, ACCOUNT_ERASED = 0x01, 0x05, 0x02, 0x10
+MESSAGE, EDIT, DELETION, MEMBERS_CHANGED = 1, 2, 3, 6
+TEXT, FOREGROUND, LEAVING, PULL, ANCHOR_SEQ = 1, 1, 3, 2, 1
 TEMPORARY = {"Busy", "RateLimited", "Unavailable", "GoingAway", "Internal"}
-
-
-@dataclass
-class Store:
-    """All that survives a restart. Keep its file out of backups: it has a secret and the writer."""
-
-    path: str
-    device: int = 0
-    secret: str = ""
-    conversation: str = ""
-    writer: str = ""
-    last_post_no: int = 0
-    cursor: int = 0
-    read: int = 0
-    known_event: list[int] = field(default_factory=list)
-    posts: list[dict[str, Any]] = field(default_factory=list)  # id, text, and number or 0
-    messages: dict[str, str] = field(default_factory=dict)  # by seq
-
-    def save(self) -> None:
-        """Replaces the file in one step, and returns when the change is on the disk."""
-        with open(self.path + ".new", "w", opener=lambda path, flags: os.open(path, flags, 0o600)) as file:
-            json.dump(asdict(self), file)
-            file.flush()
-            os.fsync(file.fileno())
-        os.replace(file.name, self.path)
-        directory = os.open(Path(self.path).parent, os.O_RDONLY)
-        os.fsync(directory)
-        os.close(directory)
 
 
 def say(kind: str, **members: object) -> None:
     print(json.dumps({"type": kind, **members}), flush=True)
-
-
-def host_and_port(node: str) -> tuple[str, int]:
-    url = urlsplit("//" + node)
-    return url.hostname or "", url.port or 7683
 
 
 def backoff(attempts: int) -> float:
@@ -94,10 +70,11 @@ class Conversation:
         self.session, self.client, self.store = session, session.client, session.client.store
         self.opened = self.closed = self.abandoned = self.confirming = self.needs_writer = False
         self.unanswered: dict[int, int] = {}  # post number: the oldest queued number at its sending
-        self.marked, store = (0, 0), self.store
+        self.marked, self.fetch_stream, self.fetching, store = (0, 0), -1, False, self.store
         known = encode(KNOWN_EVENT, sized(*store.known_event)) if store.known_event else b""
         conversation, writer = bytes.fromhex(store.conversation), bytes.fromhex(store.writer)
-        self.stream = session.open_stream(0x03, sized(OPEN, conversation, store.cursor, store.cursor, 0, writer, known))
+        self.stream = session.open_stream(0x03, CONVERSATION)
+        session.send(self.stream, sized(OPEN, conversation, store.cursor, store.cursor, 0, writer, known))
 
     def receive(self, frame: Frame) -> None:
         require(not self.closed and (frame.name == "Closed" or self.opened != (frame.name == "Opened")))
@@ -110,15 +87,13 @@ class Conversation:
                 self.confirm(frame)
             elif self.confirming:
                 self.session.send(self.stream, sized(CONFIRM))
+            if frame.mode == PULL:
+                self.fetch_stream = self.session.open_stream(0x04, PAGES)
+                self.fetch()
         elif frame.name == "Confirmed":
             self.confirm(frame)
-        elif frame.name == "Event":
+        elif frame.name in ("Event", "Unavailable"):
             self.receive_event(frame)
-        elif frame.name == "Unavailable":
-            require(1 <= frame.first <= frame.last, "Malformed")
-            require(frame.first == self.store.cursor + 1)
-            self.store.cursor = frame.last
-            self.store.save()
         elif frame.name in ("Posted", "Refused"):
             self.receive_answer(frame)
         elif frame.name == "Closed":
@@ -128,21 +103,44 @@ class Conversation:
     def receive_event(self, event: Frame) -> None:
         """Step 6: stores an event together with the new cursor."""
         store = self.store
+        if event.name == "Unavailable":
+            require(1 <= event.first <= event.last, "Malformed")
+            require(event.first == store.cursor + 1)
+            store.cursor = event.last
+            return store.save()
         require(event.seq == store.cursor + 1)
         store.cursor, store.known_event = event.seq, [event.seq, event.message_id]
         kind = event.kind if event.understood else None
         text = event.body.decode(errors="replace") if event.content_type == TEXT else None
         if kind == MESSAGE and text is not None:
-            store.messages[str(event.seq)] = text
+            store.messages[str(event.seq)] = {"author": event.author, "text": text}
         elif kind == EDIT and text is not None and str(event.refers_to) in store.messages:
-            store.messages[str(event.refers_to)] = text
+            store.messages[str(event.refers_to)]["text"] = text
         elif kind == DELETION:
             store.messages.pop(str(event.refers_to), None)
+        elif kind == MEMBERS_CHANGED and ACCOUNT_ERASED in event.extensions:
+            store.messages = {seq: kept for seq, kept in store.messages.items() if kept["author"] != event.author}
         if event.writer == store.writer:
             self.finish_post(event.post_no, seq=event.seq)
         store.save()
         if kind == MESSAGE and text is not None:
             say("event", conversation=store.conversation, seq=event.seq, text=text)
+
+    def fetch(self) -> None:
+        """Step 6: asks for the next events, in the mode `Pull`."""
+        self.fetching, conversation, cursor = True, bytes.fromhex(self.store.conversation), self.store.cursor
+        self.session.send(self.fetch_stream, sized(FETCH, conversation, ANCHOR_SEQ, cursor + 1, 0, PAGE_EVENTS, cursor))
+
+    def receive_page(self, frame: Frame) -> None:
+        """Without an inbox, which would report a new head, the client asks every 2 s."""
+        if frame.name == "Closed":
+            return self.abandon(frame.code)
+        require(self.fetching)
+        if frame.name != "Page":
+            return self.receive_event(frame)
+        require(frame.conversation == self.store.conversation and frame.last in (0, self.store.cursor))
+        self.fetching = False
+        asyncio.get_running_loop().call_later(0 if self.store.cursor < frame.head else 2, self.fetch)
 
     def send_posts(self) -> None:
         """Step 7: sends the queued posts in order. A new post gets its number first."""
@@ -194,8 +192,11 @@ class Conversation:
 
     def abandon(self, code: str = "None", retry_after_ms: int = 0) -> None:
         """Ends the stream, and opens another one unless the conversation is gone."""
+        if self.abandoned:
+            return
         self.abandoned, store = True, self.store
-        self.session.send(self.stream, b"", end=True)
+        for stream in {self.stream, self.fetch_stream} - {-1}:
+            self.session.send(stream, b"", end=True)
         if code == "LogReplaced":
             store.cursor, store.read, store.known_event, store.messages = 0, 0, [], {}
             store.save()
@@ -213,11 +214,12 @@ class Session(QuicConnectionProtocol):
     def __init__(self, client: Client) -> None:
         """Step 3: prepares a connection. With a pin, `hello` checks the key."""
         settings = QuicConfiguration(alpn_protocols=["rove/1"], max_datagram_frame_size=1500)
-        settings.server_name, settings.verify_mode = client.host, ssl.CERT_NONE if client.pin else ssl.CERT_REQUIRED
+        settings.server_name = client.server.host
+        settings.verify_mode = ssl.CERT_NONE if client.server.pin else ssl.CERT_REQUIRED
         super().__init__(QuicConnection(configuration=settings))
         self.client, self.trusted, self.welcomed, self.code = client, False, False, ""
         self.minor, self.frame_limit, self.missed, self.control = 0, FRAME, 0, -1
-        self.readers: dict[int, Reader] = {}
+        self.readers: dict[int, tuple[Reader, dict[int, str]]] = {}
         self.conversation: Conversation | None = None
         self.response: asyncio.Future[Frame | None] | None = None
         self.alternatives: list[str] = []
@@ -228,10 +230,10 @@ class Session(QuicConnectionProtocol):
             self._quic.send_stream_data(stream, data, end)
         self.transmit()
 
-    def open_stream(self, stream_type: int, first_frame: bytes) -> int:
+    def open_stream(self, stream_type: int, layouts: dict[int, str]) -> int:
         stream = self._quic.get_next_available_stream_id()
-        self.readers[stream] = Reader(b"")
-        self.send(stream, encode(stream_type, first_frame))
+        self.readers[stream] = (Reader(b""), layouts)
+        self.send(stream, encode(stream_type))
         return stream
 
     def open_conversation(self) -> None:
@@ -246,10 +248,11 @@ class Session(QuicConnectionProtocol):
 
     def hello(self) -> None:
         """Step 4: authenticates the server, and then the device."""
-        require(self.client.trusts(self._quic.tls._peer_certificate), "Unavailable")
+        require(self.client.server.fits_pin(self._quic.tls._peer_certificate), "Unavailable")
         self.trusted, secret = True, base64.urlsafe_b64decode(self.client.store.secret + "=")
+        self.control = self.open_stream(0x01, CONTROL)
         hello = sized(HELLO, self.client.store.device, sized(secret), 1, FOREGROUND, sized(b"spec/client.py"))
-        self.control = self.open_stream(0x01, hello)
+        self.send(self.control, hello)
 
     def quic_event_received(self, event: events.QuicEvent) -> None:
         try:
@@ -266,25 +269,27 @@ class Session(QuicConnectionProtocol):
             elif isinstance(event, events.StreamDataReceived):
                 self.receive(event.stream_id, event.data, event.end_stream)
             elif isinstance(event, events.StreamReset) and event.stream_id in self.readers:
-                self.readers[event.stream_id].rest = b""
+                self.readers[event.stream_id][0].rest = b""
                 self.receive(event.stream_id, b"", ended=True)
         except RoveError as violation:
             self.end(str(violation))
 
     def receive(self, stream: int, data: bytes, ended: bool) -> None:
         require(stream in self.readers)
-        reader, conversation, self.missed = self.readers[stream], self.conversation, 0
+        (reader, layouts), conversation, self.missed = self.readers[stream], self.conversation, 0
         reader.rest += data
-        for frame in reader.frames(CONTROL if stream == self.control else CONVERSATION, self.frame_limit, ended):
+        for frame in reader.frames(layouts, self.frame_limit, ended):
             if stream == self.control:
                 self.receive_control(frame)
             elif conversation and stream == conversation.stream:
                 conversation.receive(frame)
+            elif conversation and stream == conversation.fetch_stream and not conversation.abandoned:
+                conversation.receive_page(frame)
         if ended:
             del self.readers[stream]
             self.news.set()
             require(stream != self.control, "None")
-            if conversation and stream == conversation.stream and not conversation.abandoned:
+            if conversation and stream in (conversation.stream, conversation.fetch_stream):
                 conversation.abandon()
         self.flush()
 
@@ -346,39 +351,10 @@ class Client:
     """A device, which outlives its sessions."""
 
     def __init__(self, address: str, directory: str) -> None:
-        url, path = urlsplit(address), Path(directory, "store.json")
-        self.nodes, self.pin = url.netloc.split(","), parse_qs(url.query).get("pin", [""])[0]
-        self.host, self.port = host_and_port(self.nodes[0])
-        path.parent.mkdir(parents=True, exist_ok=True)
-        self.store = Store(**{**(json.loads(path.read_text()) if path.exists() else {}), "path": str(path)})
+        self.server, self.store = Server(address), Store.load(directory)
         self.session: Session | None = None
         self.is_open = self.confirmed = self.logged_out = False
         self.retries = 0
-
-    def trusts(self, certificate: Any) -> bool:
-        key = certificate.public_key().public_bytes(Encoding.DER, PublicFormat.SubjectPublicKeyInfo)
-        return self.pin in ("", base64.urlsafe_b64encode(hashlib.sha256(key).digest()).decode().rstrip("="))
-
-    def log_in(self, handle: str, password: str) -> None:
-        """Step 2: gets a device over HTTPS."""
-        tls = ssl.create_default_context()
-        if self.pin:
-            tls.check_hostname, tls.verify_mode = False, ssl.CERT_NONE
-        body = json.dumps({"handle": handle, "password": password})
-        https = http.client.HTTPSConnection(self.host, self.port, timeout=30, context=tls)
-        try:
-            with contextlib.closing(https):
-                https.connect()
-                require(self.trusts(x509.load_der_x509_certificate(https.sock.getpeercert(True) or b"")), "Offline")
-                https.request("POST", "/v1/log-in", body, {"Content-Type": "application/json"})
-                response = https.getresponse()
-                answer = json.load(response)
-            if response.status >= 400 and answer["error"].keys() >= {"code", "number", "message", "retry_after_ms"}:
-                raise RoveError(CODES.get(answer["error"]["number"], "Internal"))
-            self.store.device, self.store.secret = answer["device"], answer["device_secret"]
-        except (OSError, http.client.HTTPException, ValueError, LookupError, TypeError, AttributeError):
-            raise RoveError("Offline") from None  # perhaps the answer of a portal (ROVE-7.2-3)
-        self.new_writer()
 
     def new_writer(self) -> None:
         self.store.writer, self.store.last_post_no, self.confirmed = os.urandom(16).hex(), 0, True
@@ -405,7 +381,7 @@ class Client:
         """Step 10: replaces each session that ends, or whose node goes away."""
         attempts, successor = 0, None
         while not self.logged_out:
-            self.session, successor = successor or await self.connect(self.nodes), None
+            self.session, successor = successor or await self.connect(self.server.nodes), None
             if session := self.session:
                 began = time.monotonic()
                 session.open_conversation()
@@ -451,8 +427,8 @@ class Client:
         elif kind == "open" and not self.is_open:
             require(len(bytes.fromhex(command["conversation"])) == 16, "InvalidArgument")
             store.conversation, self.is_open = command["conversation"], True
-            for seq, text in store.messages.items():
-                say("event", conversation=store.conversation, seq=int(seq), text=text)
+            for seq, message in store.messages.items():
+                say("event", conversation=store.conversation, seq=int(seq), text=message["text"])
             if self.session:
                 self.session.open_conversation()
         elif kind == "post":
@@ -476,10 +452,11 @@ async def main() -> None:
             if client:
                 await client.obey(command)
                 continue
-            starting = Client(command["address"], command["store"])
-            if not starting.store.device:
-                starting.log_in(command["handle"], command["password"])
-            client = starting
+            new = Client(command["address"], command["store"])
+            if not new.store.device:
+                new.store.device, new.store.secret = new.server.log_in(command["handle"], command["password"])
+                new.new_writer()
+            client = new
             tasks.append(asyncio.create_task(client.stay_connected()))
             say("outcome", id=command["id"])
         except RoveError as error:

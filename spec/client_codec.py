@@ -38,6 +38,7 @@ CONVERSATION = {
     0x2C: "Confirmed head last_post_no",
     0x2E: "Fence number raises:bool",
 }
+PAGES = {kind: CONVERSATION[kind] for kind in (0x22, 0x23, 0x29)} | {0x31: "Page conversation:id first last head"}
 DATAGRAMS = {
     0x41: "HeartbeatAck number inbox_version presence_version",
     0x42: "Presence items:PRESENCE version",
@@ -134,7 +135,7 @@ class Reader:
             ids.append(self.varint(32))
             self.value("bytes")
             require(len(ids) <= 16 and ids == sorted(set(ids)), "Malformed")
-        result.understood = not any(number % 2 for number in ids)
+        result.extensions, result.understood = ids, not any(number % 2 for number in ids)
         require(result.understood or name == "Event", "CriticalExtension")
         return result
 
