@@ -1,0 +1,27 @@
+"""The ways in which a check, or the whole run, ends early."""
+
+
+class CheckError(Exception):
+    """The peer has not done what the specification demands."""
+
+
+class SilenceError(CheckError):
+    """The peer has not answered in time, or cannot be reached."""
+
+
+class UnsupportedError(Exception):
+    """The peer lacks an optional function that the check needs."""
+
+
+class SetupError(Exception):
+    """The program cannot run, or cannot continue."""
+
+
+def require(condition: object, otherwise: str) -> None:
+    if not condition:
+        raise CheckError(otherwise)
+
+
+def equal(what: str, found: object, expected: object) -> None:
+    if found != expected:
+        raise CheckError(f"{what}: expected {expected!r:.300}, found {found!r:.300}")
