@@ -45,6 +45,7 @@ class Message:
         self.__dict__[name] = value
 
     def fields(self) -> dict[str, Any]:
+        """Returns the fields. `Settings` has a field of this name, which hides the method."""
         return {name: value for name, value in self.__dict__.items() if name not in ("struct", "ext", "raw")}
 
     def but(self, **fields: Any) -> "Message":
@@ -64,9 +65,9 @@ class Message:
         )
 
     def __eq__(self, other: object) -> bool:
-        return isinstance(other, Message) and (self.struct, self.fields(), self.ext) == (
+        return isinstance(other, Message) and (self.struct, Message.fields(self), self.ext) == (
             other.struct,
-            other.fields(),
+            Message.fields(other),
             other.ext,
         )
 
@@ -75,7 +76,7 @@ class Message:
             return f"{self.method!r:.20} {self.path!r:.160} {len(self.body)} bytes".replace("'", "")
         if self.struct == "HttpResponse":
             return f"HTTP {self.status} " + (_show(self.json) if self.json is not None else f"{len(self.body)} bytes")
-        values = self.fields() | {f"+{name}": value for name, value in self.ext.items()}
+        values = Message.fields(self) | {f"+{name}": value for name, value in self.ext.items()}
         return f"{self.struct} {_show(values)}" if values else self.struct
 
 
