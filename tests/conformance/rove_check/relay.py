@@ -158,12 +158,13 @@ class Relay:
         # If true, a WebSocket passes as `Record`s, and the relay does not speak QMux.
         self.passes_records = False
         self.reuses_tickets = False
+        self.certificate = own_certificate()
         self._tickets: dict[bytes, SessionTicket] = {}
         self._tasks: set[asyncio.Task[None]] = set()
         self._connections = 0
 
     async def __aenter__(self) -> "Relay":
-        loop, own = asyncio.get_running_loop(), own_certificate()
+        loop, own = asyncio.get_running_loop(), self.certificate
         tcp, udp = _bind(*self._listen)
         host, port = tcp.getsockname()[:2]
         self.node = Node(host, port, host, (own.pin,))
@@ -259,7 +260,7 @@ class Relay:
         if answer.request.path.startswith("/v1/discovery") and answer.json and answer.json.get("nodes"):
             nodes = [answer.json["nodes"][0] | {"address": self.node.authority}]
             answer.json |= {"nodes": nodes, "pins": list(self.node.pins)}
-            answer.json["certificate_sha256"] = own_certificate().sha256
+            answer.json["certificate_sha256"] = self.certificate.sha256
         passing = self.decide(Passage(self, answer, False, "http"))
         return _finish(passing[0]) if passing else None
 

@@ -40,6 +40,8 @@ class Endpoint(QuicConnectionProtocol):
         # The event that ends the handshake, with or without success.
         self.handshake: asyncio.Future[events.QuicEvent] = self._loop.create_future()
         self.tickets: list[SessionTicket] = []
+        # If true, all packets are lost, in both directions.
+        self.is_silent = False
 
     def quic_event_received(self, event: events.QuicEvent) -> None:
         if isinstance(event, events.HandshakeCompleted | events.ConnectionTerminated) and not self.handshake.done():
@@ -47,13 +49,15 @@ class Endpoint(QuicConnectionProtocol):
         self.on_event(event)
 
     def datagram_received(self, data: bytes | str, addr: Any) -> None:
+        if self.is_silent:
+            return
         super().datagram_received(data, addr)
         # aioquic reports a close only after three probe time-outs.
         if self.quic._close_event:
             self.quic_event_received(self.quic._close_event)
 
     def transmit(self) -> None:
-        if self._transport and not self._transport.is_closing():
+        if self._transport and not self._transport.is_closing() and not self.is_silent:
             super().transmit()
 
     def flush(self) -> None:

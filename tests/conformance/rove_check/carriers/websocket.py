@@ -26,6 +26,8 @@ class WebSocket:
         self._state = Connection(ConnectionType.CLIENT if is_client else ConnectionType.SERVER)
         self._state.receive_data(connection.state.trailing_data[0])
         self._task: asyncio.Task[None] | None = None
+        # If true, all messages are lost, in both directions.
+        self.is_silent = False
 
     def start(self, on_record: Callable[[bytes], None], on_end: Callable[[str], None]) -> None:
         async def read() -> None:
@@ -45,7 +47,8 @@ class WebSocket:
                 if isinstance(event, events.BytesMessage) and len(record) < LONGEST_MESSAGE:
                     record += event.data
                     if event.message_finished:
-                        on_record(record)
+                        if not self.is_silent:
+                            on_record(record)
                         record = b""
                 elif isinstance(event, events.Ping):
                     self._write(event.response())
@@ -58,7 +61,7 @@ class WebSocket:
             await asyncio.sleep(0)
 
     def _write(self, event: events.Event) -> None:
-        if not self.connection.writer.is_closing():
+        if not self.connection.writer.is_closing() and not self.is_silent:
             with contextlib.suppress(LocalProtocolError):
                 self.connection.writer.write(self._state.send(event))
 
