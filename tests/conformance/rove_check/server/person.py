@@ -3,7 +3,7 @@
 import asyncio
 import os
 import time
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 from typing import Any
 
@@ -30,6 +30,8 @@ class Wire:
         self.sessions: list[Session] = []
         # Functions that close what a check has opened.
         self.closers: list[Callable[[], object]] = []
+        # Sends one HTTP request. A check may set another version of HTTP.
+        self.transport: Callable[[Node, Message], Awaitable[Message]] = http.fetch
 
     async def within(self, work: Any, what: str) -> Any:
         try:
@@ -38,12 +40,12 @@ class Wire:
             raise SilenceError(f"no answer to {what} within {self.patience:g} s") from None
 
     async def send(self, asked: Message, node: Node | None = None, who: str = "") -> Message:
-        """Returns the response to a request over HTTP/1.1. A temporary code causes a repeat."""
+        """Returns the response to an HTTP request. A temporary code causes a repeat."""
         deadline, node = time.monotonic() + self.patience, node or self.nodes[0]
         while True:
             self.trace.add(who or "anybody", True, "http", asked)
             answer: Message = await self.within(
-                http.fetch(node, asked), f"{asked.method} {asked.path:.60} at {node.authority}"
+                self.transport(node, asked), f"{asked.method} {asked.path:.60} at {node.authority}"
             )
             self.trace.add(who or "anybody", False, "http", answer)
             error = (answer.json or {}).get("error")
