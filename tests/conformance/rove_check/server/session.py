@@ -50,6 +50,11 @@ class Stream:
         """Returns the matching frames that have arrived so far."""
         return [frame for frame in self.frames if frame.matches(structs, **fields)]
 
+    def forget(self) -> None:
+        """Acts as if the frames so far were lost."""
+        self.frames.clear()
+        self._taken.clear()
+
     def none(self, structs: str, /, **fields: Any) -> None:
         """Fails if such a frame has arrived. First wait for a frame that would follow it."""
         for frame in self.seen(structs, **fields):
@@ -168,9 +173,13 @@ class Session:
             except asyncio.TimeoutError:
                 raise SilenceError(f"{self.who} did not get {what} within {limit:g} s") from None
 
+    async def ended(self, what: str, wait_s: float = 0) -> Message:
+        """Waits for `Close` or `Lost`."""
+        return await self.until(lambda: self.end, what, wait_s)
+
     async def closed(self, *codes: str, wait_s: float = 0) -> None:
         """Waits for the close of the connection, which must have one of these codes."""
-        end = await self.until(lambda: self.end, f"a close with {' or '.join(codes)}", wait_s)
+        end = await self.ended(f"a close with {' or '.join(codes)}", wait_s)
         if not end.matches("Close", code=lambda code: code in codes):
             raise CheckError(f"expected a close with {' or '.join(codes)}, found {end}")
 
