@@ -3,11 +3,13 @@
 import os
 from typing import Any
 
+from ...codec import decode
 from ...errors import equal, require
 from ...faults import accept_post, on, recode
 from ...message import Message
 from ...schema import GREASE, LIMITS
 from ..chat import deletion, edit, reaction, text
+from ..files import file_limits, upload, with_files
 from ..views import entry, related, replay, require_erased, require_never_got, search, whole_log
 from ..world import World, check
 
@@ -121,6 +123,28 @@ async def an_edit_removes_the_text_that_it_replaces(w: World) -> None:
     equal("the text of the last edit", events[new].body, b"third")
 
 
+@check("6.8-12", on("Event").having("Replaced").extend(Files=None), minor=4)
+@check("2.5-6", on("Event", kind="Edit").extend(Files=None))
+async def a_replaced_message_keeps_its_files_and_the_previews_of_its_links(w: World) -> None:
+    await file_limits(w)
+    a, chat = await w.alone()
+    file, kept, dropped = [await upload(a, chat.conversation) for _ in range(3)]
+    for page, url in ((kept, "https://example.org/kept"), (dropped, "https://example.net/dropped")):
+        page.info.kind, page.info.url = "Link", url
+    seq = await chat.say(with_files(file, kept, dropped, caption=f"see {kept.info.url} {dropped.info.url}"))
+    last = await chat.say(with_files(file, kept, dropped, caption=f"only {kept.info.url}", kind="Edit", refers_to=seq))
+    events = (await a.log(chat.conversation, last)).events
+    for event, caption, files in (
+        (events[seq], kept.info.url, [file, kept]),
+        (events[last], f"only {kept.info.url}", [file]),
+    ):
+        require("Files" in event.ext, f"the files are missing in {event}")
+        equal(f"the files of the {event.kind}", event.ext["Files"].files, [it.ref for it in files])
+        body = decode("Attachments", event.body)
+        equal(f"the keys in the {event.kind}", [it.key for it in body.files], [it.key for it in files])
+        equal(f"the caption of the {event.kind}", body.caption, caption)
+
+
 @check("6.8-13", on("Post", kind="Deletion").change(kind="Reaction", content_type="Text", body=b"x"), minor=4)
 async def an_author_can_always_retract(w: World) -> None:
     a, b, _, chat = await w.pair()
@@ -169,7 +193,7 @@ async def a_reaction_is_short_and_words_need_the_right_to_post(w: World) -> None
     await owner.say(reaction(seq, "ok"))
 
 
-@check("6.8-15", on("Event", kind="Reaction", content_type="Text").change(content_type="Erased", body=b""), minor=4)
+@check("6.8-15", on("Event", kind="Reaction", content_type="Erased").change(content_type="Text", body=b"+1"), minor=4)
 async def a_reaction_is_erased_when_it_or_its_message_is_removed(w: World) -> None:
     a, _, owner, member = await w.pair()
     first, second, third = [await owner.say() for _ in range(3)]

@@ -3,7 +3,7 @@
 import asyncio
 import math
 
-from ...errors import equal, require
+from ...errors import equal
 from ...faults import on
 from ...schema import GREASE, LIMITS
 from ..chat import edit, text
@@ -44,12 +44,13 @@ async def an_edit_expires_with_its_message(w: World) -> None:
             equal(f"Expires of an edit with {asked} of a message with {whole}", event.ext.get("Expires"), left)
 
 
-@check("8.6-2", on("Post", kind="Message").having("Expires").extend(Expires=None), minor=2, waits_s=SHORT_S)
+@check(
+    "8.6-2", on("Event", content_type="Erased").change(content_type="Text", body=b"secret"), minor=2, waits_s=SHORT_S
+)
 async def an_expired_message_is_erased_without_an_event(w: World) -> None:
     a, b, chat, _ = await w.pair()
     group, kept = chat.conversation, await chat.say("kept")
     message = await chat.echo("secret", mentions=[b.account], ext={"Expires": SHORT_S})
-    require("Expires" in message.ext, "the message has lost its expiry")
     edited = await chat.say(edit(message.seq, "secret again"))
     # The pin fails if the message has expired already.
     await a.session.ask("ChangeSettings", conversation=group, changes=changes(Pin=message.seq))

@@ -4,19 +4,15 @@ import hashlib
 import os
 from typing import Any
 
-from cryptography.hazmat.primitives.ciphers.aead import AESGCM
-
 from ...codec import decode
 from ...errors import equal, require
 from ...faults import on, recode
 from ...message import Message
 from ...schema import LIMITS
+from ..files import SEGMENT, encrypt, file_limits
 from ..person import Person, changes, succeeded
 from ..views import entry, require_never_got, settings, standing, whole_log
 from ..world import World, check
-
-# files.md, 10.2.
-SEGMENT = 65_536
 
 
 async def new_link(admin: Person, group: bytes, **fields: Any) -> dict[str, bytes]:
@@ -50,10 +46,8 @@ def jpeg(padding: int) -> bytes:
 
 async def upload(person: Person, group: bytes, plain: bytes, key: bytes) -> dict[str, Any]:
     """Encrypts and uploads a file, and returns its `FileRef`."""
-    sealed = b""
-    for index, at in enumerate(range(0, len(plain), SEGMENT)):
-        nonce = index.to_bytes(11, "big") + bytes([at + SEGMENT >= len(plain)])
-        sealed += AESGCM(key).encrypt(nonce, plain[at : at + SEGMENT], None)
+    await file_limits(person.wire)
+    sealed = encrypt(key, plain)
     name = hashlib.sha256(sealed).digest()
     headers = {"upload-length": str(len(sealed)), "upload-complete": "?1"}
     succeeded(await person.http("PUT", f"/v1/uploads/{group.hex()}/{name.hex()}", sealed, headers), 201)

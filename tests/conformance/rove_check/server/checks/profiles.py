@@ -82,7 +82,9 @@ async def profile_changes_reach_only_sessions_that_have_asked(w: World) -> None:
     await told_of(b, a, "SetProfile", name="Ada")
     await a.session.until(lambda: told(a, a) or None, "ProfilesChanged for its own account")
     await told_of(b, a, "SetProfile", status={"text": "away"})
-    for audience in ("Nobody", "Conversations"):
+    # The node of b must see each state, or it could merge two changes into none.
+    for audience, before in (("Nobody", "away"), ("Conversations", None)):
+        await sees_status(w, b, a, before)
         await told_of(b, a, "SetPrivacy", presence=audience, activity=True)
     await c.session.alive()
     c.session.control.none("ProfilesChanged")

@@ -2,21 +2,20 @@
 
 import os
 
-from ...codec import encode
 from ...errors import equal, require
 from ...faults import on
 from ...message import Message
-from ..chat import deletion, edit, reaction, text
+from ..chat import deletion, edit, reaction
+from ..files import file_limits, upload, with_files
 from ..views import END_OF_TIME, catch_up, search, search_pages
 from ..world import World, check
-from .links import upload
 
 RESPONSES = on("Response", method="Search", code="None")
 
 
 @check("12.1-1", RESPONSES.change(body=lambda it: it.body.but(hits=it.body.hits[::-1])), minor=3)
 async def a_search_has_exactly_the_matches_newest_first(w: World) -> None:
-    a, b, chat, other = await w.pair()
+    _, b, chat, other = await w.pair()
     group = chat.conversation
     first, second = await chat.echo("red apple"), await other.echo("an apple that is red")
     reply = await other.echo("apple", refers_to=first.seq, ext={"Thread": first.seq})
@@ -24,20 +23,15 @@ async def a_search_has_exactly_the_matches_newest_first(w: World) -> None:
     await chat.say(edit(pear := await chat.say("apple"), "pear"))
     await chat.say(edit(edited := await chat.say("plum"), "new apple"))
     await chat.say(reaction(pear, "apple"))
-    key = os.urandom(32)
-    body = encode("Attachments", {"caption": "lunch", "files": [{"key": key, "name": "apple.txt", "size": 1}]})
-    ext = {"Files": {"files": [await upload(a, group, b"x", key)]}}
-    file = await chat.say(text(body, content_type="Files", ext=ext))
     await b.sync(group)
-    apples = [file, edited, reply.seq, second.seq, first.seq]
+    apples = [edited, reply.seq, second.seq, first.seq]
     for words, filters, expected in (
         ("apple", {}, apples),
         ("red apple", {}, [second.seq, first.seq]),
-        ("lunch apple", {}, [file]),
         ("plum", {}, []),
-        ("", {}, [file, edited, pear, *apples[2:]]),
+        ("", {}, [edited, pear, *apples[1:]]),
         ("apple", {"author": b.account}, [reply.seq, second.seq]),
-        ("", {"files": True}, [file]),
+        ("", {"files": True}, []),
         ("apple", {"before_ms": reply.time_ms, "before_id": reply.message_id}, [second.seq, first.seq]),
         ("red", {"from_ms": second.time_ms}, [it.seq for it in (second, first) if it.time_ms >= second.time_ms]),
         ("red", {"from_ms": second.time_ms + 1}, []),
@@ -47,7 +41,20 @@ async def a_search_has_exactly_the_matches_newest_first(w: World) -> None:
     equal("the hit of an edited message", [(it.edited, it.message.body) for it in hits], [(True, b"new apple")])
 
 
-@check("12.1-1", on("Request", method="Block").result(blocked=False), minor=3)
+@check("12.1-1", on("Request", method="Search").result(files=False), minor=3)
+async def a_search_finds_files_by_their_names(w: World) -> None:
+    await file_limits(w)
+    a, chat = await w.alone()
+    file, page = [await upload(a, chat.conversation) for _ in range(2)]
+    file.info.name, page.info.kind, page.info.url = "apple.jpg", "Link", "https://example.org/"
+    seq = await chat.say(with_files(file, caption="lunch"))
+    await chat.say(with_files(page, caption=page.info.url))
+    await a.sync(chat.conversation)
+    equal("the hits for a caption and a name", await search(a, "apple lunch"), [seq])
+    equal("the messages with files", await search(a, "", files=True), [seq])
+
+
+@check("12.1-1", on("Request", method="Search").result(conversation=None), minor=3)
 async def a_search_leaves_out_what_the_account_blocks_or_cannot_see(w: World) -> None:
     a, b = await w.people(2)
     group, direct = await w.group(a), await w.direct(a, b)
@@ -61,7 +68,11 @@ async def a_search_leaves_out_what_the_account_blocks_or_cannot_see(w: World) ->
     equal("the hits in the group", await search(b, "apple", conversation=group), [shared])
     await b.call("Block", account=a.account, blocked=True)
     await b.sync(direct)
-    equal("the hits after a block", await search(b, "apple"), [])
+
+    async def finds_nothing() -> None:
+        equal("the hits after a block", await search(b, "apple"), [])
+
+    await w.eventually(finds_nothing)
     equal("the hits in the blocked conversation", await search(b, "apple", conversation=direct), [private])
 
 
