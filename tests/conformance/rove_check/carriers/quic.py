@@ -156,6 +156,9 @@ class QuicLink(Link):
     def send(self, index: int, data: bytes, is_end: bool) -> None:
         # aioquic refuses a stream that the peer has stopped, or has not used yet.
         with contextlib.suppress(AssertionError, RuntimeError, ValueError):
+            # It would take a skipped stream for a finished one.
+            while self.is_client and (skipped := self.quic.get_next_available_stream_id()) < self.stream_id(index):
+                self.quic.send_stream_data(skipped, b"")
             self.quic.send_stream_data(self.stream_id(index), data, is_end)
         self.endpoint.flush()
 
