@@ -45,7 +45,7 @@ from client_codec import (
 from client_device import Server, Store, host_and_port
 
 # The numbers of registry.toml. A server's limits are never lower than these.
-FRAME, BODY, UNANSWERED_POSTS, PAGE_EVENTS = 32768, 16384, 64, 512
+FRAME, BODY, HANDLE, UNANSWERED_POSTS, PAGE_EVENTS = 32768, 16384, 64, 64, 512
 HELLO, REQUEST, SUSPEND, HEARTBEAT = 0x01, 0x03, 0x06, 0x40
 OPEN, POST, MARK, CONFIRM, FETCH = 0x20, 0x24, 0x27, 0x2A, 0x30
 CREATE_DIRECT, FIND_ACCOUNTS, KNOWN_EVENT, ACCOUNT_ERASED = 0x01, 0x05, 0x02, 0x10
@@ -70,7 +70,8 @@ class Conversation:
         self.session, self.client, self.store = session, session.client, session.client.store
         self.opened = self.closed = self.abandoned = self.confirming = self.needs_writer = False
         self.unanswered: dict[int, int] = {}  # post number: the oldest queued number at its sending
-        self.marked, self.fetch_stream, self.fetching, store = (0, 0), -1, False, self.store
+        self.fetch_stream, self.fetching, self.fetched = -1, False, 0
+        self.marked, store = (0, 0), self.store
         known = encode(KNOWN_EVENT, sized(*store.known_event)) if store.known_event else b""
         conversation, writer = bytes.fromhex(store.conversation), bytes.fromhex(store.writer)
         self.stream = session.open_stream(0x03, CONVERSATION)
@@ -128,7 +129,8 @@ class Conversation:
 
     def fetch(self) -> None:
         """Step 6: asks for the next events, in the mode `Pull`."""
-        self.fetching, conversation, cursor = True, bytes.fromhex(self.store.conversation), self.store.cursor
+        self.fetching, self.fetched = True, 0
+        conversation, cursor = bytes.fromhex(self.store.conversation), self.store.cursor
         self.session.send(self.fetch_stream, sized(FETCH, conversation, ANCHOR_SEQ, cursor + 1, 0, PAGE_EVENTS, cursor))
 
     def receive_page(self, frame: Frame) -> None:
@@ -137,6 +139,8 @@ class Conversation:
             return self.abandon(frame.code)
         require(self.fetching)
         if frame.name != "Page":
+            self.fetched += frame.name == "Event"
+            require(self.fetched <= PAGE_EVENTS, "LimitExceeded")
             return self.receive_event(frame)
         require(frame.conversation == self.store.conversation and frame.last in (0, self.store.cursor))
         self.fetching = False
@@ -416,13 +420,14 @@ class Client:
         """Carries out a command of ADAPTERS.md, other than `start`."""
         store, kind, outcome = self.store, command["type"], dict[str, object]()
         if kind == "direct":
+            require(len(command["handle"].encode()) <= HANDLE, "InvalidArgument")
             found = await self.request(
                 FIND_ACCOUNTS, encode(1, sized(sized(command["handle"].encode()))), "Accounts all:PROFILE"
             )
             require(found.all, "NotFound")
             info = await self.request(CREATE_DIRECT, encode(found.all[0].account), INFO)
             outcome["conversation"] = info.conversation
-        elif kind not in ("open", "post", "read") or store.conversation not in ("", command["conversation"]):
+        elif kind not in ("open", "post", "read", "show") or store.conversation not in ("", command["conversation"]):
             return say("unsupported", id=command["id"])
         elif kind == "open" and not self.is_open:
             require(len(bytes.fromhex(command["conversation"])) == 16, "InvalidArgument")
@@ -436,6 +441,8 @@ class Client:
             store.posts.append({"id": command["id"], "text": command["text"], "number": 0})
         elif kind == "read":
             store.read = max(store.read, min(command["seq"], store.cursor))
+        elif kind == "show":
+            outcome["messages"] = [{"seq": int(seq), "text": kept["text"]} for seq, kept in store.messages.items()]
         store.save()
         if self.session:
             self.session.flush()

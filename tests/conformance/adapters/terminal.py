@@ -26,6 +26,7 @@ COMMANDS = {
     "delete": "delete --json --timeout 600 {conversation} {seq}",
     "react": "react --json --timeout 600 {conversation} {seq} -- {text}",
     "forward": "forward --json --timeout 600 {conversation} {seq} {to}",
+    "read": "read {conversation}",
     "history": "history --json {conversation}",
     "create_group": "new-group --json -- {title}",
     "direct": "settings --json @{handle}",
@@ -46,6 +47,7 @@ def report(line: Line) -> None:
 
 class Terminal:
     def __init__(self, profile: str) -> None:
+        self.profile = profile
         self.rove = [ROVE, "--profile", profile, "--proxy", ""]
         self.conversation: str | None = None
         self.tail: subprocess.Popen[str] | None = None
@@ -108,8 +110,10 @@ def main() -> None:
         command = json.loads(line)
         terminal = terminal or Terminal(command["store"])
         outcome = terminal.obey(command)
+        if command["type"] == "start" and not outcome:
+            outcome = {"serial": True}
         say("unsupported" if outcome is None else "outcome", id=command["id"], **(outcome or {}))
-        if not terminal.tail and not (command["type"] == "start" and outcome):
+        if not terminal.tail and Path(terminal.profile, "rove.db").exists():
             terminal.follow()
     if terminal:
         terminal.stop_following()

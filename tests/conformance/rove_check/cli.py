@@ -14,6 +14,9 @@ from typing import Any
 from . import address, report, runner
 from .carriers.link import CARRIERS
 from .checks import Check, Suite, order
+from .client import checks as _client_checks  # noqa: F401
+from .client.stage import SUITE as CLIENT_SUITE
+from .client.subject import Client
 from .errors import SetupError
 from .schema import REQUIREMENTS
 from .server import checks as _checks  # noqa: F401
@@ -88,7 +91,7 @@ def _arguments(words: list[str]) -> argparse.Namespace:
 
 
 def suites() -> dict[str, Suite]:
-    return {"server": SERVER_SUITE}
+    return {"server": SERVER_SUITE, "client": CLIENT_SUITE}
 
 
 async def _server_runs(args: argparse.Namespace, checks: list[Check]) -> tuple[runner.Subject, list[tuple[Check, str]]]:
@@ -107,9 +110,15 @@ async def _server_runs(args: argparse.Namespace, checks: list[Check]) -> tuple[r
     return server, runs
 
 
+async def _client_runs(args: argparse.Namespace, checks: list[Check]) -> tuple[runner.Subject, list[tuple[Check, str]]]:
+    client = Client(args.adapter, address.parse(args.address)[0], args.timeout)
+    carrier = await client.prepare()
+    return client, [(check, carrier if carrier in check.carriers else check.carriers[0]) for check in checks]
+
+
 async def _examine(args: argparse.Namespace, results: report.Report) -> None:
     checks = suites()[args.command].select(args.parts)
-    subject, runs = await _server_runs(args, checks)
+    subject, runs = await (_server_runs if args.command == "server" else _client_runs)(args, checks)
     await runner.run(subject, runs, runner.prove if args.prove else runner.examine, max(1, int(args.jobs)), results.add)
 
 

@@ -1,0 +1,1 @@
+"""The checks of clients. Each module of `checks` has those of some sections."""

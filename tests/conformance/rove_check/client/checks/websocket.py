@@ -1,0 +1,80 @@
+"""Section 9.3: the WebSocket. UDP is blocked, so that a client with several carriers uses it."""
+
+from functools import partial
+from typing import Any
+
+from ...carriers.integers import integers
+from ...carriers.qmux import LONGEST_RECORD, PARAMETERS, STREAM, VIOLATION
+from ...carriers.websocket import SUBPROTOCOL
+from ...errors import UnsupportedError, require
+from ...faults import on
+from ...message import Message
+from ...schema import GREASE, LIMITS
+from ..stage import Stage, check
+from ..tap import Step, once
+
+# These checks wait long for a client without a WebSocket, so they run beside the others.
+ONLY: dict[str, Any] = {"carriers": ("websocket",), "waits_s": 1}
+RECORDS = {**ONLY, "passes_records": True}
+UPGRADE = on("HttpRequest", path=lambda it: it.startswith("/v1/session"))
+
+
+async def upgrade(s: Stage) -> Step:
+    """Starts the client, and returns its request for a WebSocket."""
+    await s.start()
+    found = await s.within(s.patience, lambda: s.sent("HttpRequest", path=lambda it: it.startswith("/v1/session")))
+    if not found:
+        raise UnsupportedError(f"without UDP, the client has not tried a WebSocket within {s.patience:g} s")
+    return found[0]
+
+
+@check("9.3-1", UPGRADE.change(headers=lambda it: it.headers | {"sec-websocket-protocol": "chat"}), **ONLY)
+@check("9.3-6", on("Event").after("Unknown", type=GREASE + 64).drop(), **ONLY)
+async def the_subprotocol_is_offered_and_limits_are_raised(s: Stage) -> None:
+    offered = (await upgrade(s)).message.headers.get("sec-websocket-protocol", "")
+    require(SUBPROTOCOL in [it.strip() for it in offered.split(",")], f"the client offers {offered!r:.80}")
+    opened = await s.settled()
+    parameters = getattr(opened.pipe and opened.pipe.client, "parameters", None) or {}
+    require({0x04, 0x05} <= parameters.keys(), "the transport parameters lack 0x04 or 0x05")
+    # Beyond its first limits, unless the client has made them practically endless.
+    count = min(max(parameters[0x04], parameters[0x05]), 1 << 22) // LIMITS["FRAME"] + 2
+    s.inject(opened, *[Message("Unknown", type=GREASE + 64, body=bytes(LIMITS["FRAME"] - 2))] * count)
+    await s.hears("beyond the first limits")
+
+
+@check("9.3-2", on("Record").up().change(data=lambda it: integers(len(it.data)) + it.data), **RECORDS)
+@check(
+    "9.3-3", on("Record", data=lambda it: len(it) > 8000).up().change(data=lambda it: it.data + bytes(9000)), **RECORDS
+)
+async def a_long_post_is_cut_into_records(s: Stage) -> None:
+    await upgrade(s)
+    first = (await s.sends("Record")).message.data
+    require(first.startswith(integers(PARAMETERS)), "the first record does not begin with the transport parameters")
+    command = s.post("x" * LIMITS["BODY"])
+    await s.until(lambda: s.answered(command) or too_long(s), "the outcome of a long post")
+    require(not too_long(s), f"a record has more than {LONGEST_RECORD} bytes")
+    await s.success(command)
+
+
+def too_long(s: Stage) -> list[Step]:
+    return s.sent("Record", data=lambda it: len(it) > LONGEST_RECORD)
+
+
+def is_violation(record: bytes) -> bool:
+    return record.startswith(integers(VIOLATION))
+
+
+@check("9.3-4", on("Record", data=is_violation).up().change(data=integers(0x1D, 0, 0)), **RECORDS)
+async def a_violation_of_qmux_closes_the_connection(s: Stage) -> None:
+    await upgrade(s)
+    records = {
+        "an unknown frame": integers(0x2F00),
+        "a wrong offset": integers(STREAM, 0, 1 << 20, 1) + b"x",
+        "a stream of the server": integers(STREAM, 1, 0, 1) + b"x",
+    }
+    for what, data in records.items():
+        await s.hears()
+        since = s.now
+        s.script(once(on("Record").down().add(Message("Record", data=data))))
+        await s.chat.say()
+        await s.until(partial(s.sent, "Record", since, data=is_violation), f"the frame 0x1c after {what}")
