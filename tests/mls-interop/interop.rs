@@ -14,22 +14,28 @@ use mls_rs::group::ReceivedMessage;
 use mls_rs::identity::SigningIdentity;
 use mls_rs::identity::basic::{BasicCredential, BasicIdentityProvider};
 use mls_rs::mls_rules::{DefaultMlsRules, EncryptionOptions};
+use mls_rs::storage_provider::KeyPackageData;
+use mls_rs::storage_provider::in_memory::InMemoryKeyPackageStorage;
 use mls_rs::{CipherSuite, Client, ExtensionList, Group, MlsMessage};
 use mls_rs_crypto_rustcrypto::RustCryptoProvider;
-use rove_mls::api::{Followed, Mls};
-use rove_protocol::ids::AccountId;
+use rove_mls::api::{Followed, Mls, Secret, Signer};
+use rove_protocol::ids::{AccountId, DeviceId};
 
 use crate::device::{CHAT, Device, claim, signer};
 
 const PEER: AccountId = AccountId(9);
 
 fn peer() -> Client<impl MlsConfig> {
-    let me = signer(90);
+    client(&signer(90), InMemoryKeyPackageStorage::new())
+}
+
+fn client(me: &Signer, packages: InMemoryKeyPackageStorage) -> Client<impl MlsConfig + use<>> {
     let key = ed25519_dalek::SigningKey::from_bytes(&me.leaf.0);
-    let credential = BasicCredential::new(forged::credential(&me)).into_credential();
+    let credential = BasicCredential::new(forged::credential(me)).into_credential();
     let identity = SigningIdentity::new(credential, key.verifying_key().to_bytes().to_vec().into());
     let private = EncryptionOptions::new(true, PaddingMode::StepFunction);
     Client::builder()
+        .key_package_repo(packages)
         .identity_provider(BasicIdentityProvider)
         .crypto_provider(RustCryptoProvider::default())
         .mls_rules(DefaultMlsRules::new().with_encryption_options(private))
@@ -99,5 +105,29 @@ fn we_join_by_a_welcome_of_mls_rs() {
         let welcome = commit.welcome_messages[0].to_bytes().unwrap();
         alice.step(|mls, _| mls.join(CHAT, PEER, Some(3), &welcome)).unwrap();
         converse(theirs, alice);
+    }
+}
+
+#[test]
+fn mls_rs_joins_by_the_welcome_of_the_vectors_and_opens_the_post() {
+    let file: serde_json::Value = serde_json::from_str(include_str!("../../spec/encryption.json")).unwrap();
+    for vector in file["welcomes"].as_array().unwrap() {
+        let bytes = |key: &str| hex::decode(vector[key].as_str().unwrap()).unwrap();
+        let me = Signer {
+            account: AccountId(vector["account"].as_u64().unwrap()),
+            device: DeviceId(vector["device"].as_u64().unwrap()),
+            identity: Secret(bytes("identity_secret").try_into().unwrap()),
+            leaf: Secret(bytes("leaf_secret").try_into().unwrap()),
+        };
+        // The version and the wire format of the `MLSMessage` precede the package.
+        let package = bytes("key_package").split_off(4);
+        let (init, encryption) = (bytes("init_secret").into(), bytes("encryption_secret").into());
+        let packages = InMemoryKeyPackageStorage::new();
+        packages.insert(bytes("key_package_ref"), KeyPackageData::new(package, init, encryption, forged::NOT_AFTER));
+
+        let (mut group, _) = client(&me, packages).join_group(None, &message(&bytes("welcome")), None).unwrap();
+        assert_eq!(group.epoch_authenticator().unwrap().as_bytes(), bytes("epoch_authenticator"));
+        let received = group.process_incoming_message(message(&bytes("sealed"))).unwrap();
+        assert!(matches!(received, ReceivedMessage::ApplicationMessage(post) if post.data() == bytes("plaintext")));
     }
 }

@@ -3,8 +3,10 @@
 #![allow(clippy::unwrap_used, reason = "a test may panic")]
 
 use rove_client_core::format::{Span, SpanKind};
+use rove_client_core::join::GroupLink;
 use rove_client_core::mention;
 use rove_protocol::ids::AccountId;
+use rove_text::{Matcher, Query};
 use serde::de::DeserializeOwned;
 
 fn list<T: DeserializeOwned>(name: &str) -> Vec<T> {
@@ -61,4 +63,30 @@ fn a_reaction_has_one_normal_form() {
 #[test]
 fn folding_keeps_only_what_changes_a_word() {
     check("folded", rove_text::fold);
+}
+
+#[test]
+fn a_join_link_has_its_server_its_conversation_and_its_secret() {
+    for vector in list::<serde_json::Value>("join_links") {
+        let text = vector["text"].as_str().unwrap();
+        let link: GroupLink = text.parse().unwrap();
+        assert_eq!(link.server, vector["server"]);
+        assert_eq!(link.conversation.to_string(), vector["conversation"]);
+        assert_eq!(format!("{:032x}", u128::from_be_bytes(link.secret)), vector["secret"]);
+        assert_eq!(link.to_string(), text.replace("http://", "https://"));
+    }
+    for (text, why) in list::<(String, String)>("invalid_join_links") {
+        assert!(text.parse::<GroupLink>().is_err(), "{why}: {text}");
+    }
+}
+
+#[test]
+fn a_search_matches_the_texts_of_the_vectors() {
+    let mut wrong = list::<(String, String, bool)>("searches");
+    wrong.retain(|(text, words, expected)| {
+        // Devices use the query, and servers use the matcher.
+        let query = Query::new(words);
+        [query.matches(text), Matcher::new(query).matches(text)] != [*expected; 2]
+    });
+    assert!(wrong.is_empty(), "{wrong:#?}");
 }

@@ -87,8 +87,11 @@ mod tests {
 
     #[test]
     fn the_signature_covers_time_and_body() {
-        // From Python: hmac.new(b"0123456789abcdef", b'1700000000.{"a":1}', "sha256").hexdigest()
-        let expected = "t=1700000000,v1=9eb18f493f8ec135d9eb2dad817c369bb4e9cbfa818657897a7437c1cd8c3a23";
-        assert_eq!(signature(b"0123456789abcdef", 1_700_000_000, r#"{"a":1}"#), expected);
+        let file: serde_json::Value = serde_json::from_str(include_str!("../../../spec/http.json")).unwrap();
+        for vector in file["webhook_signatures"].as_array().unwrap() {
+            let text = |key: &str| vector[key].as_str().unwrap();
+            let headers = signed_headers(text("secret").as_bytes(), vector["time"].as_u64().unwrap(), text("body"));
+            assert_eq!(headers["rove-signature"], text("header"));
+        }
     }
 }

@@ -1,4 +1,5 @@
-//! The formats of codes, vaults and archives, with the vectors of `spec/linking.md`.
+//! The formats of codes, vaults and archives, with the vectors of `spec/linking.md` and
+//! `spec/linking.json`.
 
 use std::fmt::Write as _;
 
@@ -12,7 +13,9 @@ use rove_client_core::lost::Kept;
 use rove_client_core::timeline::UnavailableRange;
 use rove_mls::OpenMls;
 use rove_protocol::limits;
+use rove_protocol::message::{Body as _, Event};
 use rove_protocol::registry::UnavailableReason;
+use serde_json::{Value, json};
 
 use super::*;
 
@@ -24,6 +27,10 @@ fn hex(bytes: &[u8]) -> String {
         write!(hex, "{byte:02x}").unwrap();
         hex
     })
+}
+
+fn unhex(digits: &str) -> Vec<u8> {
+    (0..digits.len()).step_by(2).map(|at| u8::from_str_radix(&digits[at..at + 2], 16).unwrap()).collect()
 }
 
 fn contents(pins: Vec<(AccountId, Pin)>) -> Contents {
@@ -78,7 +85,7 @@ fn rove_13_2_1_a_vault_opens_only_with_its_code_and_account() {
 fn vector(name: &str) -> Vec<u8> {
     let words = SPECIFICATION.split_once(&format!("\n{name}:")).unwrap().1.split_whitespace();
     let digits: String = words.take_while(|word| word.bytes().all(|digit| digit.is_ascii_hexdigit())).collect();
-    (0..digits.len()).step_by(2).map(|at| u8::from_str_radix(&digits[at..at + 2], 16).unwrap()).collect()
+    unhex(&digits)
 }
 
 #[test]
@@ -163,4 +170,112 @@ fn rove_13_5_2_a_full_archive_opens_and_a_changed_one_does_not() {
     let first_segment = Bytes::from(parts.concat()).slice(..65_552);
     assert!(chunks_of(&ArchiveKey { length: 65_552, ..archive }, &[first_segment]).is_err());
     assert!(Chunk::decode(Chunk { to: Seq(20_500), ..chunk() }.encode().into()).is_err());
+}
+
+fn vectors(name: &str) -> Vec<Value> {
+    let file: Value = serde_json::from_str(include_str!("../../../spec/linking.json")).unwrap();
+    file[name].as_array().unwrap().clone()
+}
+
+fn bytes(value: &Value) -> Vec<u8> {
+    unhex(value.as_str().unwrap())
+}
+
+/// Describes the contents of a vault as the vectors do.
+fn described(contents: &Contents) -> Value {
+    let pins = contents.shared.pins.iter().map(|(account, pin)| {
+        json!({ "account": account.0, "identity": hex(&pin.identity), "verified": pin.verified.map(|key| hex(&key)) })
+    });
+    let ArchiveKey { id, key, length, summary } = contents.archive.unwrap();
+    json!({
+        "identity": hex(&contents.shared.identity.0),
+        "pins": pins.collect::<Vec<_>>(),
+        "archive": {
+            "number": id, "key": hex(&key), "length": length,
+            "conversations": summary.conversations, "messages": summary.messages, "complete": summary.is_complete,
+        },
+    })
+}
+
+/// Asserts that private fields have these values, in this order.
+#[track_caller]
+fn assert_shows(value: &impl std::fmt::Debug, fields: &str) {
+    assert!(format!("{value:?}").contains(fields), "{fields} is not in {value:?}");
+}
+
+#[test]
+fn vaults_with_pins_and_an_archive_match_the_vectors() {
+    for vector in vectors("vaults") {
+        let (mls, account) = (OpenMls::new(), AccountId(vector["account"].as_u64().unwrap()));
+        let key = Code(bytes(&vector["code"]).try_into().unwrap()).key(&mls).unwrap();
+        let nonce = bytes(&vector["nonce"]).try_into().unwrap();
+        let contents = Contents::open(&mls, &key, account, &bytes(&vector["simple"])).unwrap();
+        assert_eq!(described(&contents), vector["contents"]);
+        assert_eq!(hex(&contents.encode()), vector["plaintext"]);
+        assert_eq!(hex(&contents.seal(&mls, &key, account, nonce).unwrap()), vector["simple"]);
+
+        let outer = key.envelope(&mls).unwrap();
+        let envelope = Envelope::open(&mls, &outer, account, &bytes(&vector["lasting"])).unwrap();
+        assert_eq!(hex(&envelope.encode()), vector["envelope"]);
+        assert_eq!(hex(&envelope.seal(&mls, &outer, account, nonce).unwrap()), vector["lasting"]);
+        let Envelope::Lasting(inner, inventory) = envelope else { panic!("the vault is not a lasting one") };
+        assert_eq!(Contents::open_with(&mls, &key.seed(&mls).unwrap(), account, &inner).unwrap(), contents);
+        assert_shows(&inventory, &format!("written_ms: {},", vector["inventory"]["written_ms"]));
+        for span in vector["inventory"]["spans"].as_array().unwrap() {
+            let id = ConversationId(bytes(&span["conversation"]).try_into().unwrap());
+            let [from, to] = ["from", "to"].map(|key| Seq(span[key].as_str().unwrap().parse().unwrap()));
+            assert_shows(&inventory, &format!("{id:?}, from: {from:?}, to: {to:?}, messages: {} ", span["messages"]));
+        }
+    }
+}
+
+/// Describes an event as the vectors do.
+fn described_event(event: &Event) -> Value {
+    json!({
+        "seq": event.seq.0, "author": event.author.0, "crypto_epoch": event.crypto_epoch,
+        "text": String::from_utf8_lossy(&event.body), "hex": hex(&event.encode_body()),
+    })
+}
+
+fn assert_is_chunk(chunk: &Chunk, vector: &Value) {
+    let range = |range: &UnavailableRange| json!({ "from": range.from.0, "to": range.to.0, "reason": range.reason.0 });
+    let fields = [
+        ("conversation", json!(hex(&chunk.conversation.0))),
+        ("from", json!(chunk.from.0.to_string())),
+        ("to", json!(chunk.to.0.to_string())),
+        ("events", chunk.events.iter().map(described_event).collect()),
+        ("unavailable", chunk.unavailable.iter().map(range).collect()),
+        ("hex", json!(hex(&chunk.encode()))),
+    ];
+    for (key, value) in fields {
+        assert_eq!(value, vector[key], "{key}");
+    }
+    let Some(messages) = vector["lost"].as_array() else { return assert_eq!(chunk.kept, Kept::default()) };
+    let peer = AccountId(vector["peer"].as_u64().unwrap());
+    assert_shows(&chunk.kept, &format!("title: {}, peer: {peer:?},", vector["title"]));
+    for lost in messages {
+        let event = Event::decode_body(bytes(&lost["event"]["hex"]).into()).unwrap();
+        assert_eq!(described_event(&event), lost["event"]);
+        let edit = rove_protocol::ids::MessageId(lost["edit"].as_u64().unwrap());
+        assert_shows(&chunk.kept, &format!("event: {event:?}, edit: {edit:?},"));
+        assert_shows(&chunk.kept, &format!("lost_ms: {}, handle: {}", lost["lost_ms"], lost["handle"]));
+    }
+}
+
+#[test]
+fn an_archive_and_its_chunks_match_the_vectors() {
+    for vector in vectors("archives") {
+        let (key, part) = (bytes(&vector["key"]).try_into().unwrap(), Bytes::from(bytes(&vector["ciphertext"])));
+        let archive = ArchiveKey { id: 1, key, length: part.len() as u64, summary: HistorySummary::default() };
+        let chunks = chunks_of(&archive, std::slice::from_ref(&part)).unwrap();
+        let expected = vector["chunks"].as_array().unwrap();
+        assert_eq!(chunks.len(), expected.len());
+
+        let (mls, mut sealer) = (OpenMls::new(), Sealer::new(Secret(key), 1));
+        for (chunk, expected) in chunks.iter().zip(expected) {
+            assert_is_chunk(chunk, expected);
+            assert!(sealer.add(&mls, chunk).unwrap());
+        }
+        assert_eq!((sealer.end(&mls).unwrap(), sealer.part()), (archive.length, Some(part)));
+    }
 }

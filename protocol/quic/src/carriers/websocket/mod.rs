@@ -7,6 +7,8 @@ mod mux;
 mod session;
 #[cfg(test)]
 mod tests;
+#[cfg(test)]
+mod vectors;
 
 use std::future::poll_fn;
 use std::net::SocketAddr;
