@@ -84,6 +84,19 @@ fn the_history_continues_before_a_gap() {
     assert_eq!(seqs("--limit 2"), [seen[2], last]);
 }
 
+#[test]
+fn a_report_has_the_messages_with_files() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = Server::start(dir.path());
+    let [nila, otto] = ["nila", "otto"].map(|handle| Rove::sign_up(&server, dir.path(), handle));
+    let file = dir.path().join("offer.txt");
+    std::fs::write(&file, "cheap watches").unwrap();
+    otto.posts(&format!("send nila --file {}", file.display()));
+    nila.prints("report otto spam");
+    let list: Value = serde_json::from_str(&server.admin(&["report", "list", "--json"]).1).unwrap();
+    assert_eq!(list["reports"][0]["messages"][0]["files"][0]["name"], "offer.txt", "{list}");
+}
+
 fn closed_pipe() -> Stdio {
     std::io::pipe().unwrap().1.into()
 }

@@ -103,6 +103,20 @@ async fn last_contents(conversation: &Conversation, count: usize) -> Vec<Content
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_development_server_makes_requests_only_with_its_flag() {
+    for flags in [&["--consent"][..], &[]] {
+        let dir = tempfile::tempdir().unwrap();
+        let server = tokio::task::block_in_place(|| Server::start_dev(dir.path(), flags));
+        let (alice, mallory) = tokio::join!(sign_up(&server, "alice"), sign_up(&server, "mallory"));
+        let theirs = chat(&mallory, "alice").await;
+        say(&theirs, "hello").await;
+        let summary = answered("the conversation", async || alice.summary(theirs.id())).await;
+        let expected = if flags.is_empty() { Standing::Normal } else { Standing::Request(mallory.account()) };
+        assert_eq!(summary.standing, expected, "{flags:?}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn all_devices_agree_on_a_request_and_on_a_block() {
     let dir = tempfile::tempdir().unwrap();
     let (server, mallory) = server_and_mallory(dir.path()).await;

@@ -72,7 +72,6 @@ impl Starting {
 
     /// Starts a server with another program or environment.
     pub(crate) fn spawn_as(mut command: Command, dir: PathBuf, ports: Option<(SocketAddr, SocketAddr)>) -> Self {
-        let log = File::options().create(true).append(true).open(dir.join("log")).expect("a log file");
         command.arg("serve");
         let config = dir.join("rove.toml");
         if config.exists() {
@@ -82,7 +81,13 @@ impl Starting {
             assert!(PORTS.contains(&quic.port()), "a server that restarts needs a port of `ports::reserve`");
             command.arg("--listen-quic").arg(quic.to_string()).arg("--listen-https").arg(https.to_string());
         }
-        let mut child = command.stdout(Stdio::piped()).stderr(log).spawn().expect("rove-server serve starts");
+        Self::spawn_command(command, dir)
+    }
+
+    /// Runs a command that has all its arguments. The log goes to `dir`.
+    fn spawn_command(mut command: Command, dir: PathBuf) -> Self {
+        let log = File::options().create(true).append(true).open(dir.join("log")).expect("a log file");
+        let mut child = command.stdout(Stdio::piped()).stderr(log).spawn().expect("rove-server starts");
         let stdout = child.stdout.take().expect("stdout is piped");
         let (sender, lines) = mpsc::channel();
         std::thread::spawn(move || {
@@ -225,6 +230,13 @@ impl Server {
         let mut command = Command::new(binary("rove-server"));
         command.envs(variables.iter().copied()).current_dir(dir);
         Starting::spawn_as(command, dir.to_owned(), None).listening()
+    }
+
+    /// Starts `rove-server dev` with these flags, and with its data in `dir`. It cannot restart.
+    pub fn start_dev(dir: &Path, flags: &[&str]) -> Self {
+        let mut command = Command::new(binary("rove-server"));
+        command.args(["dev", "--listen", "127.0.0.1:0", "--data-dir"]).arg(dir.join("data")).args(flags);
+        Starting::spawn_command(command, dir.to_owned()).listening()
     }
 
     /// Changes the pin in [`Server::address`], in base64url. For a server that has a new key.
