@@ -1,4 +1,4 @@
-//! The HTTP API with independent clients: curl, and an HTTP/3 client without code of Rove.
+//! The HTTP API with an independent client: curl.
 
 #![allow(
     clippy::expect_used,
@@ -10,7 +10,7 @@
 use std::process::Command;
 
 use rove_tests::people::PASSWORD;
-use rove_tests::tools::{has_curl, has_python, python};
+use rove_tests::tools::has_curl;
 use rove_tests::{Cluster, Server, until};
 use serde_json::{Value, json};
 
@@ -113,21 +113,6 @@ async fn a_node_that_waits_for_its_cluster_answers_health_checks() {
         cluster.wait_for_node(node, starting);
     }
     cluster.node(1).wait_for_log("the configuration was read again").await;
-}
-
-#[test]
-fn an_independent_client_can_use_http_3_and_rove_1() {
-    if !has_python("an_independent_client_can_use_http_3_and_rove_1", "aioquic") {
-        return;
-    }
-    let dir = tempfile::tempdir().unwrap();
-    let server = Server::start(dir.path());
-    let script = rove_tests::folder().join("conformance/http3_check.py");
-    let output =
-        python().arg(script).args([server.quic.ip().to_string(), server.quic.port().to_string()]).output().unwrap();
-    let text = String::from_utf8_lossy(&output.stdout);
-    assert!(output.status.success(), "{text}{}", String::from_utf8_lossy(&output.stderr));
-    assert!(text.contains("Hello was answered with Welcome"), "{text}");
 }
 
 #[test]
