@@ -25,14 +25,14 @@ fn root() -> PathBuf {
     Path::new(&std::env::var_os("CARGO_MANIFEST_DIR").unwrap()).parent().unwrap().to_owned()
 }
 
-fn document(name: &str) -> String {
+pub(crate) fn document(name: &str) -> String {
     std::fs::read_to_string(root().join("spec").join(name)).unwrap_or_else(|error| panic!("{name}: {error}"))
 }
 
 /// Name and type of each field.
-type Table = Vec<(String, String)>;
+pub(crate) type Table = Vec<(String, String)>;
 
-fn tables_of_code() -> BTreeMap<String, Table> {
+pub(crate) fn tables_of_code() -> BTreeMap<String, Table> {
     fn table<T: Make + Fields>() -> Table {
         let text = |value: &serde_json::Value| value.as_str().unwrap().to_owned();
         let fields = T::make(&mut Entropy::new(&[])).fields();
@@ -173,25 +173,27 @@ const DOCUMENTS: [&str; 14] = [
     "data.md",
 ];
 
-/// Returns the ids of all requirements, in the order of the documents.
-fn requirements() -> Vec<String> {
+/// Returns the chapter, the section and the number of all requirements, sorted. In a section, they
+/// may stand in any order.
+fn requirements() -> Vec<[u32; 3]> {
     let mut found = Vec::new();
     for name in DOCUMENTS {
         for line in document(name).lines() {
             let Some(rest) = line.trim_start().strip_prefix("- **ROVE-") else { continue };
-            found.push(format!("ROVE-{}", rest.split("**").next().unwrap()));
+            let numbers = rest.split("**").next().unwrap().split(['.', '-']).map(|number| number.parse().unwrap());
+            found.push(numbers.collect::<Vec<u32>>().try_into().unwrap());
         }
     }
+    found.sort_unstable();
     found
 }
 
 #[test]
 fn requirements_are_numbered_without_gaps_in_each_section() {
     let mut last = BTreeMap::new();
-    for id in requirements() {
-        let (section, number) = id.rsplit_once('-').unwrap();
-        let before = last.insert(section.to_owned(), number.parse::<u32>().unwrap()).unwrap_or(0);
-        assert_eq!(before + 1, number.parse::<u32>().unwrap(), "{id}");
+    for [chapter, section, number] in requirements() {
+        let before = last.insert((chapter, section), number).unwrap_or(0);
+        assert_eq!(before + 1, number, "ROVE-{chapter}.{section}-{number} repeats a number, or follows a gap");
     }
 }
 
@@ -210,7 +212,8 @@ fn every_requirement_is_a_must() {
 fn every_requirement_is_in_the_conformance_list_once_and_in_order() {
     let list = document("conformance.md");
     let ids = list.lines().filter_map(|line| line.strip_prefix("| ROVE-")?.split(' ').next());
-    assert_eq!(ids.map(|id| format!("ROVE-{id}")).collect::<Vec<_>>(), requirements());
+    let expected = requirements().into_iter().map(|[chapter, section, number]| format!("{chapter}.{section}-{number}"));
+    assert_eq!(ids.collect::<Vec<_>>(), expected.collect::<Vec<_>>());
 }
 
 #[test]

@@ -9,5 +9,6 @@ mod messages;
 mod properties;
 mod purity;
 mod registry;
+mod schema;
 mod session_client;
 mod session_server;

@@ -17,14 +17,14 @@ fn file() -> toml::Table {
 }
 
 /// Value, name and meaning of each entry.
-type Entries = Vec<(i64, String, String)>;
+pub(crate) type Entries = Vec<(i64, String, String)>;
 
 fn of_code<T: Copy>(all: &[(T, &str, &str)], value: impl Fn(T) -> i64) -> Entries {
     let tidy = |doc: &str| doc.split_whitespace().collect::<Vec<_>>().join(" ");
     all.iter().map(|(entry, name, doc)| (value(*entry), (*name).to_owned(), tidy(doc))).collect()
 }
 
-fn registries_of_code() -> BTreeMap<String, Entries> {
+pub(crate) fn registries_of_code() -> BTreeMap<String, Entries> {
     macro_rules! tables {
         ($($name:ident),*) => {
             BTreeMap::from([$( (stringify!($name).to_owned(), of_code($name::ALL, |entry| entry.0.into())), )*])
@@ -98,7 +98,7 @@ fn every_registry_has_a_rule_for_unknown_values() {
     }
 }
 
-fn limits_of_code() -> BTreeMap<String, u64> {
+pub(crate) fn limits_of_code() -> BTreeMap<String, u64> {
     macro_rules! all {
         ($($name:ident),* $(,)?) => {
             BTreeMap::from([$( (stringify!($name).to_owned(), u64::try_from(limits::$name).unwrap()), )*])

@@ -58,13 +58,17 @@ fn list(program: &Path) -> Option<BTreeSet<String>> {
     Some(names.map(str::to_owned).collect())
 }
 
-/// Returns the requirement and the tests of each row in the conformance list.
+/// Returns the requirement and the tests of each row in the conformance list. A row has the id, the
+/// bound party, the checks from outside, and the Rust tests or `none`.
 fn proofs() -> BTreeMap<String, Vec<String>> {
     let list = std::fs::read_to_string(rove_tests::folder().join("../spec/conformance.md")).unwrap();
-    let rows = list.lines().filter_map(|line| line.strip_prefix("| ROVE-")?.strip_suffix(" |")?.split_once(" | "));
-    rows.map(|(id, tests)| {
+    let rows = list.lines().filter_map(|line| line.strip_prefix("| ROVE-")?.strip_suffix(" |"));
+    rows.map(|row| {
+        let cells: Vec<&str> = row.split(" | ").collect();
+        assert_eq!(cells.len(), 4, "ROVE-{row}");
+        let (id, tests) = (cells[0], cells[3]);
         let names: Vec<_> = tests.split('`').skip(1).step_by(2).map(str::to_owned).collect();
-        assert!(tests == "not proved yet" || !names.is_empty(), "ROVE-{id}: {tests}");
+        assert!(tests == "none" || !names.is_empty(), "ROVE-{id}: {tests}");
         (id.to_owned(), names)
     })
     .collect()
