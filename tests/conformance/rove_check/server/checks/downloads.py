@@ -102,7 +102,7 @@ async def a_transfer_token_is_only_for_files(w: World) -> None:
     on("HttpRequest", headers=lambda it: "if-range" in it).edit(lambda it: it.headers.pop("if-range")),
     minor=2,
 )
-async def a_download_has_ranges_and_an_etag(w: World) -> None:
+async def a_download_obeys_ranges_and_conditions(w: World) -> None:
     a, file, _, path = await _posted(w)
     tag, size = f'"{file.sha256.hex()}"', file.size
     cases = [
@@ -127,7 +127,7 @@ async def a_download_has_ranges_and_an_etag(w: World) -> None:
 
 
 @check("10.6-1", succeed(on_http("PUT", "/v1/account/avatar", 400), 200), minor=2)
-async def an_avatar_is_a_small_jpeg_until_it_is_replaced(w: World) -> None:
+async def an_avatar_is_a_small_picture_until_it_is_replaced(w: World) -> None:
     limit = (await file_limits(w))["avatar_bytes"]
     require(limit <= LIMITS["AVATAR"], f"the discovery allows avatars of {limit} bytes")
     a = await w.person()

@@ -91,7 +91,7 @@ async def a_form_is_decoded_and_loses_nothing(w: World) -> None:
 
 
 @check("7.14-5", on("Event").having("Thread").extend(Thread=None), minor=2)
-async def a_post_over_http_has_its_members(w: World) -> None:
+async def a_posted_request_becomes_an_automatic_message(w: World) -> None:
     a, b, chat, _ = await w.pair()
     root = await _posts(a, chat, {"text": "root"}, {}, "root")
     members = {"text": "**reply**", "reply_to": root.seq, "thread": root.seq, "mentions": [b.handle], "format": True}
@@ -110,7 +110,7 @@ async def a_post_over_http_has_its_members(w: World) -> None:
 
 
 @check("7.14-5", on_http("POST", "/v1/conversations/", 404).change(status=403), minor=2)
-async def a_post_over_http_has_its_errors(w: World) -> None:
+async def each_refused_request_to_post_has_its_error(w: World) -> None:
     a, b, chat, _ = await w.pair()
     group, message = chat.conversation, {"text": "hello"}
     for wrong in ({"text": " \n"}, {"unknown": 1}, {"mentions": ["no-such-" + a.handle]}, {"reply_to": 99}):

@@ -62,7 +62,10 @@ async def a_repeat_with_its_key_gets_the_same_device(w: World) -> None:
         failed(await log_in(w, handle, PASSWORD, {"idempotency-key": wrong}), 400, "InvalidArgument")
 
 
-@check("7.1-5", succeed(on_http("POST", "/v1/sign-up", 409), 201, {"account": 1, "device": 1}))
+@check(
+    "7.1-5",
+    succeed(on_http("POST", "/v1/sign-up").when(lambda it, _: it.status >= 400), 201, {"account": 1, "device": 1}),
+)
 async def a_repeat_with_another_password_gets_nothing(w: World) -> None:
     handle, first_key, second_key = new_handle(), _new_key(), _new_key()
     a = _person(w, handle, succeeded(await _sign_up(w, handle, key=first_key), 201))
