@@ -12,7 +12,7 @@ use rove_protocol::frame::RawFrame;
 use rove_protocol::ids::{AccountId, ConversationId, PartitionId, PostNo, Seq, WriterId};
 use rove_protocol::limits;
 use rove_protocol::message::{Closed, ConversationUp, KnownEvent, Limits, Message as _, Open, Opened};
-use rove_protocol::registry::{ErrorCode, StreamMode};
+use rove_protocol::registry::{ErrorCode, Role, StreamMode};
 use rove_protocol::session::server::Conversation as Protocol;
 
 use super::{ConversationStream, Host};
@@ -129,7 +129,7 @@ impl Opening {
             epoch: 1,
             role: view.member.role,
             read: view.read_position(),
-            member_count: view.row.member_count,
+            member_count: if view.member.role == Role::None { 0 } else { view.row.member_count },
         };
         // Queued as an answer, so that it is written before any event.
         host.send_answer(opened.to_frame().into());

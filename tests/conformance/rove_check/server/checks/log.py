@@ -142,7 +142,7 @@ async def the_log_of_a_former_member_ends_with_its_removal(w: World) -> None:
     equal("Closed.last_seq", (await theirs.stream.closed("Forbidden")).last_seq, head)
     again = b.begin(group, seen=head)
     opened = await again.stream.next("Opened")
-    equal("the role and the head of Opened", (opened.role, opened.head), ("None", head))
+    equal("the role, head and members of Opened", (opened.role, opened.head, opened.member_count), ("None", head, 0))
     equal("Closed.last_seq of a new stream", (await again.stream.closed("Forbidden")).last_seq, head)
     page = await b.log(group, head)
     equal("the end of a page", (page.end.last, page.end.head), (head, head))
