@@ -665,7 +665,7 @@ registry! {
         Erased = 0x04,
         /// A caption, and the keys and descriptions of files: an `Attachments`.
         Files = 0x05,
-        /// Only in the store of a client: its own note about encryption. Never on the wire.
+        /// Only in the stores and archives of clients: a note about encryption. Never in a frame.
         Notice = 0x06,
     }
 }
