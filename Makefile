@@ -3,7 +3,7 @@
 
 .DEFAULT_GOAL := help
 BENCHES := $(addprefix bench-,quick real instructions import start micro load peers roaming)
-.PHONY: help run rides cluster build package sdk web test test-all verify fix tools sim sim-encrypted sim-dishonest faults abuse fuzz bench
+.PHONY: help run rides cluster build package sdk web test test-all conformance verify fix tools sim sim-encrypted sim-dishonest faults abuse fuzz bench
 .PHONY: bootstrap bootstrap-quick release sdk-encryption test-rest test-package test-install test-webkit test-arm64 trial-links $(BENCHES)
 MAKEFLAGS += --no-print-directory
 
@@ -45,6 +45,9 @@ test: ## Run the quick tests, or only those whose names contain NAME=a_reply
 test-all: ## Run all tests: also faults, attacks, SDKs, browsers and released interfaces
 	@scripts/test.sh
 
+conformance: ## Examine the server and the clients from outside: ARGS="cluster terminal"
+	@scripts/conformance.sh $(ARGS)
+
 verify: ## Check format, lints, documentation, dependencies and scripts; changes no files
 	@scripts/verify.sh $(ARGS)
 
@@ -55,6 +58,7 @@ fix: bootstrap-quick ## Format the code, and apply the automatic fixes of clippy
 	@[ ! -d client-lib/web/node_modules ] || npm --prefix client-lib/web --silent run fix
 	@[ ! -d apps/web/node_modules ] || npm --prefix apps/web --silent run fix
 	@scripts/lint.sh --fix
+	@scripts/conformance.sh documents
 
 tools: ## Install optional tools, without which verify and test-all skip some checks
 	@scripts/tools.sh

@@ -18,16 +18,7 @@ cd "$(dirname "$0")/.."
 if [ -n "${ROVE_BIN:-}" ]; then bin=$ROVE_BIN; else build_programs; fi
 export PATH="$bin:$PATH"
 
-# Node N has the ports ${ports}0N for clients and ${ports}1N for the cluster. They are below those
-# that the system allocates.
-if [ "$(uname -s)" = Linux ]; then
-    # All of 127.0.0.0/8 is loopback, so this run has an address of its own.
-    host="127.$((1 + $$ / 65536 % 254)).$(($$ / 256 % 256)).$(($$ % 256))" ports=200
-else
-    host=127.0.0.1 ports=$((200 + $$ % 100))
-    sockets=$(netstat -an)
-    while grep -qE "[.:]${ports}[01][1-4][[:space:]]" <<<"$sockets"; do ports=$((ports + 1)); done
-fi
+cluster_addresses
 dir="$(mktemp -d "${TMPDIR:-/tmp}/rove-cluster.XXXXXX")"
 cd "$dir"
 

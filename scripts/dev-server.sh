@@ -19,8 +19,10 @@ pinned_python() {
 }
 
 # `start_server [FLAG…]` runs `rove-server dev` on a free port of loopback, until the script ends.
-# It builds the server, unless ROVE_BIN names its directory. Sets $url, and $scratch to a temporary
-# directory. Afterwards `rove-server admin` reaches this server.
+# It builds the server, unless ROVE_BIN names its directory. Sets $url, $address for clients, and
+# $scratch to a temporary directory. Afterwards `rove-server admin` reaches this server. The array
+# $server_settings may have variables for the server.
+# shellcheck disable=SC2154
 start_server() {
     local bin=${ROVE_BIN:-} line
     if [ -z "$bin" ]; then
@@ -32,7 +34,8 @@ start_server() {
     unset "${!ROVE_@}" http_proxy https_proxy all_proxy HTTP_PROXY HTTPS_PROXY ALL_PROXY
     scratch=$(mktemp -d "${TMPDIR:-/tmp}/rove-dev.XXXXXX")
     export ROVE_DATA_DIR=$scratch/data
-    rove-server dev --data-dir "$ROVE_DATA_DIR" --listen 127.0.0.1:0 --ready-file "$scratch/ready" "$@" \
+    env ${server_settings[@]+"${server_settings[@]}"} \
+        rove-server dev --data-dir "$ROVE_DATA_DIR" --listen 127.0.0.1:0 --ready-file "$scratch/ready" "$@" \
         </dev/null >"$scratch/log" 2>&1 &
     server=$!
     trap stop_server EXIT
@@ -42,13 +45,39 @@ start_server() {
     done
     line=$(<"$scratch/ready") && line=${line#* https=}
     # shellcheck disable=SC2034
-    url=http://${line%% *}
+    url=http://${line%% *} address="rove://${line%% *}?${line##* }"
 }
 
 stop_server() {
     local status=$?
     [ "$status" -eq 0 ] || printf '\nThe end of the log of the server:\n%s\n' "$(tail -n 20 "$scratch/log")" >&2
-    kill "$server" 2>/dev/null || true
-    wait "$server" || true
+    # A cluster has several ids.
+    # shellcheck disable=SC2086
+    if [ -n "$server" ]; then kill $server 2>/dev/null; wait $server; fi || true
     rm -rf "$scratch"
+}
+
+# `start_cluster N` runs up to four nodes with the settings of `init`, but without rate limits, until
+# the script ends. ROVE_BIN names the directory of rove-server. Sets $address and $scratch.
+start_cluster() {
+    local node options host ports
+    PATH=$(cd "$ROVE_BIN" && pwd):$PATH
+    unset "${!ROVE_@}"
+    scratch=$(mktemp -d "${TMPDIR:-/tmp}/rove-dev.XXXXXX") server="" address=""
+    trap stop_server EXIT
+    cluster_addresses
+    for node in $(seq "$1"); do
+        options=(--dir "$scratch/$node" --host "$host" --listen "$host:${ports}0$node" --cluster-listen "$host:${ports}1$node")
+        if [ "$node" -eq 1 ]; then
+            rove-server init "${options[@]}"
+        else
+            rove-server cluster invite --config "$scratch/1/rove.toml" | rove-server join "${options[@]}"
+        fi >>"$scratch/log" 2>&1
+        env ROVE_ACCOUNTS_RATE_LIMITS=false ${server_settings[@]+"${server_settings[@]}"} \
+            rove-server serve --config "$scratch/$node/rove.toml" --ready-file "$scratch/ready" </dev/null >>"$scratch/log" 2>&1 &
+        server+=" $!" address+=",$host:${ports}0$node"
+        rove-server cluster wait --nodes "$node" --timeout 2m --config "$scratch/1/rove.toml" >>"$scratch/log" 2>&1
+    done
+    # shellcheck disable=SC2034
+    address="rove://${address#,}?$(grep -o 'pin=[^ ]*' "$scratch/ready")"
 }

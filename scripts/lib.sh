@@ -152,6 +152,21 @@ web_packages() {
     done
 }
 
+# Sets $host and $ports for a cluster on loopback. Node N has the ports ${ports}0N for clients and
+# ${ports}1N for the cluster. They are below those that the system allocates.
+# shellcheck disable=SC2034
+cluster_addresses() {
+    local sockets
+    if [ "$(uname -s)" = Linux ]; then
+        # All of 127.0.0.0/8 is loopback, so this run has an address of its own.
+        host="127.$((1 + $$ / 65536 % 254)).$(($$ / 256 % 256)).$(($$ % 256))" ports=200
+    else
+        host=127.0.0.1 ports=$((200 + $$ % 100))
+        sockets=$(netstat -an)
+        while grep -qE "[.:]${ports}[01][1-4][[:space:]]" <<<"$sockets"; do ports=$((ports + 1)); done
+    fi
+}
+
 minutes() { printf '%d min %02d s' $(($1 / 60)) $(($1 % 60)); }
 
 # `step TITLE COMMAND…` runs a command, prints its result and duration, and returns its exit code.

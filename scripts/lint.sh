@@ -21,7 +21,8 @@ cache=$(cache_dir)
 failed=()
 check() { step "$@" || failed+=("$1"); }
 
-is_test() { [[ /$1 =~ /tests?/|_test\.py$|\.test\.tsx?$ ]]; }
+# tests/conformance is a program for others, with tests of its own.
+is_test() { [[ /${1#tests/conformance/} =~ /tests?/|_test\.py$|\.test\.tsx?$ ]]; }
 
 present=$(git -c core.quotePath=false ls-files --cached --others --exclude-standard)
 web_files=() python_files=() kotlin_files=()
@@ -78,9 +79,11 @@ run_mypy() {
     while read -r folder; do
         # The sample imports a generated client, so `scripts/rides.sh --check` checks its types.
         [ "$folder" != apps/rides ] || continue
+        # A package has one run for all its folders.
+        [[ $folder != tests/conformance/rove_check/* ]] || continue
         files=()
         for file in "${python_files[@]}"; do
-            if [ "$(dirname "$file")" = "$folder" ] && ! is_test "$file"; then files+=("$file"); fi
+            if [[ $(dirname "$file") == "$folder" || ($folder == */rove_check && $file == "$folder"/*) ]] && ! is_test "$file"; then files+=("$file"); fi
         done
         [ ${#files[@]} -eq 0 ] || "$(python)" -m mypy --strict --follow-imports silent --no-error-summary \
             --cache-dir "$cache/mypy" "${files[@]}" || status=1

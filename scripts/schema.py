@@ -161,7 +161,7 @@ def write(value: Any, indent: str = "") -> str:
 if __name__ == "__main__":
     generated = write(build()) + "\n"
     if sys.argv[1:] == ["--check"]:
-        sys.exit(0 if read("schema.json") == generated else "spec/schema.json is outdated: run scripts/schema.py")
+        sys.exit(0 if read("schema.json") == generated else "spec/schema.json is outdated: run `make fix`")
     elif sys.argv[1:]:
         sys.exit(__doc__)
     (SPEC / "schema.json").write_text(generated, encoding="utf-8")

@@ -4,7 +4,7 @@
 #   apt-get (as root, or with sudo without a password): shellcheck, two browsers, curl, openssl,
 #     strace, iproute2, nftables, pebble, Java and JNA
 #   packages with a service, only unpacked in the cache: promtool, HAProxy, nginx and tinyproxy
-#   pip, in a Python environment in the cache: aioquic for an independent client, parsers, linters,
+#   pip, in a Python environment in the cache: the libraries of rove-check, parsers, linters,
 #     OpenStack Swift as an S3 server
 #   conda-forge, in the cache, if micromamba or conda is installed: the Kotlin compiler, ktlint,
 #     helm, docker-compose, actionlint, lychee, cargo-deny, cargo-machete, cargo-nextest and the
@@ -130,7 +130,7 @@ get "pebble" package pebble pebble-challtestsrv
 get "haproxy" unpacked haproxy usr/sbin/haproxy haproxy
 get "nginx" unpacked nginx usr/lib/nginx/modules/ngx_stream_module.so nginx libnginx-mod-stream
 get "tinyproxy" unpacked tinyproxy usr/bin/tinyproxy tinyproxy-bin
-get "aioquic" from_pip aioquic
+get "the libraries of rove-check" from_pip --requirement tests/conformance/requirements.txt
 # Grammars and linters of other versions may report errors in valid code.
 get "parsers of Swift and Kotlin" from_pip tree-sitter==0.27.0 tree-sitter-kotlin==1.1.0 tree-sitter-swift==0.7.4
 get "ruff and mypy" from_pip ruff==0.17.8 mypy==2.5.0

@@ -59,6 +59,12 @@ verify_sources() {
         check "layers of the client core" "$(python)" -B scripts/layers.py
         check "test of the check of layers" "$(python)" -B scripts/layers_test.py
         check "test of the roaming benchmark" "$(python)" -B benches/roaming/model_test.py
+        check "spec/schema.json" "$(python)" -B scripts/schema.py --check
+        if "$(python)" -c 'import aioquic, h11, wsproto' 2>/dev/null; then
+            check "spec/conformance.md" "$(python)" -B scripts/conformance_list.py --check
+        else
+            skipped "spec/conformance.md: make tools installs the libraries of rove-check"
+        fi
     else
         skipped "import circles: Python is not installed"
     fi

@@ -1,5 +1,7 @@
 """The ways in which a check, or the whole run, ends early."""
 
+from .message import show
+
 
 class CheckError(Exception):
     """The peer has not done what the specification demands."""
@@ -24,4 +26,4 @@ def require(condition: object, otherwise: str) -> None:
 
 def equal(what: str, found: object, expected: object) -> None:
     if found != expected:
-        raise CheckError(f"{what}: expected {expected!r:.300}, found {found!r:.300}")
+        raise CheckError(f"{what}: expected {show(expected):.300}, found {show(found):.300}")

@@ -75,22 +75,25 @@ class Message:
         if self.struct == "HttpRequest":
             return f"{self.method!r:.20} {self.path!r:.160} {len(self.body)} bytes".replace("'", "")
         if self.struct == "HttpResponse":
-            return f"HTTP {self.status} " + (_show(self.json) if self.json is not None else f"{len(self.body)} bytes")
+            return f"HTTP {self.status} " + (show(self.json) if self.json is not None else f"{len(self.body)} bytes")
         values = Message.fields(self) | {f"+{name}": value for name, value in self.ext.items()}
-        return f"{self.struct} {_show(values)}" if values else self.struct
+        return f"{self.struct} {show(values)}" if values else self.struct
 
 
-def _show(value: Any) -> str:
+def show(value: Any) -> str:
     """Returns a short line without secrets and control characters."""
     if isinstance(value, dict):
-        shown = {name: "…" if str(name).endswith(_SECRETS) else _show(it) for name, it in list(value.items())[:30]}
-        return "{" + ", ".join(f"{_show(name).rstrip('_')}: {it}" for name, it in shown.items()) + "}"
-    if isinstance(value, list):
-        return "[" + ", ".join([_show(it) for it in value[:6]] + [f"… {len(value)} items"] * (len(value) > 6)) + "]"
+        shown = {name: "…" if str(name).endswith(_SECRETS) else show(it) for name, it in list(value.items())[:30]}
+        return "{" + ", ".join(f"{show(name).rstrip('_')}: {it}" for name, it in shown.items()) + "}"
+    if isinstance(value, list | tuple | set):
+        value = sorted(value, key=str) if isinstance(value, set) else value
+        return "[" + ", ".join([show(it) for it in value[:12]] + [f"… {len(value)} items"] * (len(value) > 12)) + "]"
     if isinstance(value, bytes):
         is_text = len(value) != 16 and value.isascii() and value.decode().isprintable()
         head = repr(value[:40].decode()) if is_text else value[:16].hex()
         return head if len(value) <= (40 if is_text else 16) else f"{head}… {len(value)} bytes"
     if isinstance(value, str):
-        return value if value.lstrip("+").isalnum() or value.isidentifier() else f"{value!r:.160}"
+        return (
+            value if len(value) <= 160 and (value.lstrip("+").isalnum() or value.isidentifier()) else f"{value!r:.160}"
+        )
     return repr(value)

@@ -92,6 +92,7 @@ class Pipe:
     framer: Framer = field(default_factory=Framer)
     # The bytes of an incomplete frame that were passed on already.
     _passed: dict[tuple[bool, int | None], int] = field(default_factory=dict)
+    _arrivals: int = 0
 
     def send(self, up: bool, index: int | None, messages: Iterable[Message]) -> None:
         """Sends messages to the server or to the client, without asking the rule."""
@@ -114,7 +115,7 @@ class Pipe:
     def arrive(self, up: bool, index: int | None, item: Item) -> None:
         if isinstance(item, Message):
             if item.struct == "End":
-                self._pass_partial(up, index, self.framer.pending(up, index))
+                self._pass_partial(up, index)
             stream = "connection" if index is None else self.framer.stream(index)
             self.send(up, index, self.relay.decide(Passage(self.relay, item, up, stream, index, self)))
             return
@@ -133,11 +134,20 @@ class Pipe:
                 self.send(up, index, passing)
                 passing = []
         self.send(up, index, passing)
-        if up and (pending := self.framer.pending(up, index)):
-            asyncio.get_running_loop().call_later(PARTIAL_S, self._pass_partial, up, index, pending)
+        if up and index is not None:
+            self._arrivals += 1
+            if self.framer.pending(up, index):
+                self._await_rest(index)
 
-    def _pass_partial(self, up: bool, index: int | None, pending: bytes) -> None:
-        if pending and pending is self.framer.pending(up, index):
+    def _await_rest(self, index: int, arrivals: int = 0) -> None:
+        """Passes on the client's incomplete frame when none of its streams brings more bytes."""
+        if arrivals == self._arrivals:
+            self._pass_partial(True, index)
+        elif self.framer.pending(True, index) and not self.client.has_ended:
+            asyncio.get_running_loop().call_later(PARTIAL_S, self._await_rest, index, self._arrivals)
+
+    def _pass_partial(self, up: bool, index: int | None) -> None:
+        if pending := self.framer.pending(up, index):
             self.send(up, index, [Message("Raw", data=pending[self._passed.get((up, index), 0) :])])
             self._passed[up, index] = len(pending)
 
@@ -367,7 +377,8 @@ def _finish(answer: Message) -> Message:
         answer.body = json.dumps(answer.json).encode()
     if answer.status != 101:
         answer.headers = {name: value for name, value in answer.headers.items() if name not in HOP}
-    has_no_body = answer.request.method in ("HEAD", "CONNECT") or answer.status in (101, 204, 304)
+    has_no_body = answer.request.method == "HEAD" or answer.status in (101, 204, 304)
+    has_no_body |= (answer.request.method, answer.status) == ("CONNECT", 200)
     if not has_no_body and not answer.headers.get("content-type", "").startswith("text/event-stream"):
         answer.headers["content-length"] = str(len(answer.body))
     return answer

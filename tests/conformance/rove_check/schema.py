@@ -4,9 +4,13 @@ import json
 from pathlib import Path
 from typing import Any
 
+_HERE = Path(__file__).resolve().parent
+# An installed package has copies of the files. In a checkout, they are in spec/.
+SPEC = _HERE / "spec" if (_HERE / "spec").is_dir() else _HERE.parents[2] / "spec"
+
 
 def _load(name: str) -> Any:
-    return json.loads((Path(__file__).parent / "spec" / name).read_text(encoding="utf-8"))
+    return json.loads((SPEC / name).read_text(encoding="utf-8"))
 
 
 _SCHEMA = _load("schema.json")
@@ -35,4 +39,6 @@ TEMPORARY = ("Busy", "RateLimited", "Unavailable", "GoingAway", "Internal")
 
 def refused_vectors() -> list[dict[str, Any]]:
     """Returns the vectors that a receiver must reject, and the valid ones beside them."""
-    return [vector for part in ("each", "framing", "limits", "values") for vector in _load(f"refused-{part}.json")]
+    return [
+        vector for part in ("each", "framing", "limits", "values") for vector in _load(f"vectors/refused-{part}.json")
+    ]

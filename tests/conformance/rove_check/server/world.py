@@ -1,6 +1,7 @@
 """What a check of a server gets: new accounts, and conversations between them."""
 
 import asyncio
+import functools
 import os
 import random
 import string
@@ -26,9 +27,14 @@ def new_handle() -> str:
 class World(Wire):
     _count = 0
 
+    @functools.cached_property
+    def _first(self) -> int:
+        """The node of the first person. If it were always the same, it would get most sign-ups."""
+        return random.randrange(len(self.nodes))
+
     async def person(self, connect: bool = True) -> Person:
         """Signs up. The people of a check take turns at the nodes of the address."""
-        node, name = self.nodes[self._count % len(self.nodes)], string.ascii_lowercase[self._count % 26]
+        node, name = self.nodes[(self._first + self._count) % len(self.nodes)], string.ascii_lowercase[self._count % 26]
         self._count += 1
         handle, password = new_handle(), os.urandom(12).hex()
         body, key = {"handle": handle, "password": password}, {"idempotency-key": os.urandom(8).hex()}

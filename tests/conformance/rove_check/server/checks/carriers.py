@@ -32,7 +32,7 @@ async def bytes_and_codes_pass_unchanged(w: World) -> None:
     await a.session.closed("UnknownFrame")
 
 
-@check("9.2-1", on_http("CONNECT", "/other").change(status=200), carriers=WEBTRANSPORT)
+@check("9.2-1", on("HttpRequest", path="/other").change(path=webtransport.PATH), carriers=WEBTRANSPORT)
 async def http_3_answers_requests_until_it_has_a_session(w: World) -> None:
     node = w.nodes[0]
     connection: webtransport.Http3 = await w.within(webtransport.connect_http(node), "the handshake of HTTP/3")

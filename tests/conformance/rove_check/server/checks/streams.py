@@ -134,7 +134,7 @@ async def fetches_are_answered_in_their_order(w: World) -> None:
     equal("the pages", [(it.conversation, it.first) for it in pages], wanted)
 
 
-@check("3.5-4", on("Fetch").up().when(lambda _, via: len(via.on_stream("Fetch")) == 1).drop())
+@check("3.5-4", on("Closed").at("fetch").drop())
 async def a_failed_fetch_ends_its_stream(w: World) -> None:
     a = await w.person()
     group = await w.group(a)

@@ -1,0 +1,89 @@
+#!/usr/bin/env bash
+# Installs rove-check with pip, and examines Rove's server and clients with it.
+#
+#   scripts/conformance.sh [PART…]    without a part, all but the last run
+#
+#   node          one node: all checks on QUIC, and those that depend on the carrier on the others
+#   carriers      a development server: all checks on WebTransport and on a WebSocket
+#   cluster       three nodes
+#   reference     the client spec/client.py
+#   terminal      the client `rove`
+#   typescript    the TypeScript SDK in Node
+#   faults        each check fails with its planted fault
+#   program       the tests of rove-check itself
+#   documents     writes spec/schema.json and spec/conformance.md
+#
+# With ROVE_BIN, the directory of rove-server and rove, it builds nothing. JUnit files go to
+# target/conformance.
+set -euo pipefail
+cd "$(dirname "$0")/.."
+. scripts/lib.sh
+. scripts/dev-server.sh
+
+all=(node carriers cluster reference terminal typescript faults program)
+[ $# -gt 0 ] || set -- "${all[@]}"
+for part; do
+    [[ " ${all[*]} documents " == *" $part "* ]] || { sed -n '/^#   /s/^# //p' "$0" >&2 && exit 2; }
+done
+
+export PYTHONDONTWRITEBYTECODE=1
+pinned_python tests/conformance
+if [ "$*" = documents ]; then
+    "$venv/python3" scripts/schema.py
+    exec "$venv/python3" scripts/conformance_list.py
+fi
+# A copy outside the checkout shows that the package has all that it needs.
+"$venv/pip" install --quiet --disable-pip-version-check --no-deps --no-build-isolation --force-reinstall ./tests/conformance
+if [ -z "${ROVE_BIN:-}" ]; then
+    optimise
+    prepare_server --debug
+    build_programs
+    export ROVE_BIN=$bin
+fi
+results=$(target_dir)/conformance
+
+# `examine NAME ARGUMENT…` runs rove-check, and hides the lines of the checks that pass. On a
+# loaded machine, a debug build may answer late.
+examine() {
+    "$venv/rove-check" "$2" --timeout 30 --junit "$results/$1.xml" "${@:3}" | sed -u '/^ok /d'
+}
+
+# With signals and the settings of `init`, Rove's server has every optional function.
+server_settings=(ROVE_POLICY_SIGNALS=true)
+serve() { start_server --log-level warn "$@"; }
+
+adapters=$PWD/tests/conformance/adapters
+reference=("$venv/python3" "$PWD/spec/client.py")
+terminal=("$venv/python3" "$adapters/terminal.py")
+typescript=(node "$adapters/node.mjs")
+
+part_node() { start_cluster 1; examine node server "$address" --strict; }
+part_carriers() { serve; examine carriers server "$address" --carrier webtransport --carrier websocket; }
+part_cluster() { start_cluster 3; examine cluster server "$address" --strict; }
+part_reference() { serve --consent; examine reference client --server "$address" -- "${reference[@]}"; }
+part_terminal() { serve --consent; examine terminal client --server "$address" -- "${terminal[@]}"; }
+part_typescript() { serve --consent; examine typescript client --server "$address" -- "${typescript[@]}"; }
+part_faults() {
+    start_cluster 1
+    examine server-faults server "$address" --prove --strict
+}
+part_program() {
+    serve
+    cd tests/conformance/tests
+    CHECKED_SERVER=$address "$venv/python3" -m unittest discover --pattern '*_test.py'
+}
+
+# Each part has a shell of its own, which stops its server. A function in a condition would ignore
+# `set -e`.
+failed=()
+set +e
+for part; do
+    started=$SECONDS
+    printf '%s==>%s conformance: %s\n' "$bold" "$plain" "$part" >&2
+    (set -e; "part_$part")
+    # shellcheck disable=SC2181
+    [ $? -eq 0 ] || failed+=("$part")
+    printf '%s took %d s\n' "$part" $((SECONDS - started)) >&2
+done
+collect_skips
+conclude "conformance" "$*" ${failed[@]+"${failed[@]}"}
