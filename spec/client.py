@@ -339,8 +339,9 @@ class Session(QuicConnectionProtocol):
         deadline = time.monotonic() + seconds
         while not (condition() or self.code) and time.monotonic() < deadline:
             self.news.clear()
-            with contextlib.suppress(asyncio.TimeoutError):
-                await asyncio.wait_for(self.news.wait(), min(60, deadline - time.monotonic()))
+            timer = self._loop.call_later(min(60, deadline - time.monotonic()), self.news.set)
+            await self.news.wait()
+            timer.cancel()
 
     async def leave(self) -> None:
         """Step 12: lets the server answer the posts, and then ends the session."""
@@ -451,7 +452,7 @@ class Client:
 
 
 async def main() -> None:
-    client, tasks = None, []
+    client, connecting = None, None
     while line := await asyncio.to_thread(sys.stdin.readline):
         command: dict[str, Any] = {"id": 0}
         try:
@@ -464,13 +465,14 @@ async def main() -> None:
                 new.store.device, new.store.secret = new.server.log_in(command["handle"], command["password"])
                 new.new_writer()
             client = new
-            tasks.append(asyncio.create_task(client.stay_connected()))
+            connecting = asyncio.create_task(client.stay_connected())
             say("outcome", id=command["id"])
         except RoveError as error:
             say("outcome", id=command["id"], code=str(error))
         except (OSError, ValueError, KeyError, TypeError):
             say("outcome", id=command["id"], code="InvalidArgument")
-    if client and client.session:
+    if client and connecting and client.session:
+        connecting.cancel()
         await client.session.leave()
 
 

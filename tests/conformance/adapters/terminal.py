@@ -47,7 +47,8 @@ def report(line: Line) -> None:
 
 class Terminal:
     def __init__(self, profile: str) -> None:
-        self.profile = profile
+        # A failed log-in leaves a database too.
+        self.logged_in = Path(profile, "logged-in")
         self.rove = [ROVE, "--profile", profile, "--proxy", ""]
         self.conversation: str | None = None
         self.tail: subprocess.Popen[str] | None = None
@@ -86,10 +87,11 @@ class Terminal:
     def obey(self, command: Line) -> Line | None:
         """Returns the members of the outcome, or None if `rove` has no such command."""
         if command["type"] == "start":
-            if Path(command["store"], "rove.db").exists():
-                return {}
             log_in = ["log-in", "--password-stdin", "--server", command["address"], command["handle"]]
-            return self.run(log_in, command["password"] + "\n")
+            if not self.logged_in.exists() and (failure := self.run(log_in, command["password"] + "\n")):
+                return failure
+            self.logged_in.touch()
+            return {"serial": True}
         if command["type"] == "open" and self.conversation in (None, command["conversation"]):
             self.stop_following()
             self.conversation = command["conversation"]
@@ -110,10 +112,8 @@ def main() -> None:
         command = json.loads(line)
         terminal = terminal or Terminal(command["store"])
         outcome = terminal.obey(command)
-        if command["type"] == "start" and not outcome:
-            outcome = {"serial": True}
         say("unsupported" if outcome is None else "outcome", id=command["id"], **(outcome or {}))
-        if not terminal.tail and Path(terminal.profile, "rove.db").exists():
+        if not terminal.tail and terminal.logged_in.exists():
             terminal.follow()
     if terminal:
         terminal.stop_following()

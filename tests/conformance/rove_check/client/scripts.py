@@ -24,6 +24,13 @@ CLOSES_IN_A_RUN = 4
 wrong_code: Rule = on("Close", code=lambda code: code in VIOLATIONS).up().change(code="Internal")
 
 
+# Lets events come only on streams and in pages, where a script expects them.
+without_events: Rule = on("InboxLine").change(
+    event=None,
+    ext=lambda it: {name: value for name, value in it.ext.items() if name not in ("LastMessage", "LastEdit")},
+)
+
+
 def intolerant(selection: Selection, code: str) -> Rule:
     """Returns the fault of a client that rejects valid frames."""
     return selection.down().bounce(close(code))
@@ -74,6 +81,7 @@ def pull_mode(s: Stage) -> None:
     s.script(
         on("Open").having("Quiet").extend(Quiet=None),
         on("Opened").change(mode="Pull"),
+        without_events,
         on("Event|Unavailable|Receipt").at("conversation").drop(),
     )
 

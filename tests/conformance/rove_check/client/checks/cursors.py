@@ -4,7 +4,7 @@ from ...errors import UnsupportedError, equal, require
 from ...faults import on
 from ...message import Message
 from ...relay import Passage
-from ..scripts import closes, intolerant, pull_mode, rejects, stream, wrong_code
+from ..scripts import closes, intolerant, pull_mode, rejects, stream, without_events, wrong_code
 from ..stage import Stage, check
 from ..tap import Hold, once
 
@@ -37,7 +37,7 @@ async def an_unavailable_range_moves_the_cursor_only_from_its_place(s: Stage) ->
     def hide(event: Message, _: Passage) -> list[Message]:
         return [Message("Unavailable", from_=event.seq, to=event.seq, reason="Hidden")]
 
-    s.script(on("InboxLine").change(event=None, ext={}), on("Event", body=b"hidden").then(hide))
+    s.script(without_events, on("Event", body=b"hidden").then(hide))
     await s.begin()
     await s.chat.say("hidden")
     await s.hears("after the range")
@@ -154,7 +154,7 @@ def eager_mark(opened: Message, via: Passage) -> list[Message]:
 @check("6.7-3", on("Opened").then(eager_mark))
 async def an_event_is_not_reported_before_it_has_arrived(s: Stage) -> None:
     await s.begin()
-    s.script(on("InboxLine").change(event=None, ext=lambda it: {k: v for k, v in it.ext.items() if k == "Unread"}))
+    s.script(without_events)
     s.hold(on("Event", body=b"withheld"))
     seq = await s.chat.say("withheld")
     await s.gets("Opened", s.cut(), head=seq)

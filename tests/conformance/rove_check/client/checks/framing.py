@@ -9,7 +9,7 @@ from ...faults import on
 from ...message import Message
 from ...relay import Passage
 from ...schema import FRAMES, GREASE, LIMITS, NAMES, refused_vectors
-from ..scripts import intolerant, pull_mode, raw, rejects, stream, wrong_code
+from ..scripts import intolerant, pull_mode, raw, rejects, stream, without_events, wrong_code
 from ..stage import Stage, check
 
 # Even numbers that no registry has, and that are no grease.
@@ -169,7 +169,7 @@ async def an_unknown_odd_extension_is_rejected(s: Stage) -> None:
 
 @check("2.5-5", on("Event").having(UNKNOWN_ID + 1).change(ext={}))
 async def an_event_with_an_unknown_odd_extension_is_counted_and_not_shown(s: Stage) -> None:
-    s.script(on("InboxLine", event=bool).change(event=None, ext={}))
+    s.script(without_events)
     s.script(on("Event", body=b"odd").change(ext={UNKNOWN_ID + 1: b"x"}))
     await s.begin()
     seq = await s.chat.say("odd")

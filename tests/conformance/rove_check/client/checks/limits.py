@@ -3,7 +3,6 @@
 The monitor counts and measures. These checks give it something to see.
 """
 
-
 from ...errors import UnsupportedError
 from ...faults import on
 from ...message import Message

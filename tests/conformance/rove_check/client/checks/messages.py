@@ -9,7 +9,7 @@ from ...faults import on
 from ...message import Message
 from ...schema import LIMITS
 from ...server.chat import deletion, edit, reaction
-from ..scripts import eventually, intolerant, invent_accounts, offline, shown
+from ..scripts import eventually, intolerant, invent_accounts, offline, shown, without_events
 from ..stage import Stage, check
 
 # An unknown kind, which a client only counts.
@@ -19,8 +19,7 @@ IGNORED = 0x77
 async def begin(s: Stage) -> int:
     """Returns the seq of a message of the peer. Skips an adapter without `show`."""
     await s.start()
-    # The script changes events, so they must come only on streams.
-    s.script(on("InboxLine").change(event=None, ext=lambda it: {k: v for k, v in it.ext.items() if k == "Erasures"}))
+    s.script(without_events)
     seq = await s.hears("original")
     await s.settled()
     require(seq in await shown(s), "`show` lacks a message that the adapter has reported")
@@ -42,7 +41,7 @@ async def reactions(s: Stage, seq: int) -> list[str]:
 
 def only_events(s: Stage) -> None:
     """Keeps the journal from telling the client what the events should."""
-    s.tap.script.insert(0, on("InboxLine").change(event=None, ext={}))
+    s.script(on("InboxLine").change(event=None, ext={}))
 
 
 @check("6.8-3", on("Event", kind="Deletion").change(kind=IGNORED))
@@ -217,23 +216,25 @@ async def a_status_is_not_shown_after_its_end(s: Stage) -> None:
     await eventually(s, status, lambda it: not it, "no status after its end")
 
 
-async def misses_deletion(s: Stage) -> int:
-    """Deletes a message while the client does not run. It then gets no events. Returns the seq."""
+@check("6.14-3", on("InboxLine").extend(Erasures=None), minor=4)
+@check("6.14-4", on("Response", method="GetErasures").result(pages=[]), minor=4)
+async def an_erasure_reaches_a_conversation_that_is_not_open(s: Stage) -> None:
     seq = await begin(s)
     if not s.sent("InboxOpen"):
         raise UnsupportedError("the client does not use the inbox")
     await s.stop()
     await s.chat.say(deletion(seq))
-    await s.chat.say("after the deletion")
-    s.hold(on("Open|Fetch|FetchRelated"))
-    return seq
-
-
-@check("6.14-3", on("InboxLine").extend(Erasures=None), minor=4)
-@check("6.14-4", on("Response", method="GetErasures").drop(), minor=4)
-async def an_erasure_of_the_journal_is_applied(s: Stage) -> None:
-    seq = await misses_deletion(s)
-    await s.sends("Request", await s.start(), method="GetErasures")
+    # The entry then counts nothing as unread, which the client would fetch.
+    head = await s.chat.say("after the deletion")
+    (other := await s.user.open(s.conversation)).mark(head)
+    await s.user.entry(s.conversation, read=head)
+    await other.end()
+    s.hold(on("Open"))
+    since = await s.start(opens=False)
+    await s.until(
+        lambda: s.got("Response", since, method="GetErasures") or s.got("Event", since, kind="Deletion"),
+        "that the client asks for the erasures, or fetches the deletion",
+    )
     await eventually(s, lambda: shown(s), lambda it: seq not in it, "that the erased message is gone")
 
 

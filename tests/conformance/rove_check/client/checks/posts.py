@@ -7,7 +7,7 @@ from ...errors import UnsupportedError, equal, require
 from ...faults import Selection, on
 from ...message import Message
 from ...relay import Passage, Rule
-from ..scripts import UNKNOWN_CODE, after_start, cutting, refusal, unanswered_post
+from ..scripts import UNKNOWN_CODE, after_start, cutting, refusal, unanswered_post, without_events
 from ..stage import Stage, check
 from ..tap import Step
 
@@ -60,7 +60,7 @@ async def a_lost_post_is_repeated_with_its_number_and_bytes(s: Stage) -> None:
 @check("6.3-2", on("Post").when(is_repeat).change(post_no=lambda it: it.post_no + 1))
 async def a_post_whose_answer_is_lost_is_in_the_log_once(s: Stage) -> None:
     await s.begin()
-    s.script(cutting(s, on("Posted|Event", post_no=1).at("conversation")), on("InboxLine").change(event=None, ext={}))
+    s.script(cutting(s, on("Posted|Event", post_no=1).at("conversation")), without_events)
     # Its event would spare the client the repeat.
     hold = s.hold(on("Event", body=b"hello").after("Lost"))
     command = s.post("hello")
@@ -208,7 +208,7 @@ async def a_restored_store_finds_its_queued_post_by_the_tag(s: Stage) -> None:
     # Meanwhile, another copy of the store has posted it under another writer.
     other = await s.user.open(s.conversation)
     await other.say(post.message.but(post_no=1))
-    s.script(on("InboxLine").change(event=None, ext={}))
+    s.script(without_events)
     hold = s.hold(on("Event", body=b"queued"))
     since = await s.start()
     command = s.post("later")

@@ -7,10 +7,10 @@ import time
 from collections.abc import Iterable
 
 from ...errors import UnsupportedError, equal, require
-from ...faults import on
+from ...faults import either, on
 from ...message import Message
 from ...relay import Passage
-from ..scripts import closed, closes, invented, unanswered_post
+from ..scripts import closed, closes, invented, unanswered_post, without_events
 from ..stage import Stage, check
 from ..tap import once
 
@@ -37,11 +37,16 @@ def restored(s: Stage) -> Message:
 @check("6.2-5", on("Open", after=0).after("Closed").change(after=1))
 async def a_replaced_log_is_read_again_and_queued_posts_stay(s: Stage) -> None:
     await s.begin()
-    command, _ = await unanswered_post(s, text="queued")
+    head = await s.hears()
+    command, post = await unanswered_post(s, text="queued")
+    if any(it.place == post.place for it in s.got("Opened")):
+        s.inject(post, *(invented(s, head + n) for n in (1, 2, 3)))
+    await s.quiet()
     replace_log(s)
     refused = await s.gets("Closed", s.cut())
     opening = (await s.sends("Open", refused.at, conversation=s.conversation)).message
-    equal("`after` and `seen` after LogReplaced", (opening.after, opening.seen), (0, 0))
+    equal("`after` after LogReplaced", opening.after, 0)
+    require(opening.seen <= head, "`seen` is a seq of the replaced log")
     require("KnownEvent" not in opening.ext, "Open names an event of the replaced log")
     await s.success(command)
     await s.has_posted("queued")
@@ -91,16 +96,22 @@ async def an_acknowledged_post_that_is_lost_is_not_sent_again(s: Stage) -> None:
     await s.has_posted("next")
 
 
-@check("6.2-10", on("Post", kind="Void").change(kind="Reaction", content_type="Text", body=b"x", refers_to=2))
+def reaction_first(post: Message, via: Passage) -> Iterable[Message]:
+    lost = via.earlier("Post", kind="Reaction")[0]
+    return [post.but(kind="Reaction", refers_to=lost.refers_to, body=lost.body)]
+
+
+@check("6.2-10", on("Post", body=b"next").then(reaction_first))
 async def a_queued_reaction_to_a_lost_message_is_not_sent(s: Stage) -> None:
-    await s.start()
-    seq = await s.hears("lost")
-    await s.settled()
-    await unanswered_post(s, "react", seq=seq, text="👍")
-    await s.kill()
+    # Until the restart, the client sees another message at the seq of the newest one.
+    other = on("Event", body=b"real").change(body=b"lost", message_id=lambda it: it.message_id - 1)
+    with s.during(either(other, without_events, on("Open").extend(KnownEvent=None))):
+        await s.begin()
+        seq = await s.chat.say("real")
+        await s.reports(seq, "lost")
+        await unanswered_post(s, "react", seq=seq, text="👍")
+        await s.kill()
     replace_log(s)
-    # In the new log, the seq belongs to another message.
-    s.script(on("Event", seq=seq).change(body=b"another", message_id=lambda it: it.message_id + 1))
     refused = await s.gets("Closed", await s.start())
     await s.posts("next")
     late = [it for it in s.sent("Post", refused.at, refers_to=bool) if it.place not in s.tap.swallowed]

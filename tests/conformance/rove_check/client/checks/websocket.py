@@ -1,11 +1,11 @@
 """Section 9.3: the WebSocket. UDP is blocked, so that a client with several carriers uses it."""
 
-from functools import partial
 from typing import Any
 
 from ...carriers.integers import integers
-from ...carriers.qmux import LONGEST_RECORD, PARAMETERS, STREAM, VIOLATION
+from ...carriers.qmux import CLOSE, LONGEST_RECORD, PARAMETERS, STREAM, VIOLATION
 from ...carriers.websocket import SUBPROTOCOL
+from ...codec import encode_frame
 from ...errors import UnsupportedError, require
 from ...faults import on
 from ...message import Message
@@ -64,17 +64,27 @@ def is_violation(record: bytes) -> bool:
     return record.startswith(integers(VIOLATION))
 
 
-@check("9.3-4", on("Record", data=is_violation).up().change(data=integers(0x1D, 0, 0)), **RECORDS)
-async def a_violation_of_qmux_closes_the_connection(s: Stage) -> None:
+no_violation = on("Record", data=is_violation).up().change(data=integers(CLOSE, 0, 0))
+
+
+async def rejects_record(s: Stage, what: str, data: bytes) -> None:
+    await s.hears()
+    since = s.now
+    s.script(once(on("Record").down().add(Message("Record", data=data))))
+    await s.chat.say()
+    await s.until(lambda: s.sent("Record", since, data=is_violation), f"the frame 0x1c after {what}")
+
+
+@check("9.3-4", no_violation, **RECORDS)
+async def an_invalid_frame_of_qmux_closes_the_connection(s: Stage) -> None:
     await upgrade(s)
-    records = {
-        "an unknown frame": integers(0x2F00),
-        "a wrong offset": integers(STREAM, 0, 1 << 20, 1) + b"x",
-        "a stream of the server": integers(STREAM, 1, 0, 1) + b"x",
-    }
-    for what, data in records.items():
-        await s.hears()
-        since = s.now
-        s.script(once(on("Record").down().add(Message("Record", data=data))))
-        await s.chat.say()
-        await s.until(partial(s.sent, "Record", since, data=is_violation), f"the frame 0x1c after {what}")
+    await rejects_record(s, "an unknown frame", integers(0x2F00))
+    await rejects_record(s, "a frame that is cut off", integers(STREAM, 0))
+    await rejects_record(s, "a stream of the server", integers(STREAM, 1, 0, 1) + b"x")
+
+
+@check("9.3-4", no_violation, **RECORDS)
+async def a_wrong_offset_closes_the_connection(s: Stage) -> None:
+    await upgrade(s)
+    grease = encode_frame(Message("Unknown", type=GREASE, body=b""))
+    await rejects_record(s, "a wrong offset", integers(STREAM, 0, 1 << 20, len(grease)) + grease)
