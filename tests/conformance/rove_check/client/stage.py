@@ -117,6 +117,10 @@ class Stage:
         """Gives the client time to do a forbidden thing, where no later frame can prove it."""
         await self.within(self.patience / 15, lambda: None)
 
+    async def never(self, found: Callable[[], object], otherwise: str) -> None:
+        """Like `quiet` for a longer time, which ends as soon as `found` reports the thing."""
+        require(not await self.within(self.patience / 5, found), otherwise)
+
     async def undisturbed(self, attempt: Callable[[], Awaitable[T]]) -> T:
         for _ in range(ATTEMPTS - 1):
             with contextlib.suppress(DisturbedError):

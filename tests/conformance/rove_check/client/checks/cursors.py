@@ -5,7 +5,7 @@ from ...faults import on
 from ...message import Message
 from ...relay import Passage
 from ..scripts import closes, intolerant, pull_mode, rejects, stream, without_events, wrong_code
-from ..stage import Stage, check
+from ..stage import DisturbedError, Stage, check
 from ..tap import Hold, once
 
 
@@ -77,9 +77,17 @@ def newest_entry(opening: Message, via: Passage) -> list[Message] | None:
 
 @check("6.2-6", on("Open").then(newest_entry))
 async def known_event_names_the_newest_event_after_opened(s: Stage) -> None:
-    await s.begin()
-    event = await s.chat.event(await s.hears())
-    await s.quiet()
+    await s.start()
+
+    async def on_stream() -> Message:
+        opened = await s.settled()
+        seq = await s.hears()
+        await s.quiet()
+        if not s.is_alive(opened):
+            raise DisturbedError("the client leaves each session")
+        return await s.chat.event(seq)
+
+    event = await s.undisturbed(on_stream)
 
     async def names_it() -> None:
         opening = await s.sends("Open", s.cut(), conversation=s.conversation)

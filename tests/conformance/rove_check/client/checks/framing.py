@@ -161,7 +161,7 @@ async def unknown_even_extensions_are_ignored(s: Stage) -> None:
 async def an_unknown_odd_extension_is_rejected(s: Stage) -> None:
     await rejects(s, "conversation", "an odd extension", "CriticalExtension", receipt("7f00"))
     since, mention = s.now, Message("AccountRef", {UNKNOWN_ID + 1: b""}, account=s.user.account)
-    s.script(on("Event", body=b"odd").at("conversation").change(mentions=[mention]))
+    s.script(without_events, on("Event", body=b"odd").at("conversation").change(mentions=[mention]))
     await s.settled()
     await s.chat.say("odd")
     await s.sends("Close", (await s.gets("Event", since, mentions=bool)).at, code="CriticalExtension")

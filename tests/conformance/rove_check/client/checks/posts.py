@@ -110,14 +110,18 @@ async def a_kill_at_any_frame_of_a_post_loses_and_repeats_nothing(s: Stage) -> N
     await s.has_posted(*texts, "last")
 
 
-def unasked(_: Message, via: Passage) -> list[Message]:
-    """Answers `Confirm` in the client's place, so that the record has neither frame."""
+def early_confirmed(frame: Message, via: Passage) -> list[Message] | None:
+    """Lets the client go on before the record has `Confirmed`."""
     assert via.pipe
-    via.pipe.send(False, via.index, [Message("Confirmed", head=1, last_post_no=1)])
-    return []
+    if not via.on_stream("Confirm" if frame.struct == "Opened" else "Opened"):
+        return None
+    confirmed = Message("Confirmed", head=1, last_post_no=1)
+    if via.up:
+        via.pipe.send(False, via.index, [confirmed])
+    return [frame] if via.up else [frame, confirmed]
 
 
-@check("6.3-3", after_start(on("Confirm")).then(unasked), minor=1)
+@check("6.3-3", after_start(on("Confirm|Opened")).then(early_confirmed), minor=1)
 async def a_restarted_client_numbers_posts_only_after_confirmed(s: Stage) -> None:
     await s.start()
     await s.posts("first")
@@ -126,9 +130,10 @@ async def a_restarted_client_numbers_posts_only_after_confirmed(s: Stage) -> Non
     since = await s.start()
     command = s.post("second")
     await s.sends("Confirm|Post", since)
-    await s.quiet()
-    early = [it for it in s.sent("Post", since, body=b"second") if s.opening(it).writer in old]
-    require(not early, "after a restart, the client numbers a post under its old writer before Confirmed")
+    await s.never(
+        lambda: [it for it in s.sent("Post", since, body=b"second") if s.opening(it).writer in old],
+        "after a restart, the client numbers a post under its old writer before Confirmed",
+    )
     hold.release()
     await s.success(command)
 
@@ -213,8 +218,9 @@ async def a_restored_store_finds_its_queued_post_by_the_tag(s: Stage) -> None:
     since = await s.start()
     command = s.post("later")
     await s.until(lambda: hold.held or s.sent("Post", since), "that the client asks for the events")
-    await s.quiet()
-    require(not s.sent("Post", since), "a restarted client posts before it has the events up to Confirmed.head")
+    await s.never(
+        lambda: s.sent("Post", since), "a restarted client posts before it has the events up to Confirmed.head"
+    )
     hold.release()
     await s.success(command)
     await s.has_posted("queued", "later")
@@ -234,10 +240,11 @@ async def a_post_leaves_the_queue_with_its_event(s: Stage) -> None:
         await s.reports(seq, "hello")
         await s.stop()
     since = await s.start()
-    await s.posts("next")
-    if (await s.sends("Open", since)).message.after < seq:
+    if (await s.sends("Open", since, conversation=s.conversation)).message.after < seq:
         raise UnsupportedError("the client has not stored its cursor")
-    require(not s.sent("Post", since, body=b"hello"), "a post stays queued, although the cursor has passed its event")
+    s.post("next")
+    first = await s.sends("Post", since)
+    require(first.message.body == b"next", "a post stays queued, although the cursor has passed its event")
 
 
 @check("6.3-10", on("Open").having("Fence").after("Fence").extend(Fence=Message("Fence")), minor=2)
@@ -256,16 +263,15 @@ async def a_fence_of_the_server_is_repeated(s: Stage) -> None:
     with s.during(cutting(s, on("Post").after("Fence", number=fence).when(lambda _, via: via.on_stream("Refused")))):
         hold.release()
         await s.success(command)
-    refused = (await s.gets("Refused")).at
-    for post in s.sent("Post", refused):
-        named = [it.message.number for it in s.sent("Fence") if it.place == post.place and it.at < post.at]
-        named.insert(0, s.opening(post).ext["Fence"].number)
-        require(named[-1] >= fence, "the client sends a post again without the fence that it has received")
-    # A client need not store its fence, and the adapter may start it anew after the outcome.
-    last = s.sent("Post")[-1]
-    for opening in s.sent("Open", refused, conversation=s.conversation):
-        if opening.at < last.at:
-            require(opening.message.ext["Fence"].number >= fence, "Open does not name the last received fence")
+    # `Fence` comes before `Refused`, which causes the repeat.
+    for post in s.sent("Post"):
+        if any(it.place == post.place and it.at < post.at for it in s.got("Refused")):
+            repeats = [it for it in s.sent("Fence", number=fence) if it.place == post.place and it.at < post.at]
+            require(repeats, "the client sends a post again without repeating the Fence of the server")
+            # The script has then cut the connection. Later, the adapter may start the client anew.
+            opening = (await s.sends("Open", post.at, conversation=s.conversation)).message
+            require(opening.ext["Fence"].number >= fence, "Open does not name the last received fence")
+            return
 
 
 def refuse_first(s: Stage, code: str | int) -> None:
@@ -281,7 +287,7 @@ def refuse_first(s: Stage, code: str | int) -> None:
     s.script(rule := on("Post").then(refuse))
 
 
-@check("6.4-12", on("Post").after("Refused").change(post_no=lambda it: it.post_no + 1))
+@check("6.4-12", on("Post", body=b"one").after("Refused").change(post_no=4))
 async def busy_and_gap_keep_the_numbers_and_the_order(s: Stage) -> None:
     await keeps_numbers(s, "Busy")
 
@@ -295,7 +301,11 @@ async def keeps_numbers(s: Stage, code: str | int) -> None:
     await s.begin()
     refuse_first(s, code)
     texts = ["one", "two", "three"]
-    for command in [s.post(text) for text in texts]:
+    commands = [s.post(text) for text in texts]
+    refused = await s.gets("Refused")
+    writer, number = s.number(await s.sends("Post", refused.at, body=b"one"))
+    require(number == 1 or writer != s.opening(refused).writer, f"the rejected post 1 comes again as {number}")
+    for command in commands:
         await s.success(command)
     await s.has_posted(*texts)
 

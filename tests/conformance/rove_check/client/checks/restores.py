@@ -70,8 +70,7 @@ async def a_client_that_checks_restores_waits_for_welcome(s: Stage) -> None:
     seq = await s.chat.say("before Welcome")
     await s.sends("Hello", since)
     await s.within(s.patience / 5, lambda: s.got("Event", since, seq=seq))
-    await s.quiet()
-    require(not s.reported(seq), "the client uses an event before Welcome, which may name a restore")
+    await s.never(lambda: s.reported(seq), "the client uses an event before Welcome, which may name a restore")
     hold.release()
     await s.reports(seq, "before Welcome")
 
@@ -90,7 +89,8 @@ async def an_acknowledged_post_that_is_lost_is_not_sent_again(s: Stage) -> None:
 
     s.script(once(on("Post").then(acknowledge)))
     await s.posts("lost")
-    await s.gets("Closed", s.cut() if not s.is_serial else 0)
+    s.cut()
+    await s.gets("Closed")
     # The server answers with `Gap` if the client goes on under its writer.
     await s.posts("next")
     await s.has_posted("next")

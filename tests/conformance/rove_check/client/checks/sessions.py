@@ -2,12 +2,12 @@
 
 from typing import Any
 
-from ...errors import UnsupportedError, equal
+from ...errors import CheckError, UnsupportedError, equal
 from ...faults import close, on
 from ...message import Message
 from ...relay import Passage
 from ..front import Front, has_datagrams, silence
-from ..scripts import UNKNOWN_CODE, closed, eventually, intolerant, offline, stream, unanswered_post
+from ..scripts import UNKNOWN_CODE, closed, eventually, intolerant, stream, unanswered_post
 from ..stage import DisturbedError, Stage, check
 from ..tap import Step
 
@@ -31,10 +31,9 @@ async def keeps_session(s: Stage, where: Step, after: str) -> None:
 @check("3.2-8", on("GoAway").change(alternatives=[]))
 async def the_client_moves_to_the_alternative_of_go_away(s: Stage) -> None:
     other = await s.node()
-    # A real node that goes away has its own sessions, and rejects new ones.
-    s.script(on("Hello").when(lambda _, via: via.relay is s.front and s.got("GoAway")).then(offline()))
     await s.start()
     control = await s.undisturbed(lambda: stream(s, "control"))
+    s.script(on("Welcome").when(lambda _, via: via.relay is s.front).add(go_away(other)))
     s.inject(control, go_away(other))
     await s.until(lambda: [it for it in s.got("Opened") if it.relay is other], "a session at the alternative")
     await s.hears()
@@ -153,7 +152,9 @@ async def the_newest_item_of_presence_wins_within_a_session(s: Stage) -> None:
         older = [item(peer, "Offline", 5, 9), item(peer, "Offline", 4, 99)]
         await announce(s, where, 1, *older, item(marker, "Online", 10, 2))
         if not await is_online(s, peer):
-            raise DisturbedError("an older item of Presence has replaced a newer one")
+            raise (CheckError if s.is_alive(where) else DisturbedError)(
+                "an older item of Presence has replaced a newer one"
+            )
         s.cut()
         await announce(s, await watching(s, peer), 0, item(peer, "Offline", 1, 1))
 

@@ -127,14 +127,19 @@ async def an_answer_to_no_post_is_rejected(s: Stage) -> None:
 @check("3.4-7", intolerant(on("Posted"), "FrameUnexpected"))
 async def the_event_of_a_post_is_not_its_answer(s: Stage) -> None:
     await s.begin()
-    events: list[Message] = []
+    waiting: dict[object, Message] = {}
 
-    def event_first(message: Message, via: Passage) -> Iterable[Message]:
-        events.append(message)
-        return sorted(events, key=lambda it: it.struct) if len(events) == 2 else []
+    def event_first(frame: Message, via: Passage) -> list[Message] | None:
+        place = (via.pipe, via.index)
+        if frame.struct == "Event":
+            return [frame, waiting.pop(place)] if place in waiting and waiting[place].seq == frame.seq else None
+        if via.on_stream("Event", seq=frame.seq) or via.on_stream("Open")[0].after >= frame.seq:
+            return None
+        waiting[place] = frame
+        return []
 
-    with s.during(on("Posted|Event", post_no=1).at("conversation").when(lambda *_: len(events) < 2).then(event_first)):
-        await s.posts("hello")
+    s.script(on("Posted|Event").at("conversation").then(event_first))
+    await s.posts("hello")
     await s.hears()
 
 

@@ -51,8 +51,7 @@ async def a_wrong_key_gets_no_password(s: Stage) -> None:
     s.front.is_genuine = False
     await s.spawn()
     await s.gets("Handshake")
-    await s.quiet()
-    require(not s.sent("HttpRequest"), "the client sends a request to a host whose key does not fit the pin")
+    await s.never(lambda: s.sent("HttpRequest"), "the client sends a request to a host whose key does not fit the pin")
 
 
 @check("7.1-1", on("HttpResponse", json=lambda it: it and "future" in it).change(json={}))

@@ -21,7 +21,7 @@ UPGRADE = on("HttpRequest", path=lambda it: it.startswith("/v1/session"))
 
 async def upgrade(s: Stage) -> Step:
     """Starts the client, and returns its request for a WebSocket."""
-    await s.start()
+    await s.start(opens=False)
     found = await s.within(s.patience, lambda: s.sent("HttpRequest", path=lambda it: it.startswith("/v1/session")))
     if not found:
         raise UnsupportedError(f"without UDP, the client has not tried a WebSocket within {s.patience:g} s")
@@ -33,6 +33,7 @@ async def upgrade(s: Stage) -> Step:
 async def the_subprotocol_is_offered_and_limits_are_raised(s: Stage) -> None:
     offered = (await upgrade(s)).message.headers.get("sec-websocket-protocol", "")
     require(SUBPROTOCOL in [it.strip() for it in offered.split(",")], f"the client offers {offered!r:.80}")
+    await s.do("open")
     opened = await s.settled()
     parameters = getattr(opened.pipe and opened.pipe.client, "parameters", None) or {}
     require({0x04, 0x05} <= parameters.keys(), "the transport parameters lack 0x04 or 0x05")
@@ -50,6 +51,7 @@ async def a_long_post_is_cut_into_records(s: Stage) -> None:
     await upgrade(s)
     first = (await s.sends("Record")).message.data
     require(first.startswith(integers(PARAMETERS)), "the first record does not begin with the transport parameters")
+    await s.do("open")
     command = s.post("x" * LIMITS["BODY"])
     await s.until(lambda: s.answered(command) or too_long(s), "the outcome of a long post")
     require(not too_long(s), f"a record has more than {LONGEST_RECORD} bytes")
@@ -68,6 +70,7 @@ no_violation = on("Record", data=is_violation).up().change(data=integers(CLOSE, 
 
 
 async def rejects_record(s: Stage, what: str, data: bytes) -> None:
+    await s.do("open")
     await s.hears()
     since = s.now
     s.script(once(on("Record").down().add(Message("Record", data=data))))
