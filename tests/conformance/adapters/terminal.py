@@ -107,6 +107,8 @@ class Terminal:
 def main() -> None:
     if not shutil.which(ROVE):
         sys.exit(f"{ROVE} is not found: put it on the PATH, or give its path as the argument")
+    # In a background job, `rove` would inherit that Ctrl-C is ignored.
+    signal.signal(signal.SIGINT, signal.default_int_handler)
     terminal = None
     for line in sys.stdin:
         command = json.loads(line)

@@ -49,8 +49,10 @@ class Cast:
 class Stage:
     front: Front
 
-    def __init__(self, command: list[str], world: World, cast: Cast, folder: Path, fault: Rule | None) -> None:
-        self.world, self.patience, self.trace = world, world.patience, Trace()
+    def __init__(
+        self, command: list[str], world: World, cast: Cast, folder: Path, fault: Rule | None, patience: float
+    ) -> None:
+        self.world, self.patience, self.trace = world, patience, Trace()
         self.user, self.peer, self.chat = cast.user, cast.peer, cast.chat
         self.conversation, self.store = cast.chat.conversation, folder / "store"
         self.tap, self.monitor, self.exits = Tap(fault, self._see), Monitor(), contextlib.AsyncExitStack()

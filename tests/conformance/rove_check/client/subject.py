@@ -45,12 +45,13 @@ class Client:
 
     @contextlib.asynccontextmanager
     async def _stage(self, fault: Rule | None) -> AsyncIterator[Stage]:
-        world = World(self._server.nodes, self._carrier, self.patience)
+        # The server is not under examination, and hashes the passwords of many checks at once.
+        world = World(self._server.nodes, self._carrier, 3 * self.patience)
         with tempfile.TemporaryDirectory(prefix="rove-check-", ignore_cleanup_errors=True) as folder:
             try:
                 peer, user = await world.people(2)
                 cast = Cast(user, peer, await peer.open(await world.group(peer, user)))
-                stage = Stage(self._command, world, cast, Path(folder), fault)
+                stage = Stage(self._command, world, cast, Path(folder), fault, self.patience)
                 async with stage.exits:
                     stage.front, stage.starts = await stage.node(), self._starts
                     stage.exits.push_async_callback(stage.kill)

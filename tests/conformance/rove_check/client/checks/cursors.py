@@ -69,13 +69,19 @@ async def synced(s: Stage, seq: int) -> Message:
     return entry.message
 
 
-def newest_entry(opening: Message, via: Passage) -> list[Message] | None:
+def wrong_event(opening: Message, via: Passage) -> list[Message]:
+    """Names the event of an entry, or without an inbox an old event."""
     entries = via.earlier("InboxLine", event=lambda it: it and b"inline" in it)
-    known = [Message("KnownEvent", seq=it.head, message_id=it.last_message_id) for it in entries]
-    return [opening.but(ext=opening.ext | {"KnownEvent": known[-1]})] if known else None
+    known = [(it.head, it.last_message_id) for it in entries]
+    if not via.earlier("InboxOpen"):
+        known = [(it.seq, it.message_id) for it in via.earlier("Event")]
+    if not known:
+        return [opening]
+    seq, message_id = known[0]
+    return [opening.but(ext=opening.ext | {"KnownEvent": Message("KnownEvent", seq=seq, message_id=message_id)})]
 
 
-@check("6.2-6", on("Open").then(newest_entry))
+@check("6.2-6", on("Open").having("KnownEvent").then(wrong_event))
 async def known_event_names_the_newest_event_after_opened(s: Stage) -> None:
     await s.start()
 

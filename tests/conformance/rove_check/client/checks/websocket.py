@@ -43,10 +43,11 @@ async def the_subprotocol_is_offered_and_limits_are_raised(s: Stage) -> None:
     await s.hears("beyond the first limits")
 
 
+padded = on("Record", data=lambda it: b"x" * 100 in it).up().change(data=lambda it: it.data + bytes(LONGEST_RECORD))
+
+
 @check("9.3-2", on("Record").up().change(data=lambda it: integers(len(it.data)) + it.data), **RECORDS)
-@check(
-    "9.3-3", on("Record", data=lambda it: len(it) > 8000).up().change(data=lambda it: it.data + bytes(9000)), **RECORDS
-)
+@check("9.3-3", padded, **RECORDS)
 async def a_long_post_is_cut_into_records(s: Stage) -> None:
     await upgrade(s)
     first = (await s.sends("Record")).message.data
