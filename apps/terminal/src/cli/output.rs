@@ -170,8 +170,13 @@ pub fn event_json(conversation: ConversationId, me: AccountId, author: &str, sto
     value
 }
 
-/// Returns the text or the caption of an event, and its files with cleaned names.
+/// Returns the text or the caption of an event, and its files with cleaned names. An event with an
+/// unknown critical extension has neither (ROVE-2.5-5).
 fn message(stored: &StoredEvent) -> Option<(String, Vec<FileInfo>)> {
+    let is_understood = |id: u32| id & 1 == 0 || PostExtension(id).name().is_some();
+    if !stored.event.extensions.iter().all(|extension| is_understood(extension.id)) {
+        return None;
+    }
     match stored.event.content_type {
         ContentType::Text => return Some((stored.text()?.to_owned(), Vec::new())),
         ContentType::Files => {}
@@ -349,6 +354,15 @@ mod tests {
         assert_eq!(value["message_id"], "9007199254740993");
         assert_eq!(value["time"], "2026-11-24T09:00:00.123Z");
         assert_eq!((value["seq"].as_u64(), value["kind"].as_str()), (Some(3), Some("Message")));
+    }
+
+    #[test]
+    fn rove_2_5_5_an_event_that_is_not_understood_has_no_text() {
+        let mut stored = stored("hello");
+        stored.event.extensions = Extensions::default().with_flag(PostExtension(0x7f), true);
+        assert!(event_text("bob", &stored, &TimeZone::UTC).contains("needs a newer version"));
+        let value = event_json(ConversationId([2; 16]), AccountId(1), "bob", &stored);
+        assert!(value.get("text").is_none() && value["body_hex"] == "68656c6c6f", "{value}");
     }
 
     #[test]
