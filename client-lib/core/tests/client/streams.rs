@@ -47,6 +47,17 @@ fn rove_6_2_6_events_from_the_inbox_do_not_identify_a_log() {
 }
 
 #[test]
+fn rove_3_1_6_a_frame_that_comes_with_closed_ends_the_session() {
+    let (mut shell, _) = Shell::in_room(&[]);
+    let mut bytes = Closed { code: ErrorCode::Busy, last_seq: Seq(0) }.to_frame();
+    bytes.extend(event(1, 1).to_frame());
+    let stream = shell.stream(StreamType::Conversation);
+    shell.handle(Event::Received { stream, bytes: bytes.into() });
+    let rejects = |action: &Action| matches!(action, Action::Disconnect { code: ErrorCode::FrameUnexpected, .. });
+    assert!(shell.actions.iter().any(rejects));
+}
+
+#[test]
 fn a_long_log_is_opened_near_its_head() {
     let mut shell = Shell::new(&["a"]);
     shell.command(0, Command::Start);

@@ -56,6 +56,18 @@ pub(crate) enum Frame {
     Fetch(FetchDown),
 }
 
+impl Frame {
+    fn is_closed(&self) -> bool {
+        matches!(
+            self,
+            Self::Control(ControlDown::Closed(_), _)
+                | Self::Inbox(InboxDown::Closed(_))
+                | Self::Conversation(_, ConversationDown::Closed(_))
+                | Self::Fetch(FetchDown::Closed(_))
+        )
+    }
+}
+
 /// The input of a stream that has arrived before `Welcome`.
 #[derive(Debug, Default)]
 pub(crate) struct Early {
@@ -221,7 +233,12 @@ impl Io {
                     Frame::Fetch(machine.on_frame(frame)?)
                 }
             };
-            return Ok(Some((stream.connection, frame)));
+            let connection = stream.connection;
+            if frame.is_closed() {
+                // The stream is dropped next. Its machine rejects frames that came with `Closed`.
+                self.next_frame(id)?;
+            }
+            return Ok(Some((connection, frame)));
         }
         Ok(None)
     }
