@@ -1,16 +1,15 @@
 #!/usr/bin/env python3
 """A minimal client of rove/1, which reads and writes one conversation over QUIC.
 
-"A minimal client" in README.md walks through this file, client_codec.py and client_device.py. It
-needs Python 3.10 and aioquic. Its commands are lines of JSON: see tests/conformance/ADAPTERS.md.
+"A minimal client" in README.md walks through it. It needs Python 3.10, aioquic, and schema.json in
+its folder. Its commands are lines of JSON: see tests/conformance/ADAPTERS.md.
 """
-
-from __future__ import annotations
 
 import asyncio
 import base64
 import contextlib
-import itertools
+import hashlib
+import http.client
 import json
 import math
 import os
@@ -21,459 +20,450 @@ import ssl
 import sys
 import time
 from collections.abc import Callable
-from functools import partial
-from typing import Any, cast
+from pathlib import Path
+from typing import Any
+from urllib.parse import parse_qs, urlsplit
 
 from aioquic.asyncio.protocol import QuicConnectionProtocol
 from aioquic.quic import events
 from aioquic.quic.configuration import QuicConfiguration
 from aioquic.quic.connection import QuicConnection
-from client_codec import (
-    CODES,
-    CONTROL,
-    CONVERSATION,
-    DATAGRAMS,
-    INFO,
-    PAGES,
-    Frame,
-    Reader,
-    RoveError,
-    encode,
-    require,
-    sized,
-)
-from client_device import Server, Store, host_and_port
+from cryptography import x509
+from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 
-# The numbers of registry.toml. A server's limits are never lower than these.
-FRAME, BODY, HANDLE, UNANSWERED_POSTS, PAGE_EVENTS = 32768, 16384, 64, 64, 512
-HELLO, REQUEST, SUSPEND, HEARTBEAT = 0x01, 0x03, 0x06, 0x40
-OPEN, POST, MARK, CONFIRM, FETCH = 0x20, 0x24, 0x27, 0x2A, 0x30
-CREATE_DIRECT, FIND_ACCOUNTS, KNOWN_EVENT, ACCOUNT_ERASED = 0x01, 0x05, 0x02, 0x10
-MESSAGE, EDIT, DELETION, MEMBERS_CHANGED = 1, 2, 3, 6
-TEXT, FOREGROUND, LEAVING, PULL, ANCHOR_SEQ = 1, 1, 3, 2, 1
-TEMPORARY = {"Busy", "RateLimited", "Unavailable", "GoingAway", "Internal"}
+SCHEMA = json.loads(Path(__file__).with_name("schema.json").read_text(encoding="utf-8"))
+LIMITS, TYPES, FRAMES = SCHEMA["limits"], SCHEMA["types"], SCHEMA["frames"]
+NAMES = {name: {it["value"]: it["name"] for it in all_["values"]} for name, all_ in SCHEMA["registries"].items()}
+CODES = {name: number for number, name in NAMES["ErrorCode"].items()}
+Struct = dict[str, Any]
+
+
+class RoveError(Exception):
+    """Its text is the name of an error code."""
+
+
+def require(condition: object, code: str = "FrameUnexpected") -> None:
+    if not condition:
+        raise RoveError(code)
+
+
+def sized(*values: int | bytes) -> bytes:
+    """Joins values after their length, as in a frame or in `Bytes`. A number becomes a varint."""
+
+    def varint(number: int) -> bytes:
+        return bytes([number]) if number < 0x80 else bytes([number & 0x7F | 0x80]) + varint(number >> 7)
+
+    data = b"".join(varint(it) if isinstance(it, int) else it for it in values)
+    return varint(len(data)) + data
+
+
+class Reader:
+    """Step 1: decodes the types of the schema, and rejects other bytes as framing.md says."""
+
+    def __init__(self, data: bytes = b"") -> None:
+        self.rest = data
+
+    def take(self, count: int) -> bytes:
+        require(count <= len(self.rest), "Malformed")
+        taken, self.rest = self.rest[:count], self.rest[count:]
+        return taken
+
+    def varint(self, bits: int = 64) -> int:
+        value = 0
+        for shift in range(0, 70, 7):
+            (byte,) = self.take(1)
+            value |= (byte & 0x7F) << shift
+            if byte < 0x80:
+                require(byte or not shift, "NotCanonical")
+                break
+        require(byte < 0x80 and value < 1 << bits, "Malformed")
+        return value
+
+    def value(self, kind: str) -> Any:
+        if kind in NAMES:  # `None` for an unknown number
+            return NAMES[kind].get(self.value(TYPES[kind]))
+        if kind in SCHEMA["structs"]:
+            return {it["name"]: self.value(it["type"]) for it in SCHEMA["structs"][kind]["fields"]}
+        kind = TYPES.get(kind, kind)
+        if kind in ("u16", "u32", "u64"):
+            return self.varint(int(kind[1:]))
+        if kind == "bool":
+            require(self.rest[:1] in (b"\0", b"\1"), "Malformed")
+            return self.take(1) == b"\1"
+        if kind in ("Bytes", "String"):
+            data = self.take(self.varint())
+            require(kind == "Bytes" or data.decode(errors="ignore").encode() == data, "Malformed")
+            return data
+        if kind.startswith("List<"):
+            require((count := self.varint()) <= LIMITS["LIST_ITEMS"], "Malformed")
+            return [Reader(self.value("Bytes")).body(kind[5:-1]) for _ in range(count)]
+        return self.take(16) if kind == "[u8; 16]" else None  # `Extensions` have no bytes here
+
+    def body(self, name: str) -> Struct:
+        """Reads a struct, and the ids of the extensions after it."""
+        fields, ids = self.value(name), []
+        while self.rest:
+            ids.append(self.varint(32))
+            self.value("Bytes")
+            require(len(ids) <= LIMITS["EXTENSIONS"] and ids == sorted(set(ids)), "Malformed")
+        is_critical = any(number % 2 for number in ids)
+        require(not is_critical or name == "Event", "CriticalExtension")
+        return {**fields, "is": name, "extensions": ids, "is_understood": not is_critical}
+
+    def frame(self, stream: str, limit: int) -> Struct | None:
+        """Returns the next frame that the client knows. An incomplete one stays in `rest`."""
+        while len(self.rest) >= 10 or any(byte < 0x80 for byte in self.rest):
+            ahead = Reader(self.rest)
+            require((length := ahead.varint()) <= limit, "FrameTooLarge")
+            if length > len(ahead.rest):
+                break
+            frame, self.rest = Reader(ahead.take(length)), ahead.rest
+            name = NAMES["FrameType"].get(number := frame.varint(32))
+            require(name or number % 2 == 0, "UnknownFrame")
+            if name and name != "Signal":
+                require(name in SCHEMA["streams"][stream]["down"])
+                return frame.body(name)
+        return None
 
 
 def say(kind: str, **members: object) -> None:
     print(json.dumps({"type": kind, **members}), flush=True)
 
 
-def backoff(attempts: int) -> float:
-    return random.uniform(0, min(30, 0.25 * 2 ** min(attempts, 7)))
+class Device:
+    """The server's address, and all that survives a restart. Keep its file out of backups."""
 
+    def __init__(self, address: str, folder: str) -> None:
+        url, self.path = urlsplit(address), Path(folder, "store.json")
+        self.nodes, self.pin = url.netloc.split(","), parse_qs(url.query).get("pin", [""])[0]
+        self.id, self.secret, self.conversation, self.writer = 0, "", "", ""
+        self.cursor = self.read = self.last_post_no = 0
+        self.known_event: list[int] = []  # the seq and the message id of the newest event
+        self.posts: list[Struct] = []  # id, text, and number or 0
+        self.messages: dict[str, Struct] = {}  # by seq: author, text
+        self.path.parent.mkdir(parents=True, exist_ok=True)
+        vars(self).update(json.loads(self.path.read_text()) if self.path.exists() else {})
+        self.is_confirmed = False
 
-class Conversation:
-    """One conversation stream. To retry anything, the client ends it and opens another one."""
+    def save(self) -> None:
+        """Replaces the file in one step, and returns when the change is on the disk."""
+        with open(f"{self.path}.new", "w", opener=lambda path, flags: os.open(path, flags, 0o600)) as file:
+            json.dump({k: v for k, v in vars(self).items() if k not in ("path", "nodes", "pin")}, file)
+            file.flush()
+            os.fsync(file.fileno())
+        os.replace(file.name, self.path)
+        os.fsync(folder := os.open(self.path.parent, os.O_RDONLY))
+        os.close(folder)
 
-    def __init__(self, session: Session) -> None:
-        """Step 5: opens the stream at the cursor."""
-        self.session, self.client, self.store = session, session.client, session.client.store
-        self.opened = self.closed = self.abandoned = self.confirming = self.needs_writer = False
-        self.unanswered: dict[int, int] = {}  # post number: the oldest queued number at its sending
-        self.fetch_stream, self.fetching, self.fetched = -1, False, 0
-        self.marked, store = (0, 0), self.store
-        known = encode(KNOWN_EVENT, sized(*store.known_event)) if store.known_event else b""
-        conversation, writer = bytes.fromhex(store.conversation), bytes.fromhex(store.writer)
-        self.stream = session.open_stream(0x03, CONVERSATION)
-        session.send(self.stream, sized(OPEN, conversation, store.cursor, store.cursor, 0, writer, known))
+    def trusts(self, certificate: Any) -> bool:
+        """Without a pin, TLS has checked the name and the issuer instead."""
+        key = certificate.public_key().public_bytes(Encoding.DER, PublicFormat.SubjectPublicKeyInfo)
+        return self.pin in ("", base64.urlsafe_b64encode(hashlib.sha256(key).digest()).decode().rstrip("="))
 
-    def receive(self, frame: Frame) -> None:
-        require(not self.closed and (frame.name == "Closed" or self.opened != (frame.name == "Opened")))
-        if self.abandoned:
-            self.opened = True
-        elif frame.name == "Opened":
-            require(frame.head >= self.store.cursor)
-            self.opened, self.confirming = True, not self.client.confirmed
-            if self.confirming and self.session.minor == 0:
-                self.confirm(frame)
-            elif self.confirming:
-                self.session.send(self.stream, sized(CONFIRM))
-            if frame.mode == PULL:
-                self.fetch_stream = self.session.open_stream(0x04, PAGES)
-                self.fetch()
-        elif frame.name == "Confirmed":
-            self.confirm(frame)
-        elif frame.name in ("Event", "Unavailable"):
-            self.receive_event(frame)
-        elif frame.name in ("Posted", "Refused"):
-            self.receive_answer(frame)
-        elif frame.name == "Closed":
-            self.closed = True
-            self.abandon(frame.code)
+    def log_in(self, handle: str, password: str) -> None:
+        """Step 2: gets the id and the secret of a new device."""
+        tls, node = ssl.create_default_context(), urlsplit("//" + self.nodes[0])
+        if self.pin:
+            tls.check_hostname, tls.verify_mode = False, ssl.CERT_NONE
+        https = http.client.HTTPSConnection(node.hostname or "", node.port or 7683, timeout=30, context=tls)
+        # Any other answer may be that of a portal (ROVE-7.2-3).
+        with (
+            contextlib.closing(https),
+            contextlib.suppress(OSError, http.client.HTTPException, ValueError, LookupError),
+        ):
+            https.connect()
+            require(self.trusts(x509.load_der_x509_certificate(https.sock.getpeercert(True) or b"")), "Offline")
+            body = json.dumps({"handle": handle, "password": password})
+            https.request("POST", "/v1/log-in", body, {"Content-Type": "application/json"})
+            answer = json.load(response := https.getresponse())
+            if response.status >= 400 and {"code", "number", "message", "retry_after_ms"} <= set(answer["error"]):
+                raise RoveError(answer["error"]["code"])
+            require(response.status == 200, "Offline")
+            self.id, self.secret = answer["device"], answer["device_secret"]
+        require(self.id, "Offline")
+        self.new_writer()
 
-    def receive_event(self, event: Frame) -> None:
-        """Step 6: stores an event together with the new cursor."""
-        store = self.store
-        if event.name == "Unavailable":
-            require(1 <= event.first <= event.last, "Malformed")
-            require(event.first == store.cursor + 1)
-            store.cursor = event.last
-            return store.save()
-        require(event.seq == store.cursor + 1)
-        store.cursor, store.known_event = event.seq, [event.seq, event.message_id]
-        kind = event.kind if event.understood else None
-        text = event.body.decode(errors="replace") if event.content_type == TEXT else None
-        if kind == MESSAGE and text is not None:
-            store.messages[str(event.seq)] = {"author": event.author, "text": text}
-        elif kind == EDIT and text is not None and str(event.refers_to) in store.messages:
-            store.messages[str(event.refers_to)]["text"] = text
-        elif kind == DELETION:
-            store.messages.pop(str(event.refers_to), None)
-        elif kind == MEMBERS_CHANGED and ACCOUNT_ERASED in event.extensions:
-            store.messages = {seq: kept for seq, kept in store.messages.items() if kept["author"] != event.author}
-        if event.writer == store.writer:
-            self.finish_post(event.post_no, seq=event.seq)
-        store.save()
-        if kind == MESSAGE and text is not None:
-            say("event", conversation=store.conversation, seq=event.seq, text=text)
-
-    def fetch(self) -> None:
-        """Step 6: asks for the next events, in the mode `Pull`."""
-        self.fetching, self.fetched = True, 0
-        conversation, cursor = bytes.fromhex(self.store.conversation), self.store.cursor
-        self.session.send(self.fetch_stream, sized(FETCH, conversation, ANCHOR_SEQ, cursor + 1, 0, PAGE_EVENTS, cursor))
-
-    def receive_page(self, frame: Frame) -> None:
-        """Without an inbox, which would report a new head, the client asks every 2 s."""
-        if frame.name == "Closed":
-            return self.abandon(frame.code)
-        require(self.fetching)
-        if frame.name != "Page":
-            self.fetched += frame.name == "Event"
-            require(self.fetched <= PAGE_EVENTS, "LimitExceeded")
-            return self.receive_event(frame)
-        require(frame.conversation == self.store.conversation and frame.last in (0, self.store.cursor))
-        self.fetching = False
-        asyncio.get_running_loop().call_later(0 if self.store.cursor < frame.head else 2, self.fetch)
-
-    def send_posts(self) -> None:
-        """Step 7: sends the queued posts in order. A new post gets its number first."""
-        for post in self.store.posts:
-            if self.needs_writer or len(self.unanswered) == UNANSWERED_POSTS:
-                break
-            if not post["number"] and self.client.confirmed:
-                post["number"] = self.store.last_post_no = self.store.last_post_no + 1
-                self.store.save()
-            if post["number"] and post["number"] not in self.unanswered:
-                self.unanswered[post["number"]] = self.store.posts[0]["number"]
-                body = sized(post["text"].encode())
-                self.session.send(self.stream, sized(POST, post["number"], MESSAGE, 0, TEXT, 0, 0, body))
-        if self.needs_writer and not self.unanswered:
-            self.client.new_writer()
-            self.abandon()
-
-    def receive_answer(self, answer: Frame) -> None:
-        """Step 7: follows the two tables of conversations.md, 6.4."""
-        require(answer.post_no in self.unanswered)
-        oldest = self.unanswered.pop(answer.post_no)
-        if answer.name == "Posted":
-            self.finish_post(answer.post_no, seq=answer.seq)
-        elif answer.consumed:
-            self.finish_post(answer.post_no, code=answer.code)
-        elif answer.code in ("PostNoReused", "WriterTaken") or (answer.code == "Gap" and answer.expected < oldest):
-            self.needs_writer = True
-        elif answer.code != "Gap" or not self.needs_writer:
-            self.abandon(answer.code, answer.retry_after_ms)
+    def new_writer(self) -> None:
+        self.writer, self.last_post_no, self.is_confirmed = os.urandom(16).hex(), 0, True
+        self.posts = [post | {"number": 0} for post in self.posts]
+        self.save()
 
     def finish_post(self, number: int, **outcome: object) -> None:
-        for post in [post for post in self.store.posts if post["number"] == number]:
-            self.store.posts.remove(post)
-            self.store.save()
-            self.client.retries = 0
+        finished = [post for post in self.posts if post["number"] == number]
+        self.posts = [post for post in self.posts if post["number"] != number]
+        self.save()
+        for post in finished:
             say("outcome", id=post["id"], **outcome)
 
-    def mark(self) -> None:
-        """Step 8: reports how far the store has the events, and how far the user has read."""
-        if self.opened and self.marked != (self.store.cursor, self.store.read):
-            self.marked = (self.store.cursor, self.store.read)
-            self.session.send(self.stream, sized(MARK, *self.marked))
-
-    def confirm(self, frame: Frame) -> None:
-        """Step 11: finds out whether the store is an older copy."""
-        require(self.confirming)
-        self.confirming, self.client.confirmed = False, frame.last_post_no <= self.store.last_post_no
-        self.needs_writer |= not self.client.confirmed
-
-    def abandon(self, code: str = "None", retry_after_ms: int = 0) -> None:
-        """Ends the stream, and opens another one unless the conversation is gone."""
-        if self.abandoned:
-            return
-        self.abandoned, store = True, self.store
-        for stream in {self.stream, self.fetch_stream} - {-1}:
-            self.session.send(stream, b"", end=True)
-        if code == "LogReplaced":
-            store.cursor, store.read, store.known_event, store.messages = 0, 0, [], {}
-            store.save()
-        if code in ("Forbidden", "NotFound", "Revoked"):
-            print(f"the conversation has ended: {code}", file=sys.stderr)
-        else:
-            delay = retry_after_ms / 1000 + backoff(self.client.retries)
-            asyncio.get_running_loop().call_later(delay, self.session.open_conversation)
-            self.client.retries += 1
+    def receive_event(self, event: Struct) -> None:
+        """Step 6: stores an event together with the new cursor."""
+        first, last = (event["seq"],) * 2 if event["is"] == "Event" else (event["from"], event["to"])
+        require(1 <= first <= last, "Malformed")
+        require(first == self.cursor + 1)
+        self.cursor = last
+        if event["is"] == "Unavailable":
+            return self.save()
+        self.known_event, kind = [last, event["message_id"]], event["is_understood"] and event["kind"]
+        message = {"author": event["author"], "text": event["body"].decode(errors="replace")}
+        has_text, target = event["content_type"] == "Text", str(event["refers_to"])
+        if has_text and (kind == "Message" or (kind == "Edit" and target in self.messages)):
+            self.messages[str(last) if kind == "Message" else target] = message
+        elif kind == "Deletion":
+            self.messages.pop(target, None)
+        elif kind == "MembersChanged" and 0x10 in event["extensions"]:  # AccountErased
+            self.messages = {seq: it for seq, it in self.messages.items() if it["author"] != event["author"]}
+        self.finish_post(event["post_no"] if event["writer"].hex() == self.writer else -1, seq=last)
+        if has_text and kind == "Message":
+            say("event", conversation=self.conversation, seq=last, text=message["text"])
 
 
 class Session(QuicConnectionProtocol):
-    """One connection, with its control stream and its datagrams."""
+    """One connection. To retry anything, the client ends it and begins the next one."""
 
-    def __init__(self, client: Client) -> None:
-        """Step 3: prepares a connection. With a pin, `hello` checks the key."""
+    def __init__(self, device: Device) -> None:
         settings = QuicConfiguration(alpn_protocols=["rove/1"], max_datagram_frame_size=1500)
-        settings.server_name = client.server.host
-        settings.verify_mode = ssl.CERT_NONE if client.server.pin else ssl.CERT_REQUIRED
+        settings.server_name = urlsplit("//" + device.nodes[0]).hostname
+        settings.verify_mode = ssl.CERT_NONE if device.pin else ssl.CERT_REQUIRED
         super().__init__(QuicConnection(configuration=settings))
-        self.client, self.trusted, self.welcomed, self.code = client, False, False, ""
-        self.minor, self.frame_limit, self.missed, self.control = 0, FRAME, 0, -1
-        self.readers: dict[int, tuple[Reader, dict[int, str]]] = {}
-        self.conversation: Conversation | None = None
-        self.response: asyncio.Future[Frame | None] | None = None
+        self.device, self.code, self.retry_s, self.missed = device, "", 0.0, 0
+        self.streams: list[tuple[str, Reader]] = []  # control, conversation, fetch
+        self.welcome: Struct = {}
+        self.unanswered: dict[int, int] = {}  # post number: the oldest queued number at its sending
         self.alternatives: list[str] = []
-        self.news = asyncio.Event()  # Welcome, GoAway, the end of a stream or of the session
+        self.is_open = self.is_confirming = self.is_fetching = self.needs_writer = False
+        self.marked, self.fetched = (0, 0), 0
 
-    def send(self, stream: int, data: bytes, end: bool = False) -> None:
-        with contextlib.suppress(RuntimeError, ConnectionError, ValueError):  # it has ended
-            self._quic.send_stream_data(stream, data, end)
+    def send(self, index: int, name: str, *fields: int | bytes) -> None:
+        """Sends a frame. The first one opens its stream, which begins with its type."""
+        data = sized(FRAMES[name], *fields)
+        if index == len(self.streams):
+            self.streams.append((("control", "conversation", "fetch")[index], Reader()))
+            data = bytes([SCHEMA["streams"][self.streams[index][0]]["type"]]) + data
+        with contextlib.suppress(RuntimeError, AssertionError):  # the server has stopped the stream
+            self._quic.send_stream_data(4 * index, data)
         self.transmit()
 
-    def open_stream(self, stream_type: int, layouts: dict[int, str]) -> int:
-        stream = self._quic.get_next_available_stream_id()
-        self.readers[stream] = (Reader(b""), layouts)
-        self.send(stream, encode(stream_type))
-        return stream
-
-    def open_conversation(self) -> None:
-        if self.client.is_open and not self.code:
-            self.conversation = Conversation(self)
-            self.flush()
-
-    def flush(self) -> None:
-        if self.conversation and not self.conversation.abandoned and not self.code:
-            self.conversation.mark()
-            self.conversation.send_posts()
-
-    def hello(self) -> None:
-        """Step 4: authenticates the server, and then the device."""
-        require(self.client.server.fits_pin(self._quic.tls._peer_certificate), "Unavailable")
-        self.trusted, secret = True, base64.urlsafe_b64decode(self.client.store.secret + "=")
-        self.control = self.open_stream(0x01, CONTROL)
-        hello = sized(HELLO, self.client.store.device, sized(secret), 1, FOREGROUND, sized(b"spec/client.py"))
-        self.send(self.control, hello)
+    def end(self, code: str, reason: str | None = "") -> None:
+        """Closes the connection with a code. `reason` is what the server has reported."""
+        self.code = self.code or reason or code
+        self.close(CODES[code])
+        if self._transport:
+            self._transport.close()
 
     def quic_event_received(self, event: events.QuicEvent) -> None:
         try:
             if isinstance(event, events.ConnectionTerminated):
-                from_server = self.trusted and event.frame_type is None  # ROVE-5.1-3
-                self.end(CODES.get(event.error_code, "Internal") if from_server else "Unavailable")
-            elif self.code:
-                return
+                is_from_server = self.streams and event.frame_type is None  # ROVE-5.1-3
+                self.end("None", NAMES["ErrorCode"].get(event.error_code) if is_from_server else "")
             elif isinstance(event, events.HandshakeCompleted):
-                self.hello()
+                # Step 4: authenticates the server, and then the device, with the minor version 1.
+                require(self.device.trusts(self._quic.tls._peer_certificate), "Unavailable")
+                secret = base64.urlsafe_b64decode(self.device.secret + "=")
+                self.send(0, "Hello", self.device.id, sized(secret), 1, 1, sized(b"spec/client.py"))
             elif isinstance(event, events.DatagramFrameReceived):
-                list(Reader(event.data).frames(DATAGRAMS, self.frame_limit, ended=True))
-                self.missed = 0
+                self.receive("datagram", Reader(event.data), has_ended=True)
             elif isinstance(event, events.StreamDataReceived):
-                self.receive(event.stream_id, event.data, event.end_stream)
-            elif isinstance(event, events.StreamReset) and event.stream_id in self.readers:
-                self.readers[event.stream_id][0].rest = b""
-                self.receive(event.stream_id, b"", ended=True)
-        except RoveError as violation:
-            self.end(str(violation))
+                require(event.stream_id in range(0, 4 * len(self.streams), 4))
+                stream, reader = self.streams[event.stream_id // 4]
+                reader.rest += event.data
+                self.receive(stream, reader, event.end_stream)
+            require(not (isinstance(event, events.StreamReset) or getattr(event, "end_stream", False)), "None")
+        except RoveError as error:
+            self.end(str(error))
 
-    def receive(self, stream: int, data: bytes, ended: bool) -> None:
-        require(stream in self.readers)
-        (reader, layouts), conversation, self.missed = self.readers[stream], self.conversation, 0
-        reader.rest += data
-        for frame in reader.frames(layouts, self.frame_limit, ended):
-            if stream == self.control:
-                self.receive_control(frame)
-            elif conversation and stream == conversation.stream:
-                conversation.receive(frame)
-            elif conversation and stream == conversation.fetch_stream and not conversation.abandoned:
-                conversation.receive_page(frame)
-        if ended:
-            del self.readers[stream]
-            self.news.set()
-            require(stream != self.control, "None")
-            if conversation and stream in (conversation.stream, conversation.fetch_stream):
-                conversation.abandon()
+    def receive(self, stream: str, reader: Reader, has_ended: bool) -> None:
+        self.missed, limit = 0, self.welcome["limits"]["frame"] if self.welcome else LIMITS["FRAME"]
+        while not self.code and (frame := reader.frame(stream, limit)):
+            if frame["is"] == "Closed":
+                require(not reader.frame(stream, limit))
+                if frame["code"] == "LogReplaced":
+                    vars(self.device).update(cursor=0, read=0, known_event=[], messages={})
+                    self.device.save()
+                self.end("None", frame["code"])
+            elif stream != "datagram":
+                getattr(self, f"receive_{stream}")(frame)
+        require(self.code or not (has_ended and reader.rest), "Malformed")
         self.flush()
 
-    def receive_control(self, frame: Frame) -> None:
-        require(frame.name in ("GoAway", "Closed") or self.welcomed != (frame.name == "Welcome"))
-        if frame.name == "Welcome":
-            self.welcomed, self.minor, self.frame_limit = True, frame.minor, frame.frame
-            self.heartbeats = asyncio.create_task(self.send_heartbeats(frame.heartbeat_ms / 1000))
-        elif frame.name == "Response":
-            require(self.response and not self.response.done() and frame.id == 1)
-            cast("asyncio.Future[Frame]", self.response).set_result(frame)
-        elif frame.name == "GoAway":
-            self.alternatives = [node.address for node in frame.alternatives]
-        elif frame.name == "Closed":
-            self.end(frame.code)
-        self.news.set()
+    def receive_control(self, frame: Struct) -> None:
+        if frame["is"] == "GoAway":
+            self.alternatives = [node["address"].decode() for node in frame["alternatives"]]
+        else:  # This client sends no requests, so it expects no responses.
+            require(frame["is"] == ("ProfilesChanged" if self.welcome else "Welcome"))
+            self.welcome = self.welcome or frame
 
-    async def send_heartbeats(self, interval: float) -> None:
+    def receive_conversation(self, frame: Struct) -> None:
+        device, name = self.device, frame["is"]
+        require(self.is_open != (name == "Opened"))
+        if name == "Opened":
+            require(frame["head"] >= device.cursor)
+            self.is_open, self.is_confirming = True, not device.is_confirmed
+            if self.is_confirming:
+                self.send(1, "Confirm")
+            if frame["mode"] == "Pull":
+                self.fetch()
+        elif name == "Confirmed":
+            # Step 11: finds out whether the store is an older copy.
+            require(self.is_confirming)
+            self.is_confirming, device.is_confirmed = False, frame["last_post_no"] <= device.last_post_no
+            self.needs_writer |= not device.is_confirmed
+        elif name in ("Event", "Unavailable"):
+            device.receive_event(frame)
+        elif name in ("Posted", "Refused"):
+            self.receive_answer(frame)
+
+    def receive_answer(self, answer: Struct) -> None:
+        """Step 7: follows the two tables of conversations.md, 6.4."""
+        require(answer["post_no"] in self.unanswered)
+        oldest, code = self.unanswered.pop(answer["post_no"]), answer.get("code") or "Internal"
+        if answer["is"] == "Posted":
+            self.device.finish_post(answer["post_no"], seq=answer["seq"])
+        elif answer["consumed"]:
+            self.device.finish_post(answer["post_no"], code=code)
+        elif code in ("PostNoReused", "WriterTaken") or (code == "Gap" and answer["expected"] < oldest):
+            self.needs_writer = True
+        elif code != "Gap" or not self.needs_writer:
+            self.retry_s = answer["retry_after_ms"] / 1000
+            self.end("None", code)
+
+    def fetch(self) -> None:
+        """Step 6, in the mode `Pull`: asks for the next 64 seqs after the cursor."""
+        device, self.is_fetching, self.fetched = self.device, True, 0
+        self.send(2, "Fetch", bytes.fromhex(device.conversation), 1, device.cursor + 1, 0, 64, device.cursor)
+
+    def receive_fetch(self, frame: Struct) -> None:
+        require(self.is_fetching)
+        if frame["is"] != "Page":
+            self.fetched += frame["is"] == "Event"
+            require(self.fetched <= 64, "LimitExceeded")
+            return self.device.receive_event(frame)
+        require(frame["conversation"].hex() == self.device.conversation and frame["last"] in (0, self.device.cursor))
+        # Without the inbox, which would report a new head, the client asks every 2 s.
+        self.is_fetching = False
+        self._loop.call_later(0 if self.device.cursor < frame["head"] else 2, self.fetch)
+
+    def flush(self) -> None:
+        """Sends what is due."""
+        device = self.device
+        if self.code or not self.welcome or not device.conversation:
+            return
+        if len(self.streams) == 1:  # Step 5. The extension 2 is KnownEvent.
+            known = b"\2" + sized(*device.known_event) if device.known_event else b""
+            conversation, writer = bytes.fromhex(device.conversation), bytes.fromhex(device.writer)
+            self.send(1, "Open", conversation, device.cursor, device.cursor, 0, writer, known)
+        for post in device.posts[: 0 if self.needs_writer else LIMITS["UNANSWERED_POSTS"]]:  # Step 7
+            if not post["number"] and device.is_confirmed:
+                post["number"] = device.last_post_no = device.last_post_no + 1
+                device.save()
+            is_new = post["number"] and post["number"] not in self.unanswered
+            if is_new and len(self.unanswered) < LIMITS["UNANSWERED_POSTS"]:
+                self.unanswered[post["number"]] = device.posts[0]["number"]
+                self.send(1, "Post", post["number"], 1, 0, 1, 0, 0, sized(post["text"].encode()))  # a text
+        if self.is_open and self.marked != (device.cursor, device.read):  # Step 8
+            self.marked = (device.cursor, device.read)
+            self.send(1, "Mark", *self.marked)
+        if self.needs_writer and not self.unanswered:
+            device.new_writer()
+            self.end("None")
+
+    async def keep_alive(self) -> None:
         """Step 9: sends a heartbeat in each interval, and every 2 s while an answer is missing."""
-        number, last, waiting = 0, time.monotonic(), False
-        while not self.code:
+        last = time.monotonic()
+        for number in range(1, 1 << 62):
             await asyncio.sleep(2)
-            waited, waiting = waiting, bool(self.conversation and self.conversation.unanswered)
-            if self.missed == 3:
-                self.end("Timeout")
-            elif not self.code and (self.missed or waited or time.monotonic() + 2 > last + interval):
-                number, last, self.missed = number + 1, time.monotonic(), self.missed + 1
-                self._quic.send_datagram_frame(sized(HEARTBEAT, number, 0, 0))
+            if self.code or self.missed == LIMITS["UNANSWERED_HEARTBEATS"]:
+                return self.end("Timeout")
+            if self.missed or self.unanswered or time.monotonic() + 2 > last + self.welcome["heartbeat_ms"] / 1000:
+                last, self.missed = time.monotonic(), self.missed + 1
+                self._quic.send_datagram_frame(sized(FRAMES["Heartbeat"], number, 0, 0))
                 self.transmit()
 
-    def end(self, code: str) -> None:
-        """Closes the connection. The first code counts."""
-        self.code = self.code or code
-        self.close(next(number for number, name in CODES.items() if name == code))
-        self.news.set()
-        if self.response and not self.response.done():
-            self.response.set_result(None)
-        if self._transport:
-            self._transport.close()
 
-    async def until(self, condition: Callable[[], object], seconds: float = math.inf) -> None:
-        """Waits for a condition, the end of the session, or the time."""
-        deadline = time.monotonic() + seconds
-        while not (condition() or self.code) and time.monotonic() < deadline:
-            self.news.clear()
-            timer = self._loop.call_later(min(60, deadline - time.monotonic()), self.news.set)
-            await self.news.wait()
-            timer.cancel()
-
-    async def leave(self) -> None:
-        """Step 12: lets the server answer the posts, and then ends the session."""
-        if conversation := self.conversation:
-            self.send(conversation.stream, b"", end=True)
-            await self.until(lambda: conversation.stream not in self.readers, 2)
-        self.send(self.control, sized(SUSPEND, LEAVING))
-        self.end("None")
+async def connect(device: Device, nodes: list[str]) -> Session:
+    """Step 3: returns a session at the first node that welcomes the device, or the last attempt."""
+    loop = asyncio.get_running_loop()
+    for node in nodes:
+        session, url = Session(device), urlsplit("//" + node)
+        with contextlib.suppress(OSError, ValueError):
+            family, *_, address = (await loop.getaddrinfo(url.hostname, url.port or 7683, type=socket.SOCK_DGRAM))[0]
+            await loop.create_datagram_endpoint(lambda: session, family=family)  # noqa: B023
+            session.connect(address)
+            await until(lambda: session.welcome or session.code, 5)  # noqa: B023
+        if session.welcome:
+            break
+        session.end("None")
+    return session
 
 
-class Client:
-    """A device, which outlives its sessions."""
+async def until(condition: Callable[[], object], seconds: float = math.inf) -> None:
+    deadline = time.monotonic() + seconds
+    while not condition() and time.monotonic() < deadline:  # noqa: ASYNC110
+        await asyncio.sleep(0.02)
 
-    def __init__(self, address: str, directory: str) -> None:
-        self.server, self.store = Server(address), Store.load(directory)
-        self.session: Session | None = None
-        self.is_open = self.confirmed = self.logged_out = False
-        self.retries = 0
 
-    def new_writer(self) -> None:
-        self.store.writer, self.store.last_post_no, self.confirmed = os.urandom(16).hex(), 0, True
-        for post in self.store.posts:
-            post["number"] = 0
-        self.store.save()
-
-    async def connect(self, nodes: list[str]) -> Session | None:
-        """Steps 3 and 4: returns a session at the first node that welcomes the device."""
-        loop = asyncio.get_running_loop()
-        for node in nodes:
-            with contextlib.suppress(OSError, ValueError):
-                family, *_, address = (await loop.getaddrinfo(*host_and_port(node), type=socket.SOCK_DGRAM))[0]
-                _, session = await loop.create_datagram_endpoint(lambda: Session(self), family=family)
-                session.connect(address)
-                await session.until(partial(getattr, session, "welcomed"), 5)
-                if session.welcomed:
-                    return session
+async def stay_connected(device: Device, sessions: list[Session]) -> None:
+    """Step 10: replaces each session that ends, or whose node goes away."""
+    attempts, sessions[:] = 0, [await connect(device, device.nodes)]
+    while True:
+        session, began = sessions[0], time.monotonic()
+        heartbeats = asyncio.create_task(session.keep_alive())
+        while not session.code:
+            await until(lambda: sessions[0].code or sessions[0].alternatives)
+            nodes, session.alternatives = session.alternatives, []
+            if nodes and (successor := await connect(device, nodes)).welcome:
                 session.end("None")
-                self.logged_out |= session.code in ("Unauthenticated", "Revoked")
-        return None
+                sessions[0] = successor
+        heartbeats.cancel()
+        if session.code in ("Unauthenticated", "Revoked", "Forbidden", "NotFound"):
+            return print(f"the device or the conversation has ended: {session.code}", file=sys.stderr)
+        if sessions[0] is session:
+            attempts = 0 if time.monotonic() > began + 10 else min(attempts + 1, 7)
+            pause = session.retry_s + (5 if session.code == "Replaced" else 0)
+            await asyncio.sleep(pause + random.uniform(0, min(30, 0.25 * 2**attempts)))
+            sessions[0] = await connect(device, device.nodes)
 
-    async def stay_connected(self) -> None:
-        """Step 10: replaces each session that ends, or whose node goes away."""
-        attempts, successor = 0, None
-        while not self.logged_out:
-            self.session, successor = successor or await self.connect(self.server.nodes), None
-            if session := self.session:
-                began = time.monotonic()
-                session.open_conversation()
-                while not (session.code or successor):
-                    await session.until(partial(getattr, session, "alternatives"))
-                    alternatives, session.alternatives = session.alternatives, []
-                    successor = await self.connect(alternatives)
-                session.end("None")
-                self.logged_out |= session.code in ("Unauthenticated", "Revoked")
-                attempts = 0 if time.monotonic() > began + 10 else attempts
-            if not successor:
-                await asyncio.sleep(backoff(attempts) + (5 if session and session.code == "Replaced" else 0))
-                attempts += 1
-        print("the device is logged out: log in again, with an empty store", file=sys.stderr)
 
-    async def request(self, method: int, body: bytes, result: str) -> Frame:
-        """Repeats a request until it has a lasting answer. Only one runs, so its id is always 1."""
-        for attempts in itertools.count():
-            require(not self.logged_out, "Unauthenticated")
-            response = None
-            if (session := self.session) and not session.code:
-                session.response = asyncio.get_running_loop().create_future()
-                session.send(session.control, sized(REQUEST, 1, method, sized(body)))
-                if (response := await session.response) and response.code not in TEMPORARY:
-                    break
-            await asyncio.sleep(backoff(attempts) + (response.retry_after_ms / 1000 if response else 0))
-        assert response
-        require(response.code == "None", response.code)
-        return Reader(response.body).struct(result)
-
-    async def obey(self, command: dict[str, Any]) -> None:
-        """Carries out a command of ADAPTERS.md, other than `start`."""
-        store, kind, outcome = self.store, command["type"], dict[str, object]()
-        if kind == "direct":
-            require(len(command["handle"].encode()) <= HANDLE, "InvalidArgument")
-            found = await self.request(
-                FIND_ACCOUNTS, encode(1, sized(sized(command["handle"].encode()))), "Accounts all:PROFILE"
-            )
-            require(found.all, "NotFound")
-            info = await self.request(CREATE_DIRECT, encode(found.all[0].account), INFO)
-            outcome["conversation"] = info.conversation
-        elif kind not in ("open", "post", "read", "show") or store.conversation not in ("", command["conversation"]):
-            return say("unsupported", id=command["id"])
-        elif kind == "open" and not self.is_open:
-            require(len(bytes.fromhex(command["conversation"])) == 16, "InvalidArgument")
-            store.conversation, self.is_open = command["conversation"], True
-            for seq, message in store.messages.items():
-                say("event", conversation=store.conversation, seq=int(seq), text=message["text"])
-            if self.session:
-                self.session.open_conversation()
-        elif kind == "post":
-            require(len(command["text"].encode()) <= BODY, "BodyTooLarge")
-            store.posts.append({"id": command["id"], "text": command["text"], "number": 0})
-        elif kind == "read":
-            store.read = max(store.read, min(command["seq"], store.cursor))
-        elif kind == "show":
-            outcome["messages"] = [{"seq": int(seq), "text": kept["text"]} for seq, kept in store.messages.items()]
-        store.save()
-        if self.session:
-            self.session.flush()
-        if kind != "post":
-            say("outcome", id=command["id"], **outcome)
+def obey(device: Device, command: Struct) -> None:
+    kind = command["type"]
+    if kind not in ("open", "post", "read") or device.conversation not in ("", command["conversation"]):
+        return say("unsupported", id=command["id"])
+    if kind == "open":
+        require(len(bytes.fromhex(command["conversation"])) == 16, "InvalidArgument")
+        device.conversation = command["conversation"]
+        for seq, message in device.messages.items():
+            say("event", conversation=device.conversation, seq=int(seq), text=message["text"])
+    elif kind == "read":
+        device.read = max(device.read, min(command["seq"], device.cursor))
+    else:
+        require(len(command["text"].encode()) <= LIMITS["BODY"], "BodyTooLarge")
+        device.posts.append({"id": command["id"], "text": command["text"], "number": 0})
+    device.save()
+    if kind != "post":
+        say("outcome", id=command["id"])
 
 
 async def main() -> None:
-    client, connecting = None, None
+    device, connecting, sessions = None, None, list[Session]()
     while line := await asyncio.to_thread(sys.stdin.readline):
-        command: dict[str, Any] = {"id": 0}
+        command: Struct = {"id": 0}
         try:
             command |= json.loads(line)
-            if client:
-                await client.obey(command)
-                continue
-            new = Client(command["address"], command["store"])
-            if not new.store.device:
-                new.store.device, new.store.secret = new.server.log_in(command["handle"], command["password"])
-                new.new_writer()
-            client = new
-            connecting = asyncio.create_task(client.stay_connected())
-            say("outcome", id=command["id"])
-        except RoveError as error:
-            say("outcome", id=command["id"], code=str(error))
-        except (OSError, ValueError, KeyError, TypeError):
-            say("outcome", id=command["id"], code="InvalidArgument")
-    if client and connecting and client.session:
+            if device:
+                obey(device, command)
+            else:
+                new = Device(command["address"], command["store"])
+                if not new.id:
+                    new.log_in(command["handle"], command["password"])
+                device, connecting = new, asyncio.create_task(stay_connected(new, sessions))
+                say("outcome", id=command["id"])
+        except (RoveError, OSError, ValueError, KeyError, TypeError) as error:
+            say("outcome", id=command["id"], code=str(error) if isinstance(error, RoveError) else "InvalidArgument")
+        for session in sessions:
+            session.flush()
+    if connecting and sessions:  # Step 12
         connecting.cancel()
-        await client.session.leave()
+        await until(lambda: sessions[0].code or not sessions[0].unanswered, 2)
+        sessions[0].end("None")
 
 
 if __name__ == "__main__":
