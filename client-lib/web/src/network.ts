@@ -8,6 +8,7 @@ import Session from "@moq/qmux";
 import type { NetworkAction, NetworkEvent } from "./engine.ts";
 import { concat } from "./files/segments.ts";
 import { Obstacle, type Seen } from "./obstacle.ts";
+import { checkOffsets } from "./offsets.ts";
 
 export const SESSION_PATH = "/v1/session";
 export const SUBPROTOCOL = "qmux-02.rove-1";
@@ -52,7 +53,9 @@ export function overWebSocket(socket: WebSocket): WebTransport {
   // streams, so that streams which the engine does not read cannot block the control stream.
   const config = { maxStreamsBidi: 0n, maxStreamsUni: 0n, maxIdleTimeout: 0n, maxData: 16n << 20n };
   // The types of the library lack the statistics of WebTransport, which are not used here.
-  return new Session(socket as never, { config }) as unknown as WebTransport;
+  const transport = new Session(socket as never, { config }) as unknown as WebTransport;
+  checkOffsets(socket);
+  return transport;
 }
 
 export function closeTransport(transport: WebTransport, closeCode: number): void {
