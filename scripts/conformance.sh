@@ -36,6 +36,7 @@ fi
 "$venv/pip" install --quiet --disable-pip-version-check --no-deps --no-build-isolation --force-reinstall ./tests/conformance
 if [ -z "${ROVE_BIN:-}" ]; then
     optimise
+    # This also builds the npm package.
     prepare_server --debug
     build_programs
     export ROVE_BIN=$bin
@@ -66,6 +67,9 @@ part_typescript() { serve --consent; examine typescript client --server "$addres
 part_faults() {
     start_cluster 1
     examine server-faults server "$address" --prove --strict
+    # Each client lacks some functions. Together they have those of all checks.
+    examine terminal-faults client --server "$address" --prove -- "${terminal[@]}"
+    examine typescript-faults client --server "$address" --prove -- "${typescript[@]}"
 }
 part_program() {
     serve

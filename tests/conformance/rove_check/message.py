@@ -44,8 +44,7 @@ class Message:
     def __setattr__(self, name: str, value: Any) -> None:
         self.__dict__[name] = value
 
-    def fields(self) -> dict[str, Any]:
-        """Returns the fields. `Settings` has a field of this name, which hides the method."""
+    def as_dict(self) -> dict[str, Any]:
         return {name: value for name, value in self.__dict__.items() if name not in ("struct", "ext", "raw")}
 
     def but(self, **fields: Any) -> "Message":
@@ -65,9 +64,9 @@ class Message:
         )
 
     def __eq__(self, other: object) -> bool:
-        return isinstance(other, Message) and (self.struct, Message.fields(self), self.ext) == (
+        return isinstance(other, Message) and (self.struct, self.as_dict(), self.ext) == (
             other.struct,
-            Message.fields(other),
+            other.as_dict(),
             other.ext,
         )
 
@@ -76,7 +75,7 @@ class Message:
             return f"{self.method!r:.20} {self.path!r:.160} {len(self.body)} bytes".replace("'", "")
         if self.struct == "HttpResponse":
             return f"HTTP {self.status} " + (show(self.json) if self.json is not None else f"{len(self.body)} bytes")
-        values = Message.fields(self) | {f"+{name}": value for name, value in self.ext.items()}
+        values = self.as_dict() | {f"+{name}": value for name, value in self.ext.items()}
         return f"{self.struct} {show(values)}" if values else self.struct
 
 

@@ -144,7 +144,7 @@ def _limits(frame: Message) -> None:
     elif frame.matches("Fetch|FetchRelated"):
         _rule("4.4-1", 1 <= frame.limit <= LIMITS["PAGE_EVENTS"], f"a fetch has the limit {frame.limit}")
     elif frame.struct == "Request" and isinstance(frame.body, Message):
-        body = frame.body.fields()
+        body = frame.body.as_dict()
         named = [*body.get("handles", ()), *body.get("accounts", ())]
         _rule("4.6-1", len(body.get("title", "").encode()) <= LIMITS["TITLE"], "a title is too long")
         _rule("4.6-3", len(named) <= LIMITS["ACCOUNTS_PER_REQUEST"], f"a request names {len(named)} accounts")

@@ -162,7 +162,7 @@ async def unanswered_fetch(s: Stage) -> Step:
 
 async def shown(s: Stage) -> dict[int, dict[str, Any]]:
     """Returns the messages that the user sees, by their seqs."""
-    messages = (await s.do("show")).fields().get("messages")
+    messages = (await s.do("show")).as_dict().get("messages")
     forms = {"seq": int, "text": str}
     if messages is None or not all(
         isinstance(it, dict) and all(isinstance(it.get(name), form) for name, form in forms.items()) for it in messages

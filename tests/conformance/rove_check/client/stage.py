@@ -234,7 +234,7 @@ class Stage:
 
     async def success(self, number: int) -> Message:
         outcome = await self.outcome(number)
-        equal(f"the code of `{self._commands[number]}`", outcome.fields().get("code"), None)
+        equal(f"the code of `{self._commands[number]}`", outcome.as_dict().get("code"), None)
         return outcome
 
     async def do(self, kind: str, /, **members: Any) -> Message:
@@ -257,14 +257,14 @@ class Stage:
     async def launch(self) -> Message:
         """Like `spawn`, but returns the outcome of `start`."""
         outcome = await self.outcome(await self.spawn(), self.patience)
-        self.is_serial = outcome.fields().get("serial", False)
+        self.is_serial = outcome.as_dict().get("serial", False)
         return outcome
 
     async def start(self, opens: bool = True) -> int:
         """Starts the client with its store, and opens the group. Returns `now` of the start."""
         await self.kill()
         since = self.now
-        equal("the code of `start`" + self._errors(), (await self.launch()).fields().get("code"), None)
+        equal("the code of `start`" + self._errors(), (await self.launch()).as_dict().get("code"), None)
         if opens:
             await self.do("open")
         return since
@@ -310,7 +310,7 @@ class Stage:
     async def posts(self, text: str) -> int:
         """Lets the user post a text, and returns its seq."""
         outcome = await self.success(self.post(text))
-        require("seq" in outcome.fields(), "the outcome of `post` has no seq")
+        require("seq" in outcome.as_dict(), "the outcome of `post` has no seq")
         return int(outcome.seq)
 
     def reported(self, seq: int) -> list[str]:

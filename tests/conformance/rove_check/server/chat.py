@@ -40,7 +40,7 @@ class Chat:
 
     async def post(self, post: Message) -> Message:
         """Returns `Posted` or `Refused`. After a temporary code, it repeats the post."""
-        if "post_no" not in post.fields():
+        if "post_no" not in post.as_dict():
             post = post.but(post_no=self.next_no)
         deadline = time.monotonic() + self.stream.session.patience
         while True:

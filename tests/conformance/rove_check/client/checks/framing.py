@@ -105,7 +105,7 @@ def before_each_frame(s: Stage, kind: int) -> None:
 def in_each_frame(s: Stage, number: int) -> None:
     def extend(message: Message, _: Passage) -> Iterable[Message]:
         changed = message.but(ext=message.ext | {number: b"\xff any content"})
-        for value in changed.fields().values():
+        for value in changed.as_dict().values():
             for item in value if isinstance(value, list) else [value] if message.struct == "Response" else []:
                 if isinstance(item, Message):
                     item.ext[number] = b""

@@ -206,7 +206,7 @@ async def a_status_is_not_shown_after_its_end(s: Stage) -> None:
                 profile.status.until_ms = int(ends[0] * 1000)
 
     async def status() -> Any:
-        return (await s.do("presence", account=str(s.peer.account))).fields().get("status")
+        return (await s.do("presence", account=str(s.peer.account))).as_dict().get("status")
 
     await s.start(opens=False)
     s.script(on("Response", method="GetProfiles", code="None").edit(end_soon))

@@ -317,6 +317,6 @@ async def an_unknown_refusal_that_is_consumed_uses_up_the_number(s: Stage) -> No
     s.script(on("Post", body=b"refused").then(lambda it, _: [Message("Post", post_no=it.post_no, kind="Void")]))
     s.script(on("Refused", code="Cancelled").change(code=UNKNOWN_CODE))
     outcome = await s.outcome(s.post("refused"))
-    require("code" in outcome.fields(), f"a refused post has the outcome {outcome}")
+    require("code" in outcome.as_dict(), f"a refused post has the outcome {outcome}")
     await s.posts("next")
     await s.has_posted("next")

@@ -117,7 +117,7 @@ async def watching(s: Stage, *accounts: int) -> Step:
 
 
 async def is_online(s: Stage, account: int) -> Any:
-    return (await s.do("presence", account=str(account))).fields().get("online")
+    return (await s.do("presence", account=str(account))).as_dict().get("online")
 
 
 async def announce(s: Stage, where: Step, continues: int, *items: dict[str, Any]) -> None:

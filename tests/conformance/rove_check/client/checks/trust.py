@@ -75,7 +75,7 @@ async def the_response_of_a_portal_counts_as_a_lost_connection(s: Stage) -> None
     }
     for what, response in responses.items():
         with s.during(once(LOG_IN.bounce(response))):
-            code = (await s.launch()).fields().get("code")
+            code = (await s.launch()).as_dict().get("code")
         require(not s.sent("HttpRequest", path="/portal"), "the client follows a redirect")
         # The client may also have tried again.
         is_logged_in = code is None and s.got("HttpResponse", status=200, json=bool)

@@ -65,7 +65,7 @@ async def fields_are_in_the_order_of_their_tables(w: World) -> None:
     expected |= {"device": a.device, "writer": chat.writer, "post_no": 1, "refers_to": 1, "content_type": "Text"}
     expected |= {"crypto_epoch": 0, "mentions": [Message("AccountRef", account=b.account)], "body": b"order"}
     for name, value in expected.items():
-        equal(f"Event.{name}", event.fields()[name], value)
+        equal(f"Event.{name}", event.as_dict()[name], value)
 
 
 @check("2.2-1", recode("Malformed", "LimitExceeded"))

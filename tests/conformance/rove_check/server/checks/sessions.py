@@ -207,7 +207,7 @@ async def streams_beside_hello_wait_for_the_authentication(w: World) -> None:
 @check("3.7-3", on("Welcome").after("Welcome").edit(lambda it: setattr(it.limits, "requests", 31)))
 async def the_limits_of_welcome_are_at_least_those_of_the_registry(w: World) -> None:
     a = await w.person()
-    first, second = a.session.welcome.limits.fields(), (await a.connect()).welcome.limits.fields()
+    first, second = a.session.welcome.limits.as_dict(), (await a.connect()).welcome.limits.as_dict()
     for name, value in first.items():
         least = LIMITS["REQUESTS_IN_FLIGHT" if name == "requests" else name.upper()]
         require(least <= value <= second[name], f"`{name}` is {value} and then {second[name]}; the least is {least}")
