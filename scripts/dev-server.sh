@@ -57,8 +57,8 @@ stop_server() {
     rm -rf "$scratch"
 }
 
-# `start_cluster N` runs up to four nodes with the settings of `init`, but without rate limits, until
-# the script ends. ROVE_BIN names the directory of rove-server. Sets $address and $scratch.
+# `start_cluster N` runs up to four nodes with the settings of `init`, but without rate limits,
+# until the script ends. ROVE_BIN names the directory of rove-server. Sets $address and $scratch.
 start_cluster() {
     local node options host ports
     PATH=$(cd "$ROVE_BIN" && pwd):$PATH

@@ -36,7 +36,7 @@ def plain(text: str) -> str:
 
 
 def types(messages: str) -> dict[str, str]:
-    found = {}
+    found: dict[str, str] = {}
     for cell, encoding, _ in tables(messages, "| type | encoded as | meaning |")[0]:
         size = re.fullmatch(r"(\d+) bytes", encoding)
         found |= {name: f"[u8; {size[1]}]" if size else encoding.strip("`") for name in names(cell)}

@@ -1,4 +1,4 @@
-"""One run of an adapter: its process, and its lines of JSON (ADAPTERS.md)."""
+"""One run of an adapter: its process, and its lines of JSON (tests/conformance/ADAPTERS.md)."""
 
 import asyncio
 import contextlib
@@ -76,7 +76,7 @@ class Adapter(asyncio.SubprocessProtocol):
             if message := parse(line):
                 self._on_line(message)
             else:
-                self._fail(f"the adapter wrote a line that ADAPTERS.md does not define: {line!r:.200}")
+                self._fail(f"the adapter wrote a line that is no outcome, event or `unsupported`: {line!r:.200}")
 
     def process_exited(self) -> None:
         if not self._is_stopping:
