@@ -254,13 +254,15 @@ async def a_ticket_allows_0_rtt_once(w: World) -> None:
 
 @check(
     "3.8-1",
-    on("Unknown").up().when(lambda _, via: len(via.on_stream("Unknown")) > 8).bounce(close("Busy")),
+    on("Unknown").up().when(lambda _, via: len(via.on_stream("Unknown")) > 4).bounce(close("Busy")),
     on_each=True,
 )
 async def the_server_keeps_reading_beyond_its_first_credit(w: World) -> None:
     a, chat = await w.alone()
-    padding = [Message("Unknown", type=GREASE, body=bytes(30_000))] * 12
-    for stream in (chat.stream, a.inbox(), a.session.control):
-        stream.send(*padding)
+    # Twice the credit before Welcome, on each stream in turn.
+    padding = [Message("Unknown", type=GREASE, body=bytes(LIMITS["CREDIT_BEFORE_WELCOME"] // 4))] * 8
+    chat.stream.send(*padding)
     await chat.say()
+    await a.session.stream("Inbox", *padding, Message("InboxOpen")).next("InboxSynced")
+    a.session.control.send(*padding)
     await a.session.alive()
