@@ -99,10 +99,13 @@ impl Subscriber {
 
     pub(crate) fn closed(&self, conversation: ConversationId) {
         let mut open = self.open.lock();
-        if let Some((_, streams)) = open.get_mut(&conversation) {
+        if let Some((how, streams)) = open.get_mut(&conversation) {
             *streams -= 1;
             if *streams == 0 {
                 open.remove(&conversation);
+            } else if matches!(how, Held::Quiet(..)) {
+                // The quiet stream may be the one that has ended. Otherwise its next mark tells.
+                *how = Held::Live;
             }
         }
         drop(open);
@@ -185,6 +188,17 @@ pub(super) mod tests {
         subscriber.mark((PartitionId(1), conversation(1)), Change::Read(Seq(5)), 2_000);
         assert_eq!(subscriber.inbox_version(9_000), 0);
         subscriber.hold(conversation(1), Held::Live);
+        assert_eq!(subscriber.inbox_version(9_000), 1);
+    }
+
+    #[test]
+    fn rove_6_5_4_the_quiet_of_a_stream_does_not_outlast_it() {
+        let (subscriber, _) = subscriber(1, 1, 1);
+        subscriber.listen(0);
+        subscriber.opened(conversation(1), Held::Live);
+        subscriber.opened(conversation(1), Held::Quiet(Actor { account: AccountId(1), device: DeviceId(1) }, Seq(5)));
+        subscriber.closed(conversation(1));
+        subscriber.mark((PartitionId(1), conversation(1)), Change::Read(Seq(5)), 2_000);
         assert_eq!(subscriber.inbox_version(9_000), 1);
     }
 

@@ -63,11 +63,8 @@ async def a_quiet_stream_sends_its_delayed_entry_on_request(w: World) -> None:
     for is_ended in (False, True):
         quiet, seq = await b.open(chat.conversation, ext={"Quiet": b""}), await chat.say()
         await quiet.event(seq)
-        quiet.mark(seq)
-        if is_ended:
-            await quiet.end()
-        else:
-            quiet.mark(seq)
+        mark = Message("Mark", delivered=seq, read=seq)
+        quiet.stream.send(mark, Message("End") if is_ended else mark)
         await b.entry(chat.conversation, head=seq, read=seq)
 
 
