@@ -427,6 +427,7 @@ def obey(device: Device, command: Struct) -> None:
     kind = command["type"]
     if kind not in ("open", "post", "read") or device.conversation not in ("", command["conversation"]):
         return say("unsupported", id=command["id"])
+    require(device.conversation or kind == "open", "InvalidArgument")
     if kind == "open":
         require(len(bytes.fromhex(command["conversation"])) == 16, "InvalidArgument")
         device.conversation = command["conversation"]
@@ -460,10 +461,11 @@ async def main() -> None:
             say("outcome", id=command["id"], code=str(error) if isinstance(error, RoveError) else "InvalidArgument")
         for session in sessions:
             session.flush()
-    if connecting and sessions:  # Step 12
+    if device and connecting:  # Step 12. Posts that are left stay in the store.
+        await until(lambda: not device.posts or connecting.done(), 3)
         connecting.cancel()
-        await until(lambda: sessions[0].code or not sessions[0].unanswered, 2)
-        sessions[0].end("None")
+        for session in sessions:
+            session.end("None")
 
 
 if __name__ == "__main__":

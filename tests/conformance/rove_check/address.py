@@ -73,5 +73,9 @@ def parse(text: str) -> list[Node]:
     if scheme.lower() not in ("", "rove", "https"):
         raise SetupError(f"{text!r} is not an address such as rove://HOST:PORT?pin=PIN")
     pins = tuple(value.rstrip("=") for name, value in parse_qsl(query) if name.lower() == "pin")
-    places = [host_and_port(it, 443 if scheme.lower() == "https" else 7683) for it in hosts.rstrip("/").split(",")]
+    if "://" in query or not all(re.fullmatch(r"[\w-]{43}", pin, re.ASCII) for pin in pins):
+        raise SetupError(f"{text!r} has a malformed pin: a pin has 43 characters, and follows the last node")
+    places = [
+        host_and_port(it.strip(), 443 if scheme.lower() == "https" else 7683) for it in hosts.rstrip("/").split(",")
+    ]
     return [Node(host, port, places[0][0], pins) for host, port in places]

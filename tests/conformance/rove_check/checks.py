@@ -71,7 +71,7 @@ class Suite:
         return sorted({requirement for check in self.checks for requirement in check.faults}, key=order)
 
     def select(self, parts: Iterable[str]) -> list[Check]:
-        """Returns the checks of these sections and requirements, or all, by their requirements."""
+        """Returns the checks of these sections and requirements, or all, sorted."""
         wanted = [full_name(part) for part in parts]
         for part in wanted:
             if not any(is_within(requirement, part) for requirement in self.requirements()):

@@ -3,6 +3,7 @@
 import argparse
 import asyncio
 import contextlib
+import errno
 import logging
 import os
 import signal
@@ -11,14 +12,14 @@ import time
 from pathlib import Path
 from typing import Any
 
-from . import address, report, runner
+from . import __version__, address, report, runner
 from .carriers.link import CARRIERS
 from .checks import Check, Suite, order
 from .client import checks as _client_checks  # noqa: F401
 from .client.stage import SUITE as CLIENT_SUITE
 from .client.subject import Client
 from .errors import SetupError
-from .schema import REQUIREMENTS
+from .schema import MINOR, REQUIREMENTS
 from .server import checks as _checks  # noqa: F401
 from .server.subject import Server
 from .server.world import SUITE as SERVER_SUITE
@@ -49,6 +50,7 @@ def _parser() -> argparse.ArgumentParser:
         epilog=EPILOG,
         formatter_class=argparse.RawDescriptionHelpFormatter,
     )
+    parser.add_argument("--version", action="version", version=f"rove-check {__version__}, for minor version {MINOR}")
     commands = parser.add_subparsers(dest="command", required=True)
     server = commands.add_parser("server", help="examine a server by its address")
     client = commands.add_parser(
@@ -61,11 +63,14 @@ def _parser() -> argparse.ArgumentParser:
         it.add_argument("address", help="such as rove://127.0.0.1:7683?pin=PIN; commas separate the nodes of a cluster")
     client.add_argument("--server", dest="address", required=True, metavar="ADDRESS", help="a correct test server")
     watching.add_argument("--listen", default="127.0.0.1:0", metavar="HOST:PORT", help="default: a free port")
+    watching.add_argument("--key", type=Path, metavar="FILE", help="keep the relay's key, and so its pin, in this file")
     for it in (server, client):
         it.add_argument(
             "parts", nargs="*", metavar="PART", help="a section such as 6.4, or a requirement such as 6.4-2"
         )
         it.add_argument("--known-failing", type=Path, metavar="FILE", help="requirements that must fail, one a line")
+        it.add_argument("--write-failing", type=Path, metavar="FILE", help="write such a list from this run")
+        it.add_argument("--skip", action="append", metavar="PART", help="do not run the checks of this part")
         it.add_argument("--junit", type=Path, metavar="FILE", help="also write the results as JUnit XML")
         it.add_argument("--strict", action="store_true", help="count a skipped check as failed")
         it.add_argument("--prove", action="store_true", help="show that each check fails with its planted fault")
@@ -100,6 +105,7 @@ async def _server_runs(args: argparse.Namespace, checks: list[Check]) -> tuple[r
     for carrier, why in server.missing.items():
         if args.carrier:
             raise SetupError(f"no session on {carrier}: {why}")
+        print(report.printable(f"The checks on {carrier} are skipped: {why}"), file=sys.stderr)
     runs = []
     for check in checks:
         possible = [carrier for carrier in wanted if carrier in check.carriers]
@@ -117,9 +123,17 @@ async def _client_runs(args: argparse.Namespace, checks: list[Check]) -> tuple[r
 
 
 async def _examine(args: argparse.Namespace, results: report.Report) -> None:
-    checks = suites()[args.command].select(args.parts)
+    suite = suites()[args.command]
+    left_out = suite.select(args.skip) if args.skip else []
+    checks = [it for it in suite.select(args.parts) if it not in left_out]
+    if not checks:
+        raise SetupError("--skip leaves no check")
     subject, runs = await (_server_runs if args.command == "server" else _client_runs)(args, checks)
     await runner.run(subject, runs, runner.prove if args.prove else runner.examine, max(1, int(args.jobs)), results.add)
+    if not results.examined():
+        raise SetupError("all checks were skipped, so nothing was examined")
+    if args.write_failing:
+        results.write_failing(args.write_failing)
 
 
 async def _run(args: argparse.Namespace) -> int:
@@ -127,10 +141,23 @@ async def _run(args: argparse.Namespace) -> int:
     if not os.environ.get("ROVE_CHECK_DEBUG"):
         logging.disable(logging.CRITICAL)
     task: Any = asyncio.current_task()
-    with contextlib.suppress(NotImplementedError):
-        asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, task.cancel)
+
+    def interrupt(signals: list[int]) -> None:
+        # A second signal must not disturb the clean-up.
+        task.cancel()
+        for number in signals:
+            asyncio.get_running_loop().remove_signal_handler(number)
+            signal.signal(number, signal.SIG_IGN)
+
+    # Windows has neither.
+    with contextlib.suppress(NotImplementedError, AttributeError):
+        signals: list[int] = [
+            it for it in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP) if signal.getsignal(it) != signal.SIG_IGN
+        ]
+        for number in signals:
+            asyncio.get_running_loop().add_signal_handler(number, interrupt, signals)
     if args.command == "watch":
-        await watch(address.parse(args.address)[0], address.host_and_port(args.listen, 0), args.timeout)
+        await watch(address.parse(args.address)[0], address.host_and_port(args.listen, 0), args.key, args.timeout)
         return 0
     known = report.read_known(args.known_failing) if args.known_failing else set()
     results, start, error = report.Report(f"rove-check {args.command}", known, args.strict), time.monotonic(), ""
@@ -142,9 +169,11 @@ async def _run(args: argparse.Namespace) -> int:
         error = str(failure)
     except asyncio.TimeoutError:
         error = f"the run did not end within {args.max_time:g} s; --max-time gives it longer"
-    has_passed = results.finish(time.monotonic() - start)
+    except asyncio.CancelledError:
+        error = "the run was interrupted"
     if args.junit:
         results.write_junit(args.junit, error)
+    has_passed = results.finish(time.monotonic() - start)
     if error:
         raise SetupError(error)
     return 0 if has_passed else 1
@@ -177,8 +206,10 @@ def main() -> None:
         print("\n".join(map(report.printable, f"rove-check: {error}".split("\n"))), file=sys.stderr)
         sys.exit(2)
     except (KeyboardInterrupt, asyncio.CancelledError):
-        sys.exit(0 if args.command == "watch" else 130)
-    except BrokenPipeError:
-        # Python would report the pipe again when it flushes at its exit.
+        sys.exit(0 if args.command == "watch" else 2)
+    except OSError as error:
+        if error.errno not in (errno.EPIPE, errno.EIO):
+            print(f"rove-check: {error}", file=sys.stderr)
+        # The pipe or the terminal has gone. Python would report it again when it flushes.
         os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
         sys.exit(2)

@@ -7,10 +7,6 @@ class CheckError(Exception):
     """The peer has not done what the specification demands."""
 
 
-class SilenceError(CheckError):
-    """The peer has not answered in time, or cannot be reached."""
-
-
 class UnsupportedError(Exception):
     """The peer lacks an optional function that the check needs."""
 

@@ -9,7 +9,7 @@ import h11
 from cryptography import x509
 
 from .address import Node, tls_context
-from .errors import CheckError, SilenceError, require
+from .errors import CheckError, require
 from .message import Message
 
 # The checks download small files only.
@@ -113,7 +113,7 @@ async def connect(node: Node) -> Connection:
             f"the certificate of {node.authority} is not trusted ({error.verify_message}): {advice}"
         ) from None
     except (OSError, UnicodeError) as error:
-        raise SilenceError(f"no TLS connection to {node.authority}: {str(error) or 'it was closed'}") from None
+        raise CheckError(f"no TLS connection to {node.authority}: {str(error) or 'it was closed'}") from None
     connection = Connection(reader, writer, is_client=True)
     try:
         node.verify(x509.load_der_x509_certificate(writer.get_extra_info("ssl_object").getpeercert(True)))

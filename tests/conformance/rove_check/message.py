@@ -88,9 +88,10 @@ def show(value: Any) -> str:
         value = sorted(value, key=str) if isinstance(value, set) else value
         return "[" + ", ".join([show(it) for it in value[:12]] + [f"… {len(value)} items"] * (len(value) > 12)) + "]"
     if isinstance(value, bytes):
-        is_text = len(value) != 16 and value.isascii() and value.decode().isprintable()
-        head = repr(value[:40].decode()) if is_text else value[:16].hex()
-        return head if len(value) <= (40 if is_text else 16) else f"{head}… {len(value)} bytes"
+        text = value.decode(errors="replace")
+        is_text = text.isprintable() and "\ufffd" not in text
+        head, is_whole = (repr(text[:40]), len(text) <= 40) if is_text else (value[:16].hex(), len(value) <= 16)
+        return head if is_whole else f"{head}… {len(value)} bytes"
     if isinstance(value, str):
         return (
             value if len(value) <= 160 and (value.lstrip("+").isalnum() or value.isidentifier()) else f"{value!r:.160}"

@@ -2,6 +2,7 @@
 
 import codecs
 import collections
+import re
 import textwrap
 from pathlib import Path
 from xml.etree import ElementTree
@@ -11,6 +12,9 @@ from .checks import full_name, order
 from .errors import SetupError
 from .runner import Result
 from .schema import REQUIREMENTS
+
+# The summary names this many causes.
+CAUSES = 8
 
 
 def printable(text: str) -> str:
@@ -28,9 +32,10 @@ def read_known(path: Path) -> set[tuple[str, str]]:
     known = set()
     for number, line in enumerate(data.decode("utf-16" if is_wide else "utf-8-sig", "replace").splitlines(), 1):
         if words := line.partition("#")[0].split():
-            requirement, carrier = full_name(words[0]), " ".join(words[1:]).lower()
+            requirement, carrier = full_name(words[0].rstrip(",:")), " ".join(words[1:]).lower()
             if requirement not in REQUIREMENTS or carrier not in ("", *CARRIERS):
-                raise SetupError(f"{path}:{number}: expected a requirement such as ROVE-6.4-2, and at most a carrier")
+                what = "has an unknown carrier" if requirement in REQUIREMENTS else "names no requirement"
+                raise SetupError(f"{path}:{number}: {line.strip()!r:.80} {what}; write ROVE-6.4-2, or ROVE-6.4-2 quic")
             known.add((requirement, carrier))
     return known
 
@@ -71,12 +76,22 @@ class Report:
             print(f"\nFAILED  {entry} passes now: remove it from the known failures")
         if not self._results:
             return False
-        counts = collections.Counter(it.status for it in self._results)
-        examined = {name for it in self._results if it.status != "skipped" for name in it.requirements}
-        sums = [f"{counts['ok']} ok", f"{len(failed)} failed", f"{counts['skipped']} skipped"]
+        causes = collections.Counter(re.sub(r"\b[0-9a-f]{8,}\b", "…", it.reason)[:140] for it in failed)
+        if shared := [f"{count:5}  {cause}" for cause, count in causes.most_common(CAUSES) if count > 1]:
+            print("\nCauses that several checks share:", *shared, sep="\n")
+        counts = collections.Counter(it.status for it in self._results for _ in it.requirements)
+        sums = [f"{counts['ok']} ok", f"{counts['FAILED']} failed", f"{counts['skipped']} skipped"]
         sums += [f"{counts['known']} known to fail"] * bool(self._known)
-        print(f"\n{', '.join(sums)}; {len(examined)} requirements in {seconds:.0f} s")
+        print(f"\n{', '.join(sums)}; requirements checked: {len(self.examined())}; {seconds:.0f} s")
         return not failed and not self._outdated()
+
+    def examined(self) -> set[str]:
+        return {name for it in self._results if it.status != "skipped" for name in it.requirements}
+
+    def write_failing(self, path: Path) -> None:
+        """Writes a list of known failures with which the same results would pass."""
+        failing = {name: it for it in self._results if it.status in ("FAILED", "known") for name in it.requirements}
+        write(path, "".join(f"{it}  # {failing[it].check.name}\n" for it in sorted(failing, key=order)).encode())
 
     def write_junit(self, path: Path, error: str = "") -> None:
         """`error` is the reason for which the run has ended early."""
@@ -115,7 +130,10 @@ def write(path: Path, data: bytes) -> None:
 
 
 def _details(result: Result) -> str:
-    rules = [f"{it} ({REQUIREMENTS[it]['document']}): {REQUIREMENTS[it]['text']}" for it in result.requirements]
+    rules = [
+        f"{it} ({REQUIREMENTS[it]['document']}, binds {REQUIREMENTS[it]['binds']}): {REQUIREMENTS[it]['text']}"
+        for it in result.requirements
+    ]
     lines = [line for rule in rules for line in textwrap.wrap(rule, 116, subsequent_indent="  ")]
     frames = ["The last frames:", *map(printable, result.frames)] if result.frames else []
     return "\n".join([*lines, f"Seen: {result.reason}", *frames])

@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 from typing import Protocol
 
 from .checks import Check
-from .errors import CheckError, SetupError, SilenceError, UnsupportedError
+from .errors import CheckError, SetupError, UnsupportedError
 from .relay import Rule
 from .trace import Trace
 
@@ -45,7 +45,7 @@ class Subject(Protocol):
     def scene(self, trial: Trial) -> AbstractAsyncContextManager[Scene]: ...
 
     async def probe(self) -> None:
-        """Raises `SetupError` if further checks would only wait in vain."""
+        """Raises `SetupError` if the server has gone. A failure then says nothing about it."""
 
 
 @dataclass
@@ -58,7 +58,6 @@ class Result:
     reason: str = ""
     frames: list[str] = field(default_factory=list)
     seconds: float = 0
-    is_silence: bool = False
     # The check itself has stumbled, for example over a missing member of a JSON object.
     is_crash: bool = False
 
@@ -75,9 +74,9 @@ async def attempt(subject: Subject, trial: Trial) -> Result:
     except UnsupportedError as error:
         result.status, result.reason = "skipped", str(error)
     except CheckError as error:
-        result.status, result.reason, result.is_silence = "FAILED", str(error), isinstance(error, SilenceError)
+        result.status, result.reason = "FAILED", str(error)
     except asyncio.TimeoutError:
-        result.status, result.reason, result.is_silence = "FAILED", f"the check did not end within {limit:g} s", True
+        result.status, result.reason = "FAILED", f"the check did not end within {limit:g} s; --timeout gives it longer"
     except SetupError:
         raise
     except Exception as error:
@@ -91,7 +90,7 @@ async def attempt(subject: Subject, trial: Trial) -> Result:
 
 async def examine(subject: Subject, check: Check, carrier: str) -> list[Result]:
     result = await attempt(subject, Trial(check, carrier))
-    if result.is_silence:
+    if result.status == "FAILED":
         await subject.probe()
     return [result]
 

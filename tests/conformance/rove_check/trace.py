@@ -29,8 +29,11 @@ class Trace:
         self._entries: collections.deque[Entry] = collections.deque(maxlen=SHOWN)
 
     def add(self, who: str, up: bool, stream: str, message: Message) -> Entry:
-        self._entries.append(Entry(time.monotonic() - self._start, who, up, stream, message))
-        return self._entries[-1]
+        entry, last = Entry(time.monotonic() - self._start, who, up, stream, message), list(self._entries)[-2:]
+        # A frame that is repeated until its answer comes would crowd out the others.
+        if [(it.who, it.stream, it.message) for it in last] != [(who, stream, message)] * 2:
+            self._entries.append(entry)
+        return entry
 
     def lines(self) -> list[str]:
         return [str(entry) for entry in self._entries]

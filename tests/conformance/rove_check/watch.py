@@ -1,16 +1,18 @@
 """Prints every frame between the clients of the relay and a server."""
 
 import asyncio
+from pathlib import Path
 
 from . import http
 from .address import Node
+from .certificate import own_certificate, stored_key
 from .errors import CheckError, SetupError
 from .relay import Passage, Relay
 from .report import printable
 from .trace import Trace
 
 
-async def watch(server: Node, listen: tuple[str, int], patience: float) -> None:
+async def watch(server: Node, listen: tuple[str, int], key: Path | None, patience: float) -> None:
     try:
         await asyncio.wait_for(http.fetch(server, http.request("GET", "/v1/discovery")), patience)
     except (CheckError, asyncio.TimeoutError) as error:
@@ -27,7 +29,10 @@ async def watch(server: Node, listen: tuple[str, int], patience: float) -> None:
         except BrokenPipeError:
             unread.set()
 
-    async with Relay(server, listen=listen) as relay:
+    relay = Relay(server, listen=listen)
+    if key:
+        relay.certificate = own_certificate(stored_key(key))
+    async with relay:
         relay.observers.append(show)
         print(f"Give your client this address, and end with Ctrl-C:\n{relay.node.url}", flush=True)
         await unread.wait()

@@ -4,6 +4,7 @@ import asyncio
 import contextlib
 import os
 import random
+import signal
 import socket
 import sys
 import tempfile
@@ -12,8 +13,8 @@ from pathlib import Path
 from xml.etree import ElementTree
 
 from rove_check import address, http
-from rove_check.certificate import own_certificate
-from rove_check.faults import on, on_http
+from rove_check.certificate import own_certificate, stored_key
+from rove_check.faults import http_error, on, on_http
 from rove_check.message import Message
 from rove_check.relay import Relay
 
@@ -99,7 +100,7 @@ class BadServers(Case):
         await self.served_by(answering(page), "lacks account")
 
     async def test_a_wrong_or_missing_pin(self):
-        await self.expect(2, "not that of the address", "server", f"{NODE.authority}?pin=AAAA")
+        await self.expect(2, "not that of the address", "server", f"{NODE.authority}?pin={'A' * 43}")
         await self.expect(2, "add ?pin=", "server", NODE.authority)
 
     async def test_nonsense_in_place_of_welcome(self):
@@ -130,14 +131,22 @@ class BadServers(Case):
     async def test_a_server_that_falls_silent_ends_the_run(self):
         output = await self.behind(on("Posted|Welcome").after("Post").drop(), 2, "rove-check: ", "6.4", "--timeout", 2)
         self.assertIn("within 2 s", output)
+        self.assertNotIn("FAILED", output)
+
+    async def test_a_server_that_limits_sign_ups_is_not_judged(self):
+        limited = on("HttpRequest", path="/v1/sign-up").after("Welcome").bounce(http_error(429, "RateLimited"))
+        output = await self.behind(limited, 2, "without rate limits", "6.4", "--timeout", 3)
+        self.assertNotIn("FAILED", output)
 
 
 class Results(Case):
     async def test_a_failure_names_its_requirement_and_shows_its_frames(self):
         junit = self.folder / "new" / "out.xml"
         options = ("rove-6.4-2", "--carrier", "quic", "--timeout", 30, "6.4-9", "--junit", junit)
-        output = await self.behind(WRONG_REPEAT, 1, "ROVE-6.4-2 (conversations.md): A server MUST", *options)
-        self.assertRegex(output, r"a <- conversation \d +Posted \{post_no: 1, seq: 3")
+        output = await self.behind(
+            WRONG_REPEAT, 1, "ROVE-6.4-2 (conversations.md, binds server): A server MUST", *options
+        )
+        self.assertRegex(output, r"A <- conversation \d +Posted \{post_no: 1, seq: 3")
         self.assertNotRegex(output, r"(token|secret): [^…]")
         cases = {it.get("classname"): it.find("failure") for it in ElementTree.parse(junit).iter("testcase")}
         self.assertEqual(
@@ -152,6 +161,15 @@ class Results(Case):
         await self.behind(WRONG_REPEAT, 1, "1 failed", *options, "websocket")
         await self.expect(1, "remove it from the known failures", "server", SERVER, *options, "quic")
 
+    async def test_a_written_list_lets_the_same_run_pass(self):
+        known, options = self.folder / "known.txt", ("6.4-2", "6.4-3", "6.4-5", "--skip", "6.4-5", "--timeout", 30)
+        await self.behind(WRONG_REPEAT, 1, "ROVE-6.4-2", *options, "--carrier", "quic", "--write-failing", known)
+        self.assertNotIn("6.4-5", known.read_text())
+        await self.behind(WRONG_REPEAT, 0, "0 failed", *options, "--carrier", "quic", "--known-failing", known)
+
+    async def test_a_run_that_examines_nothing_does_not_pass(self):
+        await self.behind(on("Welcome").change(minor=0), 2, "nothing was examined", "12.1", "--timeout", 30)
+
     async def test_a_missing_carrier_is_skipped_unless_it_is_demanded(self):
         def refuse(message, via):
             return [Message("Close", code="Unsupported")] if via.pipe.client.carrier == "websocket" else None
@@ -164,10 +182,12 @@ class Results(Case):
     async def test_wrong_arguments_name_their_cause(self):
         await self.expect(2, "'99' is no section", "server", SERVER, "99")
         await self.expect(2, "is not HOST:PORT", "server", "rove://host:port")
+        await self.expect(2, "malformed pin", "server", f"{SERVER},{SERVER}")
         await self.expect(2, "cannot read", "server", SERVER, "--known-failing", self.folder / "none")
 
     async def test_watch_prints_the_frames_of_a_client(self):
-        watch = await start("watch", SERVER)
+        key = self.folder / "relay.pem"
+        watch = await start("watch", SERVER, "--key", key)
         try:
             url = (await asyncio.wait_for(watch.stdout.readuntil(b"?pin="), HANG_S)).split()[-1]
             url = (url + await watch.stdout.readline()).decode().strip()
@@ -179,3 +199,23 @@ class Results(Case):
             await watch.communicate()
         self.assertRegex(output, r"quic \d+ <- conversation 1 Refused \{post_no: 3, code: Gap")
         self.assertEqual(watch.returncode, 0)
+        self.assertIn(own_certificate(stored_key(key)).pin, url)
+
+
+class BadAdapters(Case):
+    async def test_a_missing_a_babbling_and_a_silent_adapter(self):
+        command = ("client", "--server", SERVER, "6.2-1")
+        await self.expect(2, "cannot run the adapter", *command, "--", self.folder / "none")
+        await self.expect(2, "wrote a line", *command, "--timeout", 30, "--", "cat")
+        await self.expect(2, "the adapter does not work", *command, "--timeout", 3, "--", "sleep", "100")
+
+    async def test_a_signal_ends_the_adapter_too(self):
+        ids = self.folder / "id"
+        os.mkfifo(ids)
+        program = await start(
+            "client", "--server", SERVER, "--timeout", 60, "--", "sh", "-c", f"echo $$ >{ids}; exec sleep 100"
+        )
+        adapter = int(await asyncio.to_thread(ids.read_text))
+        program.send_signal(signal.SIGHUP)
+        self.assertIn(b"interrupted", (await asyncio.wait_for(program.communicate(), HANG_S))[0])
+        self.assertRaises(ProcessLookupError, os.kill, adapter, 0)

@@ -14,7 +14,7 @@ from aioquic.quic.connection import QuicConnection
 from aioquic.tls import SessionTicket
 
 from ..address import Node
-from ..errors import CheckError, SilenceError
+from ..errors import CheckError
 from ..message import Message
 from .link import Link, code_name, lost
 
@@ -28,6 +28,10 @@ def configuration(is_client: bool, protocols: list[str]) -> QuicConfiguration:
     return QuicConfiguration(
         is_client=is_client, alpn_protocols=protocols, max_datagram_frame_size=65_535, max_datagram_size=1250
     )
+
+
+def _why(end: Any) -> str:
+    return f"error {end.error_code:#x} of QUIC" + (f", {end.reason_phrase}" if end.reason_phrase else "")
 
 
 class Endpoint(QuicConnectionProtocol):
@@ -87,7 +91,7 @@ class Endpoint(QuicConnectionProtocol):
         try:
             event = await asyncio.shield(self.handshake)
             if not isinstance(event, events.HandshakeCompleted):
-                raise CheckError(f"the QUIC handshake with {node.authority} failed: {event!r:.200}")
+                raise CheckError(f"the QUIC handshake with {node.authority} failed: {_why(event):.200}")
             if self.quic.tls._peer_certificate:
                 node.verify(self.quic.tls._peer_certificate)
         except BaseException:
@@ -109,7 +113,7 @@ async def dial(node: Node, protocol: str, ticket: SessionTicket | None = None) -
         family, *_, address = min(found, key=lambda it: it[0] != socket.AF_INET)
         _, endpoint = await loop.create_datagram_endpoint(lambda: Endpoint(quic), family=family)
     except (OSError, UnicodeError) as error:
-        raise SilenceError(f"no UDP socket for {node.authority}: {error}") from None
+        raise CheckError(f"no UDP socket for {node.authority}: {error}") from None
     endpoint.tickets = tickets
     quic.connect(address, now=loop.time())
     endpoint.flush()
@@ -137,7 +141,7 @@ class QuicLink(Link):
             if event.frame_type is None:
                 self.deliver(None, Message("Close", code=code_name(event.error_code)))
             else:
-                self.deliver(None, lost(f"error {event.error_code:#x} of QUIC: {event.reason_phrase}"))
+                self.deliver(None, lost(_why(event)))
             self.endpoint.end(0, steps=0)
         elif isinstance(event, events.StreamDataReceived | events.StreamReset | events.StopSendingReceived):
             if event.stream_id % 4:

@@ -1,5 +1,6 @@
 """Scripts and faults that the checks of several sections use."""
 
+import math
 import time
 from collections.abc import Callable
 from dataclasses import replace
@@ -116,7 +117,7 @@ async def closes(s: Stage, where: Step, what: str, *codes: str, again: Callable[
     def ends() -> list[Step]:
         return [it for it in s.sent("Close|Lost") + s.got("Close|Lost") if it.pipe is where.pipe]
 
-    for _ in range(int(s.patience)):
+    for _ in range(math.ceil(s.patience)):
         if await s.within(1, ends):
             break
         again()

@@ -13,7 +13,7 @@ from typing import Any, TypeVar
 
 from ..carriers.link import lost
 from ..checks import Suite
-from ..errors import CheckError, SilenceError, UnsupportedError, equal, require
+from ..errors import CheckError, UnsupportedError, equal, require
 from ..faults import Selection
 from ..message import Message
 from ..relay import Passage, Rule
@@ -113,7 +113,7 @@ class Stage:
     async def until(self, found: Callable[[], T | None], what: str, wait_s: float = 0) -> T:
         if value := await self.within(self.patience + wait_s, found):
             return value
-        raise SilenceError(f"expected {what} within {self.patience + wait_s:g} s{self._errors()}")
+        raise CheckError(f"expected {what} within {self.patience + wait_s:g} s{self._errors()}")
 
     async def quiet(self) -> None:
         """Gives the client time to do a forbidden thing, where no later frame can prove it."""
@@ -276,7 +276,7 @@ class Stage:
             try:
                 await asyncio.wait_for(self.adapter.gone.wait(), self.patience)
             except asyncio.TimeoutError:
-                raise SilenceError(f"the adapter has not exited {self.patience:g} s after its input ended") from None
+                raise CheckError(f"the adapter has not exited {self.patience:g} s after its input ended") from None
         await self.kill()
 
     async def kill(self) -> None:

@@ -3,7 +3,7 @@
 import time
 from typing import Any
 
-from ..errors import equal, require
+from ..errors import UnsupportedError, equal, require
 from ..message import Message
 from .session import Stream, should_retry
 
@@ -35,6 +35,8 @@ class Chat:
 
     async def confirm(self) -> Message:
         """Returns `Confirmed`. Afterwards the node has all that was acknowledged before."""
+        if not self.stream.session.welcome.minor:
+            raise UnsupportedError("it needs minor version 1, and the server has 0")
         self.stream.send(Message("Confirm"))
         return await self.stream.next("Confirmed")
 

@@ -12,8 +12,8 @@ from ..address import Node, from_base64url
 from ..carriers import dial
 from ..carriers.link import Link
 from ..codec import encode
-from ..errors import SilenceError, equal, require
-from ..message import Message
+from ..errors import CheckError, SetupError, equal, require
+from ..message import Message, show
 from ..schema import MINOR, NUMBERS
 from ..trace import Trace
 from .chat import Chat
@@ -37,7 +37,7 @@ class Wire:
         try:
             return await asyncio.wait_for(work, self.patience)
         except asyncio.TimeoutError:
-            raise SilenceError(f"no answer to {what} within {self.patience:g} s") from None
+            raise CheckError(f"no answer to {what} within {self.patience:g} s") from None
 
     async def send(self, asked: Message, node: Node | None = None, who: str = "") -> Message:
         """Returns the response to an HTTP request. A temporary code causes a repeat."""
@@ -52,6 +52,8 @@ class Wire:
             if not (
                 isinstance(error, dict) and await should_retry(error.get("code"), error.get("retry_after_ms"), deadline)
             ):
+                if answer.status == 429 and asked.path == "/v1/sign-up":
+                    raise SetupError(f"{node.authority} limits sign-ups: the checks need a server without rate limits")
                 return answer
 
     async def http(self, method: str, path: str, body: Any = None, headers: dict[str, str] | None = None) -> Message:
@@ -133,7 +135,9 @@ class Person:
         self.wire, self.node, self.name, self.handle, self.password = wire, node, name, handle, password
         forms = {"account": int, "device": int, "device_secret": str, "access_token": str, "refresh_token": str}
         wrong = [name for name, form in forms.items() if not isinstance((secrets or {}).get(name), form)]
-        require(not wrong, f"the response to a sign-up or log-in lacks {', '.join(wrong)} (ROVE-7.3-6)")
+        require(
+            not wrong, f"the response to a sign-up or log-in lacks {', '.join(wrong)}, or has a wrong type (ROVE-7.3-6)"
+        )
         self.account: int = secrets["account"]
         self.device: int = secrets["device"]
         self.secret = from_base64url(secrets["device_secret"])
@@ -183,16 +187,17 @@ class Person:
 
     async def open(self, conversation: bytes, **fields: Any) -> Chat:
         """Opens a conversation as a member, and waits until the node has caught up in it."""
-        chat = self.begin(conversation, Message("Confirm"), **fields)
+        confirms = [Message("Confirm")] if self.session.welcome.minor else []
+        chat = self.begin(conversation, *confirms, **fields)
         chat.opened = await chat.stream.next("Opened")
-        chat.next_no = (await chat.stream.next("Confirmed")).last_post_no + 1
+        chat.next_no = (await chat.stream.next("Confirmed") if confirms else chat.opened).last_post_no + 1
         return chat
 
     async def sync(self, conversation: bytes) -> int:
         """Waits until the member's node has all that was acknowledged. Returns the head."""
         chat = await self.open(conversation)
         await chat.end()
-        return int(chat.stream.seen("Confirmed")[0].head)
+        return int(chat.stream.seen("Opened|Confirmed")[-1].head)
 
     async def page(self, fetch: Message) -> Page:
         stream = self.session.stream("Fetch", fetch, Message("End"))
@@ -228,7 +233,9 @@ class Person:
             entries = self.inbox().seen("InboxLine", conversation=conversation)[-1:]
             return next((it for it in entries if it.matches("InboxLine", **fields) and test(it)), None)
 
-        return await self.session.until(newest, f"an inbox entry {what} {fields or ''}".strip())
+        return await self.session.until(
+            newest, " ".join(filter(None, ("an inbox entry", what, show(fields) if fields else "")))
+        )
 
     async def change(self, conversation: bytes, *changes: tuple["Person", str]) -> Message:
         """Calls `ChangeMembers`, and returns `ConversationInfo`. It may only invite."""

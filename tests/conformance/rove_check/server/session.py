@@ -7,7 +7,7 @@ from typing import Any, TypeVar
 
 from ..carriers.link import Item, Link
 from ..codec import encode_frame
-from ..errors import CheckError, SilenceError, equal
+from ..errors import CheckError, equal
 from ..framer import Framer
 from ..message import Message
 from ..schema import METHODS, TEMPORARY
@@ -171,7 +171,8 @@ class Session:
             try:
                 await asyncio.wait_for(self._changed.wait(), deadline - time.monotonic())
             except asyncio.TimeoutError:
-                raise SilenceError(f"{self.who} did not get {what} within {limit:g} s") from None
+                resets = [f"; stream {it.index} has got {end}" for it in self.streams for end in it.seen("Reset")]
+                raise CheckError(f"{self.who} did not get {what} within {limit:g} s{''.join(resets[-1:])}") from None
 
     async def ended(self, what: str, wait_s: float = 0) -> Message:
         """Waits for `Close` or `Lost`."""
@@ -211,7 +212,7 @@ class Session:
 
     async def alive(self) -> None:
         """Fails unless the session still answers requests."""
-        await self.call("GetAccounts", accounts=[])
+        await self.ask("GetAccounts", accounts=[])
 
     async def heartbeat(self, ext: dict[Any, Any] | None = None, **fields: Any) -> Message:
         """Returns the answer to a heartbeat. A datagram may be lost, so it sends several."""

@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import time
 from collections.abc import AsyncIterator
 
 from ..address import Node
@@ -18,7 +19,7 @@ class Server:
         self.minor = 0
         # Why a carrier does not work.
         self.missing: dict[str, str] = {}
-        self._probing = asyncio.Lock()
+        self._probing, self._probed, self._gone = asyncio.Lock(), 0.0, ""
         self._working: list[str] = []
         self._person: Person | None = None
 
@@ -64,17 +65,21 @@ class Server:
         return ""
 
     async def probe(self) -> None:
-        if self._probing.locked():
-            return
+        asked = time.monotonic()
         async with self._probing:
-            for node in self.nodes:
-                if why := await self._greet(node, self._working[0]):
-                    raise SetupError(f"{node.authority} does not answer any more: {why}")
+            # One probe serves all checks that have failed before it.
+            if self._probed < asked and not self._gone:
+                self._probed = time.monotonic()
+                for node in self.nodes:
+                    if not self._gone and (why := await self._greet(node, self._working[0])):
+                        self._gone = f"{node.authority} does not begin a session: {why}"
+        if self._gone:
+            raise SetupError(self._gone)
 
     @contextlib.asynccontextmanager
     async def scene(self, trial: Trial) -> AsyncIterator[World]:
         if trial.carrier in self.missing:
-            raise UnsupportedError(f"no session on {trial.carrier}: {self.missing[trial.carrier]}")
+            raise UnsupportedError(f"no session on {trial.carrier}")
         if trial.check.minor > self.minor:
             raise UnsupportedError(f"it needs minor version {trial.check.minor}, and the server has {self.minor}")
         async with contextlib.AsyncExitStack() as stack:

@@ -18,6 +18,8 @@ from .person import Person, Wire, roles, succeeded
 SUITE = Suite("server")
 check = SUITE.check
 T = TypeVar("T")
+# The people of a check, as its failures call them.
+NAMES = string.ascii_uppercase
 
 
 def new_handle() -> str:
@@ -34,7 +36,7 @@ class World(Wire):
 
     async def person(self, connect: bool = True) -> Person:
         """Signs up. The people of a check take turns at the nodes of the address."""
-        node, name = self.nodes[(self._first + self._count) % len(self.nodes)], string.ascii_lowercase[self._count % 26]
+        node, name = self.nodes[(self._first + self._count) % len(self.nodes)], NAMES[self._count % len(NAMES)]
         self._count += 1
         handle, password = new_handle(), os.urandom(12).hex()
         body, key = {"handle": handle, "password": password}, {"idempotency-key": os.urandom(8).hex()}
@@ -45,7 +47,7 @@ class World(Wire):
         return person
 
     async def people(self, count: int) -> list[Person]:
-        """Returns strangers with sessions. The trace calls them a, b, c and so on."""
+        """Returns strangers with sessions. The trace calls them A, B, C and so on."""
         found = await asyncio.gather(*(self.person() for _ in range(count)), return_exceptions=True)
         for result in found:
             if isinstance(result, BaseException):

@@ -200,8 +200,10 @@ async def streams_are_read_beyond_their_first_credit(s: Stage) -> None:
     filler = Message("Unknown", type=GREASE + 64, body=bytes(LIMITS["FRAME"] - 2))
     flood = [filler] * (FLOOD_BYTES // LIMITS["FRAME"])
     opened = await s.begin()
-    s.inject(opened, *flood[:10])
-    await s.hears("after the flood")
+    # In parts, each of which has the time for one answer.
+    for start in range(0, len(flood), 4):
+        s.inject(opened, *flood[start : start + 4])
+        await s.hears()
     # Only a client that reads on finds the odd frame.
     odd = Message("Unknown", type=GREASE + 1, body=b"")
-    await rejects(s, "control", "an odd frame behind a flood", "UnknownFrame", *flood, odd)
+    await rejects(s, "control", "an odd frame behind a flood", "UnknownFrame", *flood[:4], odd)

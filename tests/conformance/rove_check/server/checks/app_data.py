@@ -48,7 +48,7 @@ async def the_policy_tells_what_is_forbidden(w: World) -> None:
         response = await a.session.ask(method, None, **fields)
         state = "set" if has_bit(a, bit) else "not set"
         require(
-            (response.code == "Forbidden") == has_bit(a, bit),
+            response.code in (("Forbidden",) if has_bit(a, bit) else ("None", "NoKeys")),
             f"bit {bit} of the policy is {state}, but {method} got {response.code}",
         )
         return response

@@ -59,6 +59,7 @@ async def a_datagram_before_hello_has_no_effect(w: World) -> None:
     session.stream("Control")
     await w.quiet()
     session.datagrams.none("HeartbeatAck")
+    await (await w.person()).session.heartbeat()
 
 
 @check("3.6-4", on("Typing").down().change(account=1))

@@ -1,13 +1,15 @@
 """Sections 2 and 5: values, frames, extensions, and what an error ends."""
 
 import os
+from typing import Any
 
 from ...codec import encode, encode_frame, sized, varint
 from ...errors import CheckError, equal, require
 from ...faults import close, on, recode
 from ...message import Message
-from ...schema import FRAMES, GREASE, LIMITS, METHODS, refused_vectors
+from ...schema import FRAMES, GREASE, LIMITS, METHODS, STREAMS, refused_vectors
 from ..chat import text
+from ..person import Person
 from ..violations import violate, violate_first
 from ..world import World, check
 
@@ -15,6 +17,10 @@ END = Message("End")
 # Numbers that no version of the registry is likely to assign.
 EVEN, ODD = 0x7000, 0x7001
 BACKGROUND = encode("Suspend", "Background")
+# The method of each body.
+BODIES = {method["body"]: name for name, method in METHODS.items()}
+# Each vector costs a session, and a check has a time limit.
+VECTORS_AT_ONCE = 12
 
 
 def frame(name: str, body: bytes) -> bytes:
@@ -217,22 +223,31 @@ async def a_failed_request_post_or_stream_leaves_the_session(w: World) -> None:
     await chat.say()
 
 
-@check("5.1-2", recode("CriticalExtension", "Malformed"))
-async def each_invalid_vector_gets_its_code(w: World) -> None:
-    a = await w.person()
-    group = await w.group(a)
-    methods = {method["body"]: name for name, method in METHODS.items()}
-    vectors = [it for it in refused_vectors() if "error" in it]
-    bodies = [it for it in vectors if it["stream"] == "body" and it["body"] in methods]
-    for vector in bodies + [it for it in vectors if it["stream"] != "body" and it["direction"] == "up"]:
-        data, stream, code = bytes.fromhex(vector["hex"]), vector["stream"], vector["error"]
-        try:
-            if stream == "body":
-                if METHODS[methods[vector["body"]]]["minor"] <= a.session.welcome.minor:
-                    equal("the code", (await a.session.ask(methods[vector["body"]], data)).code, code)
-            elif stream == "datagram":
-                await violate(a, code, stream, data)
-            else:
-                await violate(a, code, stream, data, END, group=group if stream == "conversation" else b"")
-        except CheckError as error:
-            raise type(error)(f"the vector {vector['name']!r}: {error}") from None
+async def _send_vector(a: Person, group: bytes, vector: dict[str, Any]) -> None:
+    data, stream, code = bytes.fromhex(vector["hex"]), vector["stream"], vector["error"]
+    if stream == "datagram":
+        await violate(a, code, stream, data)
+    elif stream != "body":
+        await violate(a, code, stream, data, END, group=group if stream == "conversation" else b"")
+    elif METHODS[BODIES[vector["body"]]]["minor"] <= a.session.welcome.minor:
+        equal("the code", (await a.session.ask(BODIES[vector["body"]], data)).code, code)
+
+
+def _check_vectors(name: str, vectors: list[dict[str, Any]]) -> None:
+    @check("5.1-2", recode(vectors[0]["error"]), name)
+    async def each_gets_its_code(w: World) -> None:
+        a = await w.person()
+        group = await w.group(a)
+        for vector in vectors:
+            try:
+                await _send_vector(a, group, vector)
+            except CheckError as error:
+                raise CheckError(f"the vector {vector['name']!r}: {error}") from None
+
+
+for _stream in (*STREAMS, "body"):
+    _vectors = [it for it in refused_vectors() if "error" in it and it["stream"] == _stream]
+    _vectors = [it for it in _vectors if (it["body"] in BODIES if _stream == "body" else it["direction"] == "up")]
+    for _start in range(0, len(_vectors), VECTORS_AT_ONCE):
+        _part = _vectors[_start : _start + VECTORS_AT_ONCE]
+        _check_vectors(f"the invalid vectors {_start + 1} to {_start + len(_part)} of {_stream} get their codes", _part)

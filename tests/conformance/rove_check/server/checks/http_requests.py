@@ -82,7 +82,13 @@ async def the_routes_work_over_http_1(w: World) -> None:
     await _use_routes(w)
 
 
-@check("7.1-6", on_http("POST", "/v1/log-out", 204).change(status=200), name="the routes work over HTTP/3", minor=2)
+@check(
+    "7.1-6",
+    on_http("POST", "/v1/log-out", 204).change(status=200),
+    name="the routes work over HTTP/3",
+    minor=2,
+    carriers=("webtransport", "quic"),
+)
 async def the_routes_work_over_http_3(w: World) -> None:
     connection = await w.within(webtransport.connect_http(w.nodes[0]), "the handshake of HTTP/3")
     w.closers.append(connection.close)

@@ -24,7 +24,7 @@ async def _sign_up(w: World, handle: str, password: str = PASSWORD, key: dict[st
 
 
 def _person(w: World, handle: str, secrets: Any, password: str = PASSWORD) -> Person:
-    return Person(w, w.nodes[0], "a", handle, password, secrets)
+    return Person(w, w.nodes[0], "A", handle, password, secrets)
 
 
 async def _secret_is_invalid(person: Person) -> None:
@@ -69,7 +69,8 @@ async def a_repeat_with_its_key_gets_the_same_device(w: World) -> None:
 async def a_repeat_with_another_password_gets_nothing(w: World) -> None:
     handle, first_key, second_key = new_handle(), _new_key(), _new_key()
     a = _person(w, handle, succeeded(await _sign_up(w, handle, key=first_key), 201))
-    succeeded(await log_in(w, handle, PASSWORD, second_key))
+    devices = [succeeded(await log_in(w, handle, PASSWORD, second_key))["device"] for _ in range(2)]
+    equal("the device of a repeat with the right password", devices[1], devices[0])
     for answer in (
         await _sign_up(w, handle, NEW_PASSWORD, first_key),
         await log_in(w, handle, NEW_PASSWORD, second_key),

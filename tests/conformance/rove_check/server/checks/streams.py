@@ -6,7 +6,7 @@ from ...errors import equal, require
 from ...faults import close, on, recode
 from ...message import Message
 from ...schema import LIMITS
-from ..chat import text
+from ..chat import reaction, text
 from ..violations import EXCESS, opening, overrun, violate
 from ..world import World, check
 
@@ -31,9 +31,13 @@ async def open_comes_once(w: World) -> None:
 
 @check("3.4-3", on("Post").up().bounce(close("FrameUnexpected")))
 async def posts_and_marks_may_follow_open_at_once(w: World) -> None:
-    a = await w.person()
-    chat = a.begin(await w.group(a), Message("Mark", delivered=1, read=1), text("early", post_no=1))
-    equal("the seq of the early post", (await chat.stream.next("Posted")).seq, 2)
+    _, b, other, _ = await w.pair()
+    seq = await other.say()
+    await b.sync(other.conversation)
+    # A reaction does not move the read position.
+    chat = b.begin(other.conversation, Message("Mark", delivered=seq, read=seq), reaction(seq, post_no=1))
+    equal("the seq of the early post", (await chat.stream.next("Posted")).seq, seq + 1)
+    await other.stream.next("Receipt", account=b.account, read=seq)
 
 
 @check("3.4-4", recode("LimitExceeded", "Busy"))
