@@ -54,22 +54,23 @@ server_settings=(ROVE_POLICY_SIGNALS=true)
 serve() { start_server --log-level warn "$@"; }
 
 adapters=$PWD/tests/conformance/adapters
-reference=("$venv/python3" "$PWD/spec/client.py")
-terminal=("$venv/python3" "$adapters/terminal.py")
-typescript=(node "$adapters/node.mjs")
+reference=(-- "$venv/python3" "$PWD/spec/client.py")
+terminal=(-- "$venv/python3" "$adapters/terminal.py")
+# Each start compiles a large wasm module, so twelve at a time would starve a small machine.
+typescript=(--jobs 6 -- node "$adapters/node.mjs")
 
 part_node() { start_cluster 1; examine node server "$address" --strict; }
 part_carriers() { serve; examine carriers server "$address" --carrier webtransport --carrier websocket; }
 part_cluster() { start_cluster 3; examine cluster server "$address" --strict; }
-part_reference() { serve --consent; examine reference client --server "$address" -- "${reference[@]}"; }
-part_terminal() { serve --consent; examine terminal client --server "$address" -- "${terminal[@]}"; }
-part_typescript() { serve --consent; examine typescript client --server "$address" -- "${typescript[@]}"; }
+part_reference() { serve --consent; examine reference client --server "$address" "${reference[@]}"; }
+part_terminal() { serve --consent; examine terminal client --server "$address" "${terminal[@]}"; }
+part_typescript() { serve --consent; examine typescript client --server "$address" "${typescript[@]}"; }
 part_faults() {
     start_cluster 1
     examine server-faults server "$address" --prove --strict
     # Each client lacks some functions. Together they have those of all checks.
-    examine terminal-faults client --server "$address" --prove -- "${terminal[@]}"
-    examine typescript-faults client --server "$address" --prove -- "${typescript[@]}"
+    examine terminal-faults client --server "$address" --prove "${terminal[@]}"
+    examine typescript-faults client --server "$address" --prove "${typescript[@]}"
 }
 part_program() {
     serve

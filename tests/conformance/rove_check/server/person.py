@@ -14,11 +14,14 @@ from ..carriers.link import Link
 from ..codec import encode
 from ..errors import CheckError, SetupError, equal, require
 from ..message import Message, show
-from ..schema import MINOR, NUMBERS
+from ..schema import MINOR, NUMBERS, TEMPORARY
 from ..trace import Trace
 from .chat import Chat
 from .monitor import span
 from .session import Session, Stream, should_retry
+
+# The attempts to begin a session, if the server closes it with a temporary code.
+HELLOS = 3
 
 
 class Wire:
@@ -168,9 +171,18 @@ class Person:
 
     async def connect(self, **fields: Any) -> Session:
         """Opens a new session, which the other methods then use."""
-        self.session, self._inbox = await self.dial(), None
-        self.session.stream("Control", self.hello(**fields))
-        self.session.welcome = await self.session.control.next("Welcome")
+        for attempts_left in reversed(range(HELLOS)):
+            self.session, self._inbox = await self.dial(), None
+            self.session.stream("Control", self.hello(**fields))
+            try:
+                self.session.welcome = await self.session.control.next("Welcome")
+                break
+            except CheckError:
+                # On a loaded machine, this program may be too slow for the deadline of `Hello`.
+                end = self.session.end
+                if not (attempts_left and end and end.matches("Close", code=lambda it: it in (*TEMPORARY, "Timeout"))):
+                    raise
+            await asyncio.sleep(0.5)
         return self.session
 
     async def call(self, method: str, /, **fields: Any) -> Any:
