@@ -48,6 +48,8 @@ results=$(target_dir)/conformance
 examine() {
     "$venv/rove-check" "$2" --timeout 30 --junit "$results/$1.xml" "${@:3}" | sed -u '/^ok /d'
 }
+# Prints the skipped checks of a run, without their carriers.
+skipped_in() { grep -B1 '<skipped' "$results/$1.xml" | sed -n 's/.*<testcase \(.*\) (.*/\1/p' | sort -u; }
 
 # With signals and the settings of `init`, Rove's server has every optional function.
 server_settings=(ROVE_POLICY_SIGNALS=true)
@@ -71,6 +73,7 @@ part_faults() {
     # Each client lacks some functions. Together they have those of all checks.
     examine terminal-faults client --server "$address" --prove "${terminal[@]}"
     examine typescript-faults client --server "$address" --prove "${typescript[@]}"
+    ! comm -12 <(skipped_in terminal-faults) <(skipped_in typescript-faults) | sed 's/^/no client runs: /' | grep .
 }
 part_program() {
     serve
