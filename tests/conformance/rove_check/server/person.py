@@ -175,7 +175,7 @@ class Person:
             self.session, self._inbox = await self.dial(), None
             self.session.stream("Control", self.hello(**fields))
             try:
-                self.session.welcome = await self.session.control.next("Welcome")
+                await self.session.control.next("Welcome")
                 break
             except CheckError:
                 # On a loaded machine, this program may be too slow for the deadline of `Hello`.

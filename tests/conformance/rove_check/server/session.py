@@ -94,7 +94,7 @@ class Session:
         self.end: Message | None = None
         # The first violation that the monitor has found.
         self.failure: CheckError | None = None
-        # Set by `Person.connect`.
+        # Without fields until it arrives.
         self.welcome = Message("Welcome")
         self._framer, self._monitor, self._changed = Framer(), Monitor(), asyncio.Event()
         self._bytes = self._frames = self._requests = self._heartbeats = 0
@@ -153,6 +153,8 @@ class Session:
             self._note(False, index, frame)
             self._monitor.received(index, self._framer.stream(index), frame)
             stream.frames.append(frame)
+            if frame.struct == "Welcome":
+                self.welcome = frame
         if index is None:
             self._monitor.datagram(frames)
 
