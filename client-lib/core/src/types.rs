@@ -211,6 +211,12 @@ pub struct StoredEvent {
 }
 
 impl StoredEvent {
+    /// Returns whether this version knows all critical extensions of the event. If not, an app must
+    /// not show its body (ROVE-2.5-5).
+    pub fn is_understood(&self) -> bool {
+        crate::timeline::is_understood(&self.event)
+    }
+
     /// Returns the body if it is text, or the caption of files.
     pub fn text(&self) -> Option<&str> {
         let mut text = &self.event.body[..];

@@ -14,6 +14,7 @@ Besides the structs of the specification, these names exist:
 | `HttpRequest`  | method, path, headers, body   |                                             |
 | `HttpResponse` | status, headers, body, json   | `request` is its request                    |
 | `HttpChunk`    | data                          | a part of a stream of server-sent events    |
+| `Handshake`    | is_genuine, early_code        | in checks of clients: a new TLS connection  |
 """
 
 import copy

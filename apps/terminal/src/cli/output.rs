@@ -173,8 +173,7 @@ pub fn event_json(conversation: ConversationId, me: AccountId, author: &str, sto
 /// Returns the text or the caption of an event, and its files with cleaned names. An event with an
 /// unknown critical extension has neither (ROVE-2.5-5).
 fn message(stored: &StoredEvent) -> Option<(String, Vec<FileInfo>)> {
-    let is_understood = |id: u32| id & 1 == 0 || PostExtension(id).name().is_some();
-    if !stored.event.extensions.iter().all(|extension| is_understood(extension.id)) {
+    if !stored.is_understood() {
         return None;
     }
     match stored.event.content_type {
