@@ -43,7 +43,9 @@ fn clock(dir: &Path) -> Result<PathBuf, String> {
         power::run(command.arg("+%s").env("LD_PRELOAD", &library).env(AHEAD, ahead.to_string()))
     };
     let seconds = |text: String| text.parse::<i64>().map_err(|error| error.to_string());
-    if seconds(date(YEAR_S)?)? - seconds(date(0)?)? < YEAR_S {
+    // The true time comes first, so that a second that passes can only add to the difference.
+    let now = seconds(date(0)?)?;
+    if seconds(date(YEAR_S)?)? - now < YEAR_S {
         return Err("the clock of a process cannot be changed with LD_PRELOAD".to_owned());
     }
     Ok(library)
