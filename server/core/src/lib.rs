@@ -14,6 +14,7 @@
 //!   server and the simulator run this object.
 //! - [`cluster`] forms a cluster from empty nodes, changes its membership, places partitions, and
 //!   decides which nodes lead and serve.
+//! - [`thin`] lets the replicas without a vote drop the history of their partition.
 //! - [`fanout`] decides which sessions receive an event, [`presence`] which accounts are online,
 //!   and [`push`] which members get a push notification.
 //! - [`streams`] decides what the conversation streams and the fetch streams of a session send.
@@ -45,4 +46,5 @@ pub mod push;
 pub mod raft;
 pub mod store;
 pub mod streams;
+pub mod thin;
 pub mod versioned;

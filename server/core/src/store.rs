@@ -15,6 +15,7 @@ pub mod memory;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use rove_protocol::ids::PartitionId;
 
 pub use counting::CountingStore;
 pub use memory::MemoryStore;
@@ -27,6 +28,10 @@ pub enum StoreError {
     Corrupt(String),
     #[error("the store failed: {0}")]
     Failed(String),
+    /// A [thin replica](crate::thin) has not got rows from another node. Only readers get this
+    /// error, and they may try again.
+    #[error("the history cannot be read now: {0}")]
+    Unavailable(String),
 }
 
 /// Read access to the state.
@@ -43,6 +48,11 @@ pub trait StateRead {
         descending: bool,
         visit: &mut dyn FnMut(&[u8], &[u8]) -> bool,
     ) -> Result<(), StoreError>;
+
+    /// Returns whether the history of a partition is read from other nodes.
+    fn is_thin(&self, _partition: PartitionId) -> bool {
+        false
+    }
 }
 
 /// Write access to the state.
@@ -80,6 +90,14 @@ impl WriteBatch {
         self.ops.push(Op::Delete(key.into()));
     }
 
+    /// Puts a row, or deletes it if `value` is `None`.
+    pub fn set(&mut self, key: Bytes, value: Option<Bytes>) {
+        match value {
+            Some(value) => self.put(key, value),
+            None => self.delete(key),
+        }
+    }
+
     /// Returns the total size of all keys and values.
     pub fn bytes(&self) -> usize {
         let size = |op: &Op| match op {
@@ -104,6 +122,9 @@ macro_rules! read_through {
                 visit: &mut dyn FnMut(&[u8], &[u8]) -> bool,
             ) -> Result<(), StoreError> {
                 (**self).scan(from, to, descending, visit)
+            }
+            fn is_thin(&self, partition: PartitionId) -> bool {
+                (**self).is_thin(partition)
             }
         }
     )*};

@@ -543,7 +543,7 @@ fn encode(introduction: &Introduction) -> Bytes {
 mod tests {
     use rove_core::apply_version::ApplyVersions;
     use rove_core::cluster::formation::{Boot, Identity, Record, StoreId};
-    use rove_core::cluster::membership::{ADDRESS_BYTES, MEMBERS, Member, NODES};
+    use rove_core::cluster::membership::{ADDRESS_BYTES, Member, NODES, SPREAD_MEMBERS};
 
     use super::*;
     use crate::engine::MAX_PARTITIONS;
@@ -555,10 +555,10 @@ mod tests {
         let store = |number: u64| StoreId([u8::try_from(number).unwrap(); 16]);
         // All numbers have their largest encoded size.
         let node = |number: u64| NodeId(u64::from(u32::MAX) - number);
-        let members: Vec<_> = (0..MEMBERS as u64).collect();
+        let members: Vec<_> = (0..SPREAD_MEMBERS as u64).collect();
         let founders = members.iter().map(|number| (node(*number), store(*number))).collect();
         let mut map = MemberMap::founded(&founders, MAX_PARTITIONS);
-        for number in MEMBERS as u64..NODES as u64 {
+        for number in SPREAD_MEMBERS as u64..NODES as u64 {
             let standing = Standing::Removed;
             map.nodes
                 .insert(node(number), Member { store: store(number), rebuild: 0, address: String::new(), standing });

@@ -379,6 +379,10 @@ pub(super) fn directory<T>(result: Result<Result<T, DirectoryError>, CallError>)
 
 pub(super) fn state<T>(result: Result<Result<T, ReadError>, CallError>) -> Result<T, ErrorCode> {
     result.map_err(CallError::code)?.map_err(|error| {
+        if error.is_temporary() {
+            tracing::debug!(%error, "a request needs history from other nodes");
+            return ErrorCode::Unavailable;
+        }
         tracing::error!(%error, "conversation state cannot be read");
         ErrorCode::Internal
     })

@@ -125,10 +125,19 @@ impl Stream {
         let wanted: Vec<_> =
             all_located.into_iter().map(|located| (located, session.subscriber.held(located.1))).collect();
         let blocked = session.edge.hub.blocked_by(account);
+        let alone = |wanted: Vec<_>, blocked: Vec<_>| {
+            session.node.read(move |state| entries(&state.snapshot(), account, &wanted, &blocked))
+        };
         let read = if wanted.len() <= SHARED_ENTRIES {
-            session.node.read_shared(move |rows| entries(rows, account, &wanted, &blocked)).await
+            let shared =
+                session.node.read_shared(move |rows| (entries(rows, account, &wanted, &blocked), wanted, blocked));
+            match shared.await {
+                // An entry needs history from another node.
+                Ok((Err(error), wanted, blocked)) if error.is_temporary() => alone(wanted, blocked).await,
+                read => read.map(|(read, ..)| read),
+            }
         } else {
-            session.node.read(move |state| entries(&state.snapshot(), account, &wanted, &blocked)).await
+            alone(wanted, blocked).await
         };
         if let Some(entries) = self.unless_refused(read)? {
             let lines = self.inbox.read(entries);
@@ -142,7 +151,7 @@ impl Stream {
 
     /// Returns the result of a read, or `None` if the inbox has to repeat it later.
     fn unless_refused<T>(&mut self, read: Result<Result<T, StateError>, CallError>) -> Result<Option<T>, ErrorCode> {
-        if matches!(read, Err(CallError::ReadsBusy)) {
+        if matches!(&read, Ok(Err(error)) if error.is_temporary()) || matches!(read, Err(CallError::ReadsBusy)) {
             self.inbox.refused(self.session.edge.hub.now_ms());
             return Ok(None);
         }

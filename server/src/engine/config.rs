@@ -4,6 +4,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use rove_core::apply_version::ApplyVersions;
+use rove_core::thin::KEPT_RESULT_BYTES;
 use rove_protocol::ids::NodeId;
 
 use crate::storage::memory::SMALLEST_CACHE;
@@ -55,6 +56,8 @@ pub struct NodeConfig {
     pub keep_for_peers: u64,
     /// Bytes of older entries that stay on disk while a peer needs them.
     pub keep_log_bytes: u64,
+    /// Bytes of results that stay in memory for thin replicas.
+    pub keep_result_bytes: usize,
     /// Whether the node accepts any time that its clock shows at the start.
     pub trusts_clock: bool,
     /// The time after which a deleted text is in no file.
@@ -90,6 +93,7 @@ impl NodeConfig {
             flush_log_bytes: 64 * 1024 * 1024,
             keep_for_peers: KEPT_FOR_PEERS,
             keep_log_bytes: KEPT_LOG_MIB << 20,
+            keep_result_bytes: KEPT_RESULT_BYTES,
             trusts_clock: false,
             erase_within: EraseWithin::default(),
             // Long enough to finish any queue on a working disk, and short enough for the time-out

@@ -11,6 +11,7 @@ use rove_core::command::Origin;
 use rove_core::directory::{DirectoryEffect, DirectoryError, DirectoryOutcome, DirectoryRead as _};
 use rove_core::node::{Applied, DIRECTORY_WRITER, Event, GATES_AT_ONCE};
 use rove_core::raft::{Committed, Install};
+use rove_core::thin::Holding;
 use tokio::sync::mpsc::Receiver;
 
 use super::crash_points::Point;
@@ -69,8 +70,11 @@ impl DirectoryWriter {
                     let Some((install, staged)) = install else { continue };
                     self.install(staged, &install).map_err(failed)?;
                     self.shared.crash_points.passed(Point::Installed);
-                    self.turns
-                        .report(Event::Installed { partition: DIRECTORY, state_hash: self.directory.state_hash() });
+                    self.turns.report(Event::Installed {
+                        partition: DIRECTORY,
+                        state_hash: self.directory.state_hash(),
+                        holding: Holding::Whole,
+                    });
                 }
                 DirectoryWork::Checkpoint => {
                     let durable = self.directory.checkpoint().map_err(failed)?;
@@ -124,6 +128,7 @@ impl DirectoryWriter {
             term: last.term,
             state_hash: self.directory.state_hash(),
             answered: std::mem::take(&mut self.answered),
+            ..Applied::default()
         }))
     }
 

@@ -17,6 +17,7 @@ use rove_core::command::Envelope;
 use rove_core::node::{Action, ApplyRound, DIRECTORY_WRITER, Event, LogRound, Now, ROUNDS};
 use rove_core::partition::forwarding::Leadership;
 use rove_core::raft::{Membership, ReplicaRole, node_of};
+use rove_core::thin::Holding;
 use rove_protocol::ids::PartitionId;
 use tokio::sync::mpsc::{Receiver, Sender};
 use tokio::sync::oneshot;
@@ -29,6 +30,7 @@ use super::handover::HandoverRequest;
 use super::linearizable::ReadRequest;
 use super::log_reader::LogRead;
 use super::peers::Peers;
+use super::read_pool::Fetcher;
 use super::snapshots::{SnapshotEvent, SnapshotJobs, Staged};
 use super::state_writer::StateRound;
 use super::stats::{PartitionStats, Role};
@@ -70,6 +72,7 @@ pub(super) struct Driver {
     pub(super) peers: Arc<dyn Peers>,
     pub(super) writers: Writers,
     pub(super) snapshots: SnapshotJobs,
+    pub(super) fetcher: Fetcher,
     pub(super) waiting: Waiting,
     /// Set when the node has stopped, has failed or was killed. No action follows.
     pub(super) end: Option<Result<(), FatalError>>,
@@ -194,6 +197,8 @@ impl Driver {
             Action::SendRaft { to, messages } => self.peers.send_raft(to, messages),
             Action::SendForward { to, forward } => self.peers.send_forward(to, forward),
             Action::SendForwardAck { to, ack } => self.peers.send_forward_ack(to, ack),
+            Action::SendThin { to, message } => self.peers.send_thin(to, message),
+            Action::FetchChunk { partition } => self.fetcher.fetch(partition),
             Action::Release { partition, commands, bytes } => self.admission(partition).leave(commands, bytes),
             Action::GiveUp { partition, envelopes } => self.give_up(partition, &envelopes),
             // The caller may have given up.
@@ -205,7 +210,7 @@ impl Driver {
             }
             Action::LeaderChanged { partition, leader } => self.led(partition, leader),
             Action::Open { partition, open } => self.opened(partition, open),
-            Action::SendSnapshot { partition, to } => self.snapshots.send(partition, to),
+            Action::SendSnapshot { partition, to, is_thin } => self.snapshots.send(partition, to, is_thin),
             Action::StopSnapshot { partition, to } => self.snapshots.stop(partition, to),
             Action::SnapshotMessage { partition, to, message } => self.snapshots.captured(partition, to, message),
             Action::Staged { id, verdict } => self.snapshots.judged(id, verdict),
@@ -236,7 +241,8 @@ impl Driver {
     }
 
     /// Gives a writer its round, with the staged snapshots to install.
-    fn apply(&mut self, writer: usize, ApplyRound { entries, installs }: ApplyRound) -> Result<(), FatalError> {
+    fn apply(&mut self, writer: usize, round: ApplyRound) -> Result<(), FatalError> {
+        let ApplyRound { entries, copies, installs, keeps_results } = round;
         let installs = installs.into_iter().map(|(partition, install)| {
             let missing =
                 || FatalError::Apply { partition, message: "there is no staged snapshot to install".to_owned() };
@@ -256,7 +262,7 @@ impl Driver {
                 Staged::Directory(_) => None,
             };
             let installs = installs.into_iter().filter_map(conversations).collect();
-            _ = self.writers.state[writer - 1].try_send(StateRound { entries, installs });
+            _ = self.writers.state[writer - 1].try_send(StateRound { entries, copies, installs, keeps_results });
         }
         Ok(())
     }
@@ -289,7 +295,11 @@ impl Driver {
         if open {
             tracing::info!(%partition, "the partition accepts commands again");
         } else if status.is_some_and(|status| status.restoring) {
-            tracing::warn!(%partition, "the state of the partition is lost: waiting for a copy from its leader");
+            if status.is_some_and(|status| status.holding == Holding::Whole) {
+                tracing::warn!(%partition, "the state of the partition is lost: waiting for a copy from its leader");
+            } else {
+                tracing::warn!(%partition, "the thin replica has missed too much: waiting for a copy from its leader");
+            }
         } else if status.is_some_and(|status| status.halted) {
             // The writer has logged the reason.
             tracing::warn!(%partition, "the partition is halted: commands are rejected");
@@ -313,6 +323,7 @@ impl Driver {
                 ReplicaRole::Candidate => Role::Candidate,
                 ReplicaRole::Leader => Role::Leader,
             },
+            holding: status.holding,
             leader: status.replica.leader.map(node_of),
             term: status.replica.term,
             elections: status.replica.elections,
@@ -335,6 +346,10 @@ impl Driver {
         let stats = &self.shared.stats;
         stats.proposals_queued.set(self.shared.admissions.iter().map(Admission::queued).sum::<usize>() as u64);
         stats.log_kept_bytes.set(self.core.statuses().map(|(_, status)| status.replica.kept_bytes).sum());
+        let holding = |holding| self.core.statuses().filter(|(_, status)| status.holding == holding).count() as u64;
+        stats.partitions_thin.set(holding(Holding::Thin));
+        stats.partitions_filling.set(holding(Holding::Filling));
+        stats.results_kept_bytes.set(self.core.result_bytes() as u64);
         stats.tickets.set(self.shared.tickets.waiting() as u64);
         stats.gates_done.inner().store(self.core.gates_delivered(), Ordering::Relaxed);
     }

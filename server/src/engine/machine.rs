@@ -8,7 +8,8 @@ use rove_core::conversation::{ApplyError, PartitionMachine, ReadError};
 use rove_core::directory::{DirectoryEffect, DirectoryError, DirectoryMachine, DirectoryRead};
 use rove_core::node::Applied;
 use rove_core::raft::{Committed, Install};
-use rove_core::store::WriteBatch;
+use rove_core::store::{StateRead as _, WriteBatch};
+use rove_core::thin::{Copier, Holding, Written};
 use rove_protocol::ids::PartitionId;
 
 use crate::panics::panic_text;
@@ -92,6 +93,17 @@ impl SqlDirectory {
 pub(super) struct Applier {
     pub(super) partition: PartitionId,
     pub(super) machine: PartitionMachine,
+    /// Takes the place of the machine while the replica is not whole.
+    pub(super) copier: Option<Copier>,
+    /// The rows of the copier that are not written yet.
+    pub(super) copied: WriteBatch,
+    /// A holding that is not reported yet.
+    pub(super) held: Option<Holding>,
+    /// Whether to encode the result of the next write, and the results that are not reported yet.
+    pub(super) keeps_result: bool,
+    results: Vec<Written>,
+    /// For each entry since the last write, the number of effects up to its last one.
+    ends: Vec<usize>,
     /// The term of the last entry applied since the start, or 0 before the first.
     pub(super) term: u64,
     /// The last index reported to the core. That of an installed snapshot needs no report: the
@@ -111,9 +123,16 @@ impl Applier {
         let mut machine = PartitionMachine::load_with(state, partition, versions)?;
         machine.set_cache_scale(state.cache_scale());
         let reported = machine.applied();
+        let copier = state.is_thin(partition).then(|| Copier::load(state, partition, versions)).transpose()?;
         Ok(Self {
             partition,
             machine,
+            copier,
+            copied: WriteBatch::default(),
+            held: None,
+            keeps_result: false,
+            results: Vec::new(),
+            ends: Vec::new(),
             term: 0,
             reported,
             effects: Vec::new(),
@@ -123,9 +142,28 @@ impl Applier {
         })
     }
 
-    /// Returns whether an entry was applied since the last report.
+    /// Continues with the machine, when the history is complete and all rows are written.
+    pub(super) fn resume(&mut self, state: &StateDb, versions: ApplyVersions) -> Result<(), ApplyError> {
+        self.machine = Self::load(state, self.partition, versions)?.machine;
+        self.copier = None;
+        Ok(())
+    }
+
+    pub(super) fn applied(&self) -> u64 {
+        self.copier.as_ref().map_or_else(|| self.machine.applied(), Copier::applied)
+    }
+
+    pub(super) fn state_hash(&self) -> u64 {
+        self.copier.as_ref().map_or_else(|| self.machine.state_hash(), Copier::state_hash)
+    }
+
+    pub(super) fn holding(&self) -> Holding {
+        self.copier.as_ref().map_or(Holding::Whole, Copier::holding)
+    }
+
+    /// Returns whether the state has changed since the last report.
     pub(super) fn has_news(&self) -> bool {
-        self.machine.applied() != self.reported
+        self.applied() != self.reported || self.held.is_some()
     }
 
     /// Applies an entry. Returns why this program cannot apply it, if so. The state is then that of
@@ -145,6 +183,7 @@ impl Applier {
             Ok(Ok(())) => {
                 self.term = entry.term;
                 self.unwritten.push(entry.clone());
+                self.ends.push(self.effects.len());
                 return Ok(None);
             }
             Ok(Err(error @ ApplyError::Read(ReadError::Store(_)))) => return Err(error),
@@ -162,17 +201,27 @@ impl Applier {
     }
 
     pub(super) fn report(&mut self) -> Applied {
-        self.reported = self.machine.applied();
+        self.reported = self.applied();
         Applied {
-            index: self.machine.applied(),
+            index: self.reported,
             term: self.term,
-            state_hash: self.machine.state_hash(),
+            state_hash: self.state_hash(),
             answered: std::mem::take(&mut self.answered),
+            results: std::mem::take(&mut self.results),
+            holding: self.held.take(),
         }
     }
 
     pub(super) fn take(&mut self, batch: &mut WriteBatch) {
+        if self.copier.is_some() {
+            return batch.ops.append(&mut self.copied.ops);
+        }
+        let mut own = self.machine.take_batch();
+        if std::mem::take(&mut self.keeps_result) && !own.is_empty() {
+            self.results.push(Written::new(self.machine.applied(), &own, &self.effects, &self.ends));
+        }
         self.unwritten.clear();
-        batch.ops.append(&mut self.machine.take_batch().ops);
+        self.ends.clear();
+        batch.ops.append(&mut own.ops);
     }
 }

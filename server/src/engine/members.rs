@@ -10,7 +10,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use parking_lot::Mutex;
 use rove_core::cluster::membership::MemberMap;
-use rove_core::raft::Group;
+use rove_core::raft::{Group, GroupMember};
+use rove_protocol::ids::PartitionId;
 use tokio::sync::watch;
 
 use super::handle::Node;
@@ -54,6 +55,10 @@ impl SharedMembers {
     /// Returns whether no Raft group has a second replica.
     pub(super) fn is_alone(&self) -> bool {
         self.groups.lock().iter().all(|group| group.voters.len() + group.learners.len() == 1)
+    }
+
+    pub(super) fn voters(&self, partition: PartitionId) -> Vec<GroupMember> {
+        self.groups.lock().get(usize::from(partition.0)).map(|group| group.voters.clone()).unwrap_or_default()
     }
 
     pub(super) fn set_groups(&self, groups: Vec<Group>) {

@@ -46,6 +46,7 @@ mod files;
 mod flusher;
 mod handle;
 mod handover;
+mod history;
 pub(crate) mod layout;
 mod linearizable;
 mod listeners;

@@ -1,14 +1,17 @@
 //! The interface between the node and the transport to its peers.
 
+use bytes::Bytes;
 use futures::future::{BoxFuture, ready};
 use rove_core::node::Event;
 use rove_core::partition::forwarding::{Forward, ForwardAck};
 use rove_core::raft::PeerMessage;
+use rove_core::thin;
 use rove_protocol::ids::{NodeId, PartitionId};
 use tokio::sync::mpsc::{self, Receiver, Sender};
 
+use super::history::Answers;
 use super::snapshots::{self, SnapshotInbox};
-use crate::interconnect::{SnapshotError, SnapshotHeader, SnapshotReceiver, SnapshotSource};
+use crate::interconnect::{CallError, SnapshotError, SnapshotHeader, SnapshotReceiver, SnapshotSource};
 
 /// The size of the queue of events from peers. The driver takes all of them at once, so the queue
 /// is full only if the driver is delayed. Events that do not fit are dropped: Raft and the
@@ -24,6 +27,10 @@ pub trait Peers: Send + Sync + 'static {
     fn send_forward(&self, to: NodeId, forward: Forward);
     /// Sends the number of the forwarded command that a leader on this node expects next.
     fn send_forward_ack(&self, to: NodeId, ack: ForwardAck);
+    /// Sends a message about thin replicas.
+    fn send_thin(&self, to: NodeId, message: thin::Message);
+    /// Returns the result of [`PeerInbox::history`] on node `to`. The driver does not call this.
+    fn ask_history(&self, to: NodeId, question: Bytes) -> BoxFuture<'_, Result<Bytes, CallError>>;
     /// Sends a snapshot, as fast as the peer accepts it. The driver does not call this method,
     /// since `source` may block.
     ///
@@ -44,6 +51,10 @@ impl Peers for NoPeers {
     fn send_raft(&self, _to: NodeId, _messages: Vec<(PartitionId, PeerMessage)>) {}
     fn send_forward(&self, _to: NodeId, _forward: Forward) {}
     fn send_forward_ack(&self, _to: NodeId, _ack: ForwardAck) {}
+    fn send_thin(&self, _to: NodeId, _message: thin::Message) {}
+    fn ask_history(&self, _to: NodeId, _question: Bytes) -> BoxFuture<'_, Result<Bytes, CallError>> {
+        Box::pin(ready(Err(CallError::Unlinked)))
+    }
     fn send_snapshot<'a>(
         &'a self,
         _to: NodeId,
@@ -59,6 +70,7 @@ impl Peers for NoPeers {
 pub struct PeerInbox {
     events: Sender<Event>,
     snapshots: SnapshotInbox,
+    answers: Answers,
 }
 
 impl PeerInbox {
@@ -66,6 +78,13 @@ impl PeerInbox {
     /// the node has stopped.
     pub fn put(&self, event: Event) -> bool {
         self.events.try_send(event).is_ok()
+    }
+
+    /// Answers a thin replica's question about history. The answer is empty if the node does not
+    /// run.
+    pub fn history(&self, question: Bytes) -> BoxFuture<'static, Bytes> {
+        let answer = self.answers.clone().answer(question);
+        Box::pin(async { answer.await.unwrap_or_default() })
     }
 
     /// Offers a snapshot from node `from`. The answer comes after the node has started.
@@ -82,11 +101,13 @@ impl PeerInbox {
 pub struct PeerMail {
     pub(super) events: Receiver<Event>,
     pub(super) snapshots: mpsc::Receiver<snapshots::Request>,
+    pub(super) answers: Answers,
 }
 
 /// Creates an inbox and its receiving end.
 pub fn inbox() -> (PeerInbox, PeerMail) {
     let (sender, receiver) = mpsc::channel(INBOX);
     let (snapshots, offered) = snapshots::requests();
-    (PeerInbox { events: sender, snapshots }, PeerMail { events: receiver, snapshots: offered })
+    let mail = PeerMail { events: receiver, snapshots: offered, answers: Answers::default() };
+    (PeerInbox { events: sender, snapshots, answers: mail.answers.clone() }, mail)
 }

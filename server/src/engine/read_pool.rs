@@ -5,22 +5,30 @@
 //!
 //! A post makes the inboxes of all online members read nearly the same rows. These *shared* reads
 //! wait in a third queue. A thread takes many of them at once, and runs them on one snapshot.
+//!
+//! A thin replica reads history from other nodes. So its node has more threads, and a shared read
+//! fails instead of making the others wait.
 
 use std::collections::VecDeque;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
+use std::thread;
 
 use crossbeam_channel::{Receiver, Sender, bounded, select};
 use parking_lot::Mutex;
 use rove_core::cluster::placement::DIRECTORY;
 use rove_core::directory::DirectoryRead;
 use rove_core::inbox::SharedRows;
-use rove_protocol::ids::AccountId;
+use rove_core::node::Event;
+use rove_core::thin::Chunk;
+use rove_protocol::ids::{AccountId, PartitionId};
 use rusqlite::Connection;
 use tokio::sync::oneshot;
 
 use super::error::{CallError, FatalError, StartError};
 use super::stats::NodeStats;
 use super::supervisor::{Stage, Supervisor};
+use super::turns::Turns;
 use crate::limits::table::{READS, READS_PER_ACCOUNT};
 use crate::limits::{Limit, Refusals, Rotation};
 use crate::storage::directory::{DirectoryReader, DirectoryRows};
@@ -33,6 +41,10 @@ type Job = Box<dyn FnOnce(&StateDb, &DirectoryRows<Box<Connection>>) + Send>;
 const SHARED_READS: usize = 65_536;
 /// Shared reads on one snapshot: about a millisecond, after which other reads get a turn.
 const TOGETHER: usize = 256;
+
+/// Further threads of a node with thin replicas. They mostly wait: at a round trip of 1 ms, they
+/// read 16,000 times a second.
+const WAITING_THREADS: usize = 16;
 
 const STOPPING: CallError = CallError::NotProposed(super::ProposeError::Stopping);
 
@@ -84,6 +96,7 @@ struct Queues {
     of_accounts: Arc<AccountJobs>,
     shared_turns: Receiver<()>,
     shared: Arc<Mutex<SharedJobs>>,
+    has_grown: Arc<AtomicBool>,
 }
 
 /// Starts a thread for each reader of the directory. The threads serve reads until the node has
@@ -97,7 +110,8 @@ pub(super) fn start(
     let ((jobs, next_job), (turns, next_turn)) = (bounded(READS), bounded(READS));
     let (wake, shared_turns) = bounded(directories.len().max(1));
     let shared = Arc::new(Mutex::new(SharedJobs { waiting: VecDeque::new(), turns: 0, wake }));
-    let queue = Queues { jobs: next_job, turns: next_turn, of_accounts: Arc::default(), shared_turns, shared };
+    let (of_accounts, has_grown) = Default::default();
+    let queue = Queues { jobs: next_job, turns: next_turn, of_accounts, shared_turns, shared, has_grown };
     for directory in directories {
         let mut context = ReadContext { state: Arc::clone(state), directory };
         let (queue, end, stats) = (queue.clone(), supervisor.end(), Arc::clone(stats));
@@ -108,6 +122,9 @@ pub(super) fn start(
 
 fn run(queue: &Queues, end: &Receiver<()>, context: &mut ReadContext, stats: &NodeStats) -> Result<(), FatalError> {
     loop {
+        if context.state.has_thin() && !queue.has_grown.swap(true, Ordering::AcqRel) {
+            return grow(queue, end, context, stats);
+        }
         let job = select! {
             recv(queue.jobs) -> job => job.ok(),
             recv(queue.turns) -> _ => queue.of_accounts.lock().pop(),
@@ -127,6 +144,72 @@ fn run(queue: &Queues, end: &Receiver<()>, context: &mut ReadContext, stats: &No
     }
 }
 
+/// Signals a channel when its thread ends, also by a panic.
+struct Ended(Sender<()>);
+
+impl Drop for Ended {
+    fn drop(&mut self) {
+        _ = self.0.try_send(());
+    }
+}
+
+/// Runs more threads in the place of this one. The first that ends ends them all.
+fn grow(queue: &Queues, end: &Receiver<()>, context: &ReadContext, stats: &NodeStats) -> Result<(), FatalError> {
+    let failed = |message| FatalError::Apply { partition: DIRECTORY, message };
+    let ((ended, first), (running, stop)) = (bounded(1), bounded::<()>(0));
+    thread::scope(|scope| {
+        // Dropped before the scope waits for the threads, also after an error.
+        let running = running;
+        let mut threads = Vec::new();
+        for _ in 0..=WAITING_THREADS {
+            let directory = context.directory.another().map_err(|error| failed(error.to_string()))?;
+            let (mut context, stop) = (ReadContext { state: Arc::clone(&context.state), directory }, &stop);
+            let ended = Ended(ended.clone());
+            let thread = thread::Builder::new().name("read".to_owned()).spawn_scoped(scope, move || {
+                let _ended = ended;
+                run(queue, stop, &mut context, stats)
+            });
+            threads.push(thread.map_err(|error| failed(error.to_string()))?);
+        }
+        select! {
+            recv(end) -> _ => {}
+            recv(first) -> _ => {}
+        }
+        drop(running);
+        threads
+            .into_iter()
+            .try_for_each(|thread| thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)))
+    })
+}
+
+/// Fetches the chunks of filling replicas on the threads of the pool.
+pub(super) struct Fetcher {
+    jobs: Sender<Job>,
+    /// Weak, because the turns own the driver, which owns this.
+    turns: Weak<Turns>,
+    stats: Arc<NodeStats>,
+}
+
+impl Fetcher {
+    /// Does nothing if the queue is full. The core asks again.
+    pub(super) fn fetch(&self, partition: PartitionId) {
+        let turns = Weak::clone(&self.turns);
+        let job: Job = Box::new(move |state, _| {
+            let chunk = Chunk::fetch(state, state.history(), partition).unwrap_or_else(|error| {
+                tracing::debug!(%partition, %error, "the filling of a replica has to wait");
+                None
+            });
+            if let Some(turns) = turns.upgrade() {
+                turns.report(Event::Chunk { partition, chunk });
+            }
+        });
+        self.stats.reads_queued.inc();
+        if self.jobs.try_send(job).is_err() {
+            self.stats.reads_queued.dec();
+        }
+    }
+}
+
 fn run_shared(shared: &Mutex<SharedJobs>, state: &StateDb, stats: &NodeStats) {
     let jobs: Vec<SharedJob> = {
         let waiting = &mut shared.lock().waiting;
@@ -134,7 +217,7 @@ fn run_shared(shared: &Mutex<SharedJobs>, state: &StateDb, stats: &NodeStats) {
         waiting.drain(..count).collect()
     };
     // Not earlier: each job must see what was written before it was queued.
-    let rows = SharedRows::new(state.snapshot());
+    let rows = SharedRows::new(state.snapshot().without_waiting());
     for job in jobs {
         job(&rows);
         stats.reads_done.inc();
@@ -146,6 +229,10 @@ fn run_shared(shared: &Mutex<SharedJobs>, state: &StateDb, stats: &NodeStats) {
 }
 
 impl ReadPool {
+    pub(super) fn fetcher(&self, turns: &Arc<Turns>, stats: &Arc<NodeStats>) -> Fetcher {
+        Fetcher { jobs: self.jobs.clone(), turns: Arc::downgrade(turns), stats: Arc::clone(stats) }
+    }
+
     pub(super) async fn shared<T: Send + 'static>(
         &self,
         stats: &NodeStats,

@@ -21,6 +21,7 @@ use rove_core::cluster::placement::DIRECTORY;
 use rove_core::directory::{DirectoryError, DirectoryRead as _, OutboxRow};
 use rove_core::node::{self as core, Found, GATES_AT_ONCE, Now, ROUNDS};
 use rove_core::raft::{ReplicaConfig, member_of};
+use rove_core::thin::Holding;
 use rove_protocol::ids::{NodeId, PartitionId};
 use tokio::runtime::Handle;
 use tokio::sync::{Notify, mpsc, watch};
@@ -48,7 +49,7 @@ use super::stores::{LoadedDirectory, load_directory, load_state, open_store};
 use super::supervisor::{Stage, Supervisor};
 use super::tickets::TicketTable;
 use super::turns::{Inputs, ReplicaTask, Turns};
-use super::{log_reader, log_writer, raft_logger, read_pool, scrubber, watermark_writer};
+use super::{history, log_reader, log_writer, raft_logger, read_pool, scrubber, watermark_writer};
 use crate::storage::damaged::{Damage, Store, StoreFiles};
 use crate::storage::directory::{DirectoryFiles, DirectoryReader};
 use crate::storage::notes::{last_time, time_file};
@@ -183,7 +184,7 @@ fn open(config: NodeConfig) -> Result<Opened, StartError> {
         open_store(&config, &log, Store::Directory, |path| load_directory(&config, path, layout.readers))?;
 
     let mut synced = Vec::new();
-    let mut find = |partition, applied, durable, state_hash| {
+    let mut find = |partition, applied, durable, state_hash, holding| {
         let mut found = log.load(partition, applied)?;
         found.installed = if partition == DIRECTORY {
             installed.clone()
@@ -192,13 +193,14 @@ fn open(config: NodeConfig) -> Result<Opened, StartError> {
         };
         watermark.check(partition, &found)?;
         synced.push(Synced::of(&found));
-        Ok::<_, StartError>((partition, Found { log: found, durable, state_hash }))
+        Ok::<_, StartError>((partition, Found { log: found, durable, state_hash, holding }))
     };
     // RocksDB has read this state from its files, so it is durable. SQLite may have read it from
     // its write-ahead log, which may not be synced: the directory's durable index begins at 0.
-    let mut found = vec![find(DIRECTORY, directory.applied(), 0, directory.state_hash())?];
-    for Applier { partition, machine, .. } in &machines {
-        found.push(find(*partition, machine.applied(), machine.applied(), machine.state_hash())?);
+    let mut found = vec![find(DIRECTORY, directory.applied(), 0, directory.state_hash(), Holding::Whole)?];
+    for applier in &machines {
+        let index = applier.applied();
+        found.push(find(applier.partition, index, index, applier.state_hash(), applier.holding())?);
     }
     Ok(Opened { config, lock, identity, log, watermark, synced, state, machines, directory, files, readers, found })
 }
@@ -228,6 +230,8 @@ fn run(
     // Before any client can connect.
     stats.partitions_restoring.set(core.statuses().filter(|(_, of)| of.restoring).count() as u64);
     let (log, state) = (Arc::new(log), Arc::new(state));
+    state.set_remote(history::remote(&shared, &peers, runtime));
+    mail.answers.begin(&state, &stats);
     let synced = Arc::new(SyncedLogs::new(watermark, synced));
     let mut supervisor = Supervisor::new(Arc::clone(&shared));
     let reads = read_pool::start(&mut supervisor, &state, readers, &stats)?;
@@ -239,6 +243,7 @@ fn run(
     let appliers = Layout::of(config.cores, config.partitions).appliers;
     let (reports, reported) = mpsc::channel(room_for_reports(appliers));
     let turns = Arc::new(Turns::new(reports));
+    let fetcher = reads.fetcher(&turns, &stats);
     let (log_rounds, mut to_log) = mpsc::channel(ROUNDS);
     let (state_rounds, to_state): (Vec<_>, Vec<_>) = (0..appliers).map(|_| mpsc::channel(ROUNDS)).unzip();
     let (directory_work, to_directory) = mpsc::channel(ROUNDS);
@@ -310,6 +315,7 @@ fn run(
         peers,
         writers,
         snapshots: snapshots.jobs,
+        fetcher,
         waiting: Waiting::default(),
         end: None,
         started,
@@ -466,6 +472,7 @@ fn core(
         flush_log_bytes: config.flush_log_bytes,
         keep_log_for: config.erase_within.keep_log_for(),
         keep_log_bytes: config.keep_log_bytes,
+        keep_result_bytes: config.keep_result_bytes,
         stop_within: config.drain,
     };
     let tune = |replica: &mut ReplicaConfig| replica.keep_for_peers = config.keep_for_peers;

@@ -6,7 +6,10 @@
 //! 2. writes all changed rows to RocksDB at once;
 //! 3. answers the callers, and publishes the effects;
 //! 4. reports the progress to the core.
+//!
+//! For a [thin replica](rove_core::thin), it takes the rows and the effects from results instead.
 
+use std::fmt::Display;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Instant;
@@ -17,6 +20,7 @@ use rove_core::conversation::read;
 use rove_core::node::{Event, writer_of};
 use rove_core::raft::{Committed, Install};
 use rove_core::store::{StateStore as _, WriteBatch};
+use rove_core::thin::{Copier, Holding, Work};
 use rove_protocol::ids::PartitionId;
 use tokio::sync::mpsc;
 
@@ -36,8 +40,10 @@ const MAX_ROWS: usize = 8_192;
 #[derive(Default)]
 pub(super) struct StateRound {
     pub(super) entries: Vec<(PartitionId, Vec<Committed>)>,
-    /// Staged states to install after the entries.
+    pub(super) copies: Vec<(PartitionId, Work)>,
+    /// Staged states to install after both.
     pub(super) installs: Vec<(Install, Staging)>,
+    pub(super) keeps_results: bool,
 }
 
 /// One of the state writers. Each has its own partitions, and shares only the store with the
@@ -100,7 +106,10 @@ impl StateWriter {
             while let Some(round) = next {
                 merged += 1;
                 for (partition, entries) in &round.entries {
-                    rows = self.apply(*partition, entries, rows)?;
+                    rows = self.apply(*partition, entries, round.keeps_results, rows)?;
+                }
+                for (partition, work) in &round.copies {
+                    rows += self.copy(*partition, work)?;
                 }
                 if !round.installs.is_empty() {
                     self.write_out()?;
@@ -108,9 +117,9 @@ impl StateWriter {
                     // The core needs this report before that of the install.
                     turns.report(self.report(0));
                     for (install, staging) in &round.installs {
-                        let state_hash = self.install(install, staging)?;
+                        let (state_hash, holding) = self.install(install, staging)?;
                         self.shared.crash_points.passed(Point::Installed);
-                        turns.report(Event::Installed { partition: staging.partition(), state_hash });
+                        turns.report(Event::Installed { partition: staging.partition(), state_hash, holding });
                     }
                 }
                 next = if rows < MAX_ROWS { rounds.try_recv().ok() } else { None };
@@ -140,40 +149,45 @@ impl StateWriter {
     }
 
     /// Replaces a partition's state with a staged one, durably, and resets its subscribers. Returns
-    /// the hash of the state.
-    fn install(&mut self, install: &Install, staging: &Staging) -> Result<u64, FatalError> {
+    /// the hash of the state, and its holding.
+    fn install(&mut self, install: &Install, staging: &Staging) -> Result<(u64, Holding), FatalError> {
         let partition = staging.partition();
         let failed = |message| FatalError::Apply { partition, message };
         self.state.install(staging, install).map_err(|error| failed(error.to_string()))?;
         let applier = Applier::load(self.state.as_ref(), partition, self.shared.applies);
         let mut applier = applier.map_err(|error| failed(error.to_string()))?;
         applier.term = install.term;
-        let hash = applier.machine.state_hash();
+        let (hash, holding) = (applier.state_hash(), applier.holding());
         let row = read::partition(self.state.as_ref(), partition).map_err(|error| failed(error.to_string()))?;
         let position = self.appliers.iter_mut().find(|applier| applier.partition == partition);
         *position.ok_or_else(|| failed("there is no such partition".to_owned()))? = applier;
         self.sink.reset(partition, row.map_or(0, |row| row.last_hi));
         self.shared.listeners.reset();
         self.shared.stats.snapshots_installed.inc();
-        tracing::info!(%partition, index = install.index, "a snapshot is installed");
+        tracing::info!(%partition, index = install.index, %holding, "a snapshot is installed");
         // The channel has room for every partition. If it is full, the space is freed after the
         // next install.
         let _ = self.reclaims.try_send(partition);
-        Ok(hash)
+        Ok((hash, holding))
     }
 
     /// Applies entries, and writes them whenever enough rows have gathered. Returns the number of
     /// rows that are not written yet.
-    fn apply(&mut self, partition: PartitionId, entries: &[Committed], mut rows: usize) -> Result<usize, FatalError> {
+    fn apply(
+        &mut self,
+        partition: PartitionId,
+        entries: &[Committed],
+        keeps_results: bool,
+        mut rows: usize,
+    ) -> Result<usize, FatalError> {
         let failed = |message| FatalError::Apply { partition, message };
         for entry in entries {
-            let applier = self
-                .appliers
-                .get_mut(usize::from(partition.0).wrapping_sub(1) / self.of)
-                .ok_or_else(|| failed("there is no such partition".to_owned()))?;
+            let position = self.position(partition)?;
+            let applier = &mut self.appliers[position];
             if applier.halted {
                 break;
             }
+            applier.keeps_result |= keeps_results;
             let before = applier.machine.pending_rows();
             let applied = applier.apply(self.state.as_ref(), self.shared.applies, entry);
             if let Some(reason) = applied.map_err(|error| failed(error.to_string()))? {
@@ -186,6 +200,60 @@ impl StateWriter {
                 self.write_out()?;
                 rows = 0;
             }
+        }
+        Ok(rows)
+    }
+
+    fn position(&self, partition: PartitionId) -> Result<usize, FatalError> {
+        let position = Some(usize::from(partition.0).wrapping_sub(1) / self.of).filter(|at| *at < self.appliers.len());
+        position.ok_or_else(|| FatalError::Apply { partition, message: "there is no such partition".to_owned() })
+    }
+
+    /// Does the work of a replica that is not whole. Returns the number of rows that it adds to the
+    /// next write.
+    fn copy(&mut self, partition: PartitionId, work: &Work) -> Result<usize, FatalError> {
+        let failed = |error: &dyn Display| FatalError::Apply { partition, message: error.to_string() };
+        let (position, state, versions) = (self.position(partition)?, Arc::clone(&self.state), self.shared.applies);
+        if *work == Work::Thin {
+            self.write_out()?;
+        }
+        let applier = &mut self.appliers[position];
+        if applier.halted {
+            return Ok(0);
+        }
+        let before = applier.holding();
+        let copier = applier.copier.take().map_or_else(|| Copier::load(state.as_ref(), partition, versions), Ok);
+        let mut change = match applier.copier.insert(copier.map_err(|error| failed(&error))?).take(work) {
+            Ok(change) => change,
+            Err(error) => {
+                log_halted(partition, applier.applied() + 1, &error.to_string());
+                applier.halted = true;
+                self.halted.push(partition);
+                return Ok(0);
+            }
+        };
+        if let Work::Result { term, .. } = work {
+            applier.term = *term;
+        }
+        state.remember(&change.events);
+        self.shared.stats.posts_copied.inc_by(posts(&change.effects));
+        applier.effects.append(&mut change.effects);
+        applier.held = change.holding.or(applier.held);
+        let (rows, holding) = (change.batch.ops.len(), applier.holding());
+        if change.drops_history {
+            state.drop_history(partition, &change.batch).map_err(|error| failed(&error))?;
+            // The channel has room for every partition.
+            _ = self.reclaims.try_send(partition);
+        } else {
+            applier.copied.ops.append(&mut change.batch.ops);
+        }
+        if holding == Holding::Whole {
+            self.write_out()?;
+            state.use_history(partition).map_err(|error| failed(&error))?;
+            self.appliers[position].resume(&state, versions).map_err(|error| failed(&error))?;
+        }
+        if holding != before {
+            tracing::info!(%partition, "the replica is {holding}");
         }
         Ok(rows)
     }
@@ -216,13 +284,19 @@ impl StateWriter {
     }
 }
 
+fn posts(effects: &[Effect]) -> u64 {
+    let is_post = |effect: &&Effect| matches!(effect, Effect::Answer { outcome: ConversationOutcome::Posted(_), .. });
+    effects.iter().filter(is_post).count() as u64
+}
+
 /// Answers the callers on this node, and appends the tickets of its commands to `answered`.
 fn answer(shared: &Shared, effects: &[Effect], answered: &mut Vec<u64>) {
     // Counted before the answers, so that a caller with an answer also finds it in the metrics.
-    let count = |counted: fn(&Effect) -> bool| effects.iter().filter(|effect| counted(effect)).count() as u64;
-    let posts = count(|effect| matches!(effect, Effect::Answer { outcome: ConversationOutcome::Posted(_), .. }));
-    shared.stats.posts_applied.inc_by(posts);
-    shared.stats.events_applied.inc_by(count(|effect| matches!(effect, Effect::Event { .. })));
+    shared.stats.posts_applied.inc_by(posts(effects));
+    shared
+        .stats
+        .events_applied
+        .inc_by(effects.iter().filter(|effect| matches!(effect, Effect::Event { .. })).count() as u64);
     let mut answers = 0;
     for effect in effects {
         if let Effect::Answer { origin, outcome } = effect

@@ -1,5 +1,6 @@
 //! The metrics of a node, and the status of its replicas.
 
+use rove_core::thin::Holding;
 use rove_protocol::ids::{NodeId, PartitionId};
 
 use crate::metrics::{Counter, Gauge, Gauges, Seconds, SignedGauge, Timings, metrics};
@@ -126,6 +127,23 @@ metrics! {
         snapshots_installed: Counter,
         /// Bytes of snapshots received from other nodes.
         snapshots_received_bytes: Counter,
+        /// Partitions of which this node has no history, because other nodes vote in them.
+        partitions_thin: Gauge,
+        /// Partitions whose history this node is copying.
+        partitions_filling: Gauge,
+        /// Accepted posts that this node has taken from the results of other nodes, without
+        /// applying them.
+        posts_copied: Counter,
+        /// Size of the results that this node keeps in memory for thin replicas.
+        results_kept_bytes: Gauge,
+        /// Reads of history for which this node has asked other nodes.
+        history_reads: Counter,
+        /// Reads of history that no other node has answered.
+        history_reads_failed: Counter,
+        /// Time of a read of history from another node.
+        history_read_duration_seconds: Timings,
+        /// Reads of history that this node has answered for other nodes.
+        history_answers: Counter,
         /// Checks that a back end has answered by allowing the post.
         checks_allowed: Counter,
         /// Checks that a back end has answered by refusing the post.
@@ -176,6 +194,7 @@ impl Role {
 pub struct PartitionStats {
     pub partition: PartitionId,
     pub role: Role,
+    pub holding: Holding,
     pub leader: Option<NodeId>,
     pub term: u64,
     /// Elections that this replica has started, without handovers.

@@ -93,7 +93,7 @@ pub(super) fn load_state(
 ) -> Result<(StateDb, Vec<Applier>), StoreFault> {
     let state = StateDb::open(path, options).map_err(|error| match error {
         StoreError::Corrupt(reason) => StoreFault::Damaged(reason),
-        StoreError::Failed(reason) => StoreFault::Other(StartError::State(reason)),
+        StoreError::Failed(reason) | StoreError::Unavailable(reason) => StoreFault::Other(StartError::State(reason)),
     })?;
     let machines = (1..=config.partitions).map(|number| Applier::load(&state, PartitionId(number), config.applies));
     let machines = machines.collect::<Result<Vec<_>, _>>().map_err(|error| match error {

@@ -1,8 +1,9 @@
-//! Requests about files, each on its own stream. `crate::media` defines their content.
+//! Requests about files and reads of history, each on its own stream. `crate::media` and
+//! `crate::engine` define their content.
 //!
 //! They are like calls, with three differences. A caller waits for a free place instead of failing.
-//! An answer may have a chunk of a file, which has the lowest priority. A node stops working on a
-//! request when its caller stops waiting.
+//! An answer may be large, and then has a low priority. A node stops working on a request when its
+//! caller stops waiting.
 
 use bytes::Bytes;
 use quinn::SendStream;
@@ -16,7 +17,9 @@ use super::registry::{self, StreamType};
 use super::{CallError, PeerSink};
 
 /// Below snapshots: a partition needs its state more urgently than its files.
-const BULK_PRIORITY: i32 = -2;
+const FILE_PRIORITY: i32 = -2;
+/// As for entries: a user waits for a page of history.
+const HISTORY_PRIORITY: i32 = 0;
 /// An answer of up to 256 bytes is not bulk data. A post may wait for it.
 const SMALL_ANSWER: usize = 256;
 
@@ -34,33 +37,55 @@ pub enum FileLane {
 
 /// The places for requests to one peer, by lane.
 #[derive(Debug)]
-pub(super) struct Lanes([Semaphore; 3]);
+pub(super) struct Lanes {
+    files: [Semaphore; 3],
+    history: Semaphore,
+}
 
 impl Default for Lanes {
     fn default() -> Self {
-        Self([(); 3].map(|()| Semaphore::new(registry::FILE_CALLS_AT_ONCE)))
+        let files = [(); 3].map(|()| Semaphore::new(registry::FILE_CALLS_AT_ONCE));
+        Self { files, history: Semaphore::new(registry::HISTORY_CALLS_AT_ONCE) }
     }
 }
 
 pub(super) async fn call(link: &Link, lane: FileLane, question: Bytes) -> Result<Bytes, CallError> {
-    let _place = link.lanes.0[lane as usize].acquire().await.map_err(|_| CallError::Unlinked)?;
+    let _place = link.lanes.files[lane as usize].acquire().await.map_err(|_| CallError::Unlinked)?;
     link.exchange(StreamType::FILES, question, registry::FILE_CHUNK_BYTES).await
 }
 
+pub(super) async fn ask_history(link: &Link, question: Bytes) -> Result<Bytes, CallError> {
+    // A thread waits for this read, so the wait for a place is limited too.
+    let place = timeout(registry::CALL_TIMEOUT, link.lanes.history.acquire()).await;
+    let _place = place.map_err(|_| CallError::Timeout)?.map_err(|_| CallError::Unlinked)?;
+    link.exchange(StreamType::HISTORY, question, registry::HISTORY_BYTES).await
+}
+
 /// Answers a request. The type of the stream has been read already.
-pub(super) async fn serve(sink: &dyn PeerSink, mut send: SendStream, mut reader: FrameReader) -> Result<(), LinkError> {
+pub(super) async fn serve(
+    sink: &dyn PeerSink,
+    stream: StreamType,
+    mut send: SendStream,
+    mut reader: FrameReader,
+) -> Result<(), LinkError> {
     let serving = async {
-        let Some(Call { question }) = reader.expect().await? else { return Err(LinkError::Ended(StreamType::FILES)) };
+        let Some(Call { question }) = reader.expect().await? else { return Err(LinkError::Ended(stream)) };
+        let (answer, bulk) = match stream {
+            StreamType::HISTORY => (sink.history(question), HISTORY_PRIORITY),
+            _ => (sink.files(question), FILE_PRIORITY),
+        };
         let answer = tokio::select! {
-            answer = sink.files(question) => answer,
+            answer = answer => answer,
             _ = send.stopped() => return Ok(()),
         };
         // Fails only on a closed stream, which writing reports.
-        let _ = send.set_priority(if answer.len() > SMALL_ANSWER { BULK_PRIORITY } else { CALL_PRIORITY });
+        let _ = send.set_priority(if answer.len() > SMALL_ANSWER { bulk } else { CALL_PRIORITY });
         send.write_chunk(CallReply { answer }.to_frame()).await?;
         // Fails only if the stream was reset; then no answer is needed.
         let _ = send.finish();
         Ok(())
     };
-    timeout(registry::CALL_TIMEOUT, serving).await.unwrap_or(Err(LinkError::Timeout("a request about files")))
+    timeout(registry::CALL_TIMEOUT, serving)
+        .await
+        .unwrap_or(Err(LinkError::Timeout("a request about files or history")))
 }

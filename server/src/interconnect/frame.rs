@@ -100,6 +100,10 @@ bodies! {
     Presence = PRESENCE {
         presence: Bytes,
     }
+    Thin = THIN {
+        /// A `rove_core::thin::Message`, in postcard's format.
+        message: Bytes,
+    }
     Call = CALL {
         question: Bytes,
     }

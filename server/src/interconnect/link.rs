@@ -15,7 +15,7 @@ use rove_protocol::ids::NodeId;
 use tokio::sync::Semaphore;
 use tokio::task::{JoinError, JoinSet};
 
-use super::frame::{Body as _, Call, CallReply, Formation, FrameError, Presence, read_raft, within};
+use super::frame::{Body as _, Call, CallReply, Formation, FrameError, Presence, Thin, read_raft, within};
 use super::hello::{Candidate, PeerHello};
 use super::io::{FrameReader, LinkError, begin, close, skip};
 use super::peer::Peer;
@@ -234,6 +234,7 @@ fn deliver(context: &TaskContext, class: Class, frame_type: FrameType, body: Byt
     let (from, sink) = (context.peer.node, &context.shared.sink);
     match (class, frame_type) {
         (Class::Urgent | Class::Append, FrameType::RAFT) => sink.raft(from, read_raft(body)?),
+        (Class::Urgent | Class::Append, FrameType::THIN) => sink.thin(from, Thin::from_body(body)?.message),
         (Class::Forward, FrameType::FORWARD) => sink.forward(from, Forward::from_body(body)?),
         (Class::Forward, FrameType::FORWARD_ACK) => sink.forward_ack(from, ForwardAck::from_body(body)?),
         (Class::Presence, FrameType::PRESENCE) => sink.presence(from, Presence::from_body(body)?.presence),
@@ -272,7 +273,9 @@ async fn serve(
     let served = match reader.stream_type().await {
         Ok(Some(StreamType::CALL)) => serve_call(&context, peer, send, reader).await,
         Ok(Some(StreamType::SNAPSHOT)) => snapshot::receive(peer, &**sink, send, reader, &snapshots).await,
-        Ok(Some(StreamType::FILES)) => files::serve(&**sink, send, reader).await,
+        Ok(Some(stream @ (StreamType::FILES | StreamType::HISTORY))) => {
+            files::serve(&**sink, stream, send, reader).await
+        }
         Ok(Some(other)) => skip_stream(other, &mut reader),
         Ok(None) => Ok(()),
         Err(error) => Err(error),

@@ -68,7 +68,7 @@ use tokio::sync::{Semaphore, watch};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
-use self::frame::{Body, Hello, Presence};
+use self::frame::{Body, Hello, Presence, Thin};
 use self::peer::{Peer, PeerTask};
 use self::refusal::FailureLog;
 use self::trust::Trust;
@@ -212,6 +212,13 @@ pub trait PeerSink: Send + Sync {
     /// Answers a request about files with at most [`registry::FILE_CHUNK_BYTES`]. The future is
     /// dropped when the peer stops waiting.
     fn files(&self, question: Bytes) -> BoxFuture<'static, Bytes>;
+
+    /// Receives a message about thin replicas.
+    fn thin(&self, from: NodeId, message: Bytes);
+
+    /// Answers a read of history with at most [`registry::HISTORY_BYTES`]. The future is dropped
+    /// when the peer stops waiting.
+    fn history(&self, question: Bytes) -> BoxFuture<'static, Bytes>;
 
     /// Answers a machine that wants to join. Anybody can send such a request.
     fn join(&self, request: Bytes) -> BoxFuture<'static, Bytes> {
@@ -543,6 +550,19 @@ impl Interconnect {
     pub async fn call_about_files(&self, to: NodeId, lane: FileLane, question: Bytes) -> Result<Bytes, CallError> {
         let link = self.0.peer(to).and_then(|peer| peer.link()).ok_or(CallError::Unlinked)?;
         files::call(&link, lane, question).await
+    }
+
+    /// Queues a message about thin replicas, behind entries if it `is_bulk`. Never waits. Its
+    /// receiver notices a loss.
+    pub fn send_thin(&self, to: NodeId, message: Bytes, is_bulk: bool) {
+        // The queue counts the messages that it rejects.
+        let _ = self.send(to, if is_bulk { Class::Append } else { Class::Urgent }, &Thin { message });
+    }
+
+    /// Sends a read of history to a node. Waits up to 5 s for a place, and as long for the answer.
+    pub async fn ask_history(&self, to: NodeId, question: Bytes) -> Result<Bytes, CallError> {
+        let link = self.0.peer(to).and_then(|peer| peer.link()).ok_or(CallError::Unlinked)?;
+        files::ask_history(&link, question).await
     }
 
     /// Sends a snapshot, at the pace of the receiver. Dropping the future interrupts the transfer;

@@ -66,6 +66,8 @@ numbers! {
         SNAPSHOT = 11, "snapshot";
         /// Bidirectional: one request about files, and its answer.
         FILES = 12, "files";
+        /// Bidirectional: one read of history for a thin replica, and its answer.
+        HISTORY = 14, "history";
     }
 }
 
@@ -77,6 +79,8 @@ numbers! {
         RAFT = 3, "Raft";
         PRESENCE = 4, "Presence";
         FORWARD = 5, "Forward";
+        /// A message about thin replicas.
+        THIN = 6, "Thin";
         /// The number of the next command that a leader expects.
         FORWARD_ACK = 7, "ForwardAck";
         CALL = 9, "Call";
@@ -129,7 +133,7 @@ pub const LARGEST_NODE: u64 = u32::MAX as u64;
 
 // --- Frames ---
 
-/// Limit of the formation state: a member map with up to nine nodes and their addresses, all
+/// Limit of the formation state: a member map with up to 24 nodes and their addresses, all
 /// removed nodes, and the replicas of 256 partitions. See `rove_core::cluster::membership`.
 pub const FORMATION_BYTES: usize = 24 * 1_024;
 /// Limit of a cluster's name, which is a label in DNS names.
@@ -156,6 +160,8 @@ pub const CALL_BYTES: usize = 64 * 1_024;
 pub const CHUNK_BYTES: usize = 256 * 1_024;
 /// Limit of an answer about files: the size of one read and one write of a file.
 pub const FILE_CHUNK_BYTES: usize = 256 * 1_024;
+/// Limit of an answer with history: the largest row, with its framing.
+pub const HISTORY_BYTES: usize = rove_core::thin::ANSWER_BYTES + 1_024;
 /// Limit of a snapshot's metadata: Raft's metadata, and the boundaries of the ranges.
 pub const SNAPSHOT_META_BYTES: usize = 64 * 1_024;
 /// Limit of the reason for which a snapshot is rejected.
@@ -194,13 +200,16 @@ pub const SNAPSHOTS_AT_ONCE: usize = 2;
 /// Limit of pending requests about files to one peer, in each of the three lanes. 16 chunks are 4
 /// MiB, which fill a link of 1 Gbit/s at a round trip of 30 ms.
 pub const FILE_CALLS_AT_ONCE: usize = 16;
+/// Limit of pending reads of history from one peer: 6,000 a second at a round trip of 1 ms.
+pub const HISTORY_CALLS_AT_ONCE: usize = 6;
 /// Limit of unidirectional streams that a peer may open: one for each class, and as many for later
 /// versions.
 pub const UNI_STREAMS: u32 = 8;
-/// Limit of bidirectional streams that a peer may open: control, calls, snapshots and requests
-/// about files, and as many of the last two that are just ending.
+/// Limit of bidirectional streams that a peer may open: control, calls, snapshots, requests about
+/// files and reads of history, and as many of the last three that are just ending.
 #[allow(clippy::cast_possible_truncation, reason = "a few dozen")]
-pub const BIDI_STREAMS: u32 = (1 + CALLS_AT_ONCE + 2 * (SNAPSHOTS_AT_ONCE + 3 * FILE_CALLS_AT_ONCE)) as u32;
+pub const BIDI_STREAMS: u32 =
+    (1 + CALLS_AT_ONCE + 2 * (SNAPSHOTS_AT_ONCE + 3 * FILE_CALLS_AT_ONCE + HISTORY_CALLS_AT_ONCE)) as u32;
 /// The receive window of a stream. 1 MiB allows 1 GB/s at a round trip of 1 ms, and 10 MiB/s at 100
 /// ms. Readers empty it at once.
 pub const STREAM_WINDOW: u32 = 1_024 * 1_024;
@@ -280,7 +289,8 @@ mod tests {
         let snapshots = 2 * SNAPSHOTS_AT_ONCE as u64 * u64::from(STREAM_WINDOW);
         let calls = (CALLS_AT_ONCE + 1) as u64 * (CALL_BYTES + FRAME_OVERHEAD) as u64;
         let files = (FILE_CALLS_AT_ONCE * (FILE_CHUNK_BYTES + FRAME_OVERHEAD)) as u64;
-        assert!(classes + snapshots + calls + files <= u64::from(CONNECTION_WINDOW));
+        let history = (HISTORY_CALLS_AT_ONCE * (HISTORY_BYTES + FRAME_OVERHEAD)) as u64;
+        assert!(classes + snapshots + calls + files + history <= u64::from(CONNECTION_WINDOW));
     }
 
     #[test]

@@ -7,7 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use ring::rand::{SecureRandom as _, SystemRandom};
 use rove_core::apply_version::WITH_INVITATIONS;
-use rove_core::cluster::membership::{MEMBERS, MemberMap};
+use rove_core::cluster::membership::{MemberMap, SPREAD_MEMBERS};
 use rove_core::directory::invitations::{ClaimError, Invitations, InviteError};
 use rove_core::directory::{Digest, DirectoryCommand, DirectoryOutcome};
 use rove_core::versioned;
@@ -110,7 +110,7 @@ impl Inviter {
         }
         let (node, replaces) = (self.nodes.node(), invite.replace.map(NodeId));
         let authority = Digest::of(&self.blocking(|this| Ok(this.signer.authority()?)).await?.certificate);
-        let mut secrets = vec![Secret::default(); invite.count.min(MEMBERS)];
+        let mut secrets = vec![Secret::default(); invite.count.min(SPREAD_MEMBERS)];
         let random = SystemRandom::new().fill(secrets.as_flattened_mut());
         random.map_err(|_| InviteRefused::Files("the system provides no random numbers".to_owned()))?;
         let digests: Vec<_> = secrets.iter().map(|secret| Digest::of(secret)).collect();

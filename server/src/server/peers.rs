@@ -9,6 +9,7 @@ use rove_core::media::Question;
 use rove_core::node::Event;
 use rove_core::partition::forwarding::{Forward, ForwardAck};
 use rove_core::raft::PeerMessage;
+use rove_core::thin;
 use rove_protocol::ids::{NodeId, PartitionId};
 use tokio::runtime::Handle;
 use tokio_util::task::AbortOnDropHandle;
@@ -18,7 +19,8 @@ use crate::cluster::{MapKeeper, Nodes, confirmation};
 use crate::edge::{Hub, PresencePeers};
 use crate::engine::{PeerInbox, Peers};
 use crate::interconnect::{
-    Interconnect, NotAllowed, PeerHello, PeerSink, SnapshotError, SnapshotHeader, SnapshotReceiver, SnapshotSource,
+    CallError, Interconnect, NotAllowed, PeerHello, PeerSink, SnapshotError, SnapshotHeader, SnapshotReceiver,
+    SnapshotSource,
 };
 use crate::invitations::Inviter;
 use crate::media::Media;
@@ -141,6 +143,17 @@ impl PeerSink for Members {
         Box::pin(async { answer.await.unwrap_or_default() })
     }
 
+    fn thin(&self, from: NodeId, message: Bytes) {
+        // A later release may send other messages.
+        if let Ok(message) = postcard::from_bytes(&message) {
+            self.inbox.put(Event::Thin { from, message });
+        }
+    }
+
+    fn history(&self, question: Bytes) -> BoxFuture<'static, Bytes> {
+        self.inbox.history(question)
+    }
+
     fn join(&self, request: Bytes) -> BoxFuture<'static, Bytes> {
         let (Some((_, runtime)), Some(inviter)) = (self.media.get(), self.inviter.get()) else {
             return Box::pin(std::future::ready(Bytes::new()));
@@ -174,6 +187,16 @@ impl Peers for Transport {
 
     fn send_forward_ack(&self, to: NodeId, ack: ForwardAck) {
         self.0.send_forward_ack(to, ack);
+    }
+
+    fn send_thin(&self, to: NodeId, message: thin::Message) {
+        // Cannot fail: postcard writes to a vector.
+        let bytes = postcard::to_allocvec(&message).unwrap_or_default();
+        self.0.send_thin(to, bytes.into(), message.is_bulk());
+    }
+
+    fn ask_history(&self, to: NodeId, question: Bytes) -> BoxFuture<'_, Result<Bytes, CallError>> {
+        Box::pin(self.0.ask_history(to, question))
     }
 
     fn send_snapshot<'a>(

@@ -6,7 +6,7 @@
 //! directory replicates the map, so nodes do not disagree during a change.
 //!
 //! Every node has a replica of every partition. Replicas without a vote follow. So any node can
-//! serve any session from its own disk, and a new voter already has all data.
+//! serve any session. After `cluster spread`, these replicas are [thin](crate::thin).
 //!
 //! [`Placement::next`] derives a placement from the last one and the current members:
 //!

@@ -1,4 +1,7 @@
 //! The outcomes of commands, and the effects of entries. Neither is on disk.
+//!
+//! Both travel in the results for [thin replicas](crate::thin). So variants and fields keep their
+//! order, and a new variant needs a new apply version.
 
 use bytes::Bytes;
 use rove_protocol::file::{FileHash, FileRef};
@@ -49,7 +52,7 @@ pub enum ConversationOutcome {
 }
 
 /// A result of applying an entry. Effects are in the order in which they happened.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Effect {
     /// The outcome of a command.
     Answer {

@@ -3,6 +3,8 @@
 //! A key is `partition (2 bytes) | table (1 byte) | …`. All parts are big endian and of fixed
 //! length, so keys have the same order as the ids and numbers in them.
 
+pub mod history;
+
 use rove_protocol::file::FileHash;
 use rove_protocol::ids::{AccountId, ConversationId, DeviceId, MessageId, PartitionId, Seq, WriterId};
 
@@ -47,6 +49,8 @@ pub(super) mod table {
     pub(super) const EVENT_POINTER: u8 = 36;
     pub(in crate::conversation) const DELETING: u8 = 38;
     pub(in crate::conversation) const AUDIT: u8 = 39;
+    /// Describes one replica, so apply never writes it.
+    pub(super) const MARK: u8 = 250;
 }
 
 pub(super) fn key(partition: PartitionId, table: u8, parts: &[&[u8]]) -> Vec<u8> {

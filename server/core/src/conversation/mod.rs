@@ -60,7 +60,9 @@ use crate::versioned::VersionedError;
 pub use deletion::{blank, unfinished_deletions};
 pub use erase_account::{ErasureStep, erasure_step};
 pub(crate) use keys::is_member as is_member_key;
-pub use keys::{conversation_of_head_row, conversation_of_head_rows, partition as partition_key, partition_range};
+pub use keys::{
+    conversation_of_head_row, conversation_of_head_rows, history, partition as partition_key, partition_range,
+};
 pub use machine::PartitionMachine;
 pub use purge::{PurgeCount, PurgeStep, purge_step};
 pub use rows::{
@@ -83,6 +85,13 @@ pub enum ReadError {
     /// A row is missing, or rows contradict each other.
     #[error("the state is inconsistent: {0}")]
     Inconsistent(&'static str),
+}
+
+impl ReadError {
+    /// Returns whether a later read may succeed: the nodes with the history have not answered.
+    pub fn is_temporary(&self) -> bool {
+        matches!(self, Self::Store(StoreError::Unavailable(_)))
+    }
 }
 
 /// An entry cannot be applied. The replica stops, because it would differ from the others if it

@@ -312,7 +312,8 @@ pub fn events(
     max_bytes: usize,
 ) -> Result<Vec<StoredEvent>, ReadError> {
     let from = Seq(from.0.max(1));
-    if to.0.saturating_sub(from.0) >= LOOKED_UP_EVENTS {
+    // On a thin replica, each look-up could be a request to another node.
+    if to.0.saturating_sub(from.0) >= LOOKED_UP_EVENTS || store.is_thin(partition) {
         return scan_events(store, (partition, id), from, to, max_bytes);
     }
     let (mut found, mut bytes) = (Vec::new(), 0);

@@ -16,7 +16,7 @@ use rove_protocol::ids::NodeId;
 use serde::{Deserialize, Serialize};
 
 use crate::cluster::formation::StoreId;
-use crate::cluster::membership::{ChangeError, MEMBERS, MemberMap, NODES, Standing};
+use crate::cluster::membership::{ChangeError, MEMBERS, MemberMap, NODES, SPREAD_MEMBERS, Standing};
 use crate::directory::{DAY_MS, Digest};
 use crate::versioned::{self, VersionedError};
 
@@ -51,7 +51,10 @@ struct Invitation {
 pub enum InviteError {
     #[error("invite at least one node")]
     None,
-    #[error("a cluster has at most {MEMBERS} nodes, and this one has {members}: invite fewer")]
+    #[error(
+        "a cluster has at most {MEMBERS} nodes, or {SPREAD_MEMBERS} after `rove-server cluster spread`, \
+         and this one has {members}: invite fewer"
+    )]
     Full { members: usize },
     #[error("one token replaces a node; leave out the number of tokens")]
     Several,
@@ -128,7 +131,7 @@ impl Invitations {
         let members = map.members().count();
         let replaces = match replaces {
             _ if secrets.is_empty() => return Err(InviteError::None),
-            None if members + secrets.len() > MEMBERS => return Err(InviteError::Full { members }),
+            None if members + secrets.len() > map.most_members() => return Err(InviteError::Full { members }),
             None => None,
             Some(_) if secrets.len() > 1 => return Err(InviteError::Several),
             Some(node) => match map.present(node).ok_or(InviteError::NotMember(node))? {
@@ -173,9 +176,7 @@ impl Invitations {
     }
 
     fn next_number(&self, map: &MemberMap) -> Result<NodeId, ChangeError> {
-        if map.members().count() >= MEMBERS {
-            return Err(ChangeError::Full(MEMBERS));
-        }
+        map.check_place()?;
         if map.nodes.len() >= NODES {
             return Err(ChangeError::NoNumber(NODES));
         }

@@ -23,7 +23,7 @@ use super::error::DirectoryError;
 use super::rows::{AccountRow, AccountState, DeviceRow, Meta, OutboxRow, PushTargetRow, StatusRow};
 use super::store::{DirectoryRead, DirectoryTx};
 use super::{DEVICES, KEPT_MS, NUMBER_EVERY_MS, NUMBERS_SINCE_MS, PURGED_PER_COMMAND};
-use crate::apply_version::{ApplyVersions, WITH_ENTRY_TIME};
+use crate::apply_version::{ApplyVersions, WITH_ENTRY_TIME, WITH_SPREAD};
 use crate::cluster::membership::MemberMap;
 use crate::command::{Actor, Batch, Gate};
 use crate::directory::invitations::Invitations;
@@ -269,7 +269,8 @@ impl<T: DirectoryTx + ?Sized> Step<'_, T> {
     }
 
     fn change_members(&mut self, map: MemberMap) -> Result<DirectoryOutcome, DirectoryError> {
-        if !map.may_follow(self.tx.members()?.as_ref()) {
+        let is_known = !map.spread || self.meta.apply_version >= WITH_SPREAD;
+        if !is_known || !map.may_follow(self.tx.members()?.as_ref()) {
             return Ok(DirectoryOutcome::Overtaken);
         }
         self.tx.put_members(&map)?;

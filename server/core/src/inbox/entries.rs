@@ -4,7 +4,7 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use rove_protocol::ids::{AccountId, MessageId};
+use rove_protocol::ids::{AccountId, MessageId, PartitionId};
 use rove_protocol::message::InboxLine;
 
 use super::Located;
@@ -87,5 +87,9 @@ impl<S: StateRead> StateRead for SharedRows<S> {
         visit: &mut dyn FnMut(&[u8], &[u8]) -> bool,
     ) -> Result<(), StoreError> {
         self.snapshot.scan(from, to, descending, visit)
+    }
+
+    fn is_thin(&self, partition: PartitionId) -> bool {
+        self.snapshot.is_thin(partition)
     }
 }

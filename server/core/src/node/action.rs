@@ -11,6 +11,7 @@ use crate::partition::forwarding::{Forward, ForwardAck, Leadership};
 use crate::raft::{
     Committed, GroupMember, Install, MembersError, MessageError, PeerMessage, Persist, ReplicaError, Truncation,
 };
+use crate::thin;
 
 /// A round for the writer of the log: changes of any partitions, written with one sync.
 #[derive(Debug, Default)]
@@ -32,14 +33,18 @@ impl LogRound {
 pub struct ApplyRound {
     /// Committed entries to apply, in order within each partition.
     pub entries: Vec<(PartitionId, Vec<Committed>)>,
-    /// Staged snapshots to install durably after `entries`. Each has the verdict
-    /// [`Verdict::Taken`].
+    /// Work for the [`Copier`](crate::thin::Copier) of replicas that are not whole, after
+    /// `entries`.
+    pub copies: Vec<(PartitionId, thin::Work)>,
+    /// Staged snapshots to install durably after these. Each has the verdict [`Verdict::Taken`].
     pub installs: Vec<(PartitionId, Install)>,
+    /// Whether to report the results of `entries`, in [`Applied::results`](super::Applied::results).
+    pub keeps_results: bool,
 }
 
 impl ApplyRound {
     pub fn is_empty(&self) -> bool {
-        self.entries.is_empty() && self.installs.is_empty()
+        self.entries.is_empty() && self.copies.is_empty() && self.installs.is_empty()
     }
 }
 
@@ -78,6 +83,11 @@ pub enum Action {
     SendForward { to: NodeId, forward: Forward },
     /// Send a node the number of the forwarded command that is expected next.
     SendForwardAck { to: NodeId, ack: ForwardAck },
+    /// Send a message about thin replicas. It may be lost.
+    SendThin { to: NodeId, message: thin::Message },
+    /// Call [`Chunk::fetch`](thin::Chunk::fetch). [`Event::Chunk`](super::Event::Chunk) follows,
+    /// unless the request is lost.
+    FetchChunk { partition: PartitionId },
     /// Commands of this node were applied and answered. Release their share of the queue's
     /// capacity.
     Release { partition: PartitionId, commands: usize, bytes: usize },
@@ -107,7 +117,12 @@ pub enum Action {
     /// Capture a partition's state and send it as a snapshot.
     /// [`Event::Captured`](super::Event::Captured) and
     /// [`Event::SnapshotSent`](super::Event::SnapshotSent) follow.
-    SendSnapshot { partition: PartitionId, to: GroupMember },
+    SendSnapshot {
+        partition: PartitionId,
+        to: GroupMember,
+        /// Whether [`thin_mark`](thin::thin_mark) takes the place of the history tables.
+        is_thin: bool,
+    },
     /// Stop sending a snapshot.
     StopSnapshot { partition: PartitionId, to: GroupMember },
     /// The answer to [`Event::Captured`](super::Event::Captured).

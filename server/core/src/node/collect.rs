@@ -5,6 +5,7 @@ use rove_protocol::ids::PartitionId;
 use super::{Action, Node, writer_of};
 use crate::cluster::placement::DIRECTORY;
 use crate::partition::PartitionOutputs;
+use crate::thin::Holding;
 
 impl Node {
     /// Collects the work of all partitions. Messages are sent at once. Work for a writer that is
@@ -33,7 +34,11 @@ impl Node {
             if let Err(reason) = asked {
                 return self.fail(partition, reason);
             }
+            let is_whole = one.history.holding == Holding::Whole;
             self.take(partition, writer, outputs);
+            if !is_whole {
+                self.collect_thin(partition);
+            }
         }
         let mailed = self.coalescer.take().into_iter().map(|(to, messages)| Action::SendRaft { to, messages });
         self.actions.extend(mailed);
@@ -97,6 +102,7 @@ impl Node {
         }
         for (writer, round) in self.apply.iter_mut().enumerate() {
             if !round.is_empty() && self.rounds.begin(writer, self.now.clock) {
+                round.keeps_results = self.spread.keeps_results();
                 self.actions.push_back(Action::Apply { writer, round: std::mem::take(round) });
             }
         }

@@ -10,6 +10,7 @@ use crate::command::Envelope;
 use crate::directory::OutboxRow;
 use crate::partition::forwarding::{Forward, ForwardAck};
 use crate::raft::{GroupMember, LogEntry, PeerMessage};
+use crate::thin::{self, Chunk, Holding, Written};
 
 /// The time of an event.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -31,6 +32,10 @@ pub struct Applied {
     pub state_hash: u64,
     /// Tickets of the answered commands, in the order of the log.
     pub answered: Vec<u64>,
+    /// One for each write of applied entries, if their round has asked for it.
+    pub results: Vec<Written>,
+    /// See [`Change::holding`](thin::Change::holding).
+    pub holding: Option<Holding>,
 }
 
 /// An event that the node core handles.
@@ -75,6 +80,16 @@ pub enum Event {
         from: NodeId,
         ack: ForwardAck,
     },
+    /// A message about thin replicas.
+    Thin {
+        from: NodeId,
+        message: thin::Message,
+    },
+    /// Ends [`Action::FetchChunk`](super::Action::FetchChunk). `None` if there is no chunk.
+    Chunk {
+        partition: PartitionId,
+        chunk: Option<Chunk>,
+    },
     /// A new connection to a node is open. Messages sent on the previous one may be lost.
     LinkUp(NodeId),
     /// The oldest rounds of the log are written, and synced where Raft needs it.
@@ -107,6 +122,7 @@ pub enum Event {
     Installed {
         partition: PartitionId,
         state_hash: u64,
+        holding: Holding,
     },
     /// The oldest rows of the directory's outbox have changed.
     Outbox(Vec<OutboxRow>),
@@ -140,5 +156,7 @@ pub enum Event {
         from: NodeId,
         /// The Raft message that came with it.
         message: Box<PeerMessage>,
+        /// Whether it lacks the history.
+        is_thin: bool,
     },
 }

@@ -28,6 +28,7 @@ mod rounds;
 mod snapshots;
 #[cfg(test)]
 mod tests;
+mod thin;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -51,10 +52,12 @@ use crate::raft::{
     Group, PeerMessage, Recovered, Replica, ReplicaConfig, ReplicaError, ReplicaStatus, StepError, Truncation,
     member_of,
 };
+use crate::thin::Holding;
 use coalescer::Coalescer;
 use gates::Gates;
 use rounds::{Rounds, Unapplied};
 use snapshots::Snapshots;
+use thin::{History, Spread};
 
 /// The number of the directory's writer. The other writers apply conversations.
 pub const DIRECTORY_WRITER: usize = 0;
@@ -84,6 +87,8 @@ pub struct Config {
     pub keep_log_for: Duration,
     /// The most bytes that all logs together keep on disk for absent members.
     pub keep_log_bytes: u64,
+    /// The most bytes of results that the node keeps for thin replicas.
+    pub keep_result_bytes: usize,
     /// How long a stop waits for accepted commands.
     pub stop_within: Duration,
 }
@@ -95,6 +100,7 @@ pub struct Found {
     /// The last index whose effects are durable in the state.
     pub durable: u64,
     pub state_hash: u64,
+    pub holding: Holding,
 }
 
 /// The status of a partition on this node.
@@ -105,6 +111,7 @@ pub struct Status {
     pub durable: u64,
     /// The hash of the state as it was last applied.
     pub state_hash: u64,
+    pub holding: Holding,
     /// Whether the partition accepts commands.
     pub open: bool,
     /// The state was lost, and the replica waits for a copy from the leader. The node must not
@@ -134,6 +141,7 @@ pub struct Node {
     coalescer: Coalescer,
     rounds: Rounds,
     snapshots: Snapshots,
+    spread: Spread,
     /// The next round of the log.
     log: LogRound,
     /// The next round of each writer of the state.
@@ -157,6 +165,7 @@ struct Slot {
     /// The value of the last [`Action::Open`].
     open: bool,
     unapplied: Unapplied,
+    history: History,
     /// True if the partition may have work. The others are not asked for it.
     touched: bool,
 }
@@ -165,7 +174,10 @@ impl Slot {
     /// Returns whether the partition must not take more entries, because they wait in memory.
     fn has_too_much(&self) -> bool {
         let halted = self.partition.is_halted() && self.partition.status().log_bytes >= MAX_UNAPPLIED_BYTES;
-        halted || self.unapplied.bytes() >= MAX_UNAPPLIED_BYTES
+        // The log of a thin replica also has written entries, until they are flushed.
+        let is_thin = self.history.holding != Holding::Whole && !self.partition.is_restoring();
+        let waits = is_thin && self.partition.status().log_bytes >= 3 * MAX_UNAPPLIED_BYTES;
+        halted || waits || self.unapplied.bytes() >= MAX_UNAPPLIED_BYTES
     }
 }
 
@@ -203,7 +215,7 @@ impl Node {
         let life = Life::new(config.rebuild, config.boot);
         let first = map.first_placement();
         let mut partitions = BTreeMap::new();
-        for (partition, Found { log, durable, state_hash }) in found {
+        for (partition, Found { log, durable, state_hash, holding }) in found {
             let is_founder = config.rebuild == 0 && first.has(partition, config.node);
             let founders = first.of(partition).filter(|_| is_founder).map(|node| member_of(node, 0)).collect();
             let mut replica = ReplicaConfig::new(partition, member_of(config.node, config.rebuild), founders);
@@ -211,12 +223,13 @@ impl Node {
             tune(&mut replica);
             let replica = Replica::recover(replica, log, &logger(partition));
             let mut replica = replica.map_err(|reason| (partition, reason))?;
+            replica.set_spread(map.has_thin_replicas() && partition != DIRECTORY);
+            replica.set_thin(holding != Holding::Whole);
             replica.campaign_if_alone();
             let one = Partition::new(replica, config.node, life, durable);
-            partitions.insert(
-                partition,
-                Slot { partition: one, state_hash, open: true, unapplied: Unapplied::default(), touched: true },
-            );
+            let (unapplied, history) = (Unapplied::default(), History::new(holding));
+            partitions
+                .insert(partition, Slot { partition: one, state_hash, open: true, unapplied, history, touched: true });
         }
         Ok(Self {
             now,
@@ -226,6 +239,7 @@ impl Node {
             coalescer: Coalescer::default(),
             rounds: Rounds::new(config.writers),
             snapshots: Snapshots::default(),
+            spread: Spread::new(map, life, config.keep_result_bytes),
             log: LogRound::default(),
             apply: (0..=config.writers).map(|_| ApplyRound::default()).collect(),
             flushes: Flushes::default(),
@@ -251,6 +265,7 @@ impl Node {
             Event::Propose { .. }
                 | Event::Forward { .. }
                 | Event::Raft { .. }
+                | Event::Thin { .. }
                 | Event::LogWritten { .. }
                 | Event::Applied { .. }
         ) {
@@ -262,13 +277,15 @@ impl Node {
             Event::Propose { partition, envelope } => self.with(partition, |one| one.queue(envelope)),
             Event::Read { partition, id } => self.read(partition, id),
             Event::HandOver { partition, to, id } => self.hand_over(partition, to, id),
-            Event::Members(map) => self.members = Some(map),
+            Event::Members(map) => self.spread.adopt(self.members.insert(map)),
+            Event::Thin { from, message } => self.hear_thin(from, message),
+            Event::Chunk { partition, chunk } => self.chunk_fetched(partition, chunk),
             Event::Raft { from, messages } => self.hear(from, messages),
             Event::Forward { from, forward } => self.answering(forward.partition, |one, outputs| {
                 one.forwarded(from, forward, outputs);
             }),
             Event::ForwardAck { from, ack } => self.with(ack.partition, |one| one.forward_acked(from, ack)),
-            Event::LinkUp(node) => self.partitions.values_mut().for_each(|one| one.partition.link_up(node)),
+            Event::LinkUp(node) => self.link_up(node),
             Event::LogWritten { rounds } => self.log_written(rounds),
             Event::LogRead { partition, entries } => {
                 self.truncating(partition, |one| one.replica().fetched(entries));
@@ -278,11 +295,11 @@ impl Node {
             Event::Applied { writer, rounds, partitions } => {
                 self.rounds.applied(writer, rounds, now.clock);
                 for (partition, applied) in partitions {
-                    self.applied(partition, &applied);
+                    self.applied(partition, applied);
                 }
             }
             Event::Halted(partition) => self.halted(partition),
-            Event::Installed { partition, state_hash } => self.installed(partition, state_hash),
+            Event::Installed { partition, state_hash, holding } => self.installed(partition, state_hash, holding),
             Event::Outbox(rows) => self.gates.set_pending(rows),
             Event::Flushed(durable) => {
                 self.flushes.conversations.under_way = false;
@@ -299,7 +316,9 @@ impl Node {
             }
             Event::Captured { partition, to, index } => self.captured(partition, to, index),
             Event::SnapshotSent { partition, to, ok } => self.snapshot_sent(partition, to, ok),
-            Event::Staged { id, partition, from, message } => self.staged(id, partition, from, *message),
+            Event::Staged { id, partition, from, message, is_thin } => {
+                self.staged(id, partition, from, *message, is_thin);
+            }
         }
     }
 
@@ -346,6 +365,7 @@ impl Node {
             replica: one.partition.status(),
             durable: one.partition.durable(),
             state_hash: one.state_hash,
+            holding: one.history.holding,
             open: one.partition.is_open(),
             restoring: one.partition.is_restoring(),
             copied: one.partition.is_copied(),
@@ -370,10 +390,18 @@ impl Node {
         self.actions.extend(outputs.acks.into_iter().map(|(to, ack)| Action::SendForwardAck { to, ack }));
     }
 
+    fn link_up(&mut self, node: NodeId) {
+        for one in self.partitions.values_mut() {
+            one.partition.link_up(node);
+            one.history.link_up(node);
+        }
+    }
+
     fn tick(&mut self) {
         self.partitions.values_mut().for_each(|one| one.partition.tick());
         self.coalescer.tick();
         self.follow_members();
+        self.tick_thin();
         self.stop_useless_snapshots();
         self.release_logs();
         self.spill_logs();
@@ -454,7 +482,7 @@ impl Node {
         }
     }
 
-    fn applied(&mut self, partition: PartitionId, applied: &Applied) {
+    fn applied(&mut self, partition: PartitionId, applied: Applied) {
         let Some(one) = self.partitions.get_mut(&partition) else { return };
         one.touched = true;
         one.state_hash = applied.state_hash;
@@ -471,7 +499,11 @@ impl Node {
             self.actions.push_back(Action::Release { partition, commands, bytes });
         }
         if let Err(reason) = one.partition.applied(applied.index, applied.term) {
-            self.fail(partition, reason);
+            return self.fail(partition, reason);
+        }
+        self.pass_on(partition, applied.index, applied.results);
+        if let Some(holding) = applied.holding {
+            self.holds(partition, holding);
         }
     }
 

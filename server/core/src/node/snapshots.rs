@@ -7,6 +7,7 @@ use rove_protocol::ids::{NodeId, PartitionId};
 use super::rounds::Unapplied;
 use super::{Action, Node, Verdict};
 use crate::raft::{GroupMember, PeerMessage, Persist, StepError, node_of};
+use crate::thin::Holding;
 
 /// The most snapshots sent at once. The disk is the bottleneck, and a large partition must not
 /// delay small ones.
@@ -40,6 +41,11 @@ impl Snapshots {
         self.installing.contains_key(&partition)
     }
 
+    /// Returns whether a snapshot of a partition is accepted or being installed.
+    pub(super) fn replaces(&self, partition: PartitionId) -> bool {
+        self.taken.contains(&partition) || self.is_installing(partition)
+    }
+
     /// Returns whether any snapshot is accepted or being installed.
     pub(super) fn are_installing(&self) -> bool {
         !(self.installing.is_empty() && self.taken.is_empty())
@@ -60,11 +66,16 @@ impl Node {
     /// Begins to send a snapshot to a replica. Does nothing if too many are being sent: Raft
     /// reports the replica again.
     pub(super) fn want_snapshot(&mut self, partition: PartitionId, to: GroupMember) {
+        // A thin leader hands over soon.
+        if self.partitions.get(&partition).is_some_and(|one| one.history.holding != Holding::Whole) {
+            return;
+        }
+        let is_thin = self.sends_thin(partition, to);
         let sending = &mut self.snapshots.sending;
         let busy = sending.iter().any(|other| node_of(other.to) == node_of(to));
         if !busy && sending.len() < SENT_AT_ONCE {
             sending.push(Sending { partition, to, begun: false, stopped: false });
-            self.actions.push_back(Action::SendSnapshot { partition, to });
+            self.actions.push_back(Action::SendSnapshot { partition, to, is_thin });
         }
     }
 
@@ -122,10 +133,22 @@ impl Node {
     }
 
     /// Lets Raft decide about a staged snapshot from node `from`.
-    pub(super) fn staged(&mut self, id: u64, partition: PartitionId, from: NodeId, message: PeerMessage) {
+    pub(super) fn staged(
+        &mut self,
+        id: u64,
+        partition: PartitionId,
+        from: NodeId,
+        message: PeerMessage,
+        is_thin: bool,
+    ) {
         let Some(one) = self.partitions.get_mut(&partition) else { return };
+        // The writer may have the last chunk of the history.
+        let has_history =
+            (one.history.holding == Holding::Whole || one.history.may_be_whole()) && one.partition.status().applied > 0;
         let verdict = if self.snapshots.taken.contains(&partition) {
             Verdict::Refused("another snapshot of the partition is about to be installed".to_owned())
+        } else if is_thin && has_history {
+            Verdict::Refused("the snapshot lacks the history, which this replica has".to_owned())
         } else {
             match one.partition.step_snapshot(from, message) {
                 Ok(true) => {
@@ -153,11 +176,13 @@ impl Node {
 
     /// Ends the install of a snapshot. The writes that reset the log may follow now. If the
     /// snapshot was a copy of a lost state, the log stays, and its entries after the copy follow.
-    pub(super) fn installed(&mut self, partition: PartitionId, state_hash: u64) {
+    pub(super) fn installed(&mut self, partition: PartitionId, state_hash: u64, holding: Holding) {
+        self.forget_results(partition);
         if let Some(one) = self.partitions.get_mut(&partition) {
             one.state_hash = state_hash;
             // The snapshot contains all entries that were collected before.
             one.unapplied = Unapplied::default();
+            one.hold(holding);
             one.partition.restored();
         }
         self.snapshots.taken.remove(&partition);

@@ -43,6 +43,7 @@ impl Alone {
             flush_log_bytes: u64::MAX,
             keep_log_for: Duration::MAX,
             keep_log_bytes: 0,
+            keep_result_bytes: 0,
             stop_within: STOP_WITHIN,
         };
         let map = MemberMap::founded(&[(ME, StoreId([0; 16]))].into(), 1);
@@ -111,7 +112,7 @@ fn commands(entry: &Bytes) -> Vec<Envelope> {
 fn done(entries: &[Committed]) -> Applied {
     let last = entries.last().unwrap();
     let answered = entries.iter().flat_map(|entry| commands(&entry.data)).map(|command| command.origin.ticket);
-    Applied { index: last.index, term: last.term, state_hash: 0, answered: answered.collect() }
+    Applied { index: last.index, term: last.term, answered: answered.collect(), ..Applied::default() }
 }
 
 /// Returns the number of commands in each entry that is to be written.
@@ -235,7 +236,9 @@ fn a_snapshot_ends_when_the_log_behind_it_fills_the_disk() {
         leader.handle(Event::Raft { from: NodeId(2), messages: std::mem::take(&mut joins.mail) });
         leader.settle();
     }
-    let Some(Action::SendSnapshot { partition, to }) = leader.snapshots.pop() else { panic!("{:?}", leader.snapshots) };
+    let Some(Action::SendSnapshot { partition, to, .. }) = leader.snapshots.pop() else {
+        panic!("{:?}", leader.snapshots)
+    };
     let applied = |leader: &Alone| leader.node.status(partition).unwrap().replica.applied;
     let index = applied(&leader);
     leader.handle(Event::Captured { partition, to, index });

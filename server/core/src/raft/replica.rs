@@ -19,6 +19,7 @@ mod paused;
 pub(super) mod reads;
 mod receivers;
 mod snapshots;
+mod thin;
 
 use members::Members;
 use paused::Paused;
@@ -59,7 +60,12 @@ pub struct Replica {
     paused: Option<Paused>,
     /// Ticks without a leader while `paused` is set.
     leaderless_ticks: usize,
-    /// Committed entries that were read from the disk, to hand out after a copy of the state.
+    /// Whether the state lacks the history, and whether a snapshot for it may. See [`thin`].
+    is_thin: bool,
+    is_spread: bool,
+    /// The members whose last response has said that they lack the history.
+    thin_members: BTreeSet<GroupMember>,
+    /// Committed entries to hand out next: after a copy of the state, or of the history.
     withheld: Vec<Committed>,
     /// The followers that ask this leader for a copy of its state.
     copies: BTreeSet<GroupMember>,
@@ -135,6 +141,9 @@ impl Replica {
             installing: None,
             paused,
             leaderless_ticks: 0,
+            is_thin: false,
+            is_spread: false,
+            thin_members: BTreeSet::new(),
             withheld: Vec::new(),
             copies: BTreeSet::new(),
             copied: BTreeMap::new(),
@@ -192,6 +201,7 @@ impl Replica {
         let current = message.term >= self.raw.raft.term;
         if current && self.raw.raft.prs().get(message.from).is_some() {
             self.heard.insert(message.from, self.ticks);
+            self.hear_thin(&mut message);
         }
         match message.get_msg_type() {
             // A leader reports as committed only entries that the follower has acknowledged.
@@ -255,6 +265,7 @@ impl Replica {
         for PeerMessage(message) in &mut outputs.messages {
             self.ask_for_copy(message);
             self.announce_need(message);
+            self.announce_thin(message);
         }
         Ok((outputs != Outputs::default()).then_some(outputs))
     }

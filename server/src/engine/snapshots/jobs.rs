@@ -59,21 +59,21 @@ impl SnapshotJobs {
                 self.sending.remove(&(partition, to));
                 Event::SnapshotSent { partition, to, ok }
             }
-            SnapshotEvent::Staged { from, message, staged, reply } => {
+            SnapshotEvent::Staged { from, message, staged, is_thin, reply } => {
                 let (id, partition) = (self.next_staged, staged.partition());
                 self.next_staged += 1;
                 self.staged.insert(id, (staged, reply));
-                Event::Staged { id, partition, from, message }
+                Event::Staged { id, partition, from, message, is_thin }
             }
         }
     }
 
     /// Begins to send a snapshot.
-    pub(in crate::engine) fn send(&mut self, partition: PartitionId, to: GroupMember) {
+    pub(in crate::engine) fn send(&mut self, partition: PartitionId, to: GroupMember, is_thin: bool) {
         let stop = self.stop.child_token();
         self.sending.insert((partition, to), Sending { stop: stop.clone(), message: None });
         // The channel has room for all snapshots that the core sends at once.
-        let _ = self.jobs.try_send(Job { partition, to, stop });
+        let _ = self.jobs.try_send(Job { partition, to, is_thin, stop });
     }
 
     /// Stops sending a snapshot. Its sender reports the end.

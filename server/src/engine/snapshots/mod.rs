@@ -76,6 +76,7 @@ pub(super) enum SnapshotEvent {
         from: NodeId,
         message: Box<PeerMessage>,
         staged: Staged,
+        is_thin: bool,
         reply: oneshot::Sender<Judged>,
     },
 }

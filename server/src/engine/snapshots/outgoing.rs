@@ -28,6 +28,7 @@ const PAUSE: Duration = Duration::from_millis(250);
 pub(in crate::engine) struct Job {
     pub(super) partition: PartitionId,
     pub(super) to: GroupMember,
+    pub(super) is_thin: bool,
     pub(super) stop: CancellationToken,
 }
 
@@ -81,7 +82,7 @@ impl Outgoing {
     /// Returns the index of the sent state, and the number of bytes read for it.
     async fn send(&self, job: &Job) -> Result<(u64, u64), String> {
         let (partition, node) = (job.partition, node_of(job.to));
-        let capture = self.of.capture(partition)?;
+        let capture = self.of.capture(partition, job.is_thin)?;
         let index = capture.applied();
         let (reply, message) = oneshot::channel();
         let captured = SnapshotEvent::Captured { partition, to: job.to, index, reply };
@@ -89,7 +90,7 @@ impl Outgoing {
         self.events.send(captured).await.map_err(|_| stopped())?;
         let message = message.await.map_err(|_| stopped())??;
         tracing::info!(
-            %partition, %node, index,
+            %partition, %node, index, thin = job.is_thin,
             "sending a snapshot: the log no longer has the entries that the node needs"
         );
         let mut meta = vec![VERSION];

@@ -184,13 +184,16 @@ impl Stager {
         self.at(transfer)?;
         let Some(incoming) = self.incoming.remove(&transfer.partition) else { return Ok(()) };
         let Incoming { from, message, index, staged, .. } = incoming;
-        if let Err(why) = self.of.check(&staged, index) {
-            self.of.discard(staged);
-            return Err(why);
-        }
+        let is_thin = match self.of.check(&staged, index) {
+            Ok(is_thin) => is_thin,
+            Err(why) => {
+                self.of.discard(staged);
+                return Err(why);
+            }
+        };
         let (reply, verdict) = oneshot::channel();
         let stopped = || "the node is stopping".to_owned();
-        let event = SnapshotEvent::Staged { from, message, staged, reply };
+        let event = SnapshotEvent::Staged { from, message, staged, is_thin, reply };
         self.events.send(event).await.map_err(|_| stopped())?;
         let verdict = tokio::select! {
             verdict = verdict => verdict.map_err(|_| stopped())?,

@@ -70,11 +70,12 @@ impl Staged {
 }
 
 impl Snapshots {
-    pub(super) fn capture(&self, partition: PartitionId) -> Result<Captured<'_>, String> {
+    pub(super) fn capture(&self, partition: PartitionId, is_thin: bool) -> Result<Captured<'_>, String> {
         if partition == DIRECTORY {
             return self.directory.capture().map(Captured::Directory).map_err(|error| error.to_string());
         }
-        self.state.capture(partition).map(Captured::Conversations).map_err(|error| error.to_string())
+        let capture = self.state.capture(partition).map_err(|error| error.to_string())?;
+        Ok(Captured::Conversations(if is_thin { capture.thin(partition) } else { capture }))
     }
 
     pub(super) fn stage(&self, partition: PartitionId) -> Result<Staged, String> {
@@ -92,16 +93,17 @@ impl Snapshots {
     }
 
     /// Checks that the last applied entry of a staged state is `index`. Also makes most of the
-    /// state durable, so that the install does not delay the writer.
-    pub(super) fn check(&self, staged: &Staged, index: u64) -> Result<(), String> {
-        let found = match staged {
+    /// state durable, so that the install does not delay the writer. Returns whether the state
+    /// lacks the history.
+    pub(super) fn check(&self, staged: &Staged, index: u64) -> Result<bool, String> {
+        let (found, is_thin) = match staged {
             Staged::Conversations(staging) => {
-                let found = self.state.staged_applied(staging);
-                found.and_then(|found| self.state.flush().map(|()| found)).map_err(|error| error.to_string())?
+                let read = |()| Ok((self.state.staged_applied(staging)?, self.state.is_staged_thin(staging)?));
+                self.state.flush().and_then(read).map_err(|error| error.to_string())?
             }
-            Staged::Directory(staged) => staged.applied().map_err(|error| error.to_string())?,
+            Staged::Directory(staged) => (staged.applied().map_err(|error| error.to_string())?, false),
         };
-        if found == index { Ok(()) } else { Err(format!("the state ends at {found}, not at {index}")) }
+        if found == index { Ok(is_thin) } else { Err(format!("the state ends at {found}, not at {index}")) }
     }
 
     pub(super) fn discard(&self, staged: Staged) {

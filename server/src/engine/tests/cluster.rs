@@ -79,6 +79,15 @@ impl Peers for Side {
         self.put(to, Event::ForwardAck { from: self.me, ack });
     }
 
+    fn send_thin(&self, to: NodeId, message: rove_core::thin::Message) {
+        self.put(to, Event::Thin { from: self.me, message });
+    }
+
+    fn ask_history(&self, to: NodeId, question: Bytes) -> BoxFuture<'_, Result<Bytes, crate::interconnect::CallError>> {
+        let inbox = self.net.inbox(self.me, to).ok_or(crate::interconnect::CallError::Unlinked);
+        Box::pin(async move { Ok(inbox?.history(question).await) })
+    }
+
     fn send_snapshot<'a>(
         &'a self,
         to: NodeId,

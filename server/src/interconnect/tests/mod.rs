@@ -176,6 +176,14 @@ impl RecordingSink {
 }
 
 impl PeerSink for RecordingSink {
+    fn thin(&self, from: NodeId, message: Bytes) {
+        self.presence(from, message);
+    }
+
+    fn history(&self, question: Bytes) -> BoxFuture<'static, Bytes> {
+        self.files(question)
+    }
+
     /// Answers with a full chunk of the request's first byte. An empty request gets no answer.
     fn files(&self, question: Bytes) -> BoxFuture<'static, Bytes> {
         match question.first() {

@@ -22,6 +22,11 @@ impl DirectoryReader {
         Ok(Self { files, number, rows })
     }
 
+    /// Opens another reader of the same directory.
+    pub fn another(&self) -> Result<Self, DirectoryError> {
+        Self::open(self.files.clone())
+    }
+
     /// Returns the rows of the current database.
     pub fn rows(&mut self) -> Result<&DirectoryRows<Box<Connection>>, DirectoryError> {
         while self.number != self.files.current() {

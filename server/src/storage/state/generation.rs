@@ -17,6 +17,7 @@ use std::sync::Arc;
 
 use parking_lot::{Mutex, RwLock};
 use rocksdb::{DB, WriteOptions};
+use rove_core::conversation::history::{self, Covers};
 use rove_core::raft::Install;
 use rove_core::store::StoreError;
 use rove_protocol::ids::PartitionId;
@@ -36,11 +37,44 @@ pub(super) const PREFIX: usize = 6;
 
 /// The current generations of all partitions at one moment.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Table(Arc<Vec<u32>>);
+pub(super) struct Table(Arc<Vec<Current>>);
+
+#[derive(Clone, Copy, Debug, Default)]
+struct Current {
+    generation: u32,
+    /// Whether the generation lacks the [history](super::history).
+    is_thin: bool,
+}
 
 impl Table {
     pub(super) fn of(&self, partition: u16) -> u32 {
-        self.0.get(usize::from(partition)).copied().unwrap_or(0)
+        self.0.get(usize::from(partition)).map_or(0, |current| current.generation)
+    }
+
+    pub(super) fn is_thin(&self, partition: PartitionId) -> bool {
+        self.0.get(usize::from(partition.0)).is_some_and(|current| current.is_thin)
+    }
+
+    pub(super) fn has_thin(&self) -> bool {
+        self.0.iter().any(|current| current.is_thin)
+    }
+
+    /// Returns whether only other nodes have the row.
+    pub(super) fn lacks(&self, key: &[u8]) -> bool {
+        history::partition_of(key).is_some_and(|partition| self.is_thin(partition)) && history::is_history(key)
+    }
+
+    /// Returns whether only other nodes have some rows of the range.
+    pub(super) fn lacks_some(&self, from: &[u8], to: &[u8]) -> bool {
+        history::partition_of(from).is_some_and(|partition| self.is_thin(partition))
+            && history::covers(from, to) != Covers::Shared
+    }
+
+    /// Changes the entry of a partition. Earlier copies of the table keep theirs.
+    fn entry(&mut self, partition: PartitionId) -> &mut Current {
+        let (table, at) = (Arc::make_mut(&mut self.0), usize::from(partition.0));
+        table.resize(table.len().max(at + 1), Current::default());
+        &mut table[at]
     }
 
     /// Converts a key of the core to its form on disk.
@@ -136,7 +170,10 @@ impl Generations {
             db.put_opt(LAYOUT_KEY, [LAYOUT], unlogged).map_err(error)?;
         }
         let generations = Self::read(db)?;
-        generations.with(|table| delete_leftovers(db, unlogged, table))?;
+        for partition in generations.with(|table| delete_leftovers(db, unlogged, table))? {
+            let mark = generations.with(|table| table.physical(&history::mark(partition)))?;
+            generations.set_thin(partition, db.get_pinned(mark).map_err(error)?.is_some());
+        }
         Ok(generations)
     }
 
@@ -152,18 +189,14 @@ impl Generations {
             )));
         }
         let mut rows = db.raw_iterator();
-        let mut current = Vec::new();
+        let mut current = Table::default();
         rows.seek([META[0], META[1], GENERATION_TABLE]);
         while let Some((&[_, _, GENERATION_TABLE, a, b], row)) = rows.item() {
-            let partition = usize::from(u16::from_be_bytes([a, b]));
-            if current.len() <= partition {
-                current.resize(partition + 1, 0);
-            }
-            current[partition] = decode_row(row)?.0;
+            current.entry(PartitionId(u16::from_be_bytes([a, b]))).generation = decode_row(row)?.0;
             rows.next();
         }
         rows.status().map_err(error)?;
-        Ok(Self { current: RwLock::new(Table(Arc::new(current))), used: Mutex::default() })
+        Ok(Self { current: RwLock::new(current), used: Mutex::default() })
     }
 
     /// Calls `f` with the current generations. None of them is deleted before `f` returns. `f` must
@@ -183,16 +216,13 @@ impl Generations {
     }
 
     /// Switches reads and writes to `generation`. Returns the previous one.
-    pub(super) fn flip(&self, partition: PartitionId, generation: u32) -> u32 {
-        let mut current = self.current.write();
-        let before = current.of(partition.0);
-        let mut table = Vec::clone(&current.0);
-        if table.len() <= usize::from(partition.0) {
-            table.resize(usize::from(partition.0) + 1, 0);
-        }
-        table[usize::from(partition.0)] = generation;
-        *current = Table(Arc::new(table));
-        before
+    pub(super) fn flip(&self, partition: PartitionId, generation: u32, is_thin: bool) -> u32 {
+        std::mem::replace(self.current.write().entry(partition), Current { generation, is_thin }).generation
+    }
+
+    /// Waits for the reads in progress, and switches those of the history.
+    pub(super) fn set_thin(&self, partition: PartitionId, is_thin: bool) {
+        self.current.write().entry(partition).is_thin = is_thin;
     }
 }
 
@@ -202,9 +232,10 @@ fn is_empty(db: &DB) -> Result<bool, StoreError> {
     rows.status().map(|()| !rows.valid()).map_err(error)
 }
 
-/// Deletes all generations that are not current. Reads one key of each generation.
-fn delete_leftovers(db: &DB, unlogged: &WriteOptions, table: &Table) -> Result<(), StoreError> {
-    let mut batch = rocksdb::WriteBatch::default();
+/// Deletes all generations that are not current. Reads one key of each generation. Returns the
+/// partitions that have rows.
+fn delete_leftovers(db: &DB, unlogged: &WriteOptions, table: &Table) -> Result<Vec<PartitionId>, StoreError> {
+    let (mut batch, mut found) = (rocksdb::WriteBatch::default(), Vec::new());
     let mut rows = db.raw_iterator();
     rows.seek_to_first();
     while let Some(key) = rows.key() {
@@ -214,11 +245,16 @@ fn delete_leftovers(db: &DB, unlogged: &WriteOptions, table: &Table) -> Result<(
             break;
         }
         let (partition, generation) = (u16::from_be_bytes(*partition), u32::from_be_bytes(*generation));
-        if generation != table.of(partition) {
+        if generation == table.of(partition) {
+            found.push(PartitionId(partition));
+        } else {
             batch.delete_range(prefix(partition, generation).to_vec(), end_of(partition, generation));
         }
         rows.seek(end_of(partition, generation));
     }
     rows.status().map_err(error)?;
-    if batch.is_empty() { Ok(()) } else { db.write_opt(batch, unlogged).map_err(error) }
+    if !batch.is_empty() {
+        db.write_opt(batch, unlogged).map_err(error)?;
+    }
+    Ok(found)
 }

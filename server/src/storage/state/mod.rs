@@ -18,6 +18,7 @@
 mod database;
 mod generation;
 mod heads;
+mod history;
 mod options;
 mod salvage;
 mod scrub;
@@ -36,9 +37,11 @@ use rove_protocol::ids::PartitionId;
 use database::{Database, error};
 use generation::{Generations, Table};
 use heads::Heads;
+use history::Elsewhere;
 
 use crate::storage::damaged::Damage;
 
+pub use history::Remote;
 pub use options::StateOptions;
 pub use snapshot::{Capture, Staging};
 
@@ -54,6 +57,7 @@ pub struct StateDb {
     staged: WriteOptions,
     generations: Generations,
     heads: Heads,
+    elsewhere: Elsewhere,
     cache_scale: usize,
 }
 
@@ -78,7 +82,15 @@ impl StateDb {
     fn new(db: DB, generations: Generations, cache_scale: usize) -> Self {
         let mut staged = unlogged();
         staged.set_low_pri(true);
-        Self { db: Database::new(db), unlogged: unlogged(), staged, generations, heads: Heads::new(), cache_scale }
+        Self {
+            db: Database::new(db),
+            unlogged: unlogged(),
+            staged,
+            generations,
+            heads: Heads::new(),
+            elsewhere: Elsewhere::new(),
+            cache_scale,
+        }
     }
 
     /// Returns whether files of the state were found to be damaged. The node must then replace its
@@ -94,6 +106,8 @@ impl StateDb {
             db: &self.db,
             snapshot: self.db.snapshot(),
             table: table.clone(),
+            elsewhere: &self.elsewhere,
+            may_wait: true,
             caches_gets: true,
             caches_scans: true,
         })
@@ -169,8 +183,11 @@ impl StateDb {
 impl StateRead for StateDb {
     fn get(&self, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
         // `Generations::with` keeps the generation from being deleted during the read.
-        self.heads
-            .get(key, || self.generations.with(|table| get(&self.db, &table.physical(key)?, &ReadOptions::default())))
+        let local = |table: &Table| get(&self.db, &table.physical(key)?, &ReadOptions::default());
+        self.heads.get(key, || {
+            let found = self.generations.with(|table| (!table.lacks(key)).then(|| local(table)));
+            found.unwrap_or_else(|| self.thin().get(key))
+        })
     }
 
     fn scan(
@@ -185,16 +202,29 @@ impl StateRead for StateDb {
         }
         let read = |visit: &mut dyn FnMut(&[u8], &[u8]) -> bool| {
             // An iterator has its own snapshot.
-            let rows = self.generations.with(|table| rows(&self.db, ReadOptions::default(), table.range(from, to)?))?;
-            scan(&self.db, rows, descending, visit)
+            let local = |table: &Table| rows(&self.db, ReadOptions::default(), table.range(from, to)?);
+            match self.generations.with(|table| (!table.lacks_some(from, to)).then(|| local(table))) {
+                Some(rows) => scan(&self.db, rows?, descending, visit),
+                None => self.thin().scan(from, to, descending, visit),
+            }
         };
         if descending { read(visit) } else { self.heads.scan((from, to), visit, read) }
+    }
+
+    fn is_thin(&self, partition: PartitionId) -> bool {
+        self.generations.with(|table| table.is_thin(partition))
     }
 }
 
 impl StateStore for StateDb {
     fn write(&self, batch: &WriteBatch) -> Result<(), StoreError> {
-        let mut ops = rocksdb::WriteBatch::default();
+        self.write_after(rocksdb::WriteBatch::default(), batch)
+    }
+}
+
+impl StateDb {
+    /// Writes `ops` and then `batch`, all or nothing.
+    fn write_after(&self, mut ops: rocksdb::WriteBatch, batch: &WriteBatch) -> Result<(), StoreError> {
         let table = self.generations.with(Table::clone);
         let mut physical = Vec::new();
         for op in &batch.ops {
@@ -217,6 +247,9 @@ pub struct StateSnapshot<'a> {
     db: &'a Database,
     snapshot: rocksdb::Snapshot<'a>,
     table: Table,
+    elsewhere: &'a Elsewhere,
+    /// Whether a read of history may ask another node.
+    may_wait: bool,
     caches_gets: bool,
     caches_scans: bool,
 }
@@ -232,6 +265,9 @@ impl StateSnapshot<'_> {
 
 impl StateRead for StateSnapshot<'_> {
     fn get(&self, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
+        if self.table.lacks(key) {
+            return self.thin(|thin| thin.get(key));
+        }
         get(self.db, &self.table.physical(key)?, &self.options(self.caches_gets))
     }
 
@@ -245,7 +281,14 @@ impl StateRead for StateSnapshot<'_> {
         if from >= to {
             return Ok(());
         }
+        if self.table.lacks_some(from, to) {
+            return self.thin(|thin| thin.scan(from, to, descending, visit));
+        }
         scan(self.db, rows(self.db, self.options(self.caches_scans), self.table.range(from, to)?)?, descending, visit)
+    }
+
+    fn is_thin(&self, partition: PartitionId) -> bool {
+        self.table.is_thin(partition)
     }
 }
 

@@ -9,9 +9,10 @@
 
 use bytes::Bytes;
 use rocksdb::{DBRawIterator, ReadOptions};
-use rove_core::conversation::{partition_key, read};
+use rove_core::conversation::{history, partition_key, read};
 use rove_core::raft::Install;
 use rove_core::store::StoreError;
+use rove_core::thin::thin_mark;
 use rove_protocol::ids::PartitionId;
 
 use super::database::Database;
@@ -25,9 +26,23 @@ pub struct Capture<'a> {
     applied: u64,
     /// The number of the chunk at the present position of `rows`.
     next: u64,
+    /// The ranges on disk that are left out, and the row that begins the first chunk instead.
+    skipped: Vec<(Vec<u8>, Vec<u8>)>,
+    mark: Vec<u8>,
 }
 
 impl Capture<'_> {
+    /// Leaves out the history, for a thin replica.
+    #[must_use]
+    pub fn thin(mut self, partition: PartitionId) -> Self {
+        let generation = self.rows.key().and_then(|key| key.get(..PREFIX)).unwrap_or_default();
+        let on_disk = |key: &[u8]| [generation, &key[2..]].concat();
+        self.skipped = history::ranges(partition).iter().map(|(from, to)| (on_disk(from), on_disk(to))).collect();
+        let (key, value) = thin_mark(partition);
+        put_row(&mut self.mark, &key[2..], &value);
+        self
+    }
+
     pub fn applied(&self) -> u64 {
         self.applied
     }
@@ -52,8 +67,12 @@ impl Capture<'_> {
     }
 
     fn next_chunk(&mut self, limit: usize) -> Result<Vec<u8>, StoreError> {
-        let mut chunk = Vec::new();
+        let mut chunk = if self.next == 0 { self.mark.clone() } else { Vec::new() };
         while let Some((key, value)) = self.rows.item() {
+            if let Some((_, end)) = self.skipped.iter().find(|(from, to)| (&from[..]..&to[..]).contains(&key)) {
+                self.rows.seek(end);
+                continue;
+            }
             let key = key.get(PREFIX..).unwrap_or_default();
             let size = 8 + key.len() + value.len();
             if size > limit {
@@ -62,12 +81,7 @@ impl Capture<'_> {
             if chunk.len() + size > limit {
                 break;
             }
-            for part in [key, value] {
-                // Cannot fail: the parts are smaller than a chunk.
-                chunk.extend(u32::try_from(part.len()).unwrap_or(u32::MAX).to_be_bytes());
-            }
-            chunk.extend_from_slice(key);
-            chunk.extend_from_slice(value);
+            put_row(&mut chunk, key, value);
             self.rows.next();
         }
         self.rows.status().map_err(|source| self.db.error(source))?;
@@ -107,7 +121,8 @@ impl StateDb {
         let applied =
             row.map(read::partition_row).transpose().map_err(|error| StoreError::Corrupt(error.to_string()))?;
         rows.status().map_err(|source| self.db.error(source))?;
-        Ok(Capture { db: &self.db, rows, applied: applied.map_or(0, |row| row.applied), next: 0 })
+        let applied = applied.map_or(0, |row| row.applied);
+        Ok(Capture { db: &self.db, rows, applied, next: 0, skipped: Vec::new(), mark: Vec::new() })
     }
 
     /// Allocates a new generation for a snapshot.
@@ -140,11 +155,19 @@ impl StateDb {
     /// Returns the index of the last entry that a staged state has applied, or 0 if it has no
     /// partition row.
     pub fn staged_applied(&self, staging: &Staging) -> Result<u64, StoreError> {
-        let mut key = prefix(staging.partition.0, staging.generation).to_vec();
-        key.extend_from_slice(partition_key(staging.partition).get(2..).unwrap_or_default());
-        let row = self.db.get_pinned(key).map_err(|source| self.db.error(source))?;
+        let row = self.staged_row(staging, &partition_key(staging.partition))?;
         let row = row.map(|row| read::partition_row(&row)).transpose();
         Ok(row.map_err(|error| StoreError::Corrupt(error.to_string()))?.map_or(0, |row| row.applied))
+    }
+
+    /// Returns whether a staged state lacks the history.
+    pub fn is_staged_thin(&self, staging: &Staging) -> Result<bool, StoreError> {
+        Ok(self.staged_row(staging, &history::mark(staging.partition))?.is_some())
+    }
+
+    fn staged_row(&self, staging: &Staging, key: &[u8]) -> Result<Option<Vec<u8>>, StoreError> {
+        let key = [&prefix(staging.partition.0, staging.generation), key.get(2..).unwrap_or_default()].concat();
+        self.db.get(key).map_err(|source| self.db.error(source))
     }
 
     /// Makes a staged state the current one, durably, and deletes the old one. The caller must be
@@ -156,8 +179,10 @@ impl StateDb {
     /// # Errors
     /// A write fails. It is then unknown which state is current, and the node must stop.
     pub fn install(&self, staging: &Staging, install: &Install) -> Result<(), StoreError> {
+        let is_thin = self.is_staged_thin(staging)?;
         self.write_installed(staging, install)?;
-        let before = self.heads.replace(|| self.generations.flip(staging.partition, staging.generation));
+        self.elsewhere.forget(staging.partition);
+        let before = self.heads.replace(|| self.generations.flip(staging.partition, staging.generation, is_thin));
         self.delete(staging.partition, before)
     }
 
@@ -178,10 +203,12 @@ impl StateDb {
         Ok(install.filter(|install| install.index > 0))
     }
 
-    /// Frees the disk space of deleted generations. Takes long, but does not block other work.
+    /// Frees the disk space of deleted generations and of a dropped history. Takes long, but does
+    /// not block other work.
     pub fn reclaim(&self, partition: PartitionId) {
         let current = self.generations.with(|table| table.of(partition.0));
         self.db.compact_range(Some(prefix(partition.0, 0)), Some(prefix(partition.0, current)));
+        self.reclaim_history(partition);
     }
 
     fn delete(&self, partition: PartitionId, generation: u32) -> Result<(), StoreError> {
@@ -189,6 +216,15 @@ impl StateDb {
         batch.delete_range(prefix(partition.0, generation).to_vec(), end_of(partition.0, generation));
         self.db.write_opt(batch, &self.unlogged).map_err(|source| self.db.error(source))
     }
+}
+
+fn put_row(chunk: &mut Vec<u8>, key: &[u8], value: &[u8]) {
+    for part in [key, value] {
+        // Cannot fail: the parts are smaller than a chunk.
+        chunk.extend(u32::try_from(part.len()).unwrap_or(u32::MAX).to_be_bytes());
+    }
+    chunk.extend_from_slice(key);
+    chunk.extend_from_slice(value);
 }
 
 /// Splits a chunk into the key and the value of its first row, and the rest. A row always has a

@@ -72,7 +72,7 @@ impl Running {
             }
         }
         self.wake_streams(&changed, context)?;
-        Ok(Applied { index, term, state_hash, answered })
+        Ok(Applied { index, term, state_hash, answered, ..Applied::default() })
     }
 
     /// Records what a client could observe.

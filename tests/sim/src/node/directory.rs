@@ -74,7 +74,7 @@ impl Running {
             term = entry.term;
         }
         let mut applied =
-            Applied { index: machine.applied(), term, state_hash: machine.state_hash(), answered: vec![] };
+            Applied { index: machine.applied(), term, state_hash: machine.state_hash(), ..Applied::default() };
         for effect in effects {
             match effect {
                 DirectoryEffect::Answer { origin, outcome } if origin.node == self.id => {

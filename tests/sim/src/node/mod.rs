@@ -233,7 +233,7 @@ impl Node {
             let log = logs.remove(&partition).unwrap_or_default();
             let applied = if context.bug == Some(Bug::LostStateServed) { log.truncated.index } else { 0 };
             let log = Recovered { applied: durable.max(applied), installed, ..log };
-            found.push((partition, Found { log, durable, state_hash }));
+            found.push((partition, Found { log, durable, state_hash, ..Found::default() }));
             machines.insert(partition, machine);
         }
         let config = Config {
@@ -247,6 +247,7 @@ impl Node {
             // Short, so that entries expire in a run.
             keep_log_for: Duration::from_secs(5),
             keep_log_bytes: context.plan.keep_log_bytes,
+            keep_result_bytes: 0,
             stop_within: Duration::ZERO,
         };
         let ticks = usize::try_from(self.id.0 - 1).ok().and_then(|at| context.plan.election_ticks.get(at));

@@ -343,7 +343,7 @@ impl Running {
             return Err("the state of a snapshot does not match its message".into());
         }
         self.snapshots.staged.insert(id, Staged { from, partition, state });
-        self.notify_core(Event::Staged { id, partition, from, message: Box::new(message) });
+        self.notify_core(Event::Staged { id, partition, from, message: Box::new(message), is_thin: false });
         Ok(())
     }
 

@@ -87,7 +87,7 @@ impl Running {
     pub(super) fn installed(&mut self, partition: PartitionId, context: &mut Context<'_>) {
         let number = self.core.writer_of(partition);
         let state_hash = self.machines.get(&partition).map_or(0, super::Machine::state_hash);
-        self.notify_core(Event::Installed { partition, state_hash });
+        self.notify_core(Event::Installed { partition, state_hash, holding: rove_core::thin::Holding::Whole });
         self.writers[number].installing = None;
         self.next_install(number, context);
     }

@@ -10,8 +10,12 @@ use crate::cluster::placement::{Placement, ShardMap};
 use crate::raft::{GroupMember, member_of, node_of, rebuild_of};
 use crate::versioned::{self, VersionedError};
 
-/// Limit of members. Each leader sends every entry to all of them.
+/// Limit of members that all have the whole history. More of them would add no room. It is a part
+/// of the released apply versions.
 pub const MEMBERS: usize = 9;
+/// Limit of members after `cluster spread`. Each leader sends every entry and its result to all of
+/// them.
+pub const SPREAD_MEMBERS: usize = 24;
 /// Voting replicas of each partition in new clusters. 3: any one machine may be lost, and a post
 /// waits for only one other disk, however many nodes there are.
 pub const REPLICAS: u8 = 3;
@@ -46,6 +50,7 @@ pub struct Member {
 /// The member map: the nodes of a cluster, and the placement of its partitions. See the
 /// [module](super).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(from = "Stored", into = "Stored")]
 pub struct MemberMap {
     /// 0 for the first map. Each change adds 1.
     pub version: u64,
@@ -57,6 +62,36 @@ pub struct MemberMap {
     pub shards: ShardMap,
     pub replicas: u8,
     pub placement: Placement,
+    /// Whether the replicas without a vote are [thin](crate::thin).
+    pub spread: bool,
+}
+
+/// A map in the log, on disk and on the wire. `spread` is a bit of `replicas`, so that every other
+/// map has the bytes that all releases read.
+#[derive(Serialize, Deserialize)]
+struct Stored {
+    version: u64,
+    nodes: BTreeMap<NodeId, Member>,
+    founders: BTreeSet<NodeId>,
+    shards: ShardMap,
+    replicas: u8,
+    placement: Placement,
+}
+
+const SPREAD_BIT: u8 = 0x80;
+
+impl From<Stored> for MemberMap {
+    fn from(Stored { version, nodes, founders, shards, replicas, placement }: Stored) -> Self {
+        let (replicas, spread) = (replicas & !SPREAD_BIT, replicas & SPREAD_BIT != 0);
+        Self { version, nodes, founders, shards, replicas, placement, spread }
+    }
+}
+
+impl From<MemberMap> for Stored {
+    fn from(MemberMap { version, nodes, founders, shards, replicas, placement, spread }: MemberMap) -> Self {
+        let replicas = if spread { replicas | SPREAD_BIT } else { replicas };
+        Self { version, nodes, founders, shards, replicas, placement }
+    }
 }
 
 /// The reason why a change is rejected.
@@ -86,6 +121,13 @@ pub enum ChangeError {
     Last(NodeId),
     #[error("the cluster already has {0} nodes, the maximum; remove one first")]
     Full(usize),
+    #[error(
+        "the cluster already has {MEMBERS} nodes, the maximum while each has all history; \
+         remove one, or run `rove-server cluster spread` first"
+    )]
+    NotSpread,
+    #[error("at most {MEMBERS} nodes can each have all history, and the cluster has {0}; remove some first")]
+    TooMany(usize),
     #[error(
         "the member map already has {0} nodes, the maximum, removed ones included; \
          give the new node the number of a removed one"
@@ -118,7 +160,30 @@ impl MemberMap {
             replicas: REPLICAS,
             placement: first_placement(partitions, &founders, REPLICAS),
             founders,
+            spread: false,
         }
+    }
+
+    /// Returns the next map, in which the history is spread over the nodes or is on each of them.
+    pub fn with_spread(&self, spread: bool) -> Result<Self, ChangeError> {
+        let next = Self { version: self.version + 1, spread, ..self.clone() };
+        let members = next.members().count();
+        if members > next.most_members() { Err(ChangeError::TooMany(members)) } else { Ok(next) }
+    }
+
+    /// Returns whether some node should lack the history of a partition.
+    pub fn has_thin_replicas(&self) -> bool {
+        self.spread && self.all_present().count() > usize::from(self.replicas)
+    }
+
+    pub fn most_members(&self) -> usize {
+        if self.spread { SPREAD_MEMBERS } else { MEMBERS }
+    }
+
+    /// Checks that the cluster can have another member.
+    pub fn check_place(&self) -> Result<(), ChangeError> {
+        let full = if self.spread { ChangeError::Full(SPREAD_MEMBERS) } else { ChangeError::NotSpread };
+        if self.members().count() < self.most_members() { Ok(()) } else { Err(full) }
     }
 
     pub fn first_placement(&self) -> Placement {
@@ -173,9 +238,7 @@ impl MemberMap {
             Some(removed) => removed.rebuild + 1,
             None => 1,
         };
-        if self.members().count() >= MEMBERS {
-            return Err(ChangeError::Full(MEMBERS));
-        }
+        self.check_place()?;
         if address.is_empty() || address.len() > ADDRESS_BYTES {
             return Err(ChangeError::Address(address.to_owned()));
         }
@@ -250,7 +313,7 @@ impl MemberMap {
     pub fn may_follow(&self, before: Option<&Self>) -> bool {
         let sound = self.version == before.map_or(0, |map| map.version) + 1
             && self.nodes.len() <= NODES
-            && (1..=MEMBERS).contains(&self.members().count())
+            && (1..=self.most_members()).contains(&self.members().count())
             && self.nodes.values().all(|member| member.address.len() <= ADDRESS_BYTES)
             && self.is_placed();
         let kept = |(node, old): (&NodeId, &Member)| {

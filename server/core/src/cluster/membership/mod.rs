@@ -26,5 +26,5 @@ mod steps;
 #[cfg(test)]
 mod tests;
 
-pub use map::{ADDRESS_BYTES, ChangeError, MEMBERS, Member, MemberMap, NODES, REPLICAS, Standing};
+pub use map::{ADDRESS_BYTES, ChangeError, MEMBERS, Member, MemberMap, NODES, REPLICAS, SPREAD_MEMBERS, Standing};
 pub use steps::{Step, follows, next_step};

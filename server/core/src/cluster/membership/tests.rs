@@ -127,7 +127,7 @@ fn rejected_changes_say_what_to_do() {
     assert!(error_of(leaving.replace(NodeId(3), store(9), None)).contains("cluster remove 3"));
     assert_eq!(leaving.leave(NodeId(3)), Err(ChangeError::Leaving(NodeId(3))));
     assert_eq!(founded(1).leave(NodeId(1)), Err(ChangeError::Last(NodeId(1))));
-    assert_eq!(founded(9).add(NodeId(10), store(10), "a:1"), Err(ChangeError::Full(MEMBERS)));
+    assert_eq!(founded(9).add(NodeId(10), store(10), "a:1"), Err(ChangeError::NotSpread));
     assert_eq!(map.without_leaving(), None);
 }
 
@@ -158,6 +158,27 @@ fn a_map_must_not_drop_nodes_or_reuse_numbers() {
     back.version += 1;
     back.nodes.get_mut(&NodeId(3)).unwrap().standing = Standing::Member;
     assert!(!back.may_follow(Some(&removed)), "a removed directory returns under its old number");
+}
+
+#[test]
+fn a_spread_cluster_has_up_to_24_members() {
+    let mut map = founded(9).with_spread(true).unwrap();
+    for node in 10..=24 {
+        let next = map.add(NodeId(node.into()), store(node), "a:1").unwrap();
+        assert!(next.may_follow(Some(&map)));
+        map = next;
+    }
+    assert_eq!(map.add(NodeId(25), store(25), "a:1"), Err(ChangeError::Full(SPREAD_MEMBERS)));
+    assert_eq!(map.with_spread(false), Err(ChangeError::TooMany(24)));
+    assert!(!MemberMap { version: map.version + 1, spread: false, ..map.clone() }.may_follow(Some(&map)));
+}
+
+#[test]
+fn spread_is_one_bit_of_the_released_format() {
+    let (map, spread) = (founded(4), MemberMap { spread: true, ..founded(4) });
+    let released = (map.version, &map.nodes, &map.founders, &map.shards, map.replicas, &map.placement);
+    assert_eq!(map.encode(), crate::versioned::encode(2, &released));
+    assert_eq!(MemberMap::decode(&spread.encode()), Ok(spread));
 }
 
 #[test]

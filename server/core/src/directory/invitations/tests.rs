@@ -78,7 +78,7 @@ fn invitations_need_a_place_in_the_cluster() {
     assert_eq!(replace(&two[..], 3), Err(InviteError::Several));
     assert_eq!(replace(&two[..1], 4), Err(InviteError::NotMember(NodeId(4))));
     let late = two_invitations(&cluster(8), None).claim(&secret(1), store(20), &cluster(9), 0);
-    assert_eq!(late, Err(ChangeError::Full(MEMBERS).into()));
+    assert_eq!(late, Err(ChangeError::NotSpread.into()));
 }
 
 #[test]

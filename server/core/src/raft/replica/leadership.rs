@@ -29,14 +29,14 @@ impl Replica {
     }
 
     /// Starts to hand over the leadership to `to`. Returns false if this replica does not lead, or
-    /// if `to` is not another voter.
+    /// if `to` is not another voter with the history.
     ///
     /// Proposals are rejected during the handover. If `to` has not taken over after an election
     /// time-out, the handover is cancelled and this replica continues to lead. A handover to
     /// another replica cancels it at once.
     pub fn transfer_leadership(&mut self, to: GroupMember) -> bool {
         let voter = self.raw.raft.prs().conf().voters().contains(to);
-        if !self.leads() || to == self.config.id || !voter {
+        if !self.leads() || to == self.config.id || !voter || self.is_thin(to) {
             return false;
         }
         self.raw.transfer_leader(to);

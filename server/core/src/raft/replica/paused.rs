@@ -1,7 +1,9 @@
 //! A replica that applies nothing, although its log is sound.
 //!
 //! A vote and an acknowledgement depend only on the log, so this replica still gives both. There
-//! are two reasons:
+//! are three reasons:
+//!
+//! **Thin**: the state [lacks the history](super::thin), and follows the results of other replicas.
 //!
 //! **Halted**: this program cannot apply an entry, because of a bug, or because a newer release has
 //! written it. The state before the entry is sound. The replica never leads. After an update, the
@@ -43,6 +45,7 @@ const LAST_RESORT: usize = 8;
 pub(super) enum Paused {
     /// This program cannot apply the next entry. Another release continues from there.
     Halted,
+    Thin,
     /// The state is lost, and the replica waits for a copy.
     Restoring,
     /// A copy is staged. It is installed when its last entry is known to be committed.
@@ -55,6 +58,10 @@ pub(super) enum Paused {
 impl Replica {
     /// Keeps this replica from leading, in each tick.
     pub(super) fn tick_paused(&mut self) {
+        self.tick_thin();
+        if self.follows_to().is_some() && !self.raw.raft.promotable() {
+            return;
+        }
         let (halted, time_out) = (self.is_halted(), self.config.election_ticks.start);
         let raft = &mut self.raw.raft;
         self.leaderless_ticks = if raft.leader_id == INVALID_ID { self.leaderless_ticks + 1 } else { 0 };
@@ -74,7 +81,8 @@ impl Replica {
     fn hand_over_to_any(&mut self) {
         let needed = self.raw.raft.raft_log.last_index().saturating_sub(PROMOTE_LAG);
         let has_log = |id: &GroupMember| matches!(self.progress_of(*id), (matched, true) if matched >= needed);
-        let mut others = self.voters().into_iter().filter(|id| *id != self.config.id && !self.copies.contains(id));
+        let has_state = |id: &GroupMember| *id != self.config.id && !self.copies.contains(id) && !self.is_thin(*id);
+        let mut others = self.voters().into_iter().filter(has_state);
         if let Some(heir) = others.find(has_log) {
             self.transfer_leadership(heir);
         }
@@ -82,12 +90,12 @@ impl Replica {
 
     /// Returns whether this replica has no usable state. It votes, but applies nothing.
     pub fn is_restoring(&self) -> bool {
-        self.paused.is_some() && !self.is_halted()
+        !matches!(self.paused, None | Some(Paused::Halted | Paused::Thin))
     }
 
     /// Returns whether this replica has a state, which may lack the newest entries.
     pub(super) fn has_state(&self) -> bool {
-        matches!(self.paused, None | Some(Paused::Halted | Paused::Replaying(_)))
+        matches!(self.paused, None | Some(Paused::Halted | Paused::Thin | Paused::Replaying(_)))
     }
 
     /// Returns whether this program cannot apply the next entry. The state before it is sound.
@@ -116,16 +124,20 @@ impl Replica {
         }
         self.advance_applied(copy.index);
         self.withheld.clear();
-        self.paused = Some(Paused::Replaying(copy.index));
+        self.paused = Some(if self.is_thin { Paused::Thin } else { Paused::Replaying(copy.index) });
         Some(Truncated { index: copy.index, term: copy.term })
     }
 
     /// Returns the next entries to apply after a copy of the state, when the previous ones are
     /// applied. Entries that are only on disk must be [`fetched`](Replica::fetched) first.
     pub(super) fn replay(&mut self) -> Vec<Committed> {
+        if self.paused.is_none() {
+            return std::mem::take(&mut self.withheld);
+        }
         let Some(next) = self.next_replayed() else { return Vec::new() };
         if next > self.handed_out {
             self.paused = None;
+            self.withheld.clear();
             return Vec::new();
         }
         let mut entries = std::mem::take(&mut self.withheld);
@@ -152,6 +164,9 @@ impl Replica {
     pub(super) fn withheld_after(&self) -> Option<u64> {
         match &self.paused {
             None | Some(Paused::Halted) => None,
+            Some(Paused::Thin) => {
+                Some(self.applied).filter(|applied| *applied < self.raw.store().memory_begins().index)
+            }
             // A copy can end anywhere in the log.
             Some(Paused::Restoring) => Some(self.raw.store().truncated().index),
             Some(Paused::Staged(copy) | Paused::Installing(copy)) => Some(copy.index),
@@ -200,7 +215,8 @@ impl Replica {
         let metadata = snapshot.get_metadata();
         let log = &self.raw.raft.raft_log;
         let continues = metadata.index <= log.committed && self.term_at(metadata.index) == Some(metadata.term);
-        let taken = continues && matches!(self.paused, Some(Paused::Restoring));
+        // A thin replica has a state until then, which must not go back in time.
+        let taken = continues && metadata.index >= self.applied && matches!(self.paused, Some(Paused::Restoring));
         if taken {
             self.paused = Some(Paused::Staged(Install {
                 index: metadata.index,

@@ -14,6 +14,7 @@
 use raft::eraftpb::{Message, MessageType, Snapshot};
 use raft::{Ready, SnapshotStatus, Storage as _};
 
+use super::paused::Paused;
 use super::{Replica, members};
 use crate::raft::config::GroupMember;
 use crate::raft::error::{MessageError, ReplicaError, SnapshotError, StepError};
@@ -133,7 +134,8 @@ impl Replica {
     pub(super) fn installed(&mut self, index: u64) {
         if self.installing == Some(index) {
             self.installing = None;
-            self.paused = None;
+            self.paused = self.is_thin.then_some(Paused::Thin);
+            self.withheld.clear();
             self.handed_out = index;
             self.advance_applied(index);
         }
