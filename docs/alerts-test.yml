@@ -16,6 +16,8 @@ tests:
       - {series: 'rove_disk_free_bytes{job="rove", instance="a"}', values: '900000000000-1000000x320'}
       - {series: 'rove_disk_low{job="rove", instance="a"}', values: '0x320'}
       - {series: 'rove_partitions_restoring{job="rove", instance="a"}', values: '0x320'}
+      - {series: 'rove_history_reads_failed_total{job="rove", instance="a"}', values: '0x20 5x300'}
+      - {series: 'rove_partitions_filling{job="rove", instance="a"}', values: '1x100 0x220'}
       - {series: 'rove_media_missing_files{job="rove", instance="a"}', values: '9000-10x320'}
       - {series: 'rove_media_damaged_files_total{job="rove", instance="a"}', values: '0x320'}
       - {series: 'rove_backup_interval_seconds{job="rove", instance="a"}', values: '600x320'}
@@ -72,6 +74,8 @@ tests:
       - {series: 'rove_disk_low{job="rove", instance="full"}', values: '1x320'}
       - {series: 'rove_partitions_restoring{job="rove", instance="rotten"}', values: '6x320'}
       - {series: 'rove_state_damaged{job="rove", instance="rotten-alone"}', values: '1x320'}
+      - {series: 'rove_history_reads_failed_total{job="rove", instance="thin"}', values: '0+3x320'}
+      - {series: 'rove_partitions_filling{job="rove", instance="thin"}', values: '1x320'}
       - {series: 'rove_media_missing_files{job="rove", instance="lacks"}', values: '3x320'}
       - {series: 'rove_media_damaged_files_total{job="rove", instance="flips"}', values: '0x20 1x300'}
       - {series: 'rove_media_disk_low{job="rove", instance="tight"}', values: '1x320'}
@@ -118,6 +122,8 @@ tests:
           - {labels: '{alertname="RoveDiskFills", instance="filling"}', value: 1}
           - {labels: '{alertname="RoveDiskLow", instance="full"}', value: 1}
           - {labels: '{alertname="RoveStateRestoring", instance="rotten"}', value: 1}
+          - {labels: '{alertname="RoveHistoryUnreachable", instance="thin"}', value: 1}
+          - {labels: '{alertname="RoveHistoryStillMoving", instance="thin"}', value: 1}
           - {labels: '{alertname="RoveStateDamaged", instance="rotten-alone"}', value: 1}
           - {labels: '{alertname="RoveUploadsRefused", instance="tight"}', value: 1}
           - {labels: '{alertname="RoveFilesMissing", instance="lacks"}', value: 1}

@@ -139,8 +139,24 @@ groups:
         expr: rove_partitions_restoring > 0
         labels: {severity: warning}
         annotations:
-          summary: "files of {{ $labels.instance }} were damaged: the node copies its state from the others"
-          action: Check the disk of the node with dmesg and smartctl. The node recovers without your help.
+          summary: "{{ $labels.instance }} copies its state from the others: files were damaged, or it has missed too much"
+          action: If its log names damaged files, check the disk with dmesg and smartctl. The node recovers without your help.
+
+      - alert: RoveHistoryUnreachable
+        expr: rate(rove_history_reads_failed_total[1m]) > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} cannot read old messages from the nodes that have them"
+          action: Run `rove-server cluster status` on this node, and start the nodes that it names.
+
+      - alert: RoveHistoryStillMoving
+        expr: rove_partitions_filling > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has been copying history for an hour"
+          action: Run `rove-server cluster status`. If the percentage does not rise, check the free disk space and the network.
 
       - alert: RoveStateDamaged
         expr: rove_state_damaged == 1

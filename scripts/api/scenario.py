@@ -265,6 +265,11 @@ class Scenario:
             self.status("node 3 to wait again", lambda it: it["members"]["waiting"])
             self.change("replace")
             self.change("remove")
+        # The releases up to 0.1.0 lack this command.
+        if self.server("cluster spread", check=False):
+            self.admin("GET /v1/spread")
+            self.status("the spread history", lambda it: it["history"])
+            self.admin("POST /v1/spread", {"undo": True, "force": True})
         # The node refuses these changes after it has read them.
         for what in ("add", "replace", "remove"):
             self.admin("POST /v1/members", {"what": what, "node": 0, "address": f"{HOST}:0", "force": False})

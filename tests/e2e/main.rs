@@ -67,6 +67,7 @@ mod search;
 mod secrets;
 mod spec;
 mod spellings;
+mod spread;
 mod stale;
 mod strangers;
 mod terminal;

@@ -4,9 +4,10 @@ use bytes::Bytes;
 use quinn::Endpoint;
 use rove_protocol::ids::{ConversationId, DeviceId, RequestId, Seq, WriterId};
 use rove_protocol::message::{
-    Body, ControlDown, ConversationDown, ConversationInfo, CreateDirect, Hello, Message, Open, Post, Request,
+    Body, ControlDown, ConversationDown, ConversationInfo, CreateDirect, Fetch, FetchDown, Hello, Message, Open, Post,
+    Request,
 };
-use rove_protocol::registry::{ALPN, ClientState, ContentType, ErrorCode, EventKind, Method, StreamType};
+use rove_protocol::registry::{ALPN, Anchor, ClientState, ContentType, ErrorCode, EventKind, Method, StreamType};
 use rove_protocol::transport::{Connection as _, FrameReader, SendStream as _, TransportError};
 use rove_protocol::wire::put_varint;
 use rove_quic::{Carrier, Connection, RecvStream, SESSION_PATH, SendStream, client_tls};
@@ -108,6 +109,30 @@ impl Raw {
         let opened = stream.next_of_conversation().await;
         assert!(matches!(opened, ConversationDown::Opened(_)), "{opened:?}");
         stream
+    }
+
+    /// Fetches the texts of all messages in a conversation, or returns the server's error.
+    pub async fn history(&self, conversation: ConversationId) -> Result<Vec<String>, ErrorCode> {
+        let (mut stream, mut texts, mut at) = (self.stream(StreamType::Fetch, &[]).await, Vec::new(), 1);
+        loop {
+            let (anchor, limit) = (Anchor::Seq, rove_protocol::limits::PAGE_EVENTS);
+            stream.write(Fetch { conversation, anchor, at, backward: false, limit, seen: Seq(0) }.to_frame()).await;
+            let page = loop {
+                match FetchDown::decode(stream.next().await.expect("a frame")).expect("the server's frames decode") {
+                    Some(FetchDown::Event(event)) if event.kind == EventKind::Message => {
+                        texts.push(String::from_utf8_lossy(&event.body).into_owned());
+                    }
+                    Some(FetchDown::Page(page)) => break page,
+                    Some(FetchDown::Closed(closed)) => return Err(closed.code),
+                    _ => {}
+                }
+            };
+            if page.last == page.head {
+                return Ok(texts);
+            }
+            assert!(page.last.0 >= at, "an empty page before the end of the log");
+            at = page.last.0 + 1;
+        }
     }
 
     /// Returns the code with which the server closes the connection.

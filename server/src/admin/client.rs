@@ -16,7 +16,7 @@ use super::{Failure, SOCKET};
 
 /// The time limit for an answer. A change of the members has 16 s.
 const TIMEOUT: Duration = Duration::from_secs(20);
-/// The largest answer accepted: the status of 257 partitions on nine nodes, with room.
+/// The largest answer accepted: the status of 257 partitions on 24 nodes, with room.
 const ANSWER: usize = 4 * 1024 * 1024;
 
 /// The reason why a command got no answer.

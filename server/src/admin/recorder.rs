@@ -15,7 +15,7 @@ use super::import::PERSON;
 use crate::audit::{Audit, AuditKind, Trace};
 
 /// Reads that show nothing of any conversation. Monitoring and waiting commands repeat them.
-const PLAIN_READS: [&str; 18] = [
+const PLAIN_READS: [&str; 19] = [
     "/metrics",
     "/v1/accounts",
     "/v1/accounts/{handle}",
@@ -33,6 +33,7 @@ const PLAIN_READS: [&str; 18] = [
     "/v1/purge",
     "/v1/push",
     "/v1/settings",
+    "/v1/spread",
     "/v1/status",
 ];
 /// The fields of bodies whose texts are recorded. Numbers and switches always are.

@@ -31,6 +31,7 @@ use crate::acme::Acme;
 use crate::backup::Backups;
 use crate::cluster::MapKeeper;
 use crate::cluster::change::{Change, ChangeRefused};
+use crate::cluster::spread::Spread;
 use crate::cluster::{DrainProgress, Drainer};
 use crate::cluster::{Nodes, TransferError};
 use crate::http::{self, Api};
@@ -136,6 +137,7 @@ pub(super) fn router(admin: Admin) -> Router {
         .route("/v1/transfer-leader", post(transfer_leader))
         .route("/v1/drain", get(progress).post(drain))
         .route("/v1/members", get(members).post(change_members))
+        .route("/v1/spread", get(spread_status).post(spread))
         .route("/v1/cluster/invitations", post(invite))
         .route("/v1/reload", post(reload))
         .route("/v1/accept-time", post(accept_time))
@@ -235,7 +237,13 @@ async fn status(State(admin): State<Admin>, extract::RawQuery(query): extract::R
     let is_fresh = query.is_some_and(|query| query.split('&').any(|pair| pair == "fresh=true"));
     let seen = if is_fresh { admin.nodes.seen_afresh().await } else { admin.nodes.seen() };
     let members = admin.cluster().map(|keeper| keeper.status(admin.nodes.node()));
-    let mut status = Status::new(&admin.nodes, &seen, admin.drainer.progress(), members);
+    let mut status = Status::new(
+        &admin.nodes,
+        &seen,
+        admin.drainer.progress(),
+        members,
+        admin.cluster().and_then(MapKeeper::map).as_ref(),
+    );
     status.warnings.extend(admin.backups.stopped());
     Json(Status { backup: admin.backups.status().ok(), ..status })
 }
@@ -316,11 +324,25 @@ async fn invite(State(admin): State<Admin>, Json(invite): Json<Invite>) -> Respo
 }
 
 async fn change_members(State(admin): State<Admin>, Json(change): Json<Change>) -> Response {
-    let changed = match admin.cluster() {
+    changed(match admin.cluster() {
         Some(keeper) => keeper.change(&change, &admin.nodes).await,
         None => Err(ChangeRefused::Alone),
-    };
-    match changed {
+    })
+}
+
+async fn spread_status(State(admin): State<Admin>) -> Response {
+    changed(admin.cluster().ok_or(ChangeRefused::Alone).and_then(|keeper| keeper.spread_status(&admin.nodes)))
+}
+
+async fn spread(State(admin): State<Admin>, Json(spread): Json<Spread>) -> Response {
+    changed(match admin.cluster() {
+        Some(keeper) => keeper.spread(spread, &admin.nodes).await,
+        None => Err(ChangeRefused::Alone),
+    })
+}
+
+fn changed(result: Result<impl serde::Serialize, ChangeRefused>) -> Response {
+    match result {
         Ok(status) => Json(status).into_response(),
         Err(error) => {
             let status = match error {

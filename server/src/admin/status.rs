@@ -5,12 +5,16 @@ use std::fmt::Write as _;
 use std::time::Duration;
 
 use rove_core::apply_version::FIRST;
-use rove_protocol::ids::NodeId;
+use rove_core::cluster::membership::MemberMap;
+use rove_core::cluster::room::Disks;
+use rove_core::thin::Holding;
+use rove_protocol::ids::{NodeId, PartitionId};
 use serde::{Deserialize, Serialize};
 
 use crate::backup::BackupStatus;
 use crate::cluster::notes::{self, Notes};
 use crate::cluster::report::ReplicaReport;
+use crate::cluster::spread::{self, SpreadStatus};
 use crate::cluster::status::{MemberStatus, MembersStatus};
 use crate::cluster::{DrainPhase, DrainProgress, Why};
 use crate::cluster::{Nodes, Seen};
@@ -33,6 +37,9 @@ pub struct Status {
     /// The cluster membership and the progress of a change. `None` on a single node.
     #[serde(default)]
     pub members: Option<MembersStatus>,
+    /// Left out while every node has the whole history and should keep it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub history: Option<SpreadStatus>,
     /// The apply version in force, as far as the queried node knows.
     pub apply_version: u16,
     /// `None` unless the queried node writes backups.
@@ -94,14 +101,31 @@ pub struct ReplicaStatus {
     pub durable: u64,
     /// Committed entries that the replica has not applied yet.
     pub lag: u64,
+    /// `whole`, `thin` or `filling`.
+    #[serde(default)]
+    pub history: Holding,
+    /// How much of the history a filling replica has.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub filled_percent: Option<u8>,
 }
 
 impl Status {
     /// Builds the status from what this node knows now. `seen` has the state of each node.
-    pub(super) fn new(nodes: &Nodes, seen: &[Seen], drain: DrainProgress, members: Option<MembersStatus>) -> Self {
+    pub(super) fn new(
+        nodes: &Nodes,
+        seen: &[Seen],
+        drain: DrainProgress,
+        members: Option<MembersStatus>,
+        map: Option<&MemberMap>,
+    ) -> Self {
         let seen = &without_wrong_advice(seen, members.as_ref().map_or(&[], |members| &members.lost));
-        let (partitions, notes) = (partitions(seen), nodes.notes());
+        let (mut partitions, notes, disks) = (partitions(seen), nodes.notes(), nodes.disks());
+        for partition in &mut partitions {
+            partition.add_history(&disks);
+        }
         let mut warnings = warnings(seen, &notes, &partitions);
+        warnings.extend(map.iter().flat_map(|map| spread::warnings(map, &disks)));
+        let history = map.map(|map| SpreadStatus::new(map, &disks)).filter(|now| now.spread || now.to_fill > 0);
         if nodes.leaving().why() == Some(Why::Minority) {
             warnings.insert(
                 0,
@@ -130,7 +154,7 @@ impl Status {
         let (nodes_seen, apply_version) =
             (seen.iter().map(|seen| node(seen, &notes)).collect(), nodes.node().apply_version());
         let node = nodes.node().id().0;
-        Self { node, nodes: nodes_seen, partitions, drain, members, apply_version, backup: None, warnings }
+        Self { node, nodes: nodes_seen, partitions, drain, members, history, apply_version, backup: None, warnings }
     }
 }
 
@@ -194,6 +218,8 @@ fn one_partition(partition: u16, replicas: &[(u64, ReplicaReport)]) -> Partition
         applied: replica.applied,
         durable: replica.durable,
         lag: committed.saturating_sub(replica.applied),
+        history: Holding::Whole,
+        filled_percent: None,
     };
     PartitionStatus {
         partition,
@@ -201,6 +227,28 @@ fn one_partition(partition: u16, replicas: &[(u64, ReplicaReport)]) -> Partition
         term: newest.map_or(0, |(_, replica)| replica.term),
         committed,
         replicas: replicas.iter().map(replica).collect(),
+    }
+}
+
+impl PartitionStatus {
+    fn add_history(&mut self, disks: &Disks) {
+        for replica in &mut self.replicas {
+            let (node, partition) = (NodeId(replica.node), PartitionId(self.partition));
+            replica.history = disks.holding(node, partition).unwrap_or_default();
+            replica.filled_percent = disks.filled_percent(node, partition);
+        }
+    }
+}
+
+impl ReplicaStatus {
+    fn cell(&self) -> String {
+        let lag = if self.lag > 0 { format!(", -{}", self.lag) } else { String::new() };
+        let history = match (self.history, self.filled_percent) {
+            (Holding::Whole, _) => String::new(),
+            (history, None) => format!(" {history}"),
+            (history, Some(percent)) => format!(" {history} {percent} %"),
+        };
+        format!("{}: {}{lag}{history}", self.node, self.applied)
     }
 }
 
@@ -238,7 +286,7 @@ pub(super) fn partition_warnings(partitions: &[PartitionStatus]) -> Vec<String> 
             warnings.push(format!("partition {} has no leader: its messages wait", partition.partition));
         }
         let restoring = |replica: &&ReplicaStatus| replica.role == Role::Restoring.name();
-        for replica in partition.replicas.iter().filter(restoring) {
+        for replica in partition.replicas.iter().filter(|one| restoring(one) && one.history == Holding::Whole) {
             warnings.push(format!(
                 "the state of partition {} on node {} was damaged: the node copies it from the leader. Check \
                  its disk",
@@ -304,10 +352,7 @@ impl Status {
             ["partition", "nodes", "leader", "term", "committed", "applied (node: index, lag)"].map(str::to_owned),
         ];
         for partition in &self.partitions {
-            let replicas = partition.replicas.iter().map(|replica| match replica.lag {
-                0 => format!("{}: {}", replica.node, replica.applied),
-                lag => format!("{}: {}, -{lag}", replica.node, replica.applied),
-            });
+            let replicas = partition.replicas.iter().map(ReplicaStatus::cell);
             rows.push([
                 if partition.partition == 0 { "0 directory".to_owned() } else { partition.partition.to_string() },
                 self.placed(partition),
@@ -321,6 +366,9 @@ impl Status {
         text.push('\n');
         if let Some(members) = &self.members {
             let _ = writeln!(text, "{}", members.line());
+        }
+        if let Some(history) = &self.history {
+            let _ = writeln!(text, "{}", history.line());
         }
         let _ = writeln!(text, "apply version {}{}", self.apply_version, self.raising());
         let backup = self.backup.as_ref().map(BackupStatus::line);
@@ -404,8 +452,6 @@ fn table<const N: usize>(text: &mut String, rows: &[[String; N]]) {
 
 #[cfg(test)]
 mod tests {
-    use rove_protocol::ids::PartitionId;
-
     use super::*;
 
     fn replica(role: u8, leader: Option<u64>, term: u64, applied: u64) -> ReplicaReport {

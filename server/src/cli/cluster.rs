@@ -13,6 +13,7 @@ use crate::admin::status::{Status, progress};
 use crate::admin::{Drain, TransferLeader};
 use crate::cluster::change::{Change, What};
 use crate::cluster::confirmation;
+use crate::cluster::spread::{Spread, SpreadStatus};
 use crate::cluster::status::MembersStatus;
 use crate::cluster::{DrainPhase, DrainProgress};
 use crate::config::ConfigError;
@@ -32,6 +33,7 @@ const QUERY_EVERY: Duration = Duration::from_millis(200);
   rove-server cluster add 4 --config rove.toml                  node 4 is new and runs
   rove-server cluster replace 3 --config rove.toml              node 3 runs with an empty disk
   rove-server cluster remove 3 --config rove.toml
+  rove-server cluster spread --config rove.toml                 more nodes hold more history
   rove-server cluster trust --config rove.toml                  this node waits for a lost one
 
 The node must run on this machine, as this user: the command connects to admin.sock in the
@@ -60,6 +62,8 @@ enum ClusterCommand {
     Replace(MemberArgs),
     /// Remove a node, and wait until it has left every partition
     Remove(RemoveArgs),
+    /// Keep the history of each partition only on its three voters, so that more nodes hold more
+    Spread(SpreadArgs),
     /// Start this node although no other node can confirm its data directory
     Trust(TrustArgs),
     /// Tell a node that doubts its clock that the clock is right
@@ -89,7 +93,8 @@ Nodes (the queried one has a *):
 Partitions (0, the directory, has the accounts):
   nodes     the nodes that vote: a majority of them must store each message
   term      grows with each election of a leader
-  applied   the last log entry that each node has applied; -N: it lags by N committed entries")]
+  applied   the last log entry that each node has applied; -N: it lags by N committed entries;
+            thin: it does not keep the history; filling: it copies the history")]
 struct StatusArgs {
     /// Ask all nodes now, and exit with 1 if there is a warning or a node is draining
     #[arg(long)]
@@ -180,6 +185,26 @@ struct RemoveArgs {
 
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:
+  rove-server cluster spread --config rove.toml           once, on any node
+  rove-server cluster spread --undo --config rove.toml    every node copies all history again
+
+From the fourth node on, each node keeps the old messages only of the partitions in which it votes,
+and reads the others from their voters. Then three particular lost disks lose history, so set up
+backups first. If the command is interrupted, the change continues: run it again to see the
+progress.")]
+struct SpreadArgs {
+    /// Give every node the whole history again
+    #[arg(long)]
+    undo: bool,
+    /// Continue even if a node is not ready or seems to lack room, or another change is in progress
+    #[arg(long)]
+    force: bool,
+    #[command(flatten)]
+    target: Target,
+}
+
+#[derive(Debug, Args)]
+#[command(after_help = "Examples:
   rove-server cluster trust --config rove.toml
 
 After a start, a node may wait for other nodes to confirm that its data directory is not an old
@@ -222,6 +247,8 @@ pub(super) enum ClusterCliError {
     NotReady(u64, String),
     #[error("do not stop this node yet; `rove-server cluster drain --undo` lets it serve again")]
     Needed,
+    #[error("another command has reversed this one; see `rove-server cluster status`")]
+    Reversed,
     #[error("{path}: {source}")]
     Trust { path: PathBuf, source: std::io::Error },
 }
@@ -240,6 +267,7 @@ pub(super) fn run(args: &ClusterArgs) -> Result<(), ClusterCliError> {
             ClusterCommand::Remove(RemoveArgs { node, force, target }) => {
                 change(target, Change { what: What::Remove, node: *node, address: None, force: *force }).await
             }
+            ClusterCommand::Spread(args) => spread(args).await,
             ClusterCommand::Trust(TrustArgs { config }) => trust(config),
             ClusterCommand::AcceptTime(AcceptTimeArgs { config }) => {
                 let () = ask(&config.data_dir()?, Method::POST, "/v1/accept-time", NOTHING).await?;
@@ -270,6 +298,14 @@ impl Target {
         body: Option<&(impl Serialize + Sync)>,
     ) -> Result<T, ClusterCliError> {
         Ok(ask(&self.config.data_dir()?, method, path, body).await?)
+    }
+
+    /// Shows the progress if it differs from the last one.
+    fn show(&self, shown: &mut String, progress: String) {
+        if !self.json && *shown != progress {
+            super::say(&progress);
+            *shown = progress;
+        }
     }
 
     /// Prints `json` with `--json`, otherwise `text`.
@@ -318,6 +354,22 @@ async fn drain(args: &DrainArgs) -> Result<(), ClusterCliError> {
     if now.warning.is_some() && !args.force { Err(ClusterCliError::Needed) } else { Ok(()) }
 }
 
+async fn spread(SpreadArgs { undo, force, target }: &SpreadArgs) -> Result<(), ClusterCliError> {
+    let body = Spread { undo: *undo, force: *force };
+    let mut now: SpreadStatus = target.ask(Method::POST, "/v1/spread", Some(&body)).await?;
+    let mut shown = String::new();
+    while !now.is_done() && now.spread != *undo {
+        target.show(&mut shown, now.progress());
+        tokio::time::sleep(QUERY_EVERY).await;
+        now = target.ask(Method::GET, "/v1/spread", NOTHING).await?;
+    }
+    if now.spread == *undo {
+        return Err(ClusterCliError::Reversed);
+    }
+    target.print(&now, &now.line());
+    Ok(())
+}
+
 impl MemberArgs {
     async fn run(&self, what: What) -> Result<(), ClusterCliError> {
         let Self { node, address, force, target } = self;
@@ -330,11 +382,10 @@ async fn change(target: &Target, change: Change) -> Result<(), ClusterCliError> 
     let mut now: MembersStatus = target.ask(Method::POST, "/v1/members", Some(&change)).await?;
     let mut shown = String::new();
     while !now.is_settled() {
-        let progress = now.progress();
-        if !target.json && shown != progress {
-            super::say(&progress);
-            shown = progress;
-        }
+        // A node of an earlier release does not know this request.
+        let history = target.ask::<SpreadStatus>(Method::GET, "/v1/spread", NOTHING).await.ok();
+        let history = history.filter(|history| history.to_fill > 0).map(|history| format!("; {}", history.progress()));
+        target.show(&mut shown, now.progress() + &history.unwrap_or_default());
         tokio::time::sleep(QUERY_EVERY).await;
         now = target.ask(Method::GET, "/v1/members", NOTHING).await?;
     }

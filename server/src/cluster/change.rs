@@ -79,6 +79,15 @@ pub enum ChangeRefused {
          start or repair the others first, or use --force; see `rove-server cluster status`"
     )]
     NoMajority { node: NodeId, healthy: usize, left: usize, needed: usize },
+    #[error("{0} must be ready first: see `rove-server cluster status`, or use --force")]
+    NotReady(String),
+    #[error(
+        "node {node} would have to copy {needed} of history, and has room for {spare}: \
+         give it a larger disk, purge old messages, or use --force"
+    )]
+    NoRoom { node: NodeId, needed: String, spare: String },
+    #[error("apply version {0} cannot spread the history: upgrade all nodes first")]
+    ApplyVersion(u16),
     #[error("{}", super::status::recovery(.0))]
     Lost(Vec<u64>),
     #[error("node {0} cannot remove itself: run this command on another node")]
@@ -118,6 +127,9 @@ impl MapKeeper {
             // Only a removal depends on the health of the other nodes.
             let seen = if change.what == What::Remove { nodes.seen_afresh().await } else { nodes.seen() };
             check(change, &map, &next, &self.status(nodes.node()), &seen)?;
+            if change.what == What::Remove {
+                super::spread::check_room(&next, &nodes.disks())?;
+            }
         }
         self.decide(nodes.node(), next).await?;
         Ok(self.status(nodes.node()))
@@ -193,13 +205,7 @@ pub(super) fn check(
     if !status.is_settled() && change.what != What::Replace {
         return Err(ChangeRefused::UnderWay(status.progress()));
     }
-    let mut versions: Vec<_> = seen.iter().filter_map(|seen| Some(&seen.report.as_ref()?.version)).collect();
-    versions.sort_unstable();
-    versions.dedup();
-    if versions.len() > 1 {
-        let versions: Vec<_> = versions.into_iter().map(String::as_str).collect();
-        return Err(ChangeRefused::Versions(versions.join(", ")));
-    }
+    check_versions(seen)?;
     if change.what == What::Remove && map.present(node).is_some() {
         let left: Vec<_> = next.members().collect();
         let healthy = seen.iter().filter(|seen| seen.stays() && left.contains(&seen.node)).count();
@@ -207,6 +213,17 @@ pub(super) fn check(
         if healthy < needed {
             return Err(ChangeRefused::NoMajority { node, healthy, left, needed });
         }
+    }
+    Ok(())
+}
+
+pub(super) fn check_versions(seen: &[Seen]) -> Result<(), ChangeRefused> {
+    let mut versions: Vec<_> = seen.iter().filter_map(|seen| Some(&seen.report.as_ref()?.version)).collect();
+    versions.sort_unstable();
+    versions.dedup();
+    if versions.len() > 1 {
+        let versions: Vec<_> = versions.into_iter().map(String::as_str).collect();
+        return Err(ChangeRefused::Versions(versions.join(", ")));
     }
     Ok(())
 }

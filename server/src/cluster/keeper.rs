@@ -35,6 +35,7 @@ use super::Nodes;
 use super::addresses::Addresses;
 use super::notes::listed;
 use super::report::Report;
+use super::spread::SpreadStatus;
 use crate::cluster::Drainer;
 use crate::engine::Node;
 use crate::interconnect::{Interconnect, NotAllowed, PeerAddress, PeerStatus};
@@ -502,7 +503,8 @@ impl MapKeeper {
     ///
     /// The other nodes must have applied the new groups first. Otherwise they could still need the
     /// vote of the removed node. `left_at` has the log indexes from the previous check for this.
-    /// They must also have copied their new files, while the leaving node is still a source.
+    /// They must also have copied their new files and history, while the leaving node is still a
+    /// source.
     async fn end_leaving(&self, nodes: &Nodes, media: &Media, left_at: &mut Option<Vec<u64>>) {
         let (node, earlier) = (nodes.node(), left_at.take());
         let next = self.formation.lock().map().and_then(|map| Some((map.without_leaving()?, map.clone())));
@@ -525,6 +527,7 @@ impl MapKeeper {
             nodes.seen().into_iter().filter(|seen| next.present(seen.node).is_some() && seen.age < DOWN_AFTER);
         let (others, reports): (Vec<_>, Vec<_>) = remaining.filter_map(|seen| Some((seen.node, seen.report?))).unzip();
         if reports.into_iter().all(knows)
+            && SpreadStatus::new(&map, &nodes.disks()).to_fill == 0
             && media.have_settled(others).await
             && let Err(error) = self.propose(node, next).await
         {

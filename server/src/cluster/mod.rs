@@ -6,6 +6,7 @@
 //!   replicas start.
 //! - `change` adds, replaces and removes nodes for an operator, and `status` reports the progress.
 //!   `admission` adds the nodes that have joined with a token.
+//! - `spread` lets the nodes drop the history of the partitions in which they do not vote.
 //! - `nodes` queries the status of every other node once a second. `report` defines the messages,
 //!   and `notes` their texts for operators.
 //! - `waiting` reports what the node waits for, until it has joined.
@@ -32,6 +33,7 @@ pub mod notes;
 pub(crate) mod opening;
 mod raising;
 pub mod report;
+pub mod spread;
 pub mod status;
 pub(crate) mod time;
 mod waiting;

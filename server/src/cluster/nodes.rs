@@ -23,6 +23,7 @@ use futures::stream::FuturesUnordered;
 use parking_lot::{Mutex, RwLock};
 use rove_core::backup::Memory;
 use rove_core::cluster::discovery::{NodeState, rank};
+use rove_core::cluster::room::Disks;
 use rove_core::cluster::steady_clock::Others;
 use rove_core::partition::HandoverError;
 use rove_protocol::ids::{NodeId, PartitionId};
@@ -327,7 +328,12 @@ impl Nodes {
         for theirs in self.backups() {
             other.backups.iter_mut().for_each(|own| own.merge(&theirs));
         }
-        Notes { not_ready: notes::why_not_ready(&self.node), settings: self.settings.lock().clone(), ..other }
+        Notes {
+            not_ready: notes::why_not_ready(&self.node),
+            settings: self.settings.lock().clone(),
+            disk: self.node.disk(),
+            ..other
+        }
     }
 
     /// Returns what the peers remember of the backups. Stale reports count too.
@@ -341,6 +347,11 @@ impl Nodes {
         let reports = self.reports.lock();
         let recent = reports.iter().filter(|(_, last)| last.at.elapsed() <= STALE);
         recent.map(|(node, last)| (*node, last.notes.clone())).chain([own]).collect()
+    }
+
+    /// Returns the disks of the nodes whose reports are not stale.
+    pub fn disks(&self) -> Disks {
+        Disks(self.notes().into_iter().map(|(node, notes)| (node, notes.disk)).collect())
     }
 
     pub fn own(&self) -> Report {

@@ -6,10 +6,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use rove_core::backup::Memory;
+use rove_core::cluster::room::Disk;
+use rove_core::thin::Holding;
 use rove_protocol::ids::NodeId;
 use serde::{Deserialize, Serialize};
 
-use crate::engine::Node;
+use crate::engine::{Node, PartitionStats, Role};
 
 /// The keys whose effect must not depend on the node that a client reaches, or that leads. For a
 /// table, only its presence is compared.
@@ -61,12 +63,18 @@ pub struct Notes {
     /// The addresses of the peers that the node is connected to. Sent with `backups`.
     #[serde(skip)]
     pub addresses: BTreeMap<NodeId, String>,
+    /// Sent last, and only if it has histories.
+    #[serde(skip)]
+    pub disk: Disk,
 }
 
 /// Returns why a node is not ready. `None` if it is ready, or stops.
 pub(crate) fn why_not_ready(node: &Node) -> Option<String> {
     let unreachable = node.unreachable();
-    if node.is_restoring() {
+    let is_thin = |replica: &PartitionStats| replica.role != Role::Restoring || replica.holding != Holding::Whole;
+    if node.is_restoring() && node.partition_stats().iter().all(is_thin) {
+        Some("its thin replicas have missed too much, and copy their rows from the leaders".to_owned())
+    } else if node.is_restoring() {
         Some("it copies damaged data from the other nodes".to_owned())
     } else if node.is_disk_low() {
         let free_mib = node.stats().disk_free_bytes.get() >> 20;

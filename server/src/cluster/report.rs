@@ -106,7 +106,8 @@ impl Report {
     pub(super) fn encode(&self, notes: &Notes) -> Bytes {
         let more = framed(answer(self).into(), &self.more);
         let last = (self.more.doubts_time, self.more.votes, &notes.backups, &notes.addresses);
-        framed(more.into(), &(self.more.time_ms, self.run, self.more.about_to_drain, notes, last))
+        let report = framed(more.into(), &(self.more.time_ms, self.run, self.more.about_to_drain, notes, last));
+        if notes.disk.histories.is_empty() { report } else { framed(report.into(), &notes.disk) }
     }
 
     /// Decodes a response. `None` if this program does not know its version.
@@ -116,9 +117,10 @@ impl Report {
         let (more, rest) = postcard::take_from_bytes::<More>(rest).unwrap_or_default();
         let ((time_ms, run), rest) = postcard::take_from_bytes(rest).unwrap_or_default();
         let ((about_to_drain, notes), rest) = postcard::take_from_bytes(rest).unwrap_or_default();
-        let ((doubts_time, votes, backups, addresses), _) = postcard::take_from_bytes(rest).unwrap_or_default();
+        let ((doubts_time, votes, backups, addresses), rest) = postcard::take_from_bytes(rest).unwrap_or_default();
+        let (disk, _) = postcard::take_from_bytes(rest).unwrap_or_default();
         let more = More { time_ms, about_to_drain, doubts_time, votes, ..more };
-        Some((Self { more, run, ..report }, Notes { backups, addresses, ..notes }))
+        Some((Self { more, run, ..report }, Notes { backups, addresses, disk, ..notes }))
     }
 }
 
@@ -242,7 +244,8 @@ mod tests {
     }
 
     fn notes() -> Notes {
-        Notes { not_ready: Some("why".to_owned()), ..Notes::default() }
+        let disk = rove_core::cluster::room::Disk { spare: 7, histories: vec![(rove_core::thin::Holding::Filling, 8)] };
+        Notes { not_ready: Some("why".to_owned()), disk, ..Notes::default() }
     }
 
     #[test]

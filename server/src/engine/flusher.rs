@@ -45,6 +45,7 @@ impl Flusher {
                 self.measure_stores();
                 measure_at = Instant::now() + MEASURE_EVERY;
             }
+            super::disk::measure(&self.shared, &self.state);
             let request = requests.recv_timeout(CHECK_EVERY);
             if self.shared.killed.load(Ordering::Acquire) {
                 return Ok(());

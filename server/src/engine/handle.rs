@@ -92,6 +92,8 @@ pub(super) struct Shared {
     pub(super) revocations: AtomicU64,
     /// See [`Event::DiskSpare`].
     pub(super) disk_spare: AtomicU64,
+    /// The size of each partition's history, from partition 1 on. See [`Node::disk`].
+    pub(super) history_bytes: Mutex<Vec<u64>>,
     pub(super) retention: Retention,
     /// Set when a purge has erased messages. The scrubber clears it.
     pub(super) purged: AtomicBool,

@@ -40,6 +40,7 @@ mod clock;
 mod config;
 mod crash_points;
 mod directory_writer;
+mod disk;
 mod driver;
 mod error;
 mod files;

@@ -372,6 +372,7 @@ fn shared(
         open: watch::Sender::new(true),
         revocations: AtomicU64::new(0),
         disk_spare: AtomicU64::new(u64::MAX),
+        history_bytes: Mutex::default(),
         retention: Retention::default(),
         purged: AtomicBool::new(false),
         listeners: super::listeners::Listeners::default(),

@@ -3,6 +3,7 @@
 use axum::Json;
 use axum::response::{IntoResponse, Response};
 use http::{HeaderValue, StatusCode, header};
+use rove_core::conversation::ReadError;
 use rove_protocol::registry::ErrorCode;
 use serde::Serialize;
 use utoipa::ToSchema;
@@ -137,6 +138,15 @@ fn status(code: ErrorCode) -> StatusCode {
             StatusCode::SERVICE_UNAVAILABLE
         }
         _ => StatusCode::INTERNAL_SERVER_ERROR,
+    }
+}
+
+impl From<ReadError> for ApiError {
+    fn from(error: ReadError) -> Self {
+        if error.is_temporary() {
+            return Self::new(ErrorCode::Unavailable, "the servers with this history do not answer; try again");
+        }
+        Self::internal(&error)
     }
 }
 

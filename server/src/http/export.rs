@@ -252,7 +252,7 @@ pub(super) async fn export(
         let from = position.take();
         let read = node.read(move |state| page.fill(state, partition, actor.account, from).map(|next| (page, next)));
         let next;
-        (page, next) = read.await?.map_err(|error| ApiError::internal(&error))?;
+        (page, next) = read.await??;
         if let Some(position) = next {
             page.lines.push(ExportLine::Next { after: position.text() });
             break;

@@ -124,6 +124,9 @@ impl Push {
         });
         let read = read.await;
         let found = read.map_err(CallError::code)?.map_err(|error| {
+            if error.is_temporary() {
+                return ErrorCode::Unavailable;
+            }
             tracing::error!(%error, "the contents of a notification cannot be read");
             ErrorCode::Internal
         })?;

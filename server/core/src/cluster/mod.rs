@@ -9,6 +9,7 @@ pub mod majority;
 pub mod membership;
 pub mod opening;
 pub mod placement;
+pub mod room;
 pub mod runs;
 pub mod steady_clock;
 pub mod time_gap;

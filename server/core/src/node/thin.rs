@@ -114,9 +114,7 @@ impl Node {
 
     /// Returns what the member map demands of this node's replica. `None` while the node leaves.
     fn goal(&self, partition: PartitionId) -> Option<Holding> {
-        let (map, me) = (&self.spread.map, self.config.node);
-        let is_thin = map.spread && partition != DIRECTORY && !map.placement.has(partition, me);
-        map.members().any(|member| member == me).then_some(if is_thin { Holding::Thin } else { Holding::Whole })
+        self.spread.map.holding(self.config.node, partition)
     }
 
     /// Returns whether a snapshot for a replica leaves out the history.

@@ -58,6 +58,7 @@ impl From<EventsError> for ApiError {
     fn from(error: EventsError) -> Self {
         match error {
             EventsError::Call(error) => error.into(),
+            EventsError::Read(error) => error.into(),
             error => Self::internal(&error),
         }
     }

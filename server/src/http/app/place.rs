@@ -54,7 +54,7 @@ impl Backend {
         &self,
         work: impl FnOnce(&StateDb) -> Result<T, ReadError> + Send + 'static,
     ) -> Result<T, ApiError> {
-        self.node().read(work).await?.map_err(|error| ApiError::internal(&error))
+        Ok(self.node().read(work).await??)
     }
 
     /// Returns a conversation with all changes that any node has acknowledged.

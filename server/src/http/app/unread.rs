@@ -90,7 +90,7 @@ pub(super) async fn count_unread(
         };
         let backend = backend.clone();
         let counted = node.read(move |state| count(state, &backend, id, account)).await?;
-        users.push(counted.map_err(|error| ApiError::internal(&error))?);
+        users.push(counted?);
     }
     Ok(Json(UnreadCounts { users, unknown }))
 }

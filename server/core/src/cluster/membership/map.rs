@@ -6,8 +6,9 @@ use rove_protocol::ids::{NodeId, PartitionId};
 use serde::{Deserialize, Serialize};
 
 use crate::cluster::formation::StoreId;
-use crate::cluster::placement::{Placement, ShardMap};
+use crate::cluster::placement::{DIRECTORY, Placement, ShardMap};
 use crate::raft::{GroupMember, member_of, node_of, rebuild_of};
+use crate::thin::Holding;
 use crate::versioned::{self, VersionedError};
 
 /// Limit of members that all have the whole history. More of them would add no room. It is a part
@@ -174,6 +175,14 @@ impl MemberMap {
     /// Returns whether some node should lack the history of a partition.
     pub fn has_thin_replicas(&self) -> bool {
         self.spread && self.all_present().count() > usize::from(self.replicas)
+    }
+
+    /// Returns what a node should have of a partition's history. `None` unless it is a member that
+    /// stays.
+    pub fn holding(&self, node: NodeId, partition: PartitionId) -> Option<Holding> {
+        let is_thin = self.spread && partition != DIRECTORY && !self.placement.has(partition, node);
+        let stays = self.nodes.get(&node).is_some_and(|member| member.standing == Standing::Member);
+        stays.then_some(if is_thin { Holding::Thin } else { Holding::Whole })
     }
 
     pub fn most_members(&self) -> usize {

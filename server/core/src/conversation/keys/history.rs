@@ -21,7 +21,7 @@ pub fn is_history(key: &[u8]) -> bool {
     key.get(2).is_some_and(|table| HISTORY.contains(table))
 }
 
-pub(crate) fn is_event(key: &[u8]) -> bool {
+pub fn is_event(key: &[u8]) -> bool {
     key.get(2) == Some(&table::EVENT)
 }
 
