@@ -8,7 +8,7 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use rand::TryRngCore as _;
 use rand::rand_core::OsError;
 use rand::rngs::OsRng;
-use rove_core::directory::{Credentials, Digest, NewToken};
+use rove_core::directory::{Credentials, Digest, NewToken, RefreshToken, Seal};
 
 use crate::config::Lifetimes;
 
@@ -47,6 +47,11 @@ pub(crate) fn digest_of(text: &str) -> Option<Digest> {
     (bytes.len() == BYTES).then(|| Digest::of(&bytes))
 }
 
+/// Parses a refresh token from a client. `None` if the token is malformed.
+pub(crate) fn refresh_token(text: &str) -> Option<RefreshToken> {
+    RefreshToken::parse(&URL_SAFE_NO_PAD.decode(text).ok()?)
+}
+
 #[derive(Debug)]
 pub(crate) struct Tokens {
     pub(crate) access: Secret,
@@ -64,6 +69,11 @@ impl Tokens {
 
     pub(crate) fn new_refresh(&self, lifetimes: Lifetimes) -> NewToken {
         NewToken { token: self.refresh.digest(), lifetime_ms: lifetimes.refresh_ms }
+    }
+
+    /// Returns the text of the refresh token, as the successor of `exchanged`.
+    pub(crate) fn sealed_refresh(&self, exchanged: &RefreshToken, seal: Seal) -> String {
+        URL_SAFE_NO_PAD.encode(exchanged.successor(&self.refresh.0, seal))
     }
 }
 

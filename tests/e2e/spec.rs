@@ -14,7 +14,7 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use rove_client::{Client, StoreLocation};
 use rove_tests::people::{self, PASSWORD};
 use rove_tests::{Server, http3, within_patience};
-use serde_json::json;
+use serde_json::{Value, json};
 
 fn files(dir: &Path) -> Vec<(String, Vec<u8>)> {
     let mut found = Vec::new();
@@ -53,8 +53,9 @@ async fn rove_7_3_1_no_secret_and_no_password_is_on_the_servers_disk() {
         for member in members {
             let text = answer[*member].as_str().expect("a secret");
             secrets.push(text.as_bytes().to_vec());
-            // The text and the decoded bytes.
-            secrets.push(URL_SAFE_NO_PAD.decode(text).expect("base64url"));
+            // The text and the decoded bytes. Only the seal of a refresh token, from byte 48 on, is
+            // no secret.
+            secrets.extend(URL_SAFE_NO_PAD.decode(text).expect("base64url").chunks(16).take(3).map(<[u8]>::to_vec));
         }
     }
     let files = files(dir.path());
@@ -65,6 +66,33 @@ async fn rove_7_3_1_no_secret_and_no_password_is_on_the_servers_disk() {
     }
     let hash = b"$argon2id$v=19$m=19456,t=2,p=1$";
     assert!(files.iter().any(|(_, bytes)| contains(bytes, hash)), "the hash of the password is on the disk");
+}
+
+#[tokio::test]
+async fn one_row_detects_a_used_refresh_token_after_a_restart() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut server = Server::start(dir.path());
+    let refresh = async |server: &Server, tokens: &Value| {
+        http3::post(server, "/v1/refresh", &json!({ "refresh_token": tokens["refresh_token"] })).await
+    };
+    let account = json!({ "handle": "alice", "password": PASSWORD });
+    let mut issued = vec![http3::post(&server, "/v1/sign-up", &account).await.1];
+    for number in 0..20 {
+        let (status, next) = refresh(&server, &issued[number]).await;
+        assert_eq!(status, 200, "{next}");
+        issued.push(next);
+    }
+    assert!(server.terminate().success());
+    let directory = rusqlite::Connection::open(dir.path().join("data/directory/directory.db")).unwrap();
+    let count = "SELECT (SELECT count(*) FROM refresh_token) + (SELECT count(*) FROM token_family)";
+    assert_eq!(directory.query_row(count, [], |row| row.get::<_, i64>(0)).unwrap(), 1);
+    drop(directory);
+
+    let server = Server::start(dir.path());
+    let (status, newest) = refresh(&server, &issued[20]).await;
+    assert_eq!(status, 200, "{newest}");
+    assert_eq!(refresh(&server, &issued[5]).await.0, 401);
+    assert_eq!(refresh(&server, &newest).await.0, 401, "the family has ended");
 }
 
 /// Makes the access token of a client invalid, as after a quarter of an hour, and opens the client

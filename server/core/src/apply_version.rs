@@ -113,6 +113,9 @@ pub const WITH_LINKED_IDENTITIES: u16 = 10;
 /// The first apply version in which the history can be spread over the nodes.
 pub const WITH_SPREAD: u16 = 10;
 
+/// The first apply version in which a family of refresh tokens has one row, instead of each token.
+pub const WITH_FAMILY_ROWS: u16 = 10;
+
 /// The apply version of an empty state. The nodes that form a cluster may have different binaries,
 /// so this is not the newest version: the log raises it later. Do not change it while a binary with
 /// this value may still take part.

@@ -21,7 +21,7 @@ use super::error::{ApiError, ErrorBody};
 use super::extract::{Bearer, Body, IdempotencyKey};
 use super::{codes, networks, password};
 use crate::config::SignUps;
-use crate::secrets::{DeviceSecrets, Tokens, digest_of};
+use crate::secrets::{DeviceSecrets, Tokens, refresh_token};
 
 /// A new account.
 #[derive(Deserialize, ToSchema)]
@@ -221,30 +221,31 @@ pub(super) async fn refresh(
     Body(request): Body<Refresh>,
 ) -> Result<Json<Refreshed>, ApiError> {
     api.0.limits.refresh(from, api.node().now_ms())?;
-    let presented = digest_of(rove_text::trim(&request.refresh_token)).ok_or_else(refresh_refused)?;
+    let token = refresh_token(rove_text::trim(&request.refresh_token)).ok_or_else(refresh_refused)?;
+    let (presented, now_ms) = (token.presented(), api.node().now_ms());
     // An invented token must not cause an entry in the log.
-    let absent = |found: &Result<Option<_>, DirectoryError>| matches!(found, Ok(None));
-    let known =
-        api.node().read_directory_linearizable(absent, move |directory| directory.refresh_token(&presented)).await?;
-    if known.map_err(|error| ApiError::internal(&error))?.is_none() {
+    let absent = |found: &Result<bool, DirectoryError>| matches!(found, Ok(false));
+    let known = api.node().read_directory_linearizable(absent, move |rows| presented.is_known(rows, now_ms)).await?;
+    if !known.map_err(|error| ApiError::internal(&error))? {
         return Err(refresh_refused());
     }
-    let tokens = Tokens::draw()?;
-    let lifetimes = api.lifetimes();
-    let command = DirectoryCommand::RotateRefresh {
-        presented,
-        access: tokens.new_access(lifetimes),
-        refresh: tokens.new_refresh(lifetimes),
-    };
-    match api.node().propose_directory(&command).await? {
-        DirectoryOutcome::Refreshed { .. } => Ok(Json(Refreshed {
-            access_token: tokens.access.text(),
-            access_expires_in_s: lifetimes.access_ms / 1_000,
-            refresh_token: tokens.refresh.text(),
-        })),
-        DirectoryOutcome::Failed(ErrorCode::Unauthenticated) => Err(refresh_refused()),
-        other => Err(unexpected(other)),
+    let (tokens, lifetimes) = (Tokens::draw()?, api.lifetimes());
+    let (access, refresh) = (tokens.new_access(lifetimes), tokens.new_refresh(lifetimes));
+    let command = DirectoryCommand::refresh(api.node().apply_version(), presented, access, refresh);
+    let mut outcome = api.node().propose_directory(&command).await?;
+    // The apply version was raised before the command reached the log.
+    if outcome == DirectoryOutcome::Overtaken {
+        let command = DirectoryCommand::ExchangeRefresh { presented, access, refresh };
+        outcome = api.node().propose_directory(&command).await?;
     }
+    let refresh_token = match outcome {
+        DirectoryOutcome::Refreshed { .. } => tokens.refresh.text(),
+        DirectoryOutcome::Exchanged(seal) => tokens.sealed_refresh(&token, seal),
+        DirectoryOutcome::Failed(ErrorCode::Unauthenticated) => return Err(refresh_refused()),
+        other => return Err(unexpected(other)),
+    };
+    let access_expires_in_s = lifetimes.access_ms / 1_000;
+    Ok(Json(Refreshed { access_token: tokens.access.text(), access_expires_in_s, refresh_token }))
 }
 
 /// Logs out: revokes the device that sends the request.

@@ -292,6 +292,24 @@ async fn refresh_tokens_rotate_and_a_stolen_one_ends_the_family() {
 }
 
 #[tokio::test]
+async fn a_refresh_succeeds_while_the_apply_version_is_raised() {
+    let server = Server::start().await;
+    let first = server.sign_up("alice").await;
+    let lost = server.refresh(first.secret("refresh_token")).await;
+    assert_eq!(lost.secret("refresh_token").len(), 43, "an older node can read the token");
+    // The refresh has usually read the old version when the raise, which is earlier, is applied.
+    let raise = DirectoryCommand::RaiseApplyVersion { version: server.node.applies().highest, members: 0 };
+    let (raised, second) =
+        tokio::join!(server.node.propose_directory(&raise), server.refresh(first.secret("refresh_token")));
+    raised.unwrap();
+    let third = server.refresh(second.secret("refresh_token")).await;
+    assert_eq!(third.secret("refresh_token").len(), 96);
+    assert_eq!(server.devices(third.secret("access_token")).await.status, StatusCode::OK);
+    assert_eq!(server.refresh(lost.secret("refresh_token")).await.error(), (401, "Unauthenticated"));
+    assert_eq!(server.devices(third.secret("access_token")).await.error(), (401, "Unauthenticated"));
+}
+
+#[tokio::test]
 async fn an_account_revokes_its_own_devices_only() {
     let server = Server::start().await;
     let phone = server.sign_up("alice").await;

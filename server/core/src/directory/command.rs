@@ -12,7 +12,9 @@ use serde::{Deserialize, Serialize};
 use super::backends::BackendChange;
 use super::handle::Handle;
 use super::keys::NewKeys;
+use super::refresh::{Presented, Seal};
 use super::rows::{CodePurpose, Digest, LinkRow, PushTargetRow, StatusRow};
+use crate::apply_version::WITH_FAMILY_ROWS;
 use crate::cluster::membership::MemberMap;
 use crate::command::{Actor, CommandError, Origin};
 use crate::directory::invitations::Invitations;
@@ -85,7 +87,8 @@ pub enum DirectoryCommand {
     /// The outcome is [`DirectoryOutcome::SignedIn`].
     Reissue { account: AccountId, device: DeviceId, verified: String, credentials: Credentials },
     /// Exchanges a refresh token for new tokens. The outcome is [`DirectoryOutcome::Refreshed`],
-    /// [`ErrorCode::Unauthenticated`] or [`ErrorCode::Revoked`].
+    /// [`ErrorCode::Unauthenticated`] or [`ErrorCode::Revoked`]. From apply version 10 on, it is
+    /// [`DirectoryOutcome::Overtaken`].
     RotateRefresh {
         /// The digest of the refresh token in the request.
         presented: Digest,
@@ -250,9 +253,22 @@ pub enum DirectoryCommand {
     /// outcomes are those of [`DirectoryCommand::SetRecoveryCodes`], and [`ErrorCode::NameTaken`]
     /// if another account has the identity. Proposed only from apply version 10 on.
     SetIdentity { actor: Actor, verified: String, identity: Option<Digest> },
+    /// Exchanges a refresh token for an access token and a sealed refresh token. The outcome is
+    /// [`DirectoryOutcome::Exchanged`], [`ErrorCode::Unauthenticated`] or [`ErrorCode::Revoked`].
+    /// Proposed only from apply version 10 on.
+    ExchangeRefresh { presented: Presented, access: NewToken, refresh: NewToken },
 }
 
 impl DirectoryCommand {
+    /// Returns the command that exchanges a refresh token while `apply_version` is in force.
+    pub fn refresh(apply_version: u16, presented: Presented, access: NewToken, refresh: NewToken) -> Self {
+        if apply_version < WITH_FAMILY_ROWS {
+            Self::RotateRefresh { presented: presented.token, access, refresh }
+        } else {
+            Self::ExchangeRefresh { presented, access, refresh }
+        }
+    }
+
     pub fn encode(&self) -> Vec<u8> {
         versioned::encode(VERSION, self)
     }
@@ -286,6 +302,7 @@ impl DirectoryCommand {
             | Self::CreateBot { .. }
             | Self::Reissue { .. }
             | Self::RotateRefresh { .. }
+            | Self::ExchangeRefresh { .. }
             | Self::RegisterPush { .. }
             | Self::CountPosted { .. }
             | Self::EraseAccount { .. }
@@ -334,8 +351,8 @@ pub enum DirectoryOutcome {
     Done,
     /// Nothing was changed, except that a token family may have ended.
     Failed(ErrorCode),
-    /// Nothing was changed, because the map of members is no longer the one that the command was
-    /// made for. The caller must start again from the current map.
+    /// Nothing was changed, because the command was made for an earlier map of members or an
+    /// earlier apply version. The caller must start again from the current one.
     Overtaken,
     /// The key packages of a claim, and its time.
     Claimed {
@@ -344,6 +361,8 @@ pub enum DirectoryOutcome {
     },
     /// A back end has a new user.
     Created,
+    /// The tokens of the command are valid, the refresh token with this seal.
+    Exchanged(Seal),
 }
 
 /// A result of applying an entry, in order. The node acts on it after the transaction is committed.

@@ -17,8 +17,8 @@ use super::machine::DirectoryMachine;
 use super::memory::MemoryDirectory;
 use super::rows::{
     AccessTokenRow, AccountFilter, AccountRow, AccountState, CodePurpose, CodeRow, DeviceRow, Digest, FamilyId,
-    IdempotencyRow, LinkRow, Meta, OutboxRow, PushOptions, PushTargetRow, QuietHours, RefreshTokenRow, RestoreRow,
-    StatusRow, UsageRow,
+    FamilyRow, IdempotencyRow, LinkRow, Meta, OutboxRow, PushOptions, PushTargetRow, QuietHours, RefreshTokenRow,
+    RestoreRow, StatusRow, UsageRow,
 };
 use super::store::{DirectoryRead, DirectoryStore, DirectoryTx};
 use crate::cluster::formation::StoreId;
@@ -157,6 +157,20 @@ fn refresh(label: &str, device: u64, family: u64, expires_ms: u64) -> RefreshTok
     }
 }
 
+fn family_row(label: &str, device: u64, family: u64, expires_ms: u64) -> FamilyRow {
+    FamilyRow {
+        key: token(label),
+        account: AccountId(1),
+        device: DeviceId(device),
+        family: FamilyId(family),
+        newest: token("newest"),
+        expires_ms,
+        previous: token("previous"),
+        used_ms: 7,
+        first_expires_ms: 8,
+    }
+}
+
 fn a_new_store_is_empty<S: DirectoryStore>(store: &mut S) {
     assert_eq!(meta_of(store), Meta::default());
     assert_eq!(read(store, |rows| rows.account(AccountId(1))), None);
@@ -185,6 +199,8 @@ fn rows_read_back_and_replace_their_key<S: DirectoryStore>(store: &mut S) {
         tx.put_device(&phone).unwrap();
         tx.put_access_token(&access("a", 2, 3, 1_000)).unwrap();
         tx.put_refresh_token(&used).unwrap();
+        tx.put_refresh_token(&refresh("exchanged", 2, 3, 1_000)).unwrap();
+        tx.put_family(&family_row("f", 2, 3, 1_000)).unwrap();
         tx.put_idempotency(&key).unwrap();
         // A transaction sees its own writes.
         assert_eq!(tx.account(AccountId(1)).unwrap().as_ref(), Some(&first));
@@ -199,6 +215,8 @@ fn rows_read_back_and_replace_their_key<S: DirectoryStore>(store: &mut S) {
         tx.put_account(&first).unwrap();
         tx.put_device(&phone).unwrap();
         tx.put_refresh_token(&used).unwrap();
+        tx.remove_refresh_token(&token("exchanged")).unwrap();
+        tx.put_family(&family_row("f", 2, 3, 2_000)).unwrap();
     });
     assert_eq!(meta_of(store), meta);
     assert_eq!(read(store, |rows| rows.account(AccountId(1))), Some(first.clone()));
@@ -207,6 +225,8 @@ fn rows_read_back_and_replace_their_key<S: DirectoryStore>(store: &mut S) {
     assert_eq!(read(store, |rows| rows.device(DeviceId(2))), Some(phone));
     assert_eq!(read(store, |rows| rows.access_token(&token("a"))), Some(access("a", 2, 3, 1_000)));
     assert_eq!(read(store, |rows| rows.refresh_token(&token("r"))), Some(used));
+    assert_eq!(read(store, |rows| rows.refresh_token(&token("exchanged"))), None);
+    assert_eq!(read(store, |rows| rows.family(&token("f"))), Some(family_row("f", 2, 3, 2_000)));
     assert_eq!(read(store, |rows| rows.idempotency(&token("k"))), Some(key));
     assert_eq!(read(store, |rows| rows.access_token(&token("other"))), None);
 }
@@ -250,6 +270,7 @@ fn tokens_are_removed_with_their_family_or_device<S: DirectoryStore>(store: &mut
         for (label, device, family) in [("a1", 1, 1), ("a2", 1, 2), ("a3", 2, 3)] {
             tx.put_access_token(&access(label, device, family, 9)).unwrap();
             tx.put_refresh_token(&refresh(label, device, family, 9)).unwrap();
+            tx.put_family(&family_row(label, device, family, 9)).unwrap();
         }
         tx.remove_family(FamilyId(1)).unwrap();
     });
@@ -257,6 +278,7 @@ fn tokens_are_removed_with_their_family_or_device<S: DirectoryStore>(store: &mut
         ["a1", "a2", "a3"].map(|label| {
             let access = read(store, |rows| rows.access_token(&token(label))).is_some();
             assert_eq!(access, read(store, |rows| rows.refresh_token(&token(label))).is_some());
+            assert_eq!(access, read(store, |rows| rows.family(&token(label))).is_some());
             access
         })
     };
@@ -271,6 +293,7 @@ fn purge_removes_the_rows_that_expired_first<S: DirectoryStore>(store: &mut S) {
         for (label, expires_ms) in labels.iter().zip([5, 3, 9, 4]) {
             tx.put_access_token(&access(label, 1, 1, expires_ms)).unwrap();
             tx.put_refresh_token(&refresh(label, 1, 1, expires_ms)).unwrap();
+            tx.put_family(&family_row(label, 1, 1, expires_ms)).unwrap();
             let key = IdempotencyRow { key: token(label), account: AccountId(1), device: DeviceId(1), expires_ms };
             tx.put_idempotency(&key).unwrap();
         }
@@ -280,6 +303,7 @@ fn purge_removes_the_rows_that_expired_first<S: DirectoryStore>(store: &mut S) {
         labels.map(|label| {
             let there = read(store, |rows| rows.access_token(&token(label))).is_some();
             assert_eq!(there, read(store, |rows| rows.refresh_token(&token(label))).is_some());
+            assert_eq!(there, read(store, |rows| rows.family(&token(label))).is_some());
             assert_eq!(there, read(store, |rows| rows.idempotency(&token(label))).is_some());
             there
         })

@@ -165,6 +165,9 @@ impl<T: DirectoryTx + ?Sized> Step<'_, T> {
             DirectoryCommand::RotateRefresh { presented, access, refresh } => {
                 self.rotate(&presented, &access, &refresh)
             }
+            DirectoryCommand::ExchangeRefresh { presented, access, refresh } => {
+                self.exchange(&presented, &access, &refresh)
+            }
             DirectoryCommand::RevokeDevice { actor, device } => self.revoke_device(actor, device),
             DirectoryCommand::SuspendAccount { account } => self.suspend(account),
             DirectoryCommand::RestoreAccount { account } => self.restore(account),

@@ -11,7 +11,8 @@ use super::error::DirectoryError;
 use super::keys::{IdentityKeyRow, LeafRow};
 use super::rows::{
     AccessTokenRow, AccountFilter, AccountRow, AccountState, CodePurpose, CodeRow, DeviceRow, Digest, FamilyId,
-    IdempotencyRow, LinkRow, Meta, OutboxRow, PushTargetRow, RefreshTokenRow, RestoreRow, StatusRow, UsageRow,
+    FamilyRow, IdempotencyRow, LinkRow, Meta, OutboxRow, PushTargetRow, RefreshTokenRow, RestoreRow, StatusRow,
+    UsageRow,
 };
 use super::store::{DirectoryRead, DirectoryStore, DirectoryTx};
 use crate::cluster::membership::MemberMap;
@@ -26,6 +27,7 @@ pub struct MemoryDirectory {
     devices: BTreeMap<DeviceId, DeviceRow>,
     access: BTreeMap<Digest, AccessTokenRow>,
     refresh: BTreeMap<Digest, RefreshTokenRow>,
+    families: BTreeMap<Digest, FamilyRow>,
     idempotency: BTreeMap<Digest, IdempotencyRow>,
     outbox: BTreeMap<u64, OutboxRow>,
     codes: BTreeMap<Digest, CodeRow>,
@@ -82,6 +84,9 @@ impl DirectoryRead for MemoryDirectory {
     }
     fn refresh_token(&self, token: &Digest) -> Result<Option<RefreshTokenRow>, DirectoryError> {
         Ok(self.refresh.get(token).cloned())
+    }
+    fn family(&self, key: &Digest) -> Result<Option<FamilyRow>, DirectoryError> {
+        Ok(self.families.get(key).cloned())
     }
     fn idempotency(&self, key: &Digest) -> Result<Option<IdempotencyRow>, DirectoryError> {
         Ok(self.idempotency.get(key).cloned())
@@ -201,6 +206,14 @@ impl DirectoryTx for MemoryDirectory {
     }
     fn put_refresh_token(&mut self, row: &RefreshTokenRow) -> Result<(), DirectoryError> {
         self.refresh.insert(row.token, row.clone());
+        Ok(())
+    }
+    fn remove_refresh_token(&mut self, token: &Digest) -> Result<(), DirectoryError> {
+        self.refresh.remove(token);
+        Ok(())
+    }
+    fn put_family(&mut self, row: &FamilyRow) -> Result<(), DirectoryError> {
+        self.families.insert(row.key, row.clone());
         Ok(())
     }
     fn put_idempotency(&mut self, row: &IdempotencyRow) -> Result<(), DirectoryError> {
@@ -340,11 +353,13 @@ impl DirectoryTx for MemoryDirectory {
     fn remove_family(&mut self, family: FamilyId) -> Result<(), DirectoryError> {
         self.access.retain(|_, row| row.family != family);
         self.refresh.retain(|_, row| row.family != family);
+        self.families.retain(|_, row| row.family != family);
         Ok(())
     }
     fn remove_tokens_of(&mut self, device: DeviceId) -> Result<(), DirectoryError> {
         self.access.retain(|_, row| row.device != device);
         self.refresh.retain(|_, row| row.device != device);
+        self.families.retain(|_, row| row.device != device);
         Ok(())
     }
     fn purge(&mut self, now_ms: u64, limit: usize) -> Result<(), DirectoryError> {
@@ -361,6 +376,7 @@ impl DirectoryTx for MemoryDirectory {
         }
         purge(&mut self.access, now_ms, limit, |row| row.expires_ms);
         purge(&mut self.refresh, now_ms, limit, |row| row.expires_ms);
+        purge(&mut self.families, now_ms, limit, |row| row.expires_ms);
         purge(&mut self.idempotency, now_ms, limit, |row| row.expires_ms);
         purge(&mut self.codes, now_ms, limit, |row| row.expires_ms);
         purge(&mut self.links, now_ms, limit, |row| row.expires_ms);

@@ -28,6 +28,7 @@ pub mod invitations;
 mod keys;
 mod machine;
 mod memory;
+mod refresh;
 mod rows;
 mod store;
 
@@ -37,10 +38,11 @@ pub use handle::{Handle, HandleError, HandleLookup};
 pub use keys::{IdentityKeyRow, LeafRow, NewKeys, account_keys, claimed_keys, roster_page};
 pub use machine::DirectoryMachine;
 pub use memory::MemoryDirectory;
+pub use refresh::{Presented, RefreshToken, Seal};
 pub use rows::{
     AccessTokenRow, AccountFilter, AccountRow, AccountState, CodePurpose, CodeRow, DeviceRow, Digest, FamilyId,
-    IdempotencyRow, LinkRow, Meta, OutboxRow, PushOptions, PushTargetRow, QuietHours, RefreshTokenRow, RestoreRow,
-    StatusRow, UsageRow,
+    FamilyRow, IdempotencyRow, LinkRow, Meta, OutboxRow, PushOptions, PushTargetRow, QuietHours, RefreshTokenRow,
+    RestoreRow, StatusRow, UsageRow,
 };
 pub use store::{DirectoryRead, DirectoryStore, DirectoryTx};
 

@@ -115,8 +115,8 @@ pub struct AccessTokenRow {
     pub expires_ms: u64,
 }
 
-/// A token that can be exchanged once for new tokens. A used token remains until it expires, so
-/// that a second use is detected.
+/// A plain refresh token. Its exchange replaces the row by a [`FamilyRow`]. Before apply version
+/// 10, the row of a used token remains until it expires, so that a second use is detected.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RefreshTokenRow {
     pub token: Digest,
@@ -128,6 +128,26 @@ pub struct RefreshTokenRow {
     pub used_ms: Option<u64>,
     /// The refresh token that this one was exchanged for.
     pub successor: Option<Digest>,
+}
+
+/// The refresh tokens of a family, from the exchange of a plain token on.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FamilyRow {
+    /// The digest of the family's secret.
+    pub key: Digest,
+    pub account: AccountId,
+    pub device: DeviceId,
+    pub family: FamilyId,
+    /// The only token that is unused.
+    pub newest: Digest,
+    /// The expiry of the newest token, and of the row.
+    pub expires_ms: u64,
+    /// The token that was exchanged for the newest one.
+    pub previous: Digest,
+    /// The first exchange of the previous token.
+    pub used_ms: u64,
+    /// The expiry of the plain token, which has no seal.
+    pub first_expires_ms: u64,
 }
 
 /// The push target of a device. A device has at most one.

@@ -9,7 +9,8 @@ use super::error::DirectoryError;
 use super::keys::{IdentityKeyRow, LeafRow};
 use super::rows::{
     AccessTokenRow, AccountFilter, AccountRow, AccountState, CodePurpose, CodeRow, DeviceRow, Digest, FamilyId,
-    IdempotencyRow, LinkRow, Meta, OutboxRow, PushTargetRow, RefreshTokenRow, RestoreRow, StatusRow, UsageRow,
+    FamilyRow, IdempotencyRow, LinkRow, Meta, OutboxRow, PushTargetRow, RefreshTokenRow, RestoreRow, StatusRow,
+    UsageRow,
 };
 use crate::cluster::membership::MemberMap;
 use crate::directory::invitations::Invitations;
@@ -41,8 +42,10 @@ pub trait DirectoryRead {
     fn devices_of(&self, account: AccountId) -> Result<Vec<DeviceRow>, DirectoryError>;
     /// Returns an access token, even if it has expired but is not purged yet.
     fn access_token(&self, token: &Digest) -> Result<Option<AccessTokenRow>, DirectoryError>;
-    /// Returns a refresh token, even if it was used, or has expired but is not purged yet.
+    /// Returns a plain refresh token, even if it was used, or has expired but is not purged yet.
     fn refresh_token(&self, token: &Digest) -> Result<Option<RefreshTokenRow>, DirectoryError>;
+    /// Returns a family by the digest of its secret, even if it has expired but is not purged yet.
+    fn family(&self, key: &Digest) -> Result<Option<FamilyRow>, DirectoryError>;
     fn idempotency(&self, key: &Digest) -> Result<Option<IdempotencyRow>, DirectoryError>;
     /// Returns the oldest rows of the outbox, by ascending number, at most `limit`.
     fn outbox(&self, limit: usize) -> Result<Vec<OutboxRow>, DirectoryError>;
@@ -103,6 +106,8 @@ pub trait DirectoryTx: DirectoryRead {
     fn put_device(&mut self, row: &DeviceRow) -> Result<(), DirectoryError>;
     fn put_access_token(&mut self, row: &AccessTokenRow) -> Result<(), DirectoryError>;
     fn put_refresh_token(&mut self, row: &RefreshTokenRow) -> Result<(), DirectoryError>;
+    fn remove_refresh_token(&mut self, token: &Digest) -> Result<(), DirectoryError>;
+    fn put_family(&mut self, row: &FamilyRow) -> Result<(), DirectoryError>;
     fn put_idempotency(&mut self, row: &IdempotencyRow) -> Result<(), DirectoryError>;
     fn put_outbox(&mut self, row: &OutboxRow) -> Result<(), DirectoryError>;
     fn put_code(&mut self, row: &CodeRow) -> Result<(), DirectoryError>;
@@ -143,8 +148,8 @@ pub trait DirectoryTx: DirectoryRead {
     /// Removes all tokens of a family.
     fn remove_family(&mut self, family: FamilyId) -> Result<(), DirectoryError>;
     fn remove_tokens_of(&mut self, device: DeviceId) -> Result<(), DirectoryError>;
-    /// Removes access and refresh tokens, idempotency keys, codes and links that expired at or
-    /// before `now_ms`: at most `limit` rows of each kind, the earliest first, then by key.
+    /// Removes tokens, families, idempotency keys, codes and links that expired at or before
+    /// `now_ms`: at most `limit` rows of each kind, the earliest first, then by key.
     fn purge(&mut self, now_ms: u64, limit: usize) -> Result<(), DirectoryError>;
 }
 

@@ -195,6 +195,21 @@ const ADDITIONS: &[&str] = &[
         since_ms INTEGER NOT NULL,
         PRIMARY KEY (backend, kind)
      ) STRICT, WITHOUT ROWID;",
+    // The families of refresh tokens.
+    "CREATE TABLE IF NOT EXISTS token_family (
+        key BLOB PRIMARY KEY,
+        account INTEGER NOT NULL,
+        device INTEGER NOT NULL,
+        family INTEGER NOT NULL,
+        newest BLOB NOT NULL,
+        expires_ms INTEGER NOT NULL,
+        previous BLOB NOT NULL,
+        used_ms INTEGER NOT NULL,
+        first_expires_ms INTEGER NOT NULL
+     ) STRICT, WITHOUT ROWID;
+     CREATE INDEX IF NOT EXISTS token_family_of_device ON token_family (device);
+     CREATE INDEX IF NOT EXISTS token_family_by_id ON token_family (family);
+     CREATE INDEX IF NOT EXISTS token_family_by_expiry ON token_family (expires_ms, key);",
 ];
 
 /// Returns the schema version of the file and the newest known one. Rejects a file of a newer

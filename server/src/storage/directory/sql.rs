@@ -13,7 +13,7 @@ use rove_core::directory::backends::{AppKeyRow, AppUserRow, HookRow};
 use rove_core::directory::invitations::Invitations;
 use rove_core::directory::{
     AccessTokenRow, AccountFilter, AccountRow, AccountState, CodePurpose, CodeRow, DeviceRow, Digest, DirectoryError,
-    DirectoryRead, FamilyId, IdempotencyRow, IdentityKeyRow, LeafRow, LinkRow, Meta, OutboxRow, PushOptions,
+    DirectoryRead, FamilyId, FamilyRow, IdempotencyRow, IdentityKeyRow, LeafRow, LinkRow, Meta, OutboxRow, PushOptions,
     PushTargetRow, QuietHours, RefreshTokenRow, RestoreRow, StatusRow, UsageRow,
 };
 use rove_core::versioned::VersionedError;
@@ -168,6 +168,20 @@ fn device(row: &Row<'_>) -> rusqlite::Result<DeviceRow> {
         secret: digest(row, 3)?,
         created_ms: number(row, 4)?,
         revoked_ms: maybe_number(row, 5)?,
+    })
+}
+
+fn family(row: &Row<'_>) -> rusqlite::Result<FamilyRow> {
+    Ok(FamilyRow {
+        key: digest(row, 0)?,
+        account: AccountId(number(row, 1)?),
+        device: DeviceId(number(row, 2)?),
+        family: FamilyId(number(row, 3)?),
+        newest: digest(row, 4)?,
+        expires_ms: number(row, 5)?,
+        previous: digest(row, 6)?,
+        used_ms: number(row, 7)?,
+        first_expires_ms: number(row, 8)?,
     })
 }
 
@@ -345,6 +359,10 @@ impl<C: Deref<Target = Connection>> DirectoryRead for DirectoryRows<C> {
                 })
             },
         )
+    }
+
+    fn family(&self, key: &Digest) -> Result<Option<FamilyRow>, DirectoryError> {
+        self.one("SELECT * FROM token_family WHERE key = ?1", [key.0], family)
     }
 
     fn idempotency(&self, key: &Digest) -> Result<Option<IdempotencyRow>, DirectoryError> {

@@ -12,8 +12,8 @@ use crate::directory::error::DirectoryError;
 use crate::directory::invitations::Invitations;
 use crate::directory::keys::{IdentityKeyRow, LeafRow};
 use crate::directory::rows::{
-    AccessTokenRow, AccountFilter, AccountRow, CodePurpose, CodeRow, DeviceRow, Digest, FamilyId, IdempotencyRow,
-    LinkRow, Meta, OutboxRow, PushTargetRow, RefreshTokenRow, RestoreRow, StatusRow, UsageRow,
+    AccessTokenRow, AccountFilter, AccountRow, CodePurpose, CodeRow, DeviceRow, Digest, FamilyId, FamilyRow,
+    IdempotencyRow, LinkRow, Meta, OutboxRow, PushTargetRow, RefreshTokenRow, RestoreRow, StatusRow, UsageRow,
 };
 use crate::directory::store::{DirectoryRead, DirectoryTx};
 
@@ -64,6 +64,8 @@ enum Change {
     AppUser,
     Hook,
     RemoveHook,
+    RemoveRefreshToken,
+    Family,
 }
 
 impl<'a, T: DirectoryTx + ?Sized> Recorder<'a, T> {
@@ -120,6 +122,9 @@ impl<T: DirectoryTx + ?Sized> DirectoryRead for Recorder<'_, T> {
     }
     fn refresh_token(&self, token: &Digest) -> Result<Option<RefreshTokenRow>, DirectoryError> {
         self.tx.refresh_token(token)
+    }
+    fn family(&self, key: &Digest) -> Result<Option<FamilyRow>, DirectoryError> {
+        self.tx.family(key)
     }
     fn idempotency(&self, key: &Digest) -> Result<Option<IdempotencyRow>, DirectoryError> {
         self.tx.idempotency(key)
@@ -226,6 +231,14 @@ impl<T: DirectoryTx + ?Sized> DirectoryTx for Recorder<'_, T> {
     fn put_refresh_token(&mut self, row: &RefreshTokenRow) -> Result<(), DirectoryError> {
         self.fold(Change::RefreshToken, row)?;
         self.tx.put_refresh_token(row)
+    }
+    fn remove_refresh_token(&mut self, token: &Digest) -> Result<(), DirectoryError> {
+        self.fold(Change::RemoveRefreshToken, token)?;
+        self.tx.remove_refresh_token(token)
+    }
+    fn put_family(&mut self, row: &FamilyRow) -> Result<(), DirectoryError> {
+        self.fold(Change::Family, row)?;
+        self.tx.put_family(row)
     }
     fn put_idempotency(&mut self, row: &IdempotencyRow) -> Result<(), DirectoryError> {
         self.fold(Change::Idempotency, row)?;

@@ -8,9 +8,7 @@ use crate::apply_version::WITH_CODES;
 use crate::directory::command::{Credentials, DirectoryOutcome, NewDevice};
 use crate::directory::error::DirectoryError;
 use crate::directory::handle::Handle;
-use crate::directory::rows::{
-    AccessTokenRow, AccountRow, AccountState, DeviceRow, Digest, FamilyId, IdempotencyRow, LinkRow, RefreshTokenRow,
-};
+use crate::directory::rows::{AccountRow, AccountState, DeviceRow, Digest, FamilyId, IdempotencyRow, LinkRow};
 use crate::directory::store::{DirectoryRead, DirectoryTx};
 use crate::directory::{IDEMPOTENCY_MS, NEVER_MS, identities};
 
@@ -205,22 +203,6 @@ impl<T: DirectoryTx + ?Sized> Step<'_, T> {
     ) -> Result<(), DirectoryError> {
         self.meta.last_family = self.number_after(self.meta.last_family);
         let family = FamilyId(self.meta.last_family);
-        let Credentials { access, refresh, .. } = credentials;
-        self.tx.put_access_token(&AccessTokenRow {
-            token: access.token,
-            account,
-            device,
-            family,
-            expires_ms: self.meta.time_ms.saturating_add(access.lifetime_ms),
-        })?;
-        self.tx.put_refresh_token(&RefreshTokenRow {
-            token: refresh.token,
-            account,
-            device,
-            family,
-            expires_ms: self.meta.time_ms.saturating_add(refresh.lifetime_ms),
-            used_ms: None,
-            successor: None,
-        })
+        self.put_plain_tokens(account, device, family, &credentials.access, &credentials.refresh)
     }
 }

@@ -2,6 +2,7 @@ mod avatars;
 mod backends;
 mod bots;
 mod deletion;
+mod families;
 mod keys;
 mod passwords;
 mod usage;

@@ -7,8 +7,8 @@ use rove_core::directory::backends::{AppKeyRow, AppUserRow, HookKind, HookRow};
 use rove_core::directory::invitations::Invitations;
 use rove_core::directory::{
     AccessTokenRow, AccountRow, AccountState, CodePurpose, CodeRow, DeviceRow, Digest, DirectoryError, DirectoryTx,
-    FamilyId, IdempotencyRow, IdentityKeyRow, LeafRow, LinkRow, Meta, OutboxRow, PushTargetRow, RefreshTokenRow,
-    RestoreRow, StatusRow, UsageRow,
+    FamilyId, FamilyRow, IdempotencyRow, IdentityKeyRow, LeafRow, LinkRow, Meta, OutboxRow, PushTargetRow,
+    RefreshTokenRow, RestoreRow, StatusRow, UsageRow,
 };
 use rove_protocol::file::FileRef;
 use rove_protocol::ids::{AccountId, DeviceId};
@@ -90,6 +90,27 @@ impl DirectoryTx for DirectoryRows<Transaction<'_>> {
                 sql(row.expires_ms),
                 row.used_ms.map(sql),
                 row.successor.map(|token| token.0)
+            ],
+        )
+    }
+
+    fn remove_refresh_token(&mut self, token: &Digest) -> Result<(), DirectoryError> {
+        self.execute("DELETE FROM refresh_token WHERE token = ?1", [token.0])
+    }
+
+    fn put_family(&mut self, row: &FamilyRow) -> Result<(), DirectoryError> {
+        self.execute(
+            "INSERT OR REPLACE INTO token_family VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9)",
+            params![
+                row.key.0,
+                sql(row.account.0),
+                sql(row.device.0),
+                sql(row.family.0),
+                row.newest.0,
+                sql(row.expires_ms),
+                row.previous.0,
+                sql(row.used_ms),
+                sql(row.first_expires_ms),
             ],
         )
     }
@@ -279,11 +300,13 @@ impl DirectoryTx for DirectoryRows<Transaction<'_>> {
 
     fn remove_family(&mut self, family: FamilyId) -> Result<(), DirectoryError> {
         self.execute("DELETE FROM access_token WHERE family = ?1", [sql(family.0)])?;
+        self.execute("DELETE FROM token_family WHERE family = ?1", [sql(family.0)])?;
         self.execute("DELETE FROM refresh_token WHERE family = ?1", [sql(family.0)])
     }
 
     fn remove_tokens_of(&mut self, device: DeviceId) -> Result<(), DirectoryError> {
         self.execute("DELETE FROM access_token WHERE device = ?1", [sql(device.0)])?;
+        self.execute("DELETE FROM token_family WHERE device = ?1", [sql(device.0)])?;
         self.execute("DELETE FROM refresh_token WHERE device = ?1", [sql(device.0)])
     }
 
@@ -292,6 +315,7 @@ impl DirectoryTx for DirectoryRows<Transaction<'_>> {
         let expiring = [
             ("access_token", "token"),
             ("refresh_token", "token"),
+            ("token_family", "key"),
             ("idempotency", "key"),
             ("link", "key"),
             ("code", "code"),
