@@ -7,7 +7,7 @@ cd "$(dirname "$0")/.."
 what=${1:-}
 shift || true
 case $what in
-    quick | real | backend | import | start | trace | micro | load | peers) scripts/bootstrap.sh ;;
+    quick | real | backend | spread | import | start | trace | micro | load | peers) scripts/bootstrap.sh ;;
 esac
 case $what in
     quick | real | load | instructions) "scripts/bench-$what.sh" "$@" ;;
@@ -18,6 +18,12 @@ case $what in
         dir=${BENCH_DIR:-$(target_dir)/tmp}
         mkdir -p "$dir"
         "$(target_dir)/release/rove-bench" --nodes 3 --dir "$dir" backend "$@"
+        ;;
+    spread)
+        cargo build --release --locked --workspace --bin rove-server --bin rove-bench --example count-rows
+        dir=${BENCH_DIR:-$(target_dir)/tmp}
+        mkdir -p "$dir"
+        for nodes in 3 6 9; do "$(target_dir)/release/rove-bench" --nodes "$nodes" --dir "$dir" spread "$@"; done
         ;;
     import)
         cargo build --release --locked --workspace --bin rove-server
@@ -41,6 +47,7 @@ usage: make bench WHAT=NAME [ARGS=…]     without WHAT, micro and load
   load           a server under load: BENCH_SECONDS=10 for each kind of load
   real           real clients, a large group and a large store
   backend        an app's back end on three nodes: ARGS="--only table,check,webhooks"
+  spread         applies, rows and remote reads of 3, 6 and 9 nodes after `cluster spread`
   import         the import of a Slack export, up to a million messages
   start          the start of a phone app with 1,000 and 10,000 conversations
   trace          each packet, wake-up and sync of one message (needs root): ARGS="--nodes 1"

@@ -6,6 +6,7 @@
 #   node          one node: all checks on QUIC, and those that depend on the carrier on the others
 #   carriers      a development server: all checks on WebTransport and on a WebSocket
 #   cluster       three nodes
+#   thin          a fourth node, which votes nowhere and has no history
 #   reference     the client spec/client.py
 #   terminal      the client `rove`
 #   typescript    the TypeScript SDK in Node
@@ -20,7 +21,7 @@ cd "$(dirname "$0")/.."
 . scripts/lib.sh
 . scripts/dev-server.sh
 
-all=(node carriers cluster reference terminal typescript faults program)
+all=(node carriers cluster thin reference terminal typescript faults program)
 [ $# -gt 0 ] || set -- "${all[@]}"
 for part; do
     [[ " ${all[*]} documents " == *" $part "* ]] || { sed -n '/^#   /s/^# //p' "$0" >&2 && exit 2; }
@@ -67,6 +68,13 @@ typescript=(--jobs 6 -- node "$adapters/node.mjs")
 part_node() { start_cluster 1; examine node server "$address" --strict; }
 part_carriers() { serve; examine carriers server "$address" --carrier webtransport --carrier websocket; }
 part_cluster() { start_cluster 3; examine cluster server "$address" --strict; }
+part_thin() {
+    server_settings+=(ROVE_PARTITIONS=1)
+    start_cluster 4
+    rove-server cluster spread --config "$scratch/4/rove.toml" >>"$scratch/log" 2>&1
+    rove-server cluster status --config "$scratch/4/rove.toml" | grep -q ' 4: [^:]* thin'
+    examine thin server "rove://${address##*,}" --strict
+}
 part_reference() { serve --consent; examine reference client --server "$address" "${reference[@]}"; }
 part_terminal() { serve --consent; examine terminal client --server "$address" "${terminal[@]}"; }
 part_typescript() { serve --consent; examine typescript client --server "$address" "${typescript[@]}"; }

@@ -228,6 +228,10 @@ impl Cluster {
         self.nodes.push(starting.listening());
     }
 
+    pub(crate) fn take_last(&mut self) -> Server {
+        self.nodes.pop().expect("the cluster has a node")
+    }
+
     /// Returns the address for clients that connect to `node` first.
     pub fn address(&self, node: u64) -> ServerAddress {
         self.node(node).address()

@@ -31,6 +31,7 @@ pub mod slow;
 pub mod talk;
 pub mod tinyproxy;
 pub mod tools;
+mod voters;
 
 pub use cluster::Cluster;
 pub use people::{alice_and_bob, sign_up};

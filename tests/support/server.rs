@@ -5,19 +5,19 @@ use std::io::{BufRead, BufReader};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
-use std::sync::mpsc;
+use std::sync::{Arc, mpsc};
 use std::time::{Duration, Instant};
 
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use rove_client::{ServerAddress, Trust};
 
-use crate::PATIENCE;
 use crate::ports::{PORTS, reserve};
+use crate::{Cluster, PATIENCE, voters};
 
 /// A process. Dropping it kills the process by its id.
 #[derive(Debug)]
-struct Process(Child);
+struct Process(Child, #[allow(dead_code, reason = "held to keep the nodes running")] Option<Arc<Cluster>>);
 
 impl Process {
     fn send(&self, signal: Signal) {
@@ -97,7 +97,7 @@ impl Starting {
                 }
             }
         });
-        Self { dir, child: Process(child), lines }
+        Self { child: Process(child, voters::of(&dir)), dir, lines }
     }
 
     /// Sends SIGHUP: the server reloads its configuration as soon as it serves.
@@ -186,7 +186,7 @@ impl Server {
     /// Like [`Server::start`], with `keys` in the configuration: lines of TOML outside of any
     /// table.
     pub fn start_with(dir: &Path, keys: &str) -> Self {
-        Self::start_with_variables(dir, keys, &[])
+        if voters::are_wanted() { voters::start(dir, keys) } else { Self::start_with_variables(dir, keys, &[]) }
     }
 
     /// Like [`Server::start`], on this address of the machine.
@@ -237,6 +237,11 @@ impl Server {
         let mut command = Command::new(binary("rove-server"));
         command.args(["dev", "--listen", "127.0.0.1:0", "--data-dir"]).arg(dir.join("data")).args(flags);
         Starting::spawn_command(command, dir.to_owned()).listening()
+    }
+
+    /// Lets other nodes run as long as this one.
+    pub(crate) fn keep(&mut self, voters: Arc<Cluster>) {
+        self.child.1 = Some(voters);
     }
 
     /// Changes the pin in [`Server::address`], in base64url. For a server that has a new key.

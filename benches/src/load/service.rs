@@ -95,12 +95,9 @@ impl Service {
         if self.nodes.len() == 1 {
             return Ok(0);
         }
-        let config = self.homes[0].join(CONFIG);
-        let output =
-            run(Command::new(&self.binary).args(["cluster", "status", "--json", "--config"]).arg(config)).await?;
+        let output = self.cluster(&["status", "--json"]).await?;
         let unknown = || LoadError::Server("no leader is known".to_owned());
-        let id =
-            serde_json::from_slice(&output).ok().and_then(|status| leaders::busiest(&status)).ok_or_else(unknown)?;
+        let id = serde_json::from_str(&output).ok().and_then(|status| leaders::busiest(&status)).ok_or_else(unknown)?;
         usize::try_from(id)
             .ok()
             .and_then(|id| id.checked_sub(1))
@@ -110,8 +107,32 @@ impl Service {
 
     /// Runs `rove-server admin` at the node with this index. Returns its output.
     pub async fn admin(&self, node: usize, arguments: &[&str]) -> Result<String, LoadError> {
+        self.command(node, "admin", arguments).await
+    }
+
+    /// Runs `rove-server cluster` at the first node. Returns its output.
+    pub async fn cluster(&self, arguments: &[&str]) -> Result<String, LoadError> {
+        self.cluster_at(0, arguments).await
+    }
+
+    pub async fn cluster_at(&self, node: usize, arguments: &[&str]) -> Result<String, LoadError> {
+        self.command(node, "cluster", arguments).await
+    }
+
+    /// Returns a metric without labels of the node with this index.
+    pub async fn metric(&self, node: usize, name: &str) -> Result<u64, LoadError> {
+        let metrics = self.admin(node, &["metrics"]).await?;
+        let found = metrics.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' ')?.parse().ok());
+        found.ok_or_else(|| LoadError::Server(format!("there is no metric {name}")))
+    }
+
+    pub fn homes(&self) -> &[PathBuf] {
+        &self.homes
+    }
+
+    async fn command(&self, node: usize, command: &str, arguments: &[&str]) -> Result<String, LoadError> {
         let config = self.homes[node].join(CONFIG);
-        let output = run(Command::new(&self.binary).arg("admin").args(arguments).arg("--config").arg(config)).await?;
+        let output = run(Command::new(&self.binary).arg(command).args(arguments).arg("--config").arg(config)).await?;
         Ok(String::from_utf8_lossy(&output).trim().to_owned())
     }
 

@@ -9,3 +9,4 @@ mod real_use;
 mod recovery;
 mod report;
 mod signals;
+mod spread;

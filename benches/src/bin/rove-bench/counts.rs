@@ -7,7 +7,7 @@ use rove_benches::load::error::io;
 use rove_benches::load::{LoadError, Service, Tally};
 use rove_benches::{Report, Span, ThreadUsage, Threads, process, rounded};
 
-const SYNCS: &str = "rove_log_sync_duration_seconds_count ";
+const SYNCS: &str = "rove_log_sync_duration_seconds_count";
 /// A thread has its own row if it has one in this many of the switches, or of the CPU time.
 const SHOWN_SHARE: u64 = 200;
 
@@ -38,7 +38,7 @@ impl Counters {
 }
 
 async fn syncs(service: &Service, node: usize) -> Option<u64> {
-    service.admin(node, &["metrics"]).await.ok()?.lines().find_map(|line| line.strip_prefix(SYNCS)?.parse().ok())
+    service.metric(node, SYNCS).await.ok()
 }
 
 impl Counts {

@@ -12,7 +12,7 @@ use tokio::task::JoinSet;
 use crate::run;
 
 /// Tasks that connect at the same time. With more, handshakes wait until clients give them up.
-const CONNECTING: usize = 32;
+pub(crate) const CONNECTING: usize = 32;
 /// Devices that share a socket. One packet for each of them fits into the smallest usual buffer.
 const DEVICES_PER_SOCKET: usize = 64;
 const POLL_INTERVAL: Duration = Duration::from_millis(10);

@@ -41,6 +41,7 @@ mod recovery;
 mod rest;
 mod run;
 mod search;
+mod spread;
 mod storm;
 
 use std::path::PathBuf;
@@ -76,7 +77,7 @@ struct Args {
     dir: PathBuf,
 
     /// Nodes: one, or several as a cluster with the sessions spread over them
-    #[arg(long, global = true, default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..=7))]
+    #[arg(long, global = true, default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..=9))]
     nodes: u16,
 
     /// Threads of the load; they share the cores with the server
@@ -137,6 +138,8 @@ enum Mode {
     Recovery(recovery::Args),
     /// Time, memory and size of backups and of a restore, and the time of posts during a backup
     Backup(backup::Args),
+    /// Applies, rows and remote reads of each node after `cluster spread`
+    Spread(spread::Args),
     /// The back end of an app: new conversations, webhooks, the check, and the event table
     Backend(backend::Args),
     /// CPU time and network traffic of nodes without clients
@@ -248,6 +251,7 @@ async fn measure(setup: &Setup, mode: &Mode) -> Result<Report, LoadError> {
         Mode::Encryption(args) => encryption::run(setup, args).await,
         Mode::Recovery(args) => recovery::run(setup, args).await,
         Mode::Backup(args) => backup::run(setup, args).await,
+        Mode::Spread(args) => spread::run(setup, args).await,
         Mode::Backend(args) => backend::run(setup, args).await,
         Mode::Rest(args) => rest::run(setup, args).await,
         Mode::Floor(args) => floor::run(&setup.dir, args).await,

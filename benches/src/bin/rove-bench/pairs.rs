@@ -6,6 +6,7 @@
 use std::sync::Arc;
 use std::time::Instant;
 
+use futures::future::{pending, try_join_all};
 use rove_benches::load::{App, Credentials, Dialer, LoadError, Pace, Service, Tally, app};
 use rove_benches::{Histogram, Report, Span, rounded, sample};
 use rove_client_core::client::{Answer, Command};
@@ -52,9 +53,9 @@ impl Args {
     }
 }
 
-struct Pair {
+pub(crate) struct Pair {
     apps: [App; 2],
-    conversation: ConversationId,
+    pub(crate) conversation: ConversationId,
     /// The number of the last message. The first app posts the odd ones.
     posted: u64,
     /// The number of the last message that each app has shown.
@@ -161,7 +162,7 @@ async fn talk(
 
 impl Pair {
     /// Connects two people, who then greet each other and see each other online.
-    async fn meet([first, second]: [(Credentials, Arc<Dialer>); 2]) -> Result<Self, LoadError> {
+    pub(crate) async fn meet([first, second]: [(Credentials, Arc<Dialer>); 2]) -> Result<Self, LoadError> {
         let mut apps = [App::new(&first.0, first.1)?, App::new(&second.0, second.1)?];
         app::until(&mut apps, "sessions", |apps| Ok(apps.iter().all(App::is_synced))).await?;
         let request = CreateDirect { peer: second.0.account }.encode_body();
@@ -182,12 +183,21 @@ impl Pair {
         Ok(pair)
     }
 
+    /// Keeps the apps of all pairs running while it waits for `work`.
+    pub(crate) async fn during<T>(pairs: &mut [Self], work: impl Future<Output = T>) -> Result<T, LoadError> {
+        let running = try_join_all(pairs.iter_mut().map(|pair| app::during(&mut pair.apps, pending::<()>())));
+        tokio::select! {
+            done = work => Ok(done),
+            Err(error) = running => Err(error),
+        }
+    }
+
     fn speaker(&self) -> usize {
         usize::from(!self.posted.is_multiple_of(2))
     }
 
     /// Posts the next message, and waits until the other app shows it.
-    async fn say(&mut self) -> Result<(), LoadError> {
+    pub(crate) async fn say(&mut self) -> Result<(), LoadError> {
         let speaker = self.speaker();
         self.posted += 1;
         let Self { apps, posted, shown, read, .. } = self;
@@ -197,7 +207,7 @@ impl Pair {
 
     /// Waits until both apps have every message, the last one in the list, and the other's last
     /// read position.
-    async fn settle(&mut self) -> Result<(), LoadError> {
+    pub(crate) async fn settle(&mut self) -> Result<(), LoadError> {
         let Self { apps, conversation, posted, shown, read } = self;
         app::until(apps, "the last messages and read receipts", |apps| {
             show(apps, shown, read)?;

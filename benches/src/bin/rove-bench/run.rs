@@ -51,9 +51,19 @@ impl Setup {
         accounts: usize,
         work: impl AsyncFnOnce(&mut Service, Vec<Credentials>) -> Result<T, LoadError>,
     ) -> Result<T, LoadError> {
+        self.with_keys("", accounts, work).await
+    }
+
+    /// Like [`Setup::with_many`], with lines of configuration.
+    pub(crate) async fn with_keys<T>(
+        &self,
+        keys: &str,
+        accounts: usize,
+        work: impl AsyncFnOnce(&mut Service, Vec<Credentials>) -> Result<T, LoadError>,
+    ) -> Result<T, LoadError> {
         let provider = Provider::start(&self.dir).await?;
         // All devices have one address.
-        let keys = format!("max_connections_per_address = 100000\n{}", provider.keys());
+        let keys = format!("{keys}max_connections_per_address = 100000\n{}", provider.keys());
         self.start(&keys, Some(&provider), accounts, work).await
     }
 
