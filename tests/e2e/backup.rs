@@ -9,6 +9,7 @@
 )]
 
 mod bucket;
+mod changes;
 mod disaster;
 mod doubts;
 mod faults;

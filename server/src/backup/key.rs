@@ -14,6 +14,7 @@ use flate2::read::DeflateDecoder;
 use flate2::write::DeflateEncoder;
 use ring::aead::{Aad, CHACHA20_POLY1305, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
 use ring::hmac;
+use rove_core::backup::ChunkId;
 use rove_protocol::file::FileRef;
 use serde::{Deserialize, Serialize};
 
@@ -45,6 +46,18 @@ impl FromStr for ObjectId {
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         let id = u128::from_str_radix(text, 16).ok().map(|number| Self(number.to_be_bytes()));
         id.filter(|id| id.to_string() == text).ok_or("not the name of an object")
+    }
+}
+
+impl From<ObjectId> for ChunkId {
+    fn from(id: ObjectId) -> Self {
+        Self(id.0)
+    }
+}
+
+impl From<ChunkId> for ObjectId {
+    fn from(id: ChunkId) -> Self {
+        Self(id.0)
     }
 }
 

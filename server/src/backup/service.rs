@@ -288,6 +288,7 @@ impl Backups {
                 for warning in summary.warnings() {
                     tracing::warn!("{warning}");
                 }
+                self.node.stats().backup_full_reads.inc_by(summary.full_read.into());
                 schedule.last_ms = summary.time_ms;
                 self.set_newest(Some(summary.time_ms));
             }

@@ -44,6 +44,12 @@ pub struct Summary {
     pub file_bytes: u64,
     /// Files that could not be read, and that the backup lacks.
     pub missing_files: u64,
+    /// The part of `state_bytes` that this backup has read.
+    #[serde(default)]
+    pub read_bytes: u64,
+    /// Whether a partition was read in full, and not only its changes.
+    #[serde(default)]
+    pub full_read: bool,
     /// The bytes that this backup has added to the repository.
     pub written_bytes: u64,
     /// Damaged objects that were written again.
@@ -94,10 +100,11 @@ impl fmt::Display for Summary {
         write!(f, "backup {} of {}: {} of state, ", self.number, time(self.time_ms), size(self.state_bytes))?;
         write!(
             f,
-            "{} file{} ({}); wrote {}",
+            "{} file{} ({}); read {} of the state; wrote {}",
             self.files,
             if self.files == 1 { "" } else { "s" },
             size(self.file_bytes),
+            size(self.read_bytes),
             size(self.written_bytes)
         )?;
         write!(f, " in {}.{} s", self.took_ms / 1_000, self.took_ms % 1_000 / 100)?;

@@ -4,7 +4,8 @@
 //! 2. The directory catches up and is copied. So it has every account that a conversation names.
 //! 3. The files that the captured rows name are written first, because their owners can still
 //!    delete them.
-//! 4. The rows and the directory are written. An object that exists is not written again.
+//! 4. The rows and the directory are written. An object that exists is not written again, and
+//!    the rows of an unchanged chunk are not read.
 //! 5. All objects are checked, and the manifest makes the backup exist.
 //! 6. Expired backups are deleted.
 //!
@@ -15,9 +16,9 @@ use std::collections::HashSet;
 use std::time::{Duration, Instant};
 
 use ring::digest::{self, SHA256};
-use rove_core::backup::{Layer, Unapplied, cut_partition, ends_chunk};
+use rove_core::backup::{Cut, Emit, Previous, Unapplied, cut_partition, ends_chunk};
 use rove_core::cluster::placement::DIRECTORY;
-use rove_core::conversation::read;
+use rove_core::conversation::{ReadError, read};
 use rove_core::directory::{DirectoryMachine, DirectoryRead as _};
 use rove_core::media::Scope;
 use rove_core::store::StateRead;
@@ -55,7 +56,8 @@ const UNAVAILABLE_FILES: u64 = 32;
 pub struct Request {
     /// Backs up what this node has, without the other nodes.
     pub alone: bool,
-    /// Reads every object that the backup shares with earlier ones, and replaces damaged ones.
+    /// Reads the whole state, and every object that the backup shares with earlier ones. Replaces
+    /// damaged objects.
     pub repair: bool,
     /// Gives up the backups whose manifests are missing, so that their objects are deleted.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
@@ -168,18 +170,19 @@ impl Writer<'_, '_> {
         if !alone {
             self.source.catch_up_conversations(stores.partitions)?;
         }
-        let snapshot = stores.state.snapshot_for_scans();
+        let numbers: Vec<_> = (1..=stores.partitions).map(PartitionId).collect();
+        let snapshot = stores.state.snapshot_for_backup(&numbers);
         if !alone {
             self.source.catch_up_directory()?;
         }
         let (directory, avatars) = self.capture_directory(stores)?;
         let mut partitions = Vec::new();
-        for partition in (1..=stores.partitions).map(PartitionId) {
-            let row = read::partition(&snapshot, partition).map_err(BackupError::unreadable)?.unwrap_or_default();
+        for partition in numbers {
+            let row = read::partition(snapshot.rows(), partition).map_err(BackupError::unreadable)?.unwrap_or_default();
             let entries =
                 if alone { stores.unapplied(partition, row.applied).map_err(BackupError::Source)? } else { Vec::new() };
-            partitions
-                .push((partition, Unapplied::apply(&snapshot, partition, &entries).map_err(BackupError::unreadable)?));
+            let rows = Unapplied::apply(snapshot.rows(), partition, &entries).map_err(BackupError::unreadable)?;
+            partitions.push((partition, rows));
         }
 
         self.begin("copying files".to_owned());
@@ -188,7 +191,17 @@ impl Writer<'_, '_> {
         self.end_list()?;
         for (at, (partition, rows)) in partitions.iter().enumerate() {
             self.begin(format!("copying partition {partition} of {}", stores.partitions));
-            self.rows(rows, *partition, previous.partitions.get(at).map_or(&[], |known| &known.layers))?;
+            let now_ms = self.summary.time_ms;
+            self.rows(previous.partitions.get(at), |previous, emit| {
+                if alone {
+                    // The store has not seen the changes of the unapplied entries.
+                    Ok(cut_partition((rows, *partition), (previous, None), now_ms, emit)?.map(|(cut, _)| cut))
+                } else {
+                    snapshot.cut(*partition, previous, now_ms, emit)
+                }
+            })?;
+            let row = read::partition(rows, *partition).map_err(BackupError::unreadable)?.unwrap_or_default();
+            self.manifest.apply_version = self.manifest.apply_version.max(row.apply_version);
         }
         self.begin("copying the directory".to_owned());
         for number in 0.. {
@@ -196,6 +209,7 @@ impl Writer<'_, '_> {
             let id = self.chunk(&piece)?;
             self.manifest.directory.push(id);
             self.manifest.state_bytes += piece.len() as u64;
+            self.summary.read_bytes += piece.len() as u64;
         }
         Ok(())
     }
@@ -225,19 +239,37 @@ impl Writer<'_, '_> {
         Ok((copy, avatars.into_iter().map(|(account, file)| Listed { scope: Scope::Avatar(account), file }).collect()))
     }
 
-    fn rows(&mut self, rows: &impl StateRead, partition: PartitionId, previous: &[Layer]) -> Result<(), BackupError> {
-        let (mut chunks, mut result) = (Vec::new(), Ok(()));
-        let layers = cut_partition(rows, partition, previous, &mut |chunk| {
-            self.manifest.state_bytes += chunk.len() as u64;
-            result = self.chunk(chunk).map(|id| chunks.push(id));
-            result.is_ok()
-        });
-        result?;
-        let layers = layers.map_err(BackupError::unreadable)?.unwrap_or_default();
-        self.manifest.partitions.push(Partition { layers, chunks });
-        let row = read::partition(rows, partition).map_err(BackupError::unreadable)?.unwrap_or_default();
-        self.manifest.apply_version = self.manifest.apply_version.max(row.apply_version);
-        Ok(())
+    /// Adds the next partition. It is read in full if a chunk of `known` is missing or damaged.
+    fn rows(
+        &mut self,
+        known: Option<&Partition>,
+        cut: impl Fn(&Previous, Emit<'_>) -> Result<Option<Cut>, ReadError>,
+    ) -> Result<(), BackupError> {
+        let Partition { layers, mut chunks } = known.cloned().unwrap_or_default();
+        if self.request.repair || !chunks.iter().all(|id| self.existing.contains(id)) {
+            chunks.clear();
+        }
+        let mut previous = Previous { layers, chunks: chunks.into_iter().map(Into::into).collect() };
+        loop {
+            let mut failed = None;
+            let cut = cut(&previous, &mut |chunk| {
+                self.chunk(chunk).map(Into::into).map_err(|error| failed = Some(error)).ok()
+            });
+            let cut = cut.map_err(BackupError::unreadable)?.ok_or_else(|| failed.unwrap_or(BackupError::Stopped))?;
+            self.summary.read_bytes += cut.read_bytes;
+            self.summary.full_read |= cut.is_full;
+            let mut is_damaged = false;
+            for id in &cut.kept {
+                is_damaged |= self.lacks((*id).into())?;
+            }
+            if !is_damaged {
+                self.manifest.state_bytes += cut.kept_bytes + cut.read_bytes;
+                let chunks = cut.kept.into_iter().chain(cut.read).map(Into::into).collect();
+                self.manifest.partitions.push(Partition { layers: cut.layers, chunks });
+                return Ok(());
+            }
+            previous.chunks.clear();
+        }
     }
 
     fn files(&mut self, rows: &impl StateRead, partition: PartitionId) -> Result<(), BackupError> {
@@ -339,6 +371,7 @@ impl Writer<'_, '_> {
         self.repository.store.finish_puts()?;
         match self.repository.read(id) {
             Err(error) if error.is_damage() => {
+                self.existing.remove(&id);
                 self.summary.repaired += 1;
                 Ok(true)
             }

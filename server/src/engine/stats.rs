@@ -48,6 +48,8 @@ metrics! {
         backup_interval_seconds: Gauge,
         /// 1 if the cluster has had backups, and they have stopped or are overdue.
         backup_stopped: Gauge,
+        /// Backups that have read a partition in full, and not only its changes.
+        backup_full_reads: Counter,
         /// Connections of devices that know a later restore than this cluster has.
         devices_refused_outdated: Counter,
         /// Attempts in a row that have failed to get the certificate for clients by ACME.

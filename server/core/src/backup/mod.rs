@@ -2,25 +2,32 @@
 //!
 //! - [`cut_partition`] cuts the rows of a partition into chunks. A backup stores each chunk under a
 //!   hash of its content, so it writes only the chunks that have changed.
+//! - [`Written`] and a [`ChunkMap`] form a [`Basis`], with which it also reads only those chunks.
 //! - [`Unapplied`] adds the end of the log to the state of a node that has lost its cluster.
 //! - [`reconcile`] makes a restored directory agree with the restored partitions.
 //! - [`Policy`] and [`due_ms`] are the schedule.
 //! - [`Memory`] is what a cluster remembers of its backups.
 
 mod chunks;
+mod cut;
 mod keys;
+mod map;
 mod memory;
 mod policy;
 mod reconcile;
 #[cfg(test)]
 mod tests;
 mod unapplied;
+mod written;
 
-pub use chunks::{Layer, cut_partition, ends_chunk};
+pub use chunks::{Emit, Layer, ends_chunk};
+pub use cut::{Cut, Previous, cut_partition};
+pub use map::{Basis, ChunkId, ChunkMap};
 pub use memory::{MISSED, Memory, Standing, Writer};
 pub use policy::Policy;
 pub use reconcile::{Blocked, ReconcileError, reconcile};
 pub use unapplied::Unapplied;
+pub use written::Written;
 
 /// The longest wait after a failed backup. 5 minutes: a short outage of the store costs little, and
 /// a lasting one does not keep the node busy.

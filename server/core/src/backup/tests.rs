@@ -1,3 +1,5 @@
+mod changes;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
@@ -19,7 +21,7 @@ use crate::directory::{
     MemoryDirectory, Meta, OutboxRow,
 };
 use crate::raft::Committed;
-use crate::store::{MemoryStore, StateRead, StateStore as _};
+use crate::store::{MemoryStore, Op, StateRead, StateStore as _, WriteBatch};
 
 const ONE: PartitionId = PartitionId(1);
 const TWO: PartitionId = PartitionId(2);
@@ -35,6 +37,8 @@ struct State {
     /// The entries of partition 1.
     log: Vec<Committed>,
     posts: BTreeMap<ConversationId, u64>,
+    /// The keys that were written since this list was last taken.
+    keys: Vec<Bytes>,
 }
 
 impl State {
@@ -51,12 +55,17 @@ impl State {
         let origin = Origin { node: NodeId(1), ticket: 1 };
         let commands = commands.iter().map(|command| Envelope { origin, command: command.encode().into() }).collect();
         let index = machine.applied() + 1;
-        let data: Bytes = Batch { time_ms: 1_800_000_000_000 + index, commands }.encode().into();
+        let data: Bytes = Batch { time_ms: time_of(index), commands }.encode().into();
         let mut effects = Vec::new();
         machine.apply(&self.store, index, &data, &mut effects).unwrap();
-        self.store.write(&machine.take_batch()).unwrap();
+        self.write(&machine.take_batch());
         self.log.extend((partition == ONE).then_some(Committed { index, term: 1, data }));
         effects
+    }
+
+    fn write(&mut self, batch: &WriteBatch) {
+        self.store.write(batch).unwrap();
+        self.keys.extend(batch.ops.iter().map(|(Op::Put(key, _) | Op::Delete(key))| key.clone()));
     }
 
     fn gate(&mut self, partition: PartitionId, number: u64, gate: Gate) {
@@ -72,6 +81,17 @@ impl State {
     }
 
     fn post(&mut self, conversation: ConversationId, kind: EventKind, refers_to: Seq) -> ConversationCommand {
+        let body = vec![b'x'; if kind == EventKind::Message { 100 } else { 0 }];
+        self.post_with(conversation, (kind, refers_to), body, Extensions::default())
+    }
+
+    fn post_with(
+        &mut self,
+        conversation: ConversationId,
+        (kind, refers_to): (EventKind, Seq),
+        body: Vec<u8>,
+        extensions: Extensions,
+    ) -> ConversationCommand {
         let number = self.posts.entry(conversation).or_default();
         *number += 1;
         let post = Post {
@@ -81,8 +101,8 @@ impl State {
             content_type: ContentType::Text,
             crypto_epoch: 0,
             mentions: List::default(),
-            body: vec![b'x'; if kind == EventKind::Message { 100 } else { 0 }].into(),
-            extensions: Extensions::default(),
+            body: body.into(),
+            extensions,
         };
         ConversationCommand::Post {
             conversation,
@@ -98,6 +118,15 @@ impl State {
     }
 }
 
+/// Returns the time of an entry: one each second.
+fn time_of(index: u64) -> u64 {
+    1_800_000_000_000 + index * 1_000
+}
+
+fn name_of(chunk: &[u8]) -> ChunkId {
+    ChunkId(xxhash_rust::xxh3::xxh3_128(chunk).to_be_bytes())
+}
+
 fn scanned(store: &impl StateRead, descending: bool, limit: usize) -> Rows {
     let ((from, to), mut rows) = (partition_range(ONE), Rows::new());
     let mut visit = |key: &[u8], value: &[u8]| {
@@ -110,13 +139,15 @@ fn scanned(store: &impl StateRead, descending: bool, limit: usize) -> Rows {
 
 fn cut(store: &impl StateRead, previous: &[Layer]) -> (BTreeSet<Vec<u8>>, Vec<Layer>) {
     let mut chunks = BTreeSet::new();
-    let layers = cut_partition(store, ONE, previous, &mut |chunk| chunks.insert(chunk.to_vec())).unwrap().unwrap();
-    (chunks, layers)
+    let previous = Previous { layers: previous.to_vec(), chunks: Vec::new() };
+    let mut emit = |chunk: &[u8]| chunks.insert(chunk.to_vec()).then(|| name_of(chunk));
+    let (cut, _) = cut_partition((store, ONE), (&previous, None), 0, &mut emit).unwrap().unwrap();
+    (chunks, cut.layers)
 }
 
-fn rows_in(chunks: &BTreeSet<Vec<u8>>) -> Rows {
+fn rows_in<'a>(chunks: impl IntoIterator<Item = &'a Vec<u8>>) -> Rows {
     let mut rows = Rows::new();
-    for mut rest in chunks.iter().map(Vec::as_slice) {
+    for mut rest in chunks.into_iter().map(Vec::as_slice) {
         while !rest.is_empty() {
             let length = |at: usize| u32::from_be_bytes(rest[at..at + 4].try_into().unwrap()) as usize;
             let (key, value) = rest[8..8 + length(0) + length(4)].split_at(length(0));
@@ -156,9 +187,9 @@ fn cutting_ends_when_the_receiver_refuses_a_chunk() {
     let mut calls = 0;
     let mut refuse = |_: &[u8]| {
         calls += 1;
-        false
+        None
     };
-    assert_eq!(cut_partition(&state.store, ONE, &[], &mut refuse), Ok(None));
+    assert!(cut_partition((&state.store, ONE), (&Previous::default(), None), 0, &mut refuse).unwrap().is_none());
     assert_eq!(calls, 1);
 }
 

@@ -70,7 +70,7 @@ struct RunArgs {
     /// Back up what this node has, without a majority. The node may also be stopped
     #[arg(long)]
     alone: bool,
-    /// Also read the objects that earlier backups have written, and replace damaged ones
+    /// Read the whole state and the objects of earlier backups, and replace damaged objects
     #[arg(long)]
     repair: bool,
     /// Give up the backups whose manifests are missing, and delete their objects

@@ -25,6 +25,7 @@ mod scrub;
 mod snapshot;
 #[cfg(test)]
 mod tests;
+mod tracking;
 
 use std::path::Path;
 
@@ -38,12 +39,14 @@ use database::{Database, error};
 use generation::{Generations, Table};
 use heads::Heads;
 use history::Elsewhere;
+use tracking::Tracking;
 
 use crate::storage::damaged::Damage;
 
 pub use history::Remote;
 pub use options::StateOptions;
 pub use snapshot::{Capture, Staging};
+pub use tracking::BackupSnapshot;
 
 /// The conversation state of all partitions of this node.
 ///
@@ -58,6 +61,7 @@ pub struct StateDb {
     generations: Generations,
     heads: Heads,
     elsewhere: Elsewhere,
+    tracking: Tracking,
     cache_scale: usize,
 }
 
@@ -89,6 +93,7 @@ impl StateDb {
             generations,
             heads: Heads::new(),
             elsewhere: Elsewhere::new(),
+            tracking: Tracking::default(),
             cache_scale,
         }
     }
@@ -111,12 +116,6 @@ impl StateDb {
             caches_gets: true,
             caches_scans: true,
         })
-    }
-
-    /// Like [`StateDb::snapshot`], for a reader of all rows. Its reads displace nothing from the
-    /// cache.
-    pub fn snapshot_for_scans(&self) -> StateSnapshot<'_> {
-        StateSnapshot { caches_gets: false, caches_scans: false, ..self.snapshot() }
     }
 
     /// Like [`StateDb::snapshot`], for a search. Its scans of events displace nothing from the
@@ -239,7 +238,8 @@ impl StateDb {
                 }
             }
         }
-        self.heads.write(batch, || self.db.write_opt(ops, &self.unlogged).map_err(|source| self.db.error(source)))
+        let write = || self.db.write_opt(ops, &self.unlogged).map_err(|source| self.db.error(source));
+        self.heads.write(batch, || self.tracking.write(batch, write))
     }
 }
 

@@ -229,7 +229,7 @@ fn put_row(chunk: &mut Vec<u8>, key: &[u8], value: &[u8]) {
 
 /// Splits a chunk into the key and the value of its first row, and the rest. A row always has a
 /// key.
-fn split_row(chunk: &[u8]) -> Option<(&[u8], &[u8], &[u8])> {
+pub(super) fn split_row(chunk: &[u8]) -> Option<(&[u8], &[u8], &[u8])> {
     let (key, rest) = chunk.split_first_chunk()?;
     let (value, rest) = rest.split_first_chunk()?;
     let (key, rest) = rest.split_at_checked(usize::try_from(u32::from_be_bytes(*key)).ok()?)?;

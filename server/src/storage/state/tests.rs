@@ -1,5 +1,6 @@
 //! Tests of the state on a real disk.
 
+mod backups;
 mod growth;
 
 use super::*;
