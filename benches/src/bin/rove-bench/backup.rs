@@ -3,7 +3,7 @@
 //! 1. The server gets its messages, spread evenly over the conversations.
 //! 2. Posts at a fixed rate are measured without a backup, and then during the first one.
 //! 3. Each conversation gets 1 % more messages, and the next backup is measured. This is the worst
-//!    case for its size, because no conversation stays the same.
+//!    case for its size and its time, because no conversation stays the same.
 //! 4. The last backup is restored, and the restored node starts.
 
 use std::cell::Cell;
@@ -123,17 +123,20 @@ async fn measure(binary: &Path, service: &Service, accounts: &[Credentials], arg
     let number =
         |summary: &Value, key: &str| summary[key].as_f64().ok_or(LoadError::Nothing("a backup has no summary"));
     let (first_bytes, second_bytes) = (number(&first, "written_bytes")?, number(&second, "written_bytes")?);
+    let (first_ms, second_ms) = (number(&first, "took_ms")?, number(&second, "took_ms")?);
     let Args { messages, conversations, rate, seconds } = *args;
     let words =
         format!("{}, {messages} messages of {} bytes in {conversations} conversations", service.words(), sample::TEXT);
     Ok(Report::new("backup", words)
         .number("state, MB", "state_mb", number(&first, "state_bytes")? / 1e6)
-        .number("first backup, s", "first_s", number(&first, "took_ms")? / 1e3)
+        .number("first backup, s", "first_s", first_ms / 1e3)
         .number("first backup, MB", "first_mb", first_bytes / 1e6)
         .number("more server memory, MB", "more_memory_mb", peak.saturating_sub(resident) as f64 / 1e6)
         .times("posts before", "before", &before)
         .times("posts during it", "during", &during)
-        .number("after 1 % more, s", "second_s", number(&second, "took_ms")? / 1e3)
+        .number("after 1 % more, s", "second_s", second_ms / 1e3)
+        .number("after 1 % more, % of the first's time", "second_time_percent", 100.0 * second_ms / first_ms)
+        .number("after 1 % more, MB read", "second_read_mb", number(&second, "read_bytes")? / 1e6)
         .number("after 1 % more, MB", "second_mb", second_bytes / 1e6)
         .number("after 1 % more, % of the first", "second_percent", 100.0 * second_bytes / first_bytes)
         .number("restore, s", "restore_s", restore_s)
