@@ -51,7 +51,8 @@ pub(super) struct Sizes {
 
 impl Sizes {
     /// With 256 KiB, a deleted message changes little, and ten million messages are about ten
-    /// thousand objects. 64 MiB are about two million runs: one for each conversation in each layer.
+    /// thousand objects. 64 MiB are about two million runs. A conversation has one in each layer
+    /// with its events.
     pub(super) const REAL: Self = Self { layer_chunk: 256 << 10, current_chunk: 64 << 10, runs: 64 << 20 };
 }
 

@@ -7,7 +7,8 @@
 //!    is in the record of the first snapshot that has its change.
 //! 2. RocksDB numbers all its changes. If it has made more than were recorded, for example for a
 //!    snapshot from a peer or a deleted range, all chunk maps are dropped.
-//! 3. A chunk map belongs to one generation.
+//! 3. A chunk map belongs to one generation. A thin replica has none: its history changes on other
+//!    nodes.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -125,7 +126,9 @@ impl StateDb {
                 }
                 _ => Tracked { snapshot, generation, map: None, written: nothing(partition) },
             };
-            known.partitions.insert(partition, tracked);
+            if !rows.table.is_thin(partition) {
+                known.partitions.insert(partition, tracked);
+            }
         }
         BackupSnapshot { rows, tracking, number: snapshot }
     }

@@ -131,3 +131,16 @@ fn a_change_that_was_not_recorded_causes_a_full_backup() {
     db.generations.flip(PARTITION, 1, false);
     assert_eq!([(); 2].map(|()| repository.back_up(&db).is_full), [true, false]);
 }
+
+#[test]
+fn a_replica_that_is_or_was_thin_keeps_no_chunk() {
+    let dir = tempfile::tempdir().unwrap();
+    let (db, mut repository) = Repository::of_new(dir.path());
+    db.drop_history(PARTITION, &WriteBatch::default()).unwrap();
+    db.use_history(PARTITION).unwrap();
+    assert_eq!([(); 2].map(|()| repository.back_up(&db).is_full), [true, false]);
+    // A cut without a basis asks for the history, which no other node gives.
+    db.generations.set_thin(PARTITION, true);
+    let cut = db.snapshot_for_backup(&[PARTITION]).cut(PARTITION, &repository.previous, 0, &mut |_| None);
+    assert!(cut.is_err());
+}
