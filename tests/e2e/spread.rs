@@ -2,6 +2,8 @@
 
 #![allow(clippy::unwrap_used, clippy::large_futures, reason = "a test fails if something that it needs is missing")]
 
+mod backup;
+
 use rove_client::ids::{ConversationId, WriterId};
 use rove_client::registry::ErrorCode;
 use rove_protocol::message::{ConversationDown, Message as _};
@@ -227,4 +229,16 @@ async fn six_spread_nodes_change_and_fail_while_people_post() {
     only_voters_are_whole(&cluster, 1).await;
     posting.check_everything().await;
     archive.is_whole_at(&cluster, members).await;
+
+    backup::begin_backups(&cluster, 1);
+    crate::backup::world::at(&cluster.home(1), &["backup", "run"]).succeeded();
+    let (raw, _control) = Raw::welcomed(cluster.node(1), &logged_in(cluster.node(1), "bob").await.0).await;
+    let before = raw.history(id).await.unwrap();
+    backup::destroy_and_restore(&mut cluster, 6);
+    only_voters_are_whole(&cluster, 6).await;
+    archive.is_whole_at(&cluster, 1..=6).await;
+    for node in (1..=6).map(|node| cluster.node(node)) {
+        let (raw, _control) = Raw::welcomed(node, &logged_in(node, "bob").await.0).await;
+        assert!(raw.history(id).await.unwrap() == before);
+    }
 }

@@ -119,6 +119,11 @@ impl Service {
         self.command(node, "cluster", arguments).await
     }
 
+    /// Runs `rove-server backup` at the first node. Returns its output.
+    pub async fn backup(&self, arguments: &[&str]) -> Result<String, LoadError> {
+        self.command(0, "backup", arguments).await
+    }
+
     /// Returns a metric without labels of the node with this index.
     pub async fn metric(&self, node: usize, name: &str) -> Result<u64, LoadError> {
         let metrics = self.admin(node, &["metrics"]).await?;

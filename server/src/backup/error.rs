@@ -4,6 +4,8 @@ use std::fmt::Display;
 use std::io;
 use std::path::{Path, PathBuf};
 
+use rove_protocol::ids::{NodeId, PartitionId};
+
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum BackupError {
     #[error("{url}: {advice}")]
@@ -91,6 +93,17 @@ pub(crate) enum BackupError {
          If their disks are lost, run `rove-server backup run --alone`"
     )]
     NoMajority,
+    #[error(
+        "no node can give the history of partition {partition} ({why}). `rove-server cluster status` shows its voters"
+    )]
+    NoHistory { partition: PartitionId, why: String },
+    #[error("node {node} has not finished its part of the backup: {why}")]
+    Cutter { node: NodeId, why: String },
+    #[error(
+        "only other nodes have the history of partition {0}, and a stopped node cannot ask them. Start this node \
+         and a voter of each partition, then try again"
+    )]
+    StoppedThin(PartitionId),
     #[error("the disk of data_dir is almost full, and a backup needs space there; free some space")]
     DiskLow,
     #[error("many files cannot be read now; check the other nodes and the bucket of the files")]
@@ -107,6 +120,11 @@ pub(crate) enum BackupError {
     TargetTooSmall { path: PathBuf, free: String, needed: String },
     #[error("{0}. The work so far is kept: run the same command again to continue")]
     Interrupted(String),
+    #[error(
+        "the token is incomplete, or belongs to other backups. Copy a whole line from the output of \
+         `rove-server restore --nodes`"
+    )]
+    Token,
     #[error("the backup cannot be restored: {0}")]
     Restore(String),
     #[error("{path}: {source}")]

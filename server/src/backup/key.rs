@@ -75,10 +75,35 @@ impl TryFrom<String> for ObjectId {
     }
 }
 
+/// The part of a key that names objects. It opens none.
+#[derive(Clone)]
+pub(super) struct Names {
+    pub(super) secret: [u8; 32],
+    key: hmac::Key,
+}
+
+impl Names {
+    pub(super) fn of(secret: [u8; 32]) -> Self {
+        Self { secret, key: hmac::Key::new(hmac::HMAC_SHA256, &secret) }
+    }
+
+    pub(super) fn of_chunk(&self, content: &[u8]) -> ObjectId {
+        self.of_parts(&[b"c", content])
+    }
+
+    fn of_parts(&self, parts: &[&[u8]]) -> ObjectId {
+        let mut hash = hmac::Context::with_key(&self.key);
+        for part in parts {
+            hash.update(part);
+        }
+        ObjectId(hash.sign().as_ref().first_chunk().copied().unwrap_or_default())
+    }
+}
+
 #[derive(Clone)]
 pub(crate) struct Key {
     secret: [u8; 32],
-    names: hmac::Key,
+    pub(super) names: Names,
     cipher: LessSafeKey,
 }
 
@@ -91,7 +116,7 @@ impl Key {
         let derive = |purpose: &[u8]| hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, &secret), purpose);
         #[allow(clippy::expect_used, reason = "a SHA-256 has the length of the cipher's key")]
         let cipher = UnboundKey::new(&CHACHA20_POLY1305, derive(b"rove backup cipher").as_ref()).expect("32 bytes");
-        let names = hmac::Key::new(hmac::HMAC_SHA256, derive(b"rove backup names").as_ref());
+        let names = Names::of(derive(b"rove backup names").as_ref().first_chunk().copied().unwrap_or_default());
         Self { secret, names, cipher: LessSafeKey::new(cipher) }
     }
 
@@ -125,25 +150,17 @@ impl Key {
 
     /// Returns a public value that differs between keys.
     pub(super) fn fingerprint(&self) -> ObjectId {
-        self.name(&[b"k"])
+        self.names.of_parts(&[b"k"])
     }
 
     pub(super) fn name_of_chunk(&self, content: &[u8]) -> ObjectId {
-        self.name(&[b"c", content])
+        self.names.of_chunk(content)
     }
 
     /// Returns the name of a piece of a file. It follows from the file's hash, so a backup need not
     /// read a file that the repository has.
     pub(super) fn name_of_piece(&self, file: FileRef, offset: u64) -> ObjectId {
-        self.name(&[b"f", &file.sha256.0, &file.size.to_be_bytes(), &offset.to_be_bytes()])
-    }
-
-    fn name(&self, parts: &[&[u8]]) -> ObjectId {
-        let mut hash = hmac::Context::with_key(&self.names);
-        for part in parts {
-            hash.update(part);
-        }
-        ObjectId(hash.sign().as_ref().first_chunk().copied().unwrap_or_default())
+        self.names.of_parts(&[b"f", &file.sha256.0, &file.size.to_be_bytes(), &offset.to_be_bytes()])
     }
 
     /// Encrypts the content of the object `name`. The result opens only under this name.

@@ -46,6 +46,10 @@ pub(super) struct Manifest {
 pub(super) struct Partition {
     pub(super) layers: Vec<Layer>,
     pub(super) chunks: Vec<ObjectId>,
+    /// Those of `chunks` that a thin replica must read. Only a cluster with thin replicas lists
+    /// them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) unlayered: Option<Vec<ObjectId>>,
 }
 
 impl Manifest {

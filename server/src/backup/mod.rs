@@ -1,21 +1,26 @@
-//! Backs up a running node, and restores a backup as a new cluster of one node.
+//! Backs up a running node, and restores a backup as a new cluster.
 //!
-//! Every node has the whole state, so one node writes the backups of its cluster. They are in a
+//! One node, the *owner*, writes the backups of its cluster. They are in a
 //! *repository*: a directory, or a prefix in a bucket. `docs/internals/backup-format.md` has the
 //! format, and [`rove_core::backup`] the decisions.
 //!
 //! - `service` runs the schedule and the operator's requests. `write` writes one backup, from the
-//!   rows and files that `source` reads.
+//!   rows and files that `source` and `capture` read. `cutters` get it the history that only other
+//!   nodes have.
 //! - `ownership` and `turn` keep other writers out, with what `memory` stores.
 //! - `prune` deletes expired backups, and `verify` checks the others.
-//! - `restore` fills a new directory, the `target`. `settings` carries the configuration there.
+//! - `restore` fills a new directory, the `target`. `settings` carries the configuration there,
+//!   and `founding` what several restored nodes share.
 //! - `repository` reads and writes objects and manifests, with the encryption of `key`, in a
 //!   `store`. `client` is the real store, and `patience` repeats its requests.
 //!
 //! Only `service` is asynchronous. All other functions block.
 
+mod capture;
 mod client;
+mod cutters;
 mod error;
+mod founding;
 mod key;
 mod kill;
 mod manifest;
@@ -39,6 +44,7 @@ mod verify;
 mod write;
 
 pub(crate) use error::BackupError;
+pub(crate) use founding::Founding;
 pub(crate) use key::Key;
 pub(crate) use memory::Remembered;
 pub(crate) use ownership::Claimant;

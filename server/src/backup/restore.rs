@@ -1,24 +1,27 @@
-//! Turns a backup into the directory of a node that is a cluster by itself.
+//! Turns a backup into the directory of a node of a new cluster.
 //!
-//! 1. Each partition is installed like a snapshot, with this node as its only voter. At its first
-//!    start, the node begins each log after the snapshot.
+//! 1. Each partition is installed like a snapshot, with the voters of the new cluster. At its first
+//!    start, the node begins each log after the snapshot. A thin replica gets no history or files.
 //! 2. The directory forgets the old members, and is [reconciled](rove_core::backup::reconcile)
 //!    with the partitions. It records the restore, so that clients notice it.
-//! 3. `cluster.json` names this node alone. Without the file, the empty log would count as a new
+//! 3. `cluster.json` names the new nodes. Without the file, the empty log would count as a new
 //!    disk, and two empty nodes could form a cluster with it and outvote its data.
 //! 4. The cluster gets a new certificate authority, so that no old node can connect.
 
 use std::path::{Path, PathBuf};
 
-use rove_core::apply_version::ApplyVersions;
+use rove_core::apply_version::{ApplyVersions, WITH_SPREAD};
 use rove_core::backup::{Memory, Standing, Writer, reconcile};
 use rove_core::cluster::formation::Record;
 use rove_core::cluster::membership::MemberMap;
+use rove_core::cluster::placement::DIRECTORY;
 use rove_core::cluster::time_gap::{LastTime, TimeGap};
 use rove_core::directory::{DirectoryRead as _, DirectoryTx as _, RestoreRow};
-use rove_core::raft::{ConfState, Install, member_of};
-use rove_protocol::ids::{NodeId, PartitionId};
+use rove_core::media::Scope;
+use rove_core::raft::{ConfState, Install};
+use rove_protocol::ids::PartitionId;
 
+use super::founding::{FIRST, Founding};
 use super::manifest::{Listed, Manifest, pieces};
 use super::memory::FILE as MEMORY;
 use super::patience::{Patience, may_pass};
@@ -37,14 +40,14 @@ use crate::storage::space::space_of;
 use crate::storage::state::{StateDb, StateOptions};
 use crate::tls;
 
-const NODE: NodeId = NodeId(1);
-
 pub(crate) struct Restored {
     pub(crate) entry: Entry,
     /// With paths that are relative to the directory.
     pub(crate) config: Config,
     pub(crate) pin: String,
     pub(crate) notes: Vec<String>,
+    /// For the other nodes, if this is the first of several.
+    pub(crate) tokens: Vec<String>,
 }
 
 /// Restores backup `number`, or the newest one. If the store fails, the work stays for the next
@@ -55,11 +58,8 @@ pub(crate) fn restore(
     (placement, patience): (&Placement, &Patience),
     report: Report<'_>,
 ) -> Result<Restored, BackupError> {
-    let (dir, entry) = (&placement.dir, repository.find(number)?);
-    let manifest = repository.manifest(entry)?;
-    if manifest.apply_version > ApplyVersions::THIS.highest {
-        return Err(BackupError::Newer(manifest.release));
-    }
+    let (dir, founding) = (&placement.dir, &placement.founding);
+    let (entry, manifest) = find(repository, number, founding)?;
     let (config, mut notes) = settings::restored(&manifest.settings, placement)?;
     let mut target = Target::check(dir, &config)?;
     // A restore of hours must not fail at its end.
@@ -67,19 +67,24 @@ pub(crate) fn restore(
     let newest_ms = repository.find(None)?.time_ms;
     let memory = memory(repository, &config, newest_ms)?;
 
-    target.begin(&format!("{:.8}", repository.key.fingerprint().to_string()), &entry.name())?;
+    // The work for another place in the cluster cannot be continued.
+    let place =
+        if founding.nodes > 1 { format!(", node {} of {}", founding.node, founding.nodes) } else { String::new() };
+    target.begin(&format!("{:.8}", repository.key.fingerprint().to_string()), &(entry.name() + &place))?;
     let (data_dir, mut media) = (dir.join(&config.data_dir), config.media.clone());
     media.resolve(dir);
     // The size of the compressed rows is not known, so only the files count.
-    if media.bucket.is_none() && !target.continues {
+    if media.bucket.is_none() && !target.continues && !founding.is_spread() {
         check_space(media.directory(&data_dir), manifest.file_bytes)?;
     }
     let identity = write_keys(&target, repository, &manifest, (placement, &config))?;
     for host in identity.lacks(placement.host.as_slice()) {
         notes.push(format!("cert.pem is not valid for {host}, so browsers refuse the web chat there"));
     }
-    let progress = Progress { total_bytes: Some(manifest.state_bytes + manifest.file_bytes), ..Progress::default() };
-    let mut restorer = Restorer { repository, manifest: &manifest, data_dir: &data_dir, patience, progress, report };
+    let total_bytes = (!founding.is_spread()).then_some(manifest.state_bytes + manifest.file_bytes);
+    let (progress, map) = (Progress { total_bytes, ..Progress::default() }, founding.map(config.partitions));
+    let (manifest, data_dir) = (&manifest, data_dir.as_path());
+    let mut restorer = Restorer { repository, manifest, data_dir, founding, map, patience, progress, report };
     let filled = restorer.conversations().and_then(|state| {
         restorer.files(&media)?;
         restorer.directory(&state, entry, newest_ms)
@@ -89,10 +94,13 @@ pub(crate) fn restore(
         target.keep();
         return Err(BackupError::Interrupted(error.to_string()));
     }
-    filled?;
-    found_cluster(dir, &data_dir, &config)?;
+    let restored_ms = filled?;
+    found_cluster(dir, data_dir, &config, founding)?;
+    let own = config.cluster.iter().flat_map(|cluster| &cluster.peers).next().filter(|_| founding.first.is_none());
+    let tokens = own.map(|own| founding.tokens(&repository.key, (entry, restored_ms), (&own.address, &dir.join("ca"))));
+    let tokens = tokens.transpose()?.unwrap_or_default();
     let last = LastTime { sure_ms: newest_ms, used_ms: newest_ms };
-    let noted = time_file(&data_dir).write(&last).and_then(|()| NoteFile::new(&data_dir, MEMORY).write(&memory));
+    let noted = time_file(data_dir).write(&last).and_then(|()| NoteFile::new(data_dir, MEMORY).write(&memory));
     noted.map_err(BackupError::restore)?;
     target.finish(&portable::text(&config).map_err(BackupError::Restore)?)?;
 
@@ -109,7 +117,26 @@ pub(crate) fn restore(
     if manifest.missing_files > 0 {
         notes.push(format!("the backup lacks {} files", manifest.missing_files));
     }
-    Ok(Restored { entry, config, pin: identity.pin(), notes })
+    Ok(Restored { entry, config, pin: identity.pin(), notes, tokens })
+}
+
+/// Returns the backup that the first node has restored, or else backup `number`.
+fn find(repository: &Repository, number: Option<u64>, founding: &Founding) -> Result<(Entry, Manifest), BackupError> {
+    let entry = repository.find(founding.first.as_ref().map(|first| first.backup).or(number))?;
+    if founding.first.as_ref().is_some_and(|first| first.backup_ms != entry.time_ms) {
+        return Err(BackupError::Token);
+    }
+    let manifest = repository.manifest(entry)?;
+    if manifest.apply_version > ApplyVersions::THIS.highest {
+        return Err(BackupError::Newer(manifest.release));
+    }
+    if founding.is_spread() && manifest.apply_version < WITH_SPREAD {
+        return Err(BackupError::restore(
+            "its release could not spread the history. Restore it to at most three nodes, add the others, and run \
+             `rove-server cluster spread`",
+        ));
+    }
+    Ok((entry, manifest))
 }
 
 fn check_space(path: PathBuf, needed: u64) -> Result<(), BackupError> {
@@ -129,7 +156,7 @@ fn memory(repository: &Repository, config: &Config, newest_ms: u64) -> Result<Me
     let every_s = repository.policy()?.map_or(BackupSection::default().every_s, |policy| policy.every_s);
     let (standing, url, since_ms) = (Standing::Restored, repository.url(), now_ms());
     let writer = Writer { standing, url, every_s, since_ms, newest_ms, ..Writer::default() };
-    Ok(Memory { data: repository.header()?.data, writers: [(NODE, writer)].into() })
+    Ok(Memory { data: repository.header()?.data, writers: [(FIRST, writer)].into() })
 }
 
 /// Writes the keys of the old cluster, and returns its certificate. A rehearsal gets none of them:
@@ -151,33 +178,46 @@ fn write_keys(
     tls::with_names(&cert, &key, host.as_slice()).map_err(BackupError::restore)
 }
 
-fn found_cluster(dir: &Path, data_dir: &Path, config: &Config) -> Result<(), BackupError> {
+fn found_cluster(dir: &Path, data_dir: &Path, config: &Config, founding: &Founding) -> Result<(), BackupError> {
     kill::step();
-    let (file, _) = FormationFile::open(data_dir).map_err(BackupError::restore)?;
-    let map = MemberMap::founded(&[(NODE, file.store())].into(), config.partitions);
-    file.save(&Record { map: Some(map), ..Record::default() }).map_err(BackupError::restore)?;
+    let record = Record { map: Some(founding.map(config.partitions)), ..Record::default() };
+    FormationFile::create(data_dir, founding.store(founding.node), &record).map_err(BackupError::restore)?;
     let name = config.cluster.as_ref().map_or("", |cluster| &cluster.name);
-    pki::make_authority(&dir.join("ca"), name).map_err(BackupError::restore)?;
+    founding.write_authority(&dir.join("ca"), name).map_err(BackupError::restore)?;
     kill::step();
-    pki::make_node(&dir.join("ca"), NODE, dir, pki::NODE_DAYS).map(drop).map_err(BackupError::restore)
-}
-
-/// Returns the snapshot that a state with this applied index comes from. No old node takes part, so
-/// the terms begin again.
-fn snapshot_at(index: u64) -> Install {
-    Install { index, term: 1, conf_state: ConfState { voters: vec![member_of(NODE, 0)], ..ConfState::default() } }
+    pki::make_node(&dir.join("ca"), founding.node, dir, pki::NODE_DAYS).map(drop).map_err(BackupError::restore)
 }
 
 struct Restorer<'a, 'r> {
     repository: &'a Repository,
     manifest: &'a Manifest,
     data_dir: &'a Path,
+    founding: &'a Founding,
+    map: MemberMap,
     patience: &'a Patience,
     progress: Progress,
     report: Report<'r>,
 }
 
 impl Restorer<'_, '_> {
+    /// Returns the snapshot that a state with this applied index comes from. No old node takes
+    /// part, so the terms begin again.
+    fn snapshot_at(&self, partition: PartitionId, index: u64) -> Install {
+        let (voters, learners) = (self.map.wanted(partition).collect(), self.map.learners(partition).collect());
+        Install { index, term: 1, conf_state: ConfState { voters, learners, ..ConfState::default() } }
+    }
+
+    fn votes_in(&self, partition: PartitionId) -> bool {
+        self.map.placement.has(partition, self.founding.node)
+    }
+
+    fn holds(&self, scope: Scope) -> bool {
+        self.votes_in(match scope {
+            Scope::Conversation(id) => self.map.shards.of_conversation(id),
+            Scope::Avatar(_) => DIRECTORY,
+        })
+    }
+
     fn conversations(&mut self) -> Result<StateDb, BackupError> {
         let (repository, partitions) = (self.repository, &self.manifest.partitions);
         let path = StoreFiles::of(self.data_dir, Store::Conversations).path();
@@ -190,19 +230,24 @@ impl Restorer<'_, '_> {
                 continue;
             }
             let staging = state.stage(PartitionId(number)).map_err(BackupError::restore)?;
-            for chunk in repository.read_all(partition.chunks.iter().copied()) {
+            let is_thin = !self.votes_in(PartitionId(number));
+            let chunks = partition.unlayered.as_ref().filter(|_| is_thin).unwrap_or(&partition.chunks);
+            for chunk in repository.read_all(chunks.iter().copied()) {
                 let chunk = chunk?;
-                state.stage_chunk(&staging, &chunk).map_err(BackupError::restore)?;
+                let staged =
+                    if is_thin { state.stage_shared(&staging, &chunk) } else { state.stage_chunk(&staging, &chunk) };
+                staged.map_err(BackupError::restore)?;
                 self.passed(chunk.len() as u64);
             }
             kill::step();
             let applied = state.staged_applied(&staging).map_err(BackupError::restore)?;
-            state.install(&staging, &snapshot_at(applied)).map_err(BackupError::restore)?;
+            state.install(&staging, &self.snapshot_at(PartitionId(number), applied)).map_err(BackupError::restore)?;
         }
         Ok(state)
     }
 
-    fn directory(&mut self, state: &StateDb, entry: Entry, newest_ms: u64) -> Result<(), BackupError> {
+    /// Returns the time of the restore. Given that, the directory is the same on every machine.
+    fn directory(&mut self, state: &StateDb, entry: Entry, newest_ms: u64) -> Result<u64, BackupError> {
         let (repository, manifest) = (self.repository, self.manifest);
         "restoring the directory".clone_into(&mut self.progress.step);
         let path = StoreFiles::of(self.data_dir, Store::Directory).path();
@@ -213,9 +258,9 @@ impl Restorer<'_, '_> {
             staged.write(&piece).map_err(BackupError::restore)?;
             self.passed(piece.len() as u64);
         }
-        let adopt = || -> Result<(), Box<dyn std::error::Error>> {
+        let adopt = || -> Result<u64, Box<dyn std::error::Error>> {
             let applied = staged.applied()?;
-            database.install(staged, &snapshot_at(applied))?;
+            database.install(staged, &self.snapshot_at(DIRECTORY, applied))?;
             kill::step();
             let mut rows = database.begin()?;
             rows.forget_members()?;
@@ -224,10 +269,11 @@ impl Restorer<'_, '_> {
             // Clients refuse a restore with a lower time than the one they know.
             let after_ms = rows.restore()?.map_or(0, |last| last.restored_ms).max(newest_ms);
             let restored_ms = if now_ms() > after_ms { now_ms() } else { after_ms + rand::random_range(1..1_000) };
+            let restored_ms = self.founding.first.as_ref().map_or(restored_ms, |first| first.restored_ms);
             rows.put_restore(&RestoreRow { restored_ms, backup_ms: entry.time_ms })?;
             rows.commit()?;
             database.checkpoint()?.ok_or("another program reads the directory")?;
-            Ok(())
+            Ok(restored_ms)
         };
         adopt().map_err(BackupError::restore)
     }
@@ -240,7 +286,9 @@ impl Restorer<'_, '_> {
             tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(BackupError::restore)?;
         for list in &manifest.file_lists {
             let mut wanted = Vec::new();
-            for listed in repository.file_list(*list)? {
+            let mut listed = repository.file_list(*list)?;
+            listed.retain(|listed| self.holds(listed.scope));
+            for listed in listed {
                 let ask = |_| async { Some(files.is_in_bucket(listed.scope, listed.file).await) };
                 let is_in_bucket = runtime.block_on(self.patience.repeat(|error: &String| may_pass(error), ask));
                 let failed = |why| BackupError::Store { url: "media.bucket".to_owned(), why };

@@ -4,19 +4,21 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::StreamExt as _;
 use parking_lot::Mutex;
 use rove_core::backup::{Memory, Standing, due_ms};
 use tokio::runtime::Handle;
-use tokio::sync::Notify;
+use tokio::sync::{Notify, mpsc};
 use tokio_util::sync::CancellationToken;
 
 use super::repository::Repository;
 use super::source::Source;
 use super::write::{Request, back_up};
-use super::{BackupError, BackupStatus, Claimant, Patience, Progress, Remembered, Summary};
+use super::{BackupError, BackupStatus, Claimant, Patience, Progress, Remembered, Summary, cutters};
 use crate::cluster::Nodes;
 use crate::config::{BackupSection, Config};
 use crate::engine::Node;
+use crate::interconnect::{Interconnect, Pipe};
 use crate::media::Media;
 
 /// The longest wait before the schedule is looked at again. The wall clock may jump.
@@ -28,11 +30,17 @@ const READY_EVERY: Duration = Duration::from_secs(1);
 const END_WITHIN: Duration = Duration::from_secs(10);
 /// Limit of a problem's text. Nodes exchange their problems every second.
 const PROBLEM_CHARS: usize = 400;
+/// Limit of the backups of other nodes that this one cuts for at a time, and of those that wait.
+/// Usually a cluster has one owner.
+const OWNERS: usize = 4;
 
 /// The backups of this node. At most one is written at a time.
 pub struct Backups {
     node: Node,
     media: Media,
+    transport: Option<Interconnect>,
+    /// The streams of other owners. [`Backups::watch`] takes the receiver.
+    owners: (mpsc::Sender<Pipe>, Mutex<Option<mpsc::Receiver<Pipe>>>),
     data_dir: PathBuf,
     memory: Remembered,
     state: Mutex<State>,
@@ -54,10 +62,35 @@ struct Schedule {
 }
 
 impl Backups {
-    pub(crate) fn new(node: Node, media: Media, config: &Config) -> Arc<Self> {
+    pub(crate) fn new(node: Node, media: Media, transport: Option<Interconnect>, config: &Config) -> Arc<Self> {
         let state = State { config: Arc::new(config.clone()), status: BackupStatus::default(), waiting: None };
         let (data_dir, memory) = (config.data_dir.clone(), Remembered::read(&config.data_dir));
-        Arc::new(Self { node, media, data_dir, memory, state: Mutex::new(state), changed: Notify::new() })
+        let (sender, receiver) = mpsc::channel(OWNERS);
+        let (owners, state) = ((sender, Mutex::new(Some(receiver))), Mutex::new(state));
+        Arc::new(Self { node, media, transport, owners, data_dir, memory, state, changed: Notify::new() })
+    }
+
+    /// Cuts partitions for the backup of another node. If too many wait, that node asks another.
+    pub(crate) fn cut_for(&self, owner: Pipe) {
+        _ = self.owners.0.try_send(owner);
+    }
+
+    async fn serve_owners(self: &Arc<Self>, stop: &CancellationToken) {
+        let Some(mut owners) = self.owners.1.lock().take() else { return };
+        let owners = futures::stream::poll_fn(|context| owners.poll_recv(context)).take_until(stop.cancelled());
+        let serve = |pipe| {
+            let (this, until, runtime) = (self.clone(), stop.clone(), Handle::current());
+            let served = blocking(stop, move || {
+                cutters::serve(&this.source(runtime, &until), this.node.stores(), pipe);
+                Ok(())
+            });
+            async { _ = served.await }
+        };
+        owners.for_each_concurrent(OWNERS, serve).await;
+    }
+
+    fn source<'a>(&'a self, runtime: Handle, stop: &'a CancellationToken) -> Source<'a> {
+        Source::Running { node: &self.node, media: &self.media, transport: self.transport.as_ref(), runtime, stop }
     }
 
     /// Uses this configuration from the next backup on.
@@ -139,6 +172,7 @@ impl Backups {
         tokio::join!(
             self.follow_schedule(&nodes, &stop),
             self.answer_questions(&stop),
+            self.serve_owners(&stop),
             stop.run_until_cancelled(remembering)
         );
     }
@@ -272,7 +306,7 @@ impl Backups {
         });
         blocking(&stop.clone(), move || {
             let repository = Repository::of(&section, patience)?;
-            let source = Source::Running { node: &this.node, media: &this.media, runtime, stop: &stop };
+            let source = this.source(runtime, &stop);
             let mut report = |progress: &Progress| this.state.lock().status.running = Some(progress.clone());
             back_up(&repository, (&config, &section, &this.memory), (&source, this.node.stores()), request, &mut report)
         })

@@ -3,7 +3,8 @@
 use std::net::{IpAddr, Ipv6Addr, SocketAddr, UdpSocket};
 use std::path::PathBuf;
 
-use super::BackupError;
+use super::founding::FIRST;
+use super::{BackupError, Founding};
 use crate::address::{authority, reachable};
 use crate::config::{ClusterSection, Config, DEFAULT_CLUSTER_PORT, PeerEntry};
 use crate::engine::{KEPT_FOR_PEERS, KEPT_LOG_MIB};
@@ -25,6 +26,7 @@ pub(crate) struct Placement {
     pub(crate) cluster_listen: Option<SocketAddr>,
     /// Whether the node continues with the bucket of the files.
     pub(crate) take_bucket: bool,
+    pub(crate) founding: Founding,
 }
 
 /// Returns the configuration of the restored node, and notes about the settings that it has lost.
@@ -34,7 +36,9 @@ pub(super) fn restored(settings: &str, placement: &Placement) -> Result<(Config,
     let mut config: Config = toml::from_str(settings)
         .map_err(|error| BackupError::Restore(format!("a newer release may have written its settings: {error}")))?;
     let mut notes = Vec::new();
-    (config.node_id, config.data_dir, config.media.dir) = (1, placement.data_dir.clone(), placement.media_dir.clone());
+    let node = placement.founding.node.0;
+    (config.node_id, config.data_dir, config.media.dir) =
+        (node, placement.data_dir.clone(), placement.media_dir.clone());
     for (key, dir) in [("web_dir", &mut config.web_dir), ("web_languages_dir", &mut config.web_languages_dir)] {
         let dir = std::mem::take(dir);
         if !dir.as_os_str().is_empty() {
@@ -86,15 +90,17 @@ pub(super) fn restored(settings: &str, placement: &Placement) -> Result<(Config,
         peers = free.map_err(|error| BackupError::Restore(format!("{peers}: {error}")))?;
     }
     let address = if peers.ip().is_unspecified() { authority(&host, peers.port()) } else { peers.to_string() };
+    let first =
+        placement.founding.first.iter().map(|first| PeerEntry { node: FIRST.0, address: first.address.clone() });
     config.cluster = Some(ClusterSection {
         listen: peers,
         ca_key: Some(RESTORED_CA_KEY.into()),
-        certificate: Some("node-1.pem".into()),
-        key: Some("node-1.key".into()),
+        certificate: Some(format!("node-{node}.pem").into()),
+        key: Some(format!("node-{node}.key").into()),
         may_found: false,
         keep_log: old.as_ref().map_or(KEPT_FOR_PEERS, |old| old.keep_log),
         keep_log_mib: old.as_ref().map_or(KEPT_LOG_MIB, |old| old.keep_log_mib),
-        peers: vec![PeerEntry { node: 1, address }],
+        peers: first.chain([PeerEntry { node, address }]).collect(),
         ..ClusterSection::new(old.map_or_else(|| "chat".to_owned(), |old| old.name), "ca.pem".into())
     });
     Ok((config, notes))

@@ -17,6 +17,7 @@ use super::write::{Request, back_up};
 use super::{BackupError, Patience, Remembered, Report, Summary, now_ms};
 use crate::config::{BackupSection, Config};
 use crate::engine::Node;
+use crate::interconnect::Interconnect;
 use crate::media::{Media, MediaError, StoredFiles};
 use crate::storage::notes::last_time;
 use crate::storage::stores::Stores;
@@ -31,8 +32,18 @@ const RETRY_AFTER: Duration = Duration::from_millis(500);
 const READ_ATTEMPTS: usize = 3;
 
 pub(super) enum Source<'a> {
-    Running { node: &'a Node, media: &'a Media, runtime: Handle, stop: &'a CancellationToken },
-    Stopped { files: StoredFiles, runtime: Handle, time: Time },
+    Running {
+        node: &'a Node,
+        media: &'a Media,
+        transport: Option<&'a Interconnect>,
+        runtime: Handle,
+        stop: &'a CancellationToken,
+    },
+    Stopped {
+        files: StoredFiles,
+        runtime: Handle,
+        time: Time,
+    },
 }
 
 /// The reason why a file cannot be read.
@@ -73,8 +84,8 @@ impl Source<'_> {
     }
 
     /// Waits until the conversations have everything that the cluster has acknowledged by now.
-    pub(super) fn catch_up_conversations(&self, partitions: u16) -> Result<(), BackupError> {
-        (1..=partitions).try_for_each(|number| self.catch_up(PartitionId(number)))
+    pub(super) fn catch_up_conversations(&self, partitions: &[PartitionId]) -> Result<(), BackupError> {
+        partitions.iter().try_for_each(|partition| self.catch_up(*partition))
     }
 
     pub(super) fn catch_up_directory(&self) -> Result<(), BackupError> {
@@ -82,7 +93,7 @@ impl Source<'_> {
     }
 
     fn catch_up(&self, partition: PartitionId) -> Result<(), BackupError> {
-        let Self::Running { node, runtime, stop, .. } = self else { return Ok(()) };
+        let Self::Running { node, .. } = self else { return Ok(()) };
         let began = Instant::now();
         let caught_up = async {
             loop {
@@ -94,7 +105,21 @@ impl Source<'_> {
                 }
             }
         };
-        runtime.block_on(stop.run_until_cancelled(caught_up)).ok_or(BackupError::Stopped)?
+        self.block_on(caught_up)?
+    }
+
+    /// Waits for `work`, unless the node stops.
+    pub(super) fn block_on<T>(&self, work: impl Future<Output = T>) -> Result<T, BackupError> {
+        match self {
+            Self::Running { runtime, stop, .. } => runtime.block_on(stop.run_until_cancelled(work)),
+            Self::Stopped { runtime, .. } => Some(runtime.block_on(work)),
+        }
+        .ok_or(BackupError::Stopped)
+    }
+
+    /// Returns the error of a node that stops.
+    pub(super) fn stopped(&self) -> Option<BackupError> {
+        matches!(self, Self::Running { stop, .. } if stop.is_cancelled()).then_some(BackupError::Stopped)
     }
 
     /// Returns an error if the backup must end for the sake of the node.
@@ -118,8 +143,8 @@ impl Source<'_> {
         range: Range<u64>,
         alone: bool,
     ) -> Result<Result<Vec<u8>, Absent>, BackupError> {
-        let (media, runtime, stop) = match self {
-            Self::Running { media, runtime, stop, .. } => (media, runtime, stop),
+        let media = match self {
+            Self::Running { media, .. } => media,
             Self::Stopped { files, runtime, .. } => {
                 return Ok(runtime
                     .block_on(files.read(scope, file, range))
@@ -142,7 +167,6 @@ impl Source<'_> {
             }
             Err(Absent::Unavailable)
         };
-        let chunks = runtime.block_on(stop.run_until_cancelled(read)).ok_or(BackupError::Stopped)?;
-        Ok(chunks.map(|chunks| chunks.concat()))
+        Ok(self.block_on(read)?.map(|chunks| chunks.concat()))
     }
 }

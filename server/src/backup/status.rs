@@ -47,6 +47,9 @@ pub struct Summary {
     /// The part of `state_bytes` that this backup has read.
     #[serde(default)]
     pub read_bytes: u64,
+    /// The part of `read_bytes` that other nodes have sent, because the history is spread.
+    #[serde(default)]
+    pub fetched_bytes: u64,
     /// Whether a partition was read in full, and not only its changes.
     #[serde(default)]
     pub full_read: bool,

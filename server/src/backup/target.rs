@@ -10,6 +10,8 @@ use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 
+use rove_core::cluster::membership::SPREAD_MEMBERS;
+
 use super::repository::LOST_AND_FOUND;
 use super::{BackupError, kill};
 use crate::config::portable::FILES;
@@ -19,18 +21,8 @@ const CONFIG: &str = "rove.toml";
 pub(crate) const UNFINISHED: &str = "rove.toml.restoring";
 /// Marks the data directory too, which another configuration may name.
 pub(crate) const HALF_DATA: &str = "restoring";
-/// The entries that each attempt writes again, besides [`FILES`].
-const QUICK: [&str; 9] = [
-    "ca",
-    "ca.pem",
-    "node-1.pem",
-    "node-1.key",
-    "backup.key",
-    "directory",
-    "cluster.json",
-    "time.json",
-    super::memory::FILE,
-];
+/// The entries that each attempt writes again, besides [`FILES`] and the certificate of the node.
+const QUICK: [&str; 7] = ["ca", "ca.pem", "backup.key", "directory", "cluster.json", "time.json", super::memory::FILE];
 /// The entries that take long: the conversations, and the files.
 const STATE: &str = "state";
 const MEDIA: [&str; 2] = ["files", "avatars"];
@@ -50,7 +42,9 @@ pub(super) struct Target {
 }
 
 fn quick_names() -> impl Iterator<Item = String> {
-    QUICK.into_iter().chain(FILES.map(|(_, name)| name)).flat_map(|name| [name.to_owned(), format!("{name}.new")])
+    let nodes = (1..=SPREAD_MEMBERS).flat_map(|node| ["pem", "key"].map(|end| format!("node-{node}.{end}")));
+    let names = QUICK.into_iter().chain(FILES.map(|(_, name)| name)).map(str::to_owned).chain(nodes);
+    names.flat_map(|name| [format!("{name}.new"), name])
 }
 
 fn own_names() -> impl Iterator<Item = String> {

@@ -1,14 +1,15 @@
-//! `rove-server restore`: makes a cluster of one node from a backup.
+//! `rove-server restore`: makes the nodes of a new cluster from a backup.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use rove_core::cluster::membership::SPREAD_MEMBERS;
 
 use super::backup::{BackupCliError, BucketArgs, patience, show_progress};
 use super::site::{free_port, host};
 use super::{installed, print, say};
-use crate::backup::{BackupError, Key, Placement, Repository, Restored, restore, time};
+use crate::backup::{BackupError, Founding, Key, Placement, Repository, Restored, restore, time};
 use crate::config::Environment;
 use crate::output::word;
 
@@ -17,11 +18,15 @@ use crate::output::word;
   rove-server restore /mnt/backups/rove --key backup.key --dir /etc/rove --host chat1.example
   rove-server restore s3://my-bucket/rove --key backup.key --dir trial --rehearsal \\
       --backup 42 --secrets-file s3.toml
+  rove-server restore /mnt/backups/rove --key backup.key --dir /etc/rove --nodes 6
 
 The directory gets the data, the configuration and the certificate of the old cluster, so clients
 keep their pin. The node is a cluster of one, and the command prints how to add others. It never
 changes the backups. After a kill or a failure of the store, run it again: it continues. After any
 other error, the directory is as it was.
+
+With --nodes, it prints a token for each other machine. Run the command there with --token. From
+four nodes on, the history is spread, and each machine needs room only for its part.
 
 Behind a proxy, set ROVE_PROXY_URL and ROVE_PROXY_PASSWORD_FILE, or HTTPS_PROXY.")]
 pub(super) struct RestoreArgs {
@@ -47,6 +52,12 @@ pub(super) struct RestoreArgs {
     /// The number of the backup, as in `backup list` [default: the newest]
     #[arg(long, value_name = "NUMBER")]
     backup: Option<u64>,
+    /// Make this the first node of a cluster of N, and print a token for each other node
+    #[arg(long, value_name = "N", value_parser = nodes, conflicts_with = "rehearsal")]
+    nodes: Option<u8>,
+    /// Make this another node of that cluster. Use each token once
+    #[arg(long, value_name = "TOKEN", conflicts_with_all = ["rehearsal", "nodes", "backup"])]
+    token: Option<String>,
     /// Address for clients, UDP and TCP [default: as in the backup]
     #[arg(long, value_name = "ADDRESS")]
     listen: Option<SocketAddr>,
@@ -61,10 +72,19 @@ pub(super) struct RestoreArgs {
     bucket: BucketArgs,
 }
 
+fn nodes(text: &str) -> Result<u8, String> {
+    let nodes = text.parse().ok().filter(|nodes| (1..=SPREAD_MEMBERS).contains(&usize::from(*nodes)));
+    nodes.ok_or_else(|| format!("a cluster has 1 to {SPREAD_MEMBERS} nodes"))
+}
+
 pub(super) fn command(args: &RestoreArgs) -> Result<(), BackupCliError> {
     let (patience, mut placement) = (patience(), placement(args)?);
     Environment::of_process().use_proxy()?;
-    let repository = Repository::open(&args.bucket.destination(&args.url)?, Key::read(&args.key)?, patience.clone())?;
+    let (destination, key) = (args.bucket.destination(&args.url)?, Key::read(&args.key)?);
+    let repository = Repository::open(&destination, key.clone(), patience.clone())?;
+    if let Some(token) = &args.token {
+        placement.founding = Founding::from_token(token, &key)?;
+    }
     let run = |placement: &Placement| restore(&repository, args.backup, (placement, &patience), &mut show_progress());
     let restored = match run(&placement) {
         // The package's directory may still have the data of the old node.
@@ -90,7 +110,8 @@ pub(super) fn command(args: &RestoreArgs) -> Result<(), BackupCliError> {
     })?;
     let data = [&placement.data_dir, &placement.media_dir].map(|site| args.dir.join(site));
     installed::hand_over(&args.dir, &data).map_err(|error| BackupCliError::Failed(error.to_string()))?;
-    say(&next_steps(&restored, &args.dir, &args.bucket.words(&args.url)?));
+    say(&next_steps(&restored, &placement, &args.bucket.words(&args.url)?));
+    restored.tokens.iter().for_each(|token| print(token));
     if !restored.config.advertise.is_empty() {
         print(&format!("rove://{}?pin={}", restored.config.advertise, restored.pin));
     }
@@ -118,10 +139,11 @@ fn placement(args: &RestoreArgs) -> Result<Placement, BackupCliError> {
     }
     let data_dir = named_data_dir(args)?.unwrap_or_else(|| installed::data_dir(&args.dir).into());
     let (dir, media_dir) = (args.dir.clone(), variable(args, "media.dir")?.unwrap_or_default());
-    Ok(Placement { dir, data_dir, media_dir, rehearsal, host: args.host.clone(), listen, cluster_listen, take_bucket })
+    let (host, founding) = (args.host.clone(), Founding::first_of(args.nodes.unwrap_or(1)));
+    Ok(Placement { dir, data_dir, media_dir, rehearsal, host, listen, cluster_listen, take_bucket, founding })
 }
 
-fn next_steps(restored: &Restored, dir: &Path, url: &str) -> String {
+fn next_steps(restored: &Restored, Placement { dir, founding, .. }: &Placement, url: &str) -> String {
     let start = installed::start_command(dir);
     let (number, began) = (restored.entry.number, time(restored.entry.time_ms));
     let notes: Vec<_> = restored.notes.iter().map(|note| format!("note: {note}\n")).collect();
@@ -137,14 +159,36 @@ The copy calls nobody, writes no backups, and has its own pin. Start it, and log
 It has all messages of your users: delete {dir} and its data_dir after the trial."
         );
     }
+    let Founding { node, nodes, .. } = *founding;
+    if node.0 > 1 {
+        return format!(
+            "restored backup {number} of {began} to {dir}, as node {node} of {nodes}
+{notes}
+Stop the nodes of the old cluster, then start this one:
+  {start}
+It serves when most voters of each partition run. If it loses its disk, use `rove-server cluster replace {node}`, and
+not the token."
+        );
+    }
+    let others = if nodes > 1 {
+        format!(
+            "It is node 1 of {nodes}. On each other machine, run this with one of the tokens below, and start the node:
+  rove-server restore {url} --key backup.key --dir {} --token TOKEN",
+            word(dir.to_string())
+        )
+    } else {
+        format!(
+            "To add two nodes, run `rove-server join` on each new machine with a token from:
+  rove-server cluster invite 2 --config {config}"
+        )
+    };
     format!(
         "restored backup {number} of {began} to {dir}
 Everything after that time is undone, also revocations, suspensions and deletions. Tell your users.
 {notes}
 Stop the nodes of the old cluster, then start this one:
   {start}
-To add two nodes, run `rove-server join` on each new machine with a token from:
-  rove-server cluster invite 2 --config {config}
+{others}
 The node writes no backups yet. To continue the old ones, with their schedule:
   rove-server backup init {url} --config {config}"
     )

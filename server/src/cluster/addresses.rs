@@ -82,7 +82,9 @@ impl Addresses {
                 member.into_iter().flat_map(|member| self.moved(node, member).into_iter().chain([&member.address]));
             let all = own.chain(self.configured.get(&node)).chain(self.hints.get(&node));
             let mut all = all.filter(|address| !address.is_empty());
-            let address = all.next().cloned().unwrap_or_default();
+            // The nodes of a restore know only the address of the first one.
+            let announced = self.announced.get(&node).map(|known| &known.address);
+            let address = all.next().or(announced).cloned().unwrap_or_default();
             let mut others: Vec<_> = all.filter(|other| **other != address).cloned().collect();
             others.dedup();
             PeerAddress { node, address, others }

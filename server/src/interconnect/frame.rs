@@ -104,6 +104,9 @@ bodies! {
         /// A `rove_core::thin::Message`, in postcard's format.
         message: Bytes,
     }
+    Backup = BACKUP {
+        message: Bytes,
+    }
     Call = CALL {
         question: Bytes,
     }

@@ -21,7 +21,7 @@ use super::io::{FrameReader, LinkError, begin, close, skip};
 use super::peer::Peer;
 use super::queue::{Class, Counters, Queue};
 use super::registry::{self, CloseCode, FrameType, StreamType};
-use super::{CallError, Shared, files, snapshot};
+use super::{CallError, Pipe, Shared, files, snapshot};
 
 /// As for the control stream: calls are few and small, and a caller waits for each.
 pub(super) const CALL_PRIORITY: i32 = 2;
@@ -275,6 +275,10 @@ async fn serve(
         Ok(Some(StreamType::SNAPSHOT)) => snapshot::receive(peer, &**sink, send, reader, &snapshots).await,
         Ok(Some(stream @ (StreamType::FILES | StreamType::HISTORY))) => {
             files::serve(&**sink, stream, send, reader).await
+        }
+        Ok(Some(StreamType::BACKUP)) => {
+            sink.backup(Pipe::accept(send, reader));
+            Ok(())
         }
         Ok(Some(other)) => skip_stream(other, &mut reader),
         Ok(None) => Ok(()),

@@ -16,7 +16,7 @@
 //! 2. `peer` dials, and `listener` accepts connections. Both nodes of a pair dial; `peer` keeps one
 //!    of two connections.
 //! 3. `hello` exchanges the identities of both nodes and checks them.
-//! 4. `link` runs the connection. `snapshot` and `files` carry the large transfers.
+//! 4. `link` runs the connection. `snapshot`, `files` and `pipe` carry the large transfers.
 //!
 //! `joining` is the connection of a machine that has no certificate yet.
 //!
@@ -40,6 +40,7 @@ mod joining;
 mod link;
 mod listener;
 mod peer;
+mod pipe;
 pub mod pki;
 mod queue;
 mod refusal;
@@ -76,6 +77,7 @@ use self::trust::Trust;
 pub use files::FileLane;
 pub use hello::PeerHello;
 pub use joining::{DialError, JoinConnection};
+pub use pipe::Pipe;
 pub use queue::{Class, ClassStatus};
 pub use renewal::{Authority, Signer};
 pub use snapshot::{SnapshotError, SnapshotHeader, SnapshotProgress, SnapshotReceiver, SnapshotSent, SnapshotSource};
@@ -219,6 +221,11 @@ pub trait PeerSink: Send + Sync {
     /// Answers a read of history with at most [`registry::HISTORY_BYTES`]. The future is dropped
     /// when the peer stops waiting.
     fn history(&self, question: Bytes) -> BoxFuture<'static, Bytes>;
+
+    /// Receives the stream of a node that wants a part of its backup cut here.
+    fn backup(&self, pipe: Pipe) {
+        drop(pipe);
+    }
 
     /// Answers a machine that wants to join. Anybody can send such a request.
     fn join(&self, request: Bytes) -> BoxFuture<'static, Bytes> {
@@ -563,6 +570,12 @@ impl Interconnect {
     pub async fn ask_history(&self, to: NodeId, question: Bytes) -> Result<Bytes, CallError> {
         let link = self.0.peer(to).and_then(|peer| peer.link()).ok_or(CallError::Unlinked)?;
         files::ask_history(&link, question).await
+    }
+
+    /// Opens the stream of a backup to a node.
+    pub async fn open_pipe(&self, to: NodeId) -> Result<Pipe, CallError> {
+        let link = self.0.peer(to).and_then(|peer| peer.link()).ok_or(CallError::Unlinked)?;
+        Pipe::open(&link).await
     }
 
     /// Sends a snapshot, at the pace of the receiver. Dropping the future interrupts the transfer;

@@ -89,6 +89,12 @@ pub fn make_authority(dir: &Path, cluster: &str) -> Result<Written, PkiError> {
     Ok(written)
 }
 
+/// Creates `dir`, and in it files with these names and texts. Only the current user can read them.
+pub(crate) fn write_private(dir: &Path, files: &[(&str, &String)]) -> Result<(), PkiError> {
+    make_dir(dir)?;
+    files.iter().try_for_each(|(name, text)| write_all(&[(&dir.join(name), text)]))
+}
+
 /// Creates `node-N.pem` and `node-N.key` in `dir`: a certificate for `node` that is valid for
 /// `days`. The authority in `ca` signs it. Only the current user can read the files. Also copies
 /// the authority's certificate to `dir`, if it is not there yet.

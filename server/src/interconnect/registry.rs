@@ -68,6 +68,8 @@ numbers! {
         FILES = 12, "files";
         /// Bidirectional: one read of history for a thin replica, and its answer.
         HISTORY = 14, "history";
+        /// Bidirectional: the part of a backup that another node cuts.
+        BACKUP = 16, "backup";
     }
 }
 
@@ -83,6 +85,8 @@ numbers! {
         THIN = 6, "Thin";
         /// The number of the next command that a leader expects.
         FORWARD_ACK = 7, "ForwardAck";
+        /// A message on the stream of a backup.
+        BACKUP = 8, "Backup";
         CALL = 9, "Call";
         CALL_REPLY = 11, "CallReply";
         SNAPSHOT_HEADER = 13, "SnapshotHeader";
@@ -162,6 +166,9 @@ pub const CHUNK_BYTES: usize = 256 * 1_024;
 pub const FILE_CHUNK_BYTES: usize = 256 * 1_024;
 /// Limit of an answer with history: the largest row, with its framing.
 pub const HISTORY_BYTES: usize = rove_core::thin::ANSWER_BYTES + 1_024;
+/// Limit of a message about a backup. The largest names each chunk of a partition: 256 MiB name
+/// more than a manifest can.
+pub const BACKUP_BYTES: usize = 256 * 1_024 * 1_024;
 /// Limit of a snapshot's metadata: Raft's metadata, and the boundaries of the ranges.
 pub const SNAPSHOT_META_BYTES: usize = 64 * 1_024;
 /// Limit of the reason for which a snapshot is rejected.
@@ -206,10 +213,10 @@ pub const HISTORY_CALLS_AT_ONCE: usize = 6;
 /// versions.
 pub const UNI_STREAMS: u32 = 8;
 /// Limit of bidirectional streams that a peer may open: control, calls, snapshots, requests about
-/// files and reads of history, and as many of the last three that are just ending.
+/// files, reads of history and a backup, and as many of the last four that are just ending.
 #[allow(clippy::cast_possible_truncation, reason = "a few dozen")]
 pub const BIDI_STREAMS: u32 =
-    (1 + CALLS_AT_ONCE + 2 * (SNAPSHOTS_AT_ONCE + 3 * FILE_CALLS_AT_ONCE + HISTORY_CALLS_AT_ONCE)) as u32;
+    (1 + CALLS_AT_ONCE + 2 * (SNAPSHOTS_AT_ONCE + 3 * FILE_CALLS_AT_ONCE + HISTORY_CALLS_AT_ONCE + 1)) as u32;
 /// The receive window of a stream. 1 MiB allows 1 GB/s at a round trip of 1 ms, and 10 MiB/s at 100
 /// ms. Readers empty it at once.
 pub const STREAM_WINDOW: u32 = 1_024 * 1_024;

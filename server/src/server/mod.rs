@@ -162,7 +162,7 @@ pub(crate) fn run(config: &Config, start: Start) -> Result<(), RunError> {
         };
         let running = Running::start(config, start, parts)?;
         if let Some((members, ..)) = &connected {
-            members.running(running.nodes.clone(), running.inviter.clone(), media, acme);
+            members.running(running.nodes.clone(), running.inviter.clone(), (media, running.backups.clone()), acme);
         }
         let result = running.until_stopped(runner, signals).await;
         if let Some((_, cluster, _replicas)) = connected {
@@ -359,6 +359,7 @@ struct Running {
     /// The cluster membership; `None` on a single node.
     keeper: Option<Arc<MapKeeper>>,
     inviter: Option<Arc<Inviter>>,
+    backups: Arc<Backups>,
     audit: Arc<Audit>,
     admin: Option<AdminServer>,
     listening: Arc<Listening>,
@@ -377,7 +378,7 @@ impl Running {
         let drain = Duration::from_secs(config.drain_s);
         let nodes = Nodes::new(node.clone(), about, hub.stats().counts_sessions(), Arc::default(), transport.clone());
         nodes.set_settings(&crate::config::keys(config));
-        let backups = Backups::new(node.clone(), media.clone(), config);
+        let backups = Backups::new(node.clone(), media.clone(), transport.clone(), config);
         nodes.set_notes(notes(node.clone(), media.clone(), backups.clone(), acme.clone(), transport.clone()));
         let (push, pushing) = push
             .zip(config.push.as_ref())
@@ -453,14 +454,28 @@ impl Running {
             inviter: inviter.clone(),
             push,
             media,
-            backups,
+            backups: backups.clone(),
             acme,
             reload: reloader,
             api,
         };
         let (audit, http) = (admin.api.audit().clone(), https.task);
         let admin = interface.serve(admin);
-        Ok(Self { node, nodes, drainer, edge, http, watching, keeper, inviter, audit, admin, listening, shutdown })
+        Ok(Self {
+            node,
+            nodes,
+            drainer,
+            edge,
+            http,
+            watching,
+            keeper,
+            inviter,
+            backups,
+            audit,
+            admin,
+            listening,
+            shutdown,
+        })
     }
 
     /// Serves until a signal arrives, then drains the node. Returns an error if the node has to

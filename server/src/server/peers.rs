@@ -15,11 +15,12 @@ use tokio::runtime::Handle;
 use tokio_util::task::AbortOnDropHandle;
 
 use crate::acme::Acme;
+use crate::backup::Backups;
 use crate::cluster::{MapKeeper, Nodes, confirmation};
 use crate::edge::{Hub, PresencePeers};
 use crate::engine::{PeerInbox, Peers};
 use crate::interconnect::{
-    CallError, Interconnect, NotAllowed, PeerHello, PeerSink, SnapshotError, SnapshotHeader, SnapshotReceiver,
+    CallError, Interconnect, NotAllowed, PeerHello, PeerSink, Pipe, SnapshotError, SnapshotHeader, SnapshotReceiver,
     SnapshotSource,
 };
 use crate::invitations::Inviter;
@@ -37,6 +38,8 @@ pub(super) struct Members {
     nodes: OnceLock<Arc<Nodes>>,
     /// Set at the same time, with the runtime that serves clients.
     media: OnceLock<(Media, Handle)>,
+    /// Set at the same time.
+    backups: OnceLock<Arc<Backups>>,
     /// Set at the same time, with `cluster.ca_key`.
     inviter: OnceLock<Arc<Inviter>>,
     /// Set at the same time, with `[acme]`.
@@ -52,6 +55,7 @@ impl Members {
             runs,
             nodes: OnceLock::new(),
             media: OnceLock::new(),
+            backups: OnceLock::new(),
             inviter: OnceLock::new(),
             acme: OnceLock::new(),
         })
@@ -66,13 +70,14 @@ impl Members {
         &self,
         nodes: Arc<Nodes>,
         inviter: Option<Arc<Inviter>>,
-        media: Media,
+        (media, backups): (Media, Arc<Backups>),
         acme: Option<Arc<Acme>>,
     ) {
         // Cannot fail: it is called once.
         let _ = acme.map(|acme| self.acme.set(acme));
         let _ = inviter.map(|inviter| self.inviter.set(inviter));
         let _ = self.media.set((media, Handle::current()));
+        let _ = self.backups.set(backups);
         let _ = self.nodes.set(nodes);
     }
 }
@@ -152,6 +157,12 @@ impl PeerSink for Members {
 
     fn history(&self, question: Bytes) -> BoxFuture<'static, Bytes> {
         self.inbox.history(question)
+    }
+
+    fn backup(&self, pipe: Pipe) {
+        if let Some(backups) = self.backups.get() {
+            backups.cut_for(pipe);
+        }
     }
 
     fn join(&self, request: Bytes) -> BoxFuture<'static, Bytes> {

@@ -71,6 +71,11 @@ impl FormationFile {
         }
     }
 
+    /// Creates the file of a restored node, whose id the other nodes know already.
+    pub fn create(data_dir: &Path, store: StoreId, record: &Record) -> Result<(), FormationFileError> {
+        Self { path: data_dir.join(NAME), store }.save(record)
+    }
+
     pub fn data_dir(&self) -> &Path {
         self.path.parent().unwrap_or(Path::new(""))
     }

@@ -4,8 +4,10 @@ use std::fs::{File, TryLockError};
 use std::path::Path;
 use std::sync::Arc;
 
+use rove_core::backup::LogEnd;
 use rove_core::cluster::placement::DIRECTORY;
-use rove_core::raft::Committed;
+use rove_core::conversation::read;
+use rove_core::raft::{Committed, Recovered};
 use rove_protocol::ids::PartitionId;
 
 use super::damaged::{Store, StoreFiles};
@@ -47,12 +49,30 @@ impl Stores {
 
     /// Returns the entries of a partition's log after `applied`, committed or not.
     pub(crate) fn unapplied(&self, partition: PartitionId, applied: u64) -> Result<Vec<Committed>, String> {
+        let entries = self.log_after(partition, applied)?.unapplied();
+        entries.ok_or_else(|| format!("the state of partition {partition} is older than its log"))
+    }
+
+    /// Returns the partitions whose history this node has. The ends of their logs are zero, unless
+    /// they are wanted.
+    pub(crate) fn whole(&self, with_ends: bool) -> Result<Vec<(PartitionId, LogEnd)>, String> {
+        let (rows, mut whole) = (self.state.snapshot(), Vec::new());
+        for partition in (1..=self.partitions).map(PartitionId) {
+            if rows.is_whole(partition).map_err(|error| error.to_string())? {
+                let row = read::partition(&rows, partition).map_err(|error| error.to_string())?.unwrap_or_default();
+                whole.push((partition, if with_ends { self.log_after(partition, row.applied)?.end() } else { (0, 0) }));
+            }
+        }
+        Ok(whole)
+    }
+
+    fn log_after(&self, partition: PartitionId, applied: u64) -> Result<Recovered, String> {
         let mut recovered = self.log.load(partition, applied).map_err(|error| error.to_string())?;
         recovered.installed = if partition == DIRECTORY {
             self.directory.installed().map_err(|error| error.to_string())?
         } else {
             self.state.installed(partition).map_err(|error| error.to_string())?
         };
-        recovered.unapplied().ok_or_else(|| format!("the state of partition {partition} is older than its log"))
+        Ok(recovered)
     }
 }

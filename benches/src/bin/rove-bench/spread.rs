@@ -10,6 +10,7 @@ use rove_benches::{Histogram, Report, say};
 use rove_protocol::ids::{ConversationId, Seq, WriterId};
 use rove_protocol::message::{Fetch, FetchDown, Message as _};
 use rove_protocol::registry::Anchor;
+use rove_protocol::transport::SendStream as _;
 use serde_json::Value;
 use tokio::process::Command;
 
@@ -83,6 +84,7 @@ async fn measure(
     talk(&mut pairs, 9 * each).await?;
     let late = Pair::during(&mut pairs, rows(setup, service)).await??;
     let after = Pair::during(&mut pairs, counters(service)).await??;
+    let fetched = Box::pin(backups(service, &mut pairs, each.div_ceil(10))).await?;
     let conversations: Vec<_> = pairs.drain(..).map(|pair| pair.conversation).take(PAGES).collect();
 
     let posts = f64::from(9 * each * args.pairs);
@@ -97,7 +99,8 @@ async fn measure(
         .number("events on the emptiest node, of 3/N", "fewest_events", shares.clone().fold(f64::MAX, f64::min))
         .number("events on the fullest node, of 3/N", "most_events", shares.fold(0.0, f64::max))
         .number("growth of shared bytes, with ten times the posts", "shared_growth", growth.fold(0.0, f64::max))
-        .number("remote reads for a post and its delivery", "post_reads", reads / posts);
+        .number("remote reads for a post and its delivery", "post_reads", reads / posts)
+        .number("share of the state sent to a backup, after 1 % more", "backup_share", fetched);
     let report = Box::pin(pages(report, service, accounts, &conversations)).await?;
     let snapshots = Box::pin(absence(service, &accounts[0], args.missed)).await?;
     Ok(report
@@ -128,9 +131,24 @@ async fn counters(service: &Service) -> Result<[u64; 3], LoadError> {
     Ok(sums)
 }
 
+fn json(text: &str) -> Result<Value, LoadError> {
+    serde_json::from_str(text).map_err(|error| LoadError::Server(error.to_string()))
+}
+
 async fn status(service: &Service) -> Result<Value, LoadError> {
-    let text = service.cluster(&["status", "--json"]).await?;
-    serde_json::from_str(&text).map_err(|error| LoadError::Server(error.to_string()))
+    json(&service.cluster(&["status", "--json"]).await?)
+}
+
+/// Backs up before and after more messages. Returns the share of the state that other nodes have
+/// sent for the second backup.
+async fn backups(service: &Service, pairs: &mut [Pair], messages: u32) -> Result<f64, LoadError> {
+    let repository = service.homes()[0].join("backups");
+    Pair::during(pairs, service.backup(&["init", &repository.to_string_lossy()])).await??;
+    Pair::during(pairs, service.backup(&["run"])).await??;
+    talk(pairs, messages).await?;
+    let second = json(&Pair::during(pairs, service.backup(&["run", "--json"])).await??)?;
+    let sizes = second["fetched_bytes"].as_f64().zip(second["state_bytes"].as_f64());
+    sizes.map(|(fetched, state)| fetched / state).ok_or_else(|| LoadError::Server(second.to_string()))
 }
 
 /// Waits until all nodes have flushed everything. Returns the events and the shared bytes of each.

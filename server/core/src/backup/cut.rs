@@ -34,6 +34,8 @@ pub struct Cut {
     pub kept: Vec<ChunkId>,
     /// The chunks that were read and emitted. With `kept`, they have each row once.
     pub read: Vec<ChunkId>,
+    /// The kept and read chunks outside of the layers. The others have only rows of history.
+    pub unlayered: Vec<ChunkId>,
     pub kept_bytes: u64,
     pub read_bytes: u64,
     /// Whether the partition was read without a basis.
@@ -112,7 +114,8 @@ pub(super) fn cut_in(
     let (kept, read) = chunks.split_at(kept.iter().flatten().count());
     let ids = |chunks: &[Chunk]| chunks.iter().map(|chunk| chunk.id).collect();
     let [kept_bytes, read_bytes] = [kept, read].map(|chunks| chunks.iter().map(|chunk| chunk.bytes).sum());
-    let cut = Cut { layers, kept: ids(kept), read: ids(read), kept_bytes, read_bytes, is_full };
+    let unlayered = chunks.iter().filter(|chunk| chunk.until.is_none()).map(|chunk| chunk.id).collect();
+    let cut = Cut { layers, kept: ids(kept), read: ids(read), unlayered, kept_bytes, read_bytes, is_full };
     let read_ms = if is_full { now_ms } else { old.read_ms };
     Ok(Some((cut, runs.map(|runs| ChunkMap { read_ms, chunks, runs }))))
 }

@@ -3,6 +3,7 @@
 //! - [`cut_partition`] cuts the rows of a partition into chunks. A backup stores each chunk under a
 //!   hash of its content, so it writes only the chunks that have changed.
 //! - [`Written`] and a [`ChunkMap`] form a [`Basis`], with which it also reads only those chunks.
+//! - [`cutter`] chooses the replica that cuts, if the history is spread.
 //! - [`Unapplied`] adds the end of the log to the state of a node that has lost its cluster.
 //! - [`reconcile`] makes a restored directory agree with the restored partitions.
 //! - [`Policy`] and [`due_ms`] are the schedule.
@@ -10,6 +11,7 @@
 
 mod chunks;
 mod cut;
+mod cutters;
 mod keys;
 mod map;
 mod memory;
@@ -22,6 +24,7 @@ mod written;
 
 pub use chunks::{Emit, Layer, ends_chunk};
 pub use cut::{Cut, Previous, cut_partition};
+pub use cutters::{LogEnd, cutter};
 pub use map::{Basis, ChunkId, ChunkMap};
 pub use memory::{MISSED, Memory, Standing, Writer};
 pub use policy::Policy;

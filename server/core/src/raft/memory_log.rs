@@ -60,6 +60,12 @@ impl Recovered {
         self.entries.last().map_or(self.truncated.index, |entry| entry.index)
     }
 
+    /// Returns the term and the index of the last entry.
+    pub fn end(mut self) -> (u64, u64) {
+        self.restart_if_installed();
+        self.entries.last().map_or((self.truncated.term, self.truncated.index), |entry| (entry.term, entry.index))
+    }
+
     /// Returns all entries after the applied one, also those that may not be committed. `None` if
     /// the log no longer has them, because the state was lost.
     pub fn unapplied(mut self) -> Option<Vec<Committed>> {

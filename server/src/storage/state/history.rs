@@ -9,9 +9,9 @@ use std::sync::OnceLock;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use rocksdb::Range;
-use rove_core::conversation::history;
+use rove_core::conversation::{ReadError, history};
 use rove_core::store::{StateRead, StoreError, WriteBatch};
-use rove_core::thin::{Answer, History, Question, Recent, ThinRead};
+use rove_core::thin::{Answer, History, Holding, Question, Recent, ThinRead, holding};
 use rove_protocol::ids::PartitionId;
 
 use super::generation::Table;
@@ -70,6 +70,12 @@ impl StateSnapshot<'_> {
     #[must_use]
     pub fn without_waiting(self) -> Self {
         Self { may_wait: false, ..self }
+    }
+
+    /// Returns whether this view has all history of a partition, also in a state that was opened
+    /// only to be read.
+    pub fn is_whole(&self, partition: PartitionId) -> Result<bool, ReadError> {
+        Ok(!self.table.is_thin(partition) && holding(self, partition)? == Holding::Whole)
     }
 
     pub(super) fn thin<T>(&self, read: impl FnOnce(&dyn StateRead) -> T) -> T {

@@ -134,15 +134,29 @@ impl StateDb {
     ///
     /// # Errors
     /// The write fails, or the chunk is malformed. Nothing of the chunk is written then.
-    pub fn stage_chunk(&self, staging: &Staging, mut chunk: &[u8]) -> Result<(), StoreError> {
+    pub fn stage_chunk(&self, staging: &Staging, chunk: &[u8]) -> Result<(), StoreError> {
+        self.stage_rows(staging, chunk, |_| true)
+    }
+
+    /// Like [`StateDb::stage_chunk`], for a thin replica: leaves out the history, and adds the mark.
+    pub fn stage_shared(&self, staging: &Staging, chunk: &[u8]) -> Result<(), StoreError> {
+        let ((key, value), mut mark) = (thin_mark(staging.partition), Vec::new());
+        put_row(&mut mark, &key[2..], &value);
+        self.stage_chunk(staging, &mark)?;
+        self.stage_rows(staging, chunk, |key| !history::is_history(&[0, 0, key[0]]))
+    }
+
+    fn stage_rows(&self, staging: &Staging, mut chunk: &[u8], keeps: impl Fn(&[u8]) -> bool) -> Result<(), StoreError> {
         let mut batch = rocksdb::WriteBatch::default();
         let mut physical = prefix(staging.partition.0, staging.generation).to_vec();
         while !chunk.is_empty() {
             let (key, value, rest) =
                 split_row(chunk).ok_or_else(|| StoreError::Corrupt("a chunk of a snapshot is malformed".to_owned()))?;
-            physical.truncate(PREFIX);
-            physical.extend_from_slice(key);
-            batch.put(&physical, value);
+            if keeps(key) {
+                physical.truncate(PREFIX);
+                physical.extend_from_slice(key);
+                batch.put(&physical, value);
+            }
             chunk = rest;
         }
         self.db.write_opt(batch, &self.staged).map_err(|source| self.db.error(source))

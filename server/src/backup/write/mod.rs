@@ -1,6 +1,6 @@
 //! Writes one backup.
 //!
-//! 1. The conversations catch up with their leaders, and are captured at one moment.
+//! 1. The conversations catch up with their leaders, and are captured: here, or by `cutters`.
 //! 2. The directory catches up and is copied. So it has every account that a conversation names.
 //! 3. The files that the captured rows name are written first, because their owners can still
 //!    delete them.
@@ -12,19 +12,21 @@
 //! A backup has rows, and not the files of RocksDB: those contain deleted text, and change
 //! completely within days.
 
+mod partitions;
+
 use std::collections::HashSet;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use ring::digest::{self, SHA256};
-use rove_core::backup::{Cut, Emit, Previous, Unapplied, cut_partition, ends_chunk};
+use rove_core::backup::ends_chunk;
 use rove_core::cluster::placement::DIRECTORY;
-use rove_core::conversation::{ReadError, read};
 use rove_core::directory::{DirectoryMachine, DirectoryRead as _};
 use rove_core::media::Scope;
-use rove_core::store::StateRead;
 use rove_protocol::ids::{AccountId, PartitionId};
 use serde::{Deserialize, Serialize};
 
+use super::capture::{After, Captured, Pace};
+use super::cutters::{self, Order, Reply, Terms};
 use super::key::ObjectId;
 use super::manifest::{FORMAT, Listed, Manifest, Partition, pieces};
 use super::memory::Remembered;
@@ -41,8 +43,6 @@ use crate::storage::stores::Stores;
 const DIRECTORY_PIECE: usize = 64 << 10;
 /// The average size of a list of files: 300 files. A new file changes one list.
 const FILE_LIST: usize = 16 << 10;
-/// Rows of files in one read.
-const PAGE: usize = 1_024;
 /// Existing objects that each backup reads, on average. So a store that damages its objects is
 /// noticed without `verify --read`.
 const SAMPLED: usize = 8;
@@ -91,7 +91,7 @@ pub(super) fn back_up(
         source,
         request,
         existing: repository.objects()?,
-        pace: matches!(source, Source::Running { .. }).then_some(Pace { mb_per_s: section.mb_per_s, next: began }),
+        pace: matches!(source, Source::Running { .. }).then(|| Pace::new(section.mb_per_s)),
         manifest: Manifest {
             format: FORMAT,
             release,
@@ -106,7 +106,8 @@ pub(super) fn back_up(
         progress: Progress::default(),
         report,
     };
-    let written = writer.everything(stores, &previous).and(repository.store.finish_puts());
+    let terms = Terms { alone: request.alone, names: repository.key.names.secret, mb_per_s: section.mb_per_s };
+    let written = writer.everything(stores, &previous, &terms).and(repository.store.finish_puts());
     writer.begin("checking the objects, and deleting expired backups".to_owned());
     let Writer { manifest, mut summary, existing, .. } = writer;
     drop(existing);
@@ -132,20 +133,6 @@ pub(super) fn back_up(
     Ok(Summary { number: entry.number, took_ms, state_bytes, files, file_bytes, missing_files, ..summary })
 }
 
-/// Limits the bytes that a backup reads each second. Time that it has not used is not saved up.
-struct Pace {
-    mb_per_s: u64,
-    next: Instant,
-}
-
-impl Pace {
-    fn wait(&mut self, bytes: u64) {
-        let now = Instant::now();
-        self.next = now.max(self.next + Duration::from_micros(bytes / self.mb_per_s));
-        std::thread::sleep(self.next - now);
-    }
-}
-
 struct Writer<'a, 'r> {
     repository: &'a Repository,
     source: &'a Source<'a>,
@@ -163,46 +150,38 @@ struct Writer<'a, 'r> {
 }
 
 impl Writer<'_, '_> {
-    fn everything(&mut self, stores: &Stores, previous: &Manifest) -> Result<(), BackupError> {
+    fn everything(&mut self, stores: &Stores, previous: &Manifest, terms: &Terms) -> Result<(), BackupError> {
         let alone = self.request.alone;
         self.begin("capturing the state".to_owned());
         self.source.check(alone)?;
+        let (own, mut cutters) = cutters::choose(self.source, stores, terms)?;
         if !alone {
-            self.source.catch_up_conversations(stores.partitions)?;
+            self.source.catch_up_conversations(&own)?;
         }
-        let numbers: Vec<_> = (1..=stores.partitions).map(PartitionId).collect();
-        let snapshot = stores.state.snapshot_for_backup(&numbers);
+        let snapshot = stores.state.snapshot_for_backup(&own);
+        let captured = Captured::new(&snapshot, stores, &own, alone)?;
         if !alone {
             self.source.catch_up_directory()?;
         }
         let (directory, avatars) = self.capture_directory(stores)?;
-        let mut partitions = Vec::new();
-        for partition in numbers {
-            let row = read::partition(snapshot.rows(), partition).map_err(BackupError::unreadable)?.unwrap_or_default();
-            let entries =
-                if alone { stores.unapplied(partition, row.applied).map_err(BackupError::Source)? } else { Vec::new() };
-            let rows = Unapplied::apply(snapshot.rows(), partition, &entries).map_err(BackupError::unreadable)?;
-            partitions.push((partition, rows));
-        }
+        let versions = cutters.iter().map(|cutter| cutter.apply_version).chain([captured.apply_version()?]);
+        self.manifest.apply_version = versions.fold(self.manifest.apply_version, u16::max);
 
         self.begin("copying files".to_owned());
         avatars.into_iter().try_for_each(|avatar| self.file(avatar))?;
-        partitions.iter().try_for_each(|(partition, rows)| self.files(rows, *partition))?;
-        self.end_list()?;
-        for (at, (partition, rows)) in partitions.iter().enumerate() {
-            self.begin(format!("copying partition {partition} of {}", stores.partitions));
-            let now_ms = self.summary.time_ms;
-            self.rows(previous.partitions.get(at), |previous, emit| {
-                if alone {
-                    // The store has not seen the changes of the unapplied entries.
-                    Ok(cut_partition((rows, *partition), (previous, None), now_ms, emit)?.map(|(cut, _)| cut))
-                } else {
-                    snapshot.cut(*partition, previous, now_ms, emit)
-                }
-            })?;
-            let row = read::partition(rows, *partition).map_err(BackupError::unreadable)?.unwrap_or_default();
-            self.manifest.apply_version = self.manifest.apply_version.max(row.apply_version);
+        for partition in (1..=stores.partitions).map(PartitionId) {
+            match cutters.iter_mut().find(|cutter| cutter.partitions.contains(&partition)) {
+                None => self.files(|after| captured.files(partition, after))?,
+                Some(cutter) => self.files(|after| {
+                    cutter.order(&Order::Files { partition, after })?;
+                    let Reply::Files(page) = cutter.reply()? else { return Err(cutter.unexpected()) };
+                    Ok(page)
+                })?,
+            }
         }
+        self.end_list()?;
+        self.manifest.partitions = vec![Partition::default(); stores.partitions.into()];
+        self.partitions((&captured, &own), cutters, previous)?;
         self.begin("copying the directory".to_owned());
         for number in 0.. {
             let Some(piece) = directory.chunk(number, DIRECTORY_PIECE).map_err(BackupError::unreadable)? else { break };
@@ -239,48 +218,13 @@ impl Writer<'_, '_> {
         Ok((copy, avatars.into_iter().map(|(account, file)| Listed { scope: Scope::Avatar(account), file }).collect()))
     }
 
-    /// Adds the next partition. It is read in full if a chunk of `known` is missing or damaged.
-    fn rows(
-        &mut self,
-        known: Option<&Partition>,
-        cut: impl Fn(&Previous, Emit<'_>) -> Result<Option<Cut>, ReadError>,
-    ) -> Result<(), BackupError> {
-        let Partition { layers, mut chunks } = known.cloned().unwrap_or_default();
-        if self.request.repair || !chunks.iter().all(|id| self.existing.contains(id)) {
-            chunks.clear();
-        }
-        let mut previous = Previous { layers, chunks: chunks.into_iter().map(Into::into).collect() };
-        loop {
-            let mut failed = None;
-            let cut = cut(&previous, &mut |chunk| {
-                self.chunk(chunk).map(Into::into).map_err(|error| failed = Some(error)).ok()
-            });
-            let cut = cut.map_err(BackupError::unreadable)?.ok_or_else(|| failed.unwrap_or(BackupError::Stopped))?;
-            self.summary.read_bytes += cut.read_bytes;
-            self.summary.full_read |= cut.is_full;
-            let mut is_damaged = false;
-            for id in &cut.kept {
-                is_damaged |= self.lacks((*id).into())?;
-            }
-            if !is_damaged {
-                self.manifest.state_bytes += cut.kept_bytes + cut.read_bytes;
-                let chunks = cut.kept.into_iter().chain(cut.read).map(Into::into).collect();
-                self.manifest.partitions.push(Partition { layers: cut.layers, chunks });
-                return Ok(());
-            }
-            previous.chunks.clear();
-        }
-    }
-
-    fn files(&mut self, rows: &impl StateRead, partition: PartitionId) -> Result<(), BackupError> {
+    fn files(&mut self, mut page: impl FnMut(After) -> Result<Vec<Listed>, BackupError>) -> Result<(), BackupError> {
         let mut after = None;
         loop {
-            let page = read::files(rows, partition, after, PAGE).map_err(BackupError::unreadable)?;
-            let Some(last) = page.last() else { return Ok(()) };
-            after = Some((last.conversation, last.file.sha256));
-            for held in page {
-                self.file(Listed { scope: Scope::Conversation(held.conversation), file: held.file })?;
-            }
+            let page = page(after)?;
+            let Some(Listed { scope: Scope::Conversation(id), file }) = page.last() else { return Ok(()) };
+            after = Some((*id, file.sha256));
+            page.into_iter().try_for_each(|listed| self.file(listed))?;
         }
     }
 
