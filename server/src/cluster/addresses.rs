@@ -5,7 +5,8 @@
 //! on. Until then it does not: the operator may have given a better address to `cluster add`.
 //!
 //! The address in `cluster.peers` is always tried too, so nodes that move together find each other.
-//! So is the address at which a third node reaches a missing one.
+//! So is the address at which a third node reaches a missing one. A node without any of these, as
+//! after a restore to several nodes, is dialled at the address that it has announced.
 //! A wrong address does no harm, because certificates identify the nodes.
 
 use std::collections::BTreeMap;
@@ -82,8 +83,7 @@ impl Addresses {
                 member.into_iter().flat_map(|member| self.moved(node, member).into_iter().chain([&member.address]));
             let all = own.chain(self.configured.get(&node)).chain(self.hints.get(&node));
             let mut all = all.filter(|address| !address.is_empty());
-            // The nodes of a restore know only the address of the first one.
-            let announced = self.announced.get(&node).map(|known| &known.address);
+            let announced = self.announced.get(&node).filter(|_| member.is_some()).map(|known| &known.address);
             let address = all.next().or(announced).cloned().unwrap_or_default();
             let mut others: Vec<_> = all.filter(|other| **other != address).cloned().collect();
             others.dedup();

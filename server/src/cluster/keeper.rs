@@ -218,8 +218,9 @@ impl MapKeeper {
     pub fn greet(&self, from: NodeId, introduction: &[u8]) -> Result<(), NotAllowed> {
         let peer = self.admit(from, introduction, true)?;
         self.formation.lock().connected(from);
+        let lacked = self.peers().iter().any(|known| known.node == from && known.address.is_empty());
         let has_moved = self.addresses.lock().hear(from, peer.boot.store, &peer.address);
-        if has_moved {
+        if has_moved || lacked {
             self.act();
         }
         Ok(())
