@@ -217,7 +217,8 @@ impl Node {
             work.push(Work::Result { result, term });
         }
         let taken = follower.taken();
-        if !may_be_whole && follower.is_lost(&group) {
+        // A copy is compared with the applied index, so the writer must not be ahead of that.
+        if !may_be_whole && applied == taken && follower.is_lost(&group) {
             one.history.follower = None;
             one.partition.replica().restore();
         } else {
@@ -275,14 +276,15 @@ impl Node {
     /// Chooses the partition that fills. One whose voters do not answer must not stop the others.
     fn tick_fill(&mut self, partitions: &[PartitionId]) {
         let is_due = |partition: &PartitionId| {
-            let lacks = |one: &Slot| one.history.holding != Holding::Whole && one.history.follower.is_some();
+            let lacks = |one: &Slot| one.history.follower.is_some() && !one.partition.is_halted();
             self.partitions.get(partition).is_some_and(lacks) && self.goal(*partition) == Some(Holding::Whole)
         };
         let due: Vec<PartitionId> = partitions.iter().copied().filter(is_due).collect();
         let Spread { filled, fill, .. } = &mut self.spread;
         match fill {
             Fill::Due if due.contains(filled) => {}
-            Fill::Paused(ticks) | Fill::Fetching(ticks) | Fill::Fetched(_, ticks) if *ticks > 0 => *ticks -= 1,
+            Fill::Fetching(ticks) | Fill::Fetched(_, ticks) if *ticks > 0 && due.contains(filled) => *ticks -= 1,
+            Fill::Paused(ticks) if *ticks > 0 => *ticks -= 1,
             _ => match due.iter().find(|next| **next > *filled).or(due.first()) {
                 Some(next) => (*filled, *fill) = (*next, Fill::Due),
                 None => *fill = Fill::Paused(0),
