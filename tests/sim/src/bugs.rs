@@ -73,4 +73,22 @@ kinds! {
     FetchedEditsLost = "fetched-edits-lost",
     /// The partitions accept unchecked posts from a node that does not know the check yet.
     CheckGateIgnored = "check-gate-ignored",
+    /// A thin replica writes a result although the one before it was lost.
+    ResultAfterGap = "result-after-gap",
+    /// A chunk overwrites rows that a newer result has changed.
+    ChunkOverNewerRows = "chunk-over-newer-rows",
+    /// A thin replica publishes all effects of a result that overlaps the last one.
+    OverlapPublished = "overlap-published",
+    /// A result is durable before the replica's own log has its entries.
+    ResultBeforeCommit = "result-before-commit",
+    /// A voter answers a read of history before it has applied the reader's index.
+    LaggingReplicaAnswers = "lagging-replica-answers",
+    /// A read of history that no voter answers finds no rows.
+    FailedReadIsEmpty = "failed-read-is-empty",
+    /// The rows of an answer are written to the cache of the newest events.
+    AnswerCached = "answer-cached",
+    /// A voter that has said under an older member map that it is whole still counts.
+    OldReportCounts = "old-report-counts",
+    /// A whole replica installs a snapshot without history.
+    WholeTakesThinSnapshot = "whole-takes-thin-snapshot",
 }

@@ -72,8 +72,8 @@ kinds! {
     /// A node with an empty disk joins the cluster. Counted when all Raft groups have their new
     /// members.
     Add = "add",
-    /// A node leaves a cluster of four, preferably one that does not trust its disk. Counted when
-    /// no Raft group contains it.
+    /// A node leaves a cluster of four or more, preferably one that does not trust its disk.
+    /// Counted when no Raft group contains it.
     Remove = "remove",
     /// An account is suspended or restored, in all partitions. With this fault, membership changes
     /// go through the directory's log too.
@@ -106,6 +106,31 @@ kinds! {
     /// The groups belong to a back end, whose check goes on and off. It fails, or answers at
     /// random, also for the repeats of one post. Counted when it refuses a post.
     Check = "check",
+    /// The cluster has up to six nodes and four partitions, and spreads its history. Each of the
+    /// following faults implies this one. Counted when a replica drops its history.
+    Spread = "spread",
+    /// An operator ends the spread, usually only for a while. Counted when a replica has filled.
+    UndoSpread = "undo-spread",
+    /// All votes of a node move away, and back before or after the groups have followed.
+    MovedVotes = "moved-votes",
+    /// Half of the results and chunks for a node are lost for a while.
+    CutResults = "cut-results",
+    /// Nodes keep only few results. Counted when one lacks a result that is asked for.
+    ForgottenResults = "forgotten-results",
+    /// The leader of a partition with thin replicas is killed, is suspended, or applies slowly.
+    LostSource = "lost-source",
+    /// The voters of a partition are cut off from all other nodes.
+    NoVoters = "no-voters",
+    /// Questions and answers about whole voters take seconds. Leaders also send snapshots without
+    /// history to replicas that have it.
+    LateReports = "late-reports",
+    /// A node crashes just before or after it drops a history.
+    CrashInThinning = "crash-in-thinning",
+    /// A node crashes just before or after it begins to fill, or writes a chunk.
+    CrashInFilling = "crash-in-filling",
+    /// A program edits and deletes messages in all partitions, and lets them expire. Counted when a
+    /// text is erased in a replica that fills.
+    Deletions = "deletions",
 }
 
 #[cfg(test)]

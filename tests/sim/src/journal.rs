@@ -349,6 +349,66 @@ pub enum Record {
         term: u64,
         state: u64,
     },
+    /// The true outcome of an entry. Only a run that spreads its history has this record, and the
+    /// next six.
+    Entry {
+        partition: PartitionId,
+        index: u64,
+        /// The checksums of all rows after the entry.
+        shared: u64,
+        history: u64,
+        /// The history rows that it has changed, each with its digest unless it was deleted.
+        changed: Vec<(Vec<u8>, Option<u64>)>,
+        /// The digest of each effect.
+        effects: Vec<u64>,
+    },
+    /// The checksums of a replica's rows, after a start, a write or a snapshot.
+    Rows {
+        node: NodeId,
+        partition: PartitionId,
+        index: u64,
+        shared: u64,
+        /// `None` if the replica is not whole.
+        history: Option<u64>,
+    },
+    /// A replica has published these effects for the entries `after + 1..=last`.
+    Published {
+        node: NodeId,
+        partition: PartitionId,
+        after: u64,
+        last: u64,
+        effects: Vec<u64>,
+    },
+    /// A replica that is not whole has found these rows in `from..to`, ascending.
+    HistoryRead {
+        node: NodeId,
+        partition: PartitionId,
+        /// The last entry in its own state.
+        index: u64,
+        from: Vec<u8>,
+        to: Vec<u8>,
+        rows: Vec<(Vec<u8>, u64)>,
+    },
+    /// A replica asks the voters whether they are whole.
+    AsksWhole {
+        node: NodeId,
+        partition: PartitionId,
+    },
+    /// The state of a replica was lost, or its node was removed.
+    CopyLost {
+        node: NodeId,
+        partition: PartitionId,
+    },
+    /// What the running replicas of a partition hold at rest.
+    Holdings {
+        partition: PartitionId,
+        is_spread: bool,
+        /// According to the member map.
+        voters: Vec<NodeId>,
+        whole: Vec<NodeId>,
+        filling: Vec<NodeId>,
+        thin: Vec<NodeId>,
+    },
     /// An entry with this command was applied for the first time on any node.
     Command {
         partition: PartitionId,

@@ -36,5 +36,6 @@ pub mod options;
 pub mod queue;
 pub mod report;
 pub mod rng;
+mod sums;
 pub mod wire;
 pub mod world;

@@ -31,6 +31,8 @@ struct Arguments<S: Simulation> {
     options: OptionsOf<S>,
     output: Output,
     runs: u64,
+    /// The distance between two seeds.
+    every: u64,
     journal: Option<String>,
 }
 
@@ -52,7 +54,7 @@ fn main() -> ExitCode {
             let _ = writeln!(
                 io::stderr(),
                 "{problem}\nusage: rove-sim [--encrypted|--dishonest] [--hashes|--actions] [SEED=number] [RUNS=number] \
-                 [STEPS=number] [FAULTS=all|none|name,…|-name,…] [BUG=name] [JOURNAL=file]"
+                 [EVERY=number] [STEPS=number] [FAULTS=all|none|name,…|-name,…] [BUG=name] [JOURNAL=file]"
             );
             ExitCode::from(2)
         }
@@ -61,7 +63,7 @@ fn main() -> ExitCode {
 
 fn parse<S: Simulation>(arguments: impl Iterator<Item = String>) -> Result<Arguments<S>, String> {
     let mut parsed =
-        Arguments { options: OptionsOf::new(1), output: Output::Result, runs: DEFAULT_RUNS, journal: None };
+        Arguments { options: OptionsOf::new(1), output: Output::Result, runs: DEFAULT_RUNS, every: 1, journal: None };
     let mut seeded = false;
     let mut counted = false;
     for argument in arguments {
@@ -84,6 +86,7 @@ fn parse<S: Simulation>(arguments: impl Iterator<Item = String>) -> Result<Argum
                 parsed.runs = value.parse().map_err(|_| format!("RUNS={value} is not a number"))?;
                 counted = true;
             }
+            "EVERY" => parsed.every = value.parse().map_err(|_| format!("EVERY={value} is not a number"))?,
             "JOURNAL" | "HISTORY" => parsed.journal = Some(value.to_owned()),
             _ => return Err(format!("unknown option {name}")),
         }
@@ -102,14 +105,14 @@ impl<S: Simulation> Arguments<S> {
             out,
             "rove-sim: seeds {} to {}, {} steps, faults {}{}",
             first.seed,
-            first.seed + self.runs.saturating_sub(1),
+            first.seed + self.runs.saturating_sub(1) * self.every,
             first.steps,
             first.faults,
             first.bug.map_or_else(String::new, |bug| format!(", planted bug {}", bug.name())),
         )?;
         let (begun, mut last_printed) = (Instant::now(), Instant::now());
         for done in 0..self.runs {
-            if !holds(OptionsOf { seed: first.seed + done, ..first }) {
+            if !holds(OptionsOf { seed: first.seed + done * self.every, ..first }) {
                 break;
             }
             if last_printed.elapsed().as_secs() >= 5 {
@@ -122,7 +125,7 @@ impl<S: Simulation> Arguments<S> {
 
     /// Prints the actions of each seed, or their hash.
     fn print_actions(&self, out: &mut impl Write, actions: fn(OptionsOf<S>) -> String) -> io::Result<bool> {
-        for seed in self.options.seed..self.options.seed + self.runs {
+        for seed in (0..self.runs).map(|done| self.options.seed + done * self.every) {
             let actions = actions(OptionsOf { seed, ..self.options });
             if self.output == Output::Hashes {
                 writeln!(out, "seed {seed}: {:016x}, {} lines", hash(&actions), actions.lines().count())?;

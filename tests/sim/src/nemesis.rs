@@ -4,6 +4,7 @@ use rove_protocol::ids::NodeId;
 
 use crate::faults::{Fault, Faults};
 use crate::network::{Conditions, Network};
+use crate::options::WITH_SPREAD;
 use crate::rng::Rng;
 
 /// The end of a fault.
@@ -40,7 +41,13 @@ impl Nemesis {
     }
 
     pub fn choose(&self, rng: &mut Rng) -> Option<Fault> {
-        let kinds: Vec<Fault> = self.faults.iter().collect();
+        let mut kinds: Vec<Fault> = self.faults.iter().collect();
+        // Replicas fill and thin only after a change of the member map, so these need more turns.
+        if kinds.iter().any(|kind| WITH_SPREAD.contains(kind)) && rng.chance(350) {
+            kinds.retain(|kind| {
+                WITH_SPREAD.contains(kind) || [Fault::Add, Fault::Remove, Fault::Replace].contains(kind)
+            });
+        }
         rng.pick(&kinds)
     }
 
@@ -77,6 +84,14 @@ impl Nemesis {
             Fault::Delay => conditions.delay_us = normal.delay_us,
             _ => {}
         }
+    }
+
+    /// Blocks all paths between two groups of nodes. Returns the number with which to unblock them.
+    pub fn separate(&mut self, fault: Fault, these: &[NodeId], those: &[NodeId], network: &mut Network) -> u64 {
+        self.names += 1;
+        let paths = these.iter().flat_map(|one| those.iter().flat_map(|other| [(*one, *other), (*other, *one)]));
+        network.block(self.names, fault, paths);
+        self.names
     }
 
     /// Blocks paths around `id`. `nodes` are the members of the cluster. Returns the number with

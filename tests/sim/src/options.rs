@@ -1,5 +1,6 @@
 //! The options of a run, and the plan that follows from them.
 
+use rove_core::thin::KEPT_RESULT_BYTES;
 use rove_protocol::ids::{AccountId, NodeId, PartitionId};
 
 use crate::bugs::Bug;
@@ -10,7 +11,10 @@ use crate::rng::Rng;
 /// About ten seconds of virtual time, a few hundred posts and dozens of faults.
 pub const DEFAULT_STEPS: u64 = 12_000;
 
-/// The nodes that form the cluster.
+/// All nodes of a run that spreads its history. Other runs have the first four.
+static NODES: [NodeId; 6] = [NodeId(1), NodeId(2), NodeId(3), NodeId(4), NodeId(5), NodeId(6)];
+
+/// The nodes that form every cluster, and that clients know at their start.
 pub const FOUNDERS: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
 
 /// The account of the user who browses.
@@ -22,6 +26,24 @@ pub const BACKEND: AccountId = AccountId(97);
 /// Only the multiples of this seed choose [`Fault::Check`]. Its groups need the newest apply
 /// version, so its runs have no posts during an upgrade.
 pub const CHECK_EVERY: u64 = 5;
+
+/// Only the multiples of this seed choose faults of [`WITH_SPREAD`]. Their runs take longer.
+pub const SPREAD_EVERY: u64 = 8;
+
+/// Faults that need a spread history.
+pub const WITH_SPREAD: [Fault; 11] = [
+    Fault::Spread,
+    Fault::UndoSpread,
+    Fault::MovedVotes,
+    Fault::CutResults,
+    Fault::ForgottenResults,
+    Fault::LostSource,
+    Fault::NoVoters,
+    Fault::LateReports,
+    Fault::CrashInThinning,
+    Fault::CrashInFilling,
+    Fault::Deletions,
+];
 
 /// Faults that need snapshots. Most runs with one of them keep short logs, so that snapshots are
 /// sent.
@@ -118,6 +140,12 @@ pub struct Plan {
     /// The faults of this run: a random part of the allowed ones, so that each fault also happens
     /// without the others.
     pub faults: Faults,
+    /// The number of events before the faults heal.
+    pub steps: u64,
+    /// Whether an operator spreads the history.
+    pub is_spread: bool,
+    /// All nodes, including those that may join later.
+    pub nodes: &'static [NodeId],
     /// The nodes that form the cluster.
     pub founders: &'static [NodeId],
     pub has_directory: bool,
@@ -129,7 +157,7 @@ pub struct Plan {
     /// The number of clients. Each has one conversation open.
     pub clients: u64,
     /// Ticks without a leader after which each node starts an election.
-    pub election_ticks: [usize; 4],
+    pub election_ticks: [usize; 6],
     /// The average time between two faults.
     pub fault_every_us: u64,
     /// The average time between two posts of one client.
@@ -144,6 +172,8 @@ pub struct Plan {
     pub keep_for_peers: u64,
     /// Bytes of older entries that a node keeps on disk: none, too few for a long absence, or all.
     pub keep_log_bytes: u64,
+    /// Bytes of results that a node keeps for thin replicas: all, or those of a few seconds.
+    pub keep_result_bytes: usize,
 }
 
 impl Plan {
@@ -162,9 +192,15 @@ impl Plan {
         // A number is drawn for every kind, allowed or not. So the others stay the same if one is
         // switched off.
         let mut chosen = Faults::NONE;
+        // A stream of its own, so that the runs without a spread history do not depend on it.
+        let mut of_spread = Rng::new(!options.seed);
         for fault in Fault::ALL {
-            let is_chosen =
-                if *fault == Fault::Check { options.seed.is_multiple_of(CHECK_EVERY) } else { rng.chance(600) };
+            let is_chosen = match fault {
+                Fault::Check => options.seed.is_multiple_of(CHECK_EVERY),
+                Fault::Spread => options.seed.is_multiple_of(SPREAD_EVERY),
+                _ if WITH_SPREAD.contains(fault) => chosen.has(Fault::Spread) && of_spread.chance(700),
+                _ => rng.chance(600),
+            };
             if is_chosen {
                 chosen = chosen.with(*fault);
             }
@@ -173,20 +209,23 @@ impl Plan {
         // Each node has its own fixed time-out, so that elections end. Some are so close that two
         // nodes stand for election at once.
         let ticks = |node: u64| usize::try_from(10 + apart * ((node + first) % 3)).unwrap_or(10);
+        let longest = usize::try_from(10 + apart * 3).unwrap_or(10);
         let clients = rng.between(3, 6);
         let faults = options.faults_of_run(chosen);
         let (short, few) = (rng.chance(600), rng.between(2, 24));
         let short = (short && faults.iter().any(|fault| WITH_SNAPSHOTS.contains(&fault))).then_some(few);
-        Self {
+        let plan = Self {
             faults,
+            steps: options.steps,
+            is_spread: false,
+            nodes: &NODES[..4],
             founders: &FOUNDERS,
             has_directory: faults.iter().any(|fault| WITH_DIRECTORY.contains(&fault)),
             pulling: rng.chance(300).then_some(READER),
             partitions: if rng.chance(400) { 2 } else { 1 },
             conversations: rng.between(1, 2),
             clients,
-            // The fourth node waits longest.
-            election_ticks: [ticks(0), ticks(1), ticks(2), usize::try_from(10 + apart * 3).unwrap_or(10)],
+            election_ticks: [ticks(0), ticks(1), ticks(2), longest, longest + 1, longest + 2],
             fault_every_us: rng.between(80, 700) * 1_000,
             post_every_us: rng.between(20, 150) * 1_000,
             latency_us: rng.between(100, 5_000),
@@ -198,6 +237,25 @@ impl Plan {
                 1 => 20_000,
                 _ => 0,
             },
+            keep_result_bytes: 0,
+        };
+        if faults.iter().any(|fault| WITH_SPREAD.contains(&fault)) { plan.spread(&mut of_spread) } else { plan }
+    }
+
+    /// Returns the plan with more nodes and partitions. An entry causes more events there, so the
+    /// run has more steps and fewer posts.
+    fn spread(self, rng: &mut Rng) -> Self {
+        let few = usize::try_from(rng.between(8_000, 64_000)).unwrap_or(0);
+        Self {
+            steps: 3 * self.steps,
+            is_spread: true,
+            nodes: &NODES,
+            founders: &NODES[..rng.pick(&[4, 5, 6, 6]).unwrap_or(6)],
+            has_directory: true,
+            partitions: 4,
+            post_every_us: 3 * self.post_every_us,
+            keep_result_bytes: if self.faults.has(Fault::ForgottenResults) { few } else { KEPT_RESULT_BYTES },
+            ..self
         }
     }
 }

@@ -7,7 +7,7 @@ use rove_sim::actions::hash;
 use rove_sim::batch::{Batch, actions, run};
 use rove_sim::faults::{Fault, Faults};
 use rove_sim::journal::{CallEnd, Record, Way};
-use rove_sim::options::{CHECK_EVERY, DEFAULT_STEPS, Options};
+use rove_sim::options::{CHECK_EVERY, DEFAULT_STEPS, Options, SPREAD_EVERY, WITH_SPREAD};
 use rove_sim::world::World;
 
 /// Runs with all faults in `make test`, which does not optimise.
@@ -51,6 +51,9 @@ const INBOX_RUNS: u64 = 40;
 /// Runs in which a back end checks the posts: about a second.
 const CHECK_RUNS: u64 = 12;
 
+/// Runs in which the history is spread: a few seconds.
+const SPREAD_RUNS: u64 = 8;
+
 /// Runs these seeds. Every invariant must hold, and each fault of `needed` must take effect.
 ///
 /// Every change of timing changes the runs. So further seeds follow while a fault is missing.
@@ -86,9 +89,14 @@ fn the_first_seeds_hold_every_invariant() {
 }
 
 #[test]
+fn the_first_spread_seed_holds_every_invariant() {
+    checked(1..=1, Faults::NONE.with(Fault::Spread), |seed, _| Options::new(seed * SPREAD_EVERY));
+}
+
+#[test]
 fn a_batch_of_seeds_holds_every_invariant() {
-    // These two are too rare for so few runs.
-    let needed = Faults::all().without(Fault::Remove).without(Fault::LostState);
+    // These are too rare for so few runs.
+    let needed = WITH_SPREAD.into_iter().chain([Fault::Remove, Fault::LostState]).fold(Faults::all(), Faults::without);
     // A rare fault takes effect much sooner alone. Every third added seed still has all faults,
     // because some of them need others.
     assert_busy(&checked(1..=RUNS, needed, |seed, missing| {
@@ -161,6 +169,14 @@ fn a_post_has_one_outcome_although_its_repeats_get_other_verdicts() {
     let faults = Faults::parse("check,client-cut,link-cut,kill,partition,slow-store,transfer,restored-store").unwrap();
     let batch = checked(1..=CHECK_RUNS, faults, |seed, _| Options { faults, ..Options::new(seed * CHECK_EVERY) });
     assert!(batch.fired.of(Fault::Check) > 10 * batch.runs, "{} refusals", batch.fired.of(Fault::Check));
+}
+
+#[test]
+fn every_invariant_holds_while_replicas_thin_and_fill() {
+    let needed = WITH_SPREAD.into_iter().fold(Faults::NONE, Faults::with);
+    let others = Faults::parse("add,remove,replace,absence,loss,kill,power-loss-all,slow-store,browsing").unwrap();
+    let faults = others.iter().fold(needed, Faults::with);
+    checked(1..=SPREAD_RUNS, needed, |seed, _| Options { faults, ..Options::new(seed * SPREAD_EVERY) });
 }
 
 #[test]

@@ -78,6 +78,15 @@ is_found! {
     an_unblock_that_returns_before_the_counts_is_found: BlockBeforeCounts, "an unblock returns with its mentions", "side-groups,browsing", 60;
     a_fetched_message_without_its_edit_is_found: FetchedEditsLost, "pages equal the log", "side-groups,browsing", 100;
     an_unchecked_post_of_a_lagging_node_is_found: CheckGateIgnored, "only allowed posts appear", "check,slow-store", 100;
+    a_result_after_a_gap_is_found: ResultAfterGap, "same index, same rows", "cut-results,deletions", 20;
+    a_chunk_over_the_rows_of_a_newer_result_is_found: ChunkOverNewerRows, "same index, same rows", "undo-spread,deletions", 100;
+    an_overlapping_result_that_is_published_in_full_is_found: OverlapPublished, "effects once", "lost-source,cut-results,slow-store", 100;
+    a_result_that_is_written_before_its_commit_is_found: ResultBeforeCommit, "sound", "spread,slow-disk,power-loss", 100;
+    an_answer_of_a_lagging_replica_is_found: LaggingReplicaAnswers, "honest reads", "deletions,slow-store,partition", 40;
+    a_failed_read_that_finds_nothing_is_found: FailedReadIsEmpty, "honest reads", "deletions,no-voters", 20;
+    an_answer_that_is_cached_is_found: AnswerCached, "honest reads", "deletions", 40;
+    a_report_under_an_older_map_that_counts_is_found: OldReportCounts, "three copies", "undo-spread,bit-rot", 100;
+    a_thin_snapshot_on_a_whole_replica_is_found: WholeTakesThinSnapshot, "three copies", "late-reports,absence", 40;
 }
 
 #[test]

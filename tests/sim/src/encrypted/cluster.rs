@@ -135,7 +135,8 @@ impl World {
         let now_us = self.now_us();
         let Cluster { plan, nodes, applied_anywhere, .. } = &mut self.cluster;
         let (node, rng, fired) = (&mut nodes[index(id)], &mut self.rng, &mut Fired::default());
-        let mut context = Context { now_us, rng, plan, bug: None, fired, applied_anywhere, actions: Vec::new() };
+        let (peers, actions) = (Vec::new(), Vec::new());
+        let mut context = Context { now_us, rng, plan, bug: None, fired, applied_anywhere, peers, actions };
         work(node, &mut context);
         let boot = node.boot;
         for action in context.actions {
@@ -151,6 +152,7 @@ impl World {
                 Action::Record(record) => self.record(&record)?,
                 // The truth tells these, or they need faults of the other world.
                 Action::Appended(..)
+                | Action::Thin(..)
                 | Action::Members(_)
                 | Action::Gates(_)
                 | Action::GatesDone(_)

@@ -4,7 +4,9 @@
 mod blocks;
 mod checks;
 mod commands_once;
+mod effects_once;
 mod heartbeats;
+mod honest_reads;
 mod i11_receipts;
 mod i12_liveness;
 mod i14_gates;
@@ -23,9 +25,13 @@ mod last_messages;
 mod logs;
 mod pages;
 mod results;
+mod same_rows;
 mod sound;
+mod three_copies;
+mod voters_are_whole;
 
 use crate::journal::Record;
+pub(crate) use voters_are_whole::judge_holdings;
 
 /// A rule that every journal must satisfy.
 pub trait Invariant: Send {
@@ -69,6 +75,11 @@ pub fn all() -> Vec<Box<dyn Invariant>> {
         Box::new(blocks::Blocks::default()),
         Box::new(checks::Checks::default()),
         Box::new(heartbeats::Heartbeats),
+        Box::new(same_rows::SameRows::default()),
+        Box::new(three_copies::ThreeCopies::default()),
+        Box::new(effects_once::EffectsOnce::default()),
+        Box::new(honest_reads::HonestReads::default()),
+        Box::new(voters_are_whole::VotersAreWhole),
         Box::new(sound::Sound),
     ]
 }

@@ -1,20 +1,24 @@
 //! Applies the entries of conversations, writes the changes, and answers the clients. Most of the
 //! planted bugs are here.
 
+use rove_core::cluster::placement::DIRECTORY;
 use rove_core::command::{Batch, ConversationCommand, ConversationOutcome, Effect, Envelope, Gate, PostedOutcome};
 use rove_core::conversation::{partition_key, read};
 use rove_core::node::Applied;
 use rove_core::raft::Committed;
-use rove_core::store::{MemoryStore, Op, StateRead, StateStore};
+use rove_core::store::{MemoryStore, Op, StateRead, StateStore, WriteBatch};
+use rove_core::thin::{Holding, Written};
+use rove_core::versioned;
 use rove_protocol::ids::{DeviceId, NodeId, PartitionId, Seq};
 use rove_protocol::message::{Body, Post};
 use rove_protocol::registry::Role;
 
-use super::directory::Machine;
 use super::engine::{Outcome, Served};
+use super::machine::Machine;
 use super::{Action, Context, Running};
 use crate::bugs::Bug;
 use crate::journal::Record;
+use crate::sums::Sum;
 
 /// The table of conversations: the third byte of the keys in the state.
 const CONVERSATIONS: u8 = 2;
@@ -26,15 +30,17 @@ impl Running {
         &mut self,
         partition: PartitionId,
         entries: Vec<Committed>,
+        keeps_result: bool,
         context: &mut Context<'_>,
     ) -> Served<Applied> {
         let Some(Machine::Conversations(machine)) = self.machines.get_mut(&partition) else {
-            return Err(format!("there is no partition {partition}").into());
+            return Err(format!("partition {partition} has no whole replica here").into());
         };
-        let (mut effects, mut term) = (Vec::new(), 0);
+        let (after, mut effects, mut ends, mut term) = (machine.applied(), Vec::new(), Vec::new(), 0);
         for entry in entries {
             let data = planted(self.id, partition, &entry.data, &self.store, context);
             machine.apply(&self.store, entry.index, &data, &mut effects)?;
+            ends.push(effects.len());
             term = entry.term;
             applied(self.id, partition, &entry, machine.state_hash(), context)?;
         }
@@ -48,7 +54,11 @@ impl Running {
                 Op::Delete(_) => true,
             });
         }
-        self.store.write(&batch)?;
+        let results: Vec<_> = keeps_result.then(|| Written::new(index, &batch, &effects, &ends)).into_iter().collect();
+        if context.bug == Some(Bug::ResultBeforeCommit) {
+            self.thin.planted.results.extend(results.iter().map(|result| ((partition, index), result.clone())));
+        }
+        self.write_rows(&batch, context)?;
         if context.bug == Some(Bug::IndexBeforeRows) {
             let is_index = |op: &Op| matches!(op, Op::Put(key, _) if key[..] == partition_key(partition)[..]);
             let mut index = batch.clone();
@@ -56,6 +66,42 @@ impl Running {
             self.unflushed.push(index);
         }
         self.unflushed.push(batch);
+        self.record_rows(partition, context);
+        let answered = self.publish(partition, after, effects, context)?;
+        Ok(Applied { index, term, state_hash, answered, results, holding: None })
+    }
+
+    /// Writes to the state that clients read.
+    pub(super) fn write_rows(&mut self, batch: &WriteBatch, context: &Context<'_>) -> Served {
+        Ok(if context.plan.is_spread { self.thin.sums.write(&self.store, batch) } else { self.store.write(batch) }?)
+    }
+
+    pub(super) fn record_rows(&self, partition: PartitionId, context: &mut Context<'_>) {
+        if !context.plan.is_spread || partition == DIRECTORY {
+            return;
+        }
+        let (node, index, holding) = (self.id, self.applied(partition), self.holding(partition));
+        let Sum { shared, history } = self.thin.sums.of(partition);
+        if holding == Holding::Thin && history != 0 {
+            context.record(Record::Wrong { what: format!("node {node} has history in thin partition {partition}") });
+        }
+        let history = (holding == Holding::Whole).then_some(history);
+        context.record(Record::Rows { node, partition, index, shared, history });
+    }
+
+    /// Publishes the effects of the written entries that follow `after`, and answers the clients.
+    /// Returns their tickets.
+    pub(super) fn publish(
+        &mut self,
+        partition: PartitionId,
+        after: u64,
+        effects: Vec<Effect>,
+        context: &mut Context<'_>,
+    ) -> Served<Vec<u64>> {
+        if context.plan.is_spread {
+            let (node, last, effects) = (self.id, self.applied(partition), effect_digests(&effects));
+            context.record(Record::Published { node, partition, after, last, effects });
+        }
         self.publish_to_inboxes(partition, &effects, context)?;
         self.record_effects(partition, &effects, context)?;
         let (changed, mut answered) = (self.publish_to_streams(&effects), Vec::new());
@@ -72,7 +118,7 @@ impl Running {
             }
         }
         self.wake_streams(&changed, context)?;
-        Ok(Applied { index, term, state_hash, answered, ..Applied::default() })
+        Ok(answered)
     }
 
     /// Records what a client could observe.
@@ -113,6 +159,10 @@ impl Running {
         let (post_no, message_id) = (Post::decode_body(post.clone()).ok()?.post_no, row.last_message_id);
         Some(ConversationOutcome::Posted(PostedOutcome { post_no, seq, message_id, time_ms: 0, read: false }))
     }
+}
+
+pub(crate) fn effect_digests(effects: &[Effect]) -> Vec<u64> {
+    effects.iter().map(|effect| xxhash_rust::xxh3::xxh3_64(&versioned::encode(0, effect))).collect()
 }
 
 /// Records that an entry was applied. If no node has applied it before, records its commands too.

@@ -99,7 +99,9 @@ impl Running {
                     context.record(Record::Leads { node: self.id, partition, term: leader.term });
                 }
             }
-            Do::SendSnapshot { partition, to, .. } => self.capture_later(partition, to, context),
+            Do::SendThin { to, message } => return self.send_thin(to, message, context),
+            Do::FetchChunk { partition } => Self::fetch_later(partition, context),
+            Do::SendSnapshot { partition, to, is_thin } => self.capture_later(partition, to, is_thin, context),
             Do::StopSnapshot { partition, to } => self.stop_snapshot(partition, to),
             Do::SnapshotMessage { partition, to, message } => return self.offer(partition, to, message, context),
             Do::Staged { id, verdict } => self.handle_verdict(id, &verdict, context),
@@ -108,8 +110,6 @@ impl Running {
             // Faults cause refused messages. The simulated edge reads the load from the core's
             // status.
             | Do::Refused { .. } | Do::MembershipStep { .. } | Do::Release { .. } | Do::Open { .. }
-            // No simulated cluster is spread.
-            | Do::SendThin { .. } | Do::FetchChunk { .. }
             // No simulated node is asked to stop.
             | Do::Ready | Do::Stopped { .. } => {}
         }

@@ -123,6 +123,9 @@ impl Node {
         let lost = (1..=context.plan.partitions).filter(|number| only.is_none_or(|only| only == u64::from(*number)));
         for partition in lost.map(PartitionId) {
             self.data.installed.remove(&partition);
+            if context.plan.is_spread {
+                context.record(journal::Record::CopyLost { node: self.id, partition });
+            }
             if let Err(error) = snapshots::replace(&self.data.flushed, partition, &Vec::new()) {
                 context.record(journal::Record::Wrong { what: error.to_string() });
             }

@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 
 use rove_core::cluster::placement::DIRECTORY;
-use rove_core::conversation::PartitionMachine;
 use rove_core::directory::{
     AccountRow, AccountState, DirectoryEffect, DirectoryError, DirectoryMachine, DirectoryRead, DirectoryTx,
     MemoryDirectory,
@@ -13,32 +12,12 @@ use rove_core::raft::Committed;
 use rove_protocol::ids::AccountId;
 
 use super::engine::{Outcome, Served};
+use super::machine::Machine;
 use super::{Action, Context, Node, Running};
 use crate::options::BACKEND;
 
 /// The number of outbox entries that the core gets at once. Small, so that it needs several rounds.
 pub(super) const GATES: usize = 3;
-
-pub(super) enum Machine {
-    Conversations(Box<PartitionMachine>),
-    Directory(DirectoryMachine),
-}
-
-impl Machine {
-    pub(super) fn applied(&self) -> u64 {
-        match self {
-            Self::Conversations(machine) => machine.applied(),
-            Self::Directory(machine) => machine.applied(),
-        }
-    }
-
-    pub(super) fn state_hash(&self) -> u64 {
-        match self {
-            Self::Conversations(machine) => machine.state_hash(),
-            Self::Directory(machine) => machine.state_hash(),
-        }
-    }
-}
 
 /// Returns the directory before its first entry. All accounts exist already.
 pub fn founded(accounts: &BTreeSet<AccountId>) -> Result<MemoryDirectory, DirectoryError> {

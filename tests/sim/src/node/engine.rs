@@ -4,13 +4,14 @@
 use std::collections::BTreeMap;
 
 use rove_core::command::{ConversationOutcome, Envelope, Origin};
-use rove_core::conversation::read;
+use rove_core::conversation::{ReadError, read};
 use rove_core::directory::DirectoryOutcome;
 use rove_core::node::{Event, Status};
 use rove_core::raft::ReplicaRole;
 use rove_protocol::ids::{ConversationId, PartitionId};
 use rove_protocol::registry::ErrorCode;
 
+use super::history::StateView;
 use super::{Action, Context, NodeEvent, Running};
 use crate::bugs::Bug;
 use crate::faults::Fault;
@@ -124,7 +125,7 @@ impl Running {
     pub(super) fn read<T: 'static>(
         &mut self,
         context: &mut Context<'_>,
-        read: impl FnOnce(&Self) -> Served<Result<T, ErrorCode>> + 'static,
+        read: impl FnOnce(&StateView<'_>) -> Result<Result<T, ErrorCode>, ReadError> + 'static,
         then: impl Then<Result<T, ErrorCode>>,
     ) {
         self.later(context.rng.between(50, 5_000), context, |node, (), context| {
@@ -132,7 +133,7 @@ impl Running {
                 context.fired.count(Fault::FullReads);
                 return then(node, Err(ErrorCode::Busy), context);
             }
-            let result = read(node)?;
+            let result = node.read_state(context, read)?.and_then(|result| result);
             if !context.rng.chance(200) {
                 return then(node, result, context);
             }

@@ -7,10 +7,12 @@ use bytes::Bytes;
 use rove_core::cluster::membership::MemberMap;
 use rove_core::command::Gate;
 use rove_core::partition::forwarding::{Forward, ForwardAck};
+use rove_core::thin::Message;
 use rove_protocol::ids::{ConversationId, NodeId, PartitionId, Seq};
 
 use super::duties::Report;
 use super::snapshots::{Due, SnapshotMessage};
+use super::{Node, thin};
 use crate::bugs::Bug;
 use crate::faults::{Fault, Fired};
 use crate::journal::Record;
@@ -57,6 +59,10 @@ pub enum NodeEvent {
     Report(NodeId, Report),
     Snapshot(NodeId, SnapshotMessage),
     SnapshotDue(PartitionId, Due),
+    Thin(NodeId, Message),
+    ThinDue(thin::Due),
+    /// The checker lets the node read the history from this event on.
+    Probe(ConversationId, Seq),
 }
 
 /// An action of a node, which the world carries out.
@@ -79,6 +85,8 @@ pub enum Action {
     Appended(ConversationId, Seq, Bytes),
     /// Sends a message about a snapshot to a node. It can be lost.
     Snapshot(NodeId, SnapshotMessage),
+    /// Sends a message about thin replicas to a node. It can be lost.
+    Thin(NodeId, Message),
     /// Sends the report of this node to another one. It can be lost.
     Report(NodeId, Report),
     /// The directory has applied a member map.
@@ -89,7 +97,7 @@ pub enum Action {
     GatesDone(u64),
     /// A sync has failed, and the node stops.
     FailStop,
-    /// The node has reached the step of an installation at which it is to crash.
+    /// The node has reached the step at which it is to crash.
     Crash(Fault),
 }
 
@@ -101,6 +109,8 @@ pub struct Context<'a> {
     pub fired: &'a mut Fired,
     /// The last entry of each partition that any node has applied.
     pub applied_anywhere: &'a mut BTreeMap<PartitionId, u64>,
+    /// The other nodes that can answer a read of history now.
+    pub peers: Vec<&'a Node>,
     pub actions: Vec<Action>,
 }
 

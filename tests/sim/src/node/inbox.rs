@@ -135,21 +135,24 @@ impl Running {
 
     /// Runs the read of an inbox if its time has come, and lets the inbox continue.
     pub(super) fn wake_inbox(&mut self, session: SessionId, context: &mut Context<'_>) -> Result<(), ReadError> {
-        let Some(Stream { key, actor, inbox, reading, .. }) = self.inboxes.streams.get_mut(&session) else {
-            return Ok(());
-        };
+        let Some(mut stream) = self.inboxes.streams.remove(&session) else { return Ok(()) };
+        let Stream { key, actor, inbox, reading, .. } = &mut stream;
+        let (published, now_ms) = (&self.inboxes.published, context.now_us / 1_000);
         match reading.take_if(|(_, at_us)| *at_us <= context.now_us) {
             Some((Step::Search(mut search), _)) => {
-                let found = search.page(&self.store, &self.inboxes.published)?;
-                inbox.searched(search, found);
+                match self.read_state(context, |state| search.page(state, published))? {
+                    Ok(found) => inbox.searched(search, found),
+                    Err(_) => inbox.refused(now_ms),
+                }
             }
             Some((Step::Read(targets), _)) => {
                 let wanted: Vec<_> =
                     targets.iter().map(|target| (*target, self.edge.held(session, target.1))).collect();
-                let blocked = blocked_by(&self.store, &self.inboxes.published, actor.account)?;
+                let blocked = blocked_by(&self.store, published, actor.account)?;
                 let mut frames = Vec::new();
-                for line in inbox.read(entries(&self.store, actor.account, &wanted, &blocked)?) {
-                    line.put_frame(&mut frames);
+                match self.read_state(context, |state| entries(state, actor.account, &wanted, &blocked))? {
+                    Ok(found) => inbox.read(found).into_iter().for_each(|line| line.put_frame(&mut frames)),
+                    Err(_) => inbox.refused(now_ms),
                 }
                 if context.bug == Some(Bug::SyncedTooEarly) {
                     InboxSynced { version: 0 }.put_frame(&mut frames);
@@ -158,6 +161,7 @@ impl Running {
             }
             _ => {}
         }
+        self.inboxes.streams.insert(session, stream);
         self.poll_inbox(session, context);
         Ok(())
     }

@@ -13,7 +13,7 @@ use rove_core::cluster::runs::{Runs, Testimony, Verdict, verdict};
 use rove_core::raft::GroupMember;
 use rove_protocol::ids::NodeId;
 
-use super::{Context, NODES, Node, Pulse};
+use super::{Context, Node, Pulse};
 use crate::bugs::Bug;
 use crate::journal::Record;
 
@@ -76,7 +76,7 @@ impl Node {
             members.flat_map(|group| group.voters.iter().chain(&group.voters_outgoing).chain(&group.learners));
         let members: BTreeSet<GroupMember> = members.copied().collect();
         let configured =
-            if context.plan.founders.contains(&self.id) { context.plan.founders.to_vec() } else { NODES.to_vec() };
+            if context.plan.founders.contains(&self.id) { context.plan.founders } else { context.plan.nodes }.to_vec();
         let configured = if context.bug == Some(Bug::FormedAlone) { vec![self.id] } else { configured };
         let nodes = founders(self.id, configured, &self.data.record, &members);
         let nodes = nodes.ok_or("the data directory belonged to a cluster, but does not name it")?;

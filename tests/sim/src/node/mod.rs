@@ -7,16 +7,20 @@
 mod apply;
 mod carry_out;
 mod clock;
+mod copies;
 mod data_dir;
 mod directory;
 mod duties;
 mod edge;
 mod engine;
 mod event;
+mod history;
 mod inbox;
 mod joining;
 mod leaderships;
+mod machine;
 mod snapshots;
+mod thin;
 mod writers;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -28,11 +32,11 @@ use rove_core::cluster::life::Life;
 use rove_core::cluster::membership::{MemberMap, follows};
 use rove_core::cluster::placement::{DIRECTORY, ShardMap};
 use rove_core::cluster::steady_clock::SteadyClock;
-use rove_core::conversation::PartitionMachine;
 use rove_core::directory::{DirectoryMachine, DirectoryRead as _, MemoryDirectory};
 use rove_core::node::{self as core, Config, Event, Found, Now};
-use rove_core::raft::{PeerMessage, Recovered, ReplicaRole};
+use rove_core::raft::{Membership, PeerMessage, Recovered, ReplicaRole};
 use rove_core::store::{MemoryStore, WriteBatch};
+use rove_core::thin::Holding;
 use rove_protocol::ids::{NodeId, PartitionId};
 use slog::{Discard, Logger, o};
 
@@ -42,9 +46,9 @@ use crate::faults::Fault;
 use crate::journal::Record;
 pub use crate::options::FOUNDERS;
 use crate::rng::Rng;
+pub(crate) use apply::effect_digests;
 pub use clock::{Clocks, EPOCH_MS};
 pub use data_dir::{DataDir, Pulse};
-use directory::Machine;
 pub use directory::founded;
 use duties::Watch;
 use edge::Edge;
@@ -54,11 +58,10 @@ use inbox::Inboxes;
 use joining::Process;
 pub use joining::Waits;
 use leaderships::Leaderships;
+use machine::Machine;
 use snapshots::Snapshots;
+use thin::Thin;
 use writers::Writer;
-
-/// All nodes, including one that may join later. With four nodes, some replicas do not vote.
-pub const NODES: [NodeId; 4] = [NodeId(1), NodeId(2), NodeId(3), NodeId(4)];
 
 /// The interval of Raft ticks, as in the server.
 pub const TICK_US: u64 = 50_000;
@@ -95,6 +98,7 @@ struct Running {
     halted: BTreeSet<PartitionId>,
     directory: MemoryDirectory,
     snapshots: Snapshots,
+    thin: Thin,
     watch: Watch,
     leaderships: Leaderships,
     next_ticket: u64,
@@ -124,7 +128,9 @@ pub struct Node {
     pub sync_fails: bool,
     /// The node is not started before this time.
     pub away_until_us: u64,
-    /// The step of the next installation at which the node crashes.
+    /// The node loses results and chunks until this time.
+    pub cut_until_us: u64,
+    /// The step of the next installation, thinning or filling at which the node crashes.
     pub crash_at: Option<Fault>,
     /// The next piece of a snapshot that this node sends is lost.
     pub cuts_snapshot: bool,
@@ -146,6 +152,9 @@ pub struct PartitionStatus {
     /// Whether nothing is in progress.
     pub idle: bool,
     pub leads: bool,
+    pub holding: Holding,
+    pub restoring: bool,
+    pub membership: Membership,
 }
 
 impl Node {
@@ -163,6 +172,7 @@ impl Node {
             slow_store: None,
             sync_fails: false,
             away_until_us: 0,
+            cut_until_us: 0,
             crash_at: None,
             cuts_snapshot: false,
             halts: false,
@@ -205,6 +215,7 @@ impl Node {
                 if running.is_restoring() {
                     context.fired.count(Fault::LostState);
                 }
+                (1..=context.plan.partitions).for_each(|number| running.record_rows(PartitionId(number), context));
                 self.running = Some(running);
                 let delay_us = context.rng.below(TICK_US);
                 context.after(delay_us, NodeEvent::Tick);
@@ -225,15 +236,14 @@ impl Node {
             let machine = if partition == DIRECTORY {
                 Machine::Directory(DirectoryMachine::load(&self.data.checkpoint).map_err(|error| error.to_string())?)
             } else {
-                let machine = PartitionMachine::load(&store, partition).map_err(|error| error.to_string())?;
-                Machine::Conversations(Box::new(machine))
+                Machine::load(&store, partition).map_err(|error| error.to_string())?
             };
             let (durable, state_hash) = (machine.applied(), machine.state_hash());
             let installed = self.data.installed.get(&partition).cloned();
             let log = logs.remove(&partition).unwrap_or_default();
             let applied = if context.bug == Some(Bug::LostStateServed) { log.truncated.index } else { 0 };
             let log = Recovered { applied: durable.max(applied), installed, ..log };
-            found.push((partition, Found { log, durable, state_hash, ..Found::default() }));
+            found.push((partition, Found { log, durable, state_hash, holding: machine.holding() }));
             machines.insert(partition, machine);
         }
         let config = Config {
@@ -247,7 +257,7 @@ impl Node {
             // Short, so that entries expire in a run.
             keep_log_for: Duration::from_secs(5),
             keep_log_bytes: context.plan.keep_log_bytes,
-            keep_result_bytes: 0,
+            keep_result_bytes: context.plan.keep_result_bytes,
             stop_within: Duration::ZERO,
         };
         let ticks = usize::try_from(self.id.0 - 1).ok().and_then(|at| context.plan.election_ticks.get(at));
@@ -270,6 +280,7 @@ impl Node {
             machines,
             writers: (0..=context.plan.partitions).map(|_| Writer::default()).collect(),
             inboxes: Inboxes::new(&store, context.plan.partitions).map_err(|error| error.to_string())?,
+            thin: Thin::new(&store),
             store,
             unflushed: Vec::new(),
             map,
@@ -390,6 +401,9 @@ impl Node {
             NodeEvent::Snapshot(from, message) => {
                 return running.handle_snapshot_message(from, message, &mut self.cuts_snapshot, context);
             }
+            NodeEvent::Thin(from, message) => return self.receive_thin(from, message, context),
+            NodeEvent::ThinDue(due) => return self.thin_due(due, context),
+            NodeEvent::Probe(conversation, seq) => running.probe(conversation, seq, context)?,
             NodeEvent::SnapshotDue(partition, due) => return self.snapshot_due(partition, due, context),
         }
         Ok(())
@@ -409,6 +423,9 @@ impl Node {
             indexes: [status.replica.last, status.replica.committed, status.replica.applied],
             idle: status.idle && !at_work,
             leads: status.replica.role == ReplicaRole::Leader,
+            holding: status.holding,
+            restoring: status.restoring,
+            membership: status.replica.membership,
         };
         Some(running.core.statuses().map(|(partition, one)| (partition, status(one))).collect())
     }
@@ -426,7 +443,7 @@ impl Node {
         self.running.as_ref().is_some_and(groups)
     }
 
-    /// Returns the state that clients read, if the node runs.
+    /// Returns the rows on this node, if it runs.
     pub fn store(&self) -> Option<&MemoryStore> {
         self.running.as_ref().map(|running| &running.store)
     }

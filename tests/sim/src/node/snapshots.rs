@@ -8,22 +8,25 @@
 //! A transfer can be interrupted at each piece, and a node can crash at each step of an
 //! installation.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, VecDeque};
 
 use bytes::Bytes;
 use rove_core::cluster::placement::DIRECTORY;
-use rove_core::conversation::PartitionMachine;
+use rove_core::conversation::{PartitionMachine, history};
 use rove_core::directory::{DirectoryRead, MemoryDirectory};
 use rove_core::node::{Event, Verdict};
 use rove_core::raft::{GroupMember, PeerMessage, node_of};
 use rove_core::store::{MemoryStore, StateRead, StateStore, WriteBatch};
+use rove_core::thin::thin_mark;
 use rove_protocol::ids::{NodeId, PartitionId};
 
-use super::directory::Machine;
 use super::engine::Served;
+use super::machine::Machine;
 use super::{Action, Context, Node, NodeEvent, Running};
+use crate::bugs::Bug;
 use crate::faults::Fault;
 use crate::journal::Record;
+use crate::sums::Sums;
 
 /// The approximate number of pieces. A transfer can be interrupted between them.
 const PIECES: usize = 6;
@@ -129,8 +132,8 @@ struct Staged {
 
 #[derive(Default)]
 pub(super) struct Snapshots {
-    /// Snapshots that are not captured yet.
-    wanted: BTreeSet<(PartitionId, GroupMember)>,
+    /// Snapshots that are not captured yet, and whether they leave out the history.
+    wanted: BTreeMap<(PartitionId, GroupMember), bool>,
     /// By the id that this node has chosen.
     outgoing: BTreeMap<u64, Outgoing>,
     incoming: BTreeMap<PartitionId, Incoming>,
@@ -200,17 +203,25 @@ fn applied_in(state: &State, partition: PartitionId) -> Served<u64> {
 }
 
 impl Running {
-    pub(super) fn capture_later(&mut self, partition: PartitionId, to: GroupMember, context: &mut Context<'_>) {
+    pub(super) fn capture_later(
+        &mut self,
+        partition: PartitionId,
+        to: GroupMember,
+        is_thin: bool,
+        context: &mut Context<'_>,
+    ) {
         if self.core.groups().any(|(of, group)| of == partition && group.voters.contains(&to)) {
             context.fired.count(Fault::Absence);
         }
-        self.snapshots.wanted.insert((partition, to));
+        // The receiver must protect its history, whatever a leader believes.
+        let may_err = context.plan.faults.has(Fault::LateReports) && self.map.spread && partition != DIRECTORY;
+        self.snapshots.wanted.insert((partition, to), is_thin || (may_err && context.rng.chance(300)));
         due(context.rng.between(1, 50) * 1_000, partition, Due::Capture(to), context);
     }
 
     fn capture(&mut self, partition: PartitionId, to: GroupMember) {
-        if self.snapshots.wanted.contains(&(partition, to)) {
-            let index = self.machines.get(&partition).map_or(0, Machine::applied);
+        if self.snapshots.wanted.contains_key(&(partition, to)) {
+            let index = self.applied(partition);
             self.notify_core(Event::Captured { partition, to, index });
         }
     }
@@ -224,14 +235,20 @@ impl Running {
         message: Result<Box<PeerMessage>, String>,
         context: &mut Context<'_>,
     ) -> Served {
-        self.snapshots.wanted.remove(&(partition, to));
+        let is_thin = self.snapshots.wanted.remove(&(partition, to)) == Some(true);
         let Ok(message) = message else {
             self.notify_core(Event::SnapshotSent { partition, to, ok: false });
             return Ok(());
         };
         let message: Bytes = message.encode()?.into();
         let directory = (partition == DIRECTORY).then(|| Box::new(self.directory.clone()));
-        let pieces = State { rows: rows_of(&self.store, partition)?, directory }.cut();
+        let mut rows = rows_of(&self.store, partition)?;
+        if is_thin {
+            let (key, value) = thin_mark(partition);
+            rows.retain(|(key, _)| !history::is_history(key));
+            rows.push((key.into(), value.into()));
+        }
+        let pieces = State { rows, directory }.cut();
         let id = self.next_ticket;
         self.next_ticket += 1;
         // A slow snapshot begins with the second offer.
@@ -249,7 +266,7 @@ impl Running {
         if let Some(id) = id {
             self.end_outgoing(id, false);
         }
-        if self.snapshots.wanted.remove(&(partition, to)) {
+        if self.snapshots.wanted.remove(&(partition, to)).is_some() {
             self.notify_core(Event::SnapshotSent { partition, to, ok: false });
         }
     }
@@ -342,8 +359,10 @@ impl Running {
         if message.snapshot_index() != Some(applied_in(&state, partition)?) {
             return Err("the state of a snapshot does not match its message".into());
         }
+        let is_thin = state.rows.iter().any(|(key, _)| *key == history::mark(partition));
+        let is_thin = is_thin && context.bug != Some(Bug::WholeTakesThinSnapshot);
         self.snapshots.staged.insert(id, Staged { from, partition, state });
-        self.notify_core(Event::Staged { id, partition, from, message: Box::new(message), is_thin: false });
+        self.notify_core(Event::Staged { id, partition, from, message: Box::new(message), is_thin });
         Ok(())
     }
 
@@ -394,21 +413,23 @@ impl Node {
         } else {
             replace(&self.data.flushed, partition, &staged.rows)?;
             replace(&running.store, partition, &staged.rows)?;
-            let machine = PartitionMachine::load(&running.store, partition)?;
-            running.machines.insert(partition, Machine::Conversations(Box::new(machine)));
+            running.machines.insert(partition, Machine::load(&running.store, partition)?);
+            running.thin.recent.forget(partition);
+            running.thin.sums = Sums::new(&running.store);
+            running.record_rows(partition, context);
             running.reset_inboxes(partition, context)?;
         }
         self.data.installed.insert(partition, install.clone());
         let Some(running) = &mut self.running else { return Ok(()) };
         let (index, term) = (install.index, install.term);
-        let state = running.machines.get(&partition).map_or(0, Machine::state_hash);
+        let state = running.state_hash(partition);
         context.record(Record::Installed { node: self.id, partition, index, term, state });
         due(context.rng.between(100, 5_000), partition, Due::Installed, context);
         running.reset_streams(partition, context)
     }
 
     /// Returns whether the node is to crash at this step, and requests the crash.
-    fn crashes_at(&mut self, step: Fault, context: &mut Context<'_>) -> bool {
+    pub(super) fn crashes_at(&mut self, step: Fault, context: &mut Context<'_>) -> bool {
         let crashes = self.crash_at == Some(step);
         if crashes {
             context.actions.push(Action::Crash(step));

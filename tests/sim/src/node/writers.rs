@@ -69,6 +69,17 @@ impl Running {
     /// Applies the entries of a round. Returns the new position of each partition.
     fn apply(&mut self, round: &mut ApplyRound, context: &mut Context<'_>) -> Served<Vec<(PartitionId, Applied)>> {
         let mut partitions = Vec::new();
+        if context.plan.is_spread {
+            // One write for several batches, as in the server. So the results of two nodes overlap.
+            round.entries.dedup_by(|next, first| {
+                next.0 == first.0 && {
+                    first.1.append(&mut next.1);
+                    true
+                }
+            });
+        } else if round.keeps_results {
+            return Err("a cluster that is never spread keeps results".into());
+        }
         for (partition, entries) in std::mem::take(&mut round.entries) {
             if self.halted.contains(&partition) {
                 continue;
@@ -76,7 +87,7 @@ impl Running {
             let applied = if partition == DIRECTORY {
                 self.apply_directory(entries, context)?
             } else {
-                self.apply_conversations(partition, entries, context)?
+                self.apply_conversations(partition, entries, round.keeps_results, context)?
             };
             partitions.push((partition, applied));
         }
@@ -86,8 +97,8 @@ impl Running {
     /// Ends the installation of a state, and starts the next one.
     pub(super) fn installed(&mut self, partition: PartitionId, context: &mut Context<'_>) {
         let number = self.core.writer_of(partition);
-        let state_hash = self.machines.get(&partition).map_or(0, super::Machine::state_hash);
-        self.notify_core(Event::Installed { partition, state_hash, holding: rove_core::thin::Holding::Whole });
+        let (state_hash, holding) = (self.state_hash(partition), self.holding(partition));
+        self.notify_core(Event::Installed { partition, state_hash, holding });
         self.writers[number].installing = None;
         self.next_install(number, context);
     }
@@ -122,15 +133,23 @@ impl Node {
         writer.delayed = false;
         let partitions = match writer.queue.pop_front() {
             Some(Work::Apply(mut round)) => {
-                let next = round.entries.iter().map(|(partition, _)| *partition).find(|next| *next != DIRECTORY);
+                let copied = round.copies.iter().map(|(partition, _)| *partition);
+                let next =
+                    round.entries.iter().map(|(partition, _)| *partition).chain(copied).find(|next| *next != DIRECTORY);
                 if let Some(partition) = next.filter(|_| std::mem::take(&mut self.halts)) {
                     context.fired.count(Fault::NewerEntry);
                     running.halted.insert(partition);
                     running.notify_core(Event::Halted(partition));
                 }
-                let partitions = running.apply(&mut round, context)?;
+                let mut partitions = running.apply(&mut round, context)?;
+                let mut copies = std::mem::take(&mut round.copies);
+                copies.retain(|(partition, _)| !running.halted.contains(partition));
                 // The round ends after its installations, which follow one after the other.
                 running.writers[number].queue.push_front(Work::Apply(round));
+                for (partition, work) in copies {
+                    let Some(applied) = self.copy(partition, work, context)? else { return Ok(()) };
+                    partitions.push((partition, applied));
+                }
                 partitions
             }
             Some(Work::Checkpoint) => {
@@ -143,6 +162,7 @@ impl Node {
             }
             None => return Ok(()),
         };
+        let Some(running) = &mut self.running else { return Ok(()) };
         running.notify_core(Event::Applied { writer: number, rounds: 0, partitions });
         running.next_install(number, context);
         Ok(())

@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 
 use rove_core::cluster::placement::ShardMap;
 use rove_core::conversation::{View, read};
-use rove_protocol::ids::{ConversationId, PartitionId, Seq};
+use rove_core::store::MemoryStore;
+use rove_protocol::ids::{ConversationId, NodeId, PartitionId};
 use rove_protocol::message::{Body, Event};
 
 use super::World;
@@ -15,7 +16,7 @@ use crate::node::Node;
 impl World {
     /// Returns whether nothing is in progress, and all replicas and clients are up to date.
     pub(super) fn is_settled(&self) -> bool {
-        if self.change.is_some() || !self.gates.are_open() {
+        if self.change.is_some() || self.wanted.is_some() || !self.is_spread_as_wanted() || !self.gates.are_open() {
             return false;
         }
         let mut indexes: BTreeMap<PartitionId, [u64; 3]> = BTreeMap::new();
@@ -33,9 +34,15 @@ impl World {
             && self.clients.iter().all(|client| client.is_done() && self.has_read_all(client))
     }
 
+    /// Returns all rows if no single node has them.
+    pub(super) fn true_store(&self) -> Option<&MemoryStore> {
+        self.plan.is_spread.then_some(&self.truth.store)
+    }
+
     /// Returns a client's view of its group on the first node that runs.
     fn view(&self, client: &Client) -> Option<View> {
-        let (store, id) = (self.nodes.iter().find_map(Node::store)?, client.conversation());
+        let (store, id) =
+            (self.true_store().or_else(|| self.nodes.iter().find_map(Node::store))?, client.conversation());
         View::read(store, ShardMap::even(self.plan.partitions).of_conversation(id), id, client.account()).ok()?
     }
 
@@ -52,12 +59,12 @@ impl World {
         let mut conversations: Vec<ConversationId> = self.clients.iter().map(Client::conversation).collect();
         conversations.sort_unstable();
         conversations.dedup();
-        for node in &self.nodes {
-            let Some(store) = node.store() else { continue };
+        let nodes: Vec<NodeId> = self.nodes.iter().filter(|node| node.is_running()).map(|node| node.id).collect();
+        for node in nodes {
             for conversation in &conversations {
-                let partition = ShardMap::even(self.plan.partitions).of_conversation(*conversation);
-                let events = read::events(store, partition, *conversation, Seq(1), Seq(u64::MAX - 1), usize::MAX);
-                let decoded: Result<Vec<_>, String> = events.map_err(|error| error.to_string()).and_then(|events| {
+                let mut events = Ok(Vec::new());
+                self.with_node(node, |node, context| events = node.log(*conversation, context));
+                let decoded: Result<Vec<_>, String> = events.and_then(|events| {
                     let decode = |event: read::StoredEvent| {
                         let decoded = Event::decode_body(event.body).map_err(|error| error.to_string())?;
                         Ok((event.seq, message_of(&decoded)))
@@ -65,8 +72,8 @@ impl World {
                     events.into_iter().map(decode).collect()
                 });
                 records.push(match decoded {
-                    Ok(messages) => Record::FinalLog { node: node.id, conversation: *conversation, messages },
-                    Err(error) => Record::Wrong { what: format!("node {}: {error}", node.id) },
+                    Ok(messages) => Record::FinalLog { node, conversation: *conversation, messages },
+                    Err(error) => Record::Wrong { what: format!("node {node}: {error}") },
                 });
             }
         }
@@ -87,6 +94,9 @@ impl World {
     /// Describes the state of all nodes and clients, as a help to explain a failure.
     pub(super) fn describe(&self) -> String {
         let mut lines = vec![format!("members {:?}, change {:?}, {:?}", self.present(), self.change, self.gates)];
+        if self.plan.is_spread {
+            lines.push(format!("map {}, spread {}, {:?}", self.map.version, self.map.spread, self.map.placement));
+        }
         for node in &self.nodes {
             let (id, is_running, quarantined) = (node.id, node.is_running(), node.quarantined);
             lines.push(format!("node {id}: running {is_running}, quarantined {quarantined}, waits {:?}", node.waits()));

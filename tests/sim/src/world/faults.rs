@@ -2,7 +2,7 @@
 
 use rove_protocol::ids::NodeId;
 
-use super::{HEAL_WITHIN_US, World, WorldEvent};
+use super::{World, WorldEvent};
 use crate::disk::Crash;
 use crate::faults::Fault;
 use crate::journal::Record;
@@ -13,12 +13,17 @@ impl World {
     /// Applies a random fault of this run.
     pub(super) fn fault(&mut self) {
         let Some(fault) = self.nemesis.choose(&mut self.rng) else { return };
-        let nodes = self.present();
-        let Some(id) = self.rng.pick(&nodes) else { return };
+        let Some(id) = self.rng.pick(&self.present()) else { return };
         // Some faults last so long that a node without a majority gives up the commands that it
         // accepted.
         let most_ms = if self.rng.chance(120) { 5_500 } else { 2_000 };
         let lasts = self.rng.between(50, most_ms) * 1_000;
+        self.strike(fault, id, lasts);
+    }
+
+    /// Applies a fault to a node, or around it. `lasts` is in microseconds.
+    pub(super) fn strike(&mut self, fault: Fault, id: NodeId, lasts: u64) {
+        let nodes = self.present();
         match fault {
             Fault::Loss | Fault::Delay | Fault::Reorder | Fault::Duplicate | Fault::StaleForward => {
                 self.nemesis.worsen(fault, &mut self.network.conditions, &mut self.rng);
@@ -57,12 +62,24 @@ impl World {
             Fault::SlowStore => {
                 // Each partition has the writer with its number.
                 let writers: Vec<usize> = self.plan.all_partitions().map(|partition| partition.0.into()).collect();
-                self.node(id).slow_store = self.rng.pick(&writers);
-                self.queue.after(lasts, WorldEvent::Cure(Cure::QuickStore(id)));
+                let writer = self.rng.pick(&writers);
+                self.slow_writer(id, writer, lasts);
             }
             Fault::FullReads => self.deliver_event(id, None, NodeEvent::FullReads(lasts)),
             // These go on all the time.
-            Fault::SideGroups | Fault::Browsing => {}
+            Fault::SideGroups
+            | Fault::Browsing
+            | Fault::Spread
+            | Fault::ForgottenResults
+            | Fault::LateReports
+            | Fault::Deletions => {}
+            Fault::UndoSpread
+            | Fault::MovedVotes
+            | Fault::CutResults
+            | Fault::LostSource
+            | Fault::NoVoters
+            | Fault::CrashInThinning
+            | Fault::CrashInFilling => self.strike_spread(fault, id, lasts),
             Fault::Clock => self.jump_clock(id),
             Fault::Transfer => {
                 let to = self.rng.pick(&nodes).unwrap_or(id);
@@ -102,6 +119,11 @@ impl World {
                 self.leave(id);
             }
         }
+    }
+
+    pub(super) fn slow_writer(&mut self, id: NodeId, writer: Option<usize>, lasts_us: u64) {
+        self.node(id).slow_store = writer;
+        self.queue.after(lasts_us, WorldEvent::Cure(Cure::QuickStore(id)));
     }
 
     fn stop_node(&mut self, id: NodeId, fault: Fault) {
@@ -240,11 +262,11 @@ impl World {
             self.upgrade(id);
             let node = self.node(id);
             (node.slow_disk, node.sync_fails, node.cuts_snapshot) = (false, false, false);
-            node.slow_store = None;
+            (node.slow_store, node.cut_until_us) = (None, 0);
             node.clocks.end_drift();
             (node.crash_at, node.away_until_us, node.draining) = (None, 0, false);
             self.restart_later(id);
         }
-        self.record(Record::Healed { within_us: HEAL_WITHIN_US });
+        self.record(Record::Healed { within_us: self.heals_within_us() });
     }
 }

@@ -7,7 +7,7 @@ use rove_protocol::ids::NodeId;
 use super::{World, WorldEvent};
 use crate::disk::Crash;
 use crate::journal::Record;
-use crate::node::{DataDir, NODES, Node, Pulse, Waits};
+use crate::node::{DataDir, Node, Pulse, Waits};
 
 /// The share of processes with news that reach each other in one step, in thousandths. So they meet
 /// in any order.
@@ -22,8 +22,9 @@ const WINDOW: u64 = 3;
 
 impl World {
     pub(super) fn look_after_joining(&mut self) {
-        for (at, one) in NODES.into_iter().enumerate() {
-            for other in NODES.into_iter().skip(at + 1) {
+        let nodes = self.plan.nodes;
+        for (at, &one) in nodes.iter().enumerate() {
+            for &other in &nodes[at + 1..] {
                 self.meet(one, other);
             }
             if self.waits_for_lost_nodes(one) {

@@ -116,7 +116,9 @@ impl World {
     }
 
     fn lists(&self) -> Vec<Record> {
-        let Some(store) = self.all_present().find_map(Node::store) else { return Vec::new() };
+        let Some(store) = self.true_store().or_else(|| self.all_present().find_map(Node::store)) else {
+            return Vec::new();
+        };
         let shards = ShardMap::even(self.plan.partitions);
         let compare = |device: &Device| {
             let (mut ids, mut shown): (Vec<_>, _) = ((1..=self.side_groups).map(side_group).collect(), device.list());

@@ -13,16 +13,17 @@ use crate::bugs::Bug;
 use crate::disk::Crash;
 use crate::faults::Fault;
 use crate::journal::Record;
-use crate::node::{FOUNDERS, NODES, Node};
+use crate::node::{FOUNDERS, Node};
+use crate::options::Plan;
 
 /// The longest time until a node receives a new member map.
 const MAP_DELAY_US: u64 = 500_000;
 
 /// Returns the member map of a new cluster.
-pub(super) fn founded(nodes: &[Node], partitions: u16) -> Arc<MemberMap> {
-    let founders = nodes.iter().filter(|node| FOUNDERS.contains(&node.id));
+pub(super) fn founded(nodes: &[Node], plan: &Plan) -> Arc<MemberMap> {
+    let founders = nodes.iter().filter(|node| plan.founders.contains(&node.id));
     let stores: BTreeMap<NodeId, StoreId> = founders.map(|node| (node.id, node.data.store)).collect();
-    Arc::new(MemberMap::founded(&stores, partitions))
+    Arc::new(MemberMap::founded(&stores, plan.partitions))
 }
 
 impl World {
@@ -41,9 +42,11 @@ impl World {
 
     /// Returns whether the members may change: the last change is complete, and all nodes except
     /// `id` run and have undamaged disks.
-    fn may_change(&self, id: Option<NodeId>) -> bool {
+    pub(super) fn may_change(&self, id: Option<NodeId>) -> bool {
         let mut others = self.all_present().filter(|node| Some(node.id) != id);
-        self.change.is_none() && others.all(|node| node.is_running() && !node.data.log.is_rotten() && !node.state_lost)
+        self.change.is_none()
+            && self.wanted.is_none()
+            && others.all(|node| node.is_running() && !node.data.log.is_rotten() && !node.state_lost)
     }
 
     /// Deletes the disk of a node and replaces the node, if the other nodes have all data.
@@ -52,6 +55,7 @@ impl World {
             return;
         }
         self.crash(id, Crash::Kill, false);
+        self.lose_copies(id);
         let bug = self.options.bug;
         let store = self.node(id).begin_anew(bug);
         self.restart_later(id);
@@ -62,31 +66,34 @@ impl World {
 
     /// Adds an absent node, with an empty disk.
     pub(super) fn add(&mut self) {
-        let absent = NODES.into_iter().find(|node| !self.is_present(*node));
+        let absent = self.plan.nodes.iter().copied().find(|node| !self.is_present(*node));
         let Some(id) = absent.filter(|_| self.may_change(None)) else { return };
         // The node may have been removed a moment ago, and may still run because it does not know
         // this.
         self.crash(id, Crash::Kill, false);
+        self.lose_copies(id);
         let bug = self.options.bug;
         let store = self.node(id).begin_anew(bug);
         self.change(Fault::Add, self.map.add(id, store, "node:1"));
     }
 
-    /// Removes a node from a cluster of four: one that does not trust its disk if there is one,
-    /// otherwise `id`.
+    /// Removes a node from a cluster of four or more: one that does not trust its disk if there is
+    /// one, otherwise `id`.
     pub(super) fn remove(&mut self, id: NodeId) {
         if self.present().len() == FOUNDERS.len() {
             return self.add();
         }
         let lost = self.all_present().find(|node| node.quarantined).map(|node| node.id);
         let id = lost.unwrap_or(id);
-        if self.may_change(Some(id)) {
+        // A client that restarts knows only the founders.
+        let known = FOUNDERS.iter().filter(|node| **node != id && self.is_present(**node)).count();
+        if known >= 2 && self.may_change(Some(id)) {
             self.change(Fault::Remove, self.map.leave(id));
         }
     }
 
     /// Starts a membership change. Every change that the simulation makes must be valid.
-    fn change(&mut self, change: Fault, next: Result<MemberMap, ChangeError>) {
+    pub(super) fn change(&mut self, change: Fault, next: Result<MemberMap, ChangeError>) {
         match next {
             Ok(next) if next.may_follow(Some(&self.map)) => {
                 self.change = Some(change);
@@ -99,7 +106,7 @@ impl World {
 
     /// Proposes a member map to the directory, or makes it current at once if there is no
     /// directory.
-    fn want(&mut self, next: MemberMap) {
+    pub(super) fn want(&mut self, next: MemberMap) {
         if self.plan.has_directory {
             self.operate(&DirectoryCommand::ChangeMembers { map: next.clone() });
             self.wanted = Some(next);
@@ -138,18 +145,19 @@ impl World {
     pub(super) fn receive_map(&mut self, id: NodeId, map: &MemberMap) {
         if self.node(id).adopt(map) && map.present(id).is_none() {
             self.crash(id, Crash::Kill, false);
+            self.lose_copies(id);
         }
     }
 
     /// Continues the membership change when the Raft groups have the members that the map demands.
     pub(super) fn look_after_members(&mut self) {
-        let Some(change) = self.change else { return };
         if let Some(map) = self.wanted.clone() {
             if self.asks_again() {
                 self.operate(&DirectoryCommand::ChangeMembers { map });
             }
             return;
         }
+        let Some(change) = self.change.filter(|_| !self.spreading.is_moving_back()) else { return };
         let map = Arc::clone(&self.map);
         if !self.nodes.iter().any(|node| node.follows(&map)) {
             return;

@@ -3,6 +3,7 @@
 
 mod client_connections;
 mod clocks;
+mod deletions;
 mod ending;
 mod faults;
 mod gates;
@@ -10,14 +11,18 @@ mod joining;
 mod lists;
 mod members;
 mod side_groups;
+mod spread;
 mod stops;
+mod truth;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::hash::Hash;
 use std::sync::Arc;
 
 use rove_core::cluster::membership::MemberMap;
+use rove_core::cluster::placement::DIRECTORY;
 use rove_core::partition::forwarding::{Forward, ForwardAck};
+use rove_core::thin;
 use rove_protocol::ids::{ConversationId, NodeId, PartitionId, Seq};
 use xxhash_rust::xxh3::Xxh3;
 
@@ -29,12 +34,14 @@ use crate::faults::{Fault, Fired};
 use crate::journal::{CallEnd, Journal, Record, Stamped};
 use crate::nemesis::{Cure, Nemesis};
 use crate::network::{Arrival, Network};
-use crate::node::{Action, Clocks, Context, DataDir, EPOCH_MS, FOUNDERS, NODES, Node, NodeEvent};
+use crate::node::{Action, Clocks, Context, DataDir, EPOCH_MS, Node, NodeEvent};
 use crate::options::{Options, Plan};
 use crate::rng::Rng;
 use crate::wire::{SessionId, ToClient, ToNode};
 use client_connections::{ClientConnection, clients};
 use gates::Gates;
+use spread::Spreading;
+use truth::Truth;
 
 /// How often connections, membership changes and gates are checked.
 const LINKS_EVERY_US: u64 = 20_000;
@@ -45,6 +52,9 @@ const FIRST_START_US: u64 = 400_000;
 /// The time to recover after the last fault: a few elections, and twice the longest backoff of a
 /// client.
 const HEAL_WITHIN_US: u64 = 30_000_000;
+
+/// The same time if the history is spread: a filling replica repeats a lost request after 30 s.
+const SPREAD_HEALS_WITHIN_US: u64 = 2 * HEAL_WITHIN_US;
 
 /// How long clients continue to post after the last fault, and after the last account was restored.
 const POST_ON_US: u64 = 3_000_000;
@@ -66,6 +76,7 @@ enum WorldEvent {
     Fault,
     Cure(Cure),
     SideGroups,
+    Deletions,
     ClientWake(usize),
     ClientReceives(SessionId, ToClient),
     ClientLost(SessionId),
@@ -77,6 +88,7 @@ enum WorldEvent {
 enum Item {
     Forward(Forward),
     Ack(ForwardAck),
+    Thin(thin::Message),
 }
 
 #[derive(Debug, Clone)]
@@ -110,6 +122,9 @@ pub struct World {
     /// The map that an operator has proposed, until the directory applies it.
     wanted: Option<MemberMap>,
     gates: Gates,
+    spreading: Spreading,
+    /// Empty unless the run spreads its history.
+    truth: Truth,
     /// The node whose wall clock is wrong.
     wrong_clock: Option<NodeId>,
     /// The time of an operator's next attempt.
@@ -146,17 +161,19 @@ impl World {
         let plan = Plan::of(&options, &mut rng);
         let clients = clients(&plan);
         let blank = gates::directory(&clients);
-        let nodes: Vec<Node> = NODES.iter().map(|id| Node::new(*id, &blank, options.bug)).collect();
+        let nodes: Vec<Node> = plan.nodes.iter().map(|id| Node::new(*id, &blank, options.bug)).collect();
         let mut world = Self {
             options,
             rng,
             queue: crate::queue::Queue::default(),
-            map: members::founded(&nodes, plan.partitions),
+            map: members::founded(&nodes, &plan),
             nodes,
             network: Network::new(plan.latency_us),
             change: None,
             wanted: None,
             gates: Gates::default(),
+            spreading: Spreading::default(),
+            truth: Truth::default(),
             wrong_clock: None,
             again_us: 0,
             held: BTreeMap::new(),
@@ -190,12 +207,15 @@ impl World {
         for at in 0..world.devices().count() {
             world.queue.after(world.rng.below(100_000), WorldEvent::ClientWake(at));
         }
-        for id in FOUNDERS {
+        for &id in world.plan.founders {
             world.queue.after(world.rng.below(FIRST_START_US), WorldEvent::Restart(id));
         }
         world.queue.after(0, WorldEvent::Links);
         if world.plan.faults.has(Fault::SideGroups) || world.reader.is_some() {
             world.queue.after(FIRST_START_US, WorldEvent::SideGroups);
+        }
+        if world.plan.faults.has(Fault::Deletions) {
+            world.queue.after(FIRST_START_US, WorldEvent::Deletions);
         }
         // Some faults happen while the cluster is formed.
         let first_fault = world.rng.below(1_000_000 + world.plan.fault_every_us);
@@ -226,7 +246,7 @@ impl World {
 
     /// Runs to the end, first with faults and then without.
     pub fn run(mut self) -> (Report, Option<Journal>) {
-        while self.events < self.options.steps && !self.checker.has_failed() {
+        while self.events < self.plan.steps && !self.checker.has_failed() {
             self.step();
         }
         if !self.checker.has_failed() {
@@ -234,7 +254,7 @@ impl World {
             let begun_us = self.queue.now_us();
             let (mut all_may_post_since, mut is_settled) = (begun_us, false);
             let cursors: Vec<Seq> = self.clients.iter().map(Client::cursor).collect();
-            while self.queue.now_us() < begun_us + HEAL_WITHIN_US && !self.checker.has_failed() {
+            while self.queue.now_us() < begun_us + self.heals_within_us() && !self.checker.has_failed() {
                 // A client may still wait for its group, or for its next attempt to connect.
                 let is_back = |(client, cursor): (&Client, &Seq)| client.cursor() > *cursor || self.has_left(client);
                 if !self.gates.are_open() || !self.clients.iter().zip(&cursors).all(is_back) {
@@ -249,6 +269,7 @@ impl World {
                 }
             }
             if is_settled {
+                self.record_holdings();
                 self.record_lists();
             }
             self.read_everything();
@@ -267,6 +288,10 @@ impl World {
             elections: self.elections,
         };
         (report, self.journal)
+    }
+
+    fn heals_within_us(&self) -> u64 {
+        if self.plan.is_spread { SPREAD_HEALS_WITHIN_US } else { HEAL_WITHIN_US }
     }
 
     fn record(&mut self, record: Record) {
@@ -321,8 +346,13 @@ impl World {
                 }
             }
             WorldEvent::SideGroups => self.change_side_groups(),
+            WorldEvent::Deletions => self.delete_messages(),
             WorldEvent::ClientWake(at) => {
-                self.with_client(at, |user, context| user.wake(context));
+                // Replicas encode a row in the apply version at the end of their write. So the
+                // bytes of a row that changes just before an upgrade can differ.
+                if !self.plan.is_spread || self.gates.is_raised_everywhere() {
+                    self.with_client(at, |user, context| user.wake(context));
+                }
                 let every = self.plan.post_every_us;
                 self.queue.after(every / 2 + self.rng.below(every + 1), WorldEvent::ClientWake(at));
             }
@@ -358,7 +388,7 @@ impl World {
 
     /// Returns the index of a node in `nodes`.
     fn place_of(id: NodeId) -> usize {
-        NODES.iter().position(|node| *node == id).unwrap_or(0)
+        usize::try_from(id.0 - 1).unwrap_or(0)
     }
 
     fn deliver_event(&mut self, id: NodeId, boot: Option<u64>, event: NodeEvent) {
@@ -380,7 +410,11 @@ impl World {
     /// Calls `work` with a node, then carries out the actions of the node.
     fn with_node(&mut self, id: NodeId, work: impl FnOnce(&mut Node, &mut Context<'_>)) {
         let at = Self::place_of(id);
+        let (before, rest) = self.nodes.split_at_mut(at);
+        let Some((node, after)) = rest.split_first_mut() else { return };
+        let others = before.iter().chain(&*after).filter(|_| self.plan.is_spread);
         let mut context = Context {
+            peers: others.filter(|peer| !peer.paused && !self.network.is_blocked(id, peer.id)).collect(),
             now_us: self.queue.now_us(),
             rng: &mut self.rng,
             plan: &self.plan,
@@ -389,9 +423,9 @@ impl World {
             applied_anywhere: &mut self.applied_anywhere,
             actions: Vec::new(),
         };
-        work(&mut self.nodes[at], &mut context);
+        work(node, &mut context);
         let actions = context.actions;
-        let boot = self.nodes[at].boot;
+        let boot = node.boot;
         for action in actions {
             self.act(id, boot, action);
         }
@@ -408,7 +442,13 @@ impl World {
             Action::Ack(to, ack) => self.send_ordered(id, to, Item::Ack(ack)),
             Action::Client(session, message) => self.send_to_client(session, message),
             Action::Appended(conversation, seq, body) => self.appended(conversation, seq, body),
-            Action::Committed(..) => {}
+            Action::Thin(to, message) => self.send_thin(id, to, &message),
+            Action::Committed(partition, entry) => {
+                if self.plan.is_spread && partition != DIRECTORY {
+                    let record = self.truth.apply(partition, &entry);
+                    self.record(record.unwrap_or_else(|error| Record::Wrong { what: error.to_string() }));
+                }
+            }
             Action::After(delay, event) => self.queue.after(delay, WorldEvent::Node(id, Some(boot), event)),
             Action::Record(record) => {
                 let is_quarantined = matches!(record, Record::Quarantined { .. });
@@ -430,7 +470,7 @@ impl World {
             Action::Members(map) => self.applied_map(id, &map),
             Action::Gates(gates) => self.see_gates(&gates),
             Action::GatesDone(number) => self.see_gates_done(number),
-            Action::Crash(step) => self.crash_in_install(id, step),
+            Action::Crash(step) => self.crash_at_step(id, step),
             Action::FailStop => {
                 self.fired.count(Fault::SyncFailure);
                 self.crash(id, Crash::Power, false);
@@ -476,6 +516,7 @@ impl World {
         self.look_after_joining();
         self.look_after_members();
         self.look_after_gates();
+        self.look_after_spread();
         self.queue.after(LINKS_EVERY_US, WorldEvent::Links);
     }
 }
@@ -484,5 +525,6 @@ fn arrival(from: NodeId, item: Item) -> NodeEvent {
     match item {
         Item::Forward(forward) => NodeEvent::Forward(from, forward),
         Item::Ack(ack) => NodeEvent::Ack(from, ack),
+        Item::Thin(message) => NodeEvent::Thin(from, message),
     }
 }

@@ -82,8 +82,8 @@ impl World {
         self.queue.after(away_us, WorldEvent::Restart(id));
     }
 
-    /// Stops a node at a step of an installation.
-    pub(super) fn crash_in_install(&mut self, id: NodeId, step: Fault) {
+    /// Stops a node at a step of an installation, a thinning or a filling.
+    pub(super) fn crash_at_step(&mut self, id: NodeId, step: Fault) {
         self.fired.count(step);
         for node in &mut self.nodes {
             node.crash_at = None;

@@ -21,7 +21,7 @@ use rove_protocol::ids::{AccountId, ConversationId, PartitionId, Seq};
 use rove_protocol::message::Limits;
 use rove_protocol::registry::{ErrorCode, StreamMode};
 
-use super::{Context, Edge, Key, Running, Served, WINDOW, send};
+use super::{Context, Edge, Key, Running, Served, StateView, WINDOW, send};
 use crate::bugs::Bug;
 use crate::faults::Fault;
 use crate::journal::Record;
@@ -89,7 +89,7 @@ impl Running {
         let io = Io { key, id, account, live, unread: 0, confirmation: 0, awaits_turn: false };
         self.edge.conversations.insert(key, Stream { machine: None, arrived, io });
         let mode = if context.plan.pulling == Some(account) { StreamMode::Pull } else { StreamMode::Live };
-        let rows = move |store: &_, partition, view: &_| query.read(store, partition, view, || mode);
+        let rows = move |store: &StateView<'_>, partition, view: &_| query.read(store, partition, view, || mode);
         self.look_up((id, account, Lookup::new(query.seen)), rows, context, move |node, found, context| {
             node.with_stream(key, context, |machine, shell| {
                 let accepted = found.and_then(|found| opening.accept(found, |_| Seq(0), shell));
@@ -228,7 +228,7 @@ impl<'a, 'b> Shell<'a, 'b> {
                 self.node.catch_up(partition, move |node, result, context| go_on(node, result.ok().and(next), context));
             }
             (Step::Read, _) => {
-                let read = move |node: &Running| Ok(confirmation.read(&node.store, partition)?);
+                let read = move |state: &StateView<'_>| confirmation.read(state, partition);
                 self.node.read(self.context, read, move |node, found, context| {
                     node.drive(key, context, |machine, shell| {
                         if number == shell.io.confirmation {
@@ -307,7 +307,7 @@ impl Host for Shell<'_, '_> {
     fn ask(&mut self, number: u64, question: Question) {
         let (key, partition) = (self.io.key, self.node.shards.of_conversation(self.io.id));
         let digest = xxhash_rust::xxh3::xxh3_64(&question.post.body);
-        let read = move |node: &Running| Ok(Ok(question.read(&node.store, partition)?));
+        let read = move |state: &StateView<'_>| question.read(state, partition).map(Ok);
         self.node.read(self.context, read, move |node, found, context| {
             node.drive(key, context, |machine, shell| match found {
                 Ok(Some(_)) => shell.call_backend(number, digest),

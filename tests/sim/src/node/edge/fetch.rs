@@ -3,7 +3,7 @@
 use rove_core::streams::{FetchStep, FetchStream, Lookup};
 use rove_protocol::ids::AccountId;
 
-use super::{Context, Key, Running, Served, WINDOW, send};
+use super::{Context, Key, Running, Served, StateView, WINDOW, send};
 use crate::wire::Frames;
 
 #[derive(Default)]
@@ -45,7 +45,7 @@ impl Running {
         match step {
             FetchStep::Plan(query) => {
                 let wanted = (query.conversation, *account, Lookup::new(query.seen));
-                let rows = move |store: &_, partition, view: &_| query.read(store, partition, view);
+                let rows = move |store: &StateView<'_>, partition, view: &_| query.read(store, partition, view);
                 self.look_up(wanted, rows, context, move |node, plan, context| {
                     node.fetch(key, context, |machine| machine.planned(plan))
                 });

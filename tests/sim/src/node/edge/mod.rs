@@ -10,12 +10,12 @@ use std::rc::Weak;
 use rove_client_core::client::StreamId;
 use rove_core::command::CommitParts;
 use rove_core::conversation::{ReadError, View};
-use rove_core::store::MemoryStore;
 use rove_core::streams::{BEHIND_WAIT_MS, EventRange, Events, Live, Lookup};
 use rove_protocol::ids::{AccountId, ConversationId, PartitionId};
 use rove_protocol::registry::{ErrorCode, StreamType};
 
 use super::engine::{Served, Then};
+use super::history::StateView;
 use super::{Action, Context, Running};
 use crate::wire::{SessionId, ToClient, ToNode};
 
@@ -70,14 +70,14 @@ impl Running {
     fn look_up<T: 'static>(
         &mut self,
         (id, account, mut lookup): (ConversationId, AccountId, Lookup),
-        rows: impl Fn(&MemoryStore, PartitionId, &View) -> Result<T, ReadError> + Clone + 'static,
+        rows: impl Fn(&StateView<'_>, PartitionId, &View) -> Result<T, ReadError> + Clone + 'static,
         context: &mut Context<'_>,
         then: impl Then<Result<(View, T), ErrorCode>>,
     ) {
         let (partition, again) = (self.shards.of_conversation(id), rows.clone());
-        let read = move |node: &Self| {
-            let Some(view) = View::read(&node.store, partition, id, account)? else { return Ok(Ok(None)) };
-            Ok(Ok(Some(rows(&node.store, partition, &view).map(|rows| (view, rows))?)))
+        let read = move |state: &StateView<'_>| {
+            let Some(view) = View::read(state, partition, id, account)? else { return Ok(Ok(None)) };
+            Ok(Ok(Some(rows(state, partition, &view).map(|rows| (view, rows))?)))
         };
         self.read(context, read, move |node, found, context| {
             if let Some(result) = found.map_or_else(|code| Some(Err(code)), |found| lookup.judge(found)) {
@@ -103,6 +103,6 @@ impl Running {
         then: impl Then<Result<Events, ErrorCode>>,
     ) {
         let partition = self.shards.of_conversation(range.conversation);
-        self.read(context, move |node| Ok(range.read(&node.store, partition)?), then);
+        self.read(context, move |state| range.read(state, partition), then);
     }
 }

@@ -151,13 +151,10 @@ impl Running {
             }
             Method::GetErasures => {
                 let wire::GetErasures { cursors, .. } = Body::decode_body(body)?;
-                let found = read::erasures(
-                    &self.store,
-                    |id| self.shards.of_conversation(id),
-                    actor.account,
-                    &cursors.into_vec(),
-                )?;
-                call.answer(Ok(found), context)?;
+                let found = self.read_state(context, |state| {
+                    read::erasures(state, |id| self.shards.of_conversation(id), actor.account, &cursors.into_vec())
+                })?;
+                call.answer(found, context)?;
             }
             Method::GetVerifications => {
                 let home = self.shards.of_conversation(privacy_home(actor.account));

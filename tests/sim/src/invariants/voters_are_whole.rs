@@ -1,0 +1,49 @@
+//! At rest, exactly the voters are whole, or all replicas if the history is not spread. While a
+//! voter is lost, another replica may keep its history.
+
+use super::Invariant;
+use crate::journal::Record;
+
+pub(super) struct VotersAreWhole;
+
+/// Checks a [`Record::Holdings`].
+pub(crate) fn judge_holdings(record: &Record) -> Result<(), String> {
+    let Record::Holdings { is_spread, voters, whole, filling, thin, .. } = record else { return Ok(()) };
+    let lacks = !filling.is_empty() || thin.iter().any(|node| !is_spread || voters.contains(node));
+    let has_all_voters = voters.iter().all(|voter| whole.contains(voter));
+    if lacks || (*is_spread && has_all_voters && whole.len() > voters.len()) {
+        return Err(format!("the replicas have not filled or thinned: {record:?}"));
+    }
+    Ok(())
+}
+
+impl Invariant for VotersAreWhole {
+    fn name(&self) -> &'static str {
+        "exactly the voters are whole"
+    }
+
+    fn observe(&mut self, _at_us: u64, record: &Record) -> Result<(), String> {
+        judge_holdings(record)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use rove_protocol::ids::{NodeId, PartitionId};
+
+    use super::*;
+
+    fn holds(is_spread: bool, whole: &[u64], filling: &[u64], thin: &[u64]) -> bool {
+        let [voters, whole, filling, thin] =
+            [&[1, 2, 3], whole, filling, thin].map(|nodes| nodes.iter().copied().map(NodeId).collect());
+        judge_holdings(&Record::Holdings { partition: PartitionId(1), is_spread, voters, whole, filling, thin }).is_ok()
+    }
+
+    #[test]
+    fn only_a_lost_voter_lets_another_replica_stay_whole() {
+        assert!(holds(true, &[1, 2, 3], &[], &[4]) && holds(true, &[1, 2, 4], &[], &[]));
+        assert!(!holds(true, &[1, 2, 3, 4], &[], &[]) && !holds(true, &[1, 2, 4], &[], &[3]));
+        assert!(!holds(true, &[1, 2, 3], &[4], &[]));
+        assert!(holds(false, &[1, 2, 3, 4], &[], &[]) && !holds(false, &[1, 2, 3], &[], &[4]));
+    }
+}
