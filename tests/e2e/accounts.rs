@@ -214,7 +214,8 @@ async fn rove_7_11_1_an_export_has_everything_that_an_account_may_see() {
 async fn an_operator_closes_sign_up_with_one_command_and_for_good() {
     let dir = tempfile::tempdir().unwrap();
     let mut server = Server::start(dir.path());
-    let file = || std::fs::read_to_string(dir.path().join("rove.toml")).unwrap();
+    let config = server.dir().join("rove.toml");
+    let file = || std::fs::read_to_string(&config).unwrap();
     let before = file();
     for [key, value] in [["accounts.sign_up", "shut"], ["drain_s", "9999"], ["log_level", "lod"], ["tls_key", "x"]] {
         let (code, _, error) = server.admin(&["set", key, value]);

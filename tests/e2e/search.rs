@@ -84,7 +84,8 @@ async fn a_new_device_finds_old_messages_and_opens_their_place() {
 #[tokio::test]
 async fn the_preview_comes_first_and_the_device_goes_on_without_a_server() {
     let dir = tempfile::tempdir().unwrap();
-    let mut server = Server::start(dir.path());
+    // Never one of several nodes: the client would turn to another.
+    let mut server = Server::start_with_variables(dir.path(), "", &[]);
     let alice = people::sign_up_with(&server, "alice", StoreLocation::File(dir.path().join("alice.db"))).await;
     let notes = alice.open_conversation(alice.notes().await.unwrap()).await.unwrap();
     let mut last = Seq(0);

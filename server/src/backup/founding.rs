@@ -106,7 +106,7 @@ impl Founding {
     pub(super) fn write_authority(&self, ca: &Path, cluster: &str) -> Result<(), pki::PkiError> {
         match &self.first {
             None => pki::make_authority(ca, cluster).map(drop),
-            Some(first) => pki::write_private(ca, &Vec::from_iter(AUTHORITY.into_iter().zip(&first.authority))),
+            Some(first) => pki::write_private(ca, &AUTHORITY.into_iter().zip(&first.authority).collect::<Vec<_>>()),
         }
     }
 }
@@ -121,7 +121,7 @@ mod tests {
         first.write_authority(dir.path(), "chat").unwrap();
         let tokens = first.tokens(&key, (Entry { number: 7, time_ms: 8 }, 9), ("one:7684", dir.path())).unwrap();
         let others: Vec<_> = tokens.iter().map(|token| Founding::from_token(token, &key).unwrap()).collect();
-        assert_eq!(Vec::from_iter(others.iter().map(|other| other.node.0)), [2, 3, 4]);
+        assert_eq!(others.iter().map(|other| other.node.0).collect::<Vec<_>>(), [2, 3, 4]);
         assert!(first.map(6).spread && others.iter().all(|other| other.map(6) == first.map(6)));
         assert_ne!(first.store(NodeId(1)), first.store(NodeId(2)));
 

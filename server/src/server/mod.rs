@@ -162,7 +162,8 @@ pub(crate) fn run(config: &Config, start: Start) -> Result<(), RunError> {
         };
         let running = Running::start(config, start, parts)?;
         if let Some((members, ..)) = &connected {
-            members.running(running.nodes.clone(), running.inviter.clone(), (media, running.backups.clone()), acme);
+            let (inviter, backups) = running.for_peers.clone();
+            members.running(running.nodes.clone(), inviter, (media, backups), acme);
         }
         let result = running.until_stopped(runner, signals).await;
         if let Some((_, cluster, _replicas)) = connected {
@@ -358,8 +359,8 @@ struct Running {
     watching: JoinHandle<()>,
     /// The cluster membership; `None` on a single node.
     keeper: Option<Arc<MapKeeper>>,
-    inviter: Option<Arc<Inviter>>,
-    backups: Arc<Backups>,
+    /// The parts that answer other nodes, and that only they need from here.
+    for_peers: (Option<Arc<Inviter>>, Arc<Backups>),
     audit: Arc<Audit>,
     admin: Option<AdminServer>,
     listening: Arc<Listening>,
@@ -454,28 +455,14 @@ impl Running {
             inviter: inviter.clone(),
             push,
             media,
-            backups: backups.clone(),
+            backups,
             acme,
             reload: reloader,
             api,
         };
-        let (audit, http) = (admin.api.audit().clone(), https.task);
+        let (audit, http, for_peers) = (admin.api.audit().clone(), https.task, (inviter, admin.backups.clone()));
         let admin = interface.serve(admin);
-        Ok(Self {
-            node,
-            nodes,
-            drainer,
-            edge,
-            http,
-            watching,
-            keeper,
-            inviter,
-            backups,
-            audit,
-            admin,
-            listening,
-            shutdown,
-        })
+        Ok(Self { node, nodes, drainer, edge, http, watching, keeper, for_peers, audit, admin, listening, shutdown })
     }
 
     /// Serves until a signal arrives, then drains the node. Returns an error if the node has to

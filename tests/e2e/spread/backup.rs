@@ -34,7 +34,8 @@ pub(super) fn destroy_and_restore(cluster: &mut Cluster, nodes: u64) -> Vec<Stri
     for (node, token) in (2..).zip(&tokens) {
         restore(cluster, node, &["--token", token]).succeeded();
     }
-    for (node, starting) in Vec::from_iter((1..=nodes).map(|node| (node, cluster.start_in(cluster.home(node))))) {
+    let starting: Vec<_> = (1..=nodes).map(|node| (node, cluster.start_in(cluster.home(node)))).collect();
+    for (node, starting) in starting {
         block_in_place(|| cluster.wait_for_node(node, starting));
     }
     at(&cluster.home(1), &["backup", "init", "../backups"]).succeeded();

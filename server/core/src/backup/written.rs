@@ -100,9 +100,10 @@ impl Written {
     fn make_room(&mut self) -> bool {
         let [(events, _), ..] = read::events_first(self.partition);
         let tables = self.tables.iter().enumerate().filter(|(table, _)| *table != usize::from(events[2]));
-        match tables.filter_map(|(table, stems)| Some((stems.as_ref()?.len(), table))).max() {
-            Some((1.., table)) => self.add_table(table),
-            _ => (self.is_all, self.tables) = (true, Vec::new()),
+        if let Some((1.., table)) = tables.filter_map(|(table, stems)| Some((stems.as_ref()?.len(), table))).max() {
+            self.add_table(table);
+        } else {
+            (self.is_all, self.tables) = (true, Vec::new());
         }
         !self.is_all
     }
