@@ -223,7 +223,8 @@ impl Node {
             tune(&mut replica);
             let replica = Replica::recover(replica, log, &logger(partition));
             let mut replica = replica.map_err(|reason| (partition, reason))?;
-            replica.set_spread(map.has_thin_replicas() && partition != DIRECTORY);
+            let is_spread = map.has_thin_replicas() && partition != DIRECTORY;
+            replica.set_spread(is_spread, map.holding(config.node, partition) == Some(Holding::Thin));
             replica.set_thin(holding != Holding::Whole);
             replica.campaign_if_alone();
             let one = Partition::new(replica, config.node, life, durable);

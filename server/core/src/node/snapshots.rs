@@ -149,6 +149,8 @@ impl Node {
             Verdict::Refused("another snapshot of the partition is about to be installed".to_owned())
         } else if is_thin && has_history {
             Verdict::Refused("the snapshot lacks the history, which this replica has".to_owned())
+        } else if is_thin && one.partition.replica().votes_in(&message) {
+            Verdict::Refused("the snapshot lacks the history, which a voter needs".to_owned())
         } else {
             match one.partition.step_snapshot(from, message) {
                 Ok(true) => {

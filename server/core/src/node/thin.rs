@@ -157,7 +157,13 @@ impl Node {
                 sent.extend(answer.map(|answer| (from, answer)));
                 self.spread.source.send(partition, status.applied, &mut |to, body| sent.push((to, body)));
             }
-            Body::AskWhole { version, round } if is_whole && version == self.spread.map.version => {
+            // A change of the group that an older map has begun could give the asker a vote.
+            Body::AskWhole { version, round }
+                if is_whole
+                    && version == self.spread.map.version
+                    && follows(&self.spread.map, partition, &one.partition.group())
+                    && !one.partition.replica().changes_members() =>
+            {
                 // The writer may have entries up to the commit index without the order to report.
                 let results_after = self.spread.source.results_after(partition).unwrap_or(status.committed);
                 sent.push((from, Body::Whole { round, applied: status.applied, results_after }));
@@ -260,7 +266,8 @@ impl Node {
         let is_spread = self.spread.map.has_thin_replicas();
         let mut others = Vec::new();
         for (partition, one) in self.partitions.iter_mut().filter(|(partition, _)| **partition != DIRECTORY) {
-            one.partition.replica().set_spread(is_spread);
+            let may_drop = self.spread.map.holding(self.config.node, *partition) == Some(Holding::Thin);
+            one.partition.replica().set_spread(is_spread, may_drop);
             if is_spread || one.history.holding != Holding::Whole {
                 others.push(*partition);
             }

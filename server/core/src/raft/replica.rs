@@ -63,8 +63,9 @@ pub struct Replica {
     /// Whether the state lacks the history, and whether a snapshot for it may. See [`thin`].
     is_thin: bool,
     is_spread: bool,
-    /// The members whose last response has said that they lack the history.
-    thin_members: BTreeSet<GroupMember>,
+    may_drop: bool,
+    /// The members whose last response has said that they lack the history, or may drop it.
+    thin_members: BTreeMap<GroupMember, u64>,
     /// Committed entries to hand out next: after a copy of the state, or of the history.
     withheld: Vec<Committed>,
     /// The followers that ask this leader for a copy of its state.
@@ -143,7 +144,8 @@ impl Replica {
             leaderless_ticks: 0,
             is_thin: false,
             is_spread: false,
-            thin_members: BTreeSet::new(),
+            may_drop: false,
+            thin_members: BTreeMap::new(),
             withheld: Vec::new(),
             copies: BTreeSet::new(),
             copied: BTreeMap::new(),

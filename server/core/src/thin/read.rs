@@ -66,7 +66,9 @@ pub fn answer(snapshot: &impl StateRead, question: &Question) -> Result<Result<A
     if !is_history || history::partition_of(first) != Some(*partition) {
         return Ok(Err(Refusal::NotHistory));
     }
-    if Mark::read(snapshot, *partition)?.is_some() {
+    // Around a change of the mark, a store may read from other nodes. Those rows could be newer
+    // than the index of this answer.
+    if snapshot.is_thin(*partition) || Mark::read(snapshot, *partition)?.is_some() {
         return Ok(Err(Refusal::NotWhole));
     }
     let Some(row) = read::partition(snapshot, *partition)?.filter(|row| row.applied >= *index) else {

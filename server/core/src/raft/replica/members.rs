@@ -238,7 +238,8 @@ impl Replica {
         // If the acknowledgement arrived before the report of the snapshot, Raft probes the replica
         // until the next entry. The replica may still have the whole log.
         let has_all = progress.state == ProgressState::Probe && progress.matched == self.raw.raft.raft_log.last_index();
-        if close && (has_all || progress.state == ProgressState::Replicate) && self.answers(id) && !self.is_thin(id) {
+        if close && (has_all || progress.state == ProgressState::Replicate) && self.answers(id) && self.stays_whole(id)
+        {
             Ok(())
         } else {
             Err(MembersError::NotCaughtUp { id, matched: progress.matched, needed })
@@ -256,7 +257,7 @@ impl Replica {
         self.members.set(state, entry.index);
         // Replica numbers are never reused, so removed replicas are not heard again.
         self.heard.retain(|id, _| contains(&self.members.state, *id));
-        self.thin_members.retain(|id| contains(&self.members.state, *id));
+        self.thin_members.retain(|id, _| contains(&self.members.state, *id));
         self.step_down_if_removed();
         Ok(())
     }

@@ -160,10 +160,12 @@ impl Replica {
         }
     }
 
-    /// Returns the entry after which this replica needs its own log, for a copy of the state.
+    /// Returns the entry after which this replica needs its own log: for a copy of the state, or as
+    /// a [thin](super::thin) voter.
     pub(super) fn withheld_after(&self) -> Option<u64> {
         match &self.paused {
             None | Some(Paused::Halted) => None,
+            Some(Paused::Thin) if self.raw.raft.promotable() => Some(self.raw.store().truncated().index),
             Some(Paused::Thin) => {
                 Some(self.applied).filter(|applied| *applied < self.raw.store().memory_begins().index)
             }

@@ -4,6 +4,10 @@
 //! index follows the results that it writes. Its responses tell the leader that it lacks the
 //! history, in a field that Raft does not use there. So a leader that knows its progress also knows
 //! that it must not get a vote or the leadership.
+//!
+//! A whole replica whose member map lets it drop the history gets no vote either: it could be thin
+//! before the change arrives. If a late response causes a thin voter anyway, that voter keeps its
+//! log until it has filled. It may have the only copy of an entry that a whole voter needs.
 
 use raft::eraftpb::{Message, MessageType};
 use raft::{GetEntriesContext, Storage as _};
@@ -11,7 +15,12 @@ use raft::{GetEntriesContext, Storage as _};
 use super::Replica;
 use super::paused::Paused;
 use crate::raft::config::GroupMember;
+use crate::raft::message::PeerMessage;
 use crate::raft::outputs::{Committed, Membership};
+
+/// The values of the field in a response. It is 0 if the replica has the history and keeps it.
+const LACKS: u64 = 1;
+const MAY_DROP: u64 = 2;
 
 fn is_response(message: &Message) -> bool {
     matches!(message.get_msg_type(), MessageType::MsgAppendResponse | MessageType::MsgHeartbeatResponse)
@@ -41,9 +50,21 @@ impl Replica {
         self.paused = in_memory.is_err().then_some(Paused::Replaying(self.applied));
     }
 
-    /// Sets whether this replica, if it has no state, asks for a snapshot without the history.
-    pub fn set_spread(&mut self, is_spread: bool) {
-        self.is_spread = is_spread;
+    /// Sets whether this replica, if it has no state, asks for a snapshot without the history, and
+    /// whether its member map lets it drop the history.
+    pub fn set_spread(&mut self, is_spread: bool, may_drop: bool) {
+        (self.is_spread, self.may_drop) = (is_spread, may_drop);
+    }
+
+    /// Returns whether this replica votes in the group of a snapshot.
+    pub fn votes_in(&self, snapshot: &PeerMessage) -> bool {
+        let group = snapshot.0.get_snapshot().get_metadata().get_conf_state();
+        group.voters.iter().chain(&group.voters_outgoing).any(|voter| *voter == self.config.id)
+    }
+
+    /// Returns whether this leader has proposed a change of the members that is not applied yet.
+    pub fn changes_members(&self) -> bool {
+        self.leads() && self.raw.raft.has_pending_conf()
     }
 
     /// Returns the last entry that is committed and on the disk of this replica, if the replica may
@@ -66,7 +87,12 @@ impl Replica {
 
     /// Returns whether a member has told this leader that it lacks the history.
     pub fn is_thin(&self, member: GroupMember) -> bool {
-        self.thin_members.contains(&member)
+        self.thin_members.get(&member) == Some(&LACKS)
+    }
+
+    /// Returns whether a member has told this leader that it has the history, and keeps it.
+    pub(super) fn stays_whole(&self, member: GroupMember) -> bool {
+        !self.thin_members.contains_key(&member)
     }
 
     /// Lets Raft count all committed entries as applied. It would not stand for election while a
@@ -79,8 +105,9 @@ impl Replica {
 
     pub(super) fn announce_thin(&self, message: &mut Message) {
         let has_none = || !self.has_state() || self.membership() == Membership::Joining;
-        if (self.is_thin || self.is_spread && has_none()) && is_response(message) {
-            message.deprecated_priority = 1;
+        let lacks = self.is_thin || self.is_spread && has_none();
+        if (lacks || self.may_drop) && is_response(message) {
+            message.deprecated_priority = if lacks { LACKS } else { MAY_DROP };
         }
     }
 
@@ -89,10 +116,9 @@ impl Replica {
         if !is_relevant || !is_response(message) {
             return;
         }
-        if std::mem::take(&mut message.deprecated_priority) == 0 {
-            self.thin_members.remove(&message.from);
-        } else {
-            self.thin_members.insert(message.from);
-        }
+        match std::mem::take(&mut message.deprecated_priority) {
+            0 => self.thin_members.remove(&message.from),
+            said => self.thin_members.insert(message.from, said),
+        };
     }
 }
