@@ -175,13 +175,16 @@ fn simulate(arguments: &Arguments<Replicated>, out: &mut impl Write) -> io::Resu
         return arguments.is_complete(out, &batch.problems(arguments.options.faults));
     };
     writeln!(out, "{}", describe(failed))?;
-    let smallest = shrink(failed);
-    writeln!(out, "the smallest run that still fails:\n{}", describe(&smallest))?;
-    arguments.write_journal(out, || {
-        let (_, journal) = World::new(smallest.options).keeping_journal().run();
+    let journal = |options| {
+        let (_, journal) = World::new(options).keeping_journal().run();
         let records = journal.unwrap_or_default().records;
         records.iter().map(|stamped| format!("{:>12} {:?}", stamped.at_us, stamped.record)).collect()
-    })?;
+    };
+    // Shrinking takes a while, and the user may stop it.
+    arguments.write_journal(out, || journal(failed.options))?;
+    let smallest = shrink(failed);
+    writeln!(out, "the smallest run that still fails:\n{}", describe(&smallest))?;
+    arguments.write_journal(out, || journal(smallest.options))?;
     Ok(false)
 }
 

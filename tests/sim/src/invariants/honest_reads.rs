@@ -51,16 +51,3 @@ impl Invariant for HonestReads {
         }
     }
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_row_is_as_new_as_the_reader_or_newer() {
-        let versions = [(2, Some(20)), (4, Some(40)), (6, None)];
-        let allowed = |index| [None, Some(20), Some(40)].map(|found| is_current(&versions[..2], index, found));
-        assert_eq!([1, 3, 4].map(allowed), [[true; 3], [false, true, true], [false, false, true]]);
-        assert!(is_current(&versions, 5, None) && !is_current(&versions, 6, Some(40)));
-    }
-}

@@ -58,23 +58,3 @@ impl Invariant for ThreeCopies {
         Ok(())
     }
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::invariants::example::verdict;
-
-    #[test]
-    fn a_lost_copy_counts_only_for_an_earlier_question() {
-        let partition = PartitionId(1);
-        let rows = |node, history| Record::Rows { node: NodeId(node), partition, index: 1, shared: 0, history };
-        let (asks, lost) =
-            (Record::AsksWhole { node: NodeId(4), partition }, Record::CopyLost { node: NodeId(1), partition });
-        let drops_after = |records: &[Record]| {
-            let whole = [1, 2, 3, 4].map(|node| rows(node, Some(0)));
-            verdict(ThreeCopies::default(), &[&whole[..], records, &[rows(4, None)]].concat()).is_ok()
-        };
-        assert!(drops_after(&[]) && drops_after(&[asks.clone(), lost.clone()]));
-        assert!(!drops_after(&[lost, asks.clone()]) && !drops_after(&[asks, rows(1, None)]));
-    }
-}

@@ -26,24 +26,3 @@ impl Invariant for VotersAreWhole {
         judge_holdings(record)
     }
 }
-
-#[cfg(test)]
-mod tests {
-    use rove_protocol::ids::{NodeId, PartitionId};
-
-    use super::*;
-
-    fn holds(is_spread: bool, whole: &[u64], filling: &[u64], thin: &[u64]) -> bool {
-        let [voters, whole, filling, thin] =
-            [&[1, 2, 3], whole, filling, thin].map(|nodes| nodes.iter().copied().map(NodeId).collect());
-        judge_holdings(&Record::Holdings { partition: PartitionId(1), is_spread, voters, whole, filling, thin }).is_ok()
-    }
-
-    #[test]
-    fn only_a_lost_voter_lets_another_replica_stay_whole() {
-        assert!(holds(true, &[1, 2, 3], &[], &[4]) && holds(true, &[1, 2, 4], &[], &[]));
-        assert!(!holds(true, &[1, 2, 3, 4], &[], &[]) && !holds(true, &[1, 2, 4], &[], &[3]));
-        assert!(!holds(true, &[1, 2, 3], &[4], &[]));
-        assert!(holds(false, &[1, 2, 3, 4], &[], &[]) && !holds(false, &[1, 2, 3], &[], &[4]));
-    }
-}

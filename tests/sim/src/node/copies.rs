@@ -68,6 +68,10 @@ impl Node {
         running.thin.recent.write(&events);
         running.write_rows(&batch, context)?;
         running.unflushed.push(batch);
+        // A filled replica counts as whole only when it is durable.
+        if holding != Some(Holding::Whole) {
+            running.record_rows(partition, context);
+        }
         // The steps that change the holding are the rare ones.
         if self.may_crash_at(step, if holding == Some(before) { 60 } else { 500 }, context)? {
             return Ok(None);
@@ -80,6 +84,7 @@ impl Node {
             (_, Some(Holding::Whole)) => {
                 running.thin.recent.forget(partition);
                 running.machines.insert(partition, Machine::load(&running.store, partition)?);
+                running.record_rows(partition, context);
                 if !running.map.spread {
                     context.fired.count(Fault::UndoSpread);
                 }
@@ -90,7 +95,6 @@ impl Node {
             }
             _ => {}
         }
-        running.record_rows(partition, context);
         let answered = running.publish(partition, after, effects, context)?;
         let (index, state_hash) = (running.applied(partition), running.state_hash(partition));
         Ok(Some(Applied { index, term, state_hash, answered, results: Vec::new(), holding }))

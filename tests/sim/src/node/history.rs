@@ -159,7 +159,9 @@ impl Running {
         let view = StateView::new(self, context);
         let result = read(&view);
         let (records, answered) = (view.records.into_inner(), view.answered.into_inner());
-        records.into_iter().for_each(|record| context.record(record));
+        for record in records {
+            context.record(record);
+        }
         if context.bug == Some(Bug::AnswerCached) && !answered.is_empty() {
             let delay_us = context.rng.below(500_000);
             context.after(delay_us, NodeEvent::ThinDue(Due::Cache(answered)));

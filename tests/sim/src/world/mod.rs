@@ -10,6 +10,7 @@ mod gates;
 mod joining;
 mod lists;
 mod members;
+mod ordered;
 mod side_groups;
 mod spread;
 mod stops;
@@ -21,8 +22,6 @@ use std::sync::Arc;
 
 use rove_core::cluster::membership::MemberMap;
 use rove_core::cluster::placement::DIRECTORY;
-use rove_core::partition::forwarding::{Forward, ForwardAck};
-use rove_core::thin;
 use rove_protocol::ids::{ConversationId, NodeId, PartitionId, Seq};
 use xxhash_rust::xxh3::Xxh3;
 
@@ -33,13 +32,14 @@ use crate::disk::Crash;
 use crate::faults::{Fault, Fired};
 use crate::journal::{CallEnd, Journal, Record, Stamped};
 use crate::nemesis::{Cure, Nemesis};
-use crate::network::{Arrival, Network};
+use crate::network::Network;
 use crate::node::{Action, Clocks, Context, DataDir, EPOCH_MS, Node, NodeEvent};
 use crate::options::{Options, Plan};
 use crate::rng::Rng;
 use crate::wire::{SessionId, ToClient, ToNode};
 use client_connections::{ClientConnection, clients};
 use gates::Gates;
+use ordered::Item;
 use spread::Spreading;
 use truth::Truth;
 
@@ -82,13 +82,6 @@ enum WorldEvent {
     ClientLost(SessionId),
     NodeReceives(SessionId, ToNode),
     NodeLost(SessionId),
-}
-
-#[derive(Debug, Clone)]
-enum Item {
-    Forward(Forward),
-    Ack(ForwardAck),
-    Thin(thin::Message),
 }
 
 #[derive(Debug, Clone)]
@@ -479,34 +472,6 @@ impl World {
         }
     }
 
-    fn send_ordered(&mut self, from: NodeId, to: NodeId, item: Item) {
-        if self.rng.chance(self.network.conditions.stale) {
-            // As if the command had been sent twice, or on an older connection.
-            self.fired.count(Fault::StaleForward);
-            let event = arrival(from, item.clone());
-            self.queue.after(self.rng.below(3_000_000), WorldEvent::Node(to, None, event));
-        }
-        let now_us = self.queue.now_us();
-        if let Some((delay, epoch)) = self.network.ordered(now_us, from, to, &mut self.rng, &mut self.fired) {
-            self.queue.after(delay, WorldEvent::Stream(from, to, epoch, item));
-        }
-    }
-
-    /// Delivers the messages that have arrived on a connection, unless its path is blocked.
-    fn deliver(&mut self, from: NodeId, to: NodeId) {
-        while let Some((epoch, _)) = self.held.get(&(from, to)).and_then(VecDeque::front) {
-            let arrival_now = self.network.arrives(from, to, *epoch);
-            if arrival_now == Arrival::Later {
-                self.queue.after(LINKS_EVERY_US, WorldEvent::Unblocked(from, to));
-                return;
-            }
-            let item = self.held.get_mut(&(from, to)).and_then(VecDeque::pop_front);
-            if let Some((_, item)) = item.filter(|_| arrival_now == Arrival::Now) {
-                self.deliver_event(to, None, arrival(from, item));
-            }
-        }
-    }
-
     fn look_after_links(&mut self) {
         let running: Vec<NodeId> = self.nodes.iter().filter(|node| node.is_running()).map(|node| node.id).collect();
         for link in self.network.look_after_connections(self.queue.now_us(), &running) {
@@ -518,13 +483,5 @@ impl World {
         self.look_after_gates();
         self.look_after_spread();
         self.queue.after(LINKS_EVERY_US, WorldEvent::Links);
-    }
-}
-
-fn arrival(from: NodeId, item: Item) -> NodeEvent {
-    match item {
-        Item::Forward(forward) => NodeEvent::Forward(from, forward),
-        Item::Ack(ack) => NodeEvent::Ack(from, ack),
-        Item::Thin(message) => NodeEvent::Thin(from, message),
     }
 }
