@@ -126,7 +126,7 @@ impl Source<'_> {
     pub(super) fn check(&self, alone: bool) -> Result<(), BackupError> {
         match self {
             Self::Running { stop, .. } if stop.is_cancelled() => Err(BackupError::Stopped),
-            Self::Running { node, .. } if node.is_restoring() => {
+            Self::Running { node, .. } if node.is_damaged() => {
                 Err(BackupError::unreadable("its state was damaged, and is being copied from the other nodes"))
             }
             // A backup keeps old rows on the disk, and the repository may be on the same one.

@@ -7,11 +7,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use rove_core::backup::Memory;
 use rove_core::cluster::room::Disk;
-use rove_core::thin::Holding;
 use rove_protocol::ids::NodeId;
 use serde::{Deserialize, Serialize};
 
-use crate::engine::{Node, PartitionStats, Role};
+use crate::engine::Node;
 
 /// The keys whose effect must not depend on the node that a client reaches, or that leads. For a
 /// table, only its presence is compared.
@@ -71,11 +70,10 @@ pub struct Notes {
 /// Returns why a node is not ready. `None` if it is ready, or stops.
 pub(crate) fn why_not_ready(node: &Node) -> Option<String> {
     let unreachable = node.unreachable();
-    let is_thin = |replica: &PartitionStats| replica.role != Role::Restoring || replica.holding != Holding::Whole;
-    if node.is_restoring() && node.partition_stats().iter().all(is_thin) {
-        Some("its thin replicas have missed too much, and copy their rows from the leaders".to_owned())
-    } else if node.is_restoring() {
+    if node.is_damaged() {
         Some("it copies damaged data from the other nodes".to_owned())
+    } else if node.is_restoring() {
+        Some("its thin replicas have missed too much, and copy their rows from the leaders".to_owned())
     } else if node.is_disk_low() {
         let free_mib = node.stats().disk_free_bytes.get() >> 20;
         Some(format!("its disk is almost full ({free_mib} MiB free), so it rejects messages and cannot lead"))

@@ -57,6 +57,11 @@ impl SharedMembers {
         self.groups.lock().iter().all(|group| group.voters.len() + group.learners.len() == 1)
     }
 
+    /// Returns the size of the largest Raft group.
+    pub(super) fn most_replicas(&self) -> usize {
+        self.groups.lock().iter().map(|group| group.voters.len() + group.learners.len()).max().unwrap_or(0)
+    }
+
     pub(super) fn voters(&self, partition: PartitionId) -> Vec<GroupMember> {
         self.groups.lock().get(usize::from(partition.0)).map(|group| group.voters.clone()).unwrap_or_default()
     }

@@ -8,7 +8,8 @@ use rove_core::store::StateRead;
 use rove_protocol::ids::{AccountId, Seq};
 
 /// Returns the number of conversations with unread messages that notify the account, up to
-/// [`UNREAD_CONVERSATIONS`]. `None` if the account has too many conversations.
+/// [`UNREAD_CONVERSATIONS`]. `None` if the account has too many conversations, or if the history of
+/// one cannot be reached: that must not hold back the notifications of the others.
 pub(super) fn badge(
     state: &impl StateRead,
     published: &Published,
@@ -23,8 +24,10 @@ pub(super) fn badge(
         unread += u32::from(notifies && (has_replies || messages > 0));
         (unread as usize) < UNREAD_CONVERSATIONS
     };
-    let is_counted = inbox::unread(state, published, (account, &people.blocked_by(account)), &mut count)?;
-    Ok(is_counted.then_some(unread))
+    match inbox::unread(state, published, (account, &people.blocked_by(account)), &mut count) {
+        Err(error) if error.is_temporary() => Ok(None),
+        is_counted => Ok(is_counted?.then_some(unread)),
+    }
 }
 
 /// Returns a badge for each account. Only the accounts that have a push target are counted.
@@ -46,7 +49,7 @@ mod tests {
     use rove_core::command::{Actor, Batch, ConversationCommand, Envelope, Origin};
     use rove_core::conversation::PartitionMachine;
     use rove_core::inbox::SearchLimits;
-    use rove_core::store::{CountingStore, MemoryStore, StateStore as _};
+    use rove_core::store::{CountingStore, MemoryStore, StateStore as _, StoreError};
     use rove_protocol::ids::{DeviceId, PartitionId};
 
     use super::*;
@@ -85,6 +88,23 @@ mod tests {
             assert_eq!(found[0].is_some(), has_target);
             store.rows()
         })
+    }
+
+    struct Unreachable;
+
+    impl StateRead for Unreachable {
+        fn get(&self, _: &[u8]) -> Result<Option<bytes::Bytes>, StoreError> {
+            Err(StoreError::Unavailable(String::new()))
+        }
+        fn scan(&self, _: &[u8], _: &[u8], _: bool, _: &mut dyn FnMut(&[u8], &[u8]) -> bool) -> Result<(), StoreError> {
+            Err(StoreError::Unavailable(String::new()))
+        }
+    }
+
+    #[test]
+    fn a_history_that_cannot_be_reached_costs_only_the_badge() {
+        let published = Published::new(2, SearchLimits::of_node(2));
+        assert_eq!(badges(&Unreachable, &published, &[(ALICE.account, true)], 0, &Offline).unwrap(), [None]);
     }
 
     #[test]

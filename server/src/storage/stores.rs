@@ -53,13 +53,23 @@ impl Stores {
         entries.ok_or_else(|| format!("the state of partition {partition} is older than its log"))
     }
 
+    /// Returns the partitions whose history this node has dropped, or still copies.
+    pub(crate) fn thin(&self) -> Result<Vec<PartitionId>, String> {
+        let (rows, mut thin) = (self.state.snapshot(), Vec::new());
+        for partition in (1..=self.partitions).map(PartitionId) {
+            thin.extend((!rows.is_whole(partition).map_err(|error| error.to_string())?).then_some(partition));
+        }
+        Ok(thin)
+    }
+
     /// Returns the partitions whose history this node has. The ends of their logs are zero, unless
     /// they are wanted.
+    ///
+    /// A replica that waits for its first snapshot has no mark, but no history either.
     pub(crate) fn whole(&self, with_ends: bool) -> Result<Vec<(PartitionId, LogEnd)>, String> {
-        let (rows, mut whole) = (self.state.snapshot(), Vec::new());
-        for partition in (1..=self.partitions).map(PartitionId) {
-            if rows.is_whole(partition).map_err(|error| error.to_string())? {
-                let row = read::partition(&rows, partition).map_err(|error| error.to_string())?.unwrap_or_default();
+        let (thin, mut whole) = (self.thin()?, Vec::new());
+        for partition in (1..=self.partitions).map(PartitionId).filter(|partition| !thin.contains(partition)) {
+            if let Some(row) = read::partition(&*self.state, partition).map_err(|error| error.to_string())? {
                 whole.push((partition, if with_ends { self.log_after(partition, row.applied)?.end() } else { (0, 0) }));
             }
         }
@@ -74,5 +84,34 @@ impl Stores {
             self.state.installed(partition).map_err(|error| error.to_string())?
         };
         Ok(recovered)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use rove_core::conversation::PartitionMachine;
+    use rove_core::store::{StateStore as _, WriteBatch};
+    use rove_core::thin::thin_mark;
+
+    use super::*;
+    use crate::storage::state::StateOptions;
+
+    #[test]
+    fn neither_an_empty_nor_a_marked_replica_offers_its_history() {
+        let dir = tempfile::tempdir().unwrap();
+        let state = Arc::new(StateDb::open(&dir.path().join("state"), &StateOptions::default()).unwrap());
+        for partition in [1, 2].map(PartitionId) {
+            let mut machine = PartitionMachine::load(&*state, partition).unwrap();
+            machine.apply(&*state, 1, &bytes::Bytes::new(), &mut Vec::new()).unwrap();
+            state.write(&machine.take_batch()).unwrap();
+        }
+        let ((key, value), mut mark) = (thin_mark(PartitionId(2)), WriteBatch::default());
+        mark.put(key, value);
+        state.write(&mark).unwrap();
+        let log = Arc::new(RaftLog::open(&dir.path().join("raft")).unwrap());
+        let directory = DirectoryDb::open(&dir.path().join("directory")).unwrap().files().clone();
+        let stores = Stores { log, state, directory, partitions: 3 };
+        assert_eq!(stores.thin().unwrap(), [PartitionId(2)]);
+        assert_eq!(stores.whole(false).unwrap(), [(PartitionId(1), (0, 0))]);
     }
 }

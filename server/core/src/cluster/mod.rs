@@ -4,6 +4,7 @@
 pub mod discovery;
 pub mod duties;
 pub mod formation;
+pub mod holding;
 pub mod life;
 pub mod majority;
 pub mod membership;

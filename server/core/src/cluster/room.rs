@@ -8,8 +8,8 @@ use std::collections::BTreeMap;
 use rove_protocol::ids::{NodeId, PartitionId};
 use serde::{Deserialize, Serialize};
 
+use crate::cluster::holding::Holding;
 use crate::cluster::membership::MemberMap;
-use crate::thin::Holding;
 
 /// What a node reports about its disk.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

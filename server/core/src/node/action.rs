@@ -38,7 +38,7 @@ pub struct ApplyRound {
     pub copies: Vec<(PartitionId, thin::Work)>,
     /// Staged snapshots to install durably after these. Each has the verdict [`Verdict::Taken`].
     pub installs: Vec<(PartitionId, Install)>,
-    /// Whether to report the results of `entries`, in [`Applied::results`](super::Applied::results).
+    /// Whether to report the [results](super::Applied::results) of `entries`.
     pub keeps_results: bool,
 }
 

@@ -1,38 +1,16 @@
 //! The row which records that a replica lacks history. It is written in the same batch as the
 //! change that it describes, and travels in snapshots.
 
-use std::fmt;
-
 use bytes::Bytes;
 use rove_protocol::ids::PartitionId;
 use serde::{Deserialize, Serialize};
 
+use crate::cluster::holding::Holding;
 use crate::conversation::{ReadError, history};
 use crate::store::StateRead;
 use crate::versioned;
 
 const VERSION: u8 = 1;
-
-/// How much of its partition's history a replica has.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum Holding {
-    #[default]
-    Whole,
-    Thin,
-    /// The replica copies the history. Until it has all, it acts like a thin one.
-    Filling,
-}
-
-impl fmt::Display for Holding {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::Whole => "whole",
-            Self::Thin => "thin",
-            Self::Filling => "filling",
-        })
-    }
-}
 
 /// The row. A whole replica has none.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -29,7 +29,7 @@ mod written;
 
 pub use copier::{Change, Chunk, Copier, CopyError, Work};
 pub(crate) use follower::{Follower, Group, Sent};
-pub use mark::{Holding, holding, thin_mark};
+pub use mark::{holding, thin_mark};
 pub use message::{Body, Message, Part};
 pub use read::{ANSWER_BYTES, Answer, History, Question, Refusal, ThinRead, Wanted, answer};
 pub use recent::Recent;
@@ -37,3 +37,5 @@ pub use source::KEPT_RESULT_BYTES;
 pub(crate) use source::Source;
 pub(crate) use witnesses::Witnesses;
 pub use written::Written;
+
+pub use crate::cluster::holding::Holding;

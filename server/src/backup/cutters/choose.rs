@@ -64,12 +64,15 @@ pub(in crate::backup) fn choose<'a>(
     terms: &Terms,
 ) -> Result<(Vec<PartitionId>, Vec<Cutter<'a>>), BackupError> {
     let all: Vec<_> = (1..=stores.partitions).map(PartitionId).collect();
-    let own: Vec<_> = stores.whole(false).map_err(BackupError::Source)?.into_iter().map(|(whole, _)| whole).collect();
-    let Some(lacking) = all.iter().copied().find(|partition| !own.contains(partition)) else {
-        return Ok((all, Vec::new()));
-    };
-    let Source::Running { transport: Some(transport), .. } = source else {
-        return Err(BackupError::StoppedThin(lacking));
+    let thin = stores.thin().map_err(BackupError::Source)?;
+    let lacks_none = || stores.whole(false).map(|whole| whole.len() == all.len()).map_err(BackupError::Source);
+    let transport = match source {
+        Source::Running { node, transport: Some(transport), .. }
+            if !thin.is_empty() || (node.is_spread() && !lacks_none()?) =>
+        {
+            transport
+        }
+        _ => return thin.first().map_or(Ok((all, Vec::new())), |thin| Err(BackupError::StoppedThin(*thin))),
     };
     // Each round ends, or adds a node here.
     let mut failed = BTreeMap::new();

@@ -156,7 +156,8 @@ impl Writer<'_, '_> {
         self.source.check(alone)?;
         let (own, mut cutters) = cutters::choose(self.source, stores, terms)?;
         if !alone {
-            self.source.catch_up_conversations(&own)?;
+            // Also the thin replicas: their rows tell whether an unreadable file was deleted.
+            self.source.catch_up_conversations(&(1..=stores.partitions).map(PartitionId).collect::<Vec<_>>())?;
         }
         let snapshot = stores.state.snapshot_for_backup(&own);
         let captured = Captured::new(&snapshot, stores, &own, alone)?;

@@ -138,7 +138,7 @@ impl StateDb {
         self.stage_rows(staging, chunk, |_| true)
     }
 
-    /// Like [`StateDb::stage_chunk`], for a thin replica: leaves out the history, and adds the mark.
+    /// Like [`StateDb::stage_chunk`], for a thin replica: with the mark, and without the history.
     pub fn stage_shared(&self, staging: &Staging, chunk: &[u8]) -> Result<(), StoreError> {
         let ((key, value), mut mark) = (thin_mark(staging.partition), Vec::new());
         put_row(&mut mark, &key[2..], &value);

@@ -6,9 +6,9 @@ use rove_protocol::ids::{NodeId, PartitionId};
 use serde::{Deserialize, Serialize};
 
 use crate::cluster::formation::StoreId;
+use crate::cluster::holding::Holding;
 use crate::cluster::placement::{DIRECTORY, Placement, ShardMap};
 use crate::raft::{GroupMember, member_of, node_of, rebuild_of};
-use crate::thin::Holding;
 use crate::versioned::{self, VersionedError};
 
 /// Limit of members that all have the whole history. More of them would add no room. It is a part
