@@ -3,7 +3,7 @@
 use crate::checker::Violation;
 use crate::faults::{Fault, Faults, Fired};
 use crate::kinds::Kind as _;
-use crate::options::{Options, OptionsOf, Simulation};
+use crate::options::{Options, OptionsOf, Simulation, WITH_SPREAD};
 use crate::world::{Report, World};
 
 pub fn run(options: Options) -> Report {
@@ -65,7 +65,11 @@ pub fn describe_failure<S: Simulation>(options: &OptionsOf<S>, violations: &[Vio
 
 /// Searches for a smaller run that violates the same invariant.
 pub fn shrink(failed: &Report) -> Report {
-    run(smallest(failed.options, &failed.violations, |options| run(options).violations))
+    // The last three faults are all used, and these would spread a run that was not spread.
+    let faults = WITH_SPREAD.into_iter().fold(failed.options.faults, Faults::without);
+    let plain = Options { faults, ..failed.options };
+    let options = if run(plain).trace == failed.trace { plain } else { failed.options };
+    run(smallest(options, &failed.violations, |options| run(options).violations))
 }
 
 /// Returns the smallest options that still cause the first of these violations: halves the steps,
