@@ -35,8 +35,13 @@ const IN_TESTS: &[(&str, &str, &str)] = &[
     ("cluster invite --replace", "join.rs", "lost_nodes_are_replaced_and_the_first_founds_no_second_cluster"),
     ("cluster trust", "old_disk.rs", "an_operator_can_trust_a_disk_that_no_other_node_confirms"),
 ];
-/// Commands that backup/rehearsal.rs reads from the page, and runs.
-const FROM_PAGE: [&str; 2] = ["restore --dir --key --rehearsal", "media"];
+/// Commands that backup/rehearsal.rs and spread/backup.rs read from the page, and run.
+const FROM_PAGE: [&str; 4] = [
+    "restore --dir --key --rehearsal",
+    "media",
+    "restore --dir --host --key --nodes",
+    "restore --dir --host --key --token",
+];
 /// `--force` appears only in the text of the page.
 const FORCED: (&str, &str, &str) =
     ("cluster remove --force", "members.rs", "a_forced_removal_waits_for_a_majority_and_answers_in_json");

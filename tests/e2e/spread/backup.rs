@@ -7,15 +7,17 @@ use serde_json::{Value, json};
 use tokio::task::block_in_place;
 
 use super::{Archive, done, healthy, only_voters_are_whole, whole};
-use crate::backup::world::{History, Ran, at, run, serve, tree};
+use crate::backup::world::{History, Ran, at, from_manual, serve, tree};
 use crate::push::people::Person;
 
-/// Runs `restore` with the directory and the ports of node `place`.
-fn restore(cluster: &Cluster, place: u64, more: &[&str]) -> Ran {
+/// Runs the `restore` of the manual that has `words`, with `instead` in their place. The node gets
+/// the directory and the ports of node `place`.
+fn restore(cluster: &Cluster, place: u64, (words, instead): (&str, &str)) -> Ran {
     let (home, clients) = (format!("node-{place}"), cluster.node(place).quic);
-    let (host, clients, peers) = (clients.ip().to_string(), clients.to_string(), cluster.peer_address(place));
-    let arguments = ["restore", "backups", "--key", "backup.key", "--dir", &home, "--host", &host];
-    run(cluster.dir(), &[&arguments[..], &["--listen", &clients, "--cluster-listen", &peers], more].concat())
+    let host = format!("{} --listen {clients} --cluster-listen {}", clients.ip(), cluster.peer_address(place));
+    let paths = [("/mnt/backups/rove", "backups"), ("/etc/rove", &home)];
+    let others = [("chat1.example", host.as_str()), ("chat2.example", &host), (words, instead)];
+    from_manual(cluster.dir(), "backup", words, &[&paths[..], &others].concat())
 }
 
 pub(super) fn begin_backups(cluster: &Cluster, node: u64) {
@@ -27,12 +29,12 @@ pub(super) fn begin_backups(cluster: &Cluster, node: u64) {
 pub(super) fn destroy_and_restore(cluster: &mut Cluster, nodes: u64) -> Vec<String> {
     cluster.kill_all();
     cluster.ids().for_each(|node| std::fs::remove_dir_all(cluster.home(node)).unwrap());
-    let first = restore(cluster, 1, &["--nodes", &nodes.to_string()]).succeeded();
+    let first = restore(cluster, 1, ("--nodes 6", &format!("--nodes {nodes}"))).succeeded();
     let mut tokens: Vec<_> = first.out.lines().map(str::to_owned).collect();
     assert!(tokens.pop().unwrap().starts_with("rove://") && first.error.contains("--token TOKEN"), "{first:?}");
     assert_eq!(tokens.len() as u64, nodes - 1);
     for (node, token) in (2..).zip(&tokens) {
-        restore(cluster, node, &["--token", token]).succeeded();
+        restore(cluster, node, ("TOKEN", token)).succeeded();
     }
     let starting: Vec<_> = (1..=nodes).map(|node| (node, cluster.start_in(cluster.home(node)))).collect();
     for (node, starting) in starting {
@@ -92,8 +94,8 @@ async fn a_node_without_history_backs_it_up_and_four_nodes_restore_it() {
     // A second use of a token would give a voter that has forgotten its votes.
     cluster.node_mut(2).kill();
     std::fs::remove_dir_all(cluster.home(2)).unwrap();
-    restore(&cluster, 2, &["--token", &tokens[0][..200]]).failed_with(&["the token is incomplete"]);
-    restore(&cluster, 2, &["--token", &tokens[0]]).succeeded();
+    restore(&cluster, 2, ("TOKEN", &tokens[0][..200])).failed_with(&["the token is incomplete"]);
+    restore(&cluster, 2, ("TOKEN", &tokens[0])).succeeded();
     let again = at(&cluster.home(2), &["serve"]);
     assert!(again.code != Some(0) && again.error.contains("cluster replace 2"), "{again:?}");
 }
@@ -122,6 +124,6 @@ async fn a_backup_alone_takes_the_last_voter_and_never_lacks_a_partition() {
 
     // One machine with enough room takes it all.
     std::fs::remove_dir_all(cluster.home(1)).unwrap();
-    restore(&cluster, 1, &[]).succeeded();
+    restore(&cluster, 1, ("--nodes 6", "")).succeeded();
     history.check(&serve(&cluster.home(1)), &alice).await;
 }

@@ -120,6 +120,8 @@ impl Model {
     fn fill(&mut self) {
         match self.chunk.take() {
             Some(chunk) => self.work(&Work::Chunk(chunk)),
+            // A source without any entry answers nothing.
+            None if self.sources.iter().all(|source| source.results.is_empty()) => {}
             None => self.chunk = Chunk::fetch(&self.store, self, PARTITION).unwrap(),
         }
     }

@@ -70,6 +70,7 @@ pub struct MemberMap {
 /// A map in the log, on disk and on the wire. `spread` is a bit of `replicas`, so that every other
 /// map has the bytes that all releases read.
 #[derive(Serialize, Deserialize)]
+#[serde(rename = "MemberMap")]
 struct Stored {
     version: u64,
     nodes: BTreeMap<NodeId, Member>,
