@@ -88,7 +88,7 @@ async fn one_row_detects_a_used_refresh_token_after_a_restart() {
     assert_eq!(directory.query_row(count, [], |row| row.get::<_, i64>(0)).unwrap(), 1);
     drop(directory);
 
-    let server = Server::start(dir.path());
+    server.restart();
     let (status, newest) = refresh(&server, &issued[20]).await;
     assert_eq!(status, 200, "{newest}");
     assert_eq!(refresh(&server, &issued[5]).await.0, 401);
