@@ -80,7 +80,7 @@ async fn a_node_without_history_backs_it_up_and_four_nodes_restore_it() {
     only_voters_are_whole(&cluster, 4).await;
     archive.is_whole_at(&cluster, cluster.ids()).await;
     history.check(cluster.node(4), &alice).await;
-    let files = |node| stored_bytes(&cluster.home(node).join("data").join("files"));
+    let files = |node| stored_bytes(&cluster.home(node).join("data/media/files"));
     assert!(files(1) >= 100_000 && files(4) == 0);
 
     // The others have learned each other's addresses, which no configuration has.
@@ -96,8 +96,9 @@ async fn a_node_without_history_backs_it_up_and_four_nodes_restore_it() {
     std::fs::remove_dir_all(cluster.home(2)).unwrap();
     restore(&cluster, 2, ("TOKEN", &tokens[0][..200])).failed_with(&["the token is incomplete"]);
     restore(&cluster, 2, ("TOKEN", &tokens[0])).succeeded();
-    let again = at(&cluster.home(2), &["serve"]);
-    assert!(again.code != Some(0) && again.error.contains("cluster replace 2"), "{again:?}");
+    let _again = cluster.start_in(cluster.home(2));
+    let is_refused = |status: &Value| status["warnings"].to_string().contains("node 2 runs on an old copy");
+    cluster.status_until(4, "the refusal of node 2", is_refused).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
