@@ -18,7 +18,7 @@ use crate::store::StateRead;
 /// a fault in the record of written keys could last, and it joins small chunks.
 pub(super) const FULL_READ_MS: u64 = 7 * 24 * 3_600_000;
 
-/// What the previous backup says about a partition.
+/// The layers and chunks of a partition in the previous backup.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Previous {
     pub layers: Vec<Layer>,
@@ -38,7 +38,7 @@ pub struct Cut {
     pub unlayered: Vec<ChunkId>,
     pub kept_bytes: u64,
     pub read_bytes: u64,
-    /// Whether the partition was read without a basis.
+    /// Whether all rows of the partition were read, and not only the changed ones.
     pub is_full: bool,
 }
 

@@ -33,7 +33,7 @@ pub struct ChunkMap {
     pub(super) runs: [Runs; 3],
 }
 
-/// What a replica knows since it has last cut a partition.
+/// The chunk map of a partition's last cut, and the keys that were written since.
 #[derive(Debug, Default)]
 pub struct Basis {
     pub(super) map: Arc<ChunkMap>,

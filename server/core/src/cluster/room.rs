@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use crate::cluster::holding::Holding;
 use crate::cluster::membership::MemberMap;
 
-/// What a node reports about its disk.
+/// The spare disk space of a node, and the size of each history on it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Disk {
     /// The free bytes that nothing else needs soon.

@@ -156,7 +156,7 @@ pub enum Event {
         from: NodeId,
         /// The Raft message that came with it.
         message: Box<PeerMessage>,
-        /// Whether it lacks the history.
+        /// Whether the snapshot lacks the history.
         is_thin: bool,
     },
 }
