@@ -185,6 +185,27 @@ fn an_entry_without_the_mark_of_an_ended_stream_causes_another_one() {
 }
 
 #[test]
+fn the_mark_of_an_ended_stream_is_repeated_until_it_is_confirmed() {
+    let mut shell = reader();
+    receive(&mut shell, &event(2, 1));
+    read(&mut shell, 2);
+    assert_eq!(marks(&mut shell), [(2, 2)]);
+    shell.command(0, Command::Release(ROOM));
+    for wait_ms in [5_000, 10_000] {
+        wait(&mut shell, wait_ms - 1);
+        assert!(!has_opened(&shell));
+        assert_eq!(shell.client.next_wake_ms(), Some(shell.now_ms + 1));
+        wait(&mut shell, 1);
+        assert!(has_opened(&shell));
+        shell.down(StreamType::Conversation, &Opened { read: Seq(1), ..opened(2) });
+        assert_eq!(marks(&mut shell), [(2, 2)]);
+    }
+    confirm(&mut shell, &event(2, 1), 2);
+    wait(&mut shell, 20_000);
+    assert!(!has_opened(&shell));
+}
+
+#[test]
 fn a_post_replaces_the_end_of_typing_unless_it_may_overtake() {
     for (typed_ms, posts, is_appended, expected) in [
         (500, true, true, vec![true]),

@@ -15,6 +15,7 @@ impl Conversations {
     /// access token. They stop without `nodes`.
     pub(crate) fn advance(&mut self, io: &mut Io, nodes: Option<&Nodes>, token: &str) {
         self.base.exchange.advance_inbox(io);
+        self.base.exchange.subscriptions.repeat_marks(io, &mut self.base.table);
         expiry::advance(io, &mut self.base, &mut self.feeds);
         self.react(io);
         while let Some(line) = self.healing.advance(io, &mut self.base) {

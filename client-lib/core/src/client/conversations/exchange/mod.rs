@@ -16,6 +16,7 @@ mod refusals;
 mod requests;
 mod subscriptions;
 mod tickets;
+mod unconfirmed;
 
 use rove_protocol::ids::{ConversationId, MessageId, PartitionId, Seq};
 use rove_protocol::limits;

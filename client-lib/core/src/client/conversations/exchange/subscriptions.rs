@@ -7,6 +7,7 @@ use rove_protocol::limits;
 use rove_protocol::message::{Confirm, Fence, Limits, Message as _, Typing};
 use rove_protocol::session::client as machines;
 
+use super::unconfirmed::Unconfirmed;
 use crate::client::conversations::table::{Changed, Conversation, Table};
 use crate::client::io::{ConversationsEvent, Io, Kind, Output};
 use crate::client::{Action, ConnectionId, StreamId};
@@ -37,6 +38,7 @@ struct Subscription {
 pub(crate) struct Subscriptions {
     all: BTreeMap<ConversationId, Subscription>,
     wanted: Streams,
+    unconfirmed: Unconfirmed,
     /// Conversations that may have something to send.
     touched: BTreeSet<ConversationId>,
     /// Whether the conversations have to be selected again.
@@ -157,7 +159,12 @@ impl Subscriptions {
         for id in std::mem::take(&mut self.all).into_keys() {
             table.session_lost(id);
         }
+        self.unconfirmed = Unconfirmed::default();
         table.marks_lost();
+    }
+
+    pub(crate) fn repeat_marks(&mut self, io: &mut Io, table: &mut Table) {
+        self.unconfirmed.repeat(io, table, &|id| self.all.contains_key(&id));
     }
 
     /// Ends and plans streams, so that at most `limit` conversations have one.
@@ -174,6 +181,7 @@ impl Subscriptions {
             }
             table.outbox(id).stream_lost();
             table.record(id, Changed::Unsubscribed);
+            self.unconfirmed.stream_ended(io, table, id);
         }
         for id in selection {
             self.all.entry(id).or_insert_with(|| Subscription {

@@ -1,0 +1,48 @@
+//! Repeats the read position of a stream that has ended, if the server does not confirm it.
+//!
+//! A node without a leader drops the last `Mark` of such a stream, and `Mark` has no answer.
+
+use std::collections::VecDeque;
+
+use rove_protocol::ids::ConversationId;
+
+use crate::client::conversations::table::Table;
+use crate::client::io::Io;
+
+/// The first wait for a confirmation. It is longer than a round trip of the slowest link.
+const WAIT_MS: u64 = 5_000;
+/// The wait doubles with each repetition of a session, at most this often.
+const DOUBLINGS: u32 = 6;
+
+#[derive(Debug, Default)]
+pub(super) struct Unconfirmed {
+    /// Each conversation at most once, with the end of its wait.
+    waiting: VecDeque<(ConversationId, u64)>,
+    repetitions: u32,
+}
+
+impl Unconfirmed {
+    pub(super) fn stream_ended(&mut self, io: &mut Io, table: &Table, id: ConversationId) {
+        self.waiting.retain(|(other, _)| *other != id);
+        if table.get(id).is_some_and(|conv| !conv.is_settled()) {
+            let at_ms = io.now_ms() + (WAIT_MS << self.repetitions.min(DOUBLINGS));
+            self.waiting.push_back((id, at_ms));
+            io.wake_at(at_ms);
+        }
+    }
+
+    /// Repeats the positions that are due. A conversation with a stream sends its own.
+    pub(super) fn repeat(&mut self, io: &mut Io, table: &mut Table, has_stream: &dyn Fn(ConversationId) -> bool) {
+        let repeated = self.repetitions.saturating_add(1);
+        while let Some((id, at_ms)) = self.waiting.front().copied() {
+            if !has_stream(id) && table.get(id).is_some_and(|conv| !conv.is_settled()) {
+                if at_ms > io.now_ms() {
+                    return io.wake_at(at_ms);
+                }
+                self.repetitions = repeated;
+                table.mark_lost(id);
+            }
+            self.waiting.pop_front();
+        }
+    }
+}
