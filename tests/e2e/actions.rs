@@ -65,6 +65,22 @@ async fn newest(conversation: &Conversation, seq: Seq) -> TimelineItem {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn history_that_the_device_lacks_is_an_error_without_the_server() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut server = Server::start(dir.path());
+    let [alice, _] = ["alice", "bob"].map(|handle| Rove::sign_up(&server, dir.path(), handle));
+    alice.posts("send bob one");
+    alice.posts("send bob two");
+    let other = Rove::log_in(&server, &dir.path().join("other"), "alice");
+    other.prints("list");
+    server.kill();
+    std::thread::scope(|scope| {
+        scope.spawn(|| other.fails("history bob --before 3", 4, "not on this device"));
+        assert!(alice.prints("history bob").contains("one"));
+    });
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_script_writes_and_reads_threads_and_mentions() {
     let dir = tempfile::tempdir().unwrap();
     let server = Server::start(dir.path());

@@ -5,7 +5,7 @@ use std::path::Path;
 use jiff::tz::TimeZone;
 use rove_client::ids::Seq;
 use rove_client::registry::{ErrorCode, EventKind};
-use rove_client::{Client, Conversation, Delivery, StoredEvent, TimelineItem};
+use rove_client::{Client, Conversation, Delivery, Error, StoredEvent, TimelineItem};
 
 use super::args::HistoryArgs;
 use super::error::Failure;
@@ -15,6 +15,7 @@ use crate::recent::{self, Recent, load_from};
 use crate::wrap::clean_line;
 
 pub const NO_MESSAGE: &str = "no message has this seq; see `rove history --json`";
+const NOT_LOADED: &str = "these messages are not on this device, and the server has not sent them; try again later";
 /// Events per request (`limits::PAGE_EVENTS`).
 const PAGE: u32 = 512;
 
@@ -38,12 +39,19 @@ pub async fn run(at: Option<&Path>, args: HistoryArgs) -> Result<(), Failure> {
         client.close().await;
         return result;
     }
-    let events = match (args.thread, since) {
-        (Some(root), _) => thread(&conversation, Seq(root), args.limit).await?,
+    let Recent { events, failure } = match (args.thread, since) {
+        (Some(root), _) => Recent { events: thread(&conversation, Seq(root), args.limit).await?, failure: None },
         (None, Some(since)) => first_since(&conversation, since, args.limit).await?,
         (None, None) if args.json => last_before(&conversation, args.before.map(Seq), args.limit).await?,
         (None, None) => last_lines(&conversation, args.before.map(Seq), args.limit).await?,
     };
+    note_older(failure.as_ref());
+    let is_behind = conversation.cursor()
+        < args.before.map_or(Seq(u64::MAX), |seq| Seq(seq.saturating_sub(1))).min(conversation.head());
+    let is_unknown = events.is_empty() && args.limit > 0 && (is_behind || failure.is_some());
+    if args.thread.is_some() && events.is_empty() && args.limit > 0 && !is_unknown {
+        note!("rove: {NO_MESSAGE}");
+    }
     let mut lost = lost_among(&conversation, &events, &args, since).into_iter().peekable();
     for event in &events {
         while let Some(item) = lost.next_if(|item| item.message_id < event.event.message_id) {
@@ -54,7 +62,15 @@ pub async fn run(at: Option<&Path>, args: HistoryArgs) -> Result<(), Failure> {
     lost.try_for_each(|item| lost::print(&conversation, &item, false, &zone))?;
     let explained = explain_missing(&client, &conversation).await;
     client.close().await;
-    explained
+    explained?;
+    // Scripts would take an empty output for an empty history.
+    if is_unknown { Err(Failure::unreachable(NOT_LOADED)) } else { Ok(()) }
+}
+
+pub fn note_older(failure: Option<&Error>) {
+    if let Some(error) = failure {
+        note!("rove: older messages could not be loaded: {}", crate::explain::error(error));
+    }
 }
 
 /// Returns the lost messages from the time of these events, and says if there are others. JSON has
@@ -116,7 +132,7 @@ pub async fn synchronize(client: &Client, conversation: &Conversation) -> Result
                 break;
             }
         }
-        Ok::<(), rove_client::Error>(())
+        Ok::<(), Error>(())
     });
     loop {
         let before = conversation.cursor();
@@ -142,34 +158,23 @@ pub async fn message(conversation: &Conversation, seq: Seq) -> Result<TimelineIt
 }
 
 /// Like [`last_before`], but events without a line do not count.
-async fn last_lines(
-    conversation: &Conversation,
-    mut before: Option<Seq>,
-    limit: usize,
-) -> Result<Vec<StoredEvent>, Failure> {
-    let (mut lines, mut wanted) = (Vec::new(), limit);
+async fn last_lines(conversation: &Conversation, mut before: Option<Seq>, limit: usize) -> Result<Recent, Failure> {
+    let (mut lines, mut wanted, mut failed) = (Vec::new(), limit, None);
     loop {
-        let page = last_before(conversation, before, wanted).await?;
+        let Recent { events: page, failure } = last_before(conversation, before, wanted).await?;
+        failed = failed.or(failure);
         let is_full = page.len() == wanted;
         (before, wanted) = (page.first().map(|first| first.seq), PAGE as usize);
         lines.splice(..0, page.into_iter().filter(super::output::has_line));
         if !is_full || lines.len() >= limit {
-            return Ok(lines.split_off(lines.len().saturating_sub(limit)));
+            return Ok(Recent { events: lines.split_off(lines.len().saturating_sub(limit)), failure: failed });
         }
     }
 }
 
-async fn last_before(
-    conversation: &Conversation,
-    before: Option<Seq>,
-    limit: usize,
-) -> Result<Vec<StoredEvent>, Failure> {
+async fn last_before(conversation: &Conversation, before: Option<Seq>, limit: usize) -> Result<Recent, Failure> {
     let before = before.unwrap_or_else(|| conversation.head().next()).min(conversation.head().next());
-    let Recent { events, failure } = recent::last(conversation, Seq(1)..before, limit, |_| true).await?;
-    if let Some(error) = failure {
-        note!("rove: older messages could not be loaded: {}", crate::explain::error(&error));
-    }
-    Ok(events)
+    Ok(recent::last(conversation, Seq(1)..before, limit, |_| true).await?)
 }
 
 /// Returns the first events of a thread: its root, its replies, and the changes of both.
@@ -188,21 +193,14 @@ async fn thread(conversation: &Conversation, root: Seq, limit: usize) -> Result<
             found.extend(belongs.then_some(stored));
         }
     }
-    if found.is_empty() && limit > 0 {
-        note!("rove: {NO_MESSAGE}");
-    }
     found.truncate(limit);
     Ok(found)
 }
 
 /// Returns the first events at or after a time.
-pub async fn first_since(
-    conversation: &Conversation,
-    since_ms: u64,
-    limit: usize,
-) -> Result<Vec<StoredEvent>, Failure> {
+pub async fn first_since(conversation: &Conversation, since_ms: u64, limit: usize) -> Result<Recent, Failure> {
     // Load older pages until one begins before `since_ms`. Then search forwards.
-    let mut before = conversation.cursor().next();
+    let (mut before, mut failure) = (conversation.cursor().next(), None);
     while before > Seq(1)
         && conversation.events_after(Seq(0), 1).await?.first().is_none_or(|first| first.event.time_ms >= since_ms)
     {
@@ -210,7 +208,7 @@ pub async fn first_since(
             Ok(held) if held < before => before = held,
             Ok(_) => break,
             Err(error) => {
-                note!("rove: older messages could not be loaded: {}", crate::explain::error(&error));
+                failure = Some(error);
                 break;
             }
         }
@@ -224,7 +222,7 @@ pub async fn first_since(
         found.extend(page.into_iter().filter(|event| event.event.time_ms >= since_ms));
     }
     found.truncate(limit);
-    Ok(found)
+    Ok(Recent { events: found, failure })
 }
 
 /// Parses the value of `--since`. Returns milliseconds of the Unix epoch.

@@ -43,7 +43,9 @@ async fn follow(client: &rove_client::Client, conversation: &Conversation, args:
         let since = history::parse_date(since, &zone)?;
         synchronize(client, conversation).await?;
         let stored = conversation.cursor();
-        history::first_since(conversation, since, 1).await?.first().map_or(stored, |first| Seq(first.seq.0 - 1))
+        let found = history::first_since(conversation, since, 1).await?;
+        history::note_older(found.failure.as_ref());
+        found.events.first().map_or(stored, |first| Seq(first.seq.0 - 1))
     } else {
         synchronize(client, conversation).await?;
         conversation.head()
