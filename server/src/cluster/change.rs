@@ -307,7 +307,7 @@ mod tests {
             assert_eq!(checked(&what, true, &all), Ok(()));
             let error = checked(&what, false, &all).unwrap_err();
             let expected = "another change is in progress (1 of 2 partitions done; node 3 is \
-                            catching up in 1); wait until it is done, or use --force";
+                            catching up in 1 partition); wait until it is done, or use --force";
             assert_eq!(error, expected);
         }
         assert_eq!(checked(&change(What::Replace, 3), false, &all), Ok(()));

@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 
 use rove_core::cluster::formation::Formation;
 use rove_core::cluster::membership::{MemberMap, Standing, follows};
-use rove_core::raft::{Group, node_of};
+use rove_core::raft::{Group, node_of, rebuild_of};
 use rove_protocol::ids::{NodeId, PartitionId};
 use serde::{Deserialize, Serialize};
 
@@ -74,7 +74,7 @@ impl MembersStatus {
     pub(super) fn new(keeper: &MapKeeper, node: &Node) -> Self {
         let formation = keeper.formation.lock();
         let Some(map) = formation.map() else { return Self::default() };
-        let lost = lost_majority(&node.groups(), |node| formation.is_without_disk(node));
+        let lost = lost_majority(map, &node.groups(), |node| formation.is_without_disk(node));
         let waiting = formation.strangers().iter().map(|(node, stranger)| {
             let known = map.present(*node).is_some();
             StrangerStatus {
@@ -135,7 +135,8 @@ impl MembersStatus {
         let mut learning: Vec<_> = under_way.flat_map(|group| &group.learners).collect();
         learning.sort_unstable();
         for node in learning.chunk_by(|one, other| one == other) {
-            let _ = write!(text, "; node {} is catching up in {}", node[0], node.len());
+            let plural = if node.len() == 1 { "" } else { "s" };
+            let _ = write!(text, "; node {} is catching up in {} partition{plural}", node[0], node.len());
         }
         if settled == self.groups.len() && self.nodes.iter().any(|node| node.standing == "leaving") {
             text.push_str("; waiting until the remaining nodes have all files");
@@ -161,11 +162,16 @@ impl MembersStatus {
 }
 
 /// Returns the voters without a disk of the first group that has no majority without them.
-fn lost_majority(groups: &[Group], is_without_disk: impl Fn(NodeId) -> bool) -> Vec<u64> {
+///
+/// The old replica of a replaced node counts too, but not by itself: this node may only lag.
+fn lost_majority(map: &MemberMap, groups: &[Group], is_without_disk: impl Fn(NodeId) -> bool) -> Vec<u64> {
+    let is_replaced = |voter| map.nodes.get(&node_of(voter)).is_some_and(|member| member.rebuild > rebuild_of(voter));
     let of_group = |group: &Group| {
-        let voters = group.voters.iter().copied().map(node_of);
-        let lost: Vec<_> = voters.filter(|node| is_without_disk(*node)).map(|node| node.0).collect();
-        (!lost.is_empty() && 2 * lost.len() >= group.voters.len()).then_some(lost)
+        let lost = group.voters.iter().copied().filter(|voter| is_without_disk(node_of(*voter)) || is_replaced(*voter));
+        let mut lost: Vec<_> = lost.map(|voter| node_of(voter).0).collect();
+        lost.sort_unstable();
+        let is_known = lost.iter().any(|node| is_without_disk(NodeId(*node)));
+        (is_known && 2 * lost.len() >= group.voters.len()).then_some(lost)
     };
     groups.iter().find_map(of_group).unwrap_or_default()
 }
@@ -240,8 +246,8 @@ mod tests {
         let groups = vec![group(&[], true), group(&[3], false), group(&[3, 4], false)];
         let status = MembersStatus { groups, ..MembersStatus::default() };
         assert!(!status.is_settled());
-        let progress = "1 of 3 partitions done; node 3 is catching up in 2; \
-                        node 4 is catching up in 1";
+        let progress = "1 of 3 partitions done; node 3 is catching up in 2 partitions; \
+                        node 4 is catching up in 1 partition";
         assert_eq!(status.progress(), progress);
         assert_eq!(status.warnings().len(), 1);
     }
@@ -271,6 +277,17 @@ mod tests {
         };
         assert_eq!(line(&map), "members: 1, 2, 3, 4 leaving");
         assert_eq!(line(&map.without_leaving().unwrap()), "members: 1, 2, 3");
+    }
+
+    #[test]
+    fn a_replaced_node_is_lost_for_the_groups_that_could_not_replace_it() {
+        let map = MemberMap::founded(&(1..=6).map(|node| (NodeId(node.into()), StoreId([node; 16]))).collect(), 2);
+        let groups = [vec![1, 2, 3], vec![2, 4, 6]].map(|voters| Group { voters, ..Group::default() });
+        let lost = |map: &MemberMap, empty: u64| lost_majority(map, &groups, |node| node.0 == empty);
+        assert!(lost(&map, 6).is_empty());
+        let map = map.replace(NodeId(4), StoreId([9; 16]), None).unwrap();
+        assert_eq!((lost(&map, 6), lost(&map, 1), lost(&map, 4)), (vec![4, 6], vec![], vec![]));
+        assert!(lost(&map.replace(NodeId(6), StoreId([8; 16]), None).unwrap(), 0).is_empty());
     }
 
     #[test]
