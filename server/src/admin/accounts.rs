@@ -250,7 +250,9 @@ pub(super) async fn read<T: Send + 'static>(
 ) -> Result<T, Response> {
     let failed = |error: &dyn fmt::Display| failure(StatusCode::SERVICE_UNAVAILABLE, error.to_string());
     api.node().catch_up_directory().await.map_err(|error| match error {
-        CallError::Unknown => failed(&"this node reaches no leader of the directory; see `rove-server cluster status`"),
+        CallError::Unconfirmed(_) => {
+            failed(&"this node reaches no leader of the directory; see `rove-server cluster status`")
+        }
         error => failed(&error),
     })?;
     api.node().read_directory(read).await.map_err(|error| failed(&error))?.map_err(|error| failed(&error))

@@ -19,7 +19,8 @@ use super::{BackupError, Key};
 use crate::interconnect::pki;
 
 pub(super) const FIRST: NodeId = NodeId(1);
-const PREFIX: &str = "rove-restore-";
+/// The beginning of a token.
+pub(crate) const PREFIX: &str = "rove-restore-";
 /// No object has this name, so a token opens as nothing else.
 const SEALED_AS: &str = "restore token";
 const VERSION: u8 = 1;

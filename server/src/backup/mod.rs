@@ -44,7 +44,7 @@ mod verify;
 mod write;
 
 pub(crate) use error::BackupError;
-pub(crate) use founding::Founding;
+pub(crate) use founding::{Founding, PREFIX as RESTORE_TOKEN};
 pub(crate) use key::Key;
 pub(crate) use memory::Remembered;
 pub(crate) use ownership::Claimant;

@@ -98,7 +98,7 @@ enum Command {
     Doctor(doctor::DoctorArgs),
     /// Set up, write, list and check backups of a running cluster
     Backup(backup::BackupArgs),
-    /// Make a new cluster of one node from a backup
+    /// Make a new cluster from a backup
     Restore(restore::RestoreArgs),
     /// Check whether this node is ready for clients
     Health(health::HealthArgs),

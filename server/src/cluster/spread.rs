@@ -89,6 +89,7 @@ impl SpreadStatus {
     /// Describes where the history is, or will be.
     pub fn line(&self) -> String {
         match self.nodes {
+            _ if !self.spread && self.to_fill > 0 => "history: returning to every node".to_owned(),
             _ if !self.spread => "history: whole on every node".to_owned(),
             ..=3 => "history: spread, which has an effect from the fourth node on".to_owned(),
             nodes => format!("history: spread, with each partition on 3 of {nodes} nodes"),

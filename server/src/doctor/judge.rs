@@ -413,7 +413,7 @@ fn peers(facts: &Facts, found: &mut Findings) {
     if let NodeState::Running(status) = &facts.node {
         let outages = status.outages();
         for outage in &outages {
-            found.fault(outage, format!("start the node, or open its UDP port for the others. {STATUS}"));
+            found.fault(outage, format!("start the nodes that are down, or open their UDP ports. {STATUS}"));
         }
         for problem in status.problems().into_iter().filter(|problem| !outages.contains(problem)) {
             let level = if problem.contains(FOREIGN_NODE) { Level::Fault } else { Level::Advice };

@@ -55,6 +55,9 @@ pub enum CallError {
     NotProposed(#[from] ProposeError),
     #[error("the queue of the read pool is full; retry later")]
     ReadsBusy,
+    /// A linearizable read has got no answer from a leader.
+    #[error("this node reaches no leader of partition {0}")]
+    Unconfirmed(PartitionId),
     /// The command was accepted, but its outcome is unknown, because the leader has changed or the
     /// node is stopping. The command may or may not take effect.
     #[error("the outcome of the command is unknown")]
@@ -66,7 +69,7 @@ impl CallError {
         match self {
             Self::NotProposed(refused) => refused.code(),
             Self::ReadsBusy => ErrorCode::Busy,
-            Self::Unknown => ErrorCode::Unavailable,
+            Self::Unconfirmed(_) | Self::Unknown => ErrorCode::Unavailable,
         }
     }
 }

@@ -38,8 +38,8 @@ impl Node {
     /// before the call.
     ///
     /// # Errors
-    /// [`CallError::Unknown`] if no leader is reachable, [`CallError::ReadsBusy`] if too many reads
-    /// wait.
+    /// [`CallError::Unconfirmed`] if no leader is reachable, [`CallError::ReadsBusy`] if too many
+    /// reads wait.
     pub async fn catch_up(&self, partition: PartitionId) -> Result<(), CallError> {
         if usize::from(partition.0) >= self.0.shared.admissions.len() {
             return Err(ProposeError::UnknownPartition(partition).into());
@@ -52,7 +52,7 @@ impl Node {
         }
         match seen.await {
             Ok(true) => Ok(()),
-            Ok(false) | Err(_) => Err(CallError::Unknown),
+            Ok(false) | Err(_) => Err(CallError::Unconfirmed(partition)),
         }
     }
 

@@ -210,7 +210,7 @@ pub(super) async fn log_in(
 /// Exchanges a refresh token for new tokens.
 ///
 /// A refresh token can be used once. Because a response can get lost, the server accepts it again
-/// for a minute, as long as the tokens that it gave are unused. Any other reuse ends all tokens of
+/// for a minute, as long as the new refresh token is unused. Any other reuse ends all tokens of
 /// that sign-in.
 #[utoipa::path(post, path = "/v1/refresh", tag = "accounts", request_body = Refresh,
     responses((status = 200, body = Refreshed), (status = 401, body = ErrorBody), (status = 403, body = ErrorBody),

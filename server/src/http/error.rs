@@ -117,6 +117,7 @@ impl From<CallError> for ApiError {
     fn from(error: CallError) -> Self {
         let message = match error {
             CallError::Unknown => "the outcome is unknown; repeat with the same idempotency key",
+            CallError::Unconfirmed(_) => "too few nodes of the cluster answer to read this now; try again later",
             _ => "this server cannot process the request now; try again",
         };
         Self::new(error.code(), message)

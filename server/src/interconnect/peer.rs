@@ -201,6 +201,9 @@ async fn connect_to_any(shared: &Shared, peer: &PeerAddress) -> Result<quinn::Co
 async fn connect(shared: &Shared, node: NodeId, host: &str) -> Result<quinn::Connection, LinkError> {
     let failed = |what: String| LinkError::Unreachable(what);
     let port = shared.port.get().ok_or_else(|| failed("the cluster port is closed".to_owned()))?;
+    if host.is_empty() {
+        return Err(failed("it has never connected, so its address is unknown; start it".to_owned()));
+    }
     let found = tokio::net::lookup_host(host).await;
     let found = found.map_err(|error| failed(format!("{host}: {error}; check cluster.peers")))?;
     let address = found.into_iter().find(|address| port.dual_stack || address.is_ipv4() == port.local.is_ipv4());

@@ -130,7 +130,8 @@ pub enum FormationError {
     CannotApply { node: NodeId, why: CannotApply },
     #[error(
         "node {node} belongs to a cluster that was formed with the nodes {members:?}; \
-         check the peers in both configurations"
+         check the peers in both configurations, or, if this node has lost its data directory, run \
+         `rove-server cluster replace` on another node"
     )]
     OtherMembers { node: NodeId, members: Vec<NodeId> },
     /// Two nodes have formed the cluster with different data directories of a third node, whose

@@ -60,6 +60,8 @@ pub(super) enum JoinError {
     NoToken(io::Error),
     #[error("no token was given; pass a line of `rove-server cluster invite`, as an argument or on standard input")]
     EmptyToken,
+    #[error("this token is for a restore; pass it to `rove-server restore` with --token")]
+    RestoreToken,
     #[error("{0} exists already and may belong to another node; choose another --dir")]
     Exists(PathBuf),
     #[error("{0} has the data of a node, and a node joins with none; move it away, or choose another --dir")]
@@ -157,6 +159,8 @@ fn read_token(argument: &str) -> Result<Token, JoinError> {
         io::stdin().lines().next().unwrap_or_else(|| Ok(String::new()))
     } else if argument == "-" {
         rove_input::read_all(io::stdin(), TOKEN_BYTES)
+    } else if argument.contains(crate::backup::RESTORE_TOKEN) && !Path::new(argument).is_file() {
+        return Err(JoinError::RestoreToken);
     } else if argument.contains(Token::PREFIX) && !argument.contains('/') && !Path::new(argument).is_file() {
         return Ok(argument.parse()?);
     } else {
