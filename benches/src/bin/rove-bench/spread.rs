@@ -13,6 +13,7 @@ use rove_protocol::registry::Anchor;
 use rove_protocol::transport::SendStream as _;
 use serde_json::Value;
 use tokio::process::Command;
+use tokio::sync::Barrier;
 
 use crate::pairs::Pair;
 use crate::run::{self, Setup};
@@ -113,10 +114,16 @@ async fn measure(
 
 async fn talk(pairs: &mut [Pair], messages: u32) -> Result<(), LoadError> {
     say(format_args!("talking: {messages} messages in each pair"));
-    for _ in 0..messages {
-        try_join_all(pairs.iter_mut().map(Pair::say)).await?;
-    }
-    try_join_all(pairs.iter_mut().map(Pair::settle)).await.map(drop)
+    let all_done = Barrier::new(pairs.len());
+    let each = pairs.iter_mut().map(async |pair| {
+        for _ in 0..messages {
+            pair.say().await?;
+        }
+        pair.settle().await?;
+        // An app that does not run loses its session.
+        Pair::during(std::slice::from_mut(pair), all_done.wait()).await
+    });
+    try_join_all(each).await.map(drop)
 }
 
 /// Returns the applied posts, the copied posts and the remote reads of all nodes together.
