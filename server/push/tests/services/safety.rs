@@ -97,9 +97,10 @@ async fn an_untrusted_certificate_is_rejected() {
     // The section trusts only the certificate of the other receiver.
     let section =
         other.section(dir.path()).replace(&other.server.port().to_string(), &receiver.server.port().to_string());
-    let sender = start(&[section], &Limits { give_up: Duration::from_millis(1), ..hasty() });
+    let sender = start(&[section], &hasty());
     let target = Target::webhook(&receiver.url(), receiver.secret()).unwrap();
-    assert!(reason(push(&sender, &target, message()).await).contains("TLS"));
+    let outcome = format!("{:?}", sender.attempt(&target, &message()).await);
+    assert!(outcome.contains("TLS"), "{outcome}");
     assert_eq!(receiver.server.requests(), 0);
 }
 
