@@ -12,7 +12,7 @@ use rove_tests::http3::metric;
 use rove_tests::people::{alice_and_bob, credentials, logged_in};
 use rove_tests::raw::{Credentials, Raw, text_post};
 use rove_tests::talk::{Posting, say, wait_for_events};
-use rove_tests::{Cluster, answered, until, within_patience};
+use rove_tests::{Cluster, Server, answered, until, within_patience};
 use serde_json::{Value, json};
 
 /// A text without repetitions, so that compression leaves it as it is.
@@ -190,17 +190,22 @@ async fn a_thin_node_delivers_without_remote_reads_and_keeps_no_deleted_text() {
 #[tokio::test(flavor = "multi_thread")]
 async fn six_spread_nodes_change_and_fail_while_people_post() {
     let dir = tempfile::tempdir().unwrap();
-    let mut cluster = Cluster::start_with(dir.path(), 6, "flush_s = 1\n");
+    let keys = "flush_s = 1\nerase_within_s = 16\n";
+    let mut cluster = Cluster::start_with(dir.path(), 6, keys);
     cluster.raised().await;
     let archive = Archive::write(&cluster, 12).await;
     let (alice, bob, id) = alice_and_bob(cluster.node(1)).await;
     let chats = [alice.open_conversation(id).await.unwrap(), bob.open_conversation(id).await.unwrap()];
+    let group = alice.open_conversation(alice.create_group("secret", &[]).await.unwrap()).await.unwrap();
+    let secret = say(&group, SECRET).await;
     healthy(&cluster, 1).await;
     let posting = Posting::start(&[&chats[0], &chats[1]], 1);
     done(&cluster, 1, &["spread"]);
     only_voters_are_whole(&cluster, 1).await;
 
-    let starting = cluster.start_new_node();
+    let home = cluster.prepare_unknown_node(7);
+    rove_tests::cluster::edit(&home, |text| format!("{keys}{text}"));
+    let starting = cluster.start_in(home);
     cluster.status_until(1, "node 7 being noticed", |status| status["members"]["waiting"][0]["node"] == 7).await;
     done(&cluster, 1, &["add", "7"]);
     cluster.joined(starting);
@@ -212,9 +217,15 @@ async fn six_spread_nodes_change_and_fail_while_people_post() {
     only_voters_are_whole(&cluster, 1).await;
     let members = [1, 3, 4, 5, 6, 7];
 
+    let copies = |cluster: &Cluster| {
+        members.iter().flat_map(|node| containing(&cluster.home(*node).join("data"), SECRET)).count()
+    };
+    assert!(copies(&cluster) >= 3);
     let (starting, _) = cluster.lose_disk(4);
     cluster.status_until(1, "node 4 being noticed", |status| status["members"]["waiting"][0]["node"] == 4).await;
+    let deletion = group.delete(secret).await.unwrap();
     done(&cluster, 1, &["replace", "4"]);
+    within_patience("the deletion", deletion.outcome()).await.unwrap();
     cluster.wait_for_node(4, starting);
     only_voters_are_whole(&cluster, 4).await;
 
@@ -227,18 +238,27 @@ async fn six_spread_nodes_change_and_fail_while_people_post() {
     }
     posting.progress(10).await;
     only_voters_are_whole(&cluster, 1).await;
-    posting.check_everything().await;
     archive.is_whole_at(&cluster, members).await;
+    until("the end of the last copy", async || copies(&cluster) == 0).await;
 
+    let history_at = async |node: &Server| {
+        let (raw, _control) = Raw::welcomed(node, &logged_in(node, "bob").await.0).await;
+        raw.history(id).await.unwrap()
+    };
     backup::begin_backups(&cluster, 1);
-    crate::backup::world::at(&cluster.home(1), &["backup", "run"]).succeeded();
-    let (raw, _control) = Raw::welcomed(cluster.node(1), &logged_in(cluster.node(1), "bob").await.0).await;
-    let before = raw.history(id).await.unwrap();
+    let back_up = || crate::backup::world::at(&cluster.home(1), &["backup", "run"]).succeeded();
+    back_up();
+    posting.progress(10).await;
+    let before = history_at(cluster.node(1)).await;
+    back_up();
+    posting.check_everything().await;
+    let after = history_at(cluster.node(1)).await;
     backup::destroy_and_restore(&mut cluster, 6);
     only_voters_are_whole(&cluster, 6).await;
     archive.is_whole_at(&cluster, 1..=6).await;
-    for node in (1..=6).map(|node| cluster.node(node)) {
-        let (raw, _control) = Raw::welcomed(node, &logged_in(node, "bob").await.0).await;
-        assert!(raw.history(id).await.unwrap() == before);
+    let restored = history_at(cluster.node(1)).await;
+    assert!(restored.starts_with(&before) && after.starts_with(&restored));
+    for node in 2..=6 {
+        assert!(history_at(cluster.node(node)).await == restored, "node {node} shows another history");
     }
 }
