@@ -20,7 +20,9 @@ pub(crate) fn of(dir: &Path) -> Option<Arc<Cluster>> {
 
 /// Starts the cluster below `dir`, and returns its fourth node.
 pub(crate) fn start(dir: &Path, keys: &str) -> Server {
-    let mut cluster = Cluster::start_with(dir, 4, &format!("partitions = 1\n{keys}"));
+    // With more partitions, the fourth node would vote in some.
+    let keys: Vec<_> = keys.lines().filter(|line| !line.starts_with("partitions =")).collect();
+    let mut cluster = Cluster::start_with(dir, 4, &format!("partitions = 1\n{}\n", keys.join("\n")));
     let config = cluster.home(1).join("rove.toml");
     let config = config.to_str().expect("the path is UTF-8");
     run(&["cluster", "wait", "--config", config]);
