@@ -43,7 +43,7 @@ async def main(server: str, directory: str) -> None:
     await asyncio.gather(client.pause(), client.resume())
     assert client.state().status != rove.ConnectionStatus.PAUSED
 
-    # With a session, `close` waits until the message is sent, although no variable holds the conversation.
+    # With a session, `close` sends the message, although no variable holds the conversation.
     while client.state().status != rove.ConnectionStatus.CONNECTED:
         await asyncio.sleep(0.01)
     await (await client.conversation(id)).send("the last")
