@@ -1,4 +1,4 @@
-//! What a node gets from its peers.
+//! The trait through which the interconnect delivers the messages of peers to the node.
 
 use bytes::Bytes;
 use futures::future::BoxFuture;

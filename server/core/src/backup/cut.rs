@@ -38,7 +38,7 @@ pub struct Cut {
     pub unlayered: Vec<ChunkId>,
     pub kept_bytes: u64,
     pub read_bytes: u64,
-    /// Whether all rows of the partition were read, and not only the changed ones.
+    /// True if the cut has read all rows of the partition, and not only the changed ones.
     pub is_full: bool,
 }
 

@@ -156,7 +156,7 @@ pub enum Event {
         from: NodeId,
         /// The Raft message that came with it.
         message: Box<PeerMessage>,
-        /// Whether the snapshot lacks the history.
+        /// True if the snapshot is for a thin replica, and so lacks the history.
         is_thin: bool,
     },
 }

@@ -11,12 +11,12 @@ use crate::client::io::Io;
 
 /// The first wait for a confirmation. It is longer than a round trip of the slowest link.
 const WAIT_MS: u64 = 5_000;
-/// The wait doubles with each repetition of a session, at most this often.
+/// Each repeated `Mark` doubles the wait for the rest of the session, at most this often.
 const DOUBLINGS: u32 = 6;
 
 #[derive(Debug, Default)]
 pub(super) struct Unconfirmed {
-    /// Each conversation at most once, with the end of its wait.
+    /// The conversations that wait, with their deadlines. Each is here at most once.
     waiting: VecDeque<(ConversationId, u64)>,
     repetitions: u32,
 }
