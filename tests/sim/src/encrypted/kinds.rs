@@ -117,6 +117,8 @@ kinds! {
     FoundWelcome = "found-welcome",
     /// A device kept its texts when its log was replaced.
     KeptTexts = "kept-texts",
+    /// A device changed its message between the acknowledgement and the event.
+    EarlyChange = "early-change",
     /// A post was refused for a right reason.
     Refused = "refused",
     /// A copy of a device's keys failed to open a post that the device had read.

@@ -44,6 +44,8 @@ pub(super) struct Post {
     pub(super) may_overtake: bool,
     /// True if it has been in a log.
     pub(super) was_logged: bool,
+    /// The message that an early change is meant for.
+    pub(super) target: Option<PostTag>,
 }
 
 /// An event as it entered a log.
@@ -89,6 +91,8 @@ pub(super) struct Ledger {
     leafless: BTreeSet<usize>,
     /// The devices that may miss new messages, in one conversation or in all.
     excuses: BTreeSet<(usize, Option<ConversationId>)>,
+    /// The devices outside of a conversation whose leaves the hostile member may have kept.
+    kept: BTreeSet<(usize, ConversationId)>,
     /// The last round in which a device may refuse posts with a code.
     refusals: BTreeMap<(usize, ErrorCode), u64>,
     /// The last round in which an account was not allowed to post in a conversation.
@@ -240,7 +244,27 @@ impl World {
         if entry.event.author == HOSTILE && !entry.is_invalid && !record.info.restarts && !welcomed.is_empty() {
             self.excuse_stranded(id, &welcomed);
         }
+        let keeps = made.is_some_and(|(sabotage, _)| sabotage == Some(Fault::KeepingCommit));
+        self.excuse_kept(id, &welcomed, keeps, entry.event.author == HOSTILE)?;
         entry.record = Some(record);
+        Ok(())
+    }
+
+    /// Handles a commit after one that has kept the leaves of a removed account. If that account has
+    /// returned, the committer sees no need for a Welcome. But the devices never get the hostile
+    /// commit, so they cannot follow this one.
+    fn excuse_kept(&mut self, id: ConversationId, welcomed: &[usize], keeps: bool, is_hostile: bool) -> Checked {
+        for (at, device) in self.devices.iter().enumerate() {
+            if self.truth.view(id, device.actor.account)?.is_some_and(|view| view.member.is_member()) {
+                if self.ledger.kept.remove(&(at, id)) && !welcomed.contains(&at) {
+                    self.ledger.excuses.insert((at, Some(id)));
+                }
+            } else if keeps {
+                self.ledger.kept.insert((at, id));
+            } else if !is_hostile {
+                self.ledger.kept.remove(&(at, id));
+            }
+        }
         Ok(())
     }
 

@@ -3,9 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use rove_client_core::client::{ConnectionId, Event as ClientEvent, StreamId};
+use rove_protocol::frame::{datagram_frames, put_frame};
 use rove_protocol::ids::{NodeId, RequestId};
 use rove_protocol::message::Request;
-use rove_protocol::registry::ErrorCode;
+use rove_protocol::registry::{ErrorCode, FrameType};
 
 use super::world::{Event, World};
 use super::{Checked, Fault};
@@ -94,18 +95,32 @@ impl World {
         }
     }
 
-    pub(super) fn send_down(&mut self, id: SessionId, message: ToClient) -> Checked {
+    pub(super) fn send_down(&mut self, id: SessionId, mut message: ToClient) -> Checked {
         self.observe(id, &message)?;
+        if let ToClient::Frames(stream, bytes) = &mut message
+            && let [first, _, ..] = &datagram_frames(bytes.clone())?[..]
+            && first.frame_type == FrameType::Posted
+            && self.rng.chance(300)
+        {
+            // The event is in a later packet than its acknowledgement.
+            let mut posted = Vec::new();
+            put_frame(first.frame_type, &first.body, &mut posted);
+            self.travel_down(id, ToClient::Frames(*stream, bytes.split_to(posted.len())));
+        }
+        self.travel_down(id, message);
+        Ok(())
+    }
+
+    fn travel_down(&mut self, id: SessionId, message: ToClient) {
         let at_us = self.arrival_us();
-        let Some(session) = self.network.sessions.get_mut(&id).filter(|one| one.is_connected) else { return Ok(()) };
+        let Some(session) = self.network.sessions.get_mut(&id).filter(|one| one.is_connected) else { return };
         let at_us = session.to_client.arrival_us(message.stream(), at_us);
         let event = match message {
             ToClient::Frames(stream, bytes) => ClientEvent::Received { stream, bytes },
             ToClient::Datagram(bytes) => ClientEvent::Datagram { connection: session.connection, bytes },
-            ToClient::Head(..) => return Ok(()),
+            ToClient::Head(..) => return,
         };
         self.queue.at(at_us, Event::Down(id, event));
-        Ok(())
     }
 
     pub(super) fn deliver(&mut self, id: SessionId, event: ClientEvent) -> Checked {

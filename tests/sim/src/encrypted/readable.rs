@@ -6,11 +6,12 @@
 //! - from the posts of a hostile member
 //! - in one conversation, after a commit or a Welcome that was invalid for this device, but not for
 //!   a device that posts
+//! - in one conversation, after its return, if a hostile member has kept its leaf
 //! - after its store or the cluster was restored
 //! - in one conversation, after a block has hidden a commit for 90 days
 //! - from the posts that it has not read when it has been away for 90 days
 //!
-//! The three in the middle end with the first calm that the device spends online.
+//! The four in the middle end with the first calm that the device spends online.
 
 use rove_client_core::outbox::{self, Item, LocalId};
 use rove_client_core::store::{Change, OutboxRow, RESTORE};
@@ -24,6 +25,9 @@ use super::ledger::Entry;
 use super::truth::partition_of;
 use super::world::World;
 use super::{Broken, Case, Checked};
+
+/// The extension of a stored edit or reaction that has the tag of its message.
+const TARGET: u32 = u32::MAX - 3;
 
 fn broken<T>(what: String) -> Checked<T> {
     Err(Broken("readable", what))
@@ -132,6 +136,10 @@ impl World {
             let sent = (event.message_id, event.kind, event.author, event.refers_to, text.as_bytes());
             if (stored.message_id, stored.kind, stored.author, stored.refers_to, &stored.body[..]) != sent {
                 return broken(format!("d{at} has another post as {}", name()));
+            }
+            let target = post.target.filter(|_| event.content_type == ContentType::Mls);
+            if target.is_some_and(|tag| stored.extensions.get(TARGET).is_none_or(|named| named[..] != tag.0)) {
+                return broken(format!("at d{at}, {} does not name the message that it changes", name()));
             }
             return Ok(true);
         }

@@ -15,7 +15,7 @@ use super::closed::SECRET;
 use super::device::Device;
 use super::ledger::Post;
 use super::world::{HONEST, HOSTILE, World};
-use super::{Checked, Fault};
+use super::{Case, Checked, Fault};
 
 /// Limit of the conversations of a run. With few, the steps meet in them.
 const CONVERSATIONS: usize = 4;
@@ -106,7 +106,8 @@ impl World {
             (14..20, _) => self.answer_requests(at),
             (20..24, Some(id)) => self.command(at, Command::Open(id)),
             (24..28, _) => self.encrypt(at),
-            (28..42, Some(id)) => self.change_message(at, id),
+            (28..39, Some(id)) => self.change_message(at, id),
+            (39..42, Some(id)) => self.change_early(at, id),
             // Several members post at the same moment.
             (42..56, Some(id)) => {
                 let knows = |device: &Device| device.core().is_some_and(|core| core.conversation(id).is_some());
@@ -241,6 +242,7 @@ impl World {
             is_in_copy: false,
             may_overtake: !has_text && !is_encrypted,
             was_logged: false,
+            target: None,
         };
         self.ledger.posts.insert(tag, post);
         (tag, text)
@@ -277,6 +279,28 @@ impl World {
             _ => Command::Change(id, seq.into(), ItemChange::Delete),
         };
         self.command(at, Command::Tagged(tag, Box::new(command)))
+    }
+
+    /// Posts a message. Edits it or reacts to it, if it is acknowledged before its event arrives.
+    fn change_early(&mut self, at: usize, id: ConversationId) -> Checked {
+        self.say(at, id, None)?;
+        for _ in 0..200 {
+            self.run_for(1)?;
+            let Some(conv) = self.devices[at].core().and_then(|core| core.conversation(id)) else { break };
+            let posts = conv.outbox.pending();
+            let mut messages = posts.iter().filter(|post| post.draft.kind == EventKind::Message);
+            let Some((seq, target)) = messages.find_map(|post| post.seq.zip(post.tag)) else { continue };
+            let (tag, text) = self.compose(at, id, true);
+            self.ledger.posts.entry(tag).and_modify(|post| post.target = Some(target));
+            self.count(Case::EarlyChange);
+            let command = if self.rng.chance(500) {
+                Command::Post(id, Draft::text(EventKind::Reaction, seq, &text))
+            } else {
+                Command::Change(id, seq.into(), ItemChange::Edit(Draft::text(EventKind::Edit, seq, &text)))
+            };
+            return self.command(at, Command::Tagged(tag, Box::new(command)));
+        }
+        Ok(())
     }
 
     /// Posts in each conversation. No excuse of a member that takes part is left by now.

@@ -129,6 +129,14 @@ impl Conversation {
         self.row.role != Role::None && !matches!(self.row.standing, Standing::Blocked(_))
     }
 
+    /// Returns whether the log has an event at `seq` that the device has yet to receive. `Posted`
+    /// may come before the event, and does not raise the head.
+    pub(crate) fn awaits_event(&self, seq: Seq) -> bool {
+        let held = &self.row.held;
+        let exists = seq <= held.head || self.outbox.acknowledged().any(|event| seq <= event.seq);
+        held.cursor < seq && exists && self.gets_events()
+    }
+
     /// Returns whether the account has returned since its stream ended at `last_seq`: an inbox
     /// entry from after that end has overtaken it. The next stream names the entry, so its end is
     /// final.

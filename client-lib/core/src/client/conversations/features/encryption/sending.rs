@@ -134,7 +134,8 @@ impl Encryption {
         }
     }
 
-    /// Looks up the message that a post changes. Fails until the store has answered.
+    /// Looks up the message that a post changes. Fails until its event has arrived, and until the
+    /// store has answered.
     fn target_of(
         &mut self,
         io: &mut Io,
@@ -150,6 +151,9 @@ impl Encryption {
         let last = base.table.get(id).and_then(|conv| conv.last.as_ref()).filter(|last| last.seq == seq);
         if let Some(message) = feeds.shown_event(id, seq).or(last) {
             return Ok(Meant::of(message));
+        }
+        if base.table.get(id).is_some_and(|conv| conv.awaits_event(seq)) {
+            return Err(());
         }
         let target = &mut self.target;
         if let Some((.., meant)) = target.known.filter(|known| (known.0, known.1) == (id, seq)) {
