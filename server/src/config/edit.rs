@@ -40,7 +40,9 @@ pub(super) fn with_value(text: &str, key: &str, value: &toml::Value) -> Result<S
         if !has(&text, key) && has(&changed, key) { changed } else { text }
     };
     let (table, name) = key.split_once('.').unwrap_or(("", key));
-    let text = uncommented(text.to_owned(), table, format!("[{table}]"));
+    // A header takes the keys below it, so it stays a comment if there are any.
+    let with_header = uncommented(text.to_owned(), table, format!("[{table}]"));
+    let text = if is_empty_table(&with_header.parse()?, table) { with_header } else { text.to_owned() };
     let mut document: DocumentMut = uncommented(text, key, format!("{name} = ")).parse()?;
     let table = if table.is_empty() { document.as_item_mut() } else { document[table].or_insert(toml_edit::table()) };
     let item = table.get_mut(name).ok_or("the file has a value in place of this table")?;
@@ -48,6 +50,10 @@ pub(super) fn with_value(text: &str, key: &str, value: &toml::Value) -> Result<S
     *value.decor_mut() = item.as_value().map(|old| old.decor().clone()).unwrap_or_default();
     *item = Item::Value(value);
     Ok(document.to_string())
+}
+
+fn is_empty_table(document: &DocumentMut, name: &str) -> bool {
+    document.get(name).and_then(Item::as_table).is_some_and(|table| table.get_values().is_empty())
 }
 
 pub(super) fn replace(file: &Path, text: &str) -> std::io::Result<()> {
@@ -69,5 +75,15 @@ mod tests {
         assert_eq!(changed("\n# [t]\n# Why.\n# k = 1\n", "t.k"), "\n[t]\n# Why.\nk = 2\n");
         assert_eq!(changed("k = 1  # Why.\n", "k"), "k = 2  # Why.\n");
         assert_eq!(changed("", "t.k"), "[t]\nk = 2\n");
+    }
+
+    #[test]
+    fn a_new_table_takes_no_key_from_below_its_comment() {
+        for above in ["", "[other]"] {
+            let text = format!("{above}\n# [t]\n# k = 1\nlast = 3\n");
+            let mut changed: toml::Table = with_value(&text, "t.k", &2.into()).unwrap().parse().unwrap();
+            assert_eq!(changed.remove("t"), Some(toml::toml! { k = 2 }.into()));
+            assert_eq!(changed, text.parse().unwrap());
+        }
     }
 }
