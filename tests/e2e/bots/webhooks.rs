@@ -122,7 +122,7 @@ async fn the_example_bot_answers_and_refuses_a_wrong_signature() {
     let bot = Bot::create(&server, "echo");
     let mut python = Command::from(tools::python())
         .arg(rove_tests::folder().join("../docs/samples/echo_bot.py"))
-        .current_dir(dir.path())
+        .current_dir(server.dir())
         .env("ROVE", format!("https://{}", server.https))
         .env("BOT_SECRET", admin(&server, &["webhook", "echo", &format!("https://127.0.0.1:{port}/")]))
         .envs([("BOT_TOKEN", bot.token.as_str()), ("BOT_PORT", "0"), ("SSL_CERT_FILE", "cert.pem"), ("no_proxy", "*")])
