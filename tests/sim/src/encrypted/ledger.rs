@@ -250,9 +250,9 @@ impl World {
         Ok(())
     }
 
-    /// Handles a commit after one that has kept the leaves of a removed account. If that account has
-    /// returned, the committer sees no need for a Welcome. But the devices never get the hostile
-    /// commit, so they cannot follow this one.
+    /// Handles a commit after one that has kept the leaves of a removed account. If that account
+    /// has returned, the committer sees no need for a Welcome. But the devices never get the
+    /// hostile commit, so they cannot follow this one.
     fn excuse_kept(&mut self, id: ConversationId, welcomed: &[usize], keeps: bool, is_hostile: bool) -> Checked {
         for (at, device) in self.devices.iter().enumerate() {
             if self.truth.view(id, device.actor.account)?.is_some_and(|view| view.member.is_member()) {
