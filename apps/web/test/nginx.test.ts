@@ -101,7 +101,10 @@ for (const name of isInstalled("nginx") ? BROWSERS.slice(0, 1) : []) {
         ["localhost", "removed"],
       ]) {
         await alice.page.bringToFront();
-        await alice.page.goto(`http://${host}:${otherPort}/${path}/`);
+        // In Firefox, `goto` misses the end of these loads.
+        const url = `http://${host}:${otherPort}/${path}/`;
+        await alice.page.evaluate((to) => void setTimeout(() => location.assign(to)), url);
+        await alice.until(url, async () => (await alice.page.evaluate(() => location.href)) === url);
         await alice.sees("cannot run under a sub-path", "p");
         if (process.env.SCREENSHOTS) await alice.screenshot(`sub-path-${host}-${path}`);
       }

@@ -16,6 +16,8 @@ const SCREENSHOTS = resolve(process.env.CARGO_TARGET_DIR ?? "../../target", "scr
 
 /** Firefox reports these as errors of the page: a lost WebSocket, and its own loads of icons. */
 const NOISE = /wss?:\/\/\S+\/v1\/session|Failed to load .*\/assets\/icon-/;
+/** Firefox also reports the loads that it cancels when a page is left. */
+const CANCELLED = /Failed to load .* A ServiceWorker intercepted the request/;
 
 const CONTROLS = "a, button, input, textarea, select, summary, [role=option]";
 
@@ -72,6 +74,7 @@ export class Tab {
     const { page, problems } = tab;
     page.setDefaultTimeout(PATIENCE_MS);
     page.on("pageerror", (error) => NOISE.test(`${error}`) || problems.push(`error: ${error}`));
+    page.on("load", () => problems.splice(0, Infinity, ...problems.filter((problem) => !CANCELLED.test(problem))));
     page.on("dialog", (dialog) => (problems.push(`dialog: ${dialog.message()}`), dialog.dismiss()));
     page.on("console", (line) => line.text().startsWith("violation") && problems.push(line.text()));
     page.on("request", (request) => {
