@@ -173,7 +173,7 @@ case $tier in
         prepare_server --debug || failed+=("RocksDB or the web chat")
         if [[ $parts == *rust* ]]; then started_by_tests+=(--tests); fi
         build --workspace "${started_by_tests[@]}"
-        [[ $parts == web || $tier == long ]] || prepare_sdks
+        [[ $parts == web ]] || prepare_sdks
         ;;
 esac
 built=$SECONDS
