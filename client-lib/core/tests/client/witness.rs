@@ -46,6 +46,7 @@ fn an_older_page_covers_no_event_that_the_device_has() {
 }
 
 #[test]
+#[cfg_attr(not(feature = "encryption"), ignore = "needs the feature `encryption`")]
 fn the_opened_messages_of_a_released_store_count_as_encrypted() {
     let held = Held { cursor: Seq(2), head: Seq(2), ..Held::default() };
     let mut row = ConversationRow { held, ..ConversationRow::new(ROOM) };
