@@ -73,10 +73,17 @@ async fn history_that_the_device_lacks_is_an_error_without_the_server() {
     alice.posts("send bob two");
     let other = Rove::log_in(&server, &dir.path().join("other"), "alice");
     other.prints("list");
+    let carla = Rove::sign_up(&server, dir.path(), "carla");
     server.kill();
     std::thread::scope(|scope| {
+        scope.spawn(|| {
+            carla.fails("list --wait 1", 4, "cannot load them");
+            assert_eq!(carla.prints("list --wait 0"), "");
+            carla.fails("history #Plans", 4, "does not know a group with the title");
+        });
         scope.spawn(|| other.fails("history bob --before 3", 4, "not on this device"));
         assert!(alice.prints("history bob").contains("one"));
+        assert!(alice.prints("list --wait 1").contains("bob"));
     });
 }
 

@@ -131,21 +131,24 @@ pub async fn find(client: &Client, target: &str) -> Result<ConversationId, Failu
         return Ok(client.notes().await?);
     }
     let mut found = listed(&meaning, &client.conversation_list_of(Filter::AnyStanding));
+    let mut unsynced = None;
     if !found.iter().filter_map(|id| client.summary(*id)).any(|summary| summary.standing == Standing::Normal) {
         // A new device does not have the list yet, and another device may have changed a standing.
-        if let Err(failure) = synced(client, PATIENCE).await
-            && is_closed(client)
-        {
-            return Err(failure);
+        match synced(client, PATIENCE).await {
+            Err(failure) if is_closed(client) => return Err(failure),
+            synced => unsynced = synced.err(),
         }
         found = listed(&meaning, &client.conversation_list_of(Filter::AnyStanding));
     }
     match (found.as_slice(), meaning) {
         ([one], _) => Ok(*one),
         ([], Meaning::Id(id)) => Ok(id),
-        ([], Meaning::Title(title)) => Err(Failure::usage(format!(
-            "there is no group with the title {title:?}: `rove list` shows your conversations"
-        ))),
+        ([], Meaning::Title(title)) => Err(match unsynced {
+            Some(failure) => failure.prefixed(&format!("this device does not know a group with the title {title:?}")),
+            None => Failure::usage(format!(
+                "there is no group with the title {title:?}: `rove list` shows your conversations"
+            )),
+        }),
         ([], Meaning::Handle(handle)) => match client.create_direct(&handle).await {
             Ok(id) => Ok(id),
             Err(error) => group_instead(target, &handle, error, &client.conversation_list_of(Filter::AnyStanding)),
