@@ -1,4 +1,4 @@
-//! A data directory goes back in time while the only node that knows better is down.
+//! A data directory goes back in time, or a second process runs with the number of a node.
 
 #![allow(
     clippy::expect_used,
@@ -11,10 +11,12 @@ use std::path::Path;
 use std::time::Duration;
 
 use rove_client::{Client, Conversation};
+use rove_tests::cluster::edit;
 use rove_tests::files::copy;
 use rove_tests::people::sign_up;
 use rove_tests::talk::{say, texts, wait_for_events};
 use rove_tests::{Cluster, within_patience};
+use serde_json::{Value, json};
 
 /// How long nodes 1 and 3 run without node 2. After that, node 2 can no longer confirm the disk of
 /// node 3. The nodes count the seconds of contact, so this time has to pass.
@@ -89,4 +91,31 @@ async fn an_operator_can_trust_a_disk_that_no_other_node_confirms() {
     });
     say(&at_alice, "with the trusted disk").await;
     drop(people);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_rejected_twin_does_not_make_a_running_node_count_as_lost() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut cluster = Cluster::start(dir.path());
+    let waits = |status: &Value, node: u64| {
+        status["members"]["waiting"].as_array().unwrap().iter().any(|waiting| waiting["node"] == node)
+    };
+    // The twin has the certificate of node 3, other ports, and no data.
+    let twin = cluster.prepare_unknown_node(4);
+    edit(&twin, |text| {
+        let own = format!("[[cluster.peers]]\nnode = 4\naddress = \"{}\"", cluster.peer_address(4));
+        text.replace(&own, "").replace("node_id = 4", "node_id = 3").replace("node-4.", "../node-3/node-3.")
+    });
+    let twin = cluster.start_in(twin);
+    cluster.status_until(1, "the rejection of the twin", |status| waits(status, 3)).await;
+    drop(twin);
+
+    let (two, _) = cluster.lose_disk(2);
+    let is_repairable = |status: &Value| waits(status, 2) && status["members"]["lost"] == json!([]);
+    cluster.status_until(1, "only node 2 lacking its disk", is_repairable).await;
+    tokio::task::block_in_place(|| {
+        let (code, _, error) = cluster.command(1, &["replace", "2"]);
+        assert_eq!(code, Some(0), "{error}");
+        cluster.wait_for_node(2, two);
+    });
 }

@@ -28,7 +28,7 @@ use rove_core::cluster::membership::{MemberMap, Standing, follows};
 use rove_core::directory::invitations::Invitations;
 use rove_protocol::ids::{NodeId, PartitionId};
 use tokio::sync::watch;
-use tokio::time::MissedTickBehavior;
+use tokio::time::{Instant, MissedTickBehavior};
 use tokio_util::sync::CancellationToken;
 
 use super::Nodes;
@@ -48,6 +48,8 @@ pub(super) const LOG_EVERY: Duration = Duration::from_secs(5);
 const CHECK_EVERY: Duration = Duration::from_millis(200);
 /// How long a removal waits for a remaining node that is silent: longer than a restart.
 const DOWN_AFTER: Duration = Duration::from_secs(10);
+/// How long a report may still arrive from a process that has ended.
+const IN_FLIGHT: Duration = Duration::from_secs(1);
 
 /// Keeps the member map.
 pub struct MapKeeper {
@@ -303,6 +305,22 @@ impl MapKeeper {
         self.formation.lock().note_old_copy(node);
     }
 
+    /// Finds the members that still report after a process with their number was rejected. They
+    /// have their disks. `since` has the time at which each rejection was noticed.
+    fn find_running(&self, nodes: &Nodes, since: &mut BTreeMap<NodeId, Instant>) {
+        let rejected = self.formation.lock().without_disk().clone();
+        since.retain(|node, _| rejected.contains(node));
+        if rejected.is_empty() {
+            return;
+        }
+        for seen in nodes.seen().into_iter().filter(|seen| rejected.contains(&seen.node)) {
+            if since.entry(seen.node).or_insert_with(Instant::now).elapsed() > seen.age.saturating_add(IN_FLIGHT) {
+                since.remove(&seen.node);
+                self.formation.lock().note_running(seen.node);
+            }
+        }
+    }
+
     /// See [`Formation::is_without_disk`].
     pub(super) fn is_without_disk(&self, node: NodeId) -> bool {
         self.formation.lock().is_without_disk(node)
@@ -462,7 +480,7 @@ impl MapKeeper {
         let node = nodes.node();
         let mut member_map = node.member_map();
         member_map.mark_changed();
-        let mut left_at = None;
+        let (mut left_at, mut rejected_since) = (None, BTreeMap::new());
         let mut check = tokio::time::interval(CHECK_EVERY);
         check.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
@@ -479,6 +497,7 @@ impl MapKeeper {
                 }
                 _ = check.tick() => {
                     self.find_missing(&nodes);
+                    self.find_running(&nodes, &mut rejected_since);
                     self.drain_if_leaving(&nodes, &drainer);
                     self.end_leaving(&nodes, &media, &mut left_at).await;
                 }

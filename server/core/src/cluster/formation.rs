@@ -129,9 +129,10 @@ pub enum FormationError {
     #[error("node {node} cannot take part: {why}")]
     CannotApply { node: NodeId, why: CannotApply },
     #[error(
-        "node {node} belongs to a cluster that was formed with the nodes {members:?}; \
+        "node {node} belongs to a cluster that was formed with the nodes {}; \
          check the peers in both configurations, or, if this node has lost its data directory, run \
-         `rove-server cluster replace` on another node"
+         `rove-server cluster replace` on another node",
+        .members.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")
     )]
     OtherMembers { node: NodeId, members: Vec<NodeId> },
     /// Two nodes have formed the cluster with different data directories of a third node, whose
@@ -297,6 +298,17 @@ impl Formation {
     /// Notes that the data directory of a member is an old copy.
     pub fn note_old_copy(&mut self, node: NodeId) {
         self.without_disk.insert(node);
+    }
+
+    /// Notes that a member still runs with its data directory. The rejected process was a second
+    /// one with its number.
+    pub fn note_running(&mut self, node: NodeId) {
+        self.without_disk.remove(&node);
+    }
+
+    /// Returns all members for which [`Formation::is_without_disk`] holds.
+    pub fn without_disk(&self) -> &BTreeSet<NodeId> {
+        &self.without_disk
     }
 
     /// Returns whether a member has lost its data directory, or runs on an old copy of it. Such a
