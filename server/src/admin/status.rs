@@ -124,7 +124,8 @@ impl Status {
             partition.add_history(&disks);
         }
         let mut warnings = warnings(seen, &notes, &partitions);
-        warnings.extend(map.iter().flat_map(|map| spread::warnings(map, &disks)));
+        let without_disk = members.as_ref().map_or(&[][..], |members| &members.without_disk);
+        warnings.extend(map.iter().flat_map(|map| spread::warnings(map, &disks, without_disk)));
         let history = map.map(|map| SpreadStatus::new(map, &disks)).filter(|now| now.spread || now.to_fill > 0);
         if nodes.leaving().why() == Some(Why::Minority) {
             warnings.insert(
@@ -211,6 +212,10 @@ fn partitions(seen: &[Seen]) -> Vec<PartitionStatus> {
 
 fn one_partition(partition: u16, replicas: &[(u64, ReplicaReport)]) -> PartitionStatus {
     let newest = replicas.iter().max_by_key(|(_, replica)| (replica.term, replica.leader.is_some()));
+    // A learner holds no elections, so it never forgets a leader that has failed.
+    let is_confirmed = |leader: &NodeId| {
+        replicas.iter().any(|(_, replica)| replica.leader == Some(*leader) && replica.role() != Some(Role::Learner))
+    };
     let committed = replicas.iter().map(|(_, replica)| replica.committed).max().unwrap_or(0);
     let replica = |(node, replica): &(u64, ReplicaReport)| ReplicaStatus {
         node: *node,
@@ -223,7 +228,7 @@ fn one_partition(partition: u16, replicas: &[(u64, ReplicaReport)]) -> Partition
     };
     PartitionStatus {
         partition,
-        leader: newest.and_then(|(_, replica)| replica.leader).map(|leader| leader.0),
+        leader: newest.and_then(|(_, replica)| replica.leader).filter(is_confirmed).map(|leader| leader.0),
         term: newest.map_or(0, |(_, replica)| replica.term),
         committed,
         replicas: replicas.iter().map(replica).collect(),
@@ -467,6 +472,14 @@ mod tests {
         let status = one_partition(1, &replicas);
         assert_eq!((status.leader, status.term, status.committed), (Some(2), 4, 100));
         assert_eq!(status.replicas.iter().map(|replica| replica.lag).collect::<Vec<_>>(), [10, 0, 5]);
+    }
+
+    #[test]
+    fn a_leader_that_only_learners_remember_is_none() {
+        let (learner, candidate, follower) =
+            (replica(3, Some(1), 3, 9), replica(1, None, 3, 9), replica(0, Some(1), 3, 9));
+        assert_eq!(one_partition(1, &[(3, candidate), (4, learner)]).leader, None);
+        assert_eq!(one_partition(1, &[(3, follower), (4, learner)]).leader, Some(1));
     }
 
     #[test]

@@ -91,6 +91,7 @@ impl SpreadStatus {
         match self.nodes {
             _ if !self.spread && self.to_fill > 0 => "history: returning to every node".to_owned(),
             _ if !self.spread => "history: whole on every node".to_owned(),
+            _ if self.to_thin > 0 => format!("history: spreading; {}", self.progress()),
             ..=3 => "history: spread, which has an effect from the fourth node on".to_owned(),
             nodes => format!("history: spread, with each partition on 3 of {nodes} nodes"),
         }
@@ -102,15 +103,24 @@ fn mib(bytes: u64) -> String {
 }
 
 /// Returns a warning for each partition whose history is on too few of the nodes that report.
-pub(crate) fn warnings(map: &MemberMap, disks: &Disks) -> Vec<String> {
+pub(crate) fn warnings(map: &MemberMap, disks: &Disks, without_disk: &[u64]) -> Vec<String> {
     let mut warnings = Vec::new();
     let lacks = |node, partition| disks.holding(node, partition).is_some_and(|holding| holding != Holding::Whole);
     let is_thinned = |partition| map.members().any(|node| lacks(node, partition));
     for partition in (1..=map.shards.partitions()).map(PartitionId).filter(|partition| is_thinned(*partition)) {
         let whole: Vec<_> = disks.whole(partition).map(|(node, _)| node).collect();
         let mut warning = format!("the history of partition {partition} ");
+        let (lost, down): (Vec<_>, Vec<_>) =
+            map.placement.of(partition).partition(|node| without_disk.contains(&node.0));
         let _ = match whole.len() {
-            0 => write!(warning, "cannot be read: start one of {}", listed("node", map.placement.of(partition))),
+            0 if down.is_empty() => write!(
+                warning,
+                "cannot be read: {} have lost their data directories. Put one back. If that is impossible, \
+                 restore an earlier backup: `backup run --alone` cannot save this history",
+                listed("node", lost)
+            ),
+            0 if down.len() == 1 => write!(warning, "cannot be read: start {}", listed("node", down)),
+            0 => write!(warning, "cannot be read: start one of {}", listed("node", down)),
             1 | 2 => write!(warning, "is only on {}", listed("node", whole)),
             _ => continue,
         };
@@ -179,13 +189,28 @@ mod tests {
         let disk = |node| (node, Disk { spare: 0, histories: vec![(map.holding(node, PartitionId(1)).unwrap(), 0)] });
         let (mut disks, voters) =
             (Disks(map.members().map(disk).collect()), map.placement.of(PartitionId(1)).collect::<Vec<_>>());
-        assert_eq!(warnings(&map, &disks), [""; 0]);
-        let undone = warnings(&map.with_spread(false).unwrap(), &disks);
+        assert_eq!(warnings(&map, &disks, &[]), [""; 0]);
+        let undone = warnings(&map.with_spread(false).unwrap(), &disks, &[]);
         assert_eq!(undone, ["the history is moving: 1 replica has still to copy the history (0 MiB)"]);
         disks.0.remove(&voters[0]);
         let expected = format!("the history of partition 1 is only on nodes {}, {}", voters[1], voters[2]);
-        assert_eq!(warnings(&map, &disks), [expected]);
+        assert_eq!(warnings(&map, &disks, &[]), [expected]);
         disks.0.retain(|node, _| !voters.contains(node));
-        assert!(warnings(&map, &disks)[0].starts_with("the history of partition 1 cannot be read: start one of nodes"));
+        assert!(
+            warnings(&map, &disks, &[])[0].starts_with("the history of partition 1 cannot be read: start one of nodes")
+        );
+        let lost: Vec<_> = voters.iter().map(|node| node.0).collect();
+        assert!(warnings(&map, &disks, &lost[..2])[0].ends_with(&format!("cannot be read: start node {}", lost[2])));
+        assert!(warnings(&map, &disks, &lost)[0].contains("restore an earlier backup"));
+    }
+
+    #[test]
+    fn the_history_is_not_called_spread_before_the_replicas_drop_it() {
+        let stores = (1..=5).map(|node| (NodeId(node.into()), StoreId([node; 16]))).collect();
+        let map = MemberMap::founded(&stores, 1).with_spread(true).unwrap();
+        let running = map.members().filter(|node| node.0 != 1);
+        let status = SpreadStatus::new(&map, &Disks(running.map(|node| (node, Disk::default())).collect()));
+        let line = status.line();
+        assert!(line.starts_with("history: spreading; ") && line.ends_with("waiting for node 1"), "{line}");
     }
 }

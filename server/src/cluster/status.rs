@@ -22,6 +22,9 @@ pub struct MembersStatus {
     /// command can replace them then.
     #[serde(default)]
     pub lost: Vec<u64>,
+    /// All members that have lost their data directory, or run on an old copy.
+    #[serde(skip)]
+    pub without_disk: Vec<u64>,
     /// Nodes that have connected, but are not admitted because of their data directory.
     pub waiting: Vec<StrangerStatus>,
     /// The Raft group of each partition, the directory's first.
@@ -102,6 +105,7 @@ impl MembersStatus {
             nodes: members(&formation, &present),
             waiting: waiting.collect(),
             lost,
+            without_disk: formation.without_disk().iter().map(|node| node.0).collect(),
             groups: (0..)
                 .map(PartitionId)
                 .zip(&node.groups())
