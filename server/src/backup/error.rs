@@ -125,6 +125,11 @@ pub(crate) enum BackupError {
          `rove-server restore --nodes`"
     )]
     Token,
+    #[error(
+        "--token takes a line of `rove-server restore --nodes`, which begins with rove-restore-, and no \
+         file. A token of `cluster invite` is for `rove-server join`"
+    )]
+    NoToken,
     #[error("the backup cannot be restored: {0}")]
     Restore(String),
     #[error("{path}: {source}")]

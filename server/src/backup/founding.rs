@@ -64,7 +64,7 @@ impl Founding {
     pub(crate) fn from_token(token: &str, key: &Key) -> Result<Self, BackupError> {
         // A terminal or a mail program may have wrapped the line.
         let token: String = rove_input::unquote(token).split_whitespace().collect();
-        let sealed = token.strip_prefix(PREFIX).and_then(|sealed| URL_SAFE_NO_PAD.decode(sealed).ok());
+        let sealed = URL_SAFE_NO_PAD.decode(token.strip_prefix(PREFIX).ok_or(BackupError::NoToken)?).ok();
         let content = sealed.and_then(|sealed| key.open(SEALED_AS, sealed)).ok_or(BackupError::Token)?;
         versioned::decode(VERSION, &content).map_err(|_| BackupError::restore("another release has made the token"))
     }
@@ -129,6 +129,9 @@ mod tests {
         let (head, tail) = tokens[0].split_at(80);
         assert_eq!(Founding::from_token(&format!(" \"{head}\r\n{tail}\"\n"), &key).unwrap(), others[0]);
         assert!(matches!(Founding::from_token(head, &key), Err(BackupError::Token)));
+        for other in ["", "-", "tokens.txt", "rove-join-abc"] {
+            assert!(matches!(Founding::from_token(other, &key), Err(BackupError::NoToken)), "{other}");
+        }
         assert!(matches!(Founding::from_token(&tokens[0], &Key::generate()), Err(BackupError::Token)));
     }
 }

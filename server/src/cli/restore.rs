@@ -173,7 +173,7 @@ not the token."
     let others = if nodes > 1 {
         format!(
             "It is node 1 of {nodes}. On each other machine, run this with one of the tokens below, and start the node:
-  rove-server restore {url} --key backup.key --dir {} --token TOKEN",
+  rove-server restore {url} --key backup.key --dir {} --host NAME --token TOKEN",
             word(dir.to_string())
         )
     } else {

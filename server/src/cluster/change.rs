@@ -62,7 +62,8 @@ pub enum ChangeRefused {
     #[error(transparent)]
     Map(#[from] ChangeError),
     #[error(
-        "node {0} has not connected to this node with a new data directory: start it with an empty \
+        "node {0} has not connected to this node with a new data directory. If you have replaced it \
+         already, leave it running: the change continues by itself. Otherwise start it with an empty \
          data_dir, its certificate and all nodes in its cluster.peers, and wait until \
          `rove-server cluster status` shows it. If its cluster.peers lacks this node's current \
          address, run the command on another node"
