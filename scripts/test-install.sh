@@ -34,8 +34,9 @@ commit=$(git rev-parse HEAD)
 work=$(mktemp -d "${TMPDIR:-/tmp}/rove-install.XXXXXX")
 trap 'rm -rf "$work"' EXIT
 bin=${ROVE_BIN:-$work/bin}
-# Cargo takes another copy of a workspace for the same one, so these builds have their own place.
-export CARGO_TARGET_DIR=$target/install
+# Cargo takes another copy of a workspace for the same one, and would use the crates that it has
+# built from an earlier commit. So each run builds in an empty directory.
+export CARGO_TARGET_DIR=$work/target
 export ROVE_PASSWORD="a long password"
 
 # `wait_for WHAT COMMAND…` repeats a command until it succeeds, for a minute at most.
