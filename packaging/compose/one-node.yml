@@ -3,7 +3,7 @@ name: rove
 
 services:
   rove:
-    image: ${ROVE_IMAGE:-rove:0.1.0}
+    image: ${ROVE_IMAGE:-rove:0.1.2}
     command: [serve, --init]
     environment:
       ROVE_ADVERTISE: ${ROVE_HOST:-localhost}:7683

@@ -2,7 +2,7 @@
 name: rove-cluster
 
 x-container: &container
-  image: ${ROVE_IMAGE:-rove:0.1.0}
+  image: ${ROVE_IMAGE:-rove:0.1.2}
   read_only: true
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]

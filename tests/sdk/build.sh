@@ -14,7 +14,7 @@ cd "$(dirname "$0")/../.."
 
 target=${3:-$(target_dir)}
 packages=$target/sdk-debug
-jar=$packages/maven/chat/rove/rove/0.1.0/rove-0.1.0.jar
+jar=$packages/maven/chat/rove/rove/$(version)/rove-$(version).jar
 kotlin_sources=(tests/sdk/*.kt docs/sdk/samples/kotlin/*.kt)
 android_sources=(tests/sdk/android/*.kt client-lib/ffi/kotlin/android/src/main/kotlin/chat/rove/*.kt)
 

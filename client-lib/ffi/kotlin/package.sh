@@ -9,7 +9,7 @@ bindings=$1 library=$2 out=$3
 here=$(dirname "$0")
 . "$here/../../../scripts/lib.sh"
 
-version=0.1.0
+version=$(cd "$here/../../.." && version)
 "$(python)" "$here/../patch.py" kotlin "$bindings/chat/rove/rove.kt" "$bindings/chat/rove/rove.kt"
 sources=("$bindings/chat/rove/rove.kt" "$here"/src/*.kt)
 

@@ -25,7 +25,7 @@ impl Kotlin {
 
     fn find(test: &str, programs: &str) -> Option<Self> {
         let packages = packages(test)?;
-        let library = packages.join("maven/chat/rove/rove/0.1.0/rove-0.1.0.jar");
+        let library = packages.join(format!("maven/chat/rove/rove/{0}/rove-{0}.jar", env!("CARGO_PKG_VERSION")));
         let (Ok(compiler), Ok(jna)) = (std::env::var("ROVE_KOTLIN"), std::env::var("ROVE_JNA")) else {
             skipped(test, "there is no Kotlin compiler; `make tools` installs one");
             return None;

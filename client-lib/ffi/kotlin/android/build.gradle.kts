@@ -5,7 +5,7 @@ plugins {
 }
 
 group = "chat.rove"
-version = "0.1.0"
+version = "0.1.2"
 
 // The Kotlin part of the certificate check is not in Maven Central. Its classes and its network
 // security config become a part of this library, so that apps need no further repository.
