@@ -34,6 +34,20 @@ pub fn form(body: &str) -> Result<Option<Vec<(String, String)>>, Invalid> {
     decoded.collect::<Result<_, _>>().map(Some)
 }
 
+/// Returns whether a body has a field of a form, or a member of JSON, for which `is_wanted` holds.
+/// That function gets the name, and the rest of the body from the value on.
+///
+/// The body may be malformed, and its JSON may be encoded in a field.
+pub fn has_member(body: &str, is_wanted: impl Fn(&str, &str) -> bool) -> bool {
+    let decoded = percent_decode_str(body).decode_utf8_lossy().replace('+', " ");
+    decoded.match_indices(['=', ':']).any(|(at, sign)| {
+        let before = &decoded[..at];
+        let before = if sign == ":" { before.trim_end().strip_suffix(['"', '\'']) } else { Some(before) };
+        let name = before.and_then(|it| it.rsplit(|letter: char| !letter.is_alphanumeric() && letter != '_').next());
+        name.is_some_and(|name| is_wanted(name, decoded[at + 1..].trim_start()))
+    })
+}
+
 fn field(part: &str) -> Option<(&str, &str)> {
     let is_letter = |byte: u8| byte.is_ascii_alphanumeric() || b"_-.%[]".contains(&byte);
     part.split_once('=').filter(|(name, _)| !name.is_empty() && name.bytes().all(is_letter))

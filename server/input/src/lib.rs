@@ -17,7 +17,7 @@ mod text;
 pub use arguments::{arguments, arguments_from};
 pub use date::{DateError, past, since};
 pub use decoder::{Decoder, Encoding};
-pub use form::{FORM_FIELDS, form};
+pub use form::{FORM_FIELDS, form, has_member};
 pub use path::{path, path_from};
 pub use quantity::{count_of, duration, exact_duration, size};
 pub use rove_text::{trim, unquote};

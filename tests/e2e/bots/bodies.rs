@@ -25,6 +25,7 @@ async fn rove_7_14_4_a_form_is_decoded_or_refused() {
         "payload=42 bytes",
         "url=https://x/a%20b",
         r#"{"text":"x","pid":1}"#,
+        r#"{"text":"x","thread":"main"}"#,
     ] {
         assert_eq!(posted(&["-d", text]).await.body, text);
     }
@@ -43,17 +44,32 @@ async fn rove_7_14_4_a_form_is_decoded_or_refused() {
     assert!(mentions.len() == 1 && extensions.is_formatted() && extensions.thread() == Some(Seq(2)));
 
     let many = "mentions=a&".repeat(100) + "text=a";
+    // Version 0.1.0 has posted these bodies. They are refused only with a token.
+    for (text, why) in [
+        ("job=nightly&status=failed", "form without `text`"),
+        ("tokens=500&blocks=7", "form without `text`"),
+        ("a=1&b=&flag", "form without `text`"),
+        ("message=disk+full", "unknown field `message`"),
+        ("job=nightly&text=failed", "unknown field `job`"),
+        (r#"payload={"id":1}"#, "unknown field `id`"),
+        ("text=this & that", "%26"),
+        ("text=Zo%EB", "UTF-8"),
+        ("text=a&text=b", "twice"),
+        (&many, "at most 100"),
+        ("payload=%7B%22text", "payload: EOF"),
+    ] {
+        assert_eq!(posted(&["-d", text]).await.body, text);
+        let (status, answer) = post(&["-d", &format!("token=SECRET&{text}\n")]).await;
+        assert!(status == 400 && answer.to_string().contains(why), "{text}: {answer}");
+    }
     for (body, why) in [
-        (&["-d", "message=disk+full"][..], "unknown field `message`"),
-        (&["-d", "token=SECRET&message=hi"], "form without `text`"),
+        (&["-d", "token=SECRET&message=hi"][..], "form without `text`"),
         (&["-d", "message=hi there&token=SECRET"], "form without `text`"),
-        (&["-d", "a=1&b=&flag\n"], "form without `text`"),
-        (&["-d", "text=this & that"], "%26"),
-        (&["-d", "text=Zo%EB"], "UTF-8"),
-        (&["-d", "text=a&text=b"], "twice"),
+        (&["-d", "message=hi&accessToken=SECRET"], "form without `text`"),
+        (&["-d", r#"{"text":"x","thread":"main","token":"SECRET"}"#], "invalid type"),
+        (&["--data-urlencode", r#"payload={"token" : "SECRET""#], "payload: EOF"),
+        (&["--data-urlencode", r#"payload={"blocks": [{"type": "divider"}]}"#], "blocks"),
         (&["-d", "text="], "empty"),
-        (&["-d", &many], "at most 100"),
-        (&["-d", "payload=%7B%22text"], "payload: EOF"),
         (&["-d", r#"{"text":"see below","attachments":[{"text":"lost"}]}"#], "attachments"),
         (&["-F", "text=log", "-F", "file=line;filename=log.txt"], "no files"),
         (&["-d", "--x", "-H", "Content-Type: multipart/form-data; boundary=x"], "multipart"),

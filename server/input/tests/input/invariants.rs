@@ -36,6 +36,7 @@ pub(crate) fn check(bytes: &[u8]) {
     assert!(!rove_input::console::escape(&text).contains(|it: char| it.is_control() && !"\n\t".contains(it)));
     assert!(rove_input::form(&text).ok().flatten().is_none_or(|fields| fields.len() <= rove_input::FORM_FIELDS));
     let encoded = text.bytes().map(|byte| format!("%{byte:02x}")).collect::<Vec<_>>().concat();
+    assert!(rove_input::has_member(&format!("{text}&token=1"), |name, value| (name, value) == ("token", "1")));
     assert_eq!(rove_input::form(&format!("text={encoded}")), Ok(Some(vec![("text".to_owned(), text.to_string())])));
     let padded = format!("\u{feff} {text}\u{a0}\r\n");
     let now = Timestamp::from_second(1_750_000_000).unwrap().to_zoned_datetime(TimeZone::UTC);

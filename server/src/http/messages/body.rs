@@ -43,17 +43,36 @@ pub(super) async fn read(request: Request) -> Result<NewMessage, ApiError> {
     let text = String::from_request(request, &()).await.map_err(|_| ApiError::invalid("the text must be UTF-8"))?;
     // curl declares a form for every body, so the body itself must show what it is.
     if declared.is_empty() || declared.starts_with(b"application/x-www-form-urlencoded") {
-        if let Some(object) = object(&text).ok().filter(is_message) {
-            return of_object(object);
-        }
-        if let Some(fields) = rove_input::form(&text).map_err(unreadable)? {
-            return of_fields(fields);
-        }
-        if has_several_fields(&text) {
-            return Err(unreadable("the body is a form without `text`, and without JSON in `payload`"));
+        match of_undeclared(&text) {
+            Ok(Some(message)) => return Ok(message),
+            Err(error) if !may_post_unchanged(&text) => return Err(error),
+            // Version 0.1.0 posts every body as a text, and scripts rely on that.
+            Ok(None) | Err(_) => {}
         }
     }
     Ok(NewMessage { text, ..NewMessage::default() })
+}
+
+/// Returns `None` if a body looks neither like a form nor like the JSON of a message.
+fn of_undeclared(body: &str) -> Result<Option<NewMessage>, ApiError> {
+    if let Some(object) = object(body).ok().filter(is_message) {
+        return of_object(object).map(Some);
+    }
+    if let Some(fields) = rove_input::form(body).map_err(unreadable)? {
+        return of_fields(fields).map(Some);
+    }
+    if has_several_fields(body) {
+        return Err(unreadable("the body is a form without `text`, and without JSON in `payload`"));
+    }
+    Ok(None)
+}
+
+/// Returns whether a body that does not decode may be posted as a text. That would publish a token,
+/// and nobody could read a layout.
+fn may_post_unchanged(body: &str) -> bool {
+    !rove_input::has_member(body, |name, value| {
+        name.to_ascii_lowercase().ends_with("token") || (LAYOUTS.contains(&name) && value.starts_with('['))
+    })
 }
 
 /// Returns whether a body is clearly a form: several `name=value` pairs, and no spaces. With a

@@ -78,16 +78,19 @@ async def a_form_is_decoded_and_loses_nothing(w: World) -> None:
     await _posts(a, chat, _form(text=words, channel="#general", username="ignored"), FORM, words)
     await _posts(a, chat, _form(payload=json.dumps({"text": words, "attachments": []})), FORM, words)
     last = await _posts(a, chat, _multipart(('name="text"', words)), MULTIPART, words)
+    secret = os.urandom(8).hex()
     lossy = [
-        (_form(text=words, unknown="lost"), FORM),
+        (_form(text=words, unknown="lost", token=secret), FORM),
         (_form(payload=json.dumps({"text": words, "attachments": [{"text": "lost"}]})), FORM),
         (_form(payload=json.dumps({"text": words, "blocks": [{"type": "divider"}]})), FORM),
         (_multipart(('name="text"', words), ('name="file"; filename="lost.txt"', "lost")), MULTIPART),
-        (b"first=1&second=2", FORM),
+        (_form(first="1", token=secret), FORM),
     ]
     for body, headers in lossy:
         failed(await a.http("POST", _path(chat.conversation), body, headers), 400, "InvalidArgument")
     equal("the head after the refused forms", (await chat.confirm()).head, last.seq)
+    for text in ("first=1&second=2", "text=words&unknown=kept"):
+        await _posts(a, chat, text.encode(), FORM, text)
 
 
 @check("7.14-5", on("Event").having("Thread").extend(Thread=None), minor=2)
