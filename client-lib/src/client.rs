@@ -252,6 +252,12 @@ impl Client {
         }
     }
 
+    /// Returns whether this device has ever loaded the list of conversations. Until then, an empty
+    /// list does not mean that the account has none.
+    pub fn has_loaded_list(&self) -> bool {
+        self.inner.client().has_loaded_list()
+    }
+
     /// Returns the list of conversations as a feed: favourites first, then by the newest message.
     /// The list starts with 100 conversations; [`Feed::older`] adds more.
     pub fn conversations(&self, filter: Filter) -> Feed<ConversationSummary> {

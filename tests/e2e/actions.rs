@@ -88,6 +88,20 @@ async fn history_that_the_device_lacks_is_an_error_without_the_server() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn an_empty_list_that_was_loaded_needs_no_server() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut server = Server::start(dir.path());
+    let alice = Rove::sign_up(&server, dir.path(), "alice");
+    alice.prints("list");
+    server.kill();
+    assert_eq!(alice.prints("list --wait 1"), "");
+
+    // Releases before 0.1.2 have no such row for an empty account.
+    rusqlite::Connection::open(alice.0.join("rove.db")).unwrap().execute("DELETE FROM inbox", []).unwrap();
+    assert_eq!(alice.prints("list --wait 1 --archived --json"), "");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_script_writes_and_reads_threads_and_mentions() {
     let dir = tempfile::tempdir().unwrap();
     let server = Server::start(dir.path());

@@ -25,6 +25,9 @@ use crate::types::AccountInfo;
 /// The partition whose inbox cursor is the time of the last restore that the store has dealt with.
 /// It is that of the directory, which has no inbox entries.
 pub const RESTORE: PartitionId = PartitionId(0);
+/// Another inbox cursor of no partition. It is 1 from the first `Welcome` of a store until its
+/// first `InboxSynced`. Releases before 0.1.2 lack it, so their `Welcome` counts as a loaded list.
+pub const AWAITS_LIST: PartitionId = PartitionId(u16::MAX);
 
 /// The account and device of the store. There is one such row.
 #[derive(Clone, Default, PartialEq, Eq)]
@@ -180,7 +183,7 @@ pub struct Loaded {
     /// In the order in which they were queued.
     pub outbox: Vec<OutboxRow>,
     pub numbers: Vec<(ConversationId, WriterId, PostNo)>,
-    /// The inbox cursors, and [`RESTORE`].
+    /// The inbox cursors, [`RESTORE`] and [`AWAITS_LIST`].
     pub inbox: Vec<(PartitionId, MessageId)>,
     pub names: Vec<NameRow>,
     /// The nodes of the cluster, best first.

@@ -36,7 +36,10 @@ pub async fn run(at: Option<&Path>, args: &ListArgs) -> Result<(), Failure> {
     }
     if let Err(failure) = &synced {
         // Scripts would take an empty output for an account without conversations.
-        if args.wait != Some(0) && client.conversation_list_of(Filter::AnyStanding).is_empty() {
+        if args.wait != Some(0)
+            && !client.has_loaded_list()
+            && client.conversation_list_of(Filter::AnyStanding).is_empty()
+        {
             client.close().await;
             return Err(failure.clone().prefixed("this device has no conversations, and cannot load them"));
         }

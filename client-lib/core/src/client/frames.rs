@@ -49,7 +49,7 @@ impl Client {
                 }
                 Frame::Inbox(InboxDown::InboxLine(line)) => conversations.inbox_line(io, line),
                 Frame::Inbox(InboxDown::InboxSynced(synced)) => {
-                    conversations.base.exchange.inbox.synced(&mut conversations.base.table, synced.version);
+                    conversations.base.exchange.inbox.synced(io, &mut conversations.base.table, synced.version);
                 }
                 Frame::Conversation(conversation, frame) => {
                     moved |= conversations.conversation_frame(io, conversation, frame);

@@ -107,7 +107,8 @@ impl Client {
     /// [`Client::with_encryption`].
     pub fn new(options: Options, mut loaded: Loaded) -> Self {
         let account = Account::new(loaded.account.take().unwrap_or_default());
-        let (nodes, networks) = (take(&mut loaded.nodes), take(&mut loaded.networks_without_udp));
+        let nodes = loaded.nodes.clone();
+        let networks = take(&mut loaded.networks_without_udp);
         let restore = loaded.inbox.iter().find(|(partition, _)| *partition == crate::store::RESTORE);
         let mut io = Io::new(restore.map_or(0, |(_, time)| time.0));
         for id in &loaded.outdated {

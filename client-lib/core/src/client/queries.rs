@@ -212,6 +212,11 @@ impl Client {
         self.conversations.is_up_to_date()
     }
 
+    /// Returns whether the store has ever had the whole conversation list.
+    pub fn has_loaded_list(&self) -> bool {
+        self.conversations.base.exchange.inbox.has_loaded_list()
+    }
+
     pub fn names(&self) -> &BTreeMap<AccountId, AccountInfo> {
         self.table().profiles().names()
     }

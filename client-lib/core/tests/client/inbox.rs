@@ -1,6 +1,7 @@
 //! An inbox that the server closes, and entries that overtake other streams.
 
 use rove_client_core::client::{Action, Command, Event};
+use rove_client_core::store::{Change, Loaded};
 use rove_protocol::extension::Extensions;
 use rove_protocol::ids::{AccountId, MessageId, PartitionId, Seq};
 use rove_protocol::message::{Closed, InboxLine, InboxSynced};
@@ -37,6 +38,32 @@ fn rove_3_3_4_an_inbox_that_a_busy_server_closes_is_opened_again() {
         shell.down(StreamType::Inbox, &InboxSynced { version: 0 });
     }
     assert_eq!(shell.connections.len(), 1);
+}
+
+#[test]
+fn a_store_has_loaded_its_list_only_after_a_whole_inbox() {
+    let mut stored = Loaded::default();
+    for (was_loaded, is_whole) in [(false, false), (false, false), (false, true), (true, false), (true, false)] {
+        let mut shell = Shell::with(&["a"], stored.clone());
+        assert_eq!(shell.client.has_loaded_list(), was_loaded);
+        shell.command(0, Command::Start);
+        shell.welcome(&[]);
+        assert!(shell.inboxes[0].cursors.is_empty(), "the mark is no cursor");
+        if is_whole {
+            shell.down(StreamType::Inbox, &InboxSynced { version: 0 });
+        }
+        shell.command(1, Command::Close);
+        while !shell.writes.is_empty() {
+            for change in shell.writes.remove(0).iter() {
+                match change {
+                    Change::Nodes(nodes) => stored.nodes.clone_from(nodes),
+                    Change::Inbox(partition, id) => stored.inbox = vec![(*partition, *id)],
+                    _ => {}
+                }
+            }
+            shell.handle(Event::Stored(Ok(())));
+        }
+    }
 }
 
 #[test]

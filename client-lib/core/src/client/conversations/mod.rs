@@ -69,8 +69,10 @@ impl Conversations {
     pub(super) fn new(options: &Options, mut loaded: Loaded) -> Self {
         let files = features::files::Files::new(&loaded);
         let cursors = std::mem::take(&mut loaded.inbox);
+        // Every release stores the node of its first `Welcome`.
+        let was_welcomed = !loaded.nodes.is_empty();
         let table = Table::new(options, loaded);
-        let exchange = Exchange::new(&table, cursors);
+        let exchange = Exchange::new(&table, cursors, was_welcomed);
         Self { base: Base { table, exchange }, files, ..Self::default() }
     }
 

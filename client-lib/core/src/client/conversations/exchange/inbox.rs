@@ -9,7 +9,7 @@ use crate::client::conversations::table::{Changed, Table};
 use crate::client::io::{Io, Kind};
 use crate::client::{Action, ConnectionId, StreamId};
 use crate::inbox::InboxCursors;
-use crate::store::{Change, RESTORE};
+use crate::store::{AWAITS_LIST, Change, RESTORE};
 
 /// The shortest wait before an inbox is opened again that the server has closed. It doubles each
 /// time.
@@ -17,8 +17,18 @@ const REOPEN_MS: u64 = 100;
 /// Limit of attempts in a row: 6 to 13 s in all. After them another node may serve better.
 const REOPENS: u32 = 6;
 
+/// Whether the store has ever had the whole list. An empty account has no cursor that shows it.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+enum FirstList {
+    #[default]
+    NeverConnected,
+    Awaited,
+    Loaded,
+}
+
 #[derive(Debug, Default)]
 pub(crate) struct Inbox {
+    first_list: FirstList,
     cursors: InboxCursors,
     version: u64,
     /// Whether all changes from before the session have arrived.
@@ -34,9 +44,27 @@ pub(crate) struct Inbox {
 }
 
 impl Inbox {
-    pub(super) fn new(cursors: Vec<(PartitionId, MessageId)>) -> Self {
-        let cursors = InboxCursors::new(cursors.into_iter().filter(|(partition, _)| *partition != RESTORE));
-        Self { cursors, ..Self::default() }
+    pub(super) fn new(cursors: Vec<(PartitionId, MessageId)>, was_welcomed: bool) -> Self {
+        let first_list = if cursors.contains(&(AWAITS_LIST, MessageId(1))) {
+            FirstList::Awaited
+        } else if was_welcomed {
+            FirstList::Loaded
+        } else {
+            FirstList::NeverConnected
+        };
+        let cursors = cursors.into_iter().filter(|(partition, _)| ![RESTORE, AWAITS_LIST].contains(partition));
+        Self { first_list, cursors: InboxCursors::new(cursors), ..Self::default() }
+    }
+
+    pub(crate) fn has_loaded_list(&self) -> bool {
+        self.first_list == FirstList::Loaded
+    }
+
+    pub(super) fn welcomed(&mut self, io: &mut Io) {
+        if self.first_list == FirstList::NeverConnected {
+            self.first_list = FirstList::Awaited;
+            io.write(Change::Inbox(AWAITS_LIST, MessageId(1)));
+        }
     }
 
     pub(crate) fn version(&self) -> u64 {
@@ -101,7 +129,10 @@ impl Inbox {
         self.open(io, stream);
     }
 
-    pub(crate) fn synced(&mut self, table: &mut Table, version: u64) {
+    pub(crate) fn synced(&mut self, io: &mut Io, table: &mut Table, version: u64) {
+        if std::mem::replace(&mut self.first_list, FirstList::Loaded) == FirstList::Awaited {
+            io.write(Change::Inbox(AWAITS_LIST, MessageId(0)));
+        }
         // The version may be lower than before: each node starts to count with the session.
         self.version = version;
         self.is_synced = true;

@@ -58,8 +58,8 @@ pub(crate) struct Exchange {
 }
 
 impl Exchange {
-    pub(crate) fn new(table: &Table, cursors: Vec<(PartitionId, MessageId)>) -> Self {
-        let mut new = Self { inbox: Inbox::new(cursors), ..Self::default() };
+    pub(crate) fn new(table: &Table, cursors: Vec<(PartitionId, MessageId)>, was_welcomed: bool) -> Self {
+        let mut new = Self { inbox: Inbox::new(cursors, was_welcomed), ..Self::default() };
         for conv in table.iter() {
             new.subscriptions.want(conv);
         }
@@ -115,6 +115,7 @@ impl Exchange {
             }
             LinkEvent::Welcomed(ref session) => {
                 self.session = Some(session.clone());
+                self.inbox.welcomed(io);
                 self.subscriptions.welcomed();
             }
             // The next session repeats what was not answered.
