@@ -1,5 +1,7 @@
 //! Answers the requests of end-to-end encryption: keys, rosters and commits.
 
+use std::sync::atomic::Ordering;
+
 use bytes::Bytes;
 use rove_core::apply_version::WITH_ENCRYPTION;
 use rove_core::command::{CommitParts, ConversationCommand};
@@ -17,6 +19,9 @@ use crate::engine::CallError;
 use crate::ownership;
 use crate::storage::state::StateSnapshot;
 
+/// The minor version from which a client asks for a permit before it gives up its keys.
+const WITH_PERMITS: u16 = 4;
+
 /// Refuses a request while older nodes would not understand it. `Unavailable` would make the client
 /// retry until its time-out.
 pub(super) async fn must_apply(session: &Session, version: u16) -> Result<(), ErrorCode> {
@@ -33,10 +38,12 @@ pub(super) async fn must_encrypt(session: &Session) -> Result<(), ErrorCode> {
 
 pub(super) async fn put_keys(session: &Session, mut put: PutKeys) -> Reply {
     must_encrypt(session).await?;
-    session.edge.hub.limits().put_keys(session.account(), session.node.now_ms())?;
     if session.edge.key_reset_needs_proof() {
         check_proof(session, &mut put).await?;
     }
+    // A refusal counts only as a call. Version 0.1.0 repeats a refused reset every 15 s, which
+    // would use up this limit for all devices of the account.
+    session.edge.hub.limits().put_keys(session.account(), session.node.now_ms())?;
     // The node returns the outcome only after every partition has applied the gate.
     match propose(session, &DirectoryCommand::put_keys(session.actor(), &put)).await? {
         DirectoryOutcome::Failed(code) => Err(code.into()),
@@ -56,12 +63,27 @@ async fn check_proof(session: &Session, put: &mut PutKeys) -> Result<(), ErrorCo
     let (identity, may_reset) = control::directory(read.await)?;
     // The log must not replace another identity than the one that is checked here.
     put.replaces = put.replaces.filter(|replaced| identity == Some(*replaced));
-    let is_proven = if identity == Some(put.identity) {
-        ownership::is_signed(&put.last_resort, actor, &put.identity, &put.leaf)
+    if identity == Some(put.identity) {
+        let is_signed = ownership::is_signed(&put.last_resort, actor, &put.identity, &put.leaf);
+        if is_signed { Ok(()) } else { Err(ErrorCode::NoKeys) }
+    } else if put.replaces.is_none() || may_reset {
+        Ok(())
     } else {
-        put.replaces.is_none() || may_reset
-    };
-    if is_proven { Ok(()) } else { Err(ErrorCode::NoKeys) }
+        Err(refusal_of_reset(session))
+    }
+}
+
+/// Returns the code that refuses a reset without a permit.
+///
+/// Version 0.1.0 overwrites its keys before a reset, and repeats the request in each session. Only
+/// a vault brings the keys back, but `NoKeys` also fails the call that is about to take them.
+/// After `KeysChanged`, that call goes on. As the only answer, it would cause retries without end.
+fn refusal_of_reset(session: &Session) -> ErrorCode {
+    if session.minor < WITH_PERMITS && session.has_fetched_vault.swap(false, Ordering::Relaxed) {
+        ErrorCode::KeysChanged
+    } else {
+        ErrorCode::NoKeys
+    }
 }
 
 /// Refuses a device that has not shown the identity key of its account.

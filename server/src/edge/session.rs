@@ -12,6 +12,7 @@
 //!    read, but no other client and no other part of the server sees it.
 
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -90,6 +91,10 @@ pub(super) struct Session {
     pub(super) writes: Writes,
     inflow: Arc<Inflow>,
     pub(super) commit: Mutex<CommitParts>,
+    /// The minor version in the client's `Hello`.
+    pub(super) minor: u16,
+    /// True if the client has fetched the vault of a code since its last refused reset.
+    pub(super) has_fetched_vault: AtomicBool,
     streams: Mutex<Streams>,
     confirmed: Confirmed,
 }
@@ -253,6 +258,8 @@ async fn greet(
         writes: Writes::default(),
         inflow,
         commit: Mutex::default(),
+        minor,
+        has_fetched_vault: AtomicBool::new(false),
         streams: Mutex::new(streams),
         confirmed,
     };

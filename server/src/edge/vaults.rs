@@ -1,5 +1,7 @@
 //! Answers the requests for the vaults, archives and verifications of an account.
 
+use std::sync::atomic::Ordering;
+
 use bytes::Bytes;
 use rove_core::apply_version::{WITH_ENCRYPTION, WITH_VERIFICATIONS};
 use rove_core::command::{ConversationCommand, VaultChange, privacy_home};
@@ -76,7 +78,9 @@ async fn get_vault(session: &Session, get: GetVault) -> Reply {
     let (partition, now_ms) = (node.partition_of(privacy_home(actor.account)), node.now_ms());
     let stale = |_: &Result<_, ReadError>| true;
     let read = node.read_linearizable(partition, stale, move |state| vault(state, partition, actor, get.id, now_ms));
-    Ok(control::state(read.await)?.ok_or(ErrorCode::NotFound)?.encode_body())
+    let found = control::state(read.await)?.ok_or(ErrorCode::NotFound)?;
+    session.has_fetched_vault.fetch_or(get.id.is_some(), Ordering::Relaxed);
+    Ok(found.encode_body())
 }
 
 async fn get_part(session: &Session, get: GetArchive) -> Reply {
