@@ -78,6 +78,13 @@ impl Client {
         self.api().create_recovery_code().await
     }
 
+    /// Like [`Client::create_recovery_code`], but apps with version 0.1.0 of this library can use
+    /// the code too. A copy of the store of a device that renews the archive then opens all later
+    /// archives. Call this only if the user asks for it.
+    pub async fn create_recovery_code_for_old_app(&self) -> Result<String, Error> {
+        self.api().create_recovery_code_for_old_app().await
+    }
+
     /// Replaces the archive of the history code with the present history.
     ///
     /// # Errors

@@ -63,6 +63,7 @@ export interface Calls {
   "cancelLinkCode": { args: { code: string }; result: void };
   "useCode": { args: { code: string }; result: T.HistorySummary };
   "createRecoveryCode": { args: Record<never, never>; result: string };
+  "createRecoveryCodeForOldApp": { args: Record<never, never>; result: string };
   "renewRecovery": { args: Record<never, never>; result: T.HistorySummary };
   "removeRecoveryCode": { args: Record<never, never>; result: void };
   "recoveryStatus": { args: Record<never, never>; result: T.RecoveryStatus | undefined };

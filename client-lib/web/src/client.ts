@@ -827,6 +827,14 @@ export class Client {
   }
 
   /**
+   * Like `createRecoveryCode`, but version 0.1.0 of this library can use the code too. A copy of a
+   * device's store then opens all later archives. Call this only if the user asks for it.
+   */
+  async createRecoveryCodeForOldApp(): Promise<string> {
+    return this.#caller.call("createRecoveryCodeForOldApp", {});
+  }
+
+  /**
    * Uploads a new archive for the present history code. The client also does that by itself. It is
    * refused if the archive has messages that this device lacks: `useCode` brings them.
    */

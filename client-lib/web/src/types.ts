@@ -864,8 +864,8 @@ export interface RecoveryStatus {
   /** True if this device can renew the archive. */
   readonly isRenewedHere: boolean;
   /**
-   * True if an app of version 0.1.0 has used the code. A copy of that app's store opens all later
-   * archives, so offer a new code.
+   * True if the code was made by or for an app of version 0.1.0. A copy of a device's store opens
+   * all later archives, so offer a new code.
    */
   readonly shouldBeReplaced: boolean;
 }

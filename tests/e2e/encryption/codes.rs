@@ -9,12 +9,13 @@ use rove_client::ids::AccountId;
 use rove_client_core::archive::{Code, Contents, Envelope, VaultKey};
 use rove_client_core::encryption::{Mls as _, Secret};
 use rove_mls::OpenMls;
-use rove_protocol::message::{Body, GetVault, MarkVault, PutArchive, PutVault, Vault};
+use rove_protocol::message::{ArchivePart, Body, GetArchive, GetVault, MarkVault, PutArchive, PutVault, Vault};
 use rove_protocol::registry::{Method, VaultStage};
 use rove_tests::raw::Credentials;
 
 use super::linking::{assert_fails, has_bytes, link, session_of};
 use super::*;
+use crate::actions::Rove;
 use crate::push::people::{Person, Session};
 
 fn key_of(code: &str) -> VaultKey {
@@ -33,6 +34,21 @@ fn stolen_rows(store: &Path) -> Vec<u8> {
     store.prepare(query).unwrap().query_map([], unseal).unwrap().flat_map(Result::unwrap).collect()
 }
 
+/// Opens the lasting vault as version 0.1.0 does. Returns the number of messages in its archive.
+async fn messages_for_old_app(world: &World, owner: &Client, code: &str) -> Option<u64> {
+    let key = key_of(code);
+    let mut taker = Taker { session: session_of(world, owner.handle()).await, account: owner.account(), key };
+    let contents = Contents::open(&OpenMls::new(), &key, owner.account(), &taker.sealed().await).ok()?;
+    assert_eq!(contents.recovery, Some(key), "the old app needs this key to renew the archive");
+    Some(contents.archive.unwrap().summary.messages)
+}
+
+/// Checks that a store has the key with which it renews a vault for version 0.1.0.
+pub(crate) fn assert_has_vault_key(code: &str, store: &Path) {
+    let Secret(key) = OpenMls::new().derive(&Code::parse(code).unwrap().0, b"rove/1 vault key").unwrap();
+    assert!(stolen_rows(store).windows(key.len()).any(|bytes| bytes == key));
+}
+
 /// Checks that a store knows the vault of a history code, but cannot open it.
 pub(crate) fn assert_no_secret_of(code: &str, store: &Path) {
     let (mls, key, Code(code)) = (OpenMls::new(), key_of(code), Code::parse(code).unwrap());
@@ -46,15 +62,20 @@ pub(crate) fn assert_no_secret_of(code: &str, store: &Path) {
 
 /// Replaces the lasting vault in the name of a device, and opens that device again.
 async fn plant(world: &World, (client, name): (Client, &str), code: &str, sealed: Bytes) -> Client {
+    let mut writer = take_session(world, client, name).await;
+    let put = PutVault::new(key_of(code).id, true, true, 0, 0, sealed).encode_body();
+    assert_eq!(writer.request(Method::PutVault, put).await.code, ErrorCode::None);
+    world.reopen(name).await
+}
+
+/// Closes a client, and returns a session of its device.
+async fn take_session(world: &World, client: Client, name: &str) -> Session {
     let (account, device) = (client.account(), client.device());
     client.close().await;
     let read = |store: rusqlite::Connection| store.query_row("SELECT secret FROM account", [], |row| row.get(0));
     let secret: Vec<u8> = rusqlite::Connection::open(world.path(name)).and_then(read).unwrap();
     let credentials = Credentials { account, device, secret: secret.into() };
-    let mut writer = Person { credentials, token: String::new() }.connect(&world.server).await;
-    let put = PutVault::new(key_of(code).id, true, true, 0, 0, sealed).encode_body();
-    assert_eq!(writer.request(Method::PutVault, put).await.code, ErrorCode::None);
-    world.reopen(name).await
+    Person { credentials, token: String::new() }.connect(&world.server).await
 }
 
 /// A new device whose requests the test makes itself.
@@ -191,6 +212,100 @@ async fn rove_13_7_3_no_store_opens_the_vault_of_the_history_code() {
         device.close().await;
         assert_no_secret_of(&code, &world.path(name));
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn rove_13_7_6_a_code_for_an_old_app_keeps_its_form_until_replaced() {
+    let world = World::start();
+    let alice = world.keyed("alice").await;
+    let diary = open(&alice, alice.create_encrypted_group("Diary", &[]).await.unwrap()).await;
+    let code = alice.create_recovery_code_for_old_app().await.unwrap();
+    assert_eq!(messages_for_old_app(&world, &alice, &code).await, Some(0));
+    let recovered = world.log_in("alice", "recovered").await;
+    recovered.use_code(&code).await.unwrap();
+    let linked = world.log_in("alice", "linked").await;
+    link(&alice, &linked).await;
+    linked.close().await;
+    assert_has_vault_key(&code, &world.path("linked"));
+    let linked = world.reopen("linked").await;
+    for (messages, device) in (1..).zip([&alice, &linked, &recovered]) {
+        say(&diary, "more").await;
+        device.renew_recovery().await.unwrap();
+        assert_eq!(messages_for_old_app(&world, &alice, &code).await, Some(messages));
+        assert!(device.recovery_status().await.unwrap().unwrap().should_be_replaced);
+    }
+
+    let new_code = alice.create_recovery_code().await.unwrap();
+    recovered.use_code(&new_code).await.unwrap();
+    let Secret(old_key) = OpenMls::new().derive(&Code::parse(&code).unwrap().0, b"rove/1 vault key").unwrap();
+    for (name, device) in [("alice", alice), ("recovered", recovered)] {
+        device.renew_recovery().await.unwrap();
+        assert_eq!(messages_for_old_app(&world, &device, &new_code).await, None);
+        device.close().await;
+        assert_no_secret_of(&new_code, &world.path(name));
+        assert!(stolen_rows(&world.path(name)).windows(old_key.len()).all(|bytes| bytes != old_key));
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn rove_13_7_6_a_forged_envelope_leads_to_no_simple_vault() {
+    let world = World::start();
+    let mls = OpenMls::new();
+    let alice = world.keyed("alice").await;
+    let code = alice.create_recovery_code().await.unwrap();
+    let key = key_of(&code);
+    let account = alice.account();
+    let mut forger = Taker { session: take_session(&world, alice, "alice").await, account, key };
+    let Envelope::Lasting(inner, inventory) = forger.envelope().await else { panic!("the vault is not a lasting one") };
+    let contents = Contents::open_with(&mls, &key.seed(&mls).unwrap(), account, &inner).unwrap();
+
+    // The server replaces a vault only together with its archive.
+    let mut archive = contents.archive.unwrap();
+    let part = ArchivePart::decode_body(forger.ask(Method::GetArchive, GetArchive::new(archive.id, 0)).await).unwrap();
+    archive.id = 1;
+    forger.ask(Method::PutArchive, PutArchive::new(true, archive.id, 0, part.bytes)).await;
+    let renewal = key.renewal(&mls, true).unwrap();
+    let claim = Contents { recovery: Some(key), archive: Some(archive), renewal: Some(renewal), ..contents };
+    let envelope = Envelope::Lasting(claim.seal_to(&mls, &renewal.public, account, 0).unwrap(), inventory);
+    let sealed = envelope.seal(&mls, &renewal.envelope, account, [0; 12]).unwrap();
+    forger.ask(Method::PutVault, PutVault::new(key.id, true, true, archive.id, 1, sealed)).await;
+
+    let new = world.log_in("alice", "new").await;
+    new.use_code(&code).await.unwrap();
+    assert!(new.recovery_status().await.unwrap().unwrap().should_be_replaced, "the device has read the forgery");
+    new.renew_recovery().await.unwrap();
+    assert_eq!(messages_for_old_app(&world, &new, &code).await, None);
+    new.close().await;
+    assert_no_secret_of(&code, &world.path("new"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_terminal_makes_a_history_code_for_an_old_app_only_on_request() {
+    let world = World::start();
+    let terminal = Rove::sign_up(&world.server, &world.dir.path().join("terminal"), "alice");
+    terminal.prints("encryption on");
+    let alice = world.log_in("alice", "other").await;
+    for (flag, messages) in [("--old-app", Some(0)), ("--yes", None)] {
+        let code = terminal.prints(&format!("encryption recovery new {flag}"));
+        assert_eq!(messages_for_old_app(&world, &alice, &code).await, messages);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_inventory_of_a_simple_vault_decides_about_a_renewal() {
+    let world = World::start();
+    let alice = world.keyed("alice").await;
+    let diary = open(&alice, alice.create_encrypted_group("Diary", &[]).await.unwrap()).await;
+    let code = alice.create_recovery_code_for_old_app().await.unwrap();
+    let missed = say(&diary, "missed").await;
+    let new = world.log_in("alice", "new").await;
+    new.use_code(&code).await.unwrap();
+    say(&diary, "seen").await;
+    alice.renew_recovery().await.unwrap();
+    assert_fails(new.renew_recovery().await, ErrorKind::Refused, "messages that this device lacks");
+    posted(diary.delete(missed).await.unwrap()).await;
+    alice.renew_recovery().await.unwrap();
+    assert_eq!(new.renew_recovery().await.unwrap().messages, 1);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -226,6 +226,14 @@ fn vaults_with_pins_and_an_archive_match_the_vectors() {
             let [from, to] = ["from", "to"].map(|key| Seq(span[key].as_str().unwrap().parse().unwrap()));
             assert_shows(&inventory, &format!("{id:?}, from: {from:?}, to: {to:?}, messages: {} ", span["messages"]));
         }
+
+        let renewal = Some(key.renewal(&mls, true).unwrap());
+        let contents = Contents { recovery: Some(key), renewal, ..contents };
+        let sealed = contents.seal_with_inventory(&mls, &key, account, nonce, &inventory).unwrap();
+        assert_eq!(hex(&sealed), vector["simple_lasting"]);
+        assert_eq!(Contents::open(&mls, &key, account, &sealed).unwrap(), contents);
+        assert_eq!(Contents::open_inventory(&mls, &key, account, &sealed), Some(inventory));
+        assert_eq!(Contents::open_inventory(&mls, &key, account, &bytes(&vector["simple"])), None);
     }
 }
 

@@ -8,6 +8,7 @@ import { useLoad } from "../state/hooks.ts";
 import { client } from "../state/session.ts";
 import { LineButton } from "../ui/basics.tsx";
 import { Dialog, FormDialog, confirm, show } from "../ui/dialog.tsx";
+import { Switch } from "../ui/form.tsx";
 import { formatFull } from "../ui/format.ts";
 import { t } from "../ui/language.ts";
 import { Code, Progress, useLateError, withProgress } from "./transfer.tsx";
@@ -57,7 +58,7 @@ export function RecoveryLines() {
         </small>
       )}
       {value.status.shouldBeReplaced && (
-        <small class="hint">{t("An older app has stored the key of this code. A new code is safer.")}</small>
+        <small class="hint">{t("This code was made for an old app. A new code is safer.")}</small>
       )}
       <LineButton icon="trash" label={t("Remove the history code")} onClick={askToRemove} />
     </>
@@ -83,8 +84,9 @@ export async function offerNewRecovery(reason: keyof typeof REASONS): Promise<vo
 
 function CreateDialog({ title, text }: { title: string; text: string }) {
   const lateError = useLateError();
-  async function create() {
-    const code = await withProgress(t("Creating a code…"), client.createRecoveryCode()).catch(lateError);
+  async function create({ oldApp }: Record<string, string>) {
+    const creating = oldApp ? client.createRecoveryCodeForOldApp() : client.createRecoveryCode();
+    const code = await withProgress(t("Creating a code…"), creating).catch(lateError);
     noteRecoveryChange();
     // Also if the user has closed this dialog: the old code has stopped working.
     show(<CodeDialog code={code} />);
@@ -93,6 +95,10 @@ function CreateDialog({ title, text }: { title: string; text: string }) {
     <FormDialog title={title} submit={t("Create code")} action={create}>
       <p>{text}</p>
       <p>{t("The server keeps an encrypted copy of your messages, which only the code opens.")}</p>
+      <Switch name="oldApp" label={t("Code for an old app")} />
+      <small class="hint">
+        {t("Only apps of version 0.1.0 need this. A stolen device can then open later copies too.")}
+      </small>
       <Progress />
     </FormDialog>
   );

@@ -47,12 +47,13 @@ pub struct EnvelopeKey {
 }
 stored!(EnvelopeKey { id, key });
 
-/// All that a device keeps of a history code: enough to write its vault, but not to read it.
+/// What a device keeps of every history code: enough to write its vault, but not to read it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct RenewalKey {
     pub envelope: EnvelopeKey,
     pub public: PublicKey,
-    /// True if an app of version 0.1.0 has stored the [`VaultKey`].
+    /// True if the code is for version 0.1.0, so that devices have stored the [`VaultKey`]. A thief
+    /// of a store can forge this flag, so it must not decide the form of a vault.
     pub was_stored: bool,
 }
 stored!(RenewalKey { envelope, public, was_stored });

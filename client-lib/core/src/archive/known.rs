@@ -1,4 +1,5 @@
-//! The stored state of a device's vaults. No part opens a later archive of the history code.
+//! The stored state of a device's vaults. No part opens a later archive of the history code, unless
+//! that code was made by or for version 0.1.0.
 
 use bytes::Bytes;
 use rove_protocol::message::{Vault, VaultId};
@@ -62,8 +63,14 @@ pub struct KnownVaults {
     pub(crate) imported: u64,
     /// The last archive that had messages which the device lacked.
     pub(crate) fuller: Option<u64>,
+    /// The key of the vault of `recovery`, if version 0.1.0 must be able to open it.
+    pub(crate) simple: Option<VaultKey>,
+    /// The same for the renewal key of `importing`.
+    pub(crate) importing_simple: Option<VaultKey>,
 }
-stored!(KnownVaults { recovery, taking, giving, importing, renewed_at, tended_ms, imported, fuller });
+stored!(KnownVaults {
+    recovery, taking, giving, importing, renewed_at, tended_ms, imported, fuller
+} added { simple, importing_simple });
 
 /// The row of version 0.1.0.
 struct FirstRow {
@@ -78,15 +85,27 @@ impl KnownVaults {
         [&[VERSION], &self.to_bytes()[..]].concat().into()
     }
 
-    /// Of a vault key that version 0.1.0 has stored for renewals, only the public part remains.
+    /// Returns the key of the simple vault that this renewal key belongs to.
+    pub(crate) fn simple_key(&self, renewal: &RenewalKey) -> Option<VaultKey> {
+        self.simple.filter(|key| key.id == renewal.envelope.id)
+    }
+
+    /// Deletes the keys of simple vaults that the device no longer renews or imports.
+    pub(crate) fn drop_unused_keys(&mut self) {
+        self.simple = self.recovery.and_then(|renewal| self.simple_key(&renewal));
+        if self.importing.is_none_or(|importing| importing.renewal.is_none()) {
+            self.importing_simple = None;
+        }
+    }
+
     pub(crate) fn decode(mls: &dyn Mls, row: &Bytes, wall_ms: u64) -> Option<Self> {
         if *row.first()? == VERSION {
             return Self::take(&mut Reader::new(row.slice(1..))).ok();
         }
-        let FirstRow { recovery, importing, renewed_at } = Wire::from_bytes(row)?;
-        let recovery = recovery.and_then(|key| key.renewal(mls, true).ok());
+        let FirstRow { recovery: simple, importing, renewed_at } = Wire::from_bytes(row)?;
+        let recovery = simple.and_then(|key| key.renewal(mls, true).ok());
         let taking = importing.map(|key| Taking { key, is_bound: false, seed: None });
-        Some(Self { recovery, taking, renewed_at, tended_ms: wall_ms, ..Self::default() })
+        Some(Self { recovery, taking, renewed_at, tended_ms: wall_ms, simple, ..Self::default() })
     }
 
     /// Returns whether the archive is old by the server's clock, or by those of the devices.

@@ -65,8 +65,8 @@ pub struct RecoveryStatus {
     /// Whether this device renews the archive. It does if it has created or used the code, or was
     /// linked by a device that renews it. It stops if the archive has messages that it lacks.
     pub is_renewed_here: bool,
-    /// True if an app of version 0.1.0 has used the code. A copy of that app's store opens all
-    /// later archives, so offer a new code.
+    /// True if the code was made by or for an app of version 0.1.0. A copy of a device's store
+    /// opens all later archives, so offer a new code.
     pub should_be_replaced: bool,
 }
 

@@ -7,7 +7,7 @@ use rove_protocol::error::DecodeError;
 use rove_protocol::ids::AccountId;
 use rove_protocol::wire::{Reader, Wire};
 
-use super::{HistorySummary, RenewalKey, VaultKey, damaged};
+use super::{HistorySummary, Inventory, RenewalKey, VaultKey, damaged};
 use crate::encryption::{Many, Mls, MlsError, Pin, PublicKey, Secret, Shared, stored};
 use crate::error::Error;
 
@@ -36,7 +36,7 @@ impl fmt::Debug for ArchiveKey {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Contents {
     pub shared: Shared,
-    /// The key of the account's lasting vault. Only version 0.1.0 writes it.
+    /// The key of the account's lasting vault, if its code was made by or for version 0.1.0.
     pub recovery: Option<VaultKey>,
     /// `None` until the other device has written the archive.
     pub archive: Option<ArchiveKey>,
@@ -84,7 +84,10 @@ impl Contents {
 
     /// Ignores bytes at the end, so that a later version can add fields.
     pub fn decode(bytes: Bytes) -> Result<Self, DecodeError> {
-        let reader = &mut Reader::new(bytes);
+        Self::take(&mut Reader::new(bytes))
+    }
+
+    fn take(reader: &mut Reader) -> Result<Self, DecodeError> {
         if u16::take(reader)? != VERSION {
             return Err(DecodeError::OutOfRange);
         }
@@ -108,13 +111,52 @@ impl Contents {
 
     /// Returns a simple vault, which version 0.1.0 opens: the random nonce, and the ciphertext.
     pub fn seal(&self, mls: &dyn Mls, key: &VaultKey, account: AccountId, nonce: [u8; 12]) -> Result<Bytes, MlsError> {
-        let sealed = mls.encrypt(&Secret(key.key), &nonce, &label(account), &self.encode())?;
-        Ok([&nonce[..], &sealed].concat().into())
+        seal_simple(mls, key, account, nonce, &self.encode())
+    }
+
+    /// Returns a simple vault with an inventory after the contents, where older versions ignore it.
+    pub fn seal_with_inventory(
+        &self,
+        mls: &dyn Mls,
+        key: &VaultKey,
+        account: AccountId,
+        nonce: [u8; 12],
+        inventory: &Inventory,
+    ) -> Result<Bytes, MlsError> {
+        let mut plaintext = self.encode_beside(inventory.to_bytes().len());
+        if self.renewal.is_none() {
+            // Only the last field may be left out.
+            self.renewal.put(&mut plaintext);
+        }
+        inventory.put(&mut plaintext);
+        seal_simple(mls, key, account, nonce, &plaintext)
     }
 
     pub fn open(mls: &dyn Mls, key: &VaultKey, account: AccountId, sealed: &[u8]) -> Result<Self, Error> {
-        let open = |(nonce, sealed)| mls.decrypt(&Secret(key.key), nonce, &label(account), sealed).ok();
-        let plaintext = sealed.split_first_chunk::<12>().and_then(open);
-        plaintext.and_then(|plaintext| Self::decode(plaintext.into()).ok()).ok_or_else(|| damaged("copy of your keys"))
+        let plaintext = open_simple(mls, key, account, sealed);
+        plaintext.and_then(|plaintext| Self::decode(plaintext).ok()).ok_or_else(|| damaged("copy of your keys"))
     }
+
+    /// Returns the inventory of a simple vault. Version 0.1.0 writes none.
+    pub fn open_inventory(mls: &dyn Mls, key: &VaultKey, account: AccountId, sealed: &[u8]) -> Option<Inventory> {
+        let reader = &mut Reader::new(open_simple(mls, key, account, sealed)?);
+        Self::take(reader).ok()?;
+        Inventory::take(reader).ok()
+    }
+}
+
+fn seal_simple(
+    mls: &dyn Mls,
+    key: &VaultKey,
+    account: AccountId,
+    nonce: [u8; 12],
+    plaintext: &[u8],
+) -> Result<Bytes, MlsError> {
+    let sealed = mls.encrypt(&Secret(key.key), &nonce, &label(account), plaintext)?;
+    Ok([&nonce[..], &sealed].concat().into())
+}
+
+fn open_simple(mls: &dyn Mls, key: &VaultKey, account: AccountId, sealed: &[u8]) -> Option<Bytes> {
+    let (nonce, sealed) = sealed.split_first_chunk::<12>()?;
+    Some(mls.decrypt(&Secret(key.key), nonce, &label(account), sealed).ok()?.into())
 }

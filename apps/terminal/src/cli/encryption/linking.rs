@@ -66,6 +66,10 @@ pub enum Recovery {
     Status,
     /// Create a code, in place of the present one
     New {
+        /// Make a weaker code that apps of version 0.1.0 can use too
+        #[arg(long)]
+        old_app: bool,
+
         /// Do not ask before an existing code is replaced
         #[arg(long)]
         yes: bool,
@@ -130,12 +134,17 @@ fn read_code() -> Result<String, Failure> {
 async fn recovery(client: &Client, command: Recovery, json: bool) -> Result<(), Failure> {
     match command {
         Recovery::Status => {}
-        Recovery::New { yes } => {
+        Recovery::New { old_app, yes } => {
             client.encryption_status().await?.check()?;
             if client.recovery_status().await?.is_some() {
                 confirm(REPLACE_WARNING, "Replace the history code?", yes)?;
             }
-            let code = with_meter(client, client.create_recovery_code()).await?;
+            let code = if old_app {
+                note!("rove: a stolen device can open later copies too; replace this code when all apps are updated");
+                with_meter(client, client.create_recovery_code_for_old_app()).await?
+            } else {
+                with_meter(client, client.create_recovery_code()).await?
+            };
             let lost = |failure: Failure| failure.prefixed("only the new code works, and it is lost; create another");
             if json {
                 return print_json(&json!({ "code": code })).map_err(lost);
@@ -175,7 +184,7 @@ async fn recovery(client: &Client, command: Recovery, json: bool) -> Result<(), 
         "this device adds new messages only after you give the code to `rove encryption use-code`"
     };
     if status.should_be_replaced {
-        note!("rove: an older app has stored the key of this code; `rove encryption recovery new` makes a safer one");
+        note!("rove: this code was made for apps of version 0.1.0; `rove encryption recovery new` makes a safer one");
     }
     print_line(&format!("the history code opens a copy of your messages from {time}; {renews}"))
 }

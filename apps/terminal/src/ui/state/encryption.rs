@@ -102,7 +102,7 @@ impl Picker {
                  code to `rove encryption use-code`, or replace it with `rove encryption recovery new`."
             }
             Some(status) if status.should_be_replaced => {
-                "An older app has stored the key of your history code. Leave the chat, and make a safer one with \
+                "Your history code was made for apps of version 0.1.0. Leave the chat, and make a safer one with \
                  `rove encryption recovery new`."
             }
             Some(_) => "You have a history code, and this device saves your messages for it while the chat runs.",

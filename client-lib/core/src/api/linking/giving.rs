@@ -101,8 +101,9 @@ impl<S: Shell> Api<S> {
     }
 
     async fn put_bound(&self, key: &VaultKey, to: &PublicKey, archive: Option<ArchiveKey>) -> Result<(), Error> {
-        let (account, renewal) = (self.vault_owner(), self.0.look(Client::known_vaults).recovery);
-        let contents = Contents { shared: self.shared()?, recovery: None, archive, renewal };
+        let account = self.vault_owner();
+        let known = self.0.look(Client::known_vaults);
+        let contents = Contents { shared: self.shared()?, recovery: known.simple, archive, renewal: known.recovery };
         let envelope = Envelope::Link(self.with_mls(|mls| Ok(contents.seal_to(mls, to, account, 0)?))?);
         let sealed = self.seal_envelope(&self.envelope_key(key)?, &envelope)?;
         self.put_vault(key.id, false, true, archive, sealed).await

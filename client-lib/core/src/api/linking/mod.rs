@@ -132,14 +132,13 @@ impl<S: Shell> Api<S> {
 
     /// Uploads the history, and returns a lasting code that opens it. It replaces an earlier one.
     pub async fn create_recovery_code(&self) -> Result<String, Error> {
-        if_built(|| async {
-            let code = Code::new(self.0.random(), false);
-            let key = self.with_mls(|mls| Ok(code.key(mls)?.renewal(mls, false)?))?;
-            self.write_recovery(Some(key)).await?;
-            note(self, RecoveryNews::Changed { exists: true }).await?;
-            Ok(code.to_string())
-        })
-        .await
+        if_built(|| self.create_recovery(false)).await
+    }
+
+    /// Like [`Api::create_recovery_code`], but version 0.1.0 can use the code too. Each device that
+    /// renews the archive then stores a key that opens it.
+    pub async fn create_recovery_code_for_old_app(&self) -> Result<String, Error> {
+        if_built(|| self.create_recovery(true)).await
     }
 
     /// Replaces the archive of the history code with the present history.
@@ -191,7 +190,7 @@ impl<S: Shell> Api<S> {
     /// closed.
     pub async fn keep_archives(&self) {
         if IS_BUILT && self.0.look(Client::known_vaults).recovery.is_some_and(|key| key.was_stored) {
-            // Overwrites the row of version 0.1.0, which opens the lasting vault.
+            // The row of version 0.1.0 lacks the time from which this device measures the age.
             _ = if_built(|| self.keep(|_| {})).await;
         }
         let (mut wait_ms, mut restored_ms) = (FIRST_ROUND_MS, self.0.look(Client::restored_ms));

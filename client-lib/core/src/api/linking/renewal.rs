@@ -1,5 +1,6 @@
 //! Writes the lasting vault, and never replaces its archive with less.
 
+use bytes::Bytes;
 use rove_protocol::ids::Seq;
 use rove_protocol::limits;
 use rove_protocol::message::Vault;
@@ -10,7 +11,9 @@ use super::steps::TRIES;
 use super::{Turn, not_found, refused};
 use crate::api::key_changes::note;
 use crate::api::{Api, Shell};
-use crate::archive::{ArchiveKey, Contents, Envelope, HistoryStep, HistorySummary, Inventory, RenewalKey, Span, Tally};
+use crate::archive::{
+    ArchiveKey, Code, Contents, Envelope, HistoryStep, HistorySummary, Inventory, RenewalKey, Span, Tally, VaultKey,
+};
 use crate::client::Client;
 use crate::encryption::RecoveryNews;
 use crate::error::Error;
@@ -18,6 +21,14 @@ use crate::error::Error;
 const UNKNOWN: &str = "this device does not know the history code: enter the code here once, or create a new one";
 const FULLER: &str = "the history code opens messages that this device lacks, so its copy stays as it is: enter the \
     code here once, or give those messages up and create a new code";
+
+/// The keys that a device keeps of a history code that it creates.
+#[derive(Clone, Copy)]
+pub(super) struct NewCode {
+    renewal: RenewalKey,
+    /// Only a code for version 0.1.0 has it.
+    simple: Option<VaultKey>,
+}
 
 impl<S: Shell> Api<S> {
     /// Returns the lasting vault, and the key for its renewal if this device has it.
@@ -59,31 +70,61 @@ impl<S: Shell> Api<S> {
         Ok(())
     }
 
+    pub(super) async fn create_recovery(&self, is_for_old_app: bool) -> Result<String, Error> {
+        let code = Code::new(self.0.random(), false);
+        let key = self.with_mls(|mls| Ok(code.key(mls)?))?;
+        let renewal = self.with_mls(|mls| Ok(key.renewal(mls, is_for_old_app)?))?;
+        self.write_recovery(Some(NewCode { renewal, simple: is_for_old_app.then_some(key) })).await?;
+        note(self, RecoveryNews::Changed { exists: true }).await?;
+        Ok(code.to_string())
+    }
+
     /// Writes the vault of a `new` code, or else renews the present one.
-    pub(super) async fn write_recovery(&self, new: Option<RenewalKey>) -> Result<HistorySummary, Error> {
+    pub(super) async fn write_recovery(&self, new: Option<NewCode>) -> Result<HistorySummary, Error> {
         self.shared()?;
         let turn = self.turn(HistoryStep::Reading).await?;
-        let (key, (archive, tally), renewed_at) = if let Some(key) = new {
+        let (key, (archive, tally), renewed_at) = if let Some(new) = new {
             self.read_to_confirmed_ends(&turn).await?;
             let renewed_at = self.cursors();
-            (key, self.write_archive(&turn, true).await?, renewed_at)
+            (new.renewal, self.write_archive(&turn, true).await?, renewed_at)
         } else {
             self.write_no_less(&turn).await?
         };
-        let contents = Contents { shared: self.shared()?, recovery: None, archive: Some(archive), renewal: Some(key) };
+        let shared = self.shared()?;
+        let known = self.0.look(Client::known_vaults);
         // A reset meanwhile has removed the key, and its code must not get the new identity.
-        if new.or(self.0.look(Client::known_vaults).recovery) != Some(key) {
+        if new.is_none() && known.recovery != Some(key) {
             return Err(refused(ErrorCode::NoKeys, UNKNOWN));
         }
-        let (account, wall_ms) = (self.vault_owner(), self.0.look(Client::wall_ms));
-        let inventory = tally.into_inventory(wall_ms);
+        let recovery = new.map_or(known.simple, |new| new.simple);
+        let contents = Contents { shared, recovery, archive: Some(archive), renewal: Some(key) };
+        let wall_ms = self.0.look(Client::wall_ms);
+        let sealed = self.seal_lasting(&contents, &key, tally.into_inventory(wall_ms))?;
+        self.put_vault(key.envelope.id, true, new.is_none(), Some(archive), sealed).await?;
+        self.keep(|vaults| {
+            if let Some(new) = new {
+                vaults.recovery = Some(new.renewal);
+                vaults.simple = new.simple;
+            }
+            vaults.renewed_at = renewed_at;
+            vaults.tended_ms = wall_ms;
+            vaults.imported = archive.id;
+        })
+        .await?;
+        Ok(archive.summary)
+    }
+
+    /// Seals the lasting vault. Its form follows from the keys of the device, and never from the
+    /// vault that the server shows.
+    fn seal_lasting(&self, contents: &Contents, key: &RenewalKey, inventory: Inventory) -> Result<Bytes, Error> {
+        let account = self.vault_owner();
+        if let Some(simple) = &contents.recovery {
+            let nonce = self.random_bytes();
+            return self.with_mls(|mls| Ok(contents.seal_with_inventory(mls, simple, account, nonce, &inventory)?));
+        }
         let inner =
             self.with_mls(|mls| Ok(contents.seal_to(mls, &key.public, account, inventory.to_bytes().len())?))?;
-        let sealed = self.seal_envelope(&key.envelope, &Envelope::Lasting(inner, inventory))?;
-        self.put_vault(key.envelope.id, true, new.is_none(), Some(archive), sealed).await?;
-        self.keep(|it| (it.recovery, it.renewed_at, it.tended_ms) = (new.or(it.recovery), renewed_at, wall_ms)).await?;
-        self.keep(|it| it.imported = archive.id).await?;
-        Ok(archive.summary)
+        self.seal_envelope(&key.envelope, &Envelope::Lasting(inner, inventory))
     }
 
     /// Uploads an archive that may replace the present one. Also returns the sum of the cursors.
@@ -112,10 +153,13 @@ impl<S: Shell> Api<S> {
         Err(refused(ErrorCode::Busy, "another device is saving the history; try again"))
     }
 
-    /// Returns `None` if version 0.1.0 has written the vault.
+    /// Returns `None` if version 0.1.0 has written the vault, or if this device cannot open it.
     fn inventory(&self, vault: &Vault, key: &RenewalKey) -> Option<Inventory> {
-        let Envelope::Lasting(_, inventory) = self.open_envelope(&key.envelope, &vault.sealed)? else { return None };
-        Some(inventory)
+        if let Some(Envelope::Lasting(_, inventory)) = self.open_envelope(&key.envelope, &vault.sealed) {
+            return Some(inventory);
+        }
+        let simple = self.0.look(Client::known_vaults).simple_key(key)?;
+        self.0.look(|core| Contents::open_inventory(core.mls()?, &simple, core.account().account, &vault.sealed))
     }
 
     async fn has_span(&self, span: &Span) -> Result<bool, Error> {

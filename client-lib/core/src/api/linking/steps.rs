@@ -121,6 +121,7 @@ impl<S: Shell> Api<S> {
     pub(super) async fn keep(&self, change: impl FnOnce(&mut KnownVaults)) -> Result<(), Error> {
         let mut vaults = Box::new(self.0.look(Client::known_vaults));
         change(&mut vaults);
+        vaults.drop_unused_keys();
         self.run(Command::Linking(LinkingCommand::Keep(vaults))).await
     }
 

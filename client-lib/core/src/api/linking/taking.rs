@@ -50,7 +50,7 @@ impl<S: Shell> Api<S> {
                 self.keep(|vaults| vaults.taking = None).await?;
             }
             let vault = taken?;
-            if let Some(Contents { shared, archive, renewal, .. }) = self.open_vault(&mut taking, &vault).await? {
+            if let Some(Contents { shared, recovery, archive, renewal }) = self.open_vault(&mut taking, &vault).await? {
                 let identity = shared.identity;
                 if !std::mem::replace(&mut has_keys, true) {
                     turn.report(HistoryStep::Registering, 0, 0);
@@ -61,7 +61,12 @@ impl<S: Shell> Api<S> {
                 // A code from before a reset must not get the new identity.
                 let renewal = renewal.filter(|_| self.shared().is_ok_and(|own| own.identity == identity));
                 let importing = archive.map(|archive| Importing { archive, renewal });
-                self.keep(|vaults| (vaults.taking, vaults.importing) = (is_link.then_some(taking), importing)).await?;
+                self.keep(|vaults| {
+                    vaults.taking = is_link.then_some(taking);
+                    vaults.importing = importing;
+                    vaults.importing_simple = recovery;
+                })
+                .await?;
                 if vault.stage == VaultStage::Taken {
                     self.mark(Some(id), VaultStage::Registered).await?;
                 }
@@ -117,8 +122,9 @@ impl<S: Shell> Api<S> {
             Some(Envelope::Lasting(sealed, _)) => self.with_mls(|mls| {
                 let contents = Contents::open_with(mls, &key.seed(mls)?, account, &sealed)?;
                 // A thief of a store can write this vault, so the public key comes from the code.
+                // For the same reason, nothing in it may lead to a simple vault.
                 let was_stored = contents.renewal.is_some_and(|renewal| renewal.was_stored);
-                Ok(Contents { renewal: Some(key.renewal(mls, was_stored)?), ..contents })
+                Ok(Contents { recovery: None, renewal: Some(key.renewal(mls, was_stored)?), ..contents })
             }),
             None => self.with_mls(|mls| {
                 let contents = Contents::open(mls, &key, account, &vault.sealed)?;
@@ -170,6 +176,7 @@ impl<S: Shell> Api<S> {
             if let Some(Importing { renewal, .. }) = vaults.importing.take() {
                 (vaults.recovery, vaults.tended_ms) = (renewal.or(vaults.recovery), wall_ms);
                 (vaults.imported, vaults.fuller) = (archive.id, None);
+                vaults.simple = vaults.importing_simple.or(vaults.simple);
             }
         })
         .await?;
