@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 const CORES: [&str; 5] = ["protocol", "protocol/text", "server/core", "client-lib/core", "client-lib/mls/api"];
 /// Crates that no core may depend on, not even in its tests: I/O, time, threads, randomness.
-const IMPURE: [&str; 14] = [
+const IMPURE: [&str; 15] = [
     "tokio",
     "futures",
     "quinn",
@@ -19,6 +19,7 @@ const IMPURE: [&str; 14] = [
     "socket2",
     "chrono",
     "reqwest",
+    "hpke",
     "openmls",
     "openmls_rust_crypto",
 ];

@@ -5,9 +5,9 @@ use std::fmt;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use rand::TryRngCore as _;
-use rand::rand_core::OsError;
-use rand::rngs::OsRng;
+use rand::TryRng as _;
+use rand::rngs::SysError;
+use rand::rngs::SysRng;
 use rove_core::directory::{Credentials, Digest, NewToken, RefreshToken, Seal};
 
 use crate::config::Lifetimes;
@@ -20,9 +20,9 @@ pub(crate) const KEY_PREFIX: &str = "rove_key_";
 pub(crate) struct Secret([u8; BYTES]);
 
 impl Secret {
-    pub(crate) fn draw() -> Result<Self, OsError> {
+    pub(crate) fn draw() -> Result<Self, SysError> {
         let mut bytes = [0; BYTES];
-        OsRng.try_fill_bytes(&mut bytes)?;
+        SysRng.try_fill_bytes(&mut bytes)?;
         Ok(Self(bytes))
     }
 
@@ -59,7 +59,7 @@ pub(crate) struct Tokens {
 }
 
 impl Tokens {
-    pub(crate) fn draw() -> Result<Self, OsError> {
+    pub(crate) fn draw() -> Result<Self, SysError> {
         Ok(Self { access: Secret::draw()?, refresh: Secret::draw()? })
     }
 
@@ -84,7 +84,7 @@ pub(crate) struct DeviceSecrets {
 }
 
 impl DeviceSecrets {
-    pub(crate) fn draw() -> Result<Self, OsError> {
+    pub(crate) fn draw() -> Result<Self, SysError> {
         Ok(Self { secret: Secret::draw()?, tokens: Tokens::draw()? })
     }
 

@@ -6,6 +6,10 @@ mod device;
 #[allow(dead_code, reason = "the tests of rove-mls use the rest")]
 #[path = "../../client-lib/mls/tests/mls/forged.rs"]
 mod forged;
+mod provider;
+
+#[path = "../../client-lib/mls/src/crypto.rs"]
+mod crypto;
 
 use std::time::Duration;
 

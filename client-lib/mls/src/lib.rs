@@ -4,6 +4,7 @@
 //! operation works on a transaction over these rows, so a failure changes nothing.
 
 mod credential;
+mod crypto;
 mod group;
 mod package;
 mod rows;
@@ -15,17 +16,16 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use bytes::Bytes;
 use openmls::group::{MlsGroup, MlsGroupJoinConfig};
-use openmls_rust_crypto::RustCrypto;
 use openmls_traits::crypto::OpenMlsCrypto as _;
-use openmls_traits::types::{AeadType, Ciphersuite, HashType, HpkeCiphertext};
+use openmls_traits::types::{AeadType, HashType, HpkeCiphertext};
 pub use rove_mls_api as api;
 use rove_mls_api::{Claimed, Followed, Mls, MlsError, Packages, Proposal, PublicKey, RowChange, Secret, Signer, Tree};
 use rove_protocol::ids::{AccountId, ConversationId};
 
+use crate::crypto::{SUITE, SuiteCrypto};
 use crate::rows::{Rows, Slot};
 use crate::storage::Provider;
 
-const SUITE: Ciphersuite = Ciphersuite::MLS_128_DHKEMX25519_AES128GCM_SHA256_Ed25519;
 /// Messages of one sender that a reader may skip: twice the posts after which a sender commits.
 const FORWARD_DISTANCE: u32 = 1_000;
 /// Limit of the decoded groups. The largest takes about 1 MB, and a few milliseconds to decode.
@@ -41,7 +41,6 @@ fn ensure(holds: bool, otherwise: &str) -> Result<(), MlsError> {
 
 /// The MLS state of one device.
 pub struct OpenMls {
-    crypto: RustCrypto,
     config: MlsGroupJoinConfig,
     rows: Rows,
     /// Groups that equal their rows, the most recently used first.
@@ -58,7 +57,7 @@ impl OpenMls {
     /// of 1,000. A simulation reaches a low limit sooner.
     pub fn with_forward_distance(messages: u32) -> Self {
         let config = group::config(messages);
-        Self { crypto: RustCrypto::default(), config, rows: Rows::default(), cache: VecDeque::new() }
+        Self { config, rows: Rows::default(), cache: VecDeque::new() }
     }
 
     /// Runs `operation`, and keeps its writes only if it succeeds.
@@ -70,7 +69,7 @@ impl OpenMls {
         slot: Slot,
         operation: impl FnOnce(&Provider<'_>) -> Result<T, MlsError>,
     ) -> Result<T, MlsError> {
-        let provider = Provider::new(&self.crypto, &self.config, &self.rows, slot);
+        let provider = Provider::new(&self.config, &self.rows, slot);
         let result =
             catch_unwind(AssertUnwindSafe(|| operation(&provider))).map_err(|_| error("OpenMLS panicked"))??;
         let writes = provider.into_writes();
@@ -223,35 +222,35 @@ impl Mls for OpenMls {
     }
 
     fn derive(&self, secret: &[u8], info: &[u8]) -> Result<Secret, MlsError> {
-        let extracted = self.crypto.hkdf_extract(HashType::Sha2_256, &[], secret).map_err(error)?;
-        let key = self.crypto.hkdf_expand(HashType::Sha2_256, extracted.as_slice(), info, 32).map_err(error)?;
+        let extracted = SuiteCrypto.hkdf_extract(HashType::Sha2_256, &[], secret).map_err(error)?;
+        let key = SuiteCrypto.hkdf_expand(HashType::Sha2_256, extracted.as_slice(), info, 32).map_err(error)?;
         key.as_slice().try_into().map(Secret).map_err(error)
     }
 
     fn encrypt(&self, key: &Secret, nonce: &[u8; 12], aad: &[u8], plaintext: &[u8]) -> Result<Vec<u8>, MlsError> {
-        self.crypto.aead_encrypt(AeadType::Aes256Gcm, &key.0, plaintext, nonce, aad).map_err(error)
+        SuiteCrypto.aead_encrypt(AeadType::Aes256Gcm, &key.0, plaintext, nonce, aad).map_err(error)
     }
 
     fn decrypt(&self, key: &Secret, nonce: &[u8; 12], aad: &[u8], sealed: &[u8]) -> Result<Vec<u8>, MlsError> {
-        self.crypto
+        SuiteCrypto
             .aead_decrypt(AeadType::Aes256Gcm, &key.0, sealed, nonce, aad)
             .map_err(|_| error("the key is wrong, or the data is damaged"))
     }
 
     fn hpke_key(&self, seed: &Secret) -> Result<PublicKey, MlsError> {
-        let pair = self.crypto.derive_hpke_keypair(SUITE.hpke_config(), &seed.0).map_err(error)?;
+        let pair = SuiteCrypto.derive_hpke_keypair(SUITE.hpke_config(), &seed.0).map_err(error)?;
         pair.public.as_slice().try_into().map_err(error)
     }
 
     fn hpke_seal(&self, to: &PublicKey, info: &[u8], plaintext: &[u8]) -> Result<Vec<u8>, MlsError> {
-        let sealed = self.crypto.hpke_seal(SUITE.hpke_config(), to, info, &[], plaintext).map_err(error)?;
+        let sealed = SuiteCrypto.hpke_seal(SUITE.hpke_config(), to, info, &[], plaintext).map_err(error)?;
         Ok([sealed.kem_output.as_slice(), sealed.ciphertext.as_slice()].concat())
     }
 
     fn hpke_open(&self, seed: &Secret, info: &[u8], sealed: &[u8]) -> Result<Vec<u8>, MlsError> {
         let (key, rest) = sealed.split_at_checked(size_of::<PublicKey>()).ok_or_else(|| error("the data is cut"))?;
         let sealed = HpkeCiphertext { kem_output: key.into(), ciphertext: rest.into() };
-        let pair = self.crypto.derive_hpke_keypair(SUITE.hpke_config(), &seed.0).map_err(error)?;
-        self.crypto.hpke_open(SUITE.hpke_config(), &sealed, &pair.private, info, &[]).map_err(error)
+        let pair = SuiteCrypto.derive_hpke_keypair(SUITE.hpke_config(), &seed.0).map_err(error)?;
+        SuiteCrypto.hpke_open(SUITE.hpke_config(), &sealed, &pair.private, info, &[]).map_err(error)
     }
 }

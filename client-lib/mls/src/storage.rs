@@ -7,7 +7,6 @@ use std::cell::RefCell;
 
 use bytes::Bytes;
 use openmls::group::MlsGroupJoinConfig;
-use openmls_rust_crypto::RustCrypto;
 use openmls_traits::OpenMlsProvider;
 use openmls_traits::storage::{CURRENT_VERSION, StorageProvider};
 use rove_mls_api::MlsError;
@@ -15,6 +14,7 @@ use serde::de::value::{self, SeqDeserializer, U32Deserializer};
 use serde::de::{DeserializeOwned, IntoDeserializer, Visitor};
 use serde::{Deserializer, Serialize};
 
+use crate::crypto::SuiteCrypto;
 use crate::error;
 use crate::rows::{self, Rows, Slot, Writes};
 
@@ -38,7 +38,6 @@ enum Name {
 }
 
 pub(crate) struct Provider<'a> {
-    crypto: &'a RustCrypto,
     pub(crate) config: &'a MlsGroupJoinConfig,
     rows: &'a Rows,
     slot: Slot,
@@ -46,8 +45,8 @@ pub(crate) struct Provider<'a> {
 }
 
 impl<'a> Provider<'a> {
-    pub(crate) fn new(crypto: &'a RustCrypto, config: &'a MlsGroupJoinConfig, rows: &'a Rows, slot: Slot) -> Self {
-        Self { crypto, config, rows, slot, writes: RefCell::default() }
+    pub(crate) fn new(config: &'a MlsGroupJoinConfig, rows: &'a Rows, slot: Slot) -> Self {
+        Self { config, rows, slot, writes: RefCell::default() }
     }
 
     pub(crate) fn into_writes(self) -> Writes {
@@ -134,20 +133,20 @@ impl IntoDeserializer<'_> for Blank {
 }
 
 impl OpenMlsProvider for Provider<'_> {
-    type CryptoProvider = RustCrypto;
-    type RandProvider = RustCrypto;
+    type CryptoProvider = SuiteCrypto;
+    type RandProvider = SuiteCrypto;
     type StorageProvider = Self;
 
     fn storage(&self) -> &Self {
         self
     }
 
-    fn crypto(&self) -> &RustCrypto {
-        self.crypto
+    fn crypto(&self) -> &SuiteCrypto {
+        &SuiteCrypto
     }
 
-    fn rand(&self) -> &RustCrypto {
-        self.crypto
+    fn rand(&self) -> &SuiteCrypto {
+        &SuiteCrypto
     }
 }
 

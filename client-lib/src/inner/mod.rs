@@ -16,6 +16,7 @@ mod files;
 mod loading;
 mod portions;
 mod roaming;
+mod routes;
 mod shell;
 mod upload;
 mod writing;

@@ -16,6 +16,7 @@ use rove_client_core::types::{Carrier, ConnectionState};
 use rove_protocol::transport::Connection as _;
 
 use super::Inner;
+use super::routes::RouteListener;
 use crate::Error;
 use crate::system::wall_ms;
 
@@ -133,13 +134,11 @@ async fn watch(inner: &Arc<Inner>) {
 }
 
 /// The system's reports of changed routes. A sandbox may deny them.
-#[cfg(any(target_os = "linux", target_os = "macos", windows))]
-struct Reports(Option<route_manager::AsyncRouteListener>);
+struct Reports(Option<RouteListener>);
 
-#[cfg(any(target_os = "linux", target_os = "macos", windows))]
 impl Reports {
     fn new() -> Self {
-        let listener = route_manager::AsyncRouteListener::new();
+        let listener = RouteListener::new();
         Self(listener.inspect_err(|error| tracing::debug!(%error, "the system reports no routes")).ok())
     }
 
@@ -149,19 +148,5 @@ impl Reports {
         if listener.listen().await.is_err() {
             tokio::time::sleep(LOOK_EVERY).await;
         }
-    }
-}
-
-#[cfg(not(any(target_os = "linux", target_os = "macos", windows)))]
-struct Reports(std::future::Pending<()>);
-
-#[cfg(not(any(target_os = "linux", target_os = "macos", windows)))]
-impl Reports {
-    fn new() -> Self {
-        Self(std::future::pending())
-    }
-
-    async fn next(&mut self) {
-        (&mut self.0).await;
     }
 }

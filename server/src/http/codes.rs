@@ -3,8 +3,8 @@
 //! A code has 80 random bits in 16 characters of Crockford's base 32, which has no letters that
 //! look like digits: `7KQ2-X9MD-4RTP-0HWV`. The server keeps only its SHA-256.
 
-use rand::TryRngCore as _;
-use rand::rngs::OsRng;
+use rand::TryRng as _;
+use rand::rngs::SysRng;
 use rove_core::directory::Digest;
 
 use super::error::ApiError;
@@ -16,7 +16,7 @@ const GROUP: usize = 4;
 /// Creates a code, with a dash after every four characters.
 pub(crate) fn draw() -> Result<String, ApiError> {
     let mut bytes = [0; LENGTH];
-    OsRng.try_fill_bytes(&mut bytes).map_err(|error| ApiError::internal(&error))?;
+    SysRng.try_fill_bytes(&mut bytes).map_err(|error| ApiError::internal(&error))?;
     let letters = bytes.map(|byte| char::from(ALPHABET[usize::from(byte % 32)]));
     Ok(letters.chunks(GROUP).map(|group| group.iter().collect::<String>()).collect::<Vec<_>>().join("-"))
 }

@@ -151,8 +151,8 @@ impl From<ReadError> for ApiError {
     }
 }
 
-impl From<rand::rand_core::OsError> for ApiError {
-    fn from(error: rand::rand_core::OsError) -> Self {
+impl From<rand::rngs::SysError> for ApiError {
+    fn from(error: rand::rngs::SysError) -> Self {
         Self::internal(&error)
     }
 }

@@ -17,8 +17,8 @@ use std::sync::Arc;
 use argon2::password_hash::{self, Output, ParamsString, PasswordHash, Salt, SaltString};
 use argon2::{Algorithm, Argon2, Block, Params, Version};
 use parking_lot::Mutex;
-use rand::TryRngCore as _;
-use rand::rngs::OsRng;
+use rand::TryRng as _;
+use rand::rngs::SysRng;
 use rove_core::apply_version::WITH_RETENTION;
 use rove_core::directory::AccountRow;
 use rove_protocol::limits::{PASSWORD, PASSWORD_MIN};
@@ -171,7 +171,7 @@ fn params() -> Result<Params, ApiError> {
 
 fn random<const N: usize>() -> Result<[u8; N], ApiError> {
     let mut bytes = [0; N];
-    OsRng.try_fill_bytes(&mut bytes).map_err(|error| ApiError::internal(&error))?;
+    SysRng.try_fill_bytes(&mut bytes).map_err(|error| ApiError::internal(&error))?;
     Ok(bytes)
 }
 

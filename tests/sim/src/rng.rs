@@ -1,7 +1,7 @@
 //! The only source of randomness in the simulation.
 
 use rand_chacha::ChaCha8Rng;
-use rand_chacha::rand_core::{RngCore, SeedableRng};
+use rand_chacha::rand_core::{Rng as _, SeedableRng as _};
 
 /// A seeded stream of random numbers: the same on every machine and with every version of the
 /// libraries.

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use rand_chacha::ChaCha8Rng;
-use rand_chacha::rand_core::{RngCore as _, SeedableRng as _};
+use rand_chacha::rand_core::{Rng as _, SeedableRng as _};
 use rove_client_core::client::{Action, Command, Event};
 use rove_client_core::files::{FileAction, TransferAnswer, TransferFailure, TransferId, TransferRequest};
 use rove_client_core::outbox::{self, Item, LocalId};

@@ -6,7 +6,6 @@ use openmls::prelude::{
     LeafNodeIndex, LeafNodeParameters, Lifetime, MIXED_PLAINTEXT_WIRE_FORMAT_POLICY, MlsGroup, MlsGroupJoinConfig,
     MlsMessageBodyIn, MlsMessageIn, ProtocolVersion, SignatureScheme,
 };
-use openmls_rust_crypto::OpenMlsRustCrypto;
 use openmls_traits::OpenMlsProvider as _;
 use openmls_traits::signatures::SignerError;
 use rove_mls::api::{Claimed, Mls, Secret, Signer};
@@ -14,6 +13,7 @@ use rove_protocol::ids::{AccountId, ConversationId, DeviceId};
 
 use crate::device::{CHAT, Device, claim, group, signer};
 use crate::forged::{self, Package};
+use crate::provider::MemoryProvider;
 
 struct Key(ed25519_dalek::SigningKey);
 
@@ -29,7 +29,7 @@ impl openmls_traits::signatures::Signer for Key {
 
 /// A member that follows MLS, but not the rules of Rove.
 struct Rogue {
-    provider: OpenMlsRustCrypto,
+    provider: MemoryProvider,
     key: Key,
     group: MlsGroup,
 }
@@ -44,12 +44,12 @@ fn credential(of: &Signer) -> CredentialWithKey {
 fn decoded(claimed: &Claimed) -> KeyPackage {
     let message = MlsMessageIn::tls_deserialize_exact_bytes(&claimed.package).unwrap();
     let MlsMessageBodyIn::KeyPackage(package) = message.extract() else { panic!() };
-    package.validate(OpenMlsRustCrypto::default().crypto(), ProtocolVersion::Mls10).unwrap()
+    package.validate(MemoryProvider::default().crypto(), ProtocolVersion::Mls10).unwrap()
 }
 
 impl Rogue {
     fn new() -> Self {
-        let (provider, me) = (OpenMlsRustCrypto::default(), signer(90));
+        let (provider, me) = (MemoryProvider::default(), signer(90));
         let key = Key(ed25519_dalek::SigningKey::from_bytes(&me.leaf.0));
         let group = MlsGroup::builder()
             .with_group_id(GroupId::from_slice(&[&CHAT.0[..], &[0; 8]].concat()))
@@ -152,8 +152,7 @@ fn packages_whose_keys_collide_are_skipped() {
     bob.follow(&alice, &commit);
 
     // A member learns the keys of all nodes from a Welcome.
-    let (provider, key) =
-        (OpenMlsRustCrypto::default(), Key(ed25519_dalek::SigningKey::from_bytes(&signer(90).leaf.0)));
+    let (provider, key) = (MemoryProvider::default(), Key(ed25519_dalek::SigningKey::from_bytes(&signer(90).leaf.0)));
     let suite = Ciphersuite::MLS_128_DHKEMX25519_AES128GCM_SHA256_Ed25519;
     let builder = KeyPackage::builder().key_package_lifetime(Lifetime::init(0, forged::NOT_AFTER));
     let package = builder.build(suite, &provider, &key, credential(&signer(90))).unwrap().into_key_package();

@@ -2,13 +2,13 @@
 
 use openmls::prelude::tls_codec::DeserializeBytes as _;
 use openmls::prelude::{MlsMessageBodyIn, MlsMessageIn, ProtocolVersion};
-use openmls_rust_crypto::RustCrypto;
 use rove_mls::api::{Mls, Secret, Signer};
 use rove_protocol::ids::{AccountId, ConversationId, DeviceId};
 use rove_protocol::message::{Body as _, Plaintext, Post};
 use rove_protocol::registry::{ContentType, EventKind};
 use serde_json::Value;
 
+use crate::crypto::SuiteCrypto;
 use crate::device::{Device, Disk, claim};
 
 fn vectors(name: &str) -> Vec<Value> {
@@ -61,8 +61,8 @@ fn group_ids_match_the_vectors() {
 fn disk_with_package(vector: &Value) -> Disk {
     let message = MlsMessageIn::tls_deserialize_exact_bytes(&decoded(&vector["key_package"])).unwrap();
     let MlsMessageBodyIn::KeyPackage(package) = message.extract() else { panic!("not a key package") };
-    let package = package.validate(&RustCrypto::default(), ProtocolVersion::Mls10).unwrap();
-    let reference = package.hash_ref(&RustCrypto::default()).unwrap();
+    let package = package.validate(&SuiteCrypto, ProtocolVersion::Mls10).unwrap();
+    let reference = package.hash_ref(&SuiteCrypto).unwrap();
     assert_eq!(reference.as_slice(), decoded(&vector["key_package_ref"]));
     let key = [&[1][..], &1u64.to_be_bytes(), &postcard::to_allocvec(&reference).unwrap()].concat();
     let content = (1u8, package, decoded(&vector["init_secret"]), decoded(&vector["encryption_secret"]));

@@ -11,7 +11,7 @@ use std::rc::Rc;
 use std::task::Poll;
 
 use rand_chacha::ChaCha12Rng;
-use rand_chacha::rand_core::{RngCore as _, SeedableRng as _};
+use rand_chacha::rand_core::{Rng as _, SeedableRng as _};
 use rove_client_core::client::Now;
 use rove_protocol::ids::ConversationId;
 

@@ -1,5 +1,5 @@
-//! The random numbers of OpenMLS. Both versions of getrandom get them from
-//! `crypto.getRandomValues`, which `web/src/engine.ts` supplies.
+//! The random numbers of OpenMLS. getrandom gets them from `crypto.getRandomValues`, which
+//! `web/src/engine.ts` supplies.
 
 #![allow(unsafe_code, reason = "the host writes into a buffer, and getrandom finds its backend by a fixed name")]
 
@@ -16,7 +16,7 @@ unsafe extern "C" {
     fn host_random(start: *mut u8, length: usize);
 }
 
-/// The backend of getrandom 0.4.
+/// The backend of getrandom.
 #[unsafe(no_mangle)]
 #[allow(clippy::unnecessary_wraps, reason = "getrandom declares the signature")]
 unsafe extern "Rust" fn __getrandom_v03_custom(start: *mut u8, length: usize) -> Result<(), getrandom::Error> {
@@ -24,13 +24,3 @@ unsafe extern "Rust" fn __getrandom_v03_custom(start: *mut u8, length: usize) ->
     unsafe { host_random(start, length) };
     Ok(())
 }
-
-/// The backend of getrandom 0.2.
-#[allow(clippy::unnecessary_wraps, reason = "getrandom declares the signature")]
-fn fill(bytes: &mut [u8]) -> Result<(), getrandom_02::Error> {
-    // SAFETY: the host writes only within the slice.
-    unsafe { host_random(bytes.as_mut_ptr(), bytes.len()) };
-    Ok(())
-}
-
-getrandom_02::register_custom_getrandom!(fill);

@@ -13,7 +13,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use rand::rngs::StdRng;
-use rand::{Rng as _, SeedableRng as _};
+use rand::{RngExt as _, SeedableRng as _};
 use rove_core::backup::{Memory, Policy};
 use rove_core::cluster::time_gap::LastTime;
 

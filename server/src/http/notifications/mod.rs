@@ -21,7 +21,7 @@ use axum::response::Response;
 use bytes::Bytes;
 use futures::{Stream, StreamExt as _};
 use http::{HeaderMap, HeaderValue, Version, header};
-use rand::RngCore as _;
+use rand::Rng as _;
 use rove_protocol::registry::ErrorCode;
 use tokio::sync::watch;
 use tokio::time::Instant;

@@ -1,7 +1,7 @@
 //! A seeded model of uploads through portals, proxies with limits, and slow links.
 
 use rand_chacha::ChaCha8Rng;
-use rand_chacha::rand_core::{RngCore as _, SeedableRng as _};
+use rand_chacha::rand_core::{Rng as _, SeedableRng as _};
 
 use super::tests::refusal;
 use super::*;

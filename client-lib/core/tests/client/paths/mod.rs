@@ -7,7 +7,7 @@ mod transport;
 mod world;
 
 use rand_chacha::ChaCha12Rng;
-use rand_chacha::rand_core::{RngCore as _, SeedableRng as _};
+use rand_chacha::rand_core::{Rng as _, SeedableRng as _};
 use rove_client_core::client::Command;
 use rove_client_core::outbox::Draft;
 use rove_protocol::ids::Seq;
