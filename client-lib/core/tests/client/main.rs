@@ -1,9 +1,10 @@
-//! Tests of a whole client with a scripted server and disk, for orders of events that are rare in
-//! practice.
+//! Tests of the core through its public items. Most run a whole client with a scripted server and
+//! disk, for orders of events that are rare in practice.
 
 #![allow(clippy::unwrap_used, clippy::panic, reason = "a test may panic")]
 
 mod accounts;
+mod api;
 mod carriers;
 mod connections;
 mod consent;
@@ -28,7 +29,10 @@ mod last_messages;
 mod lists;
 mod many;
 mod marks;
+mod mutations;
 mod outages;
+mod outbox;
+mod outbox_sim;
 mod paths;
 mod pauses;
 mod profiles;
@@ -42,8 +46,10 @@ mod runs;
 mod seen;
 mod shell;
 mod streams;
+mod text;
 mod tokens;
 mod trace;
+mod unknown_codes;
 mod unread;
 mod uploads;
 mod witness;

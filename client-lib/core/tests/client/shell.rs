@@ -35,6 +35,8 @@ pub(crate) struct Shell {
     pub(crate) now_ms: u64,
     /// True if each event checks the updates for the app. Long runs save the time.
     pub(crate) checks_updates: bool,
+    /// The list after the last event, and its time. The next event at that time begins with it.
+    last_shown: Option<(u64, Shown)>,
     /// Actions that no test has checked yet.
     pub(crate) actions: Vec<Action>,
     pub(crate) connections: Vec<(ConnectionId, String, bool, Carrier)>,
@@ -46,6 +48,8 @@ pub(crate) struct Shell {
     pub(crate) sent: Vec<StreamId>,
     pub(crate) writes: Vec<Arc<Vec<Change>>>,
 }
+
+type Shown = BTreeMap<ConversationId, (ConversationSummary, Vec<AccountId>)>;
 
 #[derive(Debug, PartialEq)]
 pub(crate) enum Up {
@@ -104,6 +108,7 @@ impl Shell {
             client: client(options, loaded),
             now_ms: 1_000,
             checks_updates: true,
+            last_shown: None,
             actions: Vec::new(),
             connections: Vec::new(),
             streams: BTreeMap::new(),
@@ -116,7 +121,7 @@ impl Shell {
     }
 
     /// Returns the row of each conversation in the list, and who is typing there.
-    fn shown(&self) -> BTreeMap<ConversationId, (ConversationSummary, Vec<AccountId>)> {
+    fn shown(&self) -> Shown {
         let all = self.client.conversations().take_while(|_| self.checks_updates);
         all.map(|conv| (conv.row.id, (self.client.summary(conv, self.now_ms), conv.typing(self.now_ms)))).collect()
     }
@@ -124,7 +129,10 @@ impl Shell {
     /// Handles an event, and checks that the client tells the app of each change.
     pub(crate) fn handle(&mut self, event: Event) {
         let random = [u8::try_from(self.now_ms % 251).unwrap(); 32];
-        let mut untold = self.shown();
+        let mut untold = match self.last_shown.take() {
+            Some((at_ms, shown)) if at_ms == self.now_ms => shown,
+            _ => self.shown(),
+        };
         self.client.handle(event, Now { clock_ms: self.now_ms, wall_ms: self.now_ms, random });
         while let Some(action) = self.client.poll_action() {
             if let Action::Updated(id) = action {
@@ -142,9 +150,11 @@ impl Shell {
                 action => self.actions.push(action),
             }
         }
-        for (id, shown) in self.shown() {
-            assert_eq!(untold.get(&id).unwrap_or(&shown), &shown, "the app was not told of a change");
+        let shown = self.shown();
+        for (id, row) in &shown {
+            assert_eq!(untold.get(id).unwrap_or(row), row, "the app was not told of a change");
         }
+        self.last_shown = self.checks_updates.then_some((self.now_ms, shown));
         if let Some(stream) = self.sent.pop() {
             self.handle(Event::Sent { stream });
         }

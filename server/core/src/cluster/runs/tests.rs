@@ -1,7 +1,5 @@
 //! Disks are compared with the memory of peers, and a small model of a cluster loses no post.
 
-use std::collections::BTreeSet;
-
 use super::*;
 use crate::cluster::formation::StoreId;
 
@@ -113,7 +111,8 @@ fn a_disk_is_not_new_once_its_replicas_have_started() {
 struct Disk {
     runs: Runs,
     peers: BTreeMap<usize, Run>,
-    posts: BTreeSet<u64>,
+    /// Some of the acknowledged posts, in their order.
+    posts: Vec<u64>,
 }
 
 /// Three nodes that acknowledge a post each second with a majority. One disk goes back once.
@@ -125,7 +124,7 @@ struct Model {
     voting: [bool; 3],
     /// The nodes whose disks are marked as old copies, durably.
     quarantined: [bool; 3],
-    acknowledged: BTreeSet<u64>,
+    acknowledged: Vec<u64>,
     next: u64,
 }
 
@@ -170,11 +169,11 @@ impl Model {
         if voting.len() >= 2 {
             let log = voting.iter().map(|node| &self.disks[*node].posts).max_by_key(|posts| posts.len());
             let mut log = log.cloned().unwrap_or_default();
-            log.insert(self.next);
+            log.push(self.next);
             for node in &voting {
                 self.disks[*node].posts.clone_from(&log);
             }
-            self.acknowledged.insert(self.next);
+            self.acknowledged.push(self.next);
             self.next += 1;
         }
         for node in &voting {
@@ -190,7 +189,7 @@ impl Model {
     fn lost(&self) -> bool {
         let voting = (0..3).filter(|node| self.voting[*node]);
         let posts: Vec<_> = voting.map(|node| &self.disks[node].posts).collect();
-        posts.len() >= 2 && posts.iter().all(|posts| !self.acknowledged.is_subset(posts))
+        posts.len() >= 2 && posts.iter().all(|posts| **posts != self.acknowledged)
     }
 }
 
@@ -210,7 +209,7 @@ fn story(seed: u64, checks: bool) -> Story {
         up: [false; 3],
         voting: [false; 3],
         quarantined: [false; 3],
-        acknowledged: BTreeSet::new(),
+        acknowledged: Vec::new(),
         next: 0,
     };
     (0..3).for_each(|node| model.start(node));

@@ -10,7 +10,7 @@ use rove_text::{Matcher, Query};
 use serde::de::DeserializeOwned;
 
 fn list<T: DeserializeOwned>(name: &str) -> Vec<T> {
-    let mut all: serde_json::Value = serde_json::from_str(include_str!("../../../spec/text.json")).unwrap();
+    let mut all: serde_json::Value = serde_json::from_str(include_str!("../../../../spec/text.json")).unwrap();
     serde_json::from_value(all[name].take()).unwrap()
 }
 

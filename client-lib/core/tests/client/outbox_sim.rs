@@ -12,7 +12,6 @@
 
 #![allow(clippy::unwrap_used, clippy::cast_possible_truncation, reason = "the model has only small numbers")]
 
-#[path = "outbox_sim/server.rs"]
 mod server;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};

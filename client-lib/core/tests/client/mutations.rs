@@ -2,11 +2,11 @@
 //! The included files need the crates `ed25519_dalek` and `postcard`.
 #![allow(unreachable_pub, clippy::unwrap_used, clippy::expect_used, reason = "a test may panic")]
 
-#[path = "../../../fuzz/src/encryption.rs"]
+#[path = "../../../../fuzz/src/encryption.rs"]
 mod encryption;
 
 use rand_chacha::ChaCha8Rng;
-use rand_chacha::rand_core::{RngCore as _, SeedableRng as _};
+use rand_chacha::rand_core::{Rng as _, SeedableRng as _};
 
 use self::encryption::{CHECKS, check};
 
