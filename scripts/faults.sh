@@ -14,6 +14,6 @@ cd "$(dirname "$0")/.."
 
 optimise
 # The examples contain the server with a newer apply version.
-cargo build --locked --workspace --bins --examples
+cargo build --locked --workspace --bins --example other-release
 step "faults" env FAULTS_SECONDS="${FAULTS_SECONDS:-600}" FAULTS="${FAULTS:-all}" SEED="${SEED:-1}" \
     cargo test --locked --workspace --test faults --quiet -- --ignored --exact every_fault_in_turn --nocapture || exit 1

@@ -26,17 +26,19 @@ if reason=$(web_tools_missing); then
     exit 0
 fi
 
-# The server is compiled again if these files are touched, so equal ones stay as they are.
+# The server is linked again if these files are touched, so equal ones stay as they are.
 embed() {
     diff -rq -x .gitignore apps/web/dist server/page >/dev/null && return
     find server/page -mindepth 1 ! -name .gitignore -delete
     cp -R apps/web/dist/. server/page
+    # Cargo notices changed files, but not new ones; see server/embed.
+    touch server/page/.gitignore
 }
 
 built=$(target_dir)/wasm32-unknown-unknown
 small=web large=web-encryption
 [ "$kind" = release ] || small=web-debug large=web-debug-encryption
-# Each change of the page compiles the server again, so the demo keeps a second module that exists.
+# Each change of the page links the server again, so the demo keeps a second module that exists.
 if [ "$kind" = demo ] && [ -e "$built/$small/rove_wasm.wasm" ]; then kind=debug; fi
 [ "$kind" != demo ] || small=$large
 export ROVE_WASM=${ROVE_WASM:-$built/$small/rove_wasm.wasm}

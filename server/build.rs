@@ -1,8 +1,8 @@
-//! Lists the files of the web chat in `page/`, so that the server embeds them. The folder is empty
-//! until `make web` has run. `cargo install --git` has no such step, so there this script builds
-//! the web chat. Also keeps the demo's RocksDB out of optimised servers.
+//! Builds the web chat for `cargo install --git`, where no `make web` has filled `page/`. Also
+//! keeps the demo's RocksDB out of optimised servers.
 
-use std::fmt::Write as _;
+mod rpath;
+
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::{env, fs, io};
@@ -11,15 +11,15 @@ const WASM: &str = "wasm32-unknown-unknown";
 
 fn main() -> io::Result<()> {
     refuse_slow_rocksdb();
-    println!("cargo::rerun-if-changed=page");
+    rpath::add_shared_rocksdb();
     let out = env::var_os("OUT_DIR").map(PathBuf::from).ok_or(io::ErrorKind::NotFound)?;
     // Cargo puts this file into its checkouts of git repositories.
     let is_installed = Path::new("../.cargo-ok").exists();
-    let (variable, dir) =
-        if is_installed && build_web_chat(&out)? { ("OUT_DIR", &*out) } else { ("CARGO_MANIFEST_DIR", Path::new("")) };
-    let mut list = String::from("&[\n");
-    add(variable, &dir.join("page"), "", &mut list)?;
-    fs::write(out.join("page.rs"), list + "]\n")
+    if is_installed && build_web_chat(&out)? {
+        // For `rove_embed::page!`.
+        println!("cargo::rustc-env=EMBEDDED_PAGE_DIR={}", out.join("page").display());
+    }
+    Ok(())
 }
 
 /// Fails a release build with the library of `scripts/bootstrap.sh --quick`.
@@ -90,21 +90,6 @@ fn copy_dir(from: &Path, to: &Path) -> io::Result<()> {
             copy_dir(&entry.path(), &to.join(name))?;
         } else {
             fs::copy(entry.path(), to.join(name))?;
-        }
-    }
-    Ok(())
-}
-
-/// Lists the files below `dir`, which is `page` + `prefix` in the directory that `variable` names.
-fn add(variable: &str, dir: &Path, prefix: &str, list: &mut String) -> io::Result<()> {
-    let mut names = fs::read_dir(dir)?.map(|entry| Ok(entry?.file_name())).collect::<io::Result<Vec<_>>>()?;
-    names.sort();
-    for name in names.iter().filter_map(|name| name.to_str()).filter(|name| *name != ".gitignore") {
-        let (path, name) = (dir.join(name), format!("{prefix}/{name}"));
-        if path.is_dir() {
-            add(variable, &path, &name, list)?;
-        } else {
-            _ = writeln!(list, r#"({name:?}, include_bytes!(concat!(env!({variable:?}), "/page", {name:?}))),"#);
         }
     }
     Ok(())

@@ -51,6 +51,7 @@ mod panics;
 pub mod push;
 mod readable;
 pub mod release;
+mod routing;
 mod secrets;
 mod server;
 mod sockets;

@@ -7,6 +7,8 @@ use rove_core::apply_version::ApplyVersions;
 pub struct Release {
     /// The version, for people; at most 64 bytes.
     pub version: &'static str,
+    /// The short hash of the commit. `main.rs` sets it.
+    pub commit: &'static str,
     /// The apply versions that this release supports.
     pub applies: ApplyVersions,
     /// The lowest and the highest version of the protocol between nodes that it supports.
@@ -16,6 +18,7 @@ pub struct Release {
 impl Release {
     pub const THIS: Self = Self {
         version: env!("CARGO_PKG_VERSION"),
+        commit: "unknown",
         applies: ApplyVersions::THIS,
         speaks: crate::interconnect::VERSIONS,
     };

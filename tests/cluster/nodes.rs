@@ -12,7 +12,7 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use rove_client::{ServerAddress, Trust};
 use rove_tests::ports::reserve;
-use rove_tests::server::{binary, run};
+use rove_tests::server::{binary, other_release, run};
 use tokio::time::Instant;
 
 use crate::recorder::PARTITIONS;
@@ -33,10 +33,10 @@ pub(crate) enum Binary {
 
 impl Binary {
     fn path(self) -> PathBuf {
-        binary(match self {
-            Self::This => "rove-server",
-            Self::Next => "examples/rove-server-next",
-        })
+        match self {
+            Self::This => binary("rove-server"),
+            Self::Next => other_release("next"),
+        }
     }
 }
 

@@ -74,6 +74,7 @@ mod terminal;
 mod timeline;
 mod trace;
 mod upgrade;
+mod version;
 mod visibility;
 mod wait;
 mod waiting;

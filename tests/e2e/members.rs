@@ -332,13 +332,15 @@ async fn membership_changes_during_an_upgrade_need_force() {
         cluster.wait_for_node(3, starting);
     });
     let starting = cluster.start_new_node();
-    let two = "the nodes run different versions: 0.1.0, 0.1.0-next";
+    let this = env!("CARGO_PKG_VERSION");
+    let two = &format!("the nodes run different versions: {this}, {this}-next");
     let mixed = |status: &Value| ready(status) == 3 && status["warnings"].to_string().contains(two);
     for node in [1, 3] {
         cluster.status_until(node, "two releases", mixed).await;
     }
     cluster.status_until(1, "node 4 being noticed", |status| waits(status, 4) == Some(true)).await;
-    let why = "the nodes run different versions (0.1.0, 0.1.0-next): finish the upgrade first, or use --force";
+    let why =
+        &format!("the nodes run different versions ({this}, {this}-next): finish the upgrade first, or use --force");
     refused(&cluster, 1, &["add", "4"], &[why]);
     refused(&cluster, 3, &["remove", "2"], &[why]);
     done(&cluster, 1, &["add", "4", "--force"]);

@@ -11,14 +11,14 @@ use std::path::Path;
 
 use rove_client::registry::Role;
 use rove_client::{Conversation, Error, Outcome, PostHandle};
-use rove_core::apply_version::ApplyVersions;
+use rove_core::apply_version::{ApplyVersions, WITH_JOURNAL};
 use rove_tests::people::sign_up;
-use rove_tests::server::binary;
+use rove_tests::server::other_release;
 use rove_tests::talk::{say, texts, wait_for_events};
 use rove_tests::{Cluster, until, within_patience};
 use serde_json::{Value, json};
 
-use crate::old_release::assert_equal_hashes;
+use crate::old_release::{assert_equal_hashes, released_apply_version};
 
 /// The newest apply version of the server, and that of `rove-server-next`.
 const OLD: u16 = ApplyVersions::THIS.highest;
@@ -167,9 +167,10 @@ async fn change_messages(alice: &Conversation, bob: &Conversation) -> bool {
 #[tokio::test(flavor = "multi_thread")]
 async fn edits_and_reactions_keep_equal_hashes_during_an_upgrade() {
     let released = std::env::var_os("ROVE_OLD_PROGRAMS").map(|dir| Path::new(&dir).join("rove-server"));
-    let (dir, old) =
-        (tempfile::tempdir().unwrap(), released.unwrap_or_else(|| binary("examples/rove-server-previous")));
+    let is_released = released.is_some();
+    let (dir, old) = (tempfile::tempdir().unwrap(), released.unwrap_or_else(|| other_release("previous")));
     let mut cluster = Cluster::start_program(&old, dir.path(), 3, "", |_| {});
+    let has_new_rules = is_released && released_apply_version(&cluster).await >= WITH_JOURNAL;
     let (alice, bob) = tokio::join!(sign_up(cluster.node(1), "alice"), sign_up(cluster.node(2), "bob"));
     let id = within_patience("a group", alice.create_group("Lunch", &[bob.account()])).await.unwrap();
     let (alice, bob) = tokio::try_join!(alice.open_conversation(id), bob.open_conversation(id)).unwrap();
@@ -178,7 +179,8 @@ async fn edits_and_reactions_keep_equal_hashes_during_an_upgrade() {
     assert!(is_posted(alice.edit(early, "edited before").await).await && is_posted(bob.react(early, "👍").await).await);
 
     for node in cluster.ids() {
-        assert!(!change_messages(&alice, &bob).await, "the old rules hold until node {node} is upgraded");
+        let could_delete = change_messages(&alice, &bob).await;
+        assert_eq!(could_delete, has_new_rules, "the rules of the old server hold until node {node} is upgraded");
         assert_equal_hashes(&cluster).await;
         tokio::task::block_in_place(|| {
             assert!(cluster.node_mut(node).terminate().success());

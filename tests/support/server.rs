@@ -56,6 +56,16 @@ pub fn binary(name: &str) -> PathBuf {
     path
 }
 
+/// Returns the path of a server that acts as the `previous`, the `next` or a `far` release.
+pub fn other_release(release: &str) -> PathBuf {
+    let link = binary("examples/other-release").with_file_name("releases").join(format!("rove-server-{release}"));
+    std::fs::create_dir_all(link.with_file_name("")).expect("the target directory is writable");
+    // Another test may have made the link.
+    let linked = std::os::unix::fs::symlink("../other-release", &link);
+    assert!(link.exists(), "{}: {linked:?}", link.display());
+    link
+}
+
 /// A server that was started, but does not listen yet.
 #[derive(Debug)]
 pub struct Starting {
@@ -302,7 +312,7 @@ impl Server {
 
     /// Like [`Server::begin`], with a server that has one more apply version (`rove-server-next`).
     pub fn begin_upgraded(&self) -> Starting {
-        let later = Command::new(binary("examples/rove-server-next"));
+        let later = Command::new(other_release("next"));
         Starting::spawn_as(later, self.dir.clone(), Some((self.quic, self.https)))
     }
 
@@ -331,7 +341,7 @@ impl Server {
     /// Like [`Server::begin`], with a server that shares no version of the node-to-node protocol
     /// with this one (`rove-server-far`).
     pub fn begin_too_new(&self) -> Starting {
-        let newer = Command::new(binary("examples/rove-server-far"));
+        let newer = Command::new(other_release("far"));
         Starting::spawn_as(newer, self.dir.clone(), Some((self.quic, self.https)))
     }
 

@@ -7,7 +7,7 @@ use rove_terminal::cli::{self, args::Cli};
 use tracing_subscriber::EnvFilter;
 
 fn main() -> ExitCode {
-    let cli: Cli = rove_input::arguments();
+    let cli: Cli = rove_input::arguments(env!("CARGO_PKG_VERSION"), rove_embed::commit!());
     // Without `ROVE_LOG` there is no log: commands print their errors themselves.
     if let Ok(filter) = EnvFilter::try_from_env("ROVE_LOG") {
         // The library would report a failed write with `eprintln!`, which then panics.

@@ -14,8 +14,11 @@ use crate::{count_of, path, trim, unquote};
 const WORDS: &str = "words";
 
 /// Parses the arguments of the process, or prints the error and exits. See [`arguments_from`].
-pub fn arguments<T: Parser>() -> T {
-    arguments_from(std::env::args_os()).unwrap_or_else(|error| {
+///
+/// `--version` prints `version` and `commit`.
+pub fn arguments<T: Parser>(version: &str, commit: &str) -> T {
+    let version: &str = format!("{version} ({commit})").leak();
+    parse(T::command().version(version), std::env::args_os().collect()).unwrap_or_else(|error| {
         // clap's own exit ignores a failed write. A pager may close the pipe of the help early.
         match error.print() {
             Err(lost) if !error.use_stderr() && lost.kind() != std::io::ErrorKind::BrokenPipe => {
@@ -34,8 +37,11 @@ pub fn arguments<T: Parser>() -> T {
 /// - The case of commands, flags and enum values does not matter.
 /// - Any other value is tried again without spaces and quotes at its ends.
 pub fn arguments_from<T: Parser>(line: impl IntoIterator<Item = impl Into<OsString>>) -> Result<T, clap::Error> {
-    let mut line: Vec<OsString> = line.into_iter().map(Into::into).collect();
-    let mut command = tolerant(T::command());
+    parse(T::command(), line.into_iter().map(Into::into).collect())
+}
+
+fn parse<T: Parser>(command: Command, mut line: Vec<OsString>) -> Result<T, clap::Error> {
+    let mut command = tolerant(command);
     // Ends, because each repair removes characters or capitals.
     loop {
         match command.try_get_matches_from_mut(&line) {

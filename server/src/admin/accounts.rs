@@ -6,7 +6,6 @@ use std::time::Duration;
 use axum::extract::rejection::QueryRejection;
 use axum::extract::{self, Path, Query};
 use axum::response::{IntoResponse, Response};
-use axum::routing::{get, post};
 use axum::{Json, Router};
 use http::StatusCode;
 use rove_core::apply_version::{WITH_CODES, WITH_DELETION, WITH_QUOTAS};
@@ -24,6 +23,7 @@ use super::size::Size;
 use crate::engine::{CallError, Node};
 use crate::http::{Api, codes};
 use crate::limits::table::POSTED_A_DAY;
+use crate::routing::{get, post};
 
 /// How long an owner has to use a code for a new password: time to meet or call the operator.
 const RESET_MS: u64 = 24 * 60 * 60 * 1_000;

@@ -7,7 +7,6 @@ use std::time::Duration;
 use axum::extract::rejection::QueryRejection;
 use axum::extract::{Query, State};
 use axum::response::Response;
-use axum::routing::get;
 use axum::{Json, Router};
 use rove_core::command::audit::{AuditKind, AuditRecord};
 use rove_core::conversation::audit::{Cursor, Filter, PARTITION, search};
@@ -15,6 +14,7 @@ use serde::{Deserialize, Serialize};
 
 use super::pages::{invalid, page_size, read_state};
 use crate::http::Api;
+use crate::routing::get;
 
 /// How long a read waits for the leader. The log matters most when the cluster is in trouble.
 const CATCH_UP: Duration = Duration::from_secs(3);

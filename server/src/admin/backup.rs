@@ -2,12 +2,12 @@
 
 use axum::extract::State;
 use axum::response::{IntoResponse as _, Response};
-use axum::routing::{get, post};
 use axum::{Json, Router};
 use http::StatusCode;
 
 use super::server::{Admin, done, failure};
 use crate::backup::{BackupStatus, Request};
+use crate::routing::{get, post};
 
 pub(super) fn router() -> Router<Admin> {
     Router::new().route("/v1/backup", get(status)).route("/v1/backup/run", post(run)).route("/v1/backup/off", post(off))

@@ -4,7 +4,6 @@ use std::fmt;
 
 use axum::extract::{Path, State};
 use axum::response::{IntoResponse, Response};
-use axum::routing::{delete, get, post, put};
 use axum::{Json, Router};
 use http::StatusCode;
 use rove_core::apply_version::WITH_BOTS;
@@ -20,6 +19,7 @@ use super::accounts::{self, Account, Deleted, needs, propose, read};
 use super::server::{Admin, failure};
 use crate::http::{Api, ApiError};
 use crate::push::Registration;
+use crate::routing::{delete, get, post, put};
 use crate::secrets::Secret;
 
 /// The most bots in the list: about 200 kB. The list of all accounts has pages.
@@ -80,10 +80,10 @@ impl fmt::Display for Bots {
 
 pub(super) fn router() -> Router<Admin> {
     Router::new()
-        .route("/v1/bots", get(list).post(create))
+        .route("/v1/bots", get(list).merge(post(create)))
         .route("/v1/bots/{handle}", delete(remove))
         .route("/v1/bots/{handle}/token", post(new_token))
-        .route("/v1/bots/{handle}/webhook", put(set_webhook).delete(remove_webhook))
+        .route("/v1/bots/{handle}/webhook", put(set_webhook).merge(delete(remove_webhook)))
 }
 
 pub(super) fn invalid(error: impl fmt::Display) -> Response {

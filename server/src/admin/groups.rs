@@ -6,7 +6,6 @@ use std::fmt;
 use axum::extract::rejection::{JsonRejection, QueryRejection};
 use axum::extract::{Path, Query, State};
 use axum::response::Response;
-use axum::routing::{get, post};
 use axum::{Json, Router};
 use http::StatusCode;
 use rove_core::apply_version::WITH_BACKENDS;
@@ -22,6 +21,7 @@ use super::pages::{invalid, page_size, read_state, unavailable};
 use super::server::failure;
 use crate::engine::Node;
 use crate::http::Api;
+use crate::routing::{delete, get, post};
 
 const NO_ID: &str = "the id of a group has 32 hexadecimal digits; see `rove-server admin group list`";
 const NO_LEADER: &str = "the node cannot reach the leader now; try again";
@@ -148,7 +148,7 @@ impl fmt::Display for GroupDetails {
 pub(super) fn router(api: Api) -> Router {
     Router::new()
         .route("/v1/groups", get(list))
-        .route("/v1/groups/{group}", get(show).delete(delete))
+        .route("/v1/groups/{group}", get(show).merge(delete(delete_group)))
         .route("/v1/groups/{group}/take-over", post(take_over))
         .with_state(api)
 }
@@ -189,7 +189,7 @@ async fn show(State(api): State<Api>, Path(group): Path<String>) -> Result<Json<
     Ok(Json(GroupDetails { members: members.into_iter().map(member).collect(), group: Group::new(id, row, &handles) }))
 }
 
-async fn delete(State(api): State<Api>, Path(group): Path<String>) -> Result<Json<GroupDetails>, Response> {
+async fn delete_group(State(api): State<Api>, Path(group): Path<String>) -> Result<Json<GroupDetails>, Response> {
     let id = find(api.node(), &group).await?.id;
     change(api.node(), id, GroupChange::Delete { by: AccountId(0) }).await?;
     show(State(api), Path(group)).await

@@ -4,7 +4,6 @@ use std::fmt;
 
 use axum::extract::{Path, State};
 use axum::response::{IntoResponse as _, Response};
-use axum::routing::{get, put};
 use axum::{Json, Router};
 use http::StatusCode;
 use rove_core::apply_version::WITH_BACKENDS;
@@ -17,6 +16,7 @@ use super::accounts::{needs, propose, read};
 use super::bots::{WebhookSecret, find, invalid};
 use super::server::{Admin, failure};
 use crate::http::{Api, ApiError};
+use crate::routing::{delete, get, put};
 use crate::secrets::Secret;
 
 /// The handling of a post whose check gets no answer.
@@ -76,7 +76,7 @@ impl fmt::Display for HookList {
 }
 
 pub(super) fn router() -> Router<Admin> {
-    Router::new().route("/v1/hooks", get(list)).route("/v1/bots/{handle}/hooks/{kind}", put(set).delete(remove))
+    Router::new().route("/v1/hooks", get(list)).route("/v1/bots/{handle}/hooks/{kind}", put(set).merge(delete(remove)))
 }
 
 fn name(kind: HookKind) -> &'static str {

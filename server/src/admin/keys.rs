@@ -4,7 +4,6 @@ use std::fmt;
 
 use axum::extract::{Path, State};
 use axum::response::{IntoResponse as _, Response};
-use axum::routing::{delete, get};
 use axum::{Json, Router};
 use http::StatusCode;
 use rove_core::apply_version::WITH_BACKENDS;
@@ -18,6 +17,7 @@ use super::bots::{create_bot, find, invalid};
 use super::recorder::Created;
 use super::server::{Admin, failure};
 use crate::http::{Api, ApiError};
+use crate::routing::{delete, get, post};
 use crate::secrets::{KEY_PREFIX, Secret};
 
 /// Limit of the name of a key, in bytes: it fits into a line of the list.
@@ -72,7 +72,7 @@ impl fmt::Display for Keys {
 
 pub(super) fn router() -> Router<Admin> {
     Router::new()
-        .route("/v1/bots/{handle}/keys", get(list).post(create))
+        .route("/v1/bots/{handle}/keys", get(list).merge(post(create)))
         .route("/v1/bots/{handle}/keys/{id}", delete(revoke))
 }
 

@@ -5,7 +5,6 @@ use std::fmt;
 
 use axum::extract::{Path, State};
 use axum::response::{IntoResponse as _, Response};
-use axum::routing::get;
 use axum::{Json, Router};
 use http::StatusCode;
 use rove_core::directory::backends::HookKind;
@@ -16,6 +15,7 @@ use super::accounts::{find, time};
 use super::server::{Admin, failure};
 use crate::backend::webhook;
 use crate::http::ApiError;
+use crate::routing::get;
 
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct EventLag {

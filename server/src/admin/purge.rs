@@ -7,7 +7,6 @@ use std::time::Duration;
 
 use axum::extract::State;
 use axum::response::Response;
-use axum::routing::get;
 use axum::{Json, Router};
 use http::StatusCode;
 use rove_core::apply_version::WITH_RETENTION;
@@ -22,6 +21,7 @@ use super::accounts::needs;
 use super::import::{Attempt, retried};
 use super::server::failure;
 use crate::engine::Node;
+use crate::routing::get;
 
 pub(crate) const PURGE: &str = "/v1/purge";
 

@@ -5,7 +5,6 @@ use std::fmt;
 
 use axum::extract::{self, Path, Query};
 use axum::response::Response;
-use axum::routing::{get, post};
 use axum::{Json, Router};
 use bytes::Bytes;
 use futures::TryStreamExt as _;
@@ -24,6 +23,7 @@ use super::server::failure;
 use crate::http::Api;
 use crate::media::Scope;
 use crate::readable::{self, DescribedFile};
+use crate::routing::{get, post};
 
 /// The most reports of one partition in a list. Close them to see more.
 pub(crate) const PAGE: usize = 100;

@@ -9,7 +9,6 @@ use ::http::StatusCode;
 use axum::extract::{self, State};
 use axum::middleware::{self, Next};
 use axum::response::{IntoResponse, Response};
-use axum::routing::{get, post, put};
 use axum::{Json, Router};
 use rove_protocol::ids::{DeviceId, NodeId, PartitionId};
 use tokio::net::UnixListener;
@@ -38,6 +37,7 @@ use crate::http::{self, Api};
 use crate::invitations::{Invite, InviteRefused, Inviter};
 use crate::media::{Media, MediaStatus};
 use crate::push::{Push, Tested};
+use crate::routing::{get, post, put};
 
 /// The parts of the node that the handlers use.
 #[derive(Clone)]
@@ -135,13 +135,13 @@ pub(super) fn router(admin: Admin) -> Router {
     Router::new()
         .route("/v1/status", get(status))
         .route("/v1/transfer-leader", post(transfer_leader))
-        .route("/v1/drain", get(progress).post(drain))
-        .route("/v1/members", get(members).post(change_members))
-        .route("/v1/spread", get(spread_status).post(spread))
+        .route("/v1/drain", get(progress).merge(post(drain)))
+        .route("/v1/members", get(members).merge(post(change_members)))
+        .route("/v1/spread", get(spread_status).merge(post(spread)))
         .route("/v1/cluster/invitations", post(invite))
         .route("/v1/reload", post(reload))
         .route("/v1/accept-time", post(accept_time))
-        .route("/v1/acme/renew", get(renewal).post(renewal))
+        .route("/v1/acme/renew", get(renewal).merge(post(renewal)))
         .route("/v1/settings", get(settings))
         .route("/v1/settings/{key}", put(set))
         .route("/v1/media", get(media))

@@ -62,6 +62,9 @@ pub struct NodeStatus {
     pub reason: Option<String>,
     /// The version of the program; empty if the node has not reported it.
     pub version: String,
+    /// The commit of the program; empty if the node has not reported it.
+    #[serde(default)]
+    pub commit: String,
     /// How many times the node was started with its data directory.
     pub boot: u64,
     pub sessions: u64,
@@ -188,6 +191,7 @@ fn node(seen: &Seen, notes: &BTreeMap<NodeId, Notes>) -> NodeStatus {
         state: seen.state().to_owned(),
         reason: reason(seen, notes),
         version: report.map(|report| report.version.clone()).unwrap_or_default(),
+        commit: notes.get(&seen.node).map(|notes| notes.commit.clone()).unwrap_or_default(),
         boot: report.map_or(0, |report| report.boot),
         sessions: report.map_or(0, |report| report.sessions),
         load_permille: report.map_or(0, |report| report.load_permille),
@@ -268,11 +272,8 @@ fn warnings(seen: &[Seen], notes: &BTreeMap<NodeId, Notes>, partitions: &[Partit
     }
     warnings.extend(notes::warnings(notes));
     warnings.extend(partition_warnings(partitions));
-    let mut versions: Vec<_> = seen.iter().filter_map(|seen| Some(seen.report.as_ref()?.version.as_str())).collect();
-    versions.sort_unstable();
-    versions.dedup();
-    if versions.len() > 1 {
-        warnings.push(format!("the nodes run different versions: {}", versions.join(", ")));
+    if let Some(versions) = Seen::mixed_versions(seen) {
+        warnings.push(format!("the nodes run different versions: {versions}"));
     }
     let mut pins: Vec<_> = seen.iter().filter_map(|seen| seen.report.as_ref()?.pins.first()).collect();
     pins.sort_unstable();
@@ -335,7 +336,8 @@ impl Status {
         let mut text = String::new();
         let dash = || "-".to_owned();
         let mut rows = vec![
-            ["node", "address", "state", "version", "boot", "links", "rtt", "sessions", "load"].map(str::to_owned),
+            ["node", "address", "state", "version", "boot", "links", "rtt", "sessions", "load", "commit"]
+                .map(str::to_owned),
         ];
         for node in &self.nodes {
             let this = node.node == self.node;
@@ -349,6 +351,7 @@ impl Status {
                 node.rtt_us.map_or_else(dash, |micros| format!("{}.{} ms", micros / 1_000, micros % 1_000 / 100)),
                 node.sessions.to_string(),
                 format!("{}.{} %", node.load_permille / 10, node.load_permille % 10),
+                if node.commit.is_empty() { dash() } else { node.commit.clone() },
             ]);
         }
         table(&mut text, &rows);

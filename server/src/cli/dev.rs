@@ -13,6 +13,8 @@ use super::init::{CREATE_KEY, InitError, certificate, push_key};
 use crate::config::{
     Accounts, Config, Consents, DEFAULT_PORT, Environment, LogFormat, PolicySection, SignUps, Source, WEB_PUSH_KEY,
 };
+use crate::http::EmbeddedPage;
+use crate::release::Release;
 use crate::server::{self, Announce, Start};
 
 #[derive(Debug, Args)]
@@ -49,7 +51,8 @@ pub(super) struct DevArgs {
     /// File to which the node also writes the line with its addresses
     #[arg(long, value_name = "FILE")]
     ready_file: Option<PathBuf>,
-    /// Directory with a web chat to serve in place of the one in this program
+    /// Directory with a web chat to serve in place of the one in this program. `reload` reads it
+    /// again
     #[arg(long, value_name = "DIR", env = "ROVE_WEB_DIR")]
     web_dir: Option<PathBuf>,
     /// Directory with translations of the web chat, such as de.json
@@ -83,7 +86,7 @@ impl Drop for Scratch {
     }
 }
 
-pub(super) fn run(args: &DevArgs) -> Result<(), CliError> {
+pub(super) fn run(args: &DevArgs, release: Release, page: EmbeddedPage) -> Result<(), CliError> {
     let log = server::logging::start(args.log_format, &args.log_level)?;
     let dir = if args.temporary {
         std::env::temp_dir().join(format!("rove-dev-{}", std::process::id()))
@@ -109,6 +112,7 @@ pub(super) fn run(args: &DevArgs) -> Result<(), CliError> {
         web_dir: args.web_dir.clone().unwrap_or_default(),
         web_languages_dir: args.web_languages_dir.clone().unwrap_or_default(),
         development: true,
+        release,
         ..Config::default()
     };
     if args.app {
@@ -125,6 +129,7 @@ pub(super) fn run(args: &DevArgs) -> Result<(), CliError> {
             log,
             read_config,
             source: Source::default(),
+            page,
         },
     )?;
     Ok(())

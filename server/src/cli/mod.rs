@@ -52,6 +52,7 @@ use rove_core::cluster::formation::FormationError;
 
 use crate::config::{Config, ConfigError, Environment, Source};
 use crate::engine::StartError;
+use crate::http::EmbeddedPage;
 use crate::output::{print, say};
 use crate::release::Release;
 use crate::server::{self, Announce, RunError, Start, logging};
@@ -248,22 +249,17 @@ impl CliError {
     }
 }
 
-/// Runs the program with the arguments of the process.
-pub fn main() -> ExitCode {
-    main_as(Release::THIS)
-}
-
-/// Runs the program as if it were `release`. Tests build such programs.
-pub fn main_as(release: Release) -> ExitCode {
-    let command = rove_input::arguments::<Cli>().command;
+/// Runs the program with the arguments of the process. `page` is its web chat.
+pub fn main(release: Release, page: EmbeddedPage) -> ExitCode {
+    let command = rove_input::arguments::<Cli>(release.version, release.commit).command;
     // Files that the program and its libraries create are accessible to this user only.
     umask(Mode::S_IRWXG | Mode::S_IRWXO);
     let done = match command {
         Command::Init(args) => prepared(init::run(&args), &args.site),
         Command::Join(args) => prepared(join::run(&args), &args.site),
         Command::Pki(args) => pki::run(&args),
-        Command::Serve(args) => serve(args, release),
-        Command::Dev(args) => dev::run(&args),
+        Command::Serve(args) => serve(args, release, page),
+        Command::Dev(args) => dev::run(&args, release, page),
         Command::Reload(args) => reload::command(&args).map_err(CliError::from),
         Command::Renew(args) => renew::command(&args).map_err(CliError::from),
         Command::Admin(args) => admin::command(&args).map_err(CliError::from),
@@ -295,7 +291,7 @@ fn prepared(result: Result<(), impl Into<CliError>>, site: &site::Site) -> Resul
     result.map_err(Into::into).and(given.map_err(CliError::from))
 }
 
-fn serve(args: ServeArgs, release: Release) -> Result<(), CliError> {
+fn serve(args: ServeArgs, release: Release, page: EmbeddedPage) -> Result<(), CliError> {
     let ServeArgs { config, first_start, listen_quic, listen_https, ready_file, log_level } = args;
     let source = config.source();
     if config.config.is_none() {
@@ -321,7 +317,7 @@ fn serve(args: ServeArgs, release: Release) -> Result<(), CliError> {
     // `read` does not check the files of `[cluster]`: the reload checks them when it applies them.
     let same = source.clone();
     let read_config = Box::new(move || same.read().map(&with_arguments));
-    let start = Start { ready_file, announce: Announce::Line, log, read_config, source };
+    let start = Start { ready_file, announce: Announce::Line, log, read_config, source, page };
     server::run(&config, start).map_err(|error| match error {
         RunError::StartAgain(_) => start_again(error),
         error => error.into(),
@@ -333,8 +329,10 @@ fn serve(args: ServeArgs, release: Release) -> Result<(), CliError> {
 /// it.
 fn start_again(reason: RunError) -> CliError {
     tracing::warn!("the process starts again");
+    let mut arguments = std::env::args_os();
+    let name = arguments.next().unwrap_or_default();
     let error = match std::env::current_exe() {
-        Ok(program) => std::process::Command::new(program).args(std::env::args_os().skip(1)).exec(),
+        Ok(program) => std::process::Command::new(program).arg0(name).args(arguments).exec(),
         Err(error) => error,
     };
     tracing::error!(%error, "the program cannot be started again");

@@ -219,14 +219,10 @@ pub(super) fn check(
 }
 
 pub(super) fn check_versions(seen: &[Seen]) -> Result<(), ChangeRefused> {
-    let mut versions: Vec<_> = seen.iter().filter_map(|seen| Some(&seen.report.as_ref()?.version)).collect();
-    versions.sort_unstable();
-    versions.dedup();
-    if versions.len() > 1 {
-        let versions: Vec<_> = versions.into_iter().map(String::as_str).collect();
-        return Err(ChangeRefused::Versions(versions.join(", ")));
+    match Seen::mixed_versions(seen) {
+        Some(versions) => Err(ChangeRefused::Versions(versions)),
+        None => Ok(()),
     }
-    Ok(())
 }
 
 /// Returns the data directory with which `node` waits to be admitted, if it is empty.

@@ -61,6 +61,7 @@ pub struct About {
     /// The number of sessions at which the node reports full load.
     pub full_sessions: usize,
     pub version: &'static str,
+    pub commit: &'static str,
 }
 
 #[derive(Debug, Clone)]
@@ -90,6 +91,15 @@ pub struct Seen {
 }
 
 impl Seen {
+    /// Lists the versions of the nodes, if they differ.
+    pub fn mixed_versions(nodes: &[Self]) -> Option<String> {
+        let mut versions: Vec<_> =
+            nodes.iter().filter_map(|seen| Some(seen.report.as_ref()?.version.as_str())).collect();
+        versions.sort_unstable();
+        versions.dedup();
+        (versions.len() > 1).then(|| versions.join(", "))
+    }
+
     /// Returns whether the node may take over leaderships.
     pub(crate) fn may_lead(&self) -> bool {
         let takes = |report: &Report| !report.draining && report.more.may_lead;
@@ -332,6 +342,7 @@ impl Nodes {
             not_ready: notes::why_not_ready(&self.node),
             settings: self.settings.lock().clone(),
             disk: self.node.disk(),
+            commit: self.about().commit.to_owned(),
             ..other
         }
     }

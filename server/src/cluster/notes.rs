@@ -62,9 +62,12 @@ pub struct Notes {
     /// The addresses of the peers that the node is connected to. Sent with `backups`.
     #[serde(skip)]
     pub addresses: BTreeMap<NodeId, String>,
-    /// Sent last, and only if it has histories.
+    /// Sent after `addresses`, and only if it has histories.
     #[serde(skip)]
     pub disk: Disk,
+    /// The commit of the program. Sent last, since version 0.1.2.
+    #[serde(skip)]
+    pub commit: String,
 }
 
 /// Returns why a node is not ready. `None` if it is ready, or stops.

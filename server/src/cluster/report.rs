@@ -8,6 +8,7 @@
 //!   rolling upgrade works.
 
 use bytes::Bytes;
+use rove_core::cluster::room::Disk;
 use rove_core::cluster::runs::{Run, Runs};
 use rove_protocol::ids::{NodeId, PartitionId};
 use serde::{Deserialize, Serialize};
@@ -107,7 +108,8 @@ impl Report {
         let more = framed(answer(self).into(), &self.more);
         let last = (self.more.doubts_time, self.more.votes, &notes.backups, &notes.addresses);
         let report = framed(more.into(), &(self.more.time_ms, self.run, self.more.about_to_drain, notes, last));
-        if notes.disk.histories.is_empty() { report } else { framed(report.into(), &notes.disk) }
+        let disk = if notes.disk.histories.is_empty() { &Disk::default() } else { &notes.disk };
+        framed(report.into(), &(disk, &notes.commit))
     }
 
     /// Decodes a response. `None` if this program does not know its version.
@@ -118,9 +120,10 @@ impl Report {
         let ((time_ms, run), rest) = postcard::take_from_bytes(rest).unwrap_or_default();
         let ((about_to_drain, notes), rest) = postcard::take_from_bytes(rest).unwrap_or_default();
         let ((doubts_time, votes, backups, addresses), rest) = postcard::take_from_bytes(rest).unwrap_or_default();
-        let (disk, _) = postcard::take_from_bytes(rest).unwrap_or_default();
+        let (disk, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
+        let (commit, _) = postcard::take_from_bytes(rest).unwrap_or_default();
         let more = More { time_ms, about_to_drain, doubts_time, votes, ..more };
-        Some((Self { more, run, ..report }, Notes { backups, addresses, disk, ..notes }))
+        Some((Self { more, run, ..report }, Notes { backups, addresses, disk, commit, ..notes }))
     }
 }
 
@@ -244,8 +247,8 @@ mod tests {
     }
 
     fn notes() -> Notes {
-        let disk = rove_core::cluster::room::Disk { spare: 7, histories: vec![(rove_core::thin::Holding::Filling, 8)] };
-        Notes { not_ready: Some("why".to_owned()), disk, ..Notes::default() }
+        let disk = Disk { spare: 7, histories: vec![(rove_core::thin::Holding::Filling, 8)] };
+        Notes { not_ready: Some("why".to_owned()), disk, commit: "0123abcd".to_owned(), ..Notes::default() }
     }
 
     #[test]

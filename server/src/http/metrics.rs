@@ -227,6 +227,8 @@ impl Collector for ClusterCollector {
         f.gauge("node_draining", "1 while the node is draining", u64::from(self.0.leaving().is_draining()))?;
         let version = [([("version", self.0.about().version)], 1)];
         f.gauges("build_info", "Always 1; the label has the version of the program", None, version.into_iter())?;
+        let commit = [([("commit", self.0.about().commit)], 1)];
+        f.gauges("commit_info", "Always 1; the label has the commit of the program", None, commit.into_iter())?;
         let seen = self.0.seen();
         let peers = || seen.iter().filter_map(|seen| Some((seen, seen.link.as_ref()?)));
         let label = |seen: &Seen| [("peer", seen.node.0)];

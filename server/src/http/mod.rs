@@ -65,11 +65,11 @@ use axum::Router;
 use axum::extract::{MatchedPath, Request, State};
 use axum::middleware::{self, Next};
 use axum::response::{IntoResponse, Response};
-use axum::routing::{delete, get, post, put};
 use http::{HeaderValue, StatusCode, header};
 use rove_protocol::registry::ErrorCode;
 
 use crate::limits::Limit;
+use crate::routing::{delete, get, post, put};
 use api::Peer;
 pub use api::{Api, ApiConfig};
 pub use error::ApiError;
@@ -77,7 +77,7 @@ pub use h3::h3_server;
 pub use proxied::TrustedProxies;
 pub use starting::ApiSlot;
 pub use tcp::{TcpTls, serve_tcp};
-pub use web::{Files, LanguageError, Languages, Web};
+pub use web::{EmbeddedPage, Files, LanguageError, Languages, Web};
 
 /// How long connections may take to finish their requests when the server stops: a little more than
 /// a full queue of password hashes.
@@ -126,7 +126,7 @@ pub fn router(api: Api) -> Router {
         .route("/v1/permit-key-reset", post(key_reset::permit_key_reset))
         .route("/v1/devices", get(devices::list))
         .route("/v1/devices/{id}", delete(devices::revoke))
-        .route("/v1/push", get(push::info).put(push::register).delete(push::unregister))
+        .route("/v1/push", get(push::info).merge(put(push::register)).merge(delete(push::unregister)))
         .route("/v1/notification", get(push::notification))
         .route(notifications::PATH, get(notifications::notifications))
         .route("/v1/conversations/{id}/messages", post(messages::post_message))

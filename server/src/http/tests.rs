@@ -109,6 +109,7 @@ impl Server {
             pins: vec!["pin".to_owned()],
             full_sessions: 100,
             version: "0.1.0",
+            commit: "0123abcd",
         };
         let leaving = Arc::new(Leaving::default());
         let nodes = Nodes::new(node.clone(), about, hub.stats().counts_sessions(), leaving.clone(), None);

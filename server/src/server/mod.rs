@@ -50,12 +50,13 @@ use crate::edge::{Edge, EdgeConfig, EndpointSecret, Hub, Refusals};
 use crate::engine::{Node, NodeRunner};
 use crate::erasure;
 use crate::expiry::Expiry;
-use crate::http::{self, Api, ApiConfig, ApiSlot, Files, Languages, TcpTls, TrustedProxies, Web};
+use crate::http::{self, Api, ApiConfig, ApiSlot, EmbeddedPage, Files, Languages, TcpTls, TrustedProxies, Web};
 use crate::interconnect::Interconnect;
 use crate::invitations::Inviter;
 use crate::media::{Buckets, Media};
 use crate::oidc::Issuer;
 use crate::push::{News, Push};
+use crate::release::Release;
 use crate::storage::space::space_of;
 use crate::tls::{Identity, Served};
 
@@ -92,11 +93,13 @@ pub(crate) struct Start {
     pub(crate) read_config: ReadConfig,
     /// Where changed settings are written.
     pub(crate) source: Source,
+    pub(crate) page: EmbeddedPage,
 }
 
 /// Runs a node until a signal stops it.
 pub(crate) fn run(config: &Config, start: Start) -> Result<(), RunError> {
-    tracing::info!(node = config.node_id, version = config.release.version, data_dir = %config.data_dir.display(), "starting");
+    let Release { version, commit, .. } = config.release;
+    tracing::info!(node = config.node_id, version, commit, data_dir = %config.data_dir.display(), "starting");
     open_files::raise(config.notification_streams);
     if config.rehearsal {
         tracing::info!("this is a rehearsal: the node calls nobody, and ignores the settings of the environment");
@@ -105,7 +108,7 @@ pub(crate) fn run(config: &Config, start: Start) -> Result<(), RunError> {
     if config.development {
         served.shorten_for_browsers();
     }
-    let web = web(config, &served)?;
+    let web = web(config, start.page, &served)?;
     let sessions = Arc::new(SessionStore::new(TLS_SESSIONS));
     let quic = served.quic(sessions.clone())?;
     let quic = rove_quic::server_config(quic).map_err(|error| RunError::Quic(error.to_string()))?;
@@ -257,6 +260,7 @@ fn about(config: &Config, quic: SocketAddr, pin: &str) -> About {
         pins: std::iter::once(pin.to_owned()).chain(config.next_pins.iter().cloned()).collect(),
         full_sessions: config.max_connections,
         version: config.release.version,
+        commit: config.release.commit,
     }
 }
 
@@ -275,12 +279,12 @@ fn endpoint_secret(config: &Config) -> Result<EndpointSecret, RunError> {
     Ok(secret.with_server_id(config.server_id()))
 }
 
-fn web(config: &Config, served: &Arc<Served>) -> Result<Web, RunError> {
+fn web(config: &Config, page: EmbeddedPage, served: &Arc<Served>) -> Result<Web, RunError> {
     let dir = &config.web_dir;
     let mut files = if !config.web_chat {
         Files::default()
     } else if dir.as_os_str().is_empty() {
-        Files::embedded()
+        Files::embedded(page)
     } else {
         Files::read(dir).map_err(|source| RunError::WebDir { path: dir.clone(), source })?
     };
@@ -294,7 +298,7 @@ fn web(config: &Config, served: &Arc<Served>) -> Result<Web, RunError> {
         tracing::warn!("{}", Web::NOT_BUILT);
     }
     let (origins, certificate) = (config.web_origins.clone(), Some(served.clone()));
-    Ok(Web { files, languages, is_not_built, origins, plain: config.development, certificate })
+    Ok(Web { files: files.into(), languages, is_not_built, origins, plain: config.development, certificate })
 }
 
 fn api_config(config: &Config) -> ApiConfig {
@@ -388,7 +392,7 @@ impl Running {
             })
             .unzip();
         let issuer = config.oidc.clone().map(Issuer::new).transpose().map_err(RunError::Oidc)?;
-        let has_plain_page = web.plain && !web.files.is_empty();
+        let has_plain_page = web.plain && !web.files.read().is_empty();
         let api = Api::new(nodes.clone(), hub.clone(), media.clone(), push.clone(), issuer, web, api_config(config));
         let api = api.map_err(|_| RunError::Randomness)?;
         let upkeep = upkeep(config, &api, &nodes, keeper.as_ref(), disk_reserve.clone(), &shutdown);
@@ -416,7 +420,7 @@ impl Running {
         let repairing = media.clone().watch(shutdown.clone());
         let members =
             keeper.clone().map(|keeper| keeper.watch(nodes.clone(), media.clone(), drainer.clone(), shutdown.clone()));
-        let Start { ready_file, announce, log, read_config, source } = start;
+        let Start { ready_file, announce, log, read_config, source, .. } = start;
         let inviter = join::inviter(config, &source, &nodes, keeper.as_ref());
         let inviting = OptionFuture::from(inviter.clone().map(|inviter| inviter.watch(shutdown.clone())));
         let listening = Arc::new(Listening {

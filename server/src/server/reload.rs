@@ -23,7 +23,7 @@ use crate::cluster::Drainer;
 use crate::config::{ClusterSection, Config, ConfigError, Source, keys, secret_keys, set_value};
 use crate::edge::{EdgeLimits, Hub};
 use crate::expiry::Expiry;
-use crate::http::Api;
+use crate::http::{Api, Files};
 use crate::interconnect::{Interconnect, TrustError};
 use crate::tls::{self, Identity, Served, TlsError};
 
@@ -98,6 +98,8 @@ enum ReloadError {
     Tls(#[from] TlsError),
     #[error(transparent)]
     Trust(#[from] TrustError),
+    #[error("the page in {0} cannot be read: {1}")]
+    Page(PathBuf, std::io::Error),
 }
 
 /// Reads the configuration from the same sources as at the start.
@@ -173,6 +175,15 @@ fn check_time(path: PathBuf, identity: &Identity, now: u64) -> Result<(), TlsErr
     Err(TlsError::Time { path, what })
 }
 
+/// Reads the page of `rove-server dev --web-dir`. Other nodes keep the page of their start, because
+/// the renewal of a certificate must not publish a half-copied one.
+fn page_in_development(config: &Config) -> Result<Option<Files>, ReloadError> {
+    if !config.development || config.web_dir.as_os_str().is_empty() {
+        return Ok(None);
+    }
+    Files::read(&config.web_dir).map(Some).map_err(|error| ReloadError::Page(config.web_dir.clone(), error))
+}
+
 impl Reloader {
     pub(super) fn new(read_config: ReadConfig, source: Source, started: Config, parts: Changeable) -> Arc<Self> {
         Arc::new(Self { read_config, source: Mutex::new(source), current: Mutex::new(started.clone()), started, parts })
@@ -202,6 +213,7 @@ impl Reloader {
         if renewed {
             check_time(config.tls_cert.clone(), &identity, tls::now())?;
         }
+        let page = page_in_development(&config)?;
         // This must be the last step that can fail, because it also applies the files.
         let files = match (&self.parts.cluster, &config.cluster) {
             (Some(cluster), Some(section)) if !is_other_cluster(&self.started, &config) => {
@@ -225,6 +237,9 @@ impl Reloader {
         let pin = identity.pin();
         let unannounced = pin != self.parts.served.current().pin() && !current.next_pins.contains(&pin);
         self.apply(&config, identity);
+        if let Some(files) = page {
+            self.parts.api.replace_page(files);
+        }
         *current = config;
         let served = self.parts.served.current();
         Ok(Reloaded {

@@ -3,7 +3,7 @@
 use std::io::{Read as _, Write as _};
 use std::os::unix::net::UnixStream;
 
-use rove_tests::server::binary;
+use rove_tests::server::other_release;
 use rove_tests::{Cluster, Server, http3, sign_up, until};
 use serde_json::{Value, json};
 use tokio::process::Command;
@@ -120,7 +120,7 @@ async fn the_audit_log_outlives_a_node_and_a_time_without_a_quorum() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_request_is_recorded_before_the_upgrade_and_after_a_hang_up() {
     let dir = tempfile::tempdir().unwrap();
-    let previous = binary("examples/rove-server-previous");
+    let previous = other_release("previous");
     let mut server = block_in_place(|| Server::start_program(&previous, dir.path(), "", &[]));
     // This request waits for the apply version. The interim response shows that it has begun.
     let mut socket = UnixStream::connect(dir.path().join("data/admin.sock")).unwrap();

@@ -4,7 +4,7 @@
 //! has only the steps that meet one of them, and must pass with the present server.
 
 use rove_client::registry::ErrorCode;
-use rove_tests::server::binary;
+use rove_tests::server::{binary, other_release};
 
 use super::check::{Fault, play};
 use super::describe;
@@ -17,7 +17,9 @@ const SEED: u64 = 1;
 
 /// Asserts that a history fails at apply version 9, and only there. Returns its faults.
 async fn faults(mix: Mix) -> Vec<Fault> {
-    let (steps, [old, new]) = (history(SEED, mix), ["examples/rove-server-previous", "rove-server"].map(binary));
+    let steps = history(SEED, mix);
+    let old = other_release("previous");
+    let new = binary("rove-server");
     let (old, new) = tokio::join!(play(&old, &steps), play(&new, &steps));
     new.unwrap_or_else(|failure| panic!("{}", describe(SEED, &steps, &failure)));
     old.expect_err("the bug is found").faults

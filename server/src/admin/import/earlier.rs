@@ -2,7 +2,6 @@
 
 use axum::extract::State;
 use axum::response::Response;
-use axum::routing::get;
 use axum::{Json, Router};
 use rove_core::conversation::{ReadError, read};
 use rove_core::directory::{AccountRow, Digest, DirectoryError};
@@ -12,6 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Attempt, retried};
 use crate::engine::Node;
+use crate::routing::get;
 
 pub(crate) const CONVERSATION: &str = "/v1/import/conversation";
 pub(crate) const MESSAGES: &str = "/v1/import/messages";

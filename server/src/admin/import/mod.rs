@@ -8,7 +8,6 @@ use std::time::Duration;
 
 use axum::extract::State;
 use axum::response::Response;
-use axum::routing::{get, post, put};
 use axum::{Json, Router};
 use http::StatusCode;
 use rove_core::apply_version::WITH_IMPORT;
@@ -25,6 +24,7 @@ use super::accounts::needs;
 use super::server::failure;
 use crate::engine::Node;
 use crate::media::Media;
+use crate::routing::{get, post, put};
 
 /// How long a request is repeated: many elections, but less than the time-out of the command.
 const RETRY_FOR: Duration = Duration::from_secs(10);
@@ -70,7 +70,7 @@ pub(super) type Attempt<T> = Result<T, Box<dyn std::error::Error + Send + Sync>>
 
 pub(super) fn router(node: Node, media: Media) -> Router {
     let lookups = Router::new()
-        .route(PERSON, get(find_person).post(add_person))
+        .route(PERSON, get(find_person).merge(post(add_person)))
         .merge(earlier::routes())
         .with_state(node.clone());
     Router::new()

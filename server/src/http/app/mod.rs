@@ -16,7 +16,7 @@ pub(super) mod tokens;
 mod unread;
 mod users;
 
-use axum::routing::{MethodRouter, delete, get, post, put};
+use axum::routing::MethodRouter;
 use axum::{Router, middleware};
 use rove_core::directory::backends::Scope;
 use utoipa::OpenApi;
@@ -25,12 +25,17 @@ use utoipa::openapi::{Content, Ref, ResponseBuilder};
 
 use self::guard::Backend;
 use super::api::Api;
+use crate::routing::{delete, get, patch, post, put};
 
 pub(super) fn routes(api: &Api) -> Router<Api> {
     let table: Vec<(&str, Scope, MethodRouter<Api>)> = vec![
         ("users", Scope::Users, get(users::list_users)),
-        ("users/{id}", Scope::Users, put(users::put_user).get(users::get_user).delete(users::delete_user)),
-        ("users/{id}/avatar", Scope::Users, delete(users::delete_user_avatar).put(users::put_user_avatar)),
+        (
+            "users/{id}",
+            Scope::Users,
+            put(users::put_user).merge(get(users::get_user)).merge(delete(users::delete_user)),
+        ),
+        ("users/{id}/avatar", Scope::Users, delete(users::delete_user_avatar).merge(put(users::put_user_avatar))),
         ("users/{id}/suspend", Scope::Users, post(users::suspend_user)),
         ("users/{id}/restore", Scope::Users, post(users::restore_user)),
         ("users/{id}/log-out", Scope::Users, post(users::log_out_user)),
@@ -40,21 +45,21 @@ pub(super) fn routes(api: &Api) -> Router<Api> {
             "conversations/{key}",
             Scope::Conversations,
             put(conversations::put_conversation)
-                .get(conversations::get_conversation)
-                .delete(conversations::delete_conversation),
+                .merge(get(conversations::get_conversation))
+                .merge(delete(conversations::delete_conversation)),
         ),
         ("conversations/{key}/members", Scope::Conversations, get(members::list_members)),
         (
             "conversations/{key}/members/{id}",
             Scope::Conversations,
-            put(members::put_member).delete(members::delete_member),
+            put(members::put_member).merge(delete(members::delete_member)),
         ),
         ("conversations/{key}/messages", Scope::Read, get(history::list_messages)),
         ("conversations/{key}/messages", Scope::Post, post(messages::send_message)),
         (
             "conversations/{key}/messages/{seq}",
             Scope::Post,
-            delete(messages::delete_message).patch(messages::edit_message),
+            delete(messages::delete_message).merge(patch(messages::edit_message)),
         ),
         ("conversations-by-id/{id}", Scope::Conversations, delete(conversations::delete_conversation_by_id)),
         ("conversations-by-id/{id}/messages", Scope::Read, get(history::list_messages_by_id)),

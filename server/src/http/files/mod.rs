@@ -21,7 +21,6 @@ use std::str::FromStr;
 use std::sync::Arc;
 
 use axum::Router;
-use axum::routing::{delete, get, head, post, put};
 use http::StatusCode;
 use rove_protocol::limits;
 use rove_protocol::registry::ErrorCode;
@@ -33,6 +32,7 @@ use super::error::ApiError;
 use crate::limits::table::WAITING_DOWNLOADS;
 use crate::limits::{Limit, Refusals};
 use crate::media::{Media, MediaError};
+use crate::routing::{delete, get, head, patch, post, put};
 use places::Transfers;
 
 const UPLOAD: &str = "/v1/uploads/{conversation}/{sha256}";
@@ -44,7 +44,7 @@ const DISK_RETRY_MS: u64 = 60_000;
 pub(super) fn routes() -> Router<Api> {
     Router::new()
         .route("/v1/transfer-token", post(token::create))
-        .route(UPLOAD, head(uploads::progress).delete(uploads::cancel))
+        .route(UPLOAD, head(uploads::progress).merge(delete(uploads::cancel)))
         .route("/v1/files/{conversation}/{seq}/{sha256}", get(downloads::download))
         .route(OWN_AVATAR, delete(avatars::remove))
         .route("/v1/avatars/{account}/{avatar}", get(avatars::download))
@@ -52,7 +52,7 @@ pub(super) fn routes() -> Router<Api> {
 
 /// Returns the routes that read their bodies themselves, and take their own places.
 pub(super) fn streamed_routes() -> Router<Api> {
-    Router::new().route(UPLOAD, put(uploads::begin).patch(uploads::append)).route(OWN_AVATAR, put(avatars::set))
+    Router::new().route(UPLOAD, put(uploads::begin).merge(patch(uploads::append))).route(OWN_AVATAR, put(avatars::set))
 }
 
 /// Returns whether the duration of a route's requests depends on the client.

@@ -9,7 +9,7 @@ use crate::http::Web;
 pub(super) fn small() -> Web {
     let files = [("/index.html", "the page"), ("/index.html.br", "compressed"), ("/assets/a-1.wasm", "wasm")];
     let files = files.into_iter().map(|(path, text)| (path.to_owned(), text.into())).collect();
-    Web { files, origins: vec!["https://app.example".to_owned()], ..Web::default() }
+    Web { files: parking_lot::RwLock::new(files), origins: vec!["https://app.example".to_owned()], ..Web::default() }
 }
 
 fn get(path: &str) -> Call {

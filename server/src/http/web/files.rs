@@ -7,8 +7,9 @@ use std::{fs, io};
 use bytes::Bytes;
 use xxhash_rust::xxh3::xxh3_64;
 
-/// The files that `build.rs` has found, by their paths in URLs.
-const EMBEDDED: &[(&str, &[u8])] = include!(concat!(env!("OUT_DIR"), "/page.rs"));
+/// The files that a program contains, by their paths in URLs. Empty if its build had no web chat.
+pub type EmbeddedPage = &'static [(&'static str, &'static [u8])];
+
 pub(super) const INDEX: &str = "/index.html";
 /// The content codings and the endings of their files, smallest first.
 const CODINGS: [(&str, &str); 2] = [("br", ".br"), ("gzip", ".gz")];
@@ -30,9 +31,8 @@ impl File {
 }
 
 impl Files {
-    /// Returns the web chat of this program. It is empty if the build had none.
-    pub fn embedded() -> Self {
-        EMBEDDED.iter().map(|(path, bytes)| ((*path).to_owned(), Bytes::from_static(bytes))).collect()
+    pub fn embedded(page: EmbeddedPage) -> Self {
+        page.iter().map(|(path, bytes)| ((*path).to_owned(), Bytes::from_static(bytes))).collect()
     }
 
     /// Reads all files below `dir`. Names that begin with a dot are left out.

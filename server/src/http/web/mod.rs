@@ -9,13 +9,14 @@ use std::sync::Arc;
 use axum::extract::{Request, State};
 use axum::response::{Html, IntoResponse, Response};
 use http::{HeaderMap, HeaderName, Method, StatusCode, header};
+use parking_lot::RwLock;
 use rove_protocol::registry::ErrorCode;
 
 use super::api::Api;
 use super::error::ApiError;
 use crate::address::NO_SUB_PATH;
 use crate::tls::Served;
-pub use files::Files;
+pub use files::{EmbeddedPage, Files};
 pub use languages::{LanguageError, Languages};
 pub(super) use origins::cors;
 
@@ -30,7 +31,7 @@ const NO_SCRIPTS: [(HeaderName, &str); 1] = [(header::CONTENT_SECURITY_POLICY, "
 /// What a node offers to browsers.
 #[derive(Debug, Default)]
 pub struct Web {
-    pub files: Files,
+    pub files: RwLock<Files>,
     /// The translations, whose answers are among the files.
     pub languages: Languages,
     /// Whether the node should serve the web chat of its program, which has none.
@@ -60,6 +61,14 @@ impl Web {
             .flat_map(|(at, part)| if at % 2 == 0 { ["", part, ""] } else { ["<code>", part, "</code>"] })
             .collect();
         (StatusCode::NOT_FOUND, NO_SCRIPTS, Html(NO_PAGE.replace("REASON", &html))).into_response()
+    }
+}
+
+impl Api {
+    /// Serves these files of the page from now on.
+    pub(crate) fn replace_page(&self, mut files: Files) {
+        self.0.web.languages.add_to(&mut files);
+        *self.0.web.files.write() = files;
     }
 }
 
@@ -104,7 +113,8 @@ fn wants_html(fields: &HeaderMap) -> bool {
 
 fn respond(api: &Api, path: &str, request: &Request) -> Option<Response> {
     let field = |name: HeaderName| request.headers().get(name).and_then(|value| value.to_str().ok());
-    let (file, coding) = api.0.web.files.get(path, field(header::ACCEPT_ENCODING).unwrap_or(""))?;
+    let files = api.0.web.files.read();
+    let (file, coding) = files.get(path, field(header::ACCEPT_ENCODING).unwrap_or(""))?;
     let host = request.uri().authority().map(http::uri::Authority::as_str).or(field(header::HOST));
     let nodes = origins::nodes(api);
     // A worker gets its policy from the response with its script, so every file has the policy.
