@@ -19,7 +19,7 @@ run: ## Demo: start a server and chat (without a terminal, the conversation is s
 rides: ## Demo: the back end of a ride-hailing app controls the chat of a rider and a driver
 	@scripts/rides.sh $(ARGS)
 
-cluster: bootstrap-quick ## Demo: start a cluster of three nodes, and kill one while two people talk
+cluster: ## Demo: start a cluster of three nodes, and kill one while two people talk
 	@scripts/cluster.sh
 
 ##@ Build

@@ -8,10 +8,12 @@
 # With --compilers, it ends after the first step.
 #
 # With --quick, a RocksDB without optimisation is enough. It builds in a quarter of the time, and
-# serves the demos and the tests. If the optimised library exists, it is always used.
+# serves the demos and the tests. If the optimised library exists, it is always used. Otherwise
+# --quick prefers an installed shared library of the right version.
 #
-# ROVE_CACHE_DIR   the cache (default: ${XDG_CACHE_HOME:-~/.cache}/rove)
-# ROCKSDB_LIB_DIR  a directory with another librocksdb.a to use instead
+# ROVE_CACHE_DIR       the cache (default: ${XDG_CACHE_HOME:-~/.cache}/rove)
+# ROCKSDB_LIB_DIR      a directory with another librocksdb.a, or for --quick a shared library
+# ROCKSDB_FROM_SOURCE  if set, no installed library is searched
 set -euo pipefail
 cd "$(dirname "$0")/.."
 . scripts/lib.sh
@@ -170,8 +172,22 @@ lock_cache() {
 }
 unlock_cache() { rm -rf "$cache/rocksdb.lock.d"; }
 
-own_library=no
-if [ -n "${ROCKSDB_LIB_DIR:-}" ] && [ "$ROCKSDB_LIB_DIR" != "$lib_dir" ]; then
+# Prints the directory of a shared library to use. Only debug programs may depend on one, because
+# the others are copied to machines without it.
+shared_library() {
+    if [ -n "${ROCKSDB_LIB_DIR:-}" ]; then
+        [ ! -s "$ROCKSDB_LIB_DIR/librocksdb.a" ] && scripts/rocksdb-installed.sh "${version#*+}" "$ROCKSDB_LIB_DIR"
+    else
+        [ "$kind" = quick ] && [ -z "${ROCKSDB_FROM_SOURCE:-}" ] && config_is_ours &&
+            scripts/rocksdb-installed.sh "${version#*+}"
+    fi
+}
+
+own_library=no linking=static
+if [ "${1:-}" = --quick ] && [ -z "${ROCKSDB_STATIC+set}" ] && installed=$(shared_library); then
+    say "using the installed RocksDB ${version#*+} in $installed"
+    lib_dir=$installed linking=shared
+elif [ -n "${ROCKSDB_LIB_DIR:-}" ] && [ "$ROCKSDB_LIB_DIR" != "$lib_dir" ]; then
     own_library=yes
     say "using the RocksDB library in ROCKSDB_LIB_DIR=$ROCKSDB_LIB_DIR"
     lib_dir=$ROCKSDB_LIB_DIR
@@ -180,15 +196,17 @@ fi
 # Escapes backslashes and quotes for a TOML string.
 quoted=${lib_dir//\\/\\\\}
 quoted=${quoted//\"/\\\"}
-lines=$(printf '[env]\nROCKSDB_LIB_DIR = "%s"\nROCKSDB_STATIC = "1"' "$quoted")
+lines=$(printf '[env]\nROCKSDB_LIB_DIR = "%s"' "$quoted")
+[ "$linking" = shared ] || lines+=$'\nROCKSDB_STATIC = "1"'
 if ! config_is_ours && ! grep -qF "ROCKSDB_LIB_DIR = \"$quoted\"" "$config"; then
     say "$config was not written by this script and is not changed. Add these lines for RocksDB:"
     printf '%s\n' "$lines" >&2
     exit 1
 fi
 
-if [ ! -s "$lib_dir/librocksdb.a" ]; then
-    [ "$own_library" = no ] || fail "there is no librocksdb.a in ROCKSDB_LIB_DIR=$lib_dir"
+if [ "$linking" = static ] && [ ! -s "$lib_dir/librocksdb.a" ]; then
+    [ "$own_library" = no ] || fail "there is no librocksdb.a in ROCKSDB_LIB_DIR=$lib_dir" \
+        "The demos and the tests also take the shared library ${version#*+}. Unset the variable to build RocksDB."
     mkdir -p "$cache"
     lock_cache
     [ -s "$lib_dir/librocksdb.a" ] || build_rocksdb

@@ -21,6 +21,9 @@ target_dir() {
 # kinds of build side by side.
 optimise() { export CARGO_PROFILE_DEV_OPT_LEVEL=${CARGO_PROFILE_DEV_OPT_LEVEL:-1}; }
 
+# Prints the version of Rove.
+version() { sed -n 's/^version = "\(.*\)"$/\1/p' Cargo.toml; }
+
 # `prepare_server FLAG` builds what the server contains, side by side: RocksDB, and the web chat
 # with this flag of scripts/web.sh.
 prepare_server() {
@@ -30,12 +33,9 @@ prepare_server() {
     scripts/bootstrap.sh --quick >&2 | nice -n 5 scripts/web.sh --if-possible "$1"
 }
 
-# Builds the server and the terminal chat with the profile and features of the tests, so that both
-# share compiled dependencies. Sets $bin to the directory with the programs.
+# Builds the server and the terminal chat. Sets $bin to the directory with the programs.
 build_programs() {
-    # Cargo starts with the crates that most others need. With its examples, the server compiles
-    # beside the client, and not alone at the end.
-    cargo build --locked --workspace --bin rove-server --bin rove --example 'rove-server-*' || return
+    scripts/programs.sh || return
     # shellcheck disable=SC2034
     bin="$(target_dir)/debug"
 }

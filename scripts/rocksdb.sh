@@ -30,12 +30,12 @@ out=$1 compiler=${CXX:-c++} cores=$(getconf _NPROCESSORS_ONLN) free_mib=$(free_m
 # The number of files, and the largest memory of one compiler.
 units=16 unit_mib=1400
 case $2 in
-    optimised) level=-O3 takes="about 7 minutes" ;;
+    optimised) level=-O3 ;;
     quick)
-        level=-O0 takes="about 2 minutes" whole_mib=4500
+        level=-O0 whole_mib=4500
         if [ -z "${CXX:-}" ] && has_clang; then compiler=clang++ whole_mib=2000; fi
-        # Without optimisation the headers weigh even more, so one file is the least work. The web
-        # chat builds on the second core meanwhile, in 1,500 MiB.
+        # Without optimisation the headers weigh even more, so one file is the least work. Rust
+        # compiles on the second core meanwhile, in 1,500 MiB.
         if [ "$cores" -le 2 ] && [ "$free_mib" -ge $((whole_mib + 1500)) ]; then
             units=1 unit_mib=$whole_mib
         elif [ "$free_mib" -ge 3800 ]; then
@@ -67,7 +67,12 @@ watched() {
         if [ "$count" -gt 2 ] && [ "$count" -lt "$total" ]; then
             left=", about $(((total - count) * took / count / 60 + 1)) min to go"
         fi
-        say "RocksDB: $((count)) of $total files after $(minutes "$took")$left"
+        # One large file has no progress to show.
+        if [ "$total" -le 2 ]; then
+            say "RocksDB: still compiling after $(minutes "$took")"
+        else
+            say "RocksDB: $((count)) of $total files after $(minutes "$took")$left"
+        fi
     done
     trap - EXIT
     wait "$pid"
@@ -135,7 +140,7 @@ in_units() {
     write_units "$crate" || return 1
     flags=$(options "$crate") || return 1
     while read -r flag; do command+=("$flag"); done <<<"$flags"
-    say "building RocksDB: $takes on two cores, once per machine"
+    say "building RocksDB, once per machine"
     # shellcheck disable=SC2086 # These variables may have several words.
     watched $((units + 1)) "$out" compile_all "$at_once" $compiler "${command[@]}" ${ROCKSDB_CPU:-} ${CXXFLAGS:-} || return 1
     "${AR:-ar}" crs "$out/librocksdb.a" "$out"/*.o
@@ -144,7 +149,7 @@ in_units() {
 file_by_file() {
     local target="$out/target" sync=""
     [ "$(uname -s)" != Darwin ] || sync=-DHAVE_FULLFSYNC
-    say "building RocksDB file by file: 20-30 minutes on two cores, once per machine"
+    say "building RocksDB file by file, which is much slower, once per machine"
     # Without debug information, which would make the library ten times larger and linking slower.
     watched 345 "$target/release/build" \
         env -u ROCKSDB_LIB_DIR -u ROCKSDB_STATIC -u CARGO_BUILD_TARGET CARGO_TARGET_DIR="$target" \

@@ -32,7 +32,7 @@ if [ "$tier" != named ] && [ $# -gt 1 ]; then
 fi
 # Cargo's flags for the test programs.
 programs=(--workspace --tests)
-started_by_tests=(--bin rove --bin rove-server --examples)
+started_by_tests=(--bin rove --bin rove-server --example other-release --example count-rows)
 
 use_tools
 collect_skips
@@ -44,7 +44,7 @@ isolate() {
     local name
     for name in "${!ROVE_@}"; do
         case ${name#ROVE_} in
-            ANDROID | BROWSER | CACHE_DIR | CHITCHAT | IRC_LOGS | JNA | KOTLIN | OLD_PROGRAMS | PYTHON | SKIPPED | THIN | WRITE_*) ;;
+            ANDROID | BROWSER | BUILD_COMMIT | CACHE_DIR | CHITCHAT | IRC_LOGS | JNA | KOTLIN | OLD_PROGRAMS | PYTHON | SKIPPED | THIN | WRITE_*) ;;
             *) unset "$name" ;;
         esac
     done
@@ -153,7 +153,7 @@ interfaces_tests() {
     check "released interfaces" scripts/interfaces.sh
     if [ -n "${ROVE_ANDROID:-}" ]; then
         check "Kotlin for Android" "$(python)" -B scripts/android/check.py "$ROVE_KOTLIN" "$ROVE_ANDROID" \
-            "$(target_dir)/sdk-debug/maven/chat/rove/rove/0.1.0/rove-0.1.0.jar" "$ROVE_JNA"
+            "$(target_dir)/sdk-debug/maven/chat/rove/rove/$(version)/rove-$(version).jar" "$ROVE_JNA"
     else
         skipped "Kotlin for Android: make tools installs Kotlin and pip, and on Debian the stubs of Android's API"
     fi
@@ -165,7 +165,7 @@ build() { step "build" cargo build --locked "$@" || conclude "" "" "build"; }
 case $tier in
     named) build_named "$@" ;;
     quick)
-        prepare_server --demo || failed+=("RocksDB or the web chat")
+        step "programs" build_programs || conclude "" "" "build"
         build --workspace "${started_by_tests[@]}" --tests
         ;;
     *)

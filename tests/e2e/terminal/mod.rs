@@ -8,6 +8,7 @@
     reason = "a test fails if something that it needs is missing"
 )]
 
+mod demo;
 mod window;
 
 use std::ops::RangeInclusive;

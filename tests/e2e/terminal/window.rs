@@ -1,4 +1,4 @@
-//! Runs `rove open` on a pseudo-terminal, which `script` of util-linux provides.
+//! Runs the terminal chat on a pseudo-terminal, which `script` of util-linux provides.
 
 use std::io::{Read as _, Write as _};
 use std::path::Path;
@@ -17,13 +17,26 @@ pub(super) struct Window {
     output: Vec<u8>,
 }
 
+/// Removes the sequences that make a text a link.
+fn without_links(output: &str) -> String {
+    output.split("\x1b\\").map(|part| part.split_once("\x1b]8;").map_or(part, |(text, _)| text)).collect()
+}
+
 impl Window {
     pub(super) async fn open(profile: &Path, target: &str) -> Self {
-        let line =
-            format!(r#"stty cols {COLUMNS} rows {ROWS}; exec "$PROGRAM" --profile "$FOLDER" open --plain "$CHAT""#);
+        Self::start(r#"--profile "$FOLDER" open --plain "$TEXT""#, profile, target).await
+    }
+
+    /// Runs the demo with a command for `--build-web`, which finds `folder` in `$FOLDER`.
+    pub(super) async fn demo(folder: &Path, build: &str) -> Self {
+        Self::start(r#"demo --build-web "$TEXT""#, folder, build).await
+    }
+
+    async fn start(arguments: &str, folder: &Path, text: &str) -> Self {
+        let line = format!(r#"stty cols {COLUMNS} rows {ROWS}; exec "$PROGRAM" {arguments}"#);
         let mut command = Command::new("script");
         command.args(["-qec", &line, "/dev/null"]).stdin(Stdio::piped()).stdout(Stdio::piped());
-        command.env("SHELL", "/bin/sh").env("PROGRAM", binary("rove")).env("FOLDER", profile).env("CHAT", target);
+        command.env("SHELL", "/bin/sh").env("PROGRAM", binary("rove")).env("FOLDER", folder).env("TEXT", text);
         let mut script = command.spawn().expect("`script` is installed");
         let (mut stdout, (sender, chunks)) = (script.stdout.take().unwrap(), mpsc::channel());
         std::thread::spawn(move || {
@@ -52,7 +65,7 @@ impl Window {
     pub(super) fn screen(&mut self) -> String {
         self.output.extend(self.chunks.try_iter().flatten());
         let (mut cells, mut at) = (vec![' '; COLUMNS * ROWS], 0);
-        for part in String::from_utf8_lossy(&self.output).split("\x1b[") {
+        for part in without_links(&String::from_utf8_lossy(&self.output)).split("\x1b[") {
             let Some((numbers, text)) = part.split_once(|letter: char| letter.is_ascii_alphabetic()) else { continue };
             if let Some((row, column)) = numbers.split_once(';').filter(|_| part[numbers.len()..].starts_with('H')) {
                 at = (row.parse::<usize>().unwrap() - 1) * COLUMNS + column.parse::<usize>().unwrap() - 1;

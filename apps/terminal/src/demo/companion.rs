@@ -1,13 +1,13 @@
 //! The interactive demo: the user chats as Alice, and Bob answers automatically.
 
-use std::path::Path;
 use std::time::Duration;
 
 use rove_client::ids::{AccountId, ConversationId, Seq};
 use rove_client::{Client, Conversation};
 use tokio_util::sync::CancellationToken;
 
-use super::{DemoError, PASSWORD};
+use super::server::DemoServer;
+use super::{DemoError, PASSWORD, web_build};
 use crate::ui::Look;
 
 /// How long Bob seems to type. The user must see it, but not wait for it.
@@ -23,32 +23,52 @@ const ANSWERS: &[&str] = &[
     "That is all I can say. Ctrl-C ends the demo and deletes its data.",
 ];
 
-/// Runs the terminal chat as `alice` until the user quits. Bob invites the user to `page`, the web
-/// chat.
+/// Runs the terminal chat as `alice` until the user quits.
 pub(super) async fn chat(
     alice: &Client,
     bob: &Client,
     id: ConversationId,
-    page: Option<&str>,
-    profile: &Path,
+    server: &DemoServer,
+    build_web: Option<&str>,
 ) -> Result<bool, DemoError> {
     let at_bob = bob.open_conversation(id).await?;
-    if let Some(page) = page {
-        at_bob.post(&format!("We can chat in your browser too: {page}")).await?;
-        at_bob.post(&format!("Log in there as alice, with this password: {PASSWORD}")).await?;
-    }
     let ended = CancellationToken::new();
-    let (shown, answered) = tokio::join!(
+    let (shown, answered, invited) = tokio::join!(
         async {
-            let shown = crate::ui::run(alice.clone(), Some(id), Look::from_environment(), profile).await;
+            let shown = crate::ui::run(alice.clone(), Some(id), Look::from_environment(), server.dir()).await;
             ended.cancel();
             shown
         },
         answer(&at_bob, bob.account(), &ended),
+        ended.run_until_cancelled(invite_to_browser(&at_bob, server, build_web)),
     );
     answered?;
+    invited.transpose()?;
     shown.map_err(|error| DemoError::Chat(error.to_string()))?;
     Ok(true)
+}
+
+/// Posts the address of the web chat, as soon as the command `build_web` has built it.
+async fn invite_to_browser(
+    at_bob: &Conversation,
+    server: &DemoServer,
+    build_web: Option<&str>,
+) -> Result<(), DemoError> {
+    let Some(page) = server.page() else { return Ok(()) };
+    if let Some(script) = build_web {
+        at_bob.post("Hello! The web chat is still building. I will tell you when it is ready.").await?;
+        let served = async {
+            web_build::run(script, server.dir()).await?;
+            server.reload().await
+        };
+        if let Err(error) = served.await {
+            at_bob.post(&format!("There is no web chat, but we can go on here.\n```\n{error}\n```")).await?;
+            return Ok(());
+        }
+    }
+    at_bob.post(&format!("The web chat is ready: {page}")).await?;
+    at_bob.post(&format!("Log in there as alice, with this password: {PASSWORD}")).await?;
+    Ok(())
 }
 
 /// Marks each message as read, and answers those of the other account.

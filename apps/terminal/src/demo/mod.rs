@@ -9,6 +9,7 @@ mod companion;
 mod failover;
 mod script;
 mod server;
+mod web_build;
 
 use std::io::IsTerminal as _;
 use std::path::PathBuf;
@@ -35,6 +36,11 @@ pub struct DemoArgs {
     #[arg(long)]
     keep: bool,
 
+    /// Run this command with sh during the interactive chat, and then serve the web chat that it
+    /// has written to `$ROVE_WEB_DIR`
+    #[arg(long, value_name = "COMMAND", conflicts_with = "at")]
+    build_web: Option<String>,
+
     /// Use a running cluster: give --at twice, with an address for alice and one for bob
     #[arg(long, value_name = "ADDRESS", num_args = 1, conflicts_with_all = ["server_binary", "script", "keep"])]
     at: Vec<ServerAddress>,
@@ -56,6 +62,8 @@ pub enum DemoError {
     Client(#[from] rove_client::Error),
     #[error("the terminal chat failed: {0}")]
     Chat(String),
+    #[error("{0}")]
+    Web(String),
 }
 
 /// Runs the demo. The exit code is 0 only if all checks succeed. An error means that there was
@@ -69,8 +77,10 @@ pub async fn run(args: DemoArgs) -> Result<ExitCode, DemoError> {
         return Err(DemoError::Server("give --at twice, with an address for alice and one for bob".to_owned()));
     }
     let binary = args.server_binary.map_or_else(server::beside_this_program, Ok)?;
-    let server = DemoServer::start(&binary, args.keep).await?;
-    let outcome = with_server(&server, args.script || !std::io::stdout().is_terminal()).await;
+    let scripted = args.script || !std::io::stdout().is_terminal();
+    let build_web = if scripted { None } else { args.build_web.as_deref() };
+    let server = DemoServer::start(&binary, args.keep, build_web.is_some()).await?;
+    let outcome = with_server(&server, scripted, build_web).await;
     // Stop the server and delete its data, also after an error.
     let stopped = server.stop().await;
     let held = outcome?;
@@ -78,7 +88,7 @@ pub async fn run(args: DemoArgs) -> Result<ExitCode, DemoError> {
     Ok(if held { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
-async fn with_server(server: &DemoServer, scripted: bool) -> Result<bool, DemoError> {
+async fn with_server(server: &DemoServer, scripted: bool, build_web: Option<&str>) -> Result<bool, DemoError> {
     let (alice, bob) = tokio::try_join!(sign_up(server, "alice"), sign_up(server, "bob"))?;
     let conversation = alice.create_direct("bob").await?;
     let held = if scripted {
@@ -87,7 +97,7 @@ async fn with_server(server: &DemoServer, scripted: bool) -> Result<bool, DemoEr
         }
         script::play(&alice, &bob, conversation).await?
     } else {
-        companion::chat(&alice, &bob, conversation, server.page(), server.dir()).await?
+        companion::chat(&alice, &bob, conversation, server, build_web).await?
     };
     alice.close().await;
     bob.close().await;

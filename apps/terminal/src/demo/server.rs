@@ -8,7 +8,7 @@ use rove_client::ServerAddress;
 use tokio::io::{AsyncBufReadExt as _, BufReader};
 use tokio::process::{Child, Command};
 
-use super::DemoError;
+use super::{DemoError, web_build};
 
 /// A new node usually starts within a second. A loaded machine may take longer.
 const START_TIMEOUT: Duration = Duration::from_secs(30);
@@ -18,6 +18,7 @@ const STOP_TIMEOUT: Duration = Duration::from_secs(30);
 /// A running server. It is killed if it is dropped before [`DemoServer::stop`].
 #[derive(Debug)]
 pub(super) struct DemoServer {
+    binary: PathBuf,
     child: Child,
     address: ServerAddress,
     /// The address of the web chat, if the server was built with it.
@@ -34,8 +35,9 @@ pub(super) fn beside_this_program() -> Result<PathBuf, DemoError> {
 }
 
 impl DemoServer {
-    /// Starts the server and waits until it accepts connections.
-    pub(super) async fn start(binary: &Path, keep: bool) -> Result<Self, DemoError> {
+    /// Starts the server and waits until it accepts connections. With `awaits_page`, it serves the
+    /// directory of [`web_build`].
+    pub(super) async fn start(binary: &Path, keep: bool, awaits_page: bool) -> Result<Self, DemoError> {
         if !binary.exists() {
             return Err(DemoError::NoBinary(binary.to_owned()));
         }
@@ -44,7 +46,11 @@ impl DemoServer {
         std::fs::create_dir_all(&dir).map_err(io("could not create the directory of the demo"))?;
         let log =
             std::fs::File::create(dir.join("server.log")).map_err(io("could not create the log file of the server"))?;
-        let mut child = Command::new(binary)
+        let mut command = Command::new(binary);
+        if awaits_page {
+            command.env("ROVE_WEB_DIR", web_build::prepare(&dir).map_err(io("could not write the first page"))?);
+        }
+        let mut child = command
             .args(["dev", "--listen", "127.0.0.1:0", "--data-dir"])
             .arg(dir.join("data"))
             .stdin(Stdio::null())
@@ -57,7 +63,7 @@ impl DemoServer {
             let log = std::fs::read_to_string(dir.join("server.log")).unwrap_or_default();
             return Err(DemoError::Server(format!("the server did not start:\n{log}")));
         };
-        Ok(Self { child, address, page, dir, keep })
+        Ok(Self { binary: binary.to_owned(), child, address, page, dir, keep })
     }
 
     pub(super) fn address(&self) -> &ServerAddress {
@@ -70,6 +76,19 @@ impl DemoServer {
 
     pub(super) fn dir(&self) -> &Path {
         &self.dir
+    }
+
+    /// Makes the server read the files of its page again.
+    pub(super) async fn reload(&self) -> Result<(), DemoError> {
+        let mut command = Command::new(&self.binary);
+        // The user's own settings could name another node.
+        command.arg("reload").env_remove("ROVE_CONFIG").env("ROVE_DATA_DIR", self.dir.join("data"));
+        let output = command.stdin(Stdio::null()).kill_on_drop(true).output().await;
+        let output = output.map_err(|error| DemoError::Io { what: "could not reload the server", error })?;
+        if output.status.success() {
+            return Ok(());
+        }
+        Err(DemoError::Web(String::from_utf8_lossy(&output.stderr).trim().to_owned()))
     }
 
     /// Shuts the server down gracefully, and deletes the directory.
