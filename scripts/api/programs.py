@@ -38,12 +38,14 @@ class Programs:
     bin: Path
     folder: Path
 
-    def run(self, *words: str, check: bool = True, **variables: str) -> "subprocess.CompletedProcess[str]":
+    def run(
+        self, *words: str, check: bool = True, typed: str = "", **variables: str
+    ) -> "subprocess.CompletedProcess[str]":
         done = subprocess.run(
             [self.bin / words[0], *words[1:]],
             cwd=self.folder,
             env=variables,
-            stdin=subprocess.DEVNULL,
+            input=typed,
             capture_output=True,
             encoding="utf-8",
             timeout=PATIENCE,
@@ -80,13 +82,17 @@ class Response:
 
 
 def request(port: int, method: str, path: str, body: Any = None, token: str = "") -> Response:
+    headers = {"content-type": "application/json", **({"authorization": f"Bearer {token}"} if token else {})}
+    return raw_request(port, method, path, None if body is None else json.dumps(body), headers)
+
+
+def raw_request(port: int, method: str, path: str, body: str | None, headers: dict[str, str]) -> Response:
     # The node is a child of this process, and its certificate is self-signed.
     tls = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     tls.check_hostname, tls.verify_mode = False, ssl.CERT_NONE
     connection = http.client.HTTPSConnection(HOST, port, timeout=PATIENCE, context=tls)
-    headers = {"content-type": "application/json", **({"authorization": f"Bearer {token}"} if token else {})}
     try:
-        connection.request(method, path, None if body is None else json.dumps(body), headers)
+        connection.request(method, path, None if body is None else body.encode(), headers)
         response = connection.getresponse()
         return Response(response.status, response.getheader("allow", ""), response.read().decode(errors="replace"))
     finally:

@@ -14,11 +14,13 @@ use std::process::Command;
 use rove_client::ids::Seq;
 use rove_client::registry::ErrorCode;
 use rove_client::{Conversation, History, PostOptions, SettingChange};
+use rove_core::apply_version::WITH_SHARED_HISTORY;
 use rove_tests::cluster::edit;
 use rove_tests::http3::Metrics;
 use rove_tests::people::{PASSWORD, sign_up};
 use rove_tests::talk::{say, wait_for_events};
 use rove_tests::{Cluster, answered, within_patience};
+use serde_json::Value;
 use tokio::task::block_in_place;
 
 /// The directory and the default number of partitions.
@@ -52,6 +54,19 @@ async fn use_everything(group: &Conversation, round: u64) -> Vec<String> {
     texts
 }
 
+/// Waits until a cluster of one release has raised its apply version, and returns that version.
+pub(crate) async fn released_apply_version(cluster: &Cluster) -> u16 {
+    let is_raised = |status: &Value| {
+        status["apply_version"].as_u64() > Some(1)
+            && status["apply_version"] == status["members"]["nodes"][0]["applies"][1]
+    };
+    let mut status = Value::Null;
+    for node in cluster.ids() {
+        status = cluster.status_until(node, "the apply version of the release", is_raised).await;
+    }
+    status["apply_version"].as_u64().unwrap().try_into().unwrap()
+}
+
 pub(crate) async fn assert_equal_hashes(cluster: &Cluster) {
     for partition in 0..PARTITIONS {
         let name = |what| format!("rove_partition_{what}{{partition=\"{partition}\"}}");
@@ -71,12 +86,13 @@ pub(crate) async fn assert_equal_hashes(cluster: &Cluster) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs the programs of an earlier release"]
+#[ignore = "needs the programs of an earlier release; scripts/releases.sh runs it"]
 async fn an_upgrade_keeps_equal_hashes_and_an_old_client_all_texts() {
     let dir = tempfile::tempdir().unwrap();
     let mut cluster = Cluster::start_program(&old("rove-server"), dir.path(), 3, "", |home| {
         edit(home, |text| text.replace("consent = \"open\"\n", ""));
     });
+    let refusal = (released_apply_version(&cluster).await < WITH_SHARED_HISTORY).then_some(ErrorCode::Unsupported);
     let bob = |line: &str| {
         let mut command = Command::new(old("rove"));
         command.args(line.split(' ')).env("ROVE_PROFILE", dir.path().join("bob")).env("ROVE_PASSWORD", PASSWORD);
@@ -97,9 +113,9 @@ async fn an_upgrade_keeps_equal_hashes_and_an_old_client_all_texts() {
     for node in cluster.ids() {
         texts.extend(use_everything(&group, node).await);
         assert_equal_hashes(&cluster).await;
-        let refusals =
+        let results =
             [group.set_history(History::All).await, alice.create_group_with("", &[], History::All).await.map(drop)];
-        assert_eq!(refusals.map(|refusal| refusal.unwrap_err().code()), [ErrorCode::Unsupported; 2]);
+        assert_eq!(results.map(|result| result.err().map(|error| error.code())), [refusal; 2]);
         bob("send #Lunch still here");
         assert!(block_in_place(|| cluster.node_mut(node).terminate()).success());
         block_in_place(|| cluster.node_mut(node).restart());
@@ -118,6 +134,7 @@ async fn an_upgrade_keeps_equal_hashes_and_an_old_client_all_texts() {
     for shown in [bob(&format!("tail #Lunch --after 0 --count {head}")), bob("history #Lunch --limit 200")] {
         assert!(texts.iter().all(|text| shown.matches(text).count() == 1), "{shown}");
         assert_eq!(shown.matches("still here").count(), 4, "{shown}");
-        assert_eq!(shown.matches("sorry, @bob and @everyone").count(), 12, "{shown}");
+        // Since 0.1.1, the edited message has the new text too, followed by "(edited)".
+        assert_eq!(shown.matches("sorry, @bob and @everyone\n").count(), 12, "{shown}");
     }
 }

@@ -1,0 +1,59 @@
+#!/usr/bin/env python3
+"""Tests that the comparison of stories reports changes, and that its exceptions are documented."""
+
+import unittest
+from pathlib import Path
+from typing import Any
+
+from stories.compare import Step, compare
+from stories.documented import DOCUMENTED
+
+NOW_MS = 1_800_000_000_000
+HOUR_MS = 3_600_000
+
+
+def paths(old: Any, new: Any) -> list[str]:
+    return [it.path for it in compare([Step("list", 0, [old])], [Step("list", 0, [new])])]
+
+
+class Comparison(unittest.TestCase):
+    def test_added_keys_pass(self) -> None:
+        self.assertEqual(paths({"last": {"seq": 1}}, {"last": {"seq": 1, "bot": False}, "data": None}), [])
+
+    def test_other_values_and_types_are_reported(self) -> None:
+        for new in ({"seq": 2}, {"seq": "1"}, {"seq": True}, {"seq": None}, {}):
+            self.assertEqual(paths({"seq": 1}, new), ["$[0].seq"])
+        self.assertEqual(paths({"draft": None}, {}), ["$[0].draft"])
+        self.assertEqual(paths([1], [1, 2]), ["length of $[0]"])
+
+    def test_other_exit_codes_and_steps_are_reported(self) -> None:
+        for steps, path in (([Step("list", 4, [])], "code"), ([Step("send", 0, [])], "step"), ([], "steps")):
+            self.assertEqual([it.path for it in compare([Step("list", 0, [])], steps)], [path])
+
+    def test_ids_may_differ_but_must_name_the_same_things(self) -> None:
+        def ids(digits: str) -> Any:
+            return [{"conversation": digit * 32} for digit in digits]
+
+        self.assertEqual(paths(ids("121"), ids("343")), [])
+        self.assertEqual(paths(ids("11"), ids("34")), ["$[0][1].conversation"])
+        self.assertEqual(paths(ids("12"), ids("33")), ["$[0][1].conversation"])
+        self.assertEqual(paths({"code": "Forbidden"}, {"code": "NotFound"}), ["$[0].code"])
+
+    def test_bodies_may_differ_only_in_their_accounts(self) -> None:
+        old = {"body_hex": "0106e990d7e10b02"}
+        self.assertEqual(paths(old, {"body_hex": "0106f690d7e10b02"}), [])
+        self.assertEqual(paths(old, {"body_hex": "0106f690d7e10b01"}), ["$[0].body_hex"])
+
+    def test_times_may_differ_only_a_little(self) -> None:
+        self.assertEqual(paths({"until_ms": NOW_MS}, {"until_ms": NOW_MS + 900}), [])
+        for new in (NOW_MS + HOUR_MS, NOW_MS // 1000):
+            self.assertEqual(paths({"until_ms": NOW_MS}, {"until_ms": new}), ["$[0].until_ms"])
+
+    def test_the_upgrade_page_has_each_accepted_difference(self) -> None:
+        page = Path(__file__).resolve().parents[2] / "docs/operating/upgrade.md"
+        text = " ".join(page.read_text(encoding="utf-8").split())
+        self.assertEqual([it.quote for it in DOCUMENTED if it.quote not in text], [])
+
+
+if __name__ == "__main__":
+    unittest.main()
