@@ -92,7 +92,7 @@ def upgrade(old: Path, new: Path, folder: Path) -> int:
         for reader in clients:
             events = rove(reader, f"tail {group} --after 0 --count {last} --json")
             for person, posts in sent.items():
-                stored = [(it["seq"], it["text"]) for it in events if str(it["text"]).startswith(f"{person}-")]
+                stored = [(it["seq"], it["text"]) for it in events if it.get("text", "").startswith(f"{person}-")]
                 demand(stored == posts, f"{reader} reads {stored}, but {person} has posted {posts}")
         nodes[0].operate("cluster remove 2")
     return sum(map(len, sent.values()))
