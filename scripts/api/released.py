@@ -3,6 +3,7 @@
 
 import argparse
 import os
+import subprocess
 import sys
 import tempfile
 from collections.abc import Callable
@@ -87,7 +88,7 @@ def check_rolling(old: Path, new: Path) -> bool:
     with tempfile.TemporaryDirectory(prefix="rove-story.") as folder:
         try:
             return report(f"{old.name} {ROLLING}: {rolling.upgrade(old, new, Path(folder))} posts", [])
-        except (RuntimeError, TimeoutError) as error:
+        except (RuntimeError, TimeoutError, subprocess.TimeoutExpired) as error:
             return report(f"{old.name} {ROLLING}", [str(error)])
 
 

@@ -131,10 +131,13 @@ async fn an_upgrade_keeps_equal_hashes_and_an_old_client_all_texts() {
     assert_equal_hashes(&cluster).await;
 
     let head = say(&group, "the end").await;
-    for shown in [bob(&format!("tail #Lunch --after 0 --count {head}")), bob("history #Lunch --limit 200")] {
+    // Only JSON has a line for each event.
+    for shown in [bob(&format!("tail #Lunch --after 0 --count {head} --json")), bob("history #Lunch --limit 200")] {
         assert!(texts.iter().all(|text| shown.matches(text).count() == 1), "{shown}");
         assert_eq!(shown.matches("still here").count(), 4, "{shown}");
-        // Since 0.1.1, the edited message has the new text too, followed by "(edited)".
-        assert_eq!(shown.matches("sorry, @bob and @everyone\n").count(), 12, "{shown}");
+        // Since 0.1.1, the edited message has the new text too.
+        let is_edited = |line: &str| line.ends_with("(edited)") || line.contains("\"replaced\":true");
+        let edits = shown.lines().filter(|line| line.contains("sorry, @bob and @everyone") && !is_edited(line));
+        assert_eq!(edits.count(), 12, "{shown}");
     }
 }

@@ -73,6 +73,7 @@ def upgrade(old: Path, new: Path, folder: Path) -> int:
         group = rove("alice", "new-group Lunch bob --json")[0]["conversation"]
         until("the invitation", lambda: rove("bob", "requests --json"))
         rove("bob", f"accept {group}")
+        first = rove("bob", f"send {group} Start --json")[0]["seq"]
         check_guards(nodes, is_mixed=False)
         posters = [pool.submit(post, person) for person in clients]
         try:
@@ -90,7 +91,7 @@ def upgrade(old: Path, new: Path, folder: Path) -> int:
 
         last = rove("alice", f"send {group} End --json")[0]["seq"]
         for reader in clients:
-            events = rove(reader, f"tail {group} --after 0 --count {last} --json")
+            events = rove(reader, f"tail {group} --after {first} --count {last - first} --json")
             for person, posts in sent.items():
                 stored = [(it["seq"], it["text"]) for it in events if it.get("text", "").startswith(f"{person}-")]
                 demand(stored == posts, f"{reader} reads {stored}, but {person} has posted {posts}")
