@@ -13,7 +13,7 @@ use serde::de::value::{Error, UsizeDeserializer};
 use serde::de::{self, DeserializeSeed, Deserializer, Visitor};
 
 /// The highest apply version of a release.
-const RELEASED: u16 = 9;
+const RELEASED: u16 = 10;
 
 type Names = &'static [&'static str];
 

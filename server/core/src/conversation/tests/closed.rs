@@ -12,9 +12,16 @@ use super::files::with_files;
 use super::freeing::picture;
 use super::support::*;
 use crate::apply_version::{
-    ApplyVersions, CannotApply, FIRST, WITH_EXACT_UNREAD, WITH_FILES, WITH_RETENTION, WITH_THREADS, WITH_VISIBLE_UNREAD,
+    ApplyVersions, CannotApply, FIRST, WITH_BACKENDS, WITH_EXACT_UNREAD, WITH_FILES, WITH_RETENTION, WITH_THREADS,
+    WITH_VISIBLE_UNREAD,
 };
-use crate::command::{Batch, CommandError, ConversationCommand, ConversationOutcome, Effect, Envelope, Gate, Origin};
+use crate::command::app::{AppChange, AppGroup};
+use crate::command::audit::{AuditBatch, AuditId, AuditKind, AuditRecord};
+use crate::command::event_table::{EventTableChange, Progress};
+use crate::command::{
+    Batch, CommandError, ConversationCommand, ConversationOutcome, Effect, Envelope, Gate, GroupChange, Origin,
+    PostCheck, VaultChange, Verdict,
+};
 use crate::conversation::{ApplyError, PartitionMachine, ReadError, keys, read, rows::Row};
 use crate::store::{StateStore, WriteBatch};
 
@@ -203,6 +210,49 @@ fn the_behaviour_of_each_apply_version_is_pinned() {
     assert_eq!(ninth, 0x216b_4ee8_3033_1761, "the state hash is {ninth:#x}");
     let tenth = eventful(World::raised_to(10)).machine.state_hash();
     assert_eq!(tenth, 0xe07d_c752_3c4b_768e, "the state hash is {tenth:#x}");
+}
+
+/// The value is that of release 0.1.1, for the commands that [`eventful`] lacks.
+#[test]
+fn the_commands_of_backends_and_operators_are_pinned() {
+    let mut world = World::raised_to(WITH_BACKENDS);
+    let backend = dave().account;
+    let members = vec![(alice().account, Role::Member), (bob().account, Role::Admin)];
+    let group = AppGroup { key: "ride".to_owned(), may_create: true, members, ..AppGroup::default() };
+    let put = ConversationCommand::App { actor: dave(), change: AppChange::Put(Box::new(group)) };
+    let conversation = found(&world.run(put.clone()));
+    let command = Box::new(ConversationCommand::CreateDirect { actor: alice(), peer: bob().account });
+    found(&world.run(ConversationCommand::OfBackend { backend, command }));
+
+    world.run(ConversationCommand::Gate { number: 2, gate: Gate::Check { backend, is_on: true } });
+    let post = |no| post_command(conversation, alice(), writer_of(alice()), &message(no, "checked"));
+    let allowed = posted(world.run(post(1).allowed()));
+    world.run(post(2));
+    for verdict in [Verdict::Unasked, Verdict::Refused] {
+        let check = PostCheck { verdict, digest: Some(7) };
+        world.run(ConversationCommand::Checked { check, command: Box::new(post(2)) });
+    }
+    let change = AppChange::DeleteMessage { conversation, seq: allowed.seq };
+    world.run(ConversationCommand::App { actor: dave(), change });
+    let change = VaultChange::Verifications { replaces: 0, sealed: Bytes::from_static(b"sealed") };
+    world.run(ConversationCommand::Vault { actor: alice(), change });
+
+    world.now_ms += 8 * 86_400_000;
+    let progress = Progress { error: Some("status 502".to_owned()), ..Progress::default() };
+    let records = (1..=3).map(|serial| (AuditId { run: 1, serial }, AuditRecord::default())).collect();
+    let take_over = GroupChange::TakeOver { owner: carol().account, demoted: vec![bob().account] };
+    for command in [
+        ConversationCommand::EventTable { backend, change: EventTableChange::Settle(progress) },
+        ConversationCommand::EventTable { backend, change: EventTableChange::Trim { up_to: 1 } },
+        ConversationCommand::Audit { batch: AuditBatch { kind: AuditKind::Key, keep: 2, records } },
+        ConversationCommand::Group { conversation, change: take_over },
+        ConversationCommand::Group { conversation, change: GroupChange::Delete { by: backend } },
+    ] {
+        assert_eq!(world.run(command.clone()), ConversationOutcome::Done, "{command:?}");
+    }
+    assert_ne!(found(&world.run(put)), conversation);
+    let hash = world.machine.state_hash();
+    assert_eq!(hash, 0xe9e2_4d56_3d9c_ceb2, "the state hash is {hash:#x}");
 }
 
 #[test]
