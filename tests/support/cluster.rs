@@ -81,15 +81,34 @@ impl Cluster {
 
     /// Like [`Cluster::start_after`], with another server. A restart uses the usual one.
     pub fn start_program(program: &Path, dir: &Path, nodes: u16, keys: &str, change: impl Fn(&Path)) -> Self {
+        Self::start_by(|| Command::new(program), dir, nodes, keys, change)
+    }
+
+    /// Like [`Cluster::start_after`], with environment variables. A restart does not have them.
+    pub fn start_with_variables(
+        dir: &Path,
+        nodes: u16,
+        keys: &str,
+        variables: &[(&str, &str)],
+        change: impl Fn(&Path),
+    ) -> Self {
+        let command = || {
+            let mut command = Command::new(binary("rove-server"));
+            command.envs(variables.iter().copied());
+            command
+        };
+        Self::start_by(command, dir, nodes, keys, change)
+    }
+
+    fn start_by(command: impl Fn() -> Command, dir: &Path, nodes: u16, keys: &str, change: impl Fn(&Path)) -> Self {
         let address = reserve(NODES * NODE_PORTS);
         run(&["pki", "ca", "--cluster", "test", "--out", &text(&dir.join("ca"))]);
         for node in 1..=nodes {
             prepare(dir, address, node, nodes, keys);
             change(&dir.join(format!("node-{node}")));
         }
-        let starting: Vec<_> = (1..=nodes)
-            .map(|node| Starting::spawn_as(Command::new(program), dir.join(format!("node-{node}")), None))
-            .collect();
+        let starting: Vec<_> =
+            (1..=nodes).map(|node| Starting::spawn_as(command(), dir.join(format!("node-{node}")), None)).collect();
         let nodes = starting.into_iter().map(Starting::listening).collect();
         Self { dir: dir.to_owned(), address, nodes }
     }
