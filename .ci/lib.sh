@@ -8,6 +8,9 @@ exec </dev/null 2>&1
 
 export CARGO_TERM_PROGRESS_WHEN=never CARGO_TERM_COLOR=${CARGO_TERM_COLOR:-never}
 
+# The checks use the library that the packages contain.
+export ROCKSDB_FROM_SOURCE=1
+
 # The default directory of rustup, which may be missing in PATH.
 command -v cargo >/dev/null || export PATH="$HOME/.cargo/bin:$PATH"
 use_tools
@@ -41,6 +44,11 @@ move_to_cache() {
     CARGO_TARGET_DIR=$home/target exec flock --close "$home" .ci/checkout.sh "$home/checkout" ".ci/${0##*/}" "$@"
 }
 
+install_tools() { make tools; }
+build_rocksdb() { scripts/bootstrap.sh --quick; }
+# The tools mostly wait for the network, and RocksDB uses one core.
+tools_and_rocksdb() { scripts/bootstrap.sh --compilers && side_by_side install_tools build_rocksdb; }
+
 # `run_jobs [JOB…]` runs these jobs, or all. With --list, it prints their names as JSON.
 # shellcheck disable=SC2154
 run_jobs() {
@@ -56,7 +64,7 @@ run_jobs() {
     printf 'into: %s\n' "$(target_dir)"
 
     collect_skips
-    run make tools
+    if [ "$*" = sources ]; then run install_tools; else run tools_and_rocksdb; fi
     for job; do "job_$job"; done
     run .ci/skips.sh
 

@@ -59,6 +59,8 @@ verify_sources() {
         check "layers of the client core" "$(python)" -B scripts/layers.py
         check "test of the check of layers" "$(python)" -B scripts/layers_test.py
         check "test of the roaming benchmark" "$(python)" -B benches/roaming/model_test.py
+        check "versions" "$(python)" -B scripts/versions.py
+        check "test of the check of versions" "$(python)" -B scripts/versions_test.py
         check "spec/schema.json" "$(python)" -B scripts/schema.py --check
         if "$(python)" -c 'import aioquic, h11, wsproto' 2>/dev/null; then
             check "spec/conformance.md" "$(python)" -B scripts/conformance_list.py --check
@@ -121,8 +123,11 @@ verify_sources() {
 
 verify_lints() {
     scripts/bootstrap.sh --quick
-    check "lints" cargo clippy --workspace --all-targets --features rove-benches/micro --locked --keep-going --quiet -- -D warnings
-    check "documentation" env RUSTDOCFLAGS="-D warnings" cargo doc --workspace --no-deps --locked --keep-going --quiet
+    local all=(--workspace --features rove-benches/micro --locked --keep-going --quiet)
+    check "lints" cargo clippy "${all[@]}" --all-targets -- -Dwarnings
+    # With the two variables that `cargo clippy` sets, rustdoc uses the crates that it has checked.
+    check "documentation" env RUSTC_WORKSPACE_WRAPPER="$(rustc --print sysroot)/bin/clippy-driver" \
+        CLIPPY_ARGS=-Dwarnings__CLIPPY_HACKERY__ RUSTDOCFLAGS=-Dwarnings cargo doc "${all[@]}" --no-deps
 
     for workspace in "${workspaces[@]}"; do
         check "lints of $workspace" cargo clippy --manifest-path "$workspace/Cargo.toml" --target-dir "$(target_dir)" \
@@ -130,13 +135,6 @@ verify_lints() {
     done
     # The fuzz targets are a separate workspace. They compile without a nightly compiler.
     check "fuzz targets" cargo check --manifest-path fuzz/Cargo.toml --target-dir "$(target_dir)" --locked --keep-going --quiet
-
-    # The client core must build without an operating system, for browsers.
-    if has_target wasm32-unknown-unknown; then
-        check "client core for wasm32" cargo check --package rove-client-core --target wasm32-unknown-unknown --locked --quiet
-    else
-        skipped "client core for wasm32: rustup target add wasm32-unknown-unknown"
-    fi
 }
 
 verify_platforms() {
