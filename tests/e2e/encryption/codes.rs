@@ -308,6 +308,44 @@ async fn the_inventory_of_a_simple_vault_decides_about_a_renewal() {
     assert_eq!(new.renew_recovery().await.unwrap().messages, 1);
 }
 
+/// Renews the vault as version 0.1.0 does: without an inventory. `id` numbers its archive.
+async fn renew_as_old_app(world: &World, alice: Client, code: &str, id: u64) -> Client {
+    alice.renew_recovery().await.unwrap();
+    let mls = OpenMls::new();
+    let key = key_of(code);
+    let account = alice.account();
+    let mut old = Taker { session: take_session(world, alice, "alice").await, account, key };
+    let contents = Contents::open(&mls, &key, account, &old.sealed().await).unwrap();
+    let mut archive = contents.archive.unwrap();
+    let part = ArchivePart::decode_body(old.ask(Method::GetArchive, GetArchive::new(archive.id, 0)).await).unwrap();
+    archive.id = id;
+    old.ask(Method::PutArchive, PutArchive::new(true, id, 0, part.bytes)).await;
+    let contents = Contents { archive: Some(archive), renewal: None, ..contents };
+    let sealed = contents.seal(&mls, &key, account, [0; 12]).unwrap();
+    old.ask(Method::PutVault, PutVault::new(key.id, true, true, id, 1, sealed)).await;
+    drop(old);
+    world.reopen("alice").await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn after_an_old_app_only_a_device_with_all_its_messages_renews() {
+    let world = World::start();
+    let alice = world.keyed("alice").await;
+    let id = alice.create_encrypted_group("Diary", &[]).await.unwrap();
+    let code = alice.create_recovery_code_for_old_app().await.unwrap();
+    let diary = open(&alice, id).await;
+    let missed = say(&diary, "missed").await;
+    let new = world.log_in("alice", "new").await;
+    new.use_code(&code).await.unwrap();
+    say(&diary, "seen").await;
+    drop(diary);
+    let alice = renew_as_old_app(&world, alice, &code, 1).await;
+    assert_fails(new.renew_recovery().await, ErrorKind::Refused, "messages that this device lacks");
+    posted(open(&alice, id).await.delete(missed).await.unwrap()).await;
+    renew_as_old_app(&world, alice, &code, 2).await;
+    assert_eq!(new.renew_recovery().await.unwrap().messages, 1);
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn rove_13_7_4_a_device_with_a_gap_does_not_replace_a_fuller_archive() {
     let world = World::start();

@@ -140,7 +140,10 @@ async fn recovery(client: &Client, command: Recovery, json: bool) -> Result<(), 
                 confirm(REPLACE_WARNING, "Replace the history code?", yes)?;
             }
             let code = if old_app {
-                note!("rove: a stolen device can open later copies too; replace this code when all apps are updated");
+                note!(
+                    "rove: a stolen device can open later copies too, and an old app saves only the messages that it \
+                     has; replace this code when all apps are updated"
+                );
                 with_meter(client, client.create_recovery_code_for_old_app()).await?
             } else {
                 with_meter(client, client.create_recovery_code()).await?

@@ -12,7 +12,8 @@ use super::{Turn, not_found, refused};
 use crate::api::key_changes::note;
 use crate::api::{Api, Shell};
 use crate::archive::{
-    ArchiveKey, Code, Contents, Envelope, HistoryStep, HistorySummary, Inventory, RenewalKey, Span, Tally, VaultKey,
+    ArchiveKey, Code, Contents, Envelope, HistoryStep, HistorySummary, Inventory, Opener, RenewalKey, Span, Tally,
+    VaultKey,
 };
 use crate::client::Client;
 use crate::encryption::RecoveryNews;
@@ -136,17 +137,23 @@ impl<S: Shell> Api<S> {
             let (inventory, renewed_at) = (self.inventory(&vault, &key), self.cursors());
             // If this device wrote or imported the archive, it has deleted the missing messages.
             let is_known = self.0.look(Client::known_vaults).imported == vault.archive;
-            for span in inventory.as_ref().filter(|_| !is_known).map_or(&[][..], |inventory| &inventory.spans.0) {
-                if !self.has_span(span).await? {
-                    return self.leave_fuller(&vault).await;
-                }
+            if let Some(inventory) = &inventory
+                && !is_known
+                && !self.has_all(inventory).await?
+            {
+                return self.leave_fuller(&vault).await;
             }
             let (archive, tally) = self.write_archive(turn, true).await?;
             if self.renewable().await?.0.archive != vault.archive {
                 continue;
             }
             if inventory.is_none() && self.seems_less(&vault, &archive, &tally).await? {
-                return self.leave_fuller(&vault).await;
+                if !self.has_old_archive(turn, &vault, &key).await? {
+                    return self.leave_fuller(&vault).await;
+                }
+                if self.renewable().await?.0.archive != vault.archive {
+                    continue;
+                }
             }
             return Ok((key, (archive, tally), renewed_at));
         }
@@ -160,6 +167,38 @@ impl<S: Shell> Api<S> {
         }
         let simple = self.0.look(Client::known_vaults).simple_key(key)?;
         self.0.look(|core| Contents::open_inventory(core.mls()?, &simple, core.account().account, &vault.sealed))
+    }
+
+    /// Reads an archive of version 0.1.0, and returns whether this device has all its messages.
+    /// Without the vault's key, it returns false. It imports nothing, because a revoked device
+    /// could have forged the archive.
+    async fn has_old_archive(&self, turn: &Turn<'_, S>, vault: &Vault, key: &RenewalKey) -> Result<bool, Error> {
+        let Some(simple) = self.0.look(Client::known_vaults).simple_key(key) else { return Ok(false) };
+        let account = self.vault_owner();
+        let contents = self.with_mls(|mls| Contents::open(mls, &simple, account, &vault.sealed));
+        let Ok(Contents { archive: Some(archive), .. }) = contents else { return Ok(false) };
+        let mut opener = Opener::new(&archive);
+        let mut tally = Tally::default();
+        let mut index = 0;
+        while opener.needs_parts() {
+            turn.report(HistoryStep::Receiving, u64::from(index) * limits::ARCHIVE_PART as u64, archive.length);
+            let part = self.archive_part(vault.archive, index).await?;
+            self.with_mls(|mls| opener.add(mls, &part))?;
+            index += 1;
+            while let Some(chunk) = opener.chunk()? {
+                tally.add(&chunk);
+            }
+        }
+        self.has_all(&tally.into_inventory(0)).await
+    }
+
+    async fn has_all(&self, inventory: &Inventory) -> Result<bool, Error> {
+        for span in &inventory.spans.0 {
+            if !self.has_span(span).await? {
+                return Ok(false);
+            }
+        }
+        Ok(true)
     }
 
     async fn has_span(&self, span: &Span) -> Result<bool, Error> {
