@@ -46,6 +46,32 @@ async fn upgrade(cluster: &mut Cluster, node: u64) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_lost_old_node_can_be_replaced_but_not_removed_by_mistake() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut cluster = Cluster::start(dir.path());
+    upgrade(&mut cluster, 1).await;
+    cluster.node_mut(2).kill();
+    assert!(cluster.node_mut(3).terminate().success());
+    let starting = cluster.node(3).begin_upgraded();
+    cluster.wait_for_node(3, starting);
+    for (node, cause) in [(1, "run different versions"), (3, "the version of node 2 is unknown")] {
+        let has_majority = |status: &Value| [0, 2].iter().all(|at| status["nodes"][at]["state"] == "ready");
+        cluster.status_until(node, "a ready majority", has_majority).await;
+        let (code, _, error) = cluster.command(node, &["remove", "2"]);
+        assert!(code == Some(1) && error.contains(cause), "{error}");
+    }
+    assert_eq!(cluster.status(1)["apply_version"], OLD);
+
+    std::fs::remove_dir_all(cluster.home(2).join("data")).unwrap();
+    let starting = cluster.node(2).begin_upgraded();
+    cluster.status_until(1, "the new disk", |status| status["members"]["waiting"][0]["node"] == 2).await;
+    let (code, _, error) = cluster.command(1, &["replace", "2"]);
+    assert_eq!(code, Some(0), "{error}");
+    cluster.wait_for_node(2, starting);
+    cluster.status_until(1, "the switch", |status| status["apply_version"] == NEW).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn the_apply_version_is_raised_when_all_nodes_are_upgraded() {
     let dir = tempfile::tempdir().unwrap();
     let mut cluster = Cluster::start(dir.path());

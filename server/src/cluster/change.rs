@@ -76,6 +76,11 @@ pub enum ChangeRefused {
     #[error("the nodes run different versions ({0}): finish the upgrade first, or use --force")]
     Versions(String),
     #[error(
+        "an upgrade is unfinished, and the version of node {0} is unknown. Without the last old node, the cluster \
+         switches its apply version for good: finish the upgrade first, or use --force"
+    )]
+    UnknownVersion(NodeId),
+    #[error(
         "without node {node}, {healthy} of {left} nodes would be ready, and {needed} are needed: \
          start or repair the others first, or use --force; see `rove-server cluster status`"
     )]
@@ -129,6 +134,7 @@ impl MapKeeper {
             let seen = if change.what == What::Remove { nodes.seen_afresh().await } else { nodes.seen() };
             check(change, &map, &next, &self.status(nodes.node()), &seen)?;
             if change.what == What::Remove {
+                check_upgrade_finished(nodes.node(), &seen)?;
                 super::spread::check_room(&next, &nodes.disks())?;
             }
         }
@@ -206,7 +212,9 @@ pub(super) fn check(
     if !status.is_settled() && change.what != What::Replace {
         return Err(ChangeRefused::UnderWay(status.progress()));
     }
-    check_versions(seen)?;
+    // A lost machine cannot finish the upgrade.
+    let is_replaced = |seen: &Seen| change.what == What::Replace && seen.node == node;
+    check_versions(&seen.iter().filter(|seen| !is_replaced(seen)).cloned().collect::<Vec<_>>())?;
     if change.what == What::Remove && map.present(node).is_some() {
         let left: Vec<_> = next.members().collect();
         let healthy = seen.iter().filter(|seen| seen.stays() && left.contains(&seen.node)).count();
@@ -222,6 +230,14 @@ pub(super) fn check_versions(seen: &[Seen]) -> Result<(), ChangeRefused> {
     match Seen::mixed_versions(seen) {
         Some(versions) => Err(ChangeRefused::Versions(versions)),
         None => Ok(()),
+    }
+}
+
+/// Covers the nodes that have been down since this one started, so that no version can be compared.
+fn check_upgrade_finished(own: &Node, seen: &[Seen]) -> Result<(), ChangeRefused> {
+    match seen.iter().find(|seen| seen.report.is_none()) {
+        Some(silent) if own.apply_version() < own.applies().highest => Err(ChangeRefused::UnknownVersion(silent.node)),
+        _ => Ok(()),
     }
 }
 
