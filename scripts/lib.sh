@@ -147,8 +147,13 @@ chat_npm() { CARGO_TARGET_DIR=$(target_dir) npm --prefix apps/web --silent "$@";
 web_packages() {
     local folder
     for folder in client-lib/web apps/web; do
-        [ "$folder/node_modules/.package-lock.json" -nt "$folder/package-lock.json" ] ||
-            step "npm packages" npm --prefix "$folder" ci --no-audit --no-fund --loglevel error || return
+        (
+            # An interrupted npm goes on for some seconds, and would damage the next installation.
+            if command -v flock >/dev/null; then flock 9; fi
+            [ ! "$folder/node_modules/.complete" -nt "$folder/package-lock.json" ] || exit 0
+            step "npm packages" npm --prefix "$folder" ci --no-audit --no-fund --loglevel error || exit
+            touch "$folder/node_modules/.complete"
+        ) 9<"$folder/package-lock.json" || return
     done
 }
 

@@ -24,10 +24,12 @@ report_progress() {
         next=$((elapsed + 15)) rest=""
         read -r finished compiled < <(count_crates "$1")
         # The speed is measured while the libraries compile, which is the first of the two builds.
-        if [ "$compiled" -ge "$crates_for_estimate" ] && ! grep -q '"build-finished"' "$1"; then
+        if grep -q '"build-finished"' "$1"; then
+            rest="; the server and the client are the largest"
+        elif [ "$finished" -ge "$crates_for_estimate" ] && [ "$compiled" -ge 20 ]; then
             expected=$((elapsed + elapsed * ($2 - finished + weight) / compiled))
         fi
-        [ "$expected" -le "$elapsed" ] || rest=", about $(((expected - elapsed + 59) / 60)) min to go"
+        [ "$expected" -le "$elapsed" ] || rest=", about $(((expected - elapsed + 59) / 60)) min to go$rest"
         printf 'build: %d of %d crates after %s%s\n' "$finished" "$2" "$(minutes "$elapsed")" "$rest"
     done
 }

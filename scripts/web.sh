@@ -54,7 +54,7 @@ with_encryption() {
 modules() { web_packages >&2 | without_encryption >&2 | with_encryption; }
 
 step "TypeScript fits the wasm" cargo run --locked --quiet --package rove-sdk -- --check
-step "client core as wasm" modules
+step "npm packages, and the client core as wasm" modules
 step "npm package" web_npm run build
 if [ "$kind" = release ]; then
     step "web chat" chat_npm run build

@@ -41,12 +41,20 @@ async fn the_demo_names_the_cause_of_a_failed_build_and_goes_on() {
 }
 
 #[tokio::test]
-async fn the_end_of_the_demo_stops_the_compilers() {
-    let dir = tempfile::tempdir().unwrap();
-    let build = r#"cd "$FOLDER"
+async fn quitting_or_closing_the_window_stops_the_compilers() {
+    let build = r#"cd "$FOLDER"; ln -s "$ROVE_WEB_DIR" page
         (trap 'touch stopped; exit' TERM; touch started; while [ -e started ]; do sleep 0.05; done) & wait"#;
-    let window = Window::demo(dir.path(), build).await;
-    until("the start of the compiler", async || dir.path().join("started").exists()).await;
-    window.quit().await;
-    until("the end of the compiler", async || dir.path().join("stopped").exists()).await;
+    for quits in [true, false] {
+        let dir = tempfile::tempdir().unwrap();
+        let window = Window::demo(dir.path(), build).await;
+        until("the start of the compiler", async || dir.path().join("started").exists()).await;
+        assert!(dir.path().join("page").exists());
+        if quits {
+            window.quit().await;
+        } else {
+            drop(window);
+        }
+        until("the end of the compiler", async || dir.path().join("stopped").exists()).await;
+        until("the deletion of the data", async || !dir.path().join("page").exists()).await;
+    }
 }

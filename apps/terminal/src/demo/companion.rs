@@ -62,7 +62,7 @@ async fn invite_to_browser(
             server.reload().await
         };
         if let Err(error) = served.await {
-            at_bob.post(&format!("There is no web chat, but we can go on here.\n```\n{error}\n```")).await?;
+            at_bob.post(&format!("There is no web chat, but we can go on here.\n{error}")).await?;
             return Ok(());
         }
     }

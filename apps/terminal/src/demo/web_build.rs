@@ -11,7 +11,7 @@ use super::DemoError;
 const PLACEHOLDER: &str = "<!doctype html><html lang=en><meta charset=utf-8><meta http-equiv=refresh content=3>\
     <title>Rove</title><p>The web chat is not built yet. Bob tells you in the terminal when it is ready.";
 /// The end of a failed build's output that the user sees. It fits on a small screen.
-const ERROR_LINES: usize = 4;
+const ERROR_LINES: usize = 8;
 const ERROR_LINE_CHARS: usize = 200;
 
 /// Creates the directory of the page in that of the demo.
@@ -43,12 +43,17 @@ pub(super) async fn run(script: &str, demo_dir: &Path) -> Result<(), DemoError> 
     }
     let output = std::fs::read(&log_path).map_err(io)?;
     let end = last_lines(&String::from_utf8_lossy(&output));
-    Err(DemoError::Web(format!("the build ended with {status}; see {}\n{end}", log_path.display())))
+    Err(DemoError::Web(format!(
+        "The build ended with {status}. While the demo runs, see {}\n{end}",
+        log_path.display()
+    )))
 }
 
 fn last_lines(output: &str) -> String {
     let shortened = |line: &str| line.chars().take(ERROR_LINE_CHARS).collect();
-    let mut lines: Vec<String> = output.lines().rev().take(ERROR_LINES).map(shortened).collect();
+    // Indented lines are the details of an error, such as a stack trace.
+    let messages = output.lines().filter(|line| line.starts_with(|first: char| !first.is_whitespace()));
+    let mut lines: Vec<String> = messages.rev().take(ERROR_LINES).map(shortened).collect();
     lines.reverse();
     lines.join("\n")
 }

@@ -1,6 +1,7 @@
 //! Puts the terminal into the mode of the chat, and restores it at the end.
 
 use std::io::{self, Stdout, stdout};
+use std::mem::ManuallyDrop;
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use crossterm::event::{DisableBracketedPaste, DisableFocusChange, EnableBracketedPaste, EnableFocusChange};
@@ -13,14 +14,15 @@ use ratatui::backend::CrosstermBackend;
 /// restored before the message is printed.
 #[derive(Debug)]
 pub(super) struct Screen {
-    terminal: Terminal<CrosstermBackend<Stdout>>,
+    /// Never dropped: ratatui would report a closed window with `eprintln!`, which then panics.
+    terminal: ManuallyDrop<Terminal<CrosstermBackend<Stdout>>>,
 }
 
 impl Screen {
     /// Changes the mode of the terminal. Fails if standard output is not a terminal.
     pub(super) fn take() -> io::Result<Self> {
         // This also installs the panic hook, so it comes first.
-        let terminal = ratatui::try_init()?;
+        let terminal = ManuallyDrop::new(ratatui::try_init()?);
         let screen = Self { terminal };
         execute!(stdout(), EnableBracketedPaste, EnableFocusChange)?;
         Ok(screen)
@@ -35,7 +37,8 @@ impl Drop for Screen {
     fn drop(&mut self) {
         // If this fails, the terminal no longer exists.
         let _ = execute!(stdout(), DisableFocusChange, DisableBracketedPaste);
-        ratatui::restore();
+        let _ = ratatui::try_restore();
+        let _ = self.terminal.show_cursor();
     }
 }
 
