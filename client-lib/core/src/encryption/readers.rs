@@ -112,6 +112,15 @@ impl Keyring {
         }
     }
 
+    /// Like [`Keyring::find_peer`], with all pinned accounts. The server may call a direct
+    /// conversation a group, and leave the other account out of its roster.
+    pub(super) fn find_pinned_peer(&mut self, id: ConversationId) {
+        if self.peer(id).is_none() {
+            let pinned: Vec<AccountId> = self.pins.keys().copied().collect();
+            self.find_peer(id, pinned.into_iter());
+        }
+    }
+
     fn peer(&self, id: ConversationId) -> Option<AccountId> {
         self.audiences.get(&id)?.peer
     }
@@ -138,6 +147,7 @@ impl Keyring {
         }
         let (is_fresh, mut is_trusted) = (group.is_fresh, true);
         self.recall_readers(id);
+        self.find_pinned_peer(id);
         let tree: Vec<Reader> = self.audiences.get(&id).into_iter().flat_map(Audience::in_tree).copied().collect();
         for Reader { account, identity, .. } in tree {
             let has_changed = self.verified(account).is_some_and(|verified| verified != identity);
@@ -154,6 +164,7 @@ impl Keyring {
     /// Pins the identities of a new tree, and notes which accounts have entered it or have changed.
     pub(super) fn announce(&mut self, id: ConversationId, leaves: &[Leaf]) {
         self.find_peer(id, leaves.iter().map(|leaf| leaf.account));
+        self.find_pinned_peer(id);
         let mut audience = self.audience(id).clone();
         let before = std::mem::take(&mut audience.known.0);
         for leaf in leaves {

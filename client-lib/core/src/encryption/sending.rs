@@ -110,6 +110,7 @@ impl Keyring {
         }
         self.recall_readers(id);
         self.find_peer(id, roster.leaves.iter().map(|leaf| leaf.account));
+        self.find_pinned_peer(id);
         let listed: Vec<LeafInfo> =
             roster.leaves.iter().filter(|leaf| !self.is_stranger(id, leaf.account)).copied().collect();
         let others = || listed.iter().filter(|leaf| leaf.device != me.device).copied();
