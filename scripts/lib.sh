@@ -153,7 +153,7 @@ web_packages() {
             [ ! "$folder/node_modules/.complete" -nt "$folder/package-lock.json" ] || exit 0
             step "npm packages" npm --prefix "$folder" ci --no-audit --no-fund --loglevel error || exit
             touch "$folder/node_modules/.complete"
-        ) 9<"$folder/package-lock.json" || return
+        ) 9<"$folder/package.json" || return
     done
 }
 

@@ -84,6 +84,16 @@ impl Audience {
     }
 }
 
+/// Returns the pinned account whose direct conversation has this id. The server may call that
+/// conversation a group, and leave the account out of its roster.
+pub(super) fn pinned_peer<'a>(
+    me: AccountId,
+    pinned: impl Iterator<Item = &'a AccountId>,
+    id: ConversationId,
+) -> Option<AccountId> {
+    pinned.copied().find(|other| ConversationId::direct(me, *other) == id)
+}
+
 impl Keyring {
     pub(super) fn audience(&mut self, id: ConversationId) -> &mut Audience {
         self.changed.insert(Row::Audience(id));
@@ -109,15 +119,6 @@ impl Keyring {
             self.audience(id).peer = Some(peer);
             let group = self.group(id);
             (group.is_fresh, group.is_trusted) = (false, false);
-        }
-    }
-
-    /// Like [`Keyring::find_peer`], with all pinned accounts. The server may call a direct
-    /// conversation a group, and leave the other account out of its roster.
-    pub(super) fn find_pinned_peer(&mut self, id: ConversationId) {
-        if self.peer(id).is_none() {
-            let pinned: Vec<AccountId> = self.pins.keys().copied().collect();
-            self.find_peer(id, pinned.into_iter());
         }
     }
 
@@ -147,7 +148,7 @@ impl Keyring {
         }
         let (is_fresh, mut is_trusted) = (group.is_fresh, true);
         self.recall_readers(id);
-        self.find_pinned_peer(id);
+        self.find_peer(id, pinned_peer(self.account, self.pins.keys(), id).into_iter());
         let tree: Vec<Reader> = self.audiences.get(&id).into_iter().flat_map(Audience::in_tree).copied().collect();
         for Reader { account, identity, .. } in tree {
             let has_changed = self.verified(account).is_some_and(|verified| verified != identity);
@@ -163,8 +164,10 @@ impl Keyring {
 
     /// Pins the identities of a new tree, and notes which accounts have entered it or have changed.
     pub(super) fn announce(&mut self, id: ConversationId, leaves: &[Leaf]) {
-        self.find_peer(id, leaves.iter().map(|leaf| leaf.account));
-        self.find_pinned_peer(id);
+        self.find_peer(
+            id,
+            leaves.iter().map(|leaf| leaf.account).chain(pinned_peer(self.account, self.pins.keys(), id)),
+        );
         let mut audience = self.audience(id).clone();
         let before = std::mem::take(&mut audience.known.0);
         for leaf in leaves {

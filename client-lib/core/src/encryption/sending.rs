@@ -109,8 +109,8 @@ impl Keyring {
             return Plan::Unlisted;
         }
         self.recall_readers(id);
-        self.find_peer(id, roster.leaves.iter().map(|leaf| leaf.account));
-        self.find_pinned_peer(id);
+        let pinned = super::readers::pinned_peer(self.account, self.pins.keys(), id);
+        self.find_peer(id, roster.leaves.iter().map(|leaf| leaf.account).chain(pinned));
         let listed: Vec<LeafInfo> =
             roster.leaves.iter().filter(|leaf| !self.is_stranger(id, leaf.account)).copied().collect();
         let others = || listed.iter().filter(|leaf| leaf.device != me.device).copied();
