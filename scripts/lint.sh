@@ -75,7 +75,7 @@ run_ruff() { "$(python)" -m ruff "$@" --no-cache --config ruff.toml "${python_fi
 # One run for each folder, because scripts in different folders may have the same name. Errors in
 # imported files are not reported: they are unlinted, or have their own run.
 run_mypy() {
-    local folder file files status=0
+    local folder file files imports status=0
     while read -r folder; do
         # The sample imports a generated client, so `scripts/rides.sh --check` checks its types.
         [ "$folder" != apps/rides ] || continue
@@ -85,7 +85,9 @@ run_mypy() {
         for file in "${python_files[@]}"; do
             if [[ $(dirname "$file") == "$folder" || ($folder == */rove_check && $file == "$folder"/*) ]] && ! is_test "$file"; then files+=("$file"); fi
         done
-        [ ${#files[@]} -eq 0 ] || "$(python)" -m mypy --strict --follow-imports silent --no-error-summary \
+        # The failover benchmark imports modules of the roaming benchmark.
+        imports=$([ "$folder" != benches/failover ] || echo benches/roaming)
+        [ ${#files[@]} -eq 0 ] || MYPYPATH=$imports "$(python)" -m mypy --strict --follow-imports silent --no-error-summary \
             --cache-dir "$cache/mypy" "${files[@]}" || status=1
     done < <(for file in "${python_files[@]}"; do dirname "$file"; done | sort -u)
     return "$status"

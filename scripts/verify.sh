@@ -59,6 +59,7 @@ verify_sources() {
         check "layers of the client core" "$(python)" -B scripts/layers.py
         check "test of the check of layers" "$(python)" -B scripts/layers_test.py
         check "test of the roaming benchmark" "$(python)" -B benches/roaming/model_test.py
+        check "test of the failover benchmark" "$(python)" -B benches/failover/gaps_test.py
         check "versions" "$(python)" -B scripts/versions.py
         check "test of the check of versions" "$(python)" -B scripts/versions_test.py
         check "spec/schema.json" "$(python)" -B scripts/schema.py --check
