@@ -1,6 +1,7 @@
 """Runs the containers of a compose file or of the Helm chart as plain processes.
 
-People chat, all volumes but that of the backups are lost, and the steps of the manual restore them.
+The commands of docs/operating/containers.md start them, back them up and restore them, and people
+chat meanwhile. The operator's machine has no volume, and its shell only the variables of one block.
 
 Usage: containers.py BIN (one-node | three-nodes | chart)
 
@@ -13,17 +14,21 @@ import json
 import os
 import random
 import re
+import shlex
 import shutil
 import subprocess
 import sys
 import tempfile
 import time
-from dataclasses import dataclass, field
-from functools import partial
+from dataclasses import dataclass, field, replace
+from functools import partial, reduce
 from pathlib import Path
 
 PACKAGING = Path(__file__).resolve().parent.parent
 IMAGE = json.loads((PACKAGING / "image/config.json").read_text())["config"]
+MANUAL = (PACKAGING.parent / "docs/operating/containers.md").read_text()
+# The name for clients in the manual.
+DOMAIN = "chat.example"
 PATIENCE_S = 120
 # Added to each port. The results are below the ports that the system gives to other tests.
 SHIFT = 20000
@@ -59,99 +64,39 @@ def until(what, attempt):
         time.sleep(0.1)
 
 
-def compose(name):
-    """Returns the containers that must end first, and those of the nodes."""
-    model = output("docker-compose", "--file", PACKAGING / f"compose/{name}.yml", "config", "--format", "json")
-    services = json.loads(model)["services"]
-    awaited = {name for service in services.values() for name in service.get("depends_on", [])}
-    jobs, nodes = [], []
-    for name, service in services.items():
-        addresses = {f"{name}:7684": 7684}
-        for port in service.get("ports", []):
-            assert {**port, "protocol": "udp" if port["protocol"] == "tcp" else "tcp"} in service["ports"], port
-            addresses[f"localhost:{port['published']}"] = port["target"]
-        volumes = {volume["target"]: volume["source"] for volume in service["volumes"]}
-        host, variables = service.get("hostname", "3f4e5d6c7b81"), service.get("environment", {})
-        container = Container(host, service["command"], variables, volumes, addresses, image=service["image"])
-        (jobs if name in awaited else nodes).append(container)
-    return jobs, nodes
-
-
-def rendered(*values: str) -> list[dict]:
-    import yaml
-
-    flags = [f"--set={value}" for value in ("domain=a.test", "backup.claim=backups", *values)]
-    text = output("helm", "template", "chat", PACKAGING / "helm/rove", "--namespace=team", *flags)
-    return list(yaml.safe_load_all(text))
-
-
-def sources(pod: dict) -> dict[str, str]:
-    """Returns the name of the secret or the claim behind each volume."""
-    claims = {it["name"]: it["persistentVolumeClaim"]["claimName"] for it in pod["volumes"] if "secret" not in it}
-    return claims | {it["name"]: it["secret"]["secretName"] for it in pod["volumes"] if "secret" in it}
-
-
-def restore_job() -> Container:
-    objects = {it["kind"]: it for it in rendered("restore.url=/backups")}
-    assert objects["StatefulSet"]["spec"]["replicas"] == 0
-    pod = objects["Job"]["spec"]["template"]["spec"]
-    (spec,) = pod["containers"]
-    assert sources(pod)["data"] == objects["PersistentVolumeClaim"]["metadata"]["name"]
-    return Container(
-        "job", spec["args"], {}, {it["mountPath"]: sources(pod)[it["name"]] for it in spec["volumeMounts"]}
-    )
-
-
-def chart():
-    objects = rendered()
-    services = {it["metadata"]["name"]: it["spec"] for it in objects if it["kind"] == "Service"}
-    (pods,) = [it["spec"] for it in objects if it["kind"] == "StatefulSet"]
-    (spec,) = pods["template"]["spec"]["containers"]
-    # Without these two, the first start would wait for ever.
-    assert pods["podManagementPolicy"] == "Parallel" and services[pods["serviceName"]]["publishNotReadyAddresses"]
-    ports = {port["name"]: port["containerPort"] for port in spec["ports"]}
-    secrets = sources(pods["template"]["spec"])
-    nodes = []
-    for ordinal in range(pods["replicas"]):
-        pod = f"chat-{pods['ordinals']['start'] + ordinal}"
-        variables = {}
-        for it in spec["env"]:
-            value = it.get("value") or {"metadata.name": pod}[it["valueFrom"]["fieldRef"]["fieldPath"]]
-            for name, earlier in variables.items():
-                value = value.replace(f"$({name})", earlier)
-            variables[it["name"]] = value
-        assert services[pod]["selector"] == {"statefulset.kubernetes.io/pod-name": pod}
-        addresses = {f"{pod}.a.test:{port['port']}": ports[port["targetPort"]] for port in services[pod]["ports"]}
-        addresses[f"{pod}.{pods['serviceName']}.team.svc:7684"] = ports["peers"]
-        volumes = {it["mountPath"]: secrets.get(it["name"], f"{it['name']}-{pod}") for it in spec["volumeMounts"]}
-        check = spec["readinessProbe"]["exec"]["command"]
-        nodes.append(Container(pod, spec["args"], variables, volumes, addresses, check, spec["image"]))
-    # The operator's command from the manual, which makes the files of the secret.
-    hosts = [word for node in nodes for word in ("--host", f"{node.host}.a.test")]
-    job = Container(
-        "operator", ["pki", "shared", "--out", "/out", *hosts], {}, {"/out": "rove-shared", "/backups": "backups"}
-    )
-    return [job], nodes
+def block(heading: str) -> list[str]:
+    """Returns the commands of the first block after a heading of the manual."""
+    text = MANUAL.split(f"# {heading}\n")[1].split("```sh\n")[1].split("```")[0]
+    return text.replace("\\\n", "").splitlines()
 
 
 class Engine:
     """Does for the containers what Docker or Kubernetes would do."""
 
-    def __init__(self, programs, folder, containers):
-        self.programs, self.folder, self.containers, self.processes = programs, folder, containers, []
+    def __init__(self, programs: Path, folder: Path) -> None:
+        self.programs = programs
+        self.folder = folder
+        self.volumes = folder / "volumes"
+        self.volumes.mkdir()
         self.network = f"127.{random.randint(2, 127)}.{random.randint(0, 255)}"
+        # The nodes of the first start. Only their addresses lead anywhere.
+        self.nodes: list[Container] = []
+        self.running: list[tuple[Container, subprocess.Popen]] = []
 
-    def address(self, container, port):
-        return f"{self.network}.{self.containers.index(container) + 1}:{port + SHIFT}"
+    def address(self, container: Container, port: int) -> str:
+        hosts = [node.host for node in self.nodes]
+        number = hosts.index(container.host) + 1 if container.host in hosts else 254
+        return f"{self.network}.{number}:{port + SHIFT}"
 
-    def command(self, container, words):
+    def command(self, container: Container, words: list[str]) -> tuple[list, dict]:
         """Returns the arguments and the options of a process in the container."""
+        for volume in container.volumes.values():
+            assert (self.volumes / volume).exists(), f"{container.host} cannot mount {volume}"
 
-        def mapped(text):
+        def mapped(text: str) -> str:
             for path, volume in container.volumes.items():
-                (self.folder / volume).mkdir(exist_ok=True)
-                text = re.sub(f"^{path}", str(self.folder / volume), text)
-            for other in self.containers:
+                text = re.sub(f"^{path}(?=/|$)", str(self.volumes / volume), text)
+            for other in self.nodes:
                 for name, port in other.addresses.items():
                     text = text.replace(name, self.address(other, port))
             return text
@@ -163,82 +108,280 @@ class Engine:
             variables["ROVE_CLUSTER_LISTEN"] = self.address(container, 7684)
         return [self.programs / words[0], *map(mapped, words[1:])], {"env": variables, "cwd": self.folder}
 
-    def run(self, container, *words):
-        arguments, options = self.command(container, words)
+    def run(self, container: Container, *words: str) -> str:
+        arguments, options = self.command(container, list(words))
         return output(*arguments, **options)
 
-    def up(self, jobs, nodes, meanwhile=lambda: None):
-        for job in jobs:
-            self.run(job, *IMAGE["Entrypoint"], *job.arguments)
+    def execute(self, node: Container, words: list[str]) -> str:
+        """Runs a command in a running node. The manual says to repeat one that comes too early."""
+        return until(shlex.join(words), partial(self.run, node, *words))
+
+    def up(self, nodes: list[Container]) -> None:
+        assert not self.running
+        self.nodes = self.nodes or nodes
         for node in nodes:
+            assert node.variables["ROVE_ADVERTISE"].split(":")[0].endswith(DOMAIN), node.variables
             arguments, options = self.command(node, IMAGE["Entrypoint"] + node.arguments)
             with open(self.folder / f"{node.host}.log", "a") as log:
-                self.processes.append(subprocess.Popen(arguments, stdout=log, **options))
-        meanwhile()
-        for node in nodes:
-            until(f"{node.host} is healthy", lambda node=node: self.check(node))
+                self.running.append((node, subprocess.Popen(arguments, stdout=log, **options)))
 
-    def check(self, node):
-        if any(process.poll() is not None for process in self.processes):
+    def wait_until_healthy(self) -> None:
+        for node, _ in self.running:
+            until(f"{node.host} is healthy", partial(self.check, node))
+
+    def check(self, node: Container) -> None:
+        if any(process.poll() is not None for _, process in self.running):
             raise RuntimeError("a node has ended")
         self.run(node, *node.check)
 
-    def down(self):
-        for process in self.processes:
+    def down(self) -> None:
+        for _, process in self.running:
             process.terminate()
-        codes = [process.wait(PATIENCE_S) for process in self.processes]
+        codes = [process.wait(PATIENCE_S) for _, process in self.running]
         assert set(codes) == {0}, codes
-        self.processes.clear()
+        self.running.clear()
+
+    def remove(self, volumes: list[str]) -> None:
+        for volume in volumes:
+            assert all(volume not in node.volumes.values() for node, _ in self.running), f"{volume} is in use"
+            shutil.rmtree(self.volumes / volume)
 
 
-def restore(engine: Engine, jobs: list[Container], nodes: list[Container], is_chart: bool) -> None:
-    """Follows "Back up and restore" in docs/operating/containers.md."""
-    manual = (PACKAGING.parent / "docs/operating/containers.md").read_text()
+def compose_containers(model: dict) -> tuple[dict[str, Container], set[str]]:
+    """Returns the container of each service, and the services that must end before the others."""
+    containers = {}
+    for name, service in model["services"].items():
+        variables = service.get("environment", {})
+        addresses = {f"{name}:7684": 7684}
+        for port in service.get("ports", []):
+            assert {**port, "protocol": "udp" if port["protocol"] == "tcp" else "tcp"} in service["ports"], port
+            addresses[f"{DOMAIN}:{port['published']}"] = port["target"]
+        volumes = {volume["target"]: model["volumes"][volume["source"]]["name"] for volume in service["volumes"]}
+        host = service.get("hostname", "3f4e5d6c7b81")
+        containers[name] = Container(host, service["command"], variables, volumes, addresses, image=service["image"])
+    return containers, {name for service in model["services"].values() for name in service.get("depends_on", [])}
 
-    def run(container: Container, command: str) -> str:
-        assert command in manual, f"the manual lacks {command}"
-        return engine.run(container, "rove-server", *command.replace("/key", "saved.key").split())
 
-    def add_nodes() -> None:
-        for number in range(2, len(nodes) + 1):
-            until(f"node {number} is added", partial(run, nodes[0], f"cluster add {number}"))
+def sources(pod: dict) -> dict[str, str]:
+    """Returns the name of the secret or the claim behind each volume."""
+    claims = {it["name"]: it["persistentVolumeClaim"]["claimName"] for it in pod["volumes"] if "secret" not in it}
+    return claims | {it["name"]: it["secret"]["secretName"] for it in pod["volumes"] if "secret" in it}
 
-    run(nodes[0], "backup init /backups")
-    run(nodes[0], "backup run")
-    (engine.folder / "saved.key").write_text(run(nodes[0], "backup key"))
-    engine.down()
-    for volume in {volume for node in nodes for volume in node.volumes.values()} - {"backups"}:
-        shutil.rmtree(engine.folder / volume)
 
-    if is_chart:
-        engine.run(jobs[0], "rove-server", *jobs[0].arguments, "--from-backup", "/backups", "--key", "saved.key")
-        shutil.copy(engine.folder / "saved.key", engine.folder / "rove-shared/backup.key")
-        engine.containers.append(job := restore_job())
-        engine.run(job, *IMAGE["Entrypoint"], *job.arguments)
+def chart_job(job: dict) -> Container:
+    pod = job["spec"]["template"]["spec"]
+    (spec,) = pod["containers"]
+    volumes = {it["mountPath"]: sources(pod)[it["name"]] for it in spec["volumeMounts"]}
+    return Container(job["metadata"]["name"], spec["args"], {}, volumes)
+
+
+def chart_nodes(objects: list[dict]) -> list[Container]:
+    services = {it["metadata"]["name"]: it["spec"] for it in objects if it["kind"] == "Service"}
+    ((release, pods),) = [(it["metadata"]["name"], it["spec"]) for it in objects if it["kind"] == "StatefulSet"]
+    (spec,) = pods["template"]["spec"]["containers"]
+    # Without these two, the first start would wait for ever.
+    assert pods["podManagementPolicy"] == "Parallel" and services[pods["serviceName"]]["publishNotReadyAddresses"]
+    ports = {port["name"]: port["containerPort"] for port in spec["ports"]}
+    secrets = sources(pods["template"]["spec"])
+    nodes = []
+    for ordinal in range(pods["replicas"]):
+        pod = f"{release}-{pods['ordinals']['start'] + ordinal}"
+        variables = {}
+        for it in spec["env"]:
+            value = it.get("value") or {"metadata.name": pod}[it["valueFrom"]["fieldRef"]["fieldPath"]]
+            for name, earlier in variables.items():
+                value = value.replace(f"$({name})", earlier)
+            variables[it["name"]] = value
+        assert services[pod]["selector"] == {"statefulset.kubernetes.io/pod-name": pod}
+        addresses = {f"{pod}.{DOMAIN}:{port['port']}": ports[port["targetPort"]] for port in services[pod]["ports"]}
+        addresses[f"{pod}.{pods['serviceName']}.team.svc:7684"] = ports["peers"]
+        volumes = {it["mountPath"]: secrets.get(it["name"], f"{it['name']}-{pod}") for it in spec["volumeMounts"]}
+        check = spec["readinessProbe"]["exec"]["command"]
+        nodes.append(Container(pod, spec["args"], variables, volumes, addresses, check, spec["image"]))
+    return nodes
+
+
+class Operator:
+    """Types commands of the manual. A command that is not known here fails the test."""
+
+    def __init__(self, engine: Engine) -> None:
+        self.engine = engine
+        self.home = engine.folder / "operator"
+        self.home.mkdir()
+        (self.home / "packaging").symlink_to(PACKAGING)
+        self.variables: dict[str, str] = {}
+        # The flags with which the chart was installed, and its jobs that have ended.
+        self.installed: list[str] = []
+        self.completed: set[str] = set()
+
+    def follow(self, lines: list[str]) -> str:
+        """Runs the lines in a new shell. Returns the output of the last one."""
+        self.variables = {name: value for name, value in os.environ.items() if not re.match("ROVE_|COMPOSE_", name)}
+        printed = ""
+        for line in lines:
+            match shlex.split(line.replace("$PWD", str(self.home)), comments=True):
+                case [*words, ">", file]:
+                    (self.home / file).write_text(self.type(words))
+                case words:
+                    printed = self.type(words)
+        return printed
+
+    def local(self, *words: str | Path) -> str:
+        return output(*words, cwd=self.home, env=self.variables)
+
+    def type(self, words: list[str]) -> str:
+        match words:
+            case ["export", assignment]:
+                self.variables.update([assignment.split("=", 1)])
+            case ["sudo", "chown", user, file]:
+                assert user == IMAGE["User"].split(":")[0] and (self.home / file).exists()
+            case ["rove-server", *arguments]:
+                return self.local(self.engine.programs / "rove-server", *arguments)
+            case ["docker", "volume", "rm", *volumes]:
+                self.engine.remove(volumes)
+            case ["docker", "compose", "--file", file, *arguments]:
+                return self.compose(file, arguments)
+            case ["helm", "get", "values", "rove", "--output", "yaml"]:
+                return self.installed_values()
+            case ["helm", "install", *arguments]:
+                self.installed = arguments
+                self.apply_chart(arguments)
+            case ["helm", "upgrade", "--install", *arguments] | ["helm", "upgrade", *arguments]:
+                self.apply_chart(arguments)
+            case ["kubectl", *arguments]:
+                return self.kubectl(arguments)
+            case _:
+                raise ValueError(words)
+        return ""
+
+    def compose(self, file: str, words: list[str]) -> str:
+        engine = self.engine
+        model = json.loads(self.local("docker-compose", "--file", file, "config", "--format", "json"))
+        containers, jobs = compose_containers(model)
+
+        def run(service: str, arguments: list[str], more: dict[str, str]) -> None:
+            container = containers[service]
+            for volume in container.volumes.values():
+                (engine.volumes / volume).mkdir(exist_ok=True)
+            for job in model["services"][service].get("depends_on", []):
+                run(job, containers[job].arguments, {})
+            if arguments:
+                engine.run(replace(container, volumes=container.volumes | more), *IMAGE["Entrypoint"], *arguments)
+
+        match words:
+            case ["up", "--detach"]:
+                nodes = sorted(containers.keys() - jobs)
+                for service in nodes:
+                    run(service, [], {})
+                engine.up([containers[service] for service in nodes])
+            case ["down"]:
+                engine.down()
+            case ["run", "--rm", "--volume", mount, service, *arguments]:
+                source, target, _ = mount.split(":")
+                run(service, arguments, {target: source})
+            case ["exec", "-T", service, *command]:
+                (node,) = [node for node, _ in engine.running if node.host == containers[service].host]
+                return engine.execute(node, command)
+            case _:
+                raise ValueError(words)
+        return ""
+
+    def installed_values(self) -> str:
+        values: dict = {}
+        for key, value in (word.split("=") for word in self.installed if "=" in word):
+            *tables, name = key.split(".")
+            reduce(lambda outer, table: outer.setdefault(table, {}), tables, values)[name] = value
+        return json.dumps(values)
+
+    def apply_chart(self, arguments: list[str]) -> None:
+        import yaml
+
+        engine = self.engine
+        objects = list(yaml.safe_load_all(self.local("helm", "template", "--namespace=team", *arguments)))
+        nodes = chart_nodes(objects)
+        claims = [it["metadata"]["name"] for it in objects if it["kind"] == "PersistentVolumeClaim"]
+        for claim in claims + [node.volumes["/var/lib/rove"] for node in nodes]:
+            (engine.volumes / claim).mkdir(exist_ok=True)
+        for job in (chart_job(it) for it in objects if it["kind"] == "Job"):
+            assert not nodes and not engine.running, "a node runs during the restore"
+            engine.run(job, *IMAGE["Entrypoint"], *job.arguments)
+            self.completed.add(f"job/{job.host}")
+        engine.up(nodes)
+
+    def kubectl(self, words: list[str]) -> str:
+        engine = self.engine
+        match words:
+            case ["create", "secret", "generic", name, "--from-file", source]:
+                (engine.volumes / name).mkdir()
+                path = self.home / source
+                for file in path.iterdir() if path.is_dir() else [path]:
+                    shutil.copy(file, engine.volumes / name)
+            case ["delete", "statefulset", "rove"]:
+                engine.down()
+            case ["delete", "pvc" | "secret", *volumes]:
+                engine.remove(volumes)
+            case ["wait", "--for", "condition=complete", "--timeout", _, job]:
+                assert job in self.completed
+            case ["exec", pod, "--", *command]:
+                (node,) = [node for node, _ in engine.running if node.host == pod]
+                return engine.execute(node, command)
+            case ["get", "services"]:
+                pass
+            case _:
+                raise ValueError(words)
+        return ""
+
+
+def start(operator: Operator, name: str) -> None:
+    if name == "chart":
+        # The manual leaves the claim of the backups to the operator.
+        (operator.engine.volumes / "backups").mkdir()
+        claim = " --set backup.claim=backups"
+        operator.follow([line + claim * line.startswith("helm install") for line in block("Kubernetes")])
+        # The restore must work with what the cluster has.
+        shutil.rmtree(operator.home / "shared")
     else:
-        for job in jobs:
-            run(job, "pki shared --out /etc/rove --from-backup /backups --key /key")
-        run(nodes[0], "restore /backups --key /key --dir /var/lib/rove")
-    engine.up(jobs, nodes, add_nodes)
-    run(nodes[0], "backup init /backups")
-    assert run(nodes[0], "backup run").startswith("backup 2 ")
-    until("a whole cluster", lambda: engine.run(nodes[-1], "rove-server", "cluster", "status", "--check"))
+        operator.follow([line for line in block("Compose") if "--file" not in line or name in line])
+    operator.engine.wait_until_healthy()
 
 
-def chat(engine, jobs, nodes, is_chart):
-    def rove(person, *words):
+def restore(operator: Operator, name: str) -> None:
+    row, heading = {
+        "one-node": ("one node", "Restore one node with compose"),
+        "three-nodes": ("three nodes", "Restore three nodes with compose"),
+        "chart": ("the chart", "Restore with the chart"),
+    }[name]
+    prefix = re.search(rf"^\| {row} \| `(.*)` \|$", MANUAL, re.MULTILINE)[1]
+    operator.follow([f"{prefix} {line}" for line in block("Back up and restore")])
+    operator.follow(block(heading))
+    engine = operator.engine
+    engine.wait_until_healthy()
+    assert operator.follow([f"{prefix} rove-server backup run"]).startswith("backup 2 ")
+    until("a whole cluster", lambda: engine.run(engine.nodes[-1], "rove-server", "cluster", "status", "--check"))
+
+
+def chat(engine: Engine, name: str) -> None:
+    def rove(person: str, *words: str) -> str:
         variables = {"ROVE_PASSWORD": "correct horse battery", "ROVE_PROFILE": engine.folder / person}
         return output(engine.programs / "rove", *words, env=variables)
 
-    def has(text, printed):
+    def has(text: str, printed: str) -> str:
         assert text in printed, printed
         return printed
 
-    engine.up(jobs, nodes)
-    status = json.loads(engine.run(nodes[-1], "rove-server", "cluster", "status", "--json"))
-    assert status["node"] == len(status["nodes"]) == len(nodes), status
-    (own,) = [node for node in status["nodes"] if node["node"] == status["node"]]
-    assert own["address"] == engine.address(nodes[-1], 7683), own
+    def check_status() -> None:
+        status = json.loads(engine.run(nodes[-1], "rove-server", "cluster", "status", "--json"))
+        assert status["node"] == len(status["nodes"]) == len(nodes), status
+        (own,) = [node for node in status["nodes"] if node["node"] == status["node"]]
+        assert own["address"] == engine.address(nodes[-1], 7683), own
+
+    operator = Operator(engine)
+    start(operator, name)
+    nodes = engine.nodes
+    version = output(engine.programs / "rove-server", "--version").split()[1]
+    images = {node.image.rpartition("/")[2] for node in nodes}
+    assert images == {f"rove:{version}"}, "the image is not that of this version"
+    check_status()
     # The pin of the first node must be valid for the last one too.
     log = until("the pin", lambda: has("listening", (engine.folder / f"{nodes[0].host}.log").read_text()))
     pin = re.search(r"pin=(\S+)", log)[1]
@@ -250,26 +393,26 @@ def chat(engine, jobs, nodes, is_chart):
 
     # The second start finds its files, and changes none.
     engine.down()
-    engine.up(jobs, nodes)
-    restore(engine, jobs, nodes, is_chart)
+    if name == "chart":
+        engine.up(nodes)
+        engine.wait_until_healthy()
+    else:
+        start(operator, name)
+    restore(operator, name)
+    check_status()
     rove("bob", "send", "alice", "Hello Alice")
     for person, other in (("alice", "bob"), ("bob", "alice")):
         for text in ("Hello Bob", "Hello Alice"):
             until(text, lambda text=text, person=person, other=other: has(text, rove(person, "history", other)))
 
 
-def main(programs, name):
-    for variable in ("ROVE_IMAGE", "ROVE_HOST", "ROVE_BACKUPS"):
-        os.environ.pop(variable, None)
-    jobs, nodes = chart() if name == "chart" else compose(name)
-    version = output(Path(programs, "rove-server"), "--version").split()[1]
-    assert {node.image for node in nodes} == {f"rove:{version}"}, "the image is not that of this version"
+def main(programs: str, name: str) -> None:
     with tempfile.TemporaryDirectory() as folder:
-        engine = Engine(Path(programs).resolve(), Path(folder), jobs + nodes)
+        engine = Engine(Path(programs).resolve(), Path(folder))
         try:
-            chat(engine, jobs, nodes, name == "chart")
+            chat(engine, name)
         finally:
-            for process in engine.processes:
+            for _, process in engine.running:
                 process.kill()
                 process.wait()
 

@@ -30,8 +30,11 @@ backup:
 
 restore:
   # If set, no node runs, and a job restores the newest of these backups into the volume of node 1.
-  # The secret must have backup.key.
   url: ""
+  # A secret with backup.key, which only the job mounts. If empty, sharedSecret must have this file.
+  keySecret: ""
+  # The size of the volume of node 1, which gets the whole history. If empty: storage.size.
+  size: ""
   # Further arguments of `rove-server restore`, such as [--secrets-file, /etc/rove/s3.toml].
   args: []
 

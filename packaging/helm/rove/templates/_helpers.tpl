@@ -42,7 +42,7 @@ volumes:
   {{- end }}
 {{- end }}
 
-{{/* The same for their containers. */}}
+{{/* The same for their containers. It ends with the list of mounts. */}}
 {{- define "rove.container" -}}
 image: {{ printf "%s:%s" .Values.image.repository (.Values.image.tag | default .Chart.AppVersion | toString) | quote }}
 resources: {{- toYaml .Values.resources | nindent 2 }}

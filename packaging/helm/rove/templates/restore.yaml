@@ -1,4 +1,6 @@
 {{- if .Values.restore.url }}
+{{- $storage := dict "className" .Values.storage.className "size" (.Values.restore.size | default .Values.storage.size) }}
+{{- $key := ternary "/etc/rove/backup.key" "/etc/rove-key/backup.key" (empty .Values.restore.keySecret) }}
 # Node 1 takes this claim, because it has the name that the StatefulSet would give it.
 apiVersion: v1
 kind: PersistentVolumeClaim
@@ -7,7 +9,7 @@ metadata:
   labels: {{- include "rove.labels" . | nindent 4 }}
   annotations:
     helm.sh/resource-policy: keep
-spec: {{- include "rove.storage" . | nindent 2 }}
+spec: {{- include "rove.storage" (dict "Values" (dict "storage" $storage)) | nindent 2 }}
 ---
 apiVersion: batch/v1
 kind: Job
@@ -22,9 +24,18 @@ spec:
         - name: data
           persistentVolumeClaim:
             claimName: data-{{ .Release.Name }}-1
+        {{- with .Values.restore.keySecret }}
+        - name: key
+          secret:
+            secretName: {{ . }}
+            defaultMode: 288 # 0440
+        {{- end }}
       containers:
         - name: restore
-          args: {{ concat (list "restore" .Values.restore.url "--key" "/etc/rove/backup.key" "--dir" "/var/lib/rove") (toStrings .Values.restore.args) | toJson }}
+          args: {{ concat (list "restore" .Values.restore.url "--key" $key "--dir" "/var/lib/rove") (toStrings .Values.restore.args) | toJson }}
           env: {{- include "rove.env" . | nindent 12 }}
           {{- include "rove.container" . | nindent 10 }}
+            {{- if .Values.restore.keySecret }}
+            - { name: key, mountPath: /etc/rove-key, readOnly: true }
+            {{- end }}
 {{- end }}
