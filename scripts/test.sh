@@ -44,7 +44,7 @@ isolate() {
     local name
     for name in "${!ROVE_@}"; do
         case ${name#ROVE_} in
-            ANDROID | BROWSER | BUILD_COMMIT | CACHE_DIR | CHITCHAT | IRC_LOGS | JNA | KOTLIN | OLD_PROGRAMS | PYTHON | SKIPPED | THIN | WRITE_*) ;;
+            ANDROID | BROWSER | BUILD_COMMIT | CACHE_DIR | CHITCHAT | IRC_LOGS | JNA | KOTLIN | OLD_PROGRAMS | PYTHON | ROUND_TRIP_MS | SKIPPED | THIN | WRITE_*) ;;
             *) unset "$name" ;;
         esac
     done

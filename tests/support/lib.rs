@@ -14,6 +14,7 @@ pub mod carriers;
 pub mod certificates;
 pub mod cluster;
 pub mod daemons;
+pub mod faults;
 pub mod files;
 pub mod http1;
 pub mod http3;

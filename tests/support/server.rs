@@ -1,6 +1,5 @@
 //! A real `rove-server` process, in its own directory and on its own ports.
 
-use std::fs::File;
 use std::io::{BufRead, BufReader};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
@@ -13,7 +12,7 @@ use nix::unistd::Pid;
 use rove_client::{ServerAddress, Trust};
 
 use crate::ports::{PORTS, reserve};
-use crate::{Cluster, PATIENCE, voters};
+use crate::{Cluster, PATIENCE, faults, voters};
 
 /// A process. Dropping it kills the process by its id.
 #[derive(Debug)]
@@ -96,7 +95,8 @@ impl Starting {
 
     /// Runs a command that has all its arguments. The log goes to `dir`.
     fn spawn_command(mut command: Command, dir: PathBuf) -> Self {
-        let log = File::options().create(true).append(true).open(dir.join("log")).expect("a log file");
+        faults::apply(&dir, &mut command);
+        let log = faults::standard_error(&dir);
         let mut child = command.stdout(Stdio::piped()).stderr(log).spawn().expect("rove-server starts");
         let stdout = child.stdout.take().expect("stdout is piped");
         let (sender, lines) = mpsc::channel();
