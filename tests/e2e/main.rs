@@ -37,6 +37,7 @@ mod import;
 mod import_chats;
 mod import_doubts;
 mod join;
+mod lasting;
 mod members;
 mod networks;
 mod newcomers;

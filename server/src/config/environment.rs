@@ -13,7 +13,7 @@ use super::{Config, ConfigError, spelling};
 const PREFIX: &str = "ROVE_";
 /// Variables with this prefix that are not keys of the configuration. The command line, tests, the
 /// client and scripts use them.
-const OTHERS: [&str; 14] = [
+const OTHERS: [&str; 15] = [
     super::proxy::PASSWORD,
     "ROVE_CONFIG",
     "ROVE_LOG",
@@ -27,6 +27,7 @@ const OTHERS: [&str; 14] = [
     "ROVE_BIN",
     "ROVE_PYTHON",
     "ROVE_SKIPPED",
+    "ROVE_ROUND_TRIP_MS",
     "ROVE_CACHE_DIR",
 ];
 

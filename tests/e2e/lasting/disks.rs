@@ -1,0 +1,119 @@
+//! Disks that hang or are slow.
+
+use std::time::Duration;
+
+use rove_tests::faults::{FOREVER, Faults, Files};
+
+use super::people::People;
+use super::scene::{Scene, eventually, stays};
+
+const SICK: u64 = 1;
+const HEALTHY: u64 = 2;
+/// Leaders, the directory's first. In the first two lists, each node leads one partition.
+const LEADS_CONVERSATIONS: &[u64] = &[HEALTHY, SICK, 3];
+const LEADS_DIRECTORY: &[u64] = &[SICK, HEALTHY, 3];
+const LEADS_NOTHING: &[u64] = &[HEALTHY, 3];
+
+/// Begins the fault. The sick node must give up its duties, and all people must go on.
+async fn the_others_take_over(scene: &Scene, fault: impl FnOnce(&Faults)) -> People {
+    let people = People::join(scene, SICK, HEALTHY).await;
+    let disk = scene.cluster.faults(SICK);
+    fault(&disk);
+    eventually("a call that meets the fault", async || disk.delayed_calls() > 0).await;
+    let steps_back = async {
+        scene.leaders_become(HEALTHY, "the sick node leading nothing", |leader| leader != SICK).await;
+        eventually("the sick node failing /readyz", async || scene.get(SICK, "/readyz").await == 503).await;
+    };
+    tokio::join!(people.go_on("during the fault"), steps_back);
+    people.newcomer_works(scene.cluster.node(HEALTHY)).await;
+    scene.warns(HEALTHY, &[&format!("node {SICK}"), "disk"]).await;
+    assert_eq!(scene.get(SICK, "/healthz").await, 200, "a restart repairs no disk");
+    people
+}
+
+/// Like [`the_others_take_over`]. The node must stay out until the repair, and then return.
+async fn the_node_is_out_until_the_repair(scene: &Scene, fault: impl FnOnce(&Faults)) {
+    let people = the_others_take_over(scene, fault).await;
+    let is_out = async || !scene.is_ready(SICK).await && !scene.leaders(HEALTHY).contains(&Some(SICK));
+    stays("the absence of the sick node", is_out).await;
+    assert_eq!(scene.get(SICK, "/healthz").await, 200, "a restart repairs no disk");
+
+    scene.cluster.faults(SICK).repair_disk();
+    scene.recovers().await;
+    people.are_served_by(scene.cluster.node(SICK)).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn people_go_on_while_the_log_of_a_leader_hangs() {
+    let Some(scene) = Scene::start(3, LEADS_CONVERSATIONS).await else { return };
+    the_others_take_over(&scene, |disk| disk.delay_syncs(Files::Log, FOREVER)).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_leader_of_the_directory_is_out_while_its_syncs_hang() {
+    let Some(scene) = Scene::start(3, LEADS_DIRECTORY).await else { return };
+    the_node_is_out_until_the_repair(&scene, |disk| disk.delay_syncs(Files::All, FOREVER)).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_leader_is_out_while_the_syncs_of_its_state_hang() {
+    let Some(scene) = Scene::start(3, LEADS_CONVERSATIONS).await else { return };
+    the_node_is_out_until_the_repair(&scene, |disk| disk.delay_syncs(Files::State, FOREVER)).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_follower_is_out_while_its_log_hangs() {
+    let Some(scene) = Scene::start(3, LEADS_NOTHING).await else { return };
+    the_node_is_out_until_the_repair(&scene, |disk| disk.delay_syncs(Files::Log, FOREVER)).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_is_out_while_its_syncs_take_three_seconds() {
+    let Some(scene) = Scene::start(3, LEADS_CONVERSATIONS).await else { return };
+    the_node_is_out_until_the_repair(&scene, |disk| disk.delay_syncs(Files::All, Duration::from_secs(3))).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_is_out_while_its_reads_hang() {
+    let Some(scene) = Scene::start(3, LEADS_CONVERSATIONS).await else { return };
+    the_node_is_out_until_the_repair(&scene, |disk| disk.delay_reads(Files::All, FOREVER)).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_leader_in_another_region_is_out_while_its_log_hangs() {
+    let Some(scene) = Scene::start(3, LEADS_CONVERSATIONS).await else { return };
+    let hang_at_a_distance = |disk: &Faults| {
+        scene.cluster.set_all_round_trips(Duration::from_millis(150));
+        disk.delay_syncs(Files::Log, FOREVER);
+    };
+    the_node_is_out_until_the_repair(&scene, hang_at_a_distance).await;
+}
+
+/// No node has a better disk, so all must stay ready.
+async fn all_serve_with_slow_disks(scene: &Scene) {
+    let people = People::join(scene, 1, *scene.cluster.ids().end()).await;
+    for node in scene.cluster.ids() {
+        scene.cluster.faults(node).delay_syncs(Files::All, Duration::from_millis(1_500));
+    }
+    let work = async {
+        people.go_on("slowly").await;
+        people.newcomer_works(scene.cluster.node(1)).await;
+    };
+    tokio::join!(work, stays("the readiness of all nodes", async || scene.all_are_ready().await));
+    for node in scene.cluster.ids() {
+        people.are_served_by(scene.cluster.node(node)).await;
+        assert!(scene.cluster.faults(node).delayed_calls() > 0 && scene.is_ready(node).await, "node {node}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn all_nodes_serve_if_all_disks_are_slow() {
+    let Some(scene) = Scene::start(3, LEADS_CONVERSATIONS).await else { return };
+    all_serve_with_slow_disks(&scene).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_single_node_serves_with_a_slow_disk() {
+    let Some(scene) = Scene::start(1, &[1, 1]).await else { return };
+    all_serve_with_slow_disks(&scene).await;
+}
