@@ -10,6 +10,7 @@
 
 mod bucket;
 mod changes;
+mod damage;
 mod disaster;
 mod doubts;
 mod faults;

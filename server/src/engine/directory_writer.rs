@@ -53,7 +53,10 @@ pub(super) struct DirectoryWriter {
 impl DirectoryWriter {
     /// Runs until the driver has ended. Then makes everything durable, unless the node was killed.
     pub(super) fn run(mut self, mut work: Receiver<DirectoryWork>) -> Result<(), FatalError> {
-        let failed = |error: DirectoryError| FatalError::Apply { partition: DIRECTORY, message: error.to_string() };
+        let failed = |error| match error {
+            DirectoryError::Corrupt(reason) => FatalError::DirectoryDamaged(reason),
+            error => FatalError::Apply { partition: DIRECTORY, message: error.to_string() },
+        };
         while let Some(work) = work.blocking_recv() {
             if self.shared.killed.load(Ordering::Acquire) {
                 return Ok(());

@@ -192,6 +192,9 @@ pub enum FatalError {
     /// process starts again without it.
     #[error("the {0} is damaged: {1}")]
     StateDamaged(Store, String),
+    /// An entry of the log needs damaged rows, and no other node is known to have a copy.
+    #[error("the directory is damaged: {0}; check the disk (`dmesg`, `smartctl`)")]
+    DirectoryDamaged(String),
     #[error("thread {name} panicked: {message}")]
     Panicked { name: &'static str, message: String },
 }
@@ -207,6 +210,10 @@ impl FatalError {
             Self::StateDamaged(..) => {
                 "the process starts again and copies the data from the other nodes, without any \
                  action of yours; check the disk (`dmesg`, `smartctl`), because more may be damaged"
+            }
+            Self::DirectoryDamaged(_) => {
+                "a node of a cluster repairs itself at its next start; without a cluster, keep this data \
+                 directory, and restore a backup with `rove-server restore`"
             }
             Self::Replica { reason, .. } if reason.is_disk_fault() => crate::storage::REBUILD,
             Self::Replica { .. } => {

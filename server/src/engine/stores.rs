@@ -25,6 +25,10 @@ const SALVAGE_FOR: Duration = Duration::from_secs(10);
 /// The free bytes that this copy leaves: room for all memtables and for the log.
 const SALVAGE_LEAVES: u64 = 512 << 20;
 
+/// How long a start checks the directory. The node does not vote in this time. A larger directory
+/// is checked while the node runs.
+const CHECK_FOR: Duration = Duration::from_secs(1);
+
 /// The reason why a store cannot be used.
 pub(super) enum StoreFault {
     /// Files are damaged or missing.
@@ -114,7 +118,12 @@ pub(super) struct LoadedDirectory {
     pub(super) installed: Option<Install>,
 }
 
-pub(super) fn load_directory(config: &NodeConfig, path: &Path, readers: usize) -> Result<LoadedDirectory, StoreFault> {
+pub(super) fn load_directory(
+    config: &NodeConfig,
+    log: &RaftLog,
+    path: &Path,
+    readers: usize,
+) -> Result<LoadedDirectory, StoreFault> {
     let load = || -> Result<LoadedDirectory, DirectoryError> {
         let database = DirectoryDb::open(path)?;
         let readers = (0..readers).map(|_| database.reader()).collect::<Result<_, _>>()?;
@@ -123,13 +132,21 @@ pub(super) fn load_directory(config: &NodeConfig, path: &Path, readers: usize) -
         let directory = SqlDirectory::load(database, config.applies)?;
         Ok(LoadedDirectory { directory, files, readers, installed })
     };
-    load().map_err(|error| match error {
+    let loaded = load().map_err(|error| match error {
         DirectoryError::Corrupt(reason) => StoreFault::Damaged(reason),
         DirectoryError::ApplyVersion(why) => {
             StoreFault::Other(StartError::CannotApply { path: config.data_dir.clone(), why })
         }
         other => StoreFault::Other(StartError::Directory(other.to_string())),
-    })
+    })?;
+    let deadline = Instant::now() + CHECK_FOR;
+    // Without copies, the node serves what it can read.
+    if let Err(DirectoryError::Corrupt(reason)) = loaded.files.check(|| Instant::now() < deadline)
+        && have_copies(config, log).map_err(StoreFault::Other)?
+    {
+        return Err(StoreFault::Damaged(reason));
+    }
+    Ok(loaded)
 }
 
 /// Returns whether every partition has other voters, according to the log.

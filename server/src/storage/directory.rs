@@ -6,8 +6,14 @@
 //!
 //! [`DirectoryDb::checkpoint`] moves SQLite's write-ahead log into the database file and makes it
 //! durable. The Raft log may be truncated only up to the index that it returns (D12).
+//!
+//! Each read compares its rows with their checksums. [`DirectoryFiles::check`] finds the damage in
+//! everything else.
 
+mod check;
+mod checksums;
 mod files;
+mod lookups;
 mod reader;
 mod schema;
 mod snapshot;
@@ -34,11 +40,13 @@ const STATEMENTS: usize = 128;
 pub struct DirectoryDb {
     files: DirectoryFiles,
     connection: Connection,
+    /// Whether the connection collects changes for the checksums. Only writes need that.
+    is_watched: bool,
 }
 
 impl DirectoryDb {
     /// Opens the database in the folder `dir`, or creates both, readable only by this user. Updates
-    /// the schema to the newest version.
+    /// the schema to the newest version, and computes the checksums if it has none.
     ///
     /// # Errors
     /// The folder or the file cannot be used, the file is not a database, or a newer program wrote
@@ -46,11 +54,15 @@ impl DirectoryDb {
     pub fn open(dir: &Path) -> Result<Self, DirectoryError> {
         let files = DirectoryFiles::open(dir)?;
         let path = files.database(files.current());
-        let made = files::create(&path).and_then(|file| file.sync_all());
+        let failed = |error| files::failed(&path, &error);
+        let file = files::create(&path).map_err(failed)?;
         // The name of a new file is durable only after a sync of its folder.
-        made.and_then(|()| files.sync()).map_err(|error| files::failed(&path, &error))?;
+        file.sync_all().and_then(|()| files.sync()).map_err(failed)?;
+        check::header(&file)?;
+        // Closing the file later would release SQLite's locks on it.
+        drop(file);
         let connection = Self::open_database(&path)?;
-        Ok(Self { files, connection })
+        Ok(Self { files, connection, is_watched: false })
     }
 
     fn open_database(path: &Path) -> Result<Connection, DirectoryError> {
@@ -79,6 +91,10 @@ impl DirectoryDb {
 
     /// Begins a transaction. Dropping it rolls it back.
     pub fn begin(&mut self) -> Result<DirectoryRows<Transaction<'_>>, DirectoryError> {
+        if !self.is_watched {
+            checksums::watch_changes(&self.connection).map_err(sql::noted(self.files.damage()))?;
+            self.is_watched = true;
+        }
         let transaction = self.connection.transaction_with_behavior(TransactionBehavior::Immediate);
         let damage = self.files.damage();
         Ok(DirectoryRows::new(transaction.map_err(sql::noted(damage))?, damage.clone()))

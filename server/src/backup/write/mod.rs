@@ -6,7 +6,7 @@
 //!    delete them.
 //! 4. The rows and the directory are written. An object that exists is not written again, and
 //!    the rows of an unchanged chunk are not read.
-//! 5. All objects are checked, and the manifest makes the backup exist.
+//! 5. The directory and all objects are checked, and the manifest makes the backup exist.
 //! 6. Expired backups are deleted.
 //!
 //! A backup has rows, and not the files of RocksDB: those contain deleted text, and change
@@ -20,7 +20,7 @@ use std::time::Instant;
 use ring::digest::{self, SHA256};
 use rove_core::backup::ends_chunk;
 use rove_core::cluster::placement::DIRECTORY;
-use rove_core::directory::{DirectoryMachine, DirectoryRead as _};
+use rove_core::directory::{DirectoryError, DirectoryMachine, DirectoryRead as _};
 use rove_core::media::Scope;
 use rove_protocol::ids::{AccountId, PartitionId};
 use serde::{Deserialize, Serialize};
@@ -133,6 +133,16 @@ pub(super) fn back_up(
     Ok(Summary { number: entry.number, took_ms, state_bytes, files, file_bytes, missing_files, ..summary })
 }
 
+fn unreadable_directory(error: DirectoryError) -> BackupError {
+    match error {
+        DirectoryError::Corrupt(reason) => BackupError::Source(format!(
+            "the directory is damaged: {reason}. No backup was written. Check the disk. A running node of a cluster \
+             repairs itself, so try again then. A single node needs an earlier backup"
+        )),
+        error => BackupError::unreadable(error),
+    }
+}
+
 struct Writer<'a, 'r> {
     repository: &'a Repository,
     source: &'a Source<'a>,
@@ -191,13 +201,19 @@ impl Writer<'_, '_> {
             self.manifest.state_bytes += piece.len() as u64;
             self.summary.read_bytes += piece.len() as u64;
         }
-        Ok(())
+        // Only now, because the copy can be damaged while it waits on the disk.
+        self.begin("checking the directory".to_owned());
+        let is_checked = directory.check(|| self.source.stopped().is_none()).map_err(unreadable_directory)?;
+        if is_checked { Ok(()) } else { Err(BackupError::Stopped) }
     }
 
     /// Returns a copy of the directory, and the avatars that it names.
     fn capture_directory(&mut self, stores: &Stores) -> Result<(DirectoryCopy, Vec<Listed>), BackupError> {
         let (source, alone) = (self.source, self.request.alone);
-        let capture = stores.directory.capture().map_err(BackupError::unreadable)?;
+        if let Some(reason) = stores.directory.damage().reason() {
+            return Err(unreadable_directory(DirectoryError::Corrupt(reason.to_owned())));
+        }
+        let capture = stores.directory.capture().map_err(unreadable_directory)?;
         let entries = if alone {
             stores.unapplied(DIRECTORY, capture.applied()).map_err(BackupError::Source)?
         } else {
@@ -206,7 +222,7 @@ impl Writer<'_, '_> {
         if capture.applied() == 0 && entries.is_empty() {
             return Err(BackupError::unreadable("the node has never been part of a running cluster"));
         }
-        let copy = capture.copy(|| source.check(alone).is_ok()).map_err(BackupError::unreadable)?;
+        let copy = capture.copy(|| source.check(alone).is_ok()).map_err(unreadable_directory)?;
         source.check(alone)?;
         let copy = copy.ok_or(BackupError::DiskLow)?;
         let changed = copy.change(|rows| {
@@ -214,7 +230,7 @@ impl Writer<'_, '_> {
             entries.iter().try_for_each(|entry| machine.apply(rows, entry.index, &entry.data, &mut Vec::new()))?;
             Ok((machine.apply_version(), rows.avatars(AccountId(0), usize::MAX)?))
         });
-        let (apply_version, avatars) = changed.map_err(BackupError::unreadable)?;
+        let (apply_version, avatars) = changed.map_err(unreadable_directory)?;
         self.manifest.apply_version = apply_version;
         Ok((copy, avatars.into_iter().map(|(account, file)| Listed { scope: Scope::Avatar(account), file }).collect()))
     }

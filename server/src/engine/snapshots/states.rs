@@ -43,7 +43,12 @@ impl<'a> Captured<'a> {
             Self::Conversations(capture) => Ok(Chunks::Conversations(capture)),
             Self::Directory(capture) => {
                 let copy = capture.copy(|| !stop.is_cancelled()).map_err(|error| error.to_string())?;
-                copy.map(Chunks::Directory).ok_or_else(|| "the snapshot is no longer needed".to_owned())
+                match copy {
+                    Some(copy) if copy.check(|| !stop.is_cancelled()).map_err(|error| error.to_string())? => {
+                        Ok(Chunks::Directory(copy))
+                    }
+                    _ => Err("the snapshot is no longer needed".to_owned()),
+                }
             }
         }
     }
@@ -101,7 +106,9 @@ impl Snapshots {
                 let read = |()| Ok((self.state.staged_applied(staging)?, self.state.is_staged_thin(staging)?));
                 self.state.flush().and_then(read).map_err(|error| error.to_string())?
             }
-            Staged::Directory(staged) => (staged.applied().map_err(|error| error.to_string())?, false),
+            Staged::Directory(staged) => {
+                (staged.applied_with_sound_indexes().map_err(|error| error.to_string())?, false)
+            }
         };
         if found == index { Ok(is_thin) } else { Err(format!("the state ends at {found}, not at {index}")) }
     }

@@ -3,6 +3,7 @@
 use rove_core::directory::DirectoryError;
 use rusqlite::{Connection, TransactionBehavior};
 
+use super::checksums;
 use super::sql::store;
 
 /// Step `n` migrates the schema from version `n` to version `n + 1`.
@@ -210,6 +211,14 @@ const ADDITIONS: &[&str] = &[
      CREATE INDEX IF NOT EXISTS token_family_of_device ON token_family (device);
      CREATE INDEX IF NOT EXISTS token_family_by_id ON token_family (family);
      CREATE INDEX IF NOT EXISTS token_family_by_expiry ON token_family (expires_ms, key);",
+    // The checksums. Only earlier releases run the triggers, and each of their writes has one of
+    // these two rows.
+    "CREATE TABLE IF NOT EXISTS checksum (
+        key BLOB PRIMARY KEY,
+        sum INTEGER NOT NULL
+     ) STRICT, WITHOUT ROWID;
+     CREATE TRIGGER IF NOT EXISTS meta_voids_checksums AFTER INSERT ON meta BEGIN DELETE FROM checksum; END;
+     CREATE TRIGGER IF NOT EXISTS restore_voids_checksums AFTER INSERT ON restore BEGIN DELETE FROM checksum; END;",
 ];
 
 /// Returns the schema version of the file and the newest known one. Rejects a file of a newer
@@ -223,9 +232,11 @@ pub(super) fn check(connection: &Connection) -> Result<(u32, u32), DirectoryErro
     Ok((found, known))
 }
 
-/// Applies all missing steps in one transaction.
+/// Applies all missing steps, and computes missing checksums, in one transaction.
 pub(super) fn migrate(connection: &mut Connection) -> Result<(), DirectoryError> {
     let transaction = connection.transaction_with_behavior(TransactionBehavior::Immediate).map_err(store)?;
+    // First, because a damaged version would look like that of another release.
+    let is_sealed = checksums::is_sealed(&transaction).map_err(store)?;
     let (found, known) = check(&transaction)?;
     for step in STEPS[found as usize..].iter().chain(ADDITIONS) {
         transaction.execute_batch(step).map_err(store)?;
@@ -233,5 +244,9 @@ pub(super) fn migrate(connection: &mut Connection) -> Result<(), DirectoryError>
     if found != known {
         transaction.pragma_update(None, "user_version", known).map_err(store)?;
     }
+    if !is_sealed || found != known {
+        checksums::compute(&transaction).map_err(store)?;
+    }
+    checksums::seal(&transaction).map_err(store)?;
     transaction.commit().map_err(store)
 }

@@ -2,6 +2,9 @@
 //!
 //! A copy is made with SQLite's backup in one read transaction, so it shows a single moment. Its
 //! applied index is known before the copy begins, so that the Raft log after it can be kept.
+//!
+//! The backup copies damaged pages too. So both the sender and the receiver check a copy, because
+//! either can have a release without checksums.
 
 use std::fs::File;
 use std::io::Write as _;
@@ -16,7 +19,7 @@ use rusqlite::{Connection, Transaction};
 
 use super::files::{DirectoryFiles, delete_database, failed};
 use super::sql::{self, DirectoryRows};
-use super::{DirectoryDb, connect, read_only, schema};
+use super::{DirectoryDb, check, checksums, connect, read_only, schema};
 use crate::storage::damaged::Damage;
 
 /// The number of pages between two calls of `may_continue`: 4 MiB.
@@ -39,7 +42,7 @@ impl DirectoryCapture {
     pub fn copy(self, may_continue: impl Fn() -> bool) -> Result<Option<DirectoryCopy>, DirectoryError> {
         let (path, file) = self.files.create_copy()?;
         // Deletes the file if a later step fails.
-        let copy = DirectoryCopy { path, file };
+        let copy = DirectoryCopy { path, file, original: self.files.clone() };
         let mut to = connect(&copy.path)?;
         // Syncs are unnecessary: after a crash the copy is deleted anyway.
         to.pragma_update(None, "synchronous", "OFF").map_err(sql::store)?;
@@ -60,9 +63,20 @@ impl DirectoryCapture {
 pub struct DirectoryCopy {
     path: PathBuf,
     file: File,
+    original: DirectoryFiles,
 }
 
 impl DirectoryCopy {
+    /// Checks the copy like [`DirectoryFiles::check`]. If it is damaged, checks the original too,
+    /// so that the node learns whether it must replace that.
+    pub fn check(&self, may_continue: impl Fn() -> bool) -> Result<bool, DirectoryError> {
+        let checked = connect(&self.path).and_then(|connection| check::interruptibly(connection, &may_continue));
+        if matches!(checked, Err(DirectoryError::Corrupt(_))) {
+            self.original.check(may_continue)?;
+        }
+        checked
+    }
+
     /// Reads or changes the copy in a transaction.
     pub fn change<T>(
         &self,
@@ -72,6 +86,7 @@ impl DirectoryCopy {
         connection.pragma_update(None, "secure_delete", true).map_err(sql::store)?;
         // With a write-ahead log, the changes might not be in the file.
         connection.query_row("PRAGMA journal_mode = DELETE", [], |_| Ok(())).map_err(sql::store)?;
+        checksums::watch_changes(&connection).map_err(sql::store)?;
         let mut rows = DirectoryRows::new(connection.transaction().map_err(sql::store)?, Damage::default());
         let result = work(&mut rows)?;
         rows.commit().map(|()| result)
@@ -118,19 +133,32 @@ impl StagedDirectory {
     }
 
     /// Makes the database durable and checks it. Returns the index of the last applied entry. Reads
-    /// the whole file.
+    /// the whole file. In a database of an earlier release, it does not check the indexes: a
+    /// backup may be the only copy.
     ///
     /// # Errors
     /// The disk fails, the database is damaged or not a directory, or a newer program wrote it.
     pub fn applied(&self) -> Result<u64, DirectoryError> {
+        self.finish(check::trees)
+    }
+
+    /// Like [`StagedDirectory::applied`], but always checks the indexes.
+    pub fn applied_with_sound_indexes(&self) -> Result<u64, DirectoryError> {
+        self.finish(check::trees_and_indexes)
+    }
+
+    fn finish(&self, check_without_sums: fn(&Connection) -> rusqlite::Result<()>) -> Result<u64, DirectoryError> {
         let sync = || self.file.sync_all();
         sync().map_err(|error| failed(&self.path, &error))?;
-        let connection = connect(&self.path)?;
-        let found: String = connection.query_row("PRAGMA quick_check(1)", [], |row| row.get(0)).map_err(sql::store)?;
-        if found != "ok" {
-            return Err(DirectoryError::Corrupt(found));
+        let received = connect(&self.path)?;
+        let is_sealed = checksums::is_sealed(&received).map_err(sql::store)?;
+        if is_sealed { check::everything(&received) } else { check_without_sums(&received) }.map_err(sql::store)?;
+        if schema::check(&received)?.0 == 0 {
+            return Err(DirectoryError::Corrupt("the database is not a directory".to_owned()));
         }
-        schema::check(&connection)?;
+        drop(received);
+        // This computes missing checksums, so that the install does not delay the writer.
+        let connection = DirectoryDb::open_database(&self.path)?;
         let applied = DirectoryRows::new(&connection, Damage::default()).meta()?.applied;
         connection.close().map_err(|(_, error)| sql::store(error))?;
         sync().map_err(|error| failed(&self.path, &error))?;
@@ -177,6 +205,7 @@ impl DirectoryDb {
         self.files.make_current(number, install)?;
         // The connection must be closed before its files are deleted.
         drop(std::mem::replace(&mut self.connection, connection));
+        self.is_watched = false;
         delete_or_warn(&before);
         Ok(())
     }

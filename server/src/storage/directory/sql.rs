@@ -1,4 +1,4 @@
-//! Reads the rows of the tables.
+//! Reads the rows of the tables, and compares them with their checksums.
 
 mod backends;
 mod write;
@@ -19,9 +19,11 @@ use rove_core::directory::{
 use rove_core::versioned::VersionedError;
 use rove_protocol::file::{FileHash, FileRef};
 use rove_protocol::ids::{AccountId, DeviceId};
-use rusqlite::types::{FromSqlError, Type};
-use rusqlite::{Connection, ErrorCode, OptionalExtension as _, Params, Row, Transaction, ffi, params};
+use rusqlite::types::{FromSqlError, ToSqlOutput, Type, ValueRef};
+use rusqlite::{Connection, ErrorCode, Params, Row, Transaction, ffi, params, params_from_iter};
 
+use super::lookups::{self, Lookup};
+use super::{check, checksums};
 use crate::storage::damaged::Damage;
 
 /// The directory's tables, read through a connection or written in a transaction.
@@ -34,11 +36,16 @@ pub struct DirectoryRows<C> {
 #[allow(clippy::needless_pass_by_value, reason = "`map_err` passes errors by value")]
 pub(super) fn store(error: rusqlite::Error) -> DirectoryError {
     let is_corrupt = match &error {
-        rusqlite::Error::FromSqlConversionFailure(..) | rusqlite::Error::IntegralValueOutOfRange(..) => true,
-        rusqlite::Error::SqliteFailure(failure, _) => {
+        rusqlite::Error::FromSqlConversionFailure(..)
+        | rusqlite::Error::IntegralValueOutOfRange(..)
+        | rusqlite::Error::InvalidColumnType(..)
+        | rusqlite::Error::Utf8Error(..) => true,
+        rusqlite::Error::SqliteFailure(failure, message) => {
             let unreadable = [ffi::SQLITE_IOERR_READ, ffi::SQLITE_IOERR_SHORT_READ, ffi::SQLITE_IOERR_CORRUPTFS];
             [ErrorCode::DatabaseCorrupt, ErrorCode::NotADatabase].contains(&failure.code)
                 || unreadable.contains(&failure.extended_code)
+                // SQLite has no code for this field of the header.
+                || message.as_deref() == Some("unsupported file format")
         }
         _ => false,
     };
@@ -59,6 +66,14 @@ pub(super) fn noted(damage: &Damage) -> impl Fn(rusqlite::Error) -> DirectoryErr
 /// Converts to SQLite's signed integers without changing the bits.
 fn sql(value: u64) -> i64 {
     value.cast_signed()
+}
+
+fn integer(value: u64) -> ValueRef<'static> {
+    ValueRef::Integer(sql(value))
+}
+
+fn blob(digest: &Digest) -> ValueRef<'_> {
+    ValueRef::Blob(&digest.0)
 }
 
 fn number(row: &Row<'_>, column: usize) -> rusqlite::Result<u64> {
@@ -89,42 +104,88 @@ impl<C: Deref<Target = Connection>> DirectoryRows<C> {
         &self.connection
     }
 
+    /// Runs `work` on one state of the database, so that rows and checksums belong together.
+    fn at_one_moment<T>(&self, work: impl FnOnce() -> rusqlite::Result<T>) -> Result<T, DirectoryError> {
+        let moment = self.connection.is_autocommit().then(|| self.connection.unchecked_transaction());
+        let _moment = moment.transpose().map_err(noted(&self.damage))?;
+        work().map_err(noted(&self.damage))
+    }
+
     fn one<T>(
         &self,
+        lookup: &Lookup,
         query: &str,
-        params: impl Params,
-        read: impl FnOnce(&Row<'_>) -> rusqlite::Result<T>,
+        key: &[ValueRef<'_>],
+        read: impl FnMut(&Row<'_>) -> rusqlite::Result<T>,
     ) -> Result<Option<T>, DirectoryError> {
-        let mut statement = self.connection.prepare_cached(query).map_err(noted(&self.damage))?;
-        statement.query_row(params, read).optional().map_err(noted(&self.damage))
+        Ok(self.all(lookup, query, key, read)?.pop())
     }
 
+    /// Returns the rows of a key. `query` must select all of them, with all columns, and its
+    /// parameters are the key. A changed row and a missing one are errors.
     fn all<T>(
         &self,
+        lookup: &Lookup,
         query: &str,
-        params: impl Params,
-        read: impl FnMut(&Row<'_>) -> rusqlite::Result<T>,
+        key: &[ValueRef<'_>],
+        mut read: impl FnMut(&Row<'_>) -> rusqlite::Result<T>,
     ) -> Result<Vec<T>, DirectoryError> {
-        let mut statement = self.connection.prepare_cached(query).map_err(noted(&self.damage))?;
-        statement.query_map(params, read).and_then(Iterator::collect).map_err(noted(&self.damage))
+        self.at_one_moment(|| {
+            let mut statement = self.connection.prepare_cached(query)?;
+            let mut rows = statement.query(params_from_iter(key.iter().copied().map(ToSqlOutput::Borrowed)))?;
+            let mut found = Vec::new();
+            let mut sum = 0_u64;
+            while let Some(row) = rows.next()? {
+                sum = sum.wrapping_add(lookup.hash(row)?);
+                found.push(read(row)?);
+            }
+            lookup.check_sum(&self.connection, key, sum).map(|()| found)
+        })
     }
 
-    fn execute(&self, query: &str, params: impl Params) -> Result<(), DirectoryError> {
-        self.connection
-            .prepare_cached(query)
-            .and_then(|mut statement| statement.execute(params))
-            .map_err(noted(&self.damage))?;
-        Ok(())
+    /// Returns the first rows of any query that selects all columns, unless `read` skips them.
+    /// `lookup` must have unique keys. A changed row is an error, but a missing one is not noticed.
+    fn list<T>(
+        &self,
+        lookup: &Lookup,
+        query: &str,
+        params: impl Params,
+        limit: usize,
+        mut read: impl FnMut(&Row<'_>) -> rusqlite::Result<Option<T>>,
+    ) -> Result<Vec<T>, DirectoryError> {
+        self.at_one_moment(|| {
+            let mut statement = self.connection.prepare_cached(query)?;
+            let checked = |row: &Row<'_>| {
+                read(row)?.map(|found| lookup.check_row(&self.connection, row).map(|()| found)).transpose()
+            };
+            statement.query_map(params, checked)?.filter_map(Result::transpose).take(limit).collect()
+        })
     }
 }
 
 impl DirectoryRows<Transaction<'_>> {
+    /// Changes rows, and their checksums.
+    fn execute(&self, query: &str, params: impl Params) -> Result<(), DirectoryError> {
+        match self.connection.prepare_cached(query).and_then(|mut statement| statement.execute(params)) {
+            Ok(0) => Ok(()),
+            Ok(_) => checksums::update(&self.connection),
+            // The cause may be damage, which would otherwise end each start at this entry.
+            Err(error) if error.sqlite_error_code() == Some(ErrorCode::ConstraintViolation) => {
+                check::everything(&self.connection).and(Err(error))
+            }
+            Err(error) => Err(error),
+        }
+        .map_err(noted(&self.damage))
+    }
+
     /// Returns all devices and accounts that have no access.
     pub fn blocked(&self) -> Result<Blocked, DirectoryError> {
-        let ids = |query| self.all(query, [], |row| number(row, 0));
+        let ids = |lookup, query| self.list(lookup, query, [], usize::MAX, |row| number(row, 0).map(Some));
+        let devices = ids(lookups::DEVICE, "SELECT * FROM device WHERE revoked_ms IS NOT NULL")?;
+        let accounts = ids(lookups::ACCOUNT, "SELECT * FROM account WHERE state != 0")?;
         Ok(Blocked {
-            devices: ids("SELECT id FROM device WHERE revoked_ms IS NOT NULL")?.into_iter().map(DeviceId).collect(),
-            accounts: ids("SELECT id FROM account WHERE state != 0")?.into_iter().map(AccountId).collect(),
+            devices: devices.into_iter().map(DeviceId).collect(),
+            accounts: accounts.into_iter().map(AccountId).collect(),
         })
     }
 
@@ -140,7 +201,7 @@ impl DirectoryRows<Transaction<'_>> {
 }
 
 fn file(row: &Row<'_>) -> rusqlite::Result<FileRef> {
-    Ok(FileRef { sha256: FileHash(row.get(0)?), size: number(row, 1)? })
+    Ok(FileRef { sha256: FileHash(row.get(1)?), size: number(row, 2)? })
 }
 
 fn account(row: &Row<'_>) -> rusqlite::Result<AccountRow> {
@@ -256,117 +317,86 @@ fn outbox(row: &Row<'_>) -> rusqlite::Result<OutboxRow> {
 
 impl<C: Deref<Target = Connection>> DirectoryRead for DirectoryRows<C> {
     fn meta(&self) -> Result<Meta, DirectoryError> {
-        let meta = self.one(
-            "SELECT applied, state_hash, time_ms, last_account, last_device, last_family, last_gate, apply_version FROM meta",
-            [],
-            |row| {
-                Ok(Meta {
-                    applied: number(row, 0)?,
-                    state_hash: number(row, 1)?,
-                    time_ms: number(row, 2)?,
-                    last_account: number(row, 3)?,
-                    last_device: number(row, 4)?,
-                    last_family: number(row, 5)?,
-                    last_gate: number(row, 6)?,
-                    apply_version: row.get(7)?,
-                })
-            },
-        )?;
+        let meta = self.one(lookups::META, "SELECT * FROM meta", &[], |row| {
+            Ok(Meta {
+                applied: number(row, 1)?,
+                state_hash: number(row, 2)?,
+                time_ms: number(row, 3)?,
+                last_account: number(row, 4)?,
+                last_device: number(row, 5)?,
+                last_family: number(row, 6)?,
+                last_gate: number(row, 7)?,
+                apply_version: row.get(8)?,
+            })
+        })?;
         Ok(meta.unwrap_or_default())
     }
 
     fn account(&self, id: AccountId) -> Result<Option<AccountRow>, DirectoryError> {
-        self.one(
-            "SELECT id, handle, handle_key, name, password_hash, state, created_ms FROM account WHERE id = ?1",
-            [sql(id.0)],
-            account,
-        )
+        self.one(lookups::ACCOUNT, "SELECT * FROM account WHERE id = ?1", &[integer(id.0)], account)
     }
 
     fn account_by_handle(&self, key: &str) -> Result<Option<AccountRow>, DirectoryError> {
-        self.one(
-            "SELECT id, handle, handle_key, name, password_hash, state, created_ms FROM account WHERE handle_key = ?1",
-            [key],
-            account,
-        )
+        self.one(lookups::ACCOUNT_BY_HANDLE, "SELECT * FROM account WHERE handle_key = ?1", &[key.into()], account)
     }
 
     fn list_accounts(&self, filter: &AccountFilter, limit: usize) -> Result<Vec<AccountRow>, DirectoryError> {
-        let query = "SELECT id, handle, handle_key, name, password_hash, state, created_ms, \
-                     (SELECT app_user.id FROM app_user WHERE app_user.account = account.id) FROM account \
+        let query = "SELECT *, (SELECT app_user.id FROM app_user WHERE app_user.account = account.id) FROM account \
                      WHERE handle > ?1 AND (state = 1 OR NOT ?2) AND (password_hash = ?3 OR NOT ?4) ORDER BY handle";
         // SQLite knows the case of ASCII only.
         let text = rove_text::fold(&filter.text);
-        let matching = |row: &rusqlite::Row<'_>| -> rusqlite::Result<Option<AccountRow>> {
-            let (found, id) = (account(row)?, row.get::<_, Option<Vec<u8>>>(7)?.unwrap_or_default());
+        let matching = |row: &Row<'_>| -> rusqlite::Result<Option<AccountRow>> {
+            let found = account(row)?;
+            let id = row.get::<_, Option<Vec<u8>>>(lookups::ACCOUNT.width)?.unwrap_or_default();
             let has_text = |part: &str| rove_text::fold(part).contains(&text);
             let is_match = has_text(&found.handle) || has_text(&found.name) || has_text(&String::from_utf8_lossy(&id));
             Ok(is_match.then_some(found))
         };
-        let mut statement = self.connection.prepare_cached(query).map_err(noted(&self.damage))?;
-        statement
-            .query_map(params![filter.after, filter.suspended, AccountRow::BOT, filter.bots], matching)
-            .and_then(|rows| rows.filter_map(Result::transpose).take(limit).collect())
-            .map_err(noted(&self.damage))
+        let params = params![filter.after, filter.suspended, AccountRow::BOT, filter.bots];
+        self.list(lookups::ACCOUNT, query, params, limit, matching)
     }
 
     fn device(&self, id: DeviceId) -> Result<Option<DeviceRow>, DirectoryError> {
-        self.one(
-            "SELECT id, account, name, secret, created_ms, revoked_ms FROM device WHERE id = ?1",
-            [sql(id.0)],
-            device,
-        )
+        self.one(lookups::DEVICE, "SELECT * FROM device WHERE id = ?1", &[integer(id.0)], device)
     }
 
     fn devices_of(&self, account: AccountId) -> Result<Vec<DeviceRow>, DirectoryError> {
-        self.all(
-            "SELECT id, account, name, secret, created_ms, revoked_ms FROM device \
-             WHERE account = ?1 AND revoked_ms IS NULL ORDER BY id",
-            [sql(account.0)],
-            device,
-        )
+        let query = "SELECT * FROM device WHERE account = ?1 AND revoked_ms IS NULL ORDER BY id";
+        self.all(lookups::DEVICES_OF, query, &[integer(account.0)], device)
     }
 
     fn access_token(&self, token: &Digest) -> Result<Option<AccessTokenRow>, DirectoryError> {
-        self.one(
-            "SELECT token, account, device, family, expires_ms FROM access_token WHERE token = ?1",
-            [token.0],
-            |row| {
-                Ok(AccessTokenRow {
-                    token: digest(row, 0)?,
-                    account: AccountId(number(row, 1)?),
-                    device: DeviceId(number(row, 2)?),
-                    family: FamilyId(number(row, 3)?),
-                    expires_ms: number(row, 4)?,
-                })
-            },
-        )
+        self.one(lookups::ACCESS_TOKEN, "SELECT * FROM access_token WHERE token = ?1", &[blob(token)], |row| {
+            Ok(AccessTokenRow {
+                token: digest(row, 0)?,
+                account: AccountId(number(row, 1)?),
+                device: DeviceId(number(row, 2)?),
+                family: FamilyId(number(row, 3)?),
+                expires_ms: number(row, 4)?,
+            })
+        })
     }
 
     fn refresh_token(&self, token: &Digest) -> Result<Option<RefreshTokenRow>, DirectoryError> {
-        self.one(
-            "SELECT token, account, device, family, expires_ms, used_ms, successor FROM refresh_token WHERE token = ?1",
-            [token.0],
-            |row| {
-                Ok(RefreshTokenRow {
-                    token: digest(row, 0)?,
-                    account: AccountId(number(row, 1)?),
-                    device: DeviceId(number(row, 2)?),
-                    family: FamilyId(number(row, 3)?),
-                    expires_ms: number(row, 4)?,
-                    used_ms: maybe_number(row, 5)?,
-                    successor: row.get::<_, Option<[u8; 32]>>(6)?.map(Digest),
-                })
-            },
-        )
+        self.one(lookups::REFRESH_TOKEN, "SELECT * FROM refresh_token WHERE token = ?1", &[blob(token)], |row| {
+            Ok(RefreshTokenRow {
+                token: digest(row, 0)?,
+                account: AccountId(number(row, 1)?),
+                device: DeviceId(number(row, 2)?),
+                family: FamilyId(number(row, 3)?),
+                expires_ms: number(row, 4)?,
+                used_ms: maybe_number(row, 5)?,
+                successor: row.get::<_, Option<[u8; 32]>>(6)?.map(Digest),
+            })
+        })
     }
 
     fn family(&self, key: &Digest) -> Result<Option<FamilyRow>, DirectoryError> {
-        self.one("SELECT * FROM token_family WHERE key = ?1", [key.0], family)
+        self.one(lookups::FAMILY, "SELECT * FROM token_family WHERE key = ?1", &[blob(key)], family)
     }
 
     fn idempotency(&self, key: &Digest) -> Result<Option<IdempotencyRow>, DirectoryError> {
-        self.one("SELECT key, account, device, expires_ms FROM idempotency WHERE key = ?1", [key.0], |row| {
+        self.one(lookups::IDEMPOTENCY, "SELECT * FROM idempotency WHERE key = ?1", &[blob(key)], |row| {
             Ok(IdempotencyRow {
                 key: digest(row, 0)?,
                 account: AccountId(number(row, 1)?),
@@ -377,135 +407,145 @@ impl<C: Deref<Target = Connection>> DirectoryRead for DirectoryRows<C> {
     }
 
     fn outbox(&self, limit: usize) -> Result<Vec<OutboxRow>, DirectoryError> {
-        let limit = i64::try_from(limit).unwrap_or(i64::MAX);
-        self.all("SELECT number, kind, subject FROM outbox ORDER BY number LIMIT ?1", [limit], outbox)
+        self.list(lookups::OUTBOX, "SELECT * FROM outbox ORDER BY number", [], limit, |row| outbox(row).map(Some))
     }
 
     fn code(&self, key: &Digest) -> Result<Option<CodeRow>, DirectoryError> {
-        self.one("SELECT code, purpose, account, expires_ms FROM code WHERE code = ?1", [key.0], code)
+        self.one(lookups::CODE, "SELECT * FROM code WHERE code = ?1", &[blob(key)], code)
     }
 
     fn push_target(&self, device: DeviceId) -> Result<Option<PushTargetRow>, DirectoryError> {
-        self.one("SELECT * FROM push_target WHERE device = ?1", [sql(device.0)], push_target)
+        self.one(lookups::PUSH_TARGET, "SELECT * FROM push_target WHERE device = ?1", &[integer(device.0)], push_target)
     }
 
     fn push_targets_of(&self, account: AccountId) -> Result<Vec<PushTargetRow>, DirectoryError> {
-        self.all("SELECT * FROM push_target WHERE account = ?1 ORDER BY device", [sql(account.0)], push_target)
+        let query = "SELECT * FROM push_target WHERE account = ?1 ORDER BY device";
+        self.all(lookups::PUSH_TARGETS_OF, query, &[integer(account.0)], push_target)
     }
 
     fn status(&self, account: AccountId) -> Result<Option<StatusRow>, DirectoryError> {
-        self.one("SELECT text, until_ms FROM status WHERE account = ?1", [sql(account.0)], |row| {
-            Ok(StatusRow { text: row.get(0)?, until_ms: number(row, 1)? })
+        self.one(lookups::STATUS, "SELECT * FROM status WHERE account = ?1", &[integer(account.0)], |row| {
+            Ok(StatusRow { text: row.get(1)?, until_ms: number(row, 2)? })
         })
     }
 
     fn avatar(&self, account: AccountId) -> Result<Option<FileRef>, DirectoryError> {
-        self.one("SELECT sha256, size FROM avatar WHERE account = ?1", [sql(account.0)], file)
+        self.one(lookups::AVATAR, "SELECT * FROM avatar WHERE account = ?1", &[integer(account.0)], file)
     }
 
     fn avatars(&self, after: AccountId, limit: usize) -> Result<Vec<(AccountId, FileRef)>, DirectoryError> {
-        let query = "SELECT sha256, size, account FROM avatar WHERE account > ?1 ORDER BY account LIMIT ?2";
-        self.all(query, [sql(after.0), sql(limit as u64)], |row| Ok((AccountId(number(row, 2)?), file(row)?)))
+        let query = "SELECT * FROM avatar WHERE account > ?1 ORDER BY account";
+        let read = |row: &Row<'_>| Ok(Some((AccountId(number(row, 0)?), file(row)?)));
+        self.list(lookups::AVATAR, query, [sql(after.0)], limit, read)
     }
 
     fn usage(&self, account: AccountId) -> Result<Option<UsageRow>, DirectoryError> {
-        self.one("SELECT account, quota, day, posted FROM usage WHERE account = ?1", [sql(account.0)], usage)
+        self.one(lookups::USAGE, "SELECT * FROM usage WHERE account = ?1", &[integer(account.0)], usage)
     }
 
     fn over_quota(&self, day: u64, quota: u64, limit: usize) -> Result<Vec<AccountId>, DirectoryError> {
-        let limit = i64::try_from(limit).unwrap_or(i64::MAX);
-        self.all(
-            "SELECT account FROM usage WHERE day = ?1 AND posted >= coalesce(quota, ?2) ORDER BY account LIMIT ?3",
-            [sql(day), sql(quota), limit],
-            |row| number(row, 0).map(AccountId),
-        )
+        let query = "SELECT * FROM usage WHERE day = ?1 AND posted >= coalesce(quota, ?2) ORDER BY account";
+        self.list(lookups::USAGE, query, [sql(day), sql(quota)], limit, |row| Ok(Some(AccountId(number(row, 0)?))))
     }
 
     fn link(&self, key: &Digest) -> Result<Option<LinkRow>, DirectoryError> {
-        self.one("SELECT account, expires_ms FROM link WHERE key = ?1", [key.0], |row| {
-            Ok(LinkRow { key: *key, account: AccountId(number(row, 0)?), expires_ms: number(row, 1)? })
+        self.one(lookups::LINK, "SELECT * FROM link WHERE key = ?1", &[blob(key)], |row| {
+            Ok(LinkRow { key: *key, account: AccountId(number(row, 1)?), expires_ms: number(row, 2)? })
         })
     }
 
     fn erasure(&self, account: AccountId) -> Result<Option<u64>, DirectoryError> {
-        self.one("SELECT at_ms FROM erasure WHERE account = ?1", [sql(account.0)], |row| number(row, 0))
+        self.one(lookups::ERASURE, "SELECT * FROM erasure WHERE account = ?1", &[integer(account.0)], |row| {
+            number(row, 1)
+        })
     }
 
     fn due_erasure(&self, now_ms: u64) -> Result<Option<AccountId>, DirectoryError> {
-        let query = "SELECT account FROM erasure WHERE at_ms <= ?1 ORDER BY at_ms, account LIMIT 1";
-        self.one(query, [sql(now_ms)], |row| number(row, 0).map(AccountId))
+        let query = "SELECT * FROM erasure WHERE at_ms <= ?1 ORDER BY at_ms, account";
+        Ok(self.list(lookups::ERASURE, query, [sql(now_ms)], 1, |row| Ok(Some(AccountId(number(row, 0)?))))?.pop())
     }
 
     fn invitations(&self) -> Result<Invitations, DirectoryError> {
-        let bytes = self.one("SELECT list FROM invitations", [], |row| row.get::<_, Vec<u8>>(0))?;
+        let bytes = self.one(lookups::INVITATIONS, "SELECT * FROM invitations", &[], |row| row.get::<_, Vec<u8>>(1))?;
         let corrupt = |error: VersionedError| DirectoryError::Corrupt(format!("invitations: {error}"));
         bytes.map_or(Ok(Invitations::default()), |bytes| Invitations::decode(&bytes).map_err(corrupt))
     }
 
     fn identity_key(&self, account: AccountId) -> Result<Option<IdentityKeyRow>, DirectoryError> {
-        self.one("SELECT * FROM identity_key WHERE account = ?1", [sql(account.0)], identity_key)
+        let query = "SELECT * FROM identity_key WHERE account = ?1";
+        self.one(lookups::IDENTITY_KEY, query, &[integer(account.0)], identity_key)
     }
 
     fn identity_keys(&self, after: AccountId, limit: usize) -> Result<Vec<IdentityKeyRow>, DirectoryError> {
-        let query = "SELECT * FROM identity_key WHERE account > ?1 ORDER BY account LIMIT ?2";
-        self.all(query, [sql(after.0), sql(limit as u64)], identity_key)
+        let query = "SELECT * FROM identity_key WHERE account > ?1 ORDER BY account";
+        self.list(lookups::IDENTITY_KEY, query, [sql(after.0)], limit, |row| identity_key(row).map(Some))
     }
 
     fn leaf(&self, device: DeviceId) -> Result<Option<LeafRow>, DirectoryError> {
-        self.one("SELECT * FROM leaf WHERE device = ?1", [sql(device.0)], leaf)
+        self.one(lookups::LEAF, "SELECT * FROM leaf WHERE device = ?1", &[integer(device.0)], leaf)
     }
 
     fn leaves_of(&self, account: AccountId) -> Result<Vec<LeafRow>, DirectoryError> {
-        self.all("SELECT * FROM leaf WHERE account = ?1 ORDER BY device", [sql(account.0)], leaf)
+        self.all(
+            lookups::LEAVES_OF,
+            "SELECT * FROM leaf WHERE account = ?1 ORDER BY device",
+            &[integer(account.0)],
+            leaf,
+        )
     }
 
     fn stale_leaves(&self, before_ms: u64, limit: usize) -> Result<Vec<LeafRow>, DirectoryError> {
-        let query = "SELECT * FROM leaf WHERE put_ms < ?1 ORDER BY put_ms, device LIMIT ?2";
-        self.all(query, [sql(before_ms), sql(limit as u64)], leaf)
+        let query = "SELECT * FROM leaf WHERE put_ms < ?1 ORDER BY put_ms, device";
+        self.list(lookups::LEAF, query, [sql(before_ms)], limit, |row| leaf(row).map(Some))
     }
 
     fn key_package(&self, device: DeviceId, slot: u32) -> Result<Option<Bytes>, DirectoryError> {
-        let query = "SELECT bytes FROM key_package WHERE device = ?1 AND slot = ?2";
-        self.one(query, (sql(device.0), slot), |row| row.get::<_, Vec<u8>>(0).map(Bytes::from))
+        let query = "SELECT * FROM key_package WHERE device = ?1 AND slot = ?2";
+        let key = [integer(device.0), integer(slot.into())];
+        self.one(lookups::KEY_PACKAGE, query, &key, |row| row.get::<_, Vec<u8>>(2).map(Bytes::from))
     }
 
     fn app_key(&self, key: &Digest) -> Result<Option<AppKeyRow>, DirectoryError> {
-        self.one("SELECT * FROM app_key WHERE key = ?1", [key.0], backends::key)
+        self.one(lookups::APP_KEY, "SELECT * FROM app_key WHERE key = ?1", &[blob(key)], backends::key)
     }
 
     fn app_keys(&self, backend: AccountId) -> Result<Vec<AppKeyRow>, DirectoryError> {
-        self.all("SELECT * FROM app_key WHERE backend = ?1 ORDER BY key", [sql(backend.0)], backends::key)
+        let query = "SELECT * FROM app_key WHERE backend = ?1 ORDER BY key";
+        self.all(lookups::APP_KEYS_OF, query, &[integer(backend.0)], backends::key)
     }
 
     fn app_user(&self, backend: AccountId, id: &str) -> Result<Option<AppUserRow>, DirectoryError> {
+        let query = "SELECT * FROM app_user WHERE backend = ?1 AND id = ?2";
+        self.one(lookups::APP_USER, query, &[integer(backend.0), id.as_bytes().into()], backends::user)
+    }
+
+    fn app_user_of(&self, account: AccountId) -> Result<Option<AppUserRow>, DirectoryError> {
         self.one(
-            "SELECT * FROM app_user WHERE backend = ?1 AND id = ?2",
-            (sql(backend.0), id.as_bytes()),
+            lookups::APP_USER_OF,
+            "SELECT * FROM app_user WHERE account = ?1",
+            &[integer(account.0)],
             backends::user,
         )
     }
 
-    fn app_user_of(&self, account: AccountId) -> Result<Option<AppUserRow>, DirectoryError> {
-        self.one("SELECT * FROM app_user WHERE account = ?1", [sql(account.0)], backends::user)
-    }
-
     fn app_users(&self, backend: AccountId, after: &str, limit: usize) -> Result<Vec<AppUserRow>, DirectoryError> {
-        let query = "SELECT * FROM app_user WHERE backend = ?1 AND id > ?2 ORDER BY id LIMIT ?3";
-        self.all(query, (sql(backend.0), after.as_bytes(), sql(limit as u64)), backends::user)
+        let query = "SELECT * FROM app_user WHERE backend = ?1 AND id > ?2 ORDER BY id";
+        let params = (sql(backend.0), after.as_bytes());
+        self.list(lookups::APP_USER, query, params, limit, |row| backends::user(row).map(Some))
     }
 
     fn hooks(&self) -> Result<Vec<HookRow>, DirectoryError> {
-        self.all("SELECT * FROM hook ORDER BY backend, kind", [], backends::hook)
+        self.all(lookups::HOOKS, "SELECT * FROM hook ORDER BY backend, kind", &[], backends::hook)
     }
 
     fn restore(&self) -> Result<Option<RestoreRow>, DirectoryError> {
-        self.one("SELECT restored_ms, backup_ms FROM restore", [], |row| {
-            Ok(RestoreRow { restored_ms: number(row, 0)?, backup_ms: number(row, 1)? })
+        self.one(lookups::RESTORE, "SELECT * FROM restore", &[], |row| {
+            Ok(RestoreRow { restored_ms: number(row, 1)?, backup_ms: number(row, 2)? })
         })
     }
 
     fn members(&self) -> Result<Option<MemberMap>, DirectoryError> {
-        let bytes = self.one("SELECT map FROM members", [], |row| row.get::<_, Vec<u8>>(0))?;
+        let bytes = self.one(lookups::MEMBERS, "SELECT * FROM members", &[], |row| row.get::<_, Vec<u8>>(1))?;
         let corrupt = |error: VersionedError| DirectoryError::Corrupt(format!("members: {error}"));
         bytes.map(|bytes| MemberMap::decode(&bytes).map_err(corrupt)).transpose()
     }

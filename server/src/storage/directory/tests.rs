@@ -1,5 +1,7 @@
 //! Tests of the directory on a real disk.
 
+mod damage;
+
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 
@@ -36,7 +38,9 @@ impl DirectoryStore for Kept {
         &mut self,
         work: &mut dyn FnMut(&mut dyn DirectoryTx) -> Result<(), DirectoryError>,
     ) -> Result<(), DirectoryError> {
-        self.db.transaction(work)
+        let result = self.db.transaction(work);
+        assert!(self.db.files().check(|| true).unwrap(), "each write keeps the checksums right");
+        result
     }
     fn read(
         &self,
@@ -113,11 +117,16 @@ fn the_schema_is_one_that_programs_with_apply_version_3_accept() {
     assert_eq!(super::schema::check(&DirectoryDb::open(dir.path()).unwrap().connection).unwrap().0, 4);
 }
 
+fn make_newer(connection: &Connection) {
+    connection.pragma_update(None, "user_version", 999).unwrap();
+    checksums::seal(connection).unwrap();
+}
+
 #[test]
 fn a_newer_schema_is_refused() {
     let dir = tempfile::tempdir().unwrap();
     drop(DirectoryDb::open(dir.path()).unwrap());
-    Connection::open(dir.path().join("directory.db")).unwrap().pragma_update(None, "user_version", 999).unwrap();
+    make_newer(&Connection::open(dir.path().join("directory.db")).unwrap());
     assert!(matches!(DirectoryDb::open(dir.path()), Err(DirectoryError::SchemaTooNew { found: 999, .. })));
 }
 
@@ -275,7 +284,7 @@ fn a_damaged_newer_or_cancelled_snapshot_is_refused() {
         assert!(staged.applied().is_err(), "{cut}");
         staged.discard();
     }
-    from.connection.pragma_update(None, "user_version", 999).unwrap();
+    make_newer(&from.connection);
     let staged = ship(from.files().capture().unwrap(), &to, 10_000);
     assert!(matches!(staged.applied(), Err(DirectoryError::SchemaTooNew { found: 999, .. })));
     staged.discard();
