@@ -236,6 +236,44 @@ async fn doctor_finds_faults_of_a_node_that_runs_and_of_its_backups() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn doctor_reports_a_start_that_the_stored_data_has_stopped_until_one_succeeds() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut server = Server::start_with(dir.path(), SMALL_RESERVE);
+    let (doctor, data) = (Doctor::of(dir.path()), dir.path().join("data"));
+    rove_tests::people::signed_up(&server, "alice").await;
+    assert!(block_in_place(|| server.terminate()).success());
+    let logs = fs::read_dir(data.join("raft")).unwrap().map(|entry| entry.unwrap().path());
+    let log = logs.filter(|path| path.extension().is_some_and(|end| end == "raftlog")).max().unwrap();
+    let cut: fn(&mut Vec<u8>) = |bytes| bytes.truncate(bytes.iter().rposition(|byte| *byte != 0).unwrap() / 2);
+    let overwrite: fn(&mut Vec<u8>) = |bytes| bytes.fill(b'x');
+    let faults = [
+        (data.join("raft-synced"), overwrite, "raft-synced is damaged"),
+        (data.join("state/CURRENT"), overwrite, "conversation state"),
+        (data.join("directory/directory.db"), overwrite, "directory: "),
+        (data.join("cluster.json"), overwrite, "cluster.json"),
+        (log, cut, "raft log"),
+    ];
+    let whole = dir.path().join("whole");
+    rove_tests::files::copy(&data, &whole);
+    for (file, damage, words) in faults {
+        let mut bytes = fs::read(&file).unwrap();
+        damage(&mut bytes);
+        fs::write(&file, bytes).unwrap();
+        assert_eq!(block_in_place(|| server.begin().ended()).code(), Some(1), "{words}");
+        doctor.finds("fault node", words);
+        let refusal = fs::read(data.join("refused.json")).unwrap();
+        fs::remove_dir_all(&data).unwrap();
+        rove_tests::files::copy(&whole, &data);
+        fs::write(data.join("refused.json"), refusal).unwrap();
+    }
+    block_in_place(|| server.restart());
+    server.kill();
+    assert!(!has(&doctor.findings(), "fault node", ""));
+    fs::write(data.join("restoring"), "").unwrap();
+    doctor.finds("fault node", "restore to data_dir is not finished");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn doctor_finds_a_wrong_clock_a_lost_peer_and_wrong_node_certificates() {
     let dir = tempfile::tempdir().unwrap();
     let mut cluster = Cluster::start_with(dir.path(), 3, SMALL_RESERVE);

@@ -30,6 +30,10 @@ pub(super) struct Facts {
     pub(super) files: Vec<FileFacts>,
     /// Why the data directory is quarantined.
     pub(super) quarantine: Option<String>,
+    /// Why the node could not run with its data, unless it has started since.
+    pub(super) refusal: Option<String>,
+    /// Whether a restore to the data directory is not finished.
+    pub(super) is_half_restored: bool,
     /// When the node has last written to its data directory. `None` if it has never run.
     pub(super) last_write: Option<u64>,
     /// The difference between the clock and the time that the node has stored.

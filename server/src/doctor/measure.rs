@@ -25,13 +25,14 @@ use super::{files, peers};
 use crate::address::reachable;
 use crate::admin::SOCKET;
 use crate::admin::client::{AdminError, ask, ask_for_bytes};
-use crate::backup::{BackupError, Claimant, Patience, Remembered, Repository, now_ms};
+use crate::backup::{BackupError, Claimant, HALF_DATA, Patience, Remembered, Repository, now_ms};
 use crate::config::{BackupSection, Config, Source, read_token};
 use crate::http::Languages;
 use crate::media::connect_to_bucket;
 use crate::output::say;
 use crate::storage::notes::{has_data, last_time};
 use crate::storage::quarantine::Quarantine;
+use crate::storage::refusal;
 use crate::storage::space::space_of;
 use crate::tls::{Identity, Validity};
 
@@ -71,6 +72,8 @@ pub(super) fn all(source: &Source) -> io::Result<Result<Facts, String>> {
         unknown_variables: source.environment.unknown().into_iter().map(str::to_owned).collect(),
         files: files::all(&config, file),
         quarantine: Quarantine::of(&config.data_dir).reason().ok().flatten(),
+        refusal: refusal::reason(&config.data_dir, config.node()),
+        is_half_restored: config.data_dir.join(HALF_DATA).exists(),
         last_write: last_write(&config.data_dir),
         gap: TimeGap::new(last_time(&config.data_dir), now_ms()).doubt(0),
         lost_data: source.founded().filter(|_| !has_data(&config.data_dir)),

@@ -10,6 +10,7 @@ use crate::engine::{FatalError, StartError};
 use crate::http;
 use crate::interconnect::InterconnectError;
 use crate::storage::formation::FormationFileError;
+use crate::storage::raft_log::RaftLogError;
 use crate::tls::TlsError;
 
 #[derive(Debug, thiserror::Error)]
@@ -66,6 +67,30 @@ pub(crate) enum RunError {
 }
 
 impl RunError {
+    /// Returns whether the stored data is the cause, and `doctor` cannot see this by itself.
+    pub(super) fn is_about_stored_data(&self) -> bool {
+        match self {
+            Self::Start(error) => !matches!(
+                error,
+                StartError::Config(_)
+                    | StartError::InUse { .. }
+                    | StartError::Thread { .. }
+                    | StartError::ReadOnly { .. }
+                    | StartError::DiskFull { .. }
+            ),
+            // A start meets these while it replays its log.
+            Self::Fatal(error) => matches!(
+                error,
+                FatalError::DirectoryDamaged(_)
+                    | FatalError::Apply { .. }
+                    | FatalError::Replica { .. }
+                    | FatalError::RaftLog(RaftLogError::Read { .. })
+            ),
+            Self::Formation(_) | Self::NotAdmitted(_) | Self::EndpointSecret { .. } => true,
+            _ => false,
+        }
+    }
+
     /// Returns the error for a node that cannot continue while it serves.
     pub(super) fn failed(error: FatalError) -> Self {
         if matches!(error, FatalError::StateDamaged(..)) { Self::StartAgain(error) } else { Self::Fatal(error) }

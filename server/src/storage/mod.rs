@@ -11,6 +11,7 @@ pub(crate) mod notes;
 pub mod private;
 pub mod quarantine;
 pub mod raft_log;
+pub(crate) mod refusal;
 pub mod runs;
 pub mod space;
 pub mod state;
