@@ -5,16 +5,20 @@
 //!    each failure in a row, and is never shorter than the server's advice.
 //! 3. The download gives up after 90 s without a byte, and at once after any other failure.
 //! 4. An answer or a certificate of a portal or a proxy is a temporary failure.
+//! 5. On a good link, a node that does not begin its answer is left early, if there are others.
 
 use rove_protocol::registry::ErrorCode;
 
 use crate::error::Error;
+use crate::http::early_moves;
 use crate::patience::Patience;
 
 /// Time-out of a request without a byte, on a good link. A node may wait 10 s for a free place.
 const SILENCE_MS: u64 = 15_000;
 /// The same in round trips. A slow link needs several for one TLS record.
 const SILENCE_ROUND_TRIPS: u64 = 7;
+/// The wait for the head of an answer, before another node is asked.
+const HANG_MS: u64 = 5_000;
 /// From this round trip on, a link counts as slow. A satellite has 600 ms.
 const SLOW_MS: u64 = 1_000;
 /// How long one range may fill a slow link, and so delay a text. A round trip passes between two
@@ -114,6 +118,12 @@ impl Retries {
         nodes.get(self.skipped % nodes.len().max(1)).map_or("", String::as_str)
     }
 
+    /// Returns how long the next request waits for the head of its answer, if another of `nodes`
+    /// should be asked before the time-out.
+    pub fn hang_ms(&self, patience: Patience, nodes: usize) -> Option<u64> {
+        (patience.round_trip_ms() == 0 && self.skipped < early_moves(nodes)).then_some(HANG_MS)
+    }
+
     pub fn failed(&mut self, error: &Error, now_ms: u64) -> Next {
         match error {
             Error::Server { code: ErrorCode::Unauthenticated, .. } if !self.has_renewed => {
@@ -137,6 +147,19 @@ mod tests {
 
     fn refused(code: ErrorCode, retry_after_ms: u32) -> Error {
         Error::Server { code, message: String::new(), retry_after_ms }
+    }
+
+    #[test]
+    fn only_the_first_node_on_a_good_link_is_left_early() {
+        let (mut retries, good) = (Retries::new(0), Patience::default());
+        let mut slow = good;
+        slow.measured(600);
+        assert_eq!(
+            [(good, 3), (good, 1), (slow, 3)].map(|(link, n)| retries.hang_ms(link, n)),
+            [Some(5_000), None, None]
+        );
+        retries.failed(&Error::Timeout("a download"), 5_000);
+        assert_eq!(retries.hang_ms(good, 3), None);
     }
 
     #[test]

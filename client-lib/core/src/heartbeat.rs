@@ -4,18 +4,18 @@
 //! Everything that arrives from the node proves that the connection works, even a late answer. If
 //! nothing arrives, the client acts in three steps:
 //!
-//! 1. **After 1 s without an answer** to a request or post, or when two heartbeats are unanswered:
+//! 1. **After 0.5 s without an answer** to a request or post: it sends a heartbeat, even if the
+//!    interval has not passed. So a node that is only slow keeps its clients.
+//! 2. **After 1 s without an answer** to a request or post, or when two heartbeats are unanswered:
 //!    it also connects to another node, and keeps its session
 //!    ([`Heartbeats::should_try_others`]). If the other node answers first, the session moves
 //!    there. [`failover`](crate::failover) limits how often this happens.
-//! 2. **After 2 s without an answer** to a request or post: it sends a heartbeat, even if the
-//!    interval has not passed.
 //! 3. **When three heartbeats are unanswered**, sent 2 s apart: the connection is dead, and the
 //!    client reconnects. QUIC's idle time-out would take 60 s.
 //!
 //! [`path`](crate::path) adds heartbeats that find a NAT that has forgotten the connection. In a
 //! lively conversation, and on a connection that cannot move, one unanswered heartbeat is enough
-//! for step 1. An app that listens in the background counts as in the foreground here.
+//! for step 2. An app that listens in the background counts as in the foreground here.
 //!
 //! On a slow link, these waits are longer ([`Heartbeats::set_waits`]).
 //!
@@ -219,7 +219,7 @@ impl Heartbeats {
     /// Makes a heartbeat due if the client waits for an answer and has heard nothing for too long,
     /// since `since_ms`. Returns when to call again if it is too early.
     pub fn probe_if_silent(&mut self, since_ms: u64, now_ms: u64) -> Option<u64> {
-        let due_ms = since_ms.saturating_add(PROBE_MS);
+        let due_ms = since_ms.saturating_add(PROBE_MS.min(self.try_others_ms / 2));
         if now_ms < due_ms {
             return Some(due_ms);
         }
@@ -308,9 +308,9 @@ mod tests {
         let mut beats = Heartbeats::new(20_000, 0);
         beats.poll(0);
         beats.answered(1);
-        assert_eq!(beats.probe_if_silent(5_000, 5_500), Some(7_000));
-        assert_eq!(beats.poll(5_500), Beat::Wait);
-        assert_eq!(beats.probe_if_silent(5_000, 7_000), None);
+        assert_eq!(beats.probe_if_silent(6_500, 6_600), Some(7_000));
+        assert_eq!(beats.poll(6_600), Beat::Wait);
+        assert_eq!(beats.probe_if_silent(6_500, 7_000), None);
         assert_eq!(beats.poll(7_000), Beat::Send(2));
         assert_eq!(beats.poll(9_000), Beat::Send(3));
         beats.heard(9_500);

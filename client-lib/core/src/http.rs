@@ -1,10 +1,14 @@
 //! Requests of the HTTP API, their answers, and when to retry them.
 
+mod route;
+
 use bytes::Bytes;
 use rove_protocol::registry::ErrorCode;
 use serde::Deserialize;
 
 use crate::error::{Error, Outage};
+pub(crate) use route::early_moves;
+pub use route::{Route, is_fault_of_node};
 
 /// Attempts at a call, if the server is busy or the connection is lost. The waits take about a
 /// second.
@@ -66,9 +70,11 @@ impl Attempts {
             Error::Server { code: ErrorCode::RateLimited, retry_after_ms, .. } if *retry_after_ms <= SHORT_MS => {
                 Some(u64::from(*retry_after_ms) + random % 100)
             }
-            Error::Server { code: ErrorCode::Busy | ErrorCode::Unavailable, retry_after_ms, .. } => {
-                Some(u64::from(*retry_after_ms).clamp(100, 5_000) + random % 500)
-            }
+            Error::Server {
+                code: ErrorCode::Busy | ErrorCode::Unavailable | ErrorCode::GoingAway,
+                retry_after_ms,
+                ..
+            } => Some(u64::from(*retry_after_ms).clamp(100, 5_000) + random % 500),
             _ => None,
         }
     }

@@ -7,13 +7,19 @@
 //! A node is known by its `host:port`. The app names some, and nodes send others in `Welcome` and
 //! `GoAway`. The latter are stored, so that a client finds its cluster even if the app's address no
 //! longer works.
+//!
+//! A node that has sent the client away, or has made no progress, is *avoided*: it is the last
+//! choice, whatever other nodes say of it.
 
 use std::collections::BTreeSet;
 
 use crate::reconnect::{Backoff, STABLE_MS};
+use crate::small;
 
 /// Limit of stored nodes. A cluster has three to nine nodes, and each may name others.
 pub const MAX_STORED: usize = 16;
+/// How long a node is avoided. Other nodes may not know of its fault, and go on naming it first.
+const AVOIDED_MS: u64 = 600_000;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Attempt {
@@ -35,6 +41,8 @@ pub struct Nodes {
     /// Nodes that failed since the last session, or since all were tried.
     tried: BTreeSet<String>,
     at_once: bool,
+    /// The avoided nodes and since when, oldest first. At most [`MAX_STORED`].
+    avoided: Vec<(String, u64)>,
 }
 
 impl Nodes {
@@ -42,7 +50,8 @@ impl Nodes {
     /// `cap_ms`.
     pub fn new(configured: Vec<String>, mut reported: Vec<String>, cap_ms: u64) -> Self {
         reported.truncate(MAX_STORED);
-        Self { backoff: Backoff::new(cap_ms), configured, reported, home: None, tried: BTreeSet::new(), at_once: true }
+        let backoff = Backoff::new(cap_ms);
+        Self { backoff, configured, reported, home: None, tried: BTreeSet::new(), at_once: true, avoided: Vec::new() }
     }
 
     /// Returns where to begin: at the app's node, which may be newer than the stored ones.
@@ -68,10 +77,40 @@ impl Nodes {
         self.home.clone().into_iter().chain(self.elsewhere()).collect()
     }
 
+    /// Returns the node of the last session, unless it is avoided, and otherwise the first one.
+    pub(crate) fn best(&self) -> String {
+        let mut nodes = self.home_first();
+        self.avoided_last(&mut nodes);
+        nodes.into_iter().next().unwrap_or_default()
+    }
+
+    pub(crate) fn has_other_than(&self, node: &str) -> bool {
+        self.reported.iter().chain(&self.configured).any(|other| other != node)
+    }
+
+    /// Makes a node the last choice for some time.
+    pub(crate) fn avoid(&mut self, node: &str, now_ms: u64) {
+        self.avoided.retain(|(other, _)| other != node);
+        if self.avoided.len() == MAX_STORED {
+            self.avoided.remove(0);
+        }
+        self.avoided.push((node.to_owned(), now_ms));
+    }
+
+    pub(crate) fn forget_avoided(&mut self, now_ms: u64) {
+        self.avoided.retain(|(_, since_ms)| now_ms < since_ms + AVOIDED_MS);
+    }
+
+    /// Moves the avoided nodes to the end. The one that has failed last comes last.
+    pub(crate) fn avoided_last(&self, nodes: &mut [String]) {
+        small::sort_short(nodes, |node| self.avoided.iter().position(|(avoided, _)| avoided == node));
+    }
+
     /// Handles a `Welcome` from `node`, with the other nodes, best first. Returns the nodes to
     /// store, if they have changed.
     pub fn welcomed(&mut self, node: &str, others: impl IntoIterator<Item = String>) -> Option<Vec<String>> {
         self.home = Some(node.to_owned());
+        self.avoided.retain(|(avoided, _)| avoided != node);
         self.tried.clear();
         self.add_reported(others)
     }
@@ -148,6 +187,7 @@ impl Nodes {
     ///
     /// - Before the first session: the app's first node, those from nodes, then the app's others.
     /// - After it: those from nodes, the node of the session, then those of the app.
+    /// - Avoided nodes come after all others.
     fn order(&self) -> Vec<String> {
         let others = self.reported.iter().filter(|node| self.home.as_ref() != Some(*node));
         let all: Vec<&String> = if self.home.is_some() {
@@ -156,7 +196,9 @@ impl Nodes {
             self.configured.iter().take(1).chain(others).chain(self.configured.iter().skip(1)).collect()
         };
         let mut seen = BTreeSet::new();
-        all.into_iter().filter(|node| seen.insert(node.as_str())).cloned().collect()
+        let mut order: Vec<String> = all.into_iter().filter(|node| seen.insert(node.as_str())).cloned().collect();
+        self.avoided_last(&mut order);
+        order
     }
 }
 
@@ -258,6 +300,17 @@ mod tests {
         nodes.failed("b");
         nodes.hurry();
         assert_eq!(nodes.next(0).node, "b");
+    }
+
+    #[test]
+    fn an_avoided_node_is_the_last_choice_for_ten_minutes() {
+        let mut nodes = nodes(&["a"], &[]);
+        nodes.avoid("b", 0);
+        nodes.avoid("a", 1);
+        nodes.welcomed("c", reported(&["a", "b", "d"]));
+        assert_eq!(nodes.elsewhere(), ["d", "b", "a"]);
+        nodes.forget_avoided(AVOIDED_MS);
+        assert_eq!(nodes.elsewhere(), ["b", "d", "a"]);
     }
 
     proptest! {

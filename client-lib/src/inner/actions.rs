@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use rove_client_core::client::{Action, CallId, Event, Note, StreamId};
 use rove_client_core::files::{TransferId, TransferRequest};
-use rove_client_core::http::{HttpFailure, HttpRequest};
+use rove_client_core::http::{HttpFailure, HttpRequest, Route};
 use rove_client_core::types::{Carrier, ConnectionState, PresenceInfo};
 use rove_protocol::registry::ErrorCode;
 use rove_protocol::transport::Connection as _;
@@ -15,6 +15,7 @@ use tokio_util::sync::DropGuard;
 use super::connection::{ConnectionHandle, Outgoing};
 use super::{Inner, News, State, acks, connection_of, files, upload};
 use crate::store::Store;
+use crate::system::random;
 use crate::{Error, http_api};
 
 impl Inner {
@@ -61,7 +62,10 @@ impl Inner {
             Action::Read { call, conversation, query } => {
                 return self.on_disk(move |store| Event::Read { call, rows: store.read(conversation, query) });
             }
-            Action::Http { call, request } => self.call_api(call, request, state.core.likely_carrier()),
+            Action::Http { call, request } => {
+                let route = state.core.route(&request, self.server.nodes(), random());
+                self.call_api(call, request, state.core.likely_carrier(), route);
+            }
             Action::Transfer { id, request } => _ = state.transfers.insert(id, self.transfer(id, request)),
             Action::AbortTransfer(id) => _ = state.transfers.remove(&id),
             Action::File(action) => files::act(self, action),
@@ -109,11 +113,12 @@ impl Inner {
         None
     }
 
-    fn call_api(self: &Arc<Self>, call: CallId, request: HttpRequest, first: Carrier) {
+    fn call_api(self: &Arc<Self>, call: CallId, request: HttpRequest, first: Carrier, mut route: Route) {
         let inner = self.clone();
         self.spawn(async move {
+            let blame = |node: &str| inner.handle(Event::NodeFailed { node: node.to_owned() });
             let answer = tokio::select! {
-                answer = http_api::once(&inner.network, &inner.server, &request, first) => answer,
+                answer = http_api::once(&inner.network, &inner.server, &request, first, &mut route, &blame) => answer,
                 () = inner.stop.cancelled() => {
                     Err(HttpFailure { error: Error::Closed(ErrorCode::None), was_reached: false })
                 }

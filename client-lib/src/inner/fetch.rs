@@ -87,7 +87,8 @@ impl Fetcher {
                 (core.download_nodes(), core.account().access_token.clone(), core.patience())
             };
             let silence = Duration::from_millis(silence_ms(patience, self.time_outs));
-            let attempt = Attempt { inner, node: retries.node(&nodes), path, token: &token, silence };
+            let hang = retries.hang_ms(patience, nodes.len()).map(Duration::from_millis);
+            let attempt = Attempt { inner, node: retries.node(&nodes), path, token: &token, silence, hang };
             let (had, dropped) = (bytes.len(), inner.network.lines.dropped());
             let ended = dropped.run_until_cancelled(Box::pin(self.get(&attempt, &wanted, &mut bytes, progress))).await;
             drop(permit);
@@ -172,10 +173,18 @@ struct Attempt<'a> {
     path: &'a str,
     token: &'a str,
     silence: Duration,
+    /// The wait for the connection and the head of the answer, if another node should follow early.
+    hang: Option<Duration>,
 }
 
 impl Attempt<'_> {
     async fn send(&self, range: Option<Range<u64>>) -> Result<Box<Answer>, Error> {
+        timeout(self.hang.unwrap_or(Duration::MAX), Box::pin(self.exchange(range)))
+            .await
+            .map_err(|_| self.timed_out())?
+    }
+
+    async fn exchange(&self, range: Option<Range<u64>>) -> Result<Box<Answer>, Error> {
         let mut request = Request::builder().header(header::AUTHORIZATION, format!("Bearer {}", self.token));
         if let Some(range) = &range {
             request = request.header(header::RANGE, format!("bytes={}-{}", range.start, range.end - 1));
@@ -214,6 +223,10 @@ impl Attempt<'_> {
     }
 
     async fn in_time<T>(&self, work: impl Future<Output = Result<T, Error>>) -> Result<T, Error> {
-        timeout(self.silence, work).await.map_err(|_| TIMED_OUT.during(Some(&Outage::no_answer(self.node, ""))))?
+        timeout(self.silence, work).await.map_err(|_| self.timed_out())?
+    }
+
+    fn timed_out(&self) -> Error {
+        TIMED_OUT.during(Some(&Outage::no_answer(self.node, "")))
     }
 }

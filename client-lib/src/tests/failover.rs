@@ -2,6 +2,7 @@
 
 use rove_protocol::ids::Seq;
 
+use super::https::{Https, State};
 use super::*;
 
 /// Returns two nodes with one log. Each names both in `Welcome`.
@@ -143,4 +144,31 @@ async fn rove_3_2_12_without_alternatives_a_client_keeps_its_session() {
     fake.restart();
     post_all(&conversation, 7, 9).await;
     assert_eq!(fake.world.lock().texts(), numbered(1, 9));
+}
+
+/// Logs in at two nodes, of which the first one has a fault.
+async fn log_in_past(fault: impl FnOnce(&mut State)) {
+    let signed_in = r#"{"account":1,"device":2,"access_token":"a","refresh_token":"r",
+        "device_secret":"AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA"}"#;
+    let nodes = [Https::start(signed_in), Https::start(signed_in)];
+    fault(&mut nodes[0].state.lock().unwrap());
+    let mut address = ServerAddress::pinned("127.0.0.1", nodes[0].port, vec![nodes[0].pin, nodes[1].pin]);
+    address.others.push(format!("127.0.0.1:{}", nodes[1].port));
+    let client = soon(Client::log_in(&address, "alice", "horse", hasty(StoreLocation::Memory))).await.unwrap();
+    client.close().await;
+}
+
+#[tokio::test]
+async fn a_log_in_leaves_a_node_that_hangs() {
+    log_in_past(|node| node.hangs = true).await;
+}
+
+#[tokio::test]
+async fn a_log_in_leaves_a_node_that_is_unavailable() {
+    let number = ErrorCode::Unavailable.0;
+    log_in_past(|node| {
+        node.status = http::StatusCode::SERVICE_UNAVAILABLE;
+        node.answer = format!(r#"{{"error":{{"code":"","number":{number},"message":"","retry_after_ms":0}}}}"#);
+    })
+    .await;
 }

@@ -13,6 +13,9 @@ use tokio::task::JoinSet;
 #[derive(Default)]
 pub struct State {
     pub answer: String,
+    pub status: http::StatusCode,
+    /// While true, requests get no answer.
+    pub hangs: bool,
     /// The path with its query, and the header `Authorization`.
     pub requests: Vec<(String, String)>,
 }
@@ -41,7 +44,7 @@ impl Https {
         let config = rove_quic::server_config(tls).unwrap();
         let endpoint = quinn::Endpoint::server(config, (Ipv4Addr::LOCALHOST, 0).into()).unwrap();
         let port = endpoint.local_addr().unwrap().port();
-        let state = Arc::new(Mutex::new(State { answer: answer.to_owned(), requests: Vec::new() }));
+        let state = Arc::new(Mutex::new(State { answer: answer.to_owned(), ..State::default() }));
         let mut tasks = JoinSet::new();
         tasks.spawn(serve(endpoint, state.clone()));
         Self { state, port, pin, _tasks: tasks }
@@ -65,15 +68,20 @@ async fn serve(endpoint: quinn::Endpoint, state: Arc<Mutex<State>>) {
 
 async fn answer(request: RequestResolver<h3_quinn::Connection, Bytes>, state: &Mutex<State>) {
     let Ok((request, mut stream)) = request.resolve_request().await else { return };
-    let body = {
+    let (body, status, hangs) = {
         let mut state = state.lock().unwrap_or_else(PoisonError::into_inner);
         let path = request.uri().path_and_query().map(ToString::to_string).unwrap_or_default();
         let bearer = request.headers().get(http::header::AUTHORIZATION).and_then(|value| value.to_str().ok());
         state.requests.push((path, bearer.unwrap_or_default().to_owned()));
-        Bytes::from(state.answer.clone())
+        (Bytes::from(state.answer.clone()), state.status, state.hangs)
     };
+    if hangs {
+        return std::future::pending().await;
+    }
+    let mut response = http::Response::new(());
+    *response.status_mut() = status;
     // The client may have disconnected.
-    let _ = stream.send_response(http::Response::new(())).await;
+    let _ = stream.send_response(response).await;
     let _ = stream.send_data(body).await;
     let _ = stream.finish().await;
 }

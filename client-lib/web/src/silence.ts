@@ -1,16 +1,21 @@
-/** Runs `work`, and aborts `controller` if `progress` is not called for `ms`. Slow work goes on. */
+/**
+ * Runs `work`, and aborts `controller` if `progress` is not called for `ms`, or at first for
+ * `firstMs`. Slow work goes on.
+ */
 export async function unlessSilent<T>(
   ms: number,
   controller: AbortController,
   work: (progress: () => void) => Promise<T>,
+  firstMs = ms,
 ): Promise<T> {
-  const giveUp = () => controller.abort(new Error(`nothing has arrived for ${Math.round(ms / 1_000)} s`));
-  let timer = setTimeout(giveUp, ms);
+  const giveUpAfter = (waitMs: number) =>
+    setTimeout(() => controller.abort(new Error(`nothing has arrived for ${Math.round(waitMs / 1_000)} s`)), waitMs);
+  let timer = giveUpAfter(firstMs);
   let hasEnded = false;
   try {
     return await work(() => {
       clearTimeout(timer);
-      if (!hasEnded) timer = setTimeout(giveUp, ms);
+      if (!hasEnded) timer = giveUpAfter(ms);
     });
   } finally {
     hasEnded = true;

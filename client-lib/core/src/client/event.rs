@@ -129,6 +129,11 @@ pub enum Event {
         id: KnockId,
         node: String,
     },
+    /// A node has hung in a call of the HTTP API, or has answered with status 503. It becomes the
+    /// last choice for calls and sessions.
+    NodeFailed {
+        node: String,
+    },
     /// The time of [`Client::next_wake_ms`](super::Client::next_wake_ms) has come.
     Woke,
 }

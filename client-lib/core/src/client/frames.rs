@@ -114,6 +114,8 @@ impl Client {
             return link.give_up(io, connection, DecodeError::Truncated.code());
         }
         let code = code.unwrap_or(ErrorCode::Unavailable);
+        io.stream_refused(id, code);
+        let Some(stream) = io.stream(id) else { return };
         match stream.kind {
             // A session needs both of these streams.
             Kind::Control(_) | Kind::Inbox(_) => link.refused(io, connection, code),

@@ -174,6 +174,7 @@ impl Client {
             }
             Event::Rebound { connection } => link.rebound(io, connection),
             Event::KnockAnswered { id, node } => link.knock_answered(io, id, node),
+            Event::NodeFailed { node } => link.avoid(io, &node),
             Event::Woke => {}
         }
         self.relay();

@@ -17,6 +17,7 @@ use crate::encryption::{
 use crate::error::{Error, Outage};
 use crate::feed::Change;
 use crate::files::describe_limit;
+use crate::http::{HttpRequest, Route};
 use crate::nodes::Nodes;
 use crate::presence::PresenceTable;
 use crate::search::{Found, Wanted};
@@ -77,6 +78,18 @@ impl Client {
     /// Returns the nodes for transfers of files, that of the session first.
     pub fn download_nodes(&self) -> Vec<String> {
         self.link.nodes().home_first()
+    }
+
+    /// Returns the route of a call of the HTTP API. It begins at the nodes that the app names, in
+    /// `own`, and has two more. `random` is any uniformly distributed number.
+    pub fn route(&self, request: &HttpRequest, own: Vec<String>, random: u64) -> Route {
+        let mut others = self.download_nodes();
+        others.retain(|node| !own.contains(node));
+        others.truncate(2);
+        let mut nodes = own;
+        nodes.append(&mut others);
+        self.nodes().avoided_last(&mut nodes);
+        Route::new(request, nodes, self.io.progress.answer_ms(self.io.now_ms()), random)
     }
 
     pub(crate) fn slowness(&self) -> crate::patience::Slowness {

@@ -28,7 +28,7 @@ impl Client {
                 }
                 Output::Account(event) => match event {
                     AccountEvent::Entered => conversations.base.table.set_account(account.row()),
-                    AccountEvent::Leaving(is_leaving) => link.set_leaving(is_leaving),
+                    AccountEvent::Leaving(is_leaving) => link.is_leaving = is_leaving,
                     AccountEvent::NeedsTokens if link.is_started() => {
                         conversations.base.exchange.requests.request_tokens(io);
                     }

@@ -65,7 +65,8 @@ pub enum TraceEvent {
     },
     /// The device has another network, as the app or the system reports. The session moves there.
     NetworkChanged,
-    /// The node has not answered for a second or more. The client tries other nodes too.
+    /// The node has not answered for a second or more, or has answered only heartbeats for several
+    /// seconds. The client tries other nodes too.
     Silent {
         /// Empty if the client knows no other node.
         others: Vec<String>,

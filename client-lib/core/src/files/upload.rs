@@ -11,6 +11,7 @@
 //!    that it asks for counts only when all nodes have refused.
 //! 6. An answer of a portal or a proxy counts as a lost answer. An error for `HEAD` has no body
 //!    that proves its sender. So a piece follows, and the answer to the piece decides.
+//! 7. On a good link, a node that hangs is left early, if there are others.
 
 mod ceiling;
 mod file;
@@ -28,6 +29,7 @@ use self::ceiling::Ceiling;
 use self::file::{Flight, Upload, Verdict, failure, final_error};
 use super::pace::{self, Pace};
 use crate::error::{Error, Outage};
+use crate::http::early_moves;
 use crate::ids::CallId;
 use crate::outbox::LocalId;
 use crate::patience::Patience;
@@ -38,6 +40,8 @@ use crate::reconnect::Backoff;
 const SILENCE_MS: u64 = 45_000;
 /// The same in round trips: a new connection, and a piece that shares a slow link with the chat.
 const SILENCE_ROUND_TRIPS: u64 = 10;
+/// The time without progress after which another node is tried: three times that of a piece.
+const HANG_MS: u64 = 6_000;
 /// Bound of the backoff. A new session or network ends the wait, so it may be longer than that of
 /// connections.
 const BACKOFF_CAP_MS: u64 = 30_000;
@@ -158,6 +162,8 @@ pub struct Uploads {
     unanswered: usize,
     /// How many nodes to skip, because they gave no answers or refused.
     skipped: usize,
+    /// How many nodes were left early, since the uploads began or were interrupted.
+    left_early: usize,
     /// The number of known nodes.
     nodes: usize,
     is_renewing: bool,
@@ -169,6 +175,9 @@ pub struct Uploads {
 impl Uploads {
     /// Adds a file. `step` is [`Step::Send`] only if the server cannot have a part of it.
     pub fn add(&mut self, owner: Owner, conversation: ConversationId, file: FileRef, step: Step) {
+        if self.all.is_empty() {
+            self.left_early = 0;
+        }
         self.all.push(Upload {
             owner,
             conversation,
@@ -201,16 +210,30 @@ impl Uploads {
 
     /// Aborts all requests and ends all waits, because the network or the node has changed.
     pub fn interrupt(&mut self) {
+        self.abort_all();
+        for upload in &mut self.all {
+            (upload.not_before_ms, upload.refusals, upload.outage) = (0, 0, None);
+            upload.backoff.reset();
+        }
+        (self.unanswered, self.skipped, self.left_early) = (0, 0, 0);
+        self.pace.moved();
+    }
+
+    fn abort_all(&mut self) {
         for upload in &mut self.all {
             if let Some(flight) = upload.flight.take() {
                 self.outputs.push_back(Output::Abort(flight.id));
                 upload.doubt();
             }
-            (upload.not_before_ms, upload.refusals, upload.outage) = (0, 0, None);
-            upload.backoff.reset();
         }
-        (self.unanswered, self.skipped) = (0, 0);
-        self.pace.moved();
+    }
+
+    /// Returns when to leave a node at which a request hangs, unless it gets its full time-out.
+    fn hang_ms(&self) -> Option<u64> {
+        if self.patience.round_trip_ms() > 0 || self.left_early >= early_moves(self.nodes) {
+            return None;
+        }
+        self.flights().map(|flight| flight.deadline_ms - flight.silence_ms + flight.spread_ms + HANG_MS).min()
     }
 
     pub fn set_patience(&mut self, patience: Patience) {
@@ -237,6 +260,12 @@ impl Uploads {
             self.answered(id, Err(TransferFailure::Network), now_ms, random);
         }
         self.nodes = nodes.len();
+        if self.hang_ms().is_some_and(|at_ms| at_ms <= now_ms) {
+            self.abort_all();
+            self.pace.timed_out();
+            self.skipped += 1;
+            self.left_early += 1;
+        }
         let node = nodes.get(self.skipped % nodes.len().max(1)).filter(|_| !self.is_renewing);
         while let Some(node) = node {
             let (requests, bytes) = (self.flights().count(), self.flights().map(|flight| flight.length).sum());
@@ -271,7 +300,8 @@ impl Uploads {
             self.outputs.push_back(Output::Send(id, request));
         }
         let waits = self.all.iter().filter(|upload| upload.is_ready()).map(|upload| upload.not_before_ms);
-        self.flights().map(|flight| flight.deadline_ms).chain(waits.filter(|at_ms| *at_ms > now_ms)).min()
+        let deadlines = self.flights().map(|flight| flight.deadline_ms).chain(self.hang_ms());
+        deadlines.chain(waits.filter(|at_ms| *at_ms > now_ms)).min()
     }
 
     /// Handles the shell's report that it has sent this much of a request's body. Returns whether

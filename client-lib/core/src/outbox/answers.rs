@@ -55,6 +55,10 @@ impl Outbox {
 
     pub fn posted(&mut self, posted: &Posted, effects: &mut Effects) {
         self.take_in_flight(posted.post_no);
+        // Also if the event has come first, and the post has left the outbox.
+        if let Some(stream) = &mut self.stream {
+            stream.refusals = 0;
+        }
         if let Some(index) = self.index_of(posted.post_no) {
             self.accept(index, posted, effects);
         }
@@ -62,9 +66,6 @@ impl Outbox {
     }
 
     fn accept(&mut self, index: usize, posted: &Posted, effects: &mut Effects) {
-        if let Some(stream) = &mut self.stream {
-            stream.refusals = 0;
-        }
         let outcome = Outcome::Posted { seq: posted.seq, message_id: posted.message_id, time_ms: posted.time_ms };
         self.resolve(index, outcome, effects);
     }

@@ -472,6 +472,7 @@ fn udp_that_ends_during_a_session_moves_it_to_a_websocket() {
 fn a_slow_node_that_answers_heartbeats_keeps_its_session_on_quic() {
     let (mut device, quic) = Device::on_quic(&[]);
     device.post_into_silence();
+    device.pass(1_000);
     device.alive = Some(quic);
     device.pass(1_000);
     assert!(device.is_disconnected(device.last(WebSocket)));

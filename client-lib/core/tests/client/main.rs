@@ -45,6 +45,7 @@ mod room;
 mod runs;
 mod seen;
 mod shell;
+mod stalls;
 mod streams;
 mod text;
 mod tokens;

@@ -14,6 +14,8 @@ import type { Vault } from "./vault.ts";
 const MAX_DOWNLOADS = 4;
 /** The previews of the longest timeline. */
 const MAX_WAITING = 1_000;
+/** The wait for the head of an answer on a good link, before another node is asked. */
+const HANG_MS = 5_000;
 
 type Download = Pick<HttpRequest, "headers" | "expectedBytes">;
 
@@ -81,9 +83,11 @@ export class Transfers {
     const begunMs = performance.now();
     try {
       // The first silence includes the handshake.
-      const answer = await unlessSilent(Math.max(stride.silenceMs, HTTP_TIMEOUT_MS), controller, (progress) =>
-        this.#request(target, { ...request, method: "GET" }, controller.signal, progress),
-      );
+      const silenceMs = Math.max(stride.silenceMs, HTTP_TIMEOUT_MS);
+      const leavesEarly = target.origins.length > 1 && this.timeOuts === 0 && !stride.slowRange;
+      const get = (progress: () => void) =>
+        this.#request(target, { ...request, method: "GET" }, controller.signal, progress);
+      const answer = await unlessSilent(silenceMs, controller, get, leavesEarly ? HANG_MS : silenceMs);
       this.timeOuts = 0;
       return { ...answer, tookMs: Math.round(performance.now() - begunMs) };
     } catch (error) {

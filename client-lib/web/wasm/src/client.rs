@@ -11,7 +11,7 @@ use rove_client_core::api::{self, Api};
 use rove_client_core::client::{Action, Answer, CallId, Client as Core, Command, ConnectionId, Event, StreamId};
 use rove_client_core::error::{Error, Outage};
 use rove_client_core::files::TransferId;
-use rove_client_core::http::{self, HttpFailure, HttpRequest, invalid_answer};
+use rove_client_core::http::{self, HttpFailure, HttpRequest, invalid_answer, is_fault_of_node};
 use rove_client_core::knock::{KNOCK_MS, KnockId};
 use rove_client_core::outbox::Outcome;
 use rove_client_core::timeline::ItemId;
@@ -30,7 +30,7 @@ use crate::transfers::{self, files};
 use crate::types::{Show, Source, app};
 use crate::value::{Value, record};
 
-/// How many other nodes an HTTP request tries, if the server's own address does not answer.
+/// How many other nodes a request for a file tries, if the server's own address does not answer.
 const OTHER_NODES: usize = 2;
 /// The silence that ends an HTTP request on a good link. Hashing a password is slow under load.
 const HTTP_SILENCE_MS: u64 = 30_000;
@@ -323,15 +323,16 @@ impl Client {
     }
 
     /// Asks the nodes in turn until one answers. The idempotency key makes a repeat harmless.
-    async fn http(&self, request: &HttpRequest) -> Ended<Bytes> {
-        let mut nodes = self.core().nodes().elsewhere();
-        nodes.splice(..0, self.core().nodes().home().map(str::to_owned));
+    async fn http(self: &Rc<Self>, request: &HttpRequest) -> Ended<Bytes> {
+        let random = u64::from_le_bytes(self.io.random());
+        let mut route = self.core().route(request, vec![self.origin.node.clone()], random);
         let patience = self.core().patience().after(self.http_time_outs.get());
         // The platforms do not report the progress of an upload, so each byte adds 1 ms: 8 kbit/s.
         let upload_ms = request.body.as_ref().map_or(0, |body| body.len() as u64);
-        let silence_ms = patience.allow_ms(HTTP_SILENCE_MS, HTTP_ROUND_TRIPS) + upload_ms;
         let mut clearest: Option<Error> = None;
-        for origin in self.origins(nodes) {
+        while let Some(node) = route.nodes().first().cloned() {
+            let hang_ms = route.hang_ms();
+            let silence_ms = patience.allow_ms(hang_ms.unwrap_or(HTTP_SILENCE_MS), HTTP_ROUND_TRIPS) + upload_ms;
             let headers = record! {
                 "content-type": request.body.is_some().then_some(request.content_type()),
                 "idempotency-key": (request.method == "POST").then_some(&request.key),
@@ -340,7 +341,7 @@ impl Client {
             let action = record! {
                 "type": "http",
                 "method": request.method,
-                "url": origin + &request.path,
+                "url": self.origin.of(&node) + &request.path,
                 "server": &self.origin.server,
                 "headers": headers,
                 "body": request.body.clone(),
@@ -348,19 +349,35 @@ impl Client {
             };
             let began_ms = self.io.clock_ms.get();
             let answer = self.io.ask(action).await;
-            match (&answer, self.io.clock_ms.get() - began_ms < HTTP_SILENCE_MS) {
+            let took_ms = self.io.clock_ms.get() - began_ms;
+            match (&answer, took_ms < HTTP_SILENCE_MS) {
                 (Ok(_), true) => self.http_time_outs.set(0),
                 (Err(_), false) => self.http_time_outs.update(|count| count.saturating_add(1)),
                 _ => {}
             }
+            // A timer may fire a little early.
+            let has_hung = answer.is_err() && took_ms >= silence_ms * 9 / 10;
+            if has_hung && hang_ms.is_some() {
+                // The browser may trust no other node, so this one gets its full time at the end.
+                route.postpone(&node);
+            } else {
+                route.remove(&node);
+            }
             let error = match answer.map(|answer| (answer.field("status").to(), answer.field("body").to())) {
                 Ok((Some(status), Some(body))) => match http::answer(status, body) {
                     Err(error) if error.outage().is_some() => error,
+                    Err(error) if is_fault_of_node(&error) => {
+                        self.handle(Event::NodeFailed { node });
+                        return Err(error);
+                    }
                     of_server => return of_server,
                 },
                 Ok(_) => break,
                 Err(text) => Outage::named_in(&text).map_or(Error::Transport(TransportError::Lost(text)), Error::from),
             };
+            if has_hung {
+                self.handle(Event::NodeFailed { node });
+            }
             clearest = Some(match clearest {
                 Some(earlier) => earlier.or_clearer(error),
                 None => error,

@@ -9,7 +9,7 @@ use rove_client_core::store::{Change, ConversationRow};
 use rove_protocol::extension::Extensions;
 use rove_protocol::ids::{AccountId, ConversationId, DeviceId, MessageId, PostNo, PostTag, Seq, WriterId};
 use rove_protocol::message::{Body as _, Event};
-use rove_protocol::registry::{ContentType, EventKind};
+use rove_protocol::registry::{ContentType, ErrorCode, EventKind};
 use rove_protocol::wire::List;
 
 use crate::Engine;
@@ -37,6 +37,11 @@ pub(crate) struct Host {
     answers: BTreeMap<u64, Value>,
     last_call: u64,
     steps: u8,
+    passed_ms: u64,
+    /// The URL and the time-out of each HTTP request.
+    requests: Vec<(String, u64)>,
+    /// The failures of the next HTTP requests: a status, or none for a request that hangs.
+    failures: VecDeque<Option<u64>>,
 }
 
 impl Host {
@@ -65,7 +70,7 @@ impl Host {
         let mut inputs = VecDeque::from([input]);
         while let Some(Value::Record(mut fields)) = inputs.pop_front() {
             self.steps = self.steps.wrapping_add(1);
-            add(&mut fields, "clockMs", 1_u64);
+            add(&mut fields, "clockMs", 1 + self.passed_ms);
             add(&mut fields, "wallMs", 1_u64);
             add(&mut fields, "random", Bytes::from(vec![self.steps; 32]));
             let mut input = Vec::new();
@@ -78,6 +83,22 @@ impl Host {
     fn carry_out(&mut self, action: &Value) -> Option<Value> {
         let id: u64 = action.field("id").to()?;
         let key = |of: &Value, name| of.get::<Bytes>(name).unwrap().to_vec();
+        if action.field("type").to() == Some("http") {
+            let silence_ms = action.get("silenceMs").unwrap();
+            self.requests.push((action.get("url").unwrap(), silence_ms));
+            match self.failures.pop_front() {
+                Some(Some(status)) => {
+                    let body = if status == 503 { unavailable() } else { "<html>".to_owned() };
+                    let value = record! { "status": status, "body": Bytes::from(body) };
+                    return Some(record! { "type": "done", "id": id, "value": value });
+                }
+                Some(None) => {
+                    self.passed_ms += silence_ms;
+                    return Some(record! { "type": "done", "id": id, "error": "nothing has arrived" });
+                }
+                None => {}
+            }
+        }
         let value = match action.get("type").unwrap() {
             "answer" => return self.answers.insert(id, action.clone()).map(|_| panic!("two answers")),
             "http" if action.get::<&str>("url").unwrap().ends_with("/v1/log-out") => {
@@ -155,6 +176,11 @@ fn credentials() -> Value {
     record! { "server": "https://chat.example", "handle": "alice", "password": "correct horse" }
 }
 
+fn unavailable() -> String {
+    let number = ErrorCode::Unavailable.0;
+    format!(r#"{{"error":{{"code":"Unavailable","number":{number},"message":"","retry_after_ms":0}}}}"#)
+}
+
 fn error<T>(kind: &str) -> Result<T, String> {
     Err(kind.to_owned())
 }
@@ -188,6 +214,27 @@ fn only_the_row_with_the_tokens_is_marked_as_secret() {
     assert!(host.disk.values().any(|(_, is_secret)| *is_secret));
     for (value, is_secret) in host.disk.values() {
         assert_eq!(value.windows(7).any(|part| part == b"REFRESH"), *is_secret);
+    }
+}
+
+#[test]
+fn a_log_in_goes_on_to_another_node() {
+    // Each request as its node, and whether it has the full time-out.
+    let cases: [(&[Option<u64>], &[_]); 3] = [
+        (&[None], &[('a', false), ('b', true)]),
+        (&[Some(503)], &[('a', false), ('b', false)]),
+        (&[None, Some(502)], &[('a', false), ('b', true), ('a', true)]),
+    ];
+    for (failures, expected) in cases {
+        let mut host = Host::new(Disk::new());
+        host.failures.extend(failures);
+        let call = host.begin("a", "logIn", record! { "server": "rove://a,b", "handle": "alice", "password": "horse" });
+        host.passed_ms += 1_000;
+        host.step(record! { "type": "woke" });
+        assert!(matches!(host.answer(call), Some(Ok(_))), "{:?}", host.requests);
+        let node = |url: &str| url.chars().nth("https://".len()).unwrap();
+        let requests: Vec<_> = host.requests.iter().map(|(url, wait_ms)| (node(url), *wait_ms >= 30_000)).collect();
+        assert_eq!(requests, expected);
     }
 }
 

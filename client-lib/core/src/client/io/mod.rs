@@ -1,6 +1,7 @@
 //! The means by which every part acts: the time, random numbers, actions, streams and the store.
 
 mod output;
+mod progress;
 mod reads;
 mod streams;
 mod waits;
@@ -20,6 +21,8 @@ use crate::error::Error;
 use crate::patience::Patience;
 use crate::revisions::Revisions;
 pub(super) use output::{AccountEvent, ConversationsEvent, LinkEvent, Output, Session, StoreEvent};
+use progress::Progress;
+pub(super) use progress::{Question, Stall};
 pub(super) use reads::{Read, ReadTicket};
 use streams::Stream;
 pub(super) use streams::{Frame, Kind};
@@ -48,6 +51,7 @@ pub(super) struct Io {
     reads: Vec<Read>,
     trace: Trace,
     pub(super) waits: Waits,
+    pub(super) progress: Progress,
     pub(super) revisions: Revisions,
     pub(super) loaded_data: LoadedData,
     /// The policy of the last `Welcome`.
@@ -70,6 +74,7 @@ impl Io {
             reads: Vec::new(),
             trace: Trace::default(),
             waits: Waits::default(),
+            progress: Progress::default(),
             revisions: Revisions::default(),
             loaded_data: LoadedData::default(),
             policy: None,

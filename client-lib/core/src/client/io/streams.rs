@@ -3,14 +3,14 @@
 use bytes::Bytes;
 use rove_protocol::error::Violation;
 use rove_protocol::frame::FrameDecoder;
-use rove_protocol::ids::ConversationId;
+use rove_protocol::ids::{ConversationId, Seq};
 use rove_protocol::limits;
 use rove_protocol::message::{ControlDown, ConversationDown, FetchDown, Hello, InboxDown, Message};
-use rove_protocol::registry::{ErrorCode, StreamType};
+use rove_protocol::registry::{ErrorCode, StreamMode, StreamType};
 use rove_protocol::session::client as machines;
 use rove_protocol::wire::Wire;
 
-use super::{Io, Output};
+use super::{Io, Output, Progress, Question};
 use crate::client::{Action, ConnectionId, StreamId};
 
 /// Bytes of a stream that may wait for `Welcome`, before the stream is no longer read. Usually
@@ -36,6 +36,17 @@ impl Kind {
         }
     }
 
+    /// Returns the questions that a stream of this kind answers, except for requests. The stream
+    /// begins with the first one.
+    fn questions(&self) -> Vec<Question> {
+        match *self {
+            Self::Control(_) => Vec::new(),
+            Self::Inbox(_) => vec![Question::Inbox],
+            Self::Conversation(id, _) => vec![Question::Open(id), Question::Confirm(id), Question::Post(id)],
+            Self::Fetch(_) => vec![Question::Fetch],
+        }
+    }
+
     /// Returns the priority. If streams compete, those with a higher one are sent first (D6).
     fn priority(&self) -> i32 {
         match self {
@@ -57,14 +68,15 @@ pub(crate) enum Frame {
 }
 
 impl Frame {
-    fn is_closed(&self) -> bool {
-        matches!(
-            self,
-            Self::Control(ControlDown::Closed(_), _)
-                | Self::Inbox(InboxDown::Closed(_))
-                | Self::Conversation(_, ConversationDown::Closed(_))
-                | Self::Fetch(FetchDown::Closed(_))
-        )
+    /// Returns the code of `Closed`.
+    fn closing_code(&self) -> Option<ErrorCode> {
+        match self {
+            Self::Control(ControlDown::Closed(closed), _)
+            | Self::Inbox(InboxDown::Closed(closed))
+            | Self::Conversation(_, ConversationDown::Closed(closed))
+            | Self::Fetch(FetchDown::Closed(closed)) => Some(closed.code),
+            _ => None,
+        }
     }
 }
 
@@ -86,6 +98,8 @@ pub(crate) struct Stream {
     /// Encoded frames that wait for the end of the current `Transmit`.
     pub(crate) out: Vec<u8>,
     is_sending: bool,
+    /// The seq up to which `Opened` has announced events.
+    announced: Seq,
 }
 
 impl Stream {
@@ -105,6 +119,50 @@ impl Stream {
     pub(crate) fn early(&mut self, has_session: bool) -> Option<&mut Early> {
         (!has_session && !matches!(self.kind, Kind::Control(_))).then(|| self.early.get_or_insert_default())
     }
+
+    /// Notes received bytes that are a part of a long answer. Other answers may wait behind them.
+    fn note_bytes(&self, progress: &mut Progress, now_ms: u64) {
+        let holds_up_others = match self.kind {
+            Kind::Control(_) => self.is_mid_frame(),
+            Kind::Inbox(_) => progress.is_open(Question::Inbox),
+            Kind::Conversation(id, _) => progress.is_open(Question::Open(id)),
+            // This stream has the lowest priority.
+            Kind::Fetch(_) => return progress.restart(Question::Fetch, now_ms),
+        };
+        if holds_up_others {
+            progress.restart_all(now_ms);
+        }
+    }
+
+    /// Notes the answer that a frame completes. The exchange notes the responses to requests.
+    fn note_frame(&mut self, progress: &mut Progress, frame: &Frame, now_ms: u64) {
+        let (question, code) = match *frame {
+            Frame::Inbox(InboxDown::InboxSynced(_)) => (Question::Inbox, ErrorCode::None),
+            Frame::Fetch(FetchDown::Page(_)) => (Question::Fetch, ErrorCode::None),
+            Frame::Conversation(id, ref frame) => match frame {
+                ConversationDown::Posted(_) => (Question::Post(id), ErrorCode::None),
+                ConversationDown::Refused(refused) => (Question::Post(id), refused.code),
+                ConversationDown::Confirmed(_) => (Question::Confirm(id), ErrorCode::None),
+                ConversationDown::Event(_) | ConversationDown::Unavailable(_) => (Question::Open(id), ErrorCode::None),
+                ConversationDown::Opened(opened) => {
+                    if matches!(opened.mode, StreamMode::Live | StreamMode::Encrypted) {
+                        self.announced = opened.head;
+                    }
+                    (Question::Open(id), ErrorCode::None)
+                }
+                ConversationDown::Fence(_) | ConversationDown::Receipt(_) | ConversationDown::Closed(_) => return,
+            },
+            _ => return,
+        };
+        match (question, &self.kind) {
+            (Question::Open(_), Kind::Conversation(_, machine)) if machine.cursor() < self.announced => {}
+            (Question::Post(_), Kind::Conversation(_, machine)) if machine.unanswered() > 0 => {
+                progress.answered(question, code, now_ms);
+                progress.asked(question, now_ms);
+            }
+            _ => progress.answered(question, code, now_ms),
+        }
+    }
 }
 
 impl Io {
@@ -116,7 +174,11 @@ impl Io {
         let priority = kind.priority();
         let is_control = matches!(kind, Kind::Control(_));
         let decoder = FrameDecoder::new(limits::FRAME);
-        self.streams.insert(id, Stream { connection, kind, decoder, early: None, out, is_sending: false });
+        if let Some(first) = kind.questions().first() {
+            self.progress.asked(*first, self.now.clock_ms);
+        }
+        let stream = Stream { connection, kind, decoder, early: None, out, is_sending: false, announced: Seq(0) };
+        self.streams.insert(id, stream);
         self.act(Action::Open { connection, stream: id, priority });
         if self.writes.is_behind && !is_control {
             self.act(Action::Listen { stream: id, on: false });
@@ -175,8 +237,22 @@ impl Io {
 
     /// Ends a stream with [`Action::Finish`] or [`Action::Reset`].
     pub(crate) fn end_stream(&mut self, id: StreamId, end: fn(StreamId) -> Action) {
-        self.streams.remove(&id);
+        for question in self.streams.remove(&id).iter().flat_map(|stream| stream.kind.questions()) {
+            self.progress.withdraw(question);
+        }
         self.act(end(id));
+    }
+
+    /// Takes the code with which the server has ended a stream as the answer to its open questions.
+    pub(crate) fn stream_refused(&mut self, id: StreamId, code: ErrorCode) {
+        for question in self.streams.get(&id).iter().flat_map(|stream| stream.kind.questions()) {
+            self.progress.answered(question, code, self.now.clock_ms);
+        }
+    }
+
+    /// Returns whether the client reads its streams. It stops while its store is behind.
+    pub(crate) fn is_reading_streams(&self) -> bool {
+        !self.writes.is_behind
     }
 
     /// Returns whether a request or a post waits for its answer.
@@ -192,6 +268,7 @@ impl Io {
     pub(crate) fn feed(&mut self, id: StreamId, bytes: &[u8], has_session: bool) -> bool {
         let Some(stream) = self.streams.get_mut(&id) else { return false };
         self.waits.received(bytes.len(), matches!(stream.kind, Kind::Control(_) | Kind::Fetch(_)), self.now.clock_ms);
+        stream.note_bytes(&mut self.progress, self.now.clock_ms);
         stream.decoder.feed(bytes);
         let Some(early) = stream.early(has_session) else { return true };
         early.bytes += bytes.len();
@@ -212,7 +289,7 @@ impl Io {
 
     /// Returns the next complete frame of a known type, with its connection.
     pub(crate) fn next_frame(&mut self, id: StreamId) -> Result<Option<(ConnectionId, Frame)>, Violation> {
-        let Some(stream) = self.stream(id) else { return Ok(None) };
+        let Some(stream) = self.streams.get_mut(&id) else { return Ok(None) };
         while let Some(raw) = stream.decoder.next_frame()? {
             let frame = match &mut stream.kind {
                 Kind::Control(machine) => {
@@ -234,7 +311,9 @@ impl Io {
                 }
             };
             let connection = stream.connection;
-            if frame.is_closed() {
+            stream.note_frame(&mut self.progress, &frame, self.now.clock_ms);
+            if let Some(code) = frame.closing_code() {
+                self.stream_refused(id, code);
                 // The stream is dropped next. Its machine rejects frames that came with `Closed`.
                 self.next_frame(id)?;
             }

@@ -15,19 +15,16 @@ use rove_protocol::registry::ErrorCode;
 use super::connections::{Connection, Connections};
 use super::fallback::Fallback;
 use super::replacements::Replacements;
+use super::stalls::{Delays, Remedy};
 use super::time_outs::{CONNECT_MS, CONNECT_NEXT_MS};
 use super::{Link, begin_session, trace_lost};
 use crate::carriers::{Carriers, HEAD_START_MS};
 use crate::client::io::Io;
 use crate::client::{Action, ConnectionId, TraceEvent};
 use crate::reconnect::{Backoff, STABLE_MS};
-use crate::small;
 use crate::types::{Carrier, ConnectionState};
 
-/// How long a node that has sent `GoAway` is avoided. Other nodes learn within a second that it is
-/// leaving, and may name it until then.
-const AVOIDED_MS: u64 = 3_000;
-/// How many nodes are tried, one after the other, when the session's node drains.
+/// How many nodes are tried, one after the other, when the session's node drains or stalls.
 const CANDIDATES: usize = 4;
 /// The pause between heartbeats while a candidate races a silent session: less than a handshake,
 /// and within the ten datagrams a second that a server takes.
@@ -73,6 +70,8 @@ enum Reason {
     /// The session's node was found to be silent at this time. The other nodes are tried, and then
     /// a WebSocket to this one: the network may have changed, or begun to drop UDP.
     Silent(u64),
+    /// The session's node has made no progress with a question since this time.
+    Stalled(u64),
     /// The session is on a WebSocket, and QUIC may work again.
     Quic,
 }
@@ -123,14 +122,12 @@ impl Link {
     /// stays until its node ends, and then the client tries the same address again.
     pub(super) fn leave_node(&mut self, io: &mut Io, going: &GoAway) {
         let now_ms = io.now_ms();
-        self.connections.left.retain(|_, left_ms| now_ms < *left_ms + AVOIDED_MS);
         if let Some(current) = &self.connections.current {
-            self.connections.left.insert(current.node.clone(), now_ms);
+            self.connections.nodes.avoid(&current.node, now_ms);
         }
         let others = going.alternatives.iter().take(CANDIDATES).map(|alternative| alternative.address.clone());
         let mut others: Vec<String> = others.collect();
-        // A node that was left a moment ago is the last choice.
-        small::sort_short(&mut others, |node| self.connections.left.contains_key(node));
+        self.connections.nodes.avoided_last(&mut others);
         io.trace(TraceEvent::Leaving { code: going.code, others: others.clone() });
         let random = io.random();
         let Some(current) = &mut self.connections.current else { return };
@@ -177,6 +174,46 @@ impl Link {
             others.extend(self.session().map(|session| session.node.clone()));
         }
         self.next_candidate(io, others.into(), Reason::Silent(io.now_ms()));
+    }
+
+    /// Connects to another node too if the session's node [stalls](super::stalls). Ends this
+    /// attempt if the node goes on.
+    fn advance_stalls(&mut self, io: &mut Io) {
+        if !io.is_reading_streams() {
+            io.progress.restart_all(io.now_ms());
+        }
+        let oldest_ms = self.stalls.oldest_ms(io, self.connections.current.as_ref());
+        match self.connections.reason() {
+            Some(Reason::Stalled(since_ms)) => {
+                self.stalls.moving(io);
+                if oldest_ms.is_some_and(|oldest_ms| oldest_ms <= since_ms) {
+                    return;
+                }
+                self.connections.drop_candidate(io);
+            }
+            Some(Reason::Leaving | Reason::Broken | Reason::Silent(_)) => return,
+            Some(Reason::Quic) | None => {}
+        }
+        let (Some(oldest_ms), Some(current)) = (oldest_ms, &self.connections.current) else { return };
+        if self.is_stopping() || !self.connections.nodes.has_other_than(&current.node) {
+            return;
+        }
+        let delays = Delays::new(io, &self.time_outs(), self.liveness.round_trip_ms);
+        match self.stalls.poll(io, oldest_ms, &delays, self.liveness.proven_ms) {
+            Some(Remedy::Heartbeat) => self.send_heartbeat_now(io),
+            Some(Remedy::Move(since_ms)) => {
+                let nodes = &mut self.connections.nodes;
+                nodes.avoid(&current.node, io.now_ms());
+                let mut others = nodes.home_first();
+                others.retain(|other| *other != current.node);
+                nodes.avoided_last(&mut others);
+                others.truncate(CANDIDATES);
+                io.trace(TraceEvent::Silent { others: others.clone() });
+                self.connections.drop_candidate(io);
+                self.next_candidate(io, others.into(), Reason::Stalled(since_ms));
+            }
+            None => {}
+        }
     }
 
     /// Replaces the connections that cannot move to the new network.
@@ -231,7 +268,8 @@ impl Link {
     /// Repeats an unanswered heartbeat while a candidate connects. If only the network was gone,
     /// the session then answers before the candidate does, and stays.
     fn race_silent_session(&mut self, io: &mut Io) {
-        let is_racing = matches!(self.connections.reason(), Some(Reason::Silent(_))) && self.loses_heartbeats();
+        let is_racing =
+            matches!(self.connections.reason(), Some(Reason::Silent(_))) && self.connections.loses_heartbeats();
         let sent_ms = self.unanswered_heartbeat_ms().filter(|sent_ms| is_racing && *sent_ms >= self.liveness.heard_ms);
         match sent_ms.map(|sent_ms| sent_ms + RACE_EVERY_MS.max(self.time_outs().lag_ms / 2)) {
             Some(due_ms) if due_ms <= io.now_ms() => self.send_heartbeat_now(io),
@@ -243,6 +281,7 @@ impl Link {
     /// Tries QUIC when that is due, and ends a candidate that is no longer needed.
     pub(super) fn advance_candidates(&mut self, io: &mut Io) {
         self.advance_leaving(io);
+        self.advance_stalls(io);
         self.race_silent_session(io);
         if (self.connections.is_candidate_at_home() || self.time_outs().lag_ms > 0)
             && self.connections.has_answered_since_silence(self.liveness.heard_ms)
@@ -301,7 +340,9 @@ impl Link {
                 Connection::open(io, node, carrier, false, self.time_outs().replace_ms())
             }
             Reason::Silent(_) | Reason::Broken => self.new_attempt(io, node, true, self.time_outs().replace_ms()),
-            Reason::Leaving => self.new_attempt(io, node, true, self.time_outs().handshake_ms(CONNECT_NEXT_MS)),
+            Reason::Leaving | Reason::Stalled(_) => {
+                self.new_attempt(io, node, true, self.time_outs().handshake_ms(CONNECT_NEXT_MS))
+            }
         };
         self.connections.candidate = Some(Candidate { connection, rest, reason });
     }
@@ -367,6 +408,10 @@ impl Link {
         let Some(lost) = self.connections.candidate.take_if(|candidate| candidate.connection.id == id) else { return };
         lost.connection.fallback.cancel(io);
         trace_lost(io, &lost.connection, code);
+        if let Reason::Stalled(_) = lost.reason {
+            self.stalls.moving(io);
+            self.avoid(io, &lost.connection.node);
+        }
         if lost.reason == Reason::Quic {
             self.connections.udp.tried(io.now_ms());
             // A refusal has arrived over UDP.

@@ -3,7 +3,7 @@
 //! The client has one session. [`candidates`](super::candidates) moves it to another connection,
 //! and [`fallback`](super::fallback) chooses the carrier of each attempt.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 
 use rove_protocol::message::Welcome;
 use rove_protocol::registry::{ClientState, ErrorCode};
@@ -95,8 +95,6 @@ pub(super) struct Connections {
     pub(super) was_on_websocket: bool,
     /// When the client last gave up a connection whose `Hello` may still reach the server.
     pub(super) stray_hello_ms: Option<u64>,
-    /// Nodes that have sent `GoAway`, and when.
-    pub(super) left: BTreeMap<String, u64>,
     pub(super) moves: Moves,
     pub(super) replacements: Replacements,
     /// The attempts that have timed out since the last session or change of the network.
@@ -123,7 +121,6 @@ impl Connections {
             udp,
             was_on_websocket: false,
             stray_hello_ms: None,
-            left: BTreeMap::new(),
             moves: Moves::default(),
             replacements: Replacements::default(),
             time_outs: 0,
@@ -163,6 +160,11 @@ impl Connections {
 
     pub(super) fn is_current(&self, id: ConnectionId) -> bool {
         self.current.as_ref().is_some_and(|current| current.id == id)
+    }
+
+    /// Returns whether a heartbeat can be lost on a path that works.
+    pub(super) fn loses_heartbeats(&self) -> bool {
+        self.current.as_ref().is_some_and(|current| current.welcome.is_some() && current.carrier == Carrier::Quic)
     }
 
     pub(super) fn all_mut(&mut self) -> impl Iterator<Item = &mut Connection> {
@@ -248,9 +250,7 @@ impl Link {
     /// Connects to the node of the last session, which may accept early data, or else to the first
     /// node.
     pub(crate) fn start(&mut self, io: &Io) {
-        let nodes = &self.connections.nodes;
-        let node = nodes.home().map_or_else(|| nodes.first(), str::to_owned);
-        self.connections.retry = Some((io.now_ms(), node));
+        self.connections.retry = Some((io.now_ms(), self.connections.nodes.best()));
     }
 
     pub(super) fn disconnect_all(&mut self, io: &mut Io) {
@@ -264,6 +264,7 @@ impl Link {
 
     pub(super) fn session_over(&mut self, io: &mut Io) {
         self.liveness = Liveness::default();
+        io.progress.session_over(io.now_ms());
         io.emit(Output::Link(LinkEvent::Ended));
     }
 }

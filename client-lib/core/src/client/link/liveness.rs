@@ -7,9 +7,8 @@ use super::Link;
 use crate::client::io::{Io, LinkEvent, Output};
 use crate::client::{Action, ConnectionId, TraceEvent};
 use crate::failover::FailoverBackoff;
-use crate::heartbeat::{Beat, Heartbeats, TRY_OTHERS_MS};
+use crate::heartbeat::{Beat, Heartbeats, PROBE_MS, TRY_OTHERS_MS};
 use crate::path::LIVELY_MS;
-use crate::types::Carrier;
 
 /// The least wait for the answer to a heartbeat on a connection that cannot move: enough for one
 /// retransmission of TCP.
@@ -28,12 +27,16 @@ pub(crate) struct Liveness {
     awaits: bool,
     /// When the client last began to wait for an answer.
     asked_ms: u64,
+    /// Whether the node has answered a heartbeat instead, and has sent nothing since.
+    is_slow: bool,
     /// When the client began to check a path that has probably changed, until the node answers.
     checking_ms: Option<u64>,
     /// When the node was last heard.
     pub(super) heard_ms: u64,
     /// When the node last answered a heartbeat within [`TRY_OTHERS_MS`]. 0: never.
     prompt_ms: u64,
+    /// When the newest answered heartbeat was sent.
+    pub(super) proven_ms: u64,
     /// The round trip of the last answered heartbeat.
     pub(super) round_trip_ms: Option<u64>,
     failover: FailoverBackoff,
@@ -64,9 +67,11 @@ impl Liveness {
         }
     }
 
-    /// Returns since when a post or request has waited, and nothing has arrived.
+    /// Returns since when a post or request has waited, and nothing has arrived. At a slow node, the
+    /// silence counts later, so that the heartbeats are [`PROBE_MS`] apart.
     fn awaited_ms(&self) -> Option<u64> {
-        self.awaits.then_some(self.heard_ms.max(self.asked_ms))
+        let pause_ms = if self.is_slow { PROBE_MS - TRY_OTHERS_MS / 2 } else { 0 };
+        self.awaits.then_some(self.heard_ms.max(self.asked_ms) + pause_ms)
     }
 
     /// Notes that other nodes were tried unnecessarily.
@@ -77,7 +82,8 @@ impl Liveness {
 
     /// Returns since when the client has waited for any answer, and has heard nothing.
     pub(super) fn unanswered_since_ms(&self) -> Option<u64> {
-        self.beats.as_ref()?.unanswered_since_ms().into_iter().chain(self.awaited_ms()).min()
+        let awaited_ms = if self.is_slow { None } else { self.awaited_ms() };
+        self.beats.as_ref()?.unanswered_since_ms().into_iter().chain(awaited_ms).min()
     }
 }
 
@@ -106,9 +112,16 @@ impl Link {
     /// Notes that a connection has received something.
     pub(crate) fn heard(&mut self, io: &mut Io, id: ConnectionId) {
         if self.connections.is_current(id) {
-            if self.liveness.unanswered_since_ms().is_some_and(|since_ms| io.now_ms() > since_ms + TRY_OTHERS_MS) {
+            let silent_ms =
+                self.liveness.unanswered_since_ms().map_or(0, |since_ms| io.now_ms().saturating_sub(since_ms));
+            if silent_ms > TRY_OTHERS_MS {
                 self.connections.replacements.was_silent(io.now_ms());
+                if silent_ms > self.time_outs().usual_silence_ms(io) {
+                    // The answers may be on their way after an outage of the link.
+                    io.progress.restart_all(io.now_ms());
+                }
             }
+            self.liveness.is_slow = false;
             self.liveness.heard_ms = io.now_ms();
             self.liveness.checking_ms = None;
             if let Some(since_ms) = self.liveness.timed_ms.take() {
@@ -188,11 +201,6 @@ impl Link {
         self.is_attentive().then_some(least_ms.max(slow_ms))
     }
 
-    /// Returns whether a heartbeat can be lost on a path that works.
-    pub(super) fn loses_heartbeats(&self) -> bool {
-        self.session().is_some_and(|session| session.carrier == Carrier::Quic)
-    }
-
     /// Sends a heartbeat that is due, with the versions that the client has.
     pub(super) fn advance_heartbeats(
         &mut self,
@@ -202,7 +210,8 @@ impl Link {
     ) -> Option<Silence> {
         let now_ms = io.now_ms();
         self.liveness.awaits &= io.has_unanswered();
-        let (is_attentive, is_fixed, is_lossy) = (self.is_attentive(), self.is_fixed(), self.loses_heartbeats());
+        self.liveness.is_slow &= self.liveness.awaits;
+        let (is_attentive, is_fixed) = (self.is_attentive(), self.is_fixed());
         if self.liveness.heard_ms == now_ms && !io.has_unanswered() {
             io.waits.all_sent();
         }
@@ -230,7 +239,7 @@ impl Link {
         let silence_ms = if is_regular { now_ms.saturating_sub(beats.sent_at_ms().max(used_ms)) } else { 0 };
         // One lost datagram must not cost a handshake, so the heartbeat is repeated once.
         let repeat_ms = |beats: &Heartbeats| {
-            let since_ms = beats.unanswered_since_ms().filter(|_| is_lossy)?;
+            let since_ms = beats.unanswered_since_ms().filter(|_| self.connections.loses_heartbeats())?;
             (beats.newest_unanswered_ms()? == since_ms).then_some(since_ms + patience_ms? * 3 / 5)
         };
         if repeat_ms(beats).is_some_and(|repeat_ms| repeat_ms <= now_ms) {
@@ -273,6 +282,8 @@ impl Link {
         let now_ms = io.now_ms();
         let Some(sent_ms) = self.liveness.beats.as_mut().and_then(|beats| beats.answered(ack.number)) else { return };
         self.liveness.round_trip_ms = Some(now_ms.saturating_sub(sent_ms));
+        self.liveness.proven_ms = sent_ms;
+        self.liveness.is_slow = self.liveness.awaits && sent_ms >= self.liveness.asked_ms + TRY_OTHERS_MS / 2;
         self.round_trip.measured(sent_ms, now_ms);
         // The server has sent an entry of the inbox before this answer, and it has not arrived.
         if ack.inbox_version > inbox_version {

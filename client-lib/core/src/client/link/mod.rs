@@ -8,6 +8,7 @@
 //! | `fallback` | the race of QUIC and WebSocket |
 //! | `candidates` | moves of the session to another node or carrier |
 //! | `liveness` | whether the node still answers |
+//! | `stalls` | whether a node that answers also makes progress |
 //! | `replacements` | whether a new connection can end a silence |
 //! | `roaming` | changes of the network, lost mappings of a NAT, and outages |
 //! | `browser` | the attempts of a browser during an outage |
@@ -22,6 +23,7 @@ mod replacements;
 mod roaming;
 mod session;
 mod sleep;
+mod stalls;
 mod time_outs;
 
 use rove_protocol::message::{FileLimits, Suspend};
@@ -37,6 +39,7 @@ use liveness::Liveness;
 use roaming::Roaming;
 pub use roaming::SLEPT_MS;
 use sleep::Sleep;
+use stalls::Stalls;
 use time_outs::{CONNECT_MS, RoundTrip};
 
 #[derive(Debug)]
@@ -52,7 +55,7 @@ pub(super) struct Link {
     /// True if the shell reports the acknowledgements of QUIC.
     pub(super) sees_acknowledgements: bool,
     /// Whether the app has asked for a log-out or a deletion.
-    is_leaving: bool,
+    pub(super) is_leaving: bool,
     /// How many sessions have begun.
     sessions: u64,
     /// From the last `Welcome`.
@@ -62,6 +65,7 @@ pub(super) struct Link {
     roaming: Roaming,
     round_trip: RoundTrip,
     sleep: Sleep,
+    stalls: Stalls,
 }
 
 impl Link {
@@ -82,6 +86,7 @@ impl Link {
             roaming: Roaming::default(),
             round_trip: RoundTrip::default(),
             sleep: Sleep::default(),
+            stalls: Stalls::default(),
         }
     }
 
@@ -114,8 +119,8 @@ impl Link {
         matches!(self.sleep, Sleep::Asleep)
     }
 
-    pub(super) fn set_leaving(&mut self, is_leaving: bool) {
-        self.is_leaving = is_leaving;
+    pub(super) fn avoid(&mut self, io: &Io, node: &str) {
+        self.connections.nodes.avoid(node, io.now_ms());
     }
 
     pub(super) fn set_foreground(&mut self, io: &mut Io, foreground: bool) {

@@ -64,6 +64,7 @@ impl Link {
                 io.wake_at(at_ms);
             }
         }
+        self.connections.nodes.forget_avoided(now_ms);
         self.advance_candidates(io);
         self.advance_fallbacks(io);
         if let Some((deadline_ms, _)) = self.connections.next_deadline() {
@@ -160,7 +161,7 @@ impl Link {
         self.round_trip.measured(if connection.is_early { connection.began_ms } else { connection.stepped_ms }, now_ms);
         let (carrier, fallback) = (connection.carrier, std::mem::take(&mut connection.fallback));
         fallback.cancel(io);
-        let from = self.connections.current.as_ref().filter(|current| current.id != id).map(|old| old.node.clone());
+        let from = self.session().filter(|session| session.id != id).map(|old| old.node.clone());
         if !self.connections.is_current(id) && !self.take_over(io) {
             return;
         }
@@ -185,6 +186,7 @@ impl Link {
         self.connections.was_on_websocket = carrier == Carrier::WebSocket;
         self.roaming.knocks.stop();
         self.sessions += 1;
+        io.progress.restart_all(now_ms);
         self.begin_heartbeats(io, heartbeat_ms);
         io.emit(Output::Link(LinkEvent::Welcomed(session)));
         let rtt = std::time::Duration::ZERO;

@@ -5,6 +5,7 @@ use rand_chacha::rand_core::{Rng as _, SeedableRng as _};
 
 use super::tests::refusal;
 use super::*;
+use crate::patience::SLOW_ROUND_TRIP_MS;
 
 const POST: Owner = Owner::Post(LocalId(1));
 const PORTALS: [u16; 15] = [200, 201, 204, 302, 400, 401, 403, 404, 409, 410, 413, 416, 422, 502, 503];
@@ -90,6 +91,9 @@ fn rove_10_3_7_uploads_outlast_portals_and_fit_the_limit_of_a_proxy() {
         let proxy = (limit, one_of(random, &[Some(413), Some(403), Some(502), None]));
         let mut world = World { round_trip_ms, bytes_a_ms, proxy, ..World::default() };
         world.uploads.round_trip(0, round_trip_ms);
+        if round_trip_ms >= SLOW_ROUND_TRIP_MS {
+            world.uploads.patience.measured(round_trip_ms);
+        }
         let piece = limit.min(80 * bytes_a_ms.max(100));
         world.add(60 * piece);
         assert_eq!(world.run(random.next_u32() % 20, random), None, "{seed}");

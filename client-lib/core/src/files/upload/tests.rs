@@ -140,6 +140,16 @@ fn a_silent_request_is_aborted_but_a_slow_one_is_not() {
 }
 
 #[test]
+fn a_node_that_hangs_is_left_early_and_the_next_one_gets_the_full_time() {
+    let mut world = World::with(MIB, Step::Send);
+    world.now_ms = world.advance().unwrap();
+    assert!((HANG_MS..HANG_MS + 1_000).contains(&world.now_ms));
+    assert_eq!(world.next(), ("HEAD", None));
+    assert_eq!(world.requests[0].1.node, "b");
+    assert_eq!(world.advance(), Some(world.now_ms + SILENCE_MS));
+}
+
+#[test]
 fn a_node_that_fails_twice_is_skipped() {
     let mut world = World::with(MIB, Step::Send);
     let nodes = [(); 4].map(|()| {

@@ -12,8 +12,8 @@ use rove_client_core::reconnect::CAP_MS;
 use rove_client_core::store::Loaded;
 use rove_client_core::types::Carrier::{self, Quic, WebSocket};
 use rove_client_core::types::ConnectionState;
-use rove_protocol::message::{ControlUp, ConversationUp, Message as _};
-use rove_protocol::registry::ErrorCode;
+use rove_protocol::message::{ControlUp, ConversationUp, InboxSynced, Message as _};
+use rove_protocol::registry::{ErrorCode, StreamType};
 
 use super::transport::{Channel, PACKET, Packet};
 use super::{Device, Path, Tcp};
@@ -30,6 +30,7 @@ enum Item {
     /// A flight of the handshake.
     Flight(usize),
     Frame(StreamId, Up),
+    InboxOpen(StreamId),
     Heartbeat(Bytes),
     Event(Event),
 }
@@ -237,6 +238,7 @@ impl World {
             _ if flow.is_replaced => {}
             Item::Flight(flight) => self.shake(id, flight + 1),
             Item::Frame(stream, frame) => self.serve(id, stream, frame),
+            Item::InboxOpen(stream) => self.put(stream, &InboxSynced { version: 0 }.to_frame()),
             Item::Heartbeat(bytes) => {
                 self.datagram(id, DOWN, Item::Event(Event::Datagram { connection: id, bytes: heartbeat_ack(bytes) }));
             }
@@ -288,6 +290,10 @@ impl World {
         for (stream, frame) in take(&mut self.shell.up) {
             let body = if let Up::Conversation(ConversationUp::Post(post)) = &frame { post.body.len() } else { 0 };
             self.push(self.shell.streams[&stream].0, UP, 40 + body, Item::Frame(stream, frame));
+        }
+        if !take(&mut self.shell.inboxes).is_empty() {
+            let stream = self.shell.stream(StreamType::Inbox);
+            self.push(self.shell.streams[&stream].0, UP, 10, Item::InboxOpen(stream));
         }
         for action in take(&mut self.shell.actions) {
             match action {

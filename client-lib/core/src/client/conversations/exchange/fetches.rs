@@ -9,7 +9,7 @@ use rove_protocol::registry::{Anchor, ErrorCode, FrameType};
 use rove_protocol::session::client as machines;
 
 use super::tickets::FetchTicket;
-use crate::client::io::{Io, Kind};
+use crate::client::io::{Io, Kind, Question};
 use crate::client::{Action, ConnectionId, StreamId};
 
 /// The type of a frame that every server skips (ROVE-2.6-1).
@@ -76,6 +76,7 @@ impl Fetches {
         };
         self.stream = Some(id);
         self.is_sent = true;
+        io.progress.asked(Question::Fetch, io.now_ms());
         if let Some(Kind::Fetch(machine)) = io.stream(id).map(|stream| &mut stream.kind) {
             // There is one request at a time, so the limit is never reached.
             let _ = match request {

@@ -11,7 +11,7 @@ use rove_protocol::registry::{ErrorCode, Method, Setting};
 
 use super::refusals::timed_out;
 use super::tickets::RequestTicket;
-use crate::client::io::{ConversationsEvent, Io, Kind, NEW_TOKENS, Output};
+use crate::client::io::{ConversationsEvent, Io, Kind, NEW_TOKENS, Output, Question};
 use crate::client::{CallId, StreamId};
 use crate::error::Error;
 
@@ -112,7 +112,7 @@ impl Requests {
     pub(crate) fn send(&mut self, io: &mut Io, control: StreamId) {
         let now_ms = io.now_ms();
         let mut wake_ms = u64::MAX;
-        let mut awaits = false;
+        let mut sent = Vec::new();
         let Some(stream) = io.stream(control) else { return };
         let Kind::Control(machine) = &mut stream.kind else { return };
         for (id, asked) in self.all.iter_mut().filter(|(_, asked)| !asked.is_sent) {
@@ -127,11 +127,14 @@ impl Requests {
             let request = Request { id: RequestId(*id), method: asked.method, body: asked.body.clone() };
             request.put_frame(&mut stream.out);
             asked.is_sent = true;
-            awaits = true;
+            sent.push(Question::Request(asked.method, *id));
         }
         io.wake_at(wake_ms);
-        if awaits {
+        if !sent.is_empty() {
             io.emit(Output::Conversations(ConversationsEvent::Awaits));
+        }
+        for question in sent {
+            io.progress.asked(question, now_ms);
         }
         io.transmit(control);
     }
@@ -147,6 +150,7 @@ impl Requests {
         }
         for (id, call, method) in late {
             self.all.remove(&id);
+            io.progress.withdraw(Question::Request(method, id));
             io.done(call, Err(timed_out(method)));
         }
     }
@@ -154,6 +158,7 @@ impl Requests {
     /// Returns the request that a response answers. `None` if it has timed out, or is sent again.
     pub(crate) fn answered(&mut self, io: &mut Io, response: &Response) -> Option<Asked> {
         let asked = self.all.remove(&response.id.0)?;
+        io.progress.answered(Question::Request(asked.method, response.id.0), response.code, io.now_ms());
         // If a rate limit outlasts the command, the app gets the wait instead of a time-out.
         let retry_at_ms = io.now_ms() + u64::from(response.retry_after_ms) + 3 * OVERLOAD_MS;
         let outlasts = response.code == ErrorCode::RateLimited

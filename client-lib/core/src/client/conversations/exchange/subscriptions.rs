@@ -9,7 +9,7 @@ use rove_protocol::session::client as machines;
 
 use super::unconfirmed::Unconfirmed;
 use crate::client::conversations::table::{Changed, Conversation, Table};
-use crate::client::io::{ConversationsEvent, Io, Kind, Output};
+use crate::client::io::{ConversationsEvent, Io, Kind, Output, Question};
 use crate::client::{Action, ConnectionId, StreamId};
 use crate::reconnect::Backoff;
 use crate::streams::Streams;
@@ -231,7 +231,8 @@ impl Subscriptions {
         };
         let outbox = table.outbox(id);
         let (mut is_misused, mut has_posted) = (false, false);
-        if may_confirm && outbox.needs_confirmation() {
+        let confirms = may_confirm && outbox.needs_confirmation();
+        if confirms {
             is_misused |= machine.confirms().is_err();
             if outbox.has_old_posts() {
                 Fence { number: fence, raise: true }.put_frame(&mut stream.out);
@@ -253,7 +254,11 @@ impl Subscriptions {
             }
         };
         let is_open = machine.is_open();
+        if confirms {
+            io.progress.asked(Question::Confirm(id), now_ms);
+        }
         if has_posted {
+            io.progress.asked(Question::Post(id), now_ms);
             table.transit(id).typist.posted(now_ms);
         }
         stop_typing(io, table, id, stream_id, if self.is_closing { u64::MAX } else { now_ms });
