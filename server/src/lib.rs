@@ -17,7 +17,7 @@
 //! - [`admin`] answers the operator's commands on this machine. `doctor` looks for faults of a
 //!   node and its machine.
 //! - `audit` records what operators and keys do, and failed log-ins.
-//! - [`metrics`] has the types in which all parts count.
+//! - [`metrics`] has the types in which all parts count. `streams` queues the output of a node.
 //! - [`oidc`] checks the ID tokens of an OpenID provider.
 //! - [`tls`] loads the certificate for clients, and `acme` orders it from an authority.
 //! - [`release`] describes how releases differ within one cluster.
@@ -56,5 +56,6 @@ mod secrets;
 mod server;
 mod sockets;
 pub mod storage;
+mod streams;
 pub mod tls;
 mod user;

@@ -4,10 +4,37 @@ use std::fmt;
 use std::io::IsTerminal as _;
 use std::time::{Duration, Instant};
 
-pub(crate) use rove_input::console::{print_and_continue as print, say};
+use rove_input::console;
+
+use crate::streams;
 
 /// The time between two lines of progress: the command is visibly alive, and a log stays short.
 const PROGRESS_EVERY: Duration = Duration::from_secs(2);
+
+/// Writes a line to standard output. A node only queues it.
+pub(crate) fn print(text: &str) {
+    match streams::output() {
+        Some(queue) => queue.push(console::escape(text) + "\n"),
+        None => console::print_and_continue(text),
+    }
+}
+
+/// Writes a line for people to standard error. A node only queues it.
+pub(crate) fn say(text: &str) {
+    match streams::error() {
+        Some(queue) => queue.push(console::escape(text) + "\n"),
+        None => console::say(text),
+    }
+}
+
+/// Like [`say`], for the reason of a failure. It stays the last line, although tasks may log until
+/// the process exits.
+pub(crate) fn say_last(text: &str) {
+    match streams::error() {
+        Some(queue) => queue.close_with(console::escape(text) + "\n"),
+        None => console::say(text),
+    }
+}
 
 /// Shows the progress of a long command on standard error.
 pub(crate) struct Progress {

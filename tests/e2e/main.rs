@@ -38,6 +38,7 @@ mod import_chats;
 mod import_doubts;
 mod join;
 mod lasting;
+mod log_pipe;
 mod members;
 mod networks;
 mod newcomers;

@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use super::{RunError, system};
 use crate::cluster::Nodes;
-use crate::output::say;
+use crate::output::{print, say};
 use crate::sockets::{bind_tcp, bind_udp};
 
 /// Free UDP ports to try until one is free for TCP too. Enough even if half of all ports are taken.
@@ -55,9 +55,7 @@ impl Listening {
                 .and_then(|()| std::fs::rename(&new, path))
                 .map_err(|source| RunError::ReadyFile { path: path.clone(), source })?;
         }
-        if let Err(error) = rove_input::console::print(&line) {
-            tracing::warn!(%error, "the addresses could not be written to standard output");
-        }
+        print(&line);
         tracing::info!(%quic, %https, "serving");
         if self.announce == Announce::LineAndAddress {
             say(&format!("\n  clients:  rove://{advertised}?pin={pin}"));

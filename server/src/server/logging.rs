@@ -1,13 +1,16 @@
 //! Writes the log to standard error. The level can change while the node runs.
 
-use std::io::Write;
+use std::io::{self, Write};
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use tracing_subscriber::filter::LevelFilter;
-use tracing_subscriber::fmt::writer::OptionalWriter;
+use tracing_subscriber::fmt::format::Writer;
+use tracing_subscriber::fmt::time::{FormatTime as _, SystemTime};
 use tracing_subscriber::{EnvFilter, reload};
 
+use super::error::{RunError, system};
 use crate::config::{ConfigError, LogFormat};
+use crate::{panics, streams};
 
 /// Directives that apply unless `log_level` overrides them. The HTTP/2 library warns about clients
 /// that break the protocol, for example with a flood of resets. These are no faults of this server,
@@ -15,18 +18,46 @@ use crate::config::{ConfigError, LogFormat};
 /// password that has an `@`.
 const DEFAULTS: &str = "h2=error,reqwest::connect=off";
 
-static HAS_ENDED: AtomicBool = AtomicBool::new(false);
+/// The queue starts before the configuration is read, so it learns the format later.
+static IS_JSON: AtomicBool = AtomicBool::new(false);
 
-/// Drops all further lines. Tasks may run until the process exits, and the reason of a failure must
-/// stay the last line.
-pub(crate) fn end() {
-    HAS_ENDED.store(true, Ordering::SeqCst);
+/// Sends all output of the process through [queues](streams), also that of a panic.
+pub(crate) fn detach() -> Result<(), RunError> {
+    streams::start(notice).map_err(system("the thread of the log cannot start"))?;
+    panics::report_to_queue();
+    Ok(())
 }
 
-/// Takes a `locked` output, so that no line can pass the check before the end and be written after
-/// the reason.
-fn unless_ended<W: Write>(has_ended: &AtomicBool, locked: W) -> OptionalWriter<W> {
-    (!has_ended.load(Ordering::SeqCst)).then_some(locked).into()
+/// Returns the line that reports dropped lines. It is no event, so that `log_level` cannot hide it.
+fn notice(lines: u64) -> String {
+    const MESSAGE: &str = "log lines were dropped, because standard error was blocked or has failed";
+    let target = module_path!();
+    let mut time = String::new();
+    _ = SystemTime.format_time(&mut Writer::new(&mut time));
+    if IS_JSON.load(Ordering::Relaxed) {
+        let line = serde_json::json!({
+            "timestamp": time, "level": "WARN", "message": MESSAGE, "lines": lines, "target": target,
+        });
+        format!("{line}\n")
+    } else {
+        format!("{time}  WARN {target}: {MESSAGE} lines={lines}\n")
+    }
+}
+
+/// Queues the lines of the log. The library writes each with one call.
+struct Queued;
+
+impl Write for Queued {
+    fn write(&mut self, line: &[u8]) -> io::Result<usize> {
+        if let Some(queue) = streams::error() {
+            queue.push(line);
+        }
+        Ok(line.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
 }
 
 /// Changes the log level.
@@ -62,16 +93,16 @@ pub(super) fn filter(level: &str) -> Result<EnvFilter, ConfigError> {
     EnvFilter::builder().parse(format!("{DEFAULTS},{}", words.join(","))).map_err(|error| wrong(error.to_string()))
 }
 
-/// Starts logging.
+/// Starts logging, after [`detach`].
 pub(crate) fn start(format: LogFormat, level: &str) -> Result<LogLevel, ConfigError> {
-    let writer = || unless_ended(&HAS_ENDED, std::io::stderr().lock());
-    let builder = tracing_subscriber::fmt().with_env_filter(filter(level)?).with_writer(writer);
-    // The library would report a failed write with `eprintln!`, which then panics.
+    IS_JSON.store(format == LogFormat::Json, Ordering::Relaxed);
+    let builder = tracing_subscriber::fmt().with_env_filter(filter(level)?).with_writer(|| Queued);
+    // The library would report its own errors with `eprintln!`, which can block or panic.
     let builder = builder.log_internal_errors(false);
     // `try_init` fails only in tests, where logging was started before.
     Ok(match format {
         LogFormat::Text => {
-            let colour = std::io::IsTerminal::is_terminal(&std::io::stderr()) && std::env::var_os("NO_COLOR").is_none();
+            let colour = io::IsTerminal::is_terminal(&io::stderr()) && std::env::var_os("NO_COLOR").is_none();
             let builder = builder.with_ansi(colour).with_filter_reloading();
             let handle = builder.reload_handle();
             let _ = builder.try_init();
@@ -98,11 +129,11 @@ mod tests {
     struct Lines(Arc<Mutex<Vec<u8>>>);
 
     impl Write for Lines {
-        fn write(&mut self, bytes: &[u8]) -> std::io::Result<usize> {
+        fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
             self.0.lock().write(bytes)
         }
 
-        fn flush(&mut self) -> std::io::Result<()> {
+        fn flush(&mut self) -> io::Result<()> {
             Ok(())
         }
     }
@@ -133,15 +164,6 @@ mod tests {
         assert_eq!(logged("debug"), "WARN ours; ERROR failed");
         assert_eq!(logged("info,h2=debug"), "WARN reset flood; WARN ours; ERROR failed");
         assert_eq!(logged(""), "ERROR failed");
-    }
-
-    #[test]
-    fn no_line_follows_the_end_of_the_log() {
-        let (has_ended, mut written) = (AtomicBool::new(false), Vec::new());
-        unless_ended(&has_ended, &mut written).write_all(b"before").unwrap();
-        has_ended.store(true, Ordering::SeqCst);
-        unless_ended(&has_ended, &mut written).write_all(b"after").unwrap();
-        assert_eq!(written, b"before");
     }
 
     #[test]
