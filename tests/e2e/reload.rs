@@ -215,3 +215,82 @@ async fn the_certificates_between_nodes_are_reloaded_too() {
     assert!(code == Some(2) && error.contains("cluster.certificate"), "{code:?} {error}");
     assert_eq!(http3::metric(node, NODE_EXPIRES).await, until);
 }
+
+/// Starts a server from `init --app`. Returns it, and the text of its configuration.
+fn closed_server(dir: &std::path::Path) -> (Server, String) {
+    let peers = rove_tests::ports::reserve(1).to_string();
+    let home = dir.to_str().unwrap();
+    rove_tests::server::run(&["init", "--app", "--dir", home, "--listen", "127.0.0.1:0", "--cluster-listen", &peers]);
+    (Server::start_configured(dir, &[]), std::fs::read_to_string(dir.join("rove.toml")).unwrap())
+}
+
+async fn sign_up_status(server: &Server) -> u16 {
+    let stranger = json!({ "handle": "stranger", "password": "plum tree ladder", "device_name": "x" });
+    http3::post(server, "/v1/sign-up", &stranger).await.0
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn only_a_written_value_opens_a_server() {
+    let dir = tempfile::tempdir().unwrap();
+    let (mut server, whole) = closed_server(dir.path());
+    let file = dir.path().join("rove.toml");
+    let cut = whole.split_once("\n[accounts]").unwrap().0;
+    for (text, words) in [
+        ("", "has no settings"),
+        (whole.split_once("\nnode_id").unwrap().0, "has no settings"),
+        (&"\0".repeat(whole.len()), "rove.toml"),
+        (cut, "accounts.sign_up = \"closed\""),
+    ] {
+        std::fs::write(&file, text).unwrap();
+        let (code, _, error) = reload(&server, &[]);
+        assert!(code == Some(2) && error.contains(words), "{words}: {code:?} {error:.500}");
+    }
+    std::fs::remove_file(&file).unwrap();
+    server.hang_up();
+    server.wait_for_log("`rove-server init` writes one").await;
+    std::fs::write(&file, "").unwrap();
+    assert!(server.admin(&["set", "drain_s", "1"]).2.contains("has no settings"));
+    assert_eq!(sign_up_status(&server).await, 403);
+
+    // A restart refuses the empty file, and keeps the values that the cut-off one has lost.
+    server.kill();
+    assert_eq!(server.begin().ended().code(), Some(2));
+    std::fs::write(&file, cut).unwrap();
+    server.restart();
+    server.wait_for_log("has lost settings that stay in force").await;
+    assert!(reloaded(&server)["warnings"][0].as_str().unwrap().contains("policy.leave = false"));
+    assert_eq!(sign_up_status(&server).await, 403);
+
+    assert_eq!(server.admin(&["set", "accounts.sign_up", "open"]).0, Some(0));
+    assert_eq!(sign_up_status(&server).await, 201);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_that_joins_gets_the_values_that_a_cut_off_file_has_lost() {
+    let dir = tempfile::tempdir().unwrap();
+    let (server, _) = closed_server(&dir.path().join("one"));
+    let (_, token, error) = rove_tests::cluster::command(&server.dir().join("rove.toml"), &["invite"]);
+    assert!(!token.is_empty(), "{error}");
+    edit(server.dir(), |text| text.split_once("\n[accounts]").unwrap().0.to_owned());
+    let two = dir.path().join("two");
+    let listen = rove_tests::ports::reserve(2).to_string();
+    let home = two.to_str().unwrap();
+    rove_tests::server::run(&["join", token.trim(), "--dir", home, "--host", "127.0.0.1", "--listen", &listen]);
+    assert!(std::fs::read_to_string(two.join("rove.toml")).unwrap().contains("sign_up = \"closed\""));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_emptied_file_that_the_configuration_names_is_refused() {
+    let dir = tempfile::tempdir().unwrap();
+    std::fs::write(dir.path().join("password"), "made up").unwrap();
+    let server =
+        Server::start_with(dir.path(), "proxy = { url = 'http://me@127.0.0.1:1', password_file = 'password' }\n");
+    for name in ["cert.pem", "key.pem", "password", "rove.cluster.toml"] {
+        let file = dir.path().join(name);
+        let whole = std::fs::read(&file).unwrap();
+        std::fs::write(&file, "").unwrap();
+        assert_eq!(reload(&server, &[]).0, Some(2), "{name}");
+        std::fs::write(&file, whole).unwrap();
+    }
+    assert_eq!(reloaded(&server)["changed"], json!([]));
+}

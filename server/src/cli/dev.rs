@@ -12,6 +12,7 @@ use super::CliError;
 use super::init::{CREATE_KEY, InitError, certificate, push_key};
 use crate::config::{
     Accounts, Config, Consents, DEFAULT_PORT, Environment, LogFormat, PolicySection, SignUps, Source, WEB_PUSH_KEY,
+    Written,
 };
 use crate::http::EmbeddedPage;
 use crate::release::Release;
@@ -87,6 +88,7 @@ impl Drop for Scratch {
 }
 
 pub(super) fn run(args: &DevArgs, release: Release, page: EmbeddedPage) -> Result<(), CliError> {
+    server::logging::detach()?;
     let log = server::logging::start(args.log_format, &args.log_level)?;
     let dir = if args.temporary {
         std::env::temp_dir().join(format!("rove-dev-{}", std::process::id()))
@@ -120,7 +122,7 @@ pub(super) fn run(args: &DevArgs, release: Release, page: EmbeddedPage) -> Resul
     }
     config.policy = config.policy.with_variables(&Environment::of_process())?;
     let same = config.clone();
-    let read_config = Box::new(move || Ok(same.clone()));
+    let read_config = Box::new(move |_: &Written| Ok((same.clone(), Written::default())));
     server::run(
         &config,
         Start {
@@ -128,6 +130,7 @@ pub(super) fn run(args: &DevArgs, release: Release, page: EmbeddedPage) -> Resul
             announce: Announce::LineAndAddress,
             log,
             read_config,
+            written: Written::default(),
             source: Source::default(),
             page,
         },

@@ -50,12 +50,13 @@ use clap::{Args, CommandFactory as _, Parser, Subcommand};
 use nix::sys::stat::{Mode, umask};
 use rove_core::cluster::formation::FormationError;
 
-use crate::config::{Config, ConfigError, Environment, Source};
+use crate::config::{Config, ConfigError, Environment, Source, Written};
 use crate::engine::StartError;
 use crate::http::EmbeddedPage;
-use crate::output::{print, say};
+use crate::output::{print, say, say_last};
 use crate::release::Release;
 use crate::server::{self, Announce, RunError, Start, logging};
+use crate::streams;
 
 /// The Rove chat server
 #[derive(Debug, Parser)]
@@ -275,14 +276,15 @@ pub fn main(release: Release, page: EmbeddedPage) -> ExitCode {
         Command::Doctor(args) => doctor::run(&args).map_err(CliError::from),
         Command::Cluster(args) => cluster::run(&args).map_err(CliError::from),
     };
-    match done {
+    let code = match done {
         Ok(()) => rove_input::console::exit_code("rove-server"),
         Err(error) => {
-            logging::end();
-            say(&format!("rove-server: {error}"));
+            say_last(&format!("rove-server: {error}"));
             ExitCode::from(error.exit_code())
         }
-    }
+    };
+    streams::flush();
+    code
 }
 
 /// Gives the files of a new node to its user, also those of a failed attempt.
@@ -297,6 +299,7 @@ fn serve(args: ServeArgs, release: Release, page: EmbeddedPage) -> Result<(), Cl
     if config.config.is_none() {
         installed::become_user(&source)?;
     }
+    logging::detach()?;
     container::prepare(&first_start, &source)?;
     let with_arguments = move |mut config: Config| {
         config.release = release;
@@ -314,10 +317,18 @@ fn serve(args: ServeArgs, release: Release, page: EmbeddedPage) -> Result<(), Cl
             "unknown settings in the environment have no effect: check their spelling"
         );
     }
-    // `read` does not check the files of `[cluster]`: the reload checks them when it applies them.
+    let flags = [listen_quic.map(|_| "listen_quic"), listen_https.map(|_| "listen_https")];
+    let flags: Vec<_> = flags.into_iter().flatten().collect();
     let same = source.clone();
-    let read_config = Box::new(move || same.read().map(&with_arguments));
-    let start = Start { ready_file, announce: Announce::Line, log, read_config, source, page };
+    // This does not check the files of `[cluster]`: the reload checks them when it applies them.
+    let read_config = Box::new(move |earlier: &Written| {
+        same.read_after(earlier, &flags).map(|(config, written)| (with_arguments(config), written))
+    });
+    let (config, written) = read_config(&Written::recall(&config.data_dir))?;
+    if let Some(warning) = written.warning() {
+        tracing::warn!("{warning}");
+    }
+    let start = Start { ready_file, announce: Announce::Line, log, read_config, written, source, page };
     server::run(&config, start).map_err(|error| match error {
         RunError::StartAgain(_) => start_again(error),
         error => error.into(),
@@ -329,6 +340,7 @@ fn serve(args: ServeArgs, release: Release, page: EmbeddedPage) -> Result<(), Cl
 /// it.
 fn start_again(reason: RunError) -> CliError {
     tracing::warn!("the process starts again");
+    streams::flush();
     let mut arguments = std::env::args_os();
     let name = arguments.next().unwrap_or_default();
     let error = match std::env::current_exe() {

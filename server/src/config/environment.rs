@@ -53,6 +53,11 @@ pub fn keys(config: &Config) -> BTreeMap<String, Value> {
 
 /// Like [`keys`], but with the password of a bucket's proxy. No output may have these values.
 pub(crate) fn secret_keys(config: &Config) -> BTreeMap<String, Value> {
+    flat(table(config))
+}
+
+/// Returns the values of a table and of the tables in it, by their keys with dots.
+pub(super) fn flat(table: Table) -> BTreeMap<String, Value> {
     fn add(keys: &mut BTreeMap<String, Value>, table: Table, prefix: &str) {
         for (name, value) in table {
             match value {
@@ -62,7 +67,7 @@ pub(crate) fn secret_keys(config: &Config) -> BTreeMap<String, Value> {
         }
     }
     let mut keys = BTreeMap::new();
-    add(&mut keys, table(config), "");
+    add(&mut keys, table, "");
     keys
 }
 
@@ -114,6 +119,12 @@ impl Environment {
     /// Returns the value of the variable of a key.
     pub(crate) fn value(&self, key: &str) -> Option<&str> {
         self.0.get(&variable(key)).map(String::as_str)
+    }
+
+    /// Returns these variables, and one for each of the keys.
+    pub(super) fn with(&self, keys: &BTreeMap<String, Value>) -> Self {
+        let text = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
+        Self(self.0.clone().into_iter().chain(keys.iter().map(|(key, value)| (variable(key), text(value)))).collect())
     }
 
     /// Returns the variables of one table.
@@ -197,12 +208,8 @@ mod tests {
         assert_eq!(variables.len(), keys.len());
         assert!(OTHERS.iter().all(|other| !variables.contains(*other)));
         // Each value can be written in a variable as it is in the file.
-        let all: BTreeMap<_, _> = keys
-            .iter()
-            .map(|(key, value)| (variable(key), value.as_str().map_or_else(|| value.to_string(), str::to_owned)))
-            .collect();
         let mut merged = Table::new();
-        Environment(all).merge(&mut merged).unwrap();
+        Environment::default().with(&keys).merge(&mut merged).unwrap();
         assert_eq!(merged.try_into::<Config>().unwrap(), config);
     }
 

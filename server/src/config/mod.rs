@@ -15,6 +15,7 @@ mod edit;
 mod environment;
 mod founded;
 mod media;
+mod omissions;
 mod policy;
 pub(crate) mod portable;
 pub(crate) mod prepared;
@@ -50,6 +51,7 @@ pub(crate) use edit::{change_file, set_value};
 pub(crate) use environment::secret_keys;
 pub use environment::{Environment, keys};
 pub use media::{BucketSection, MediaSection};
+pub(crate) use omissions::Written;
 pub use policy::PolicySection;
 pub(crate) use policy::for_app;
 pub(crate) use proxy::without_passwords;
@@ -97,6 +99,17 @@ pub enum ConfigError {
         /// The problem, or the values that can be used.
         what: String,
     },
+    #[error(
+        "configuration {0} has no settings, but it had some. Put the file back. If you want the defaults, write one \
+         key, such as node_id"
+    )]
+    Emptied(PathBuf),
+    /// The text has the lines that the file had.
+    #[error(
+        "the configuration has lost these settings, and may be cut off: {0}. Put them back, or write the values \
+         that you want, and end the file with a line break"
+    )]
+    Lost(String),
     #[error(transparent)]
     Trust(#[from] TrustError),
 }
@@ -312,13 +325,16 @@ impl Source {
     /// Reads and checks the configuration, without these files. So commands can still
     /// reach a node whose certificate has expired.
     pub fn read(&self) -> Result<Config, ConfigError> {
-        let text = self.file.as_ref().map_or(Ok(String::new()), |path| {
+        self.parse(&self.text()?)
+    }
+
+    fn text(&self) -> Result<String, ConfigError> {
+        self.file.as_ref().map_or(Ok(String::new()), |path| {
             read(path).map_err(|source| match source.kind() {
                 std::io::ErrorKind::IsADirectory => ConfigError::IsDirectory(path.clone()),
                 _ => ConfigError::Read { path: path.clone(), source },
             })
-        })?;
-        self.parse(&text)
+        })
     }
 
     pub(crate) fn parse(&self, text: &str) -> Result<Config, ConfigError> {

@@ -19,7 +19,7 @@ use tokio_util::sync::CancellationToken;
 use super::{Answer, Request, Secret, Token, VERSION, Welcome};
 use crate::cluster::change::ChangeRefused;
 use crate::cluster::{MapKeeper, Nodes};
-use crate::config::{Source, portable};
+use crate::config::{Source, Written, portable};
 use crate::interconnect::{self, Interconnect, Signer};
 
 /// How long a request waits for the directory. An election takes less than a second, and a new node
@@ -100,6 +100,7 @@ pub struct Inviter {
     /// `cluster.listen`.
     pub listen: SocketAddr,
     pub source: Source,
+    pub data_dir: std::path::PathBuf,
 }
 
 impl Inviter {
@@ -246,7 +247,9 @@ impl Inviter {
             )));
         }
         let welcome = self.blocking(move |this| {
-            let (authority, (settings, files)) = (this.signer.authority()?, portable::pack(&this.source.read()?)?);
+            // A cut-off file must not make an open node.
+            let (config, _) = this.source.read_after(&Written::recall(&this.data_dir), &[])?;
+            let (authority, (settings, files)) = (this.signer.authority()?, portable::pack(&config)?);
             Ok(Welcome { node, peers, ca: authority.certificates, ca_key: authority.key, settings, files })
         });
         let welcome = match welcome.await {

@@ -249,7 +249,8 @@ pub(super) fn inviter(
     let (section, keeper) = (config.cluster.as_ref()?, keeper?.clone());
     let (signer, transport) = (section.signer(config.node())?, keeper.transport()?.clone());
     let (nodes, source) = (nodes.clone(), source.clone());
-    Some(Arc::new(Inviter { nodes, keeper, transport, signer, listen: section.listen, source }))
+    let data_dir = config.data_dir.clone();
+    Some(Arc::new(Inviter { nodes, keeper, transport, signer, listen: section.listen, source, data_dir }))
 }
 
 /// Checks that the member map in the data directory, if there is one, needs no `[cluster]`.

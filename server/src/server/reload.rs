@@ -20,7 +20,7 @@ use crate::acme::Acme;
 use crate::admin::{Reload, Reloaded, Settings};
 use crate::backup::Backups;
 use crate::cluster::Drainer;
-use crate::config::{ClusterSection, Config, ConfigError, Source, keys, secret_keys, set_value};
+use crate::config::{ClusterSection, Config, ConfigError, Source, Written, keys, secret_keys, set_value};
 use crate::edge::{EdgeLimits, Hub};
 use crate::expiry::Expiry;
 use crate::http::{Api, Files};
@@ -102,8 +102,8 @@ enum ReloadError {
     Page(PathBuf, std::io::Error),
 }
 
-/// Reads the configuration from the same sources as at the start.
-pub(crate) type ReadConfig = Box<dyn Fn() -> Result<Config, ConfigError> + Send + Sync>;
+/// Reads the configuration from the same sources as at the start. See [`Source::read_after`].
+pub(crate) type ReadConfig = Box<dyn Fn(&Written) -> Result<(Config, Written), ConfigError> + Send + Sync>;
 
 /// The parts of a running node whose settings can change.
 pub(super) struct Changeable {
@@ -129,6 +129,8 @@ pub(super) struct Reloader {
     started: Config,
     /// The configuration of the last reload, for all other keys.
     current: Mutex<Config>,
+    /// What the file had at the last reload. Locked during a reload.
+    written: Mutex<Written>,
     parts: Changeable,
 }
 
@@ -185,8 +187,24 @@ fn page_in_development(config: &Config) -> Result<Option<Files>, ReloadError> {
 }
 
 impl Reloader {
-    pub(super) fn new(read_config: ReadConfig, source: Source, started: Config, parts: Changeable) -> Arc<Self> {
-        Arc::new(Self { read_config, source: Mutex::new(source), current: Mutex::new(started.clone()), started, parts })
+    pub(super) fn new(
+        read_config: ReadConfig,
+        source: Source,
+        started: Config,
+        written: Written,
+        parts: Changeable,
+    ) -> Arc<Self> {
+        let current = Mutex::new(started.clone());
+        let this = Self { read_config, source: source.into(), current, written: written.into(), started, parts };
+        this.remember(&this.written.lock());
+        Arc::new(this)
+    }
+
+    fn remember(&self, written: &Written) {
+        // `rove-server dev` reads no file, and must not make a data directory forget its own.
+        if !self.started.development {
+            written.store(&self.started.data_dir);
+        }
     }
 
     /// Reloads after each SIGHUP, until `stop` is cancelled.
@@ -204,8 +222,10 @@ impl Reloader {
     }
 
     fn try_reload(&self) -> Result<Reloaded, ReloadError> {
+        let mut earlier = self.written.lock();
+        let (config, written) = (self.read_config)(&earlier)?;
+        written.check_complete(&earlier)?;
         let mut current = self.current.lock();
-        let config = (self.read_config)()?;
         let filter = logging::filter(&config.log_level)?;
         let proxy = config.load_proxy()?;
         let identity = Identity::load(&config.tls_cert, &config.tls_key)?;
@@ -241,11 +261,15 @@ impl Reloader {
             self.parts.api.replace_page(files);
         }
         *current = config;
+        // Readers of the settings do not wait for the disk.
+        drop(current);
+        self.remember(&written);
+        *earlier = written;
         let served = self.parts.served.current();
         Ok(Reloaded {
             changed: changed.into_iter().collect(),
             needs_restart: needs_restart.into_iter().collect(),
-            warnings: unannounced.then(|| UNANNOUNCED.to_owned()).into_iter().collect(),
+            warnings: unannounced.then(|| UNANNOUNCED.to_owned()).into_iter().chain(earlier.warning()).collect(),
             pin: served.pin(),
             certificate_expires: served.validity().until,
         })
@@ -299,6 +323,10 @@ impl Reload for Reloader {
             logging::filter(level).map_err(|error| error.to_string())?;
         }
         let source = self.source.lock();
+        // With this one key, an emptied file would look like the operator's choice.
+        if let Err(error @ ConfigError::Emptied(_)) = (self.read_config)(&self.written.lock()) {
+            return Err(format!("{key} is unchanged: {error}"));
+        }
         set_value(&source, key, value).map_err(|error| format!("{key} is unchanged: {error}"))?;
         self.reload().map_err(|error| format!("{key} is in the file, but not in force: {error}"))
     }

@@ -1,0 +1,406 @@
+//! Keeps a line that is missing from opening the server.
+//!
+//! A failed template or a full disk leaves an empty or cut-off file, which is often valid. Many
+//! defaults are open, and some delete sooner. So a node remembers the values that its file had, and
+//! only a written value can replace one of them by a less safe one.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use serde::{Deserialize, Serialize};
+use toml::{Table, Value};
+
+use super::environment::flat;
+use super::{Config, ConfigError, ProxyUrl, Source, keys, spelling};
+use crate::storage::notes::NoteFile;
+
+const FILE: &str = "settings.json";
+const PROXY: &str = "proxy.url";
+const PUBLIC_METRICS: &str = "admin.public_metrics";
+/// Keys whose values a start cannot keep. The note lacks the password of the proxy, and a rehearsal
+/// must be known before the environment is read.
+const NOT_KEPT: [&str; 2] = [PROXY, "rehearsal"];
+
+/// The change from a written value to the default that is unsafe.
+#[derive(Debug, Clone, Copy)]
+enum Risk {
+    /// The default is the most open value, or leads elsewhere.
+    Change,
+    Rise,
+    Fall,
+    /// The key is a list of ports, in which 0 means all.
+    NewPort,
+}
+
+/// The keys whose defaults can be more open or more destructive than a written value. The `keep_…`
+/// keys of `[backup]` are not here, because the backups remember them.
+const RISKS: [(&str, Risk); 43] = [
+    ("listen_quic", Risk::Change),
+    ("listen_https", Risk::Change),
+    ("erase_within_s", Risk::Rise),
+    ("keep_days", Risk::Change),
+    ("disk_reserve", Risk::Fall),
+    ("max_connections", Risk::Rise),
+    ("max_connections_per_address", Risk::Rise),
+    ("notification_streams", Risk::Rise),
+    ("key_reset_needs_proof", Risk::Change),
+    ("web_chat", Risk::Change),
+    ("rehearsal", Risk::Change),
+    ("accounts.sign_up", Risk::Change),
+    ("accounts.hash_queue", Risk::Rise),
+    ("accounts.access_token_minutes", Risk::Rise),
+    ("accounts.refresh_token_days", Risk::Rise),
+    ("accounts.erase_after_days", Risk::Fall),
+    ("policy.create_conversations", Risk::Change),
+    ("policy.find_accounts", Risk::Change),
+    ("policy.edit_profile", Risk::Change),
+    ("policy.leave", Risk::Change),
+    ("policy.delete_account", Risk::Change),
+    ("policy.block_bots", Risk::Change),
+    ("policy.encryption", Risk::Change),
+    ("media.max_file_mib", Risk::Rise),
+    ("media.account_mib", Risk::Rise),
+    ("media.unposted_mib", Risk::Rise),
+    ("media.uploads_per_account", Risk::Rise),
+    ("media.downloads_per_account", Risk::Rise),
+    ("media.transfers", Risk::Rise),
+    ("media.keep_unposted_s", Risk::Fall),
+    ("media.keep_local_mib", Risk::Fall),
+    ("media.keep_local_s", Risk::Fall),
+    ("acme.directory", Risk::Change),
+    ("acme.ca_file", Risk::Change),
+    ("acme.listen", Risk::Change),
+    (PUBLIC_METRICS, Risk::Change),
+    ("oidc.handle", Risk::Change),
+    (PROXY, Risk::Change),
+    ("push.web.ports", Risk::NewPort),
+    ("push.webhook.ports", Risk::NewPort),
+    ("push.apns.url", Risk::Change),
+    ("push.fcm.url", Risk::Change),
+    ("cluster.listen", Risk::Change),
+];
+
+fn risk(key: &str) -> Option<Risk> {
+    RISKS.iter().find(|(known, _)| *known == key).map(|(_, risk)| *risk)
+}
+
+/// Returns whether it is unsafe that `key` had the value `old`, and has that in `now`.
+fn is_unsafe(key: &str, old: &Value, now: &BTreeMap<String, Value>) -> bool {
+    let Some(risk) = risk(key) else { return false };
+    let Some(new) = now.get(key) else {
+        // Without its table, the feature is off.
+        let table = key.trim_end_matches(|letter| letter != '.');
+        return now.keys().any(|other| other.starts_with(table));
+    };
+    match (risk, old, new) {
+        (Risk::Rise, Value::Integer(old), Value::Integer(new)) => new > old,
+        (Risk::Fall, Value::Integer(old), Value::Integer(new)) => new < old,
+        (Risk::NewPort, Value::Array(old), Value::Array(new)) => {
+            !old.contains(&0.into()) && new.iter().any(|port| !old.contains(port))
+        }
+        _ => new != old,
+    }
+}
+
+/// What a node remembers of its configuration file.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Written {
+    has_settings: bool,
+    /// The values of [`RISKS`], and all numbers. Defaults are not here, so a release can change them.
+    values: BTreeMap<String, Value>,
+    /// The keys of `values` that the file has lost, and that stay in force.
+    kept: Vec<String>,
+}
+
+impl Written {
+    /// Returns what the last run has stored. A new node and an earlier release have stored nothing.
+    pub(crate) fn recall(data_dir: &Path) -> Self {
+        NoteFile::new(data_dir, FILE).read().unwrap_or_default()
+    }
+
+    /// Stores this for the next start, if it differs from the stored one.
+    pub(crate) fn store(&self, data_dir: &Path) {
+        if *self != Self::recall(data_dir)
+            && let Err(error) = NoteFile::new(data_dir, FILE).write(self)
+        {
+            tracing::warn!(%error, "the next start cannot notice that the configuration has lost its new lines");
+        }
+    }
+
+    /// Returns the warning about the values that stay in force without their lines.
+    pub(crate) fn warning(&self) -> Option<String> {
+        let lines = self.lines(&self.kept);
+        (!self.kept.is_empty()).then(|| {
+            format!(
+                "the configuration has lost settings that stay in force: {lines}. Write them again, or write \
+                 the values that you want"
+            )
+        })
+    }
+
+    /// Refuses a reload if the file has lost lines since `earlier`. It may have lost others too.
+    pub(crate) fn check_complete(&self, earlier: &Self) -> Result<(), ConfigError> {
+        let lost: Vec<_> = self.kept.iter().filter(|key| !earlier.kept.contains(key)).cloned().collect();
+        if lost.is_empty() { Ok(()) } else { Err(ConfigError::Lost(self.lines(&lost))) }
+    }
+
+    fn lines(&self, keys: &[String]) -> String {
+        let lines = keys.iter().filter_map(|key| Some(format!("{key} = {}", self.values.get(key)?)));
+        lines.collect::<Vec<_>>().join(", ")
+    }
+}
+
+impl Source {
+    /// Like [`Source::read`], but a key that the file has lost since `earlier` keeps its value if
+    /// the default is unsafe. `flags` are the keys that the command line overrides.
+    ///
+    /// # Errors
+    /// Also if the file has lost all its settings, or one that cannot be kept.
+    pub(crate) fn read_after(&self, earlier: &Written, flags: &[&str]) -> Result<(Config, Written), ConfigError> {
+        self.parse_after(&self.text()?, earlier, flags)
+    }
+
+    fn parse_after(&self, text: &str, earlier: &Written, flags: &[&str]) -> Result<(Config, Written), ConfigError> {
+        let in_file = self.values(text);
+        if let (Some(path), Some(in_file)) = (&self.file, &in_file)
+            && in_file.is_empty()
+            && earlier.has_settings
+        {
+            return Err(ConfigError::Emptied(path.clone()));
+        }
+        let config = self.parse(text)?;
+        let in_file = in_file.unwrap_or_default();
+        let mut now = keys(&config);
+        // These two have an effect without their tables.
+        now.entry(PUBLIC_METRICS.to_owned()).or_insert(true.into());
+        now.entry(PROXY.to_owned()).or_insert("".into());
+        let is_prepared = config.cluster.as_ref().is_some_and(|cluster| cluster.is_prepared);
+        let is_set_elsewhere = |key: &str| {
+            flags.contains(&key)
+                || (self.environment.value(key).is_some() && !config.rehearsal)
+                || (key == "cluster.listen" && is_prepared)
+        };
+        let open_number = self.open_number(text, &in_file);
+        let is_lost = |key: &String, old: &Value| match in_file.get(key) {
+            Some(new) => open_number == Some(key) && new != old && old.to_string().starts_with(&new.to_string()),
+            None => is_unsafe(key, old, &now),
+        };
+        let mut lost = earlier.values.clone();
+        lost.retain(|key, old| !is_set_elsewhere(key) && is_lost(key, old));
+
+        let mut values = in_file.clone();
+        values.retain(|key, value| value.is_integer() || risk(key).is_some());
+        values.extend(lost.clone());
+        let written = Written { has_settings: !in_file.is_empty(), values, kept: lost.keys().cloned().collect() };
+        if lost.is_empty() {
+            return Ok((config, written));
+        }
+        let can_keep = !config.rehearsal && NOT_KEPT.iter().all(|key| !lost.contains_key(*key));
+        match (Self { file: self.file.clone(), environment: self.environment.with(&lost) }).parse(text) {
+            Ok(config) if can_keep => Ok((config, written)),
+            _ => Err(ConfigError::Lost(written.lines(&written.kept))),
+        }
+    }
+
+    /// Returns the keys and values of a text, or `None` if it has an error.
+    fn values(&self, text: &str) -> Option<BTreeMap<String, Value>> {
+        let mut table: Table = text.parse().ok()?;
+        spelling::clean(&mut table, self.dir()).ok()?;
+        let mut values = flat(table);
+        if let Some(Value::String(url)) = values.get_mut(PROXY) {
+            // Leaves out the password.
+            *url = ProxyUrl::from(url.clone()).into();
+        }
+        Some(values)
+    }
+
+    /// Returns the key whose number ends the text. A number is the only value that is valid when it
+    /// is cut off: 365 days become 3.
+    fn open_number<'a>(&self, text: &str, values: &'a BTreeMap<String, Value>) -> Option<&'a String> {
+        if !text.ends_with(|last: char| last.is_ascii_digit()) {
+            return None;
+        }
+        let before = self.values(text.trim_end_matches(|letter| letter != '\n'))?;
+        values.iter().find(|(key, value)| value.is_integer() && !before.contains_key(*key)).map(|(key, _)| key)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::environment::{set, table};
+    use super::super::tests::{complete, every_key};
+    use super::super::{Environment, PolicySection, SignUps, commented, for_app};
+    use super::*;
+
+    /// The keys that are required, or whose defaults are closed or a matter of speed. A name with a
+    /// dot at its end means the rest of that table.
+    const HARMLESS: &str = "node_id data_dir advertise region tls_cert tls_key next_pins trusted_proxies \
+        forwarding_proxies quic_server_id partitions cache_mib flush_s pull_members pull_active notification_previews \
+        web_dir web_languages_dir web_origins heartbeat_s drain_s log_format log_level accounts.consent \
+        accounts.rate_limits accounts.hash_concurrency accounts.search_concurrency policy.signals media.dir \
+        media.write_mb_per_s media.repair_every_s media.hash_every_s media.bucket. media.old_bucket. acme.email \
+        acme.names admin.listen admin.token_file oidc. proxy. push. backup. cluster.";
+
+    fn source() -> Source {
+        Source { file: Some("/none/rove.toml".into()), ..Source::default() }
+    }
+
+    fn remembered(text: &str) -> Written {
+        let (_, written) = source().parse_after(text, &Written::default(), &[]).unwrap();
+        serde_json::from_value(serde_json::to_value(written).unwrap()).unwrap()
+    }
+
+    fn start(text: &str, earlier: &Written) -> Result<Config, ConfigError> {
+        source().parse_after(text, earlier, &[]).map(|(config, _)| config)
+    }
+
+    fn reload(text: &str, earlier: &Written) -> Result<Config, ConfigError> {
+        let (config, written) = source().parse_after(text, earlier, &[])?;
+        written.check_complete(earlier).map(|()| config)
+    }
+
+    #[test]
+    fn every_key_is_judged() {
+        let all = every_key();
+        assert!(RISKS.iter().all(|(key, _)| all.contains(*key)));
+        for key in all.iter().filter(|key| risk(key).is_none()) {
+            let is_named = |name: &str| name == key || (name.ends_with('.') && key.starts_with(name));
+            assert!(HARMLESS.split(' ').any(is_named), "can the default of {key} open the server, or delete data?");
+        }
+    }
+
+    #[test]
+    fn no_cut_of_the_file_of_an_app_opens_the_server() {
+        let listen = "127.0.0.1:443".parse().unwrap();
+        let text = for_app(&commented(listen, listen, Some("chat.example:443")), "chat.example:443").unwrap();
+        let text = text.replace("# keep_days = 0", "keep_days = 365") + "[backup]\nurl = 'b'\nkeep_s = 7_776_000\n";
+        let earlier = remembered(&text);
+        let is_closed = |config: &Config| {
+            config.accounts.sign_up == SignUps::Closed
+                && PolicySection { signals: true, ..config.policy } == PolicySection::APP
+                && config.key_reset_needs_proof
+                && [config.listen_quic, config.listen_https] == [listen; 2]
+                && config.keep_days == 365
+                && config.backup.iter().all(|backup| backup.unset.contains(&"keep_s") || backup.keep_s == 7_776_000)
+        };
+        let mut started = 0;
+        let mut reloaded = 0;
+        for cut in (0..text.len()).filter_map(|length| text.get(..length)) {
+            // A cut within a comment equals the one after its first byte.
+            if cut.rsplit('\n').next().is_some_and(|line| line.starts_with("# ")) {
+                assert_eq!(cut.parse::<Table>(), cut.trim_end_matches(|letter| letter != '\n').parse::<Table>());
+                continue;
+            }
+            let Ok((config, written)) = source().parse_after(cut, &earlier, &[]) else { continue };
+            assert!(is_closed(&config), "{cut}");
+            started += 1;
+            if written.check_complete(&earlier).is_ok() {
+                assert!(cut.contains("\nencryption = false"), "{cut}");
+                reloaded += 1;
+            }
+        }
+        assert!(0 < reloaded && reloaded < started, "{reloaded} {started}");
+    }
+
+    #[test]
+    fn a_file_without_settings_is_refused_if_it_had_some() {
+        let earlier = remembered("region = 'north'");
+        for text in ["", " \n\t\n", "# region = 'north'\n", "[accounts]\n"] {
+            assert!(matches!(start(text, &earlier), Err(ConfigError::Emptied(_))), "{text:?}");
+            assert!(reload(text, &remembered("")).is_ok());
+        }
+        for text in ["\0\0\0\0", "region = 'north'\n\0\0\0\0", "# comment\0\0\0\0"] {
+            assert!(start(text, &earlier).is_err(), "{text:?}");
+        }
+        assert!(reload("node_id = 1", &earlier).is_ok());
+    }
+
+    /// Returns a value of `key` that is safer than its default.
+    fn safer(key: &str, risk: Risk, example: &Value) -> Value {
+        match (key, risk, example) {
+            (_, Risk::Rise, Value::Integer(number)) => (number - 1).into(),
+            (_, _, Value::Integer(number)) => (number + 1).into(),
+            (_, _, Value::Boolean(switch)) => (!switch).into(),
+            (_, Risk::NewPort, _) => vec![8_443].into(),
+            ("accounts.sign_up", ..) => "invitation".into(),
+            ("oidc.handle", ..) => "claim".into(),
+            ("acme.ca_file", ..) => "/none/ca.pem".into(),
+            (PROXY, ..) => "http://me@127.0.0.1:1".into(),
+            _ if key.contains("listen") => "127.0.0.1:1".into(),
+            _ => "https://127.0.0.1:1".into(),
+        }
+    }
+
+    #[test]
+    fn each_risky_key_changes_only_to_a_written_value() {
+        let mut all = table(&Config { backup: None, ..complete() });
+        set(&mut all, "cluster.peers", Value::Array(Vec::new()));
+        let examples = keys(&complete());
+        for (key, risk) in RISKS {
+            let with = |value: Option<&Value>| {
+                let mut values = flat(all.clone());
+                values.remove(key);
+                values.extend(value.map(|value| (key.to_owned(), value.clone())));
+                let lines: Vec<_> = values.iter().map(|(key, value)| format!("{key} = {value}\n")).collect();
+                lines.concat()
+            };
+            let value = safer(key, risk, &examples[key]);
+            let earlier = remembered(&with(Some(&value)));
+            let refusal = reload(&with(None), &earlier).unwrap_err().to_string();
+            assert!(refusal.contains(&format!("{key} = {value}")), "{refusal}");
+            let kept = start(&with(None), &earlier).ok().map(|config| keys(&config)[key].clone());
+            assert_eq!(kept, (!NOT_KEPT.contains(&key)).then_some(value), "{key}");
+            let opened = reload(&with(Some(&examples[key])), &earlier).unwrap();
+            assert_eq!(opened, source().parse(&with(Some(&examples[key]))).unwrap(), "{key}");
+        }
+    }
+
+    #[test]
+    fn a_line_may_go_if_its_default_is_as_safe() {
+        for lines in [
+            "max_connections = 200000",
+            "accounts = { sign_up = 'Open', rate_limits = false, erase_after_days = 0 }",
+            "acme = { email = 'a@b.example', ca_file = 'ca.pem' }",
+            "admin = { listen = '127.0.0.1:1', token_file = 't', public_metrics = true }",
+            "proxy.url = ''",
+        ] {
+            assert!(reload("node_id = 1", &remembered(lines)).is_ok(), "{lines}");
+        }
+    }
+
+    #[test]
+    fn a_lost_table_that_has_closed_something_stops_the_start() {
+        for lines in [
+            "admin = { listen = '127.0.0.1:1', token_file = 't', public_metrics = false }",
+            "proxy.url = 'http://me:Rope@127.0.0.1:1'",
+        ] {
+            let earlier = remembered(lines);
+            assert!(matches!(start("node_id = 1", &earlier), Err(ConfigError::Lost(_))), "{lines}");
+            assert!(!format!("{earlier:?}").contains("Rope"));
+        }
+    }
+
+    #[test]
+    fn a_number_at_the_end_counts_unless_it_begins_the_earlier_one() {
+        let earlier = remembered("keep_days = 365\n");
+        let days = |text| reload(text, &earlier).ok().map(|config| config.keep_days);
+        assert_eq!(days("keep_days = 36"), None);
+        for text in ["keep_days = 36\n", "keep_days = 36\n# 1", "keep_days = 36\ndrain_s = 1"] {
+            assert_eq!(days(text), Some(36), "{text}");
+        }
+        assert_eq!(["keep_days = 30", "keep_days = 365"].map(days), [Some(30), Some(365)]);
+    }
+
+    #[test]
+    fn a_kept_value_lasts_until_the_file_a_variable_or_a_flag_has_one() {
+        let earlier = remembered("listen_quic = '127.0.0.1:1'\naccounts.sign_up = 'closed'");
+        let (_, kept) = source().parse_after("node_id = 1", &earlier, &[]).unwrap();
+        assert!(kept.warning().unwrap().contains("accounts.sign_up = \"closed\""));
+        assert_eq!(reload("node_id = 1", &kept).unwrap().accounts.sign_up, SignUps::Closed);
+        let environment = Environment::default().with(&[("accounts.sign_up".to_owned(), "open".into())].into());
+        let (config, written) =
+            Source { environment, ..source() }.parse_after("node_id = 1", &kept, &["listen_quic"]).unwrap();
+        assert_eq!((config.accounts.sign_up, written.warning()), (SignUps::Open, None));
+    }
+}
