@@ -20,6 +20,7 @@ use tokio::time::timeout;
 use tokio_util::task::AbortOnDropHandle;
 
 use super::patience::{Patience, may_pass};
+use super::quota::full_answer;
 use super::store::{Found, Items, Store};
 use super::{BackupError, kill};
 use crate::config::{BucketSection, directory_of};
@@ -28,6 +29,9 @@ use crate::config::{BucketSection, directory_of};
 const BUCKET_REQUESTS: usize = 8;
 /// Writes in flight to a directory. Each is synced, and may share its disk with the Raft log.
 const DIRECTORY_REQUESTS: usize = 2;
+/// Beats between two looks for a question in a bucket: a minute. Stores bill each request, and a
+/// node that takes the backups over waits this long.
+pub(super) const BUCKET_LOOK_BEATS: u32 = 12;
 /// Limit of the threads that wait for a directory.
 const THREADS: usize = 256;
 
@@ -97,7 +101,10 @@ impl Client {
     /// Returns the test for errors that are worth a repeat. Those of a directory last.
     fn passing(&self) -> impl Fn(&object_store::Error) -> bool + use<> {
         let is_bucket = self.dir.is_none();
-        move |error| is_bucket && may_pass(&error.to_string())
+        move |error| {
+            let error = error.to_string();
+            is_bucket && may_pass(&error) && full_answer(&error).is_none()
+        }
     }
 
     /// Begins a request about one object, and repeats it if need be.
@@ -122,9 +129,12 @@ impl Client {
             let causes = iter::successors(Some(&error as &dyn Error), |error| (*error).source());
             let mut kinds = causes.filter_map(|cause| Some(cause.downcast_ref::<io::Error>()?.kind()));
             if kinds.any(|kind| matches!(kind, io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded)) {
-                return BackupError::Full(self.url());
+                return BackupError::Full(format!("{}: the disk is full", self.url));
             }
             let (url, why) = (self.url(), error.to_string());
+            if let Some(answer) = full_answer(&why) {
+                return BackupError::Full(format!("{url}: the bucket is full ({answer:.200})"));
+            }
             let wants_checksum = ["checksum", "content-md5"].iter().any(|word| why.to_lowercase().contains(word));
             if wants_checksum && why.contains("status code: 400") {
                 return BackupError::NeedsChecksum { url, why };
@@ -233,6 +243,10 @@ impl Store for Client {
     fn beat(&self) -> Duration {
         // Each request to a bucket has a price.
         Duration::from_secs(if self.dir.is_some() { 1 } else { 5 })
+    }
+
+    fn look_beats(&self) -> u32 {
+        if self.dir.is_some() { 1 } else { BUCKET_LOOK_BEATS }
     }
 
     fn now(&self) -> Duration {

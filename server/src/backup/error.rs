@@ -82,9 +82,8 @@ pub(crate) enum BackupError {
     Damaged { url: String, name: String },
     #[error("{url}/{name} is missing")]
     Missing { url: String, name: String },
-    #[error(
-        "no space left in {0}: the disk is full. Free some space. If it has several backups, you can also keep fewer"
-    )]
+    /// The text has the URL and the cause.
+    #[error("no space left in {0}. Free some space. If it has several backups, you can also keep fewer")]
     Full(String),
     #[error("{url}: {why}")]
     Store { url: String, why: String },

@@ -12,7 +12,8 @@
 //! - `restore` fills a new directory, the `target`. `settings` carries the configuration there,
 //!   and `founding` what several restored nodes share.
 //! - `repository` reads and writes objects and manifests, with the encryption of `key`, in a
-//!   `store`. `client` is the real store, and `patience` repeats its requests.
+//!   `store`. `client` is the real store, and `patience` repeats its requests. `quota` recognises a
+//!   full bucket.
 //!
 //! Only `service` is asynchronous. All other functions block.
 
@@ -30,6 +31,7 @@ mod model;
 mod ownership;
 mod patience;
 mod prune;
+mod quota;
 mod repository;
 mod restore;
 mod rules;

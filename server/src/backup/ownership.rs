@@ -1,7 +1,7 @@
 //! Decides whether a node may write to a repository, and lets a node take one over.
 //!
 //! No clock shows whether an owner still runs. So the newcomer asks: it writes the object
-//! `question`, which a running owner deletes within a beat.
+//! `question`, which a running owner deletes at its next look.
 
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::Path;
@@ -15,8 +15,10 @@ use super::rules::{Rule, holds};
 use crate::config::BackupSection;
 
 const QUESTION: &str = "question";
-/// The beats for which a question waits: the owner may miss some on a busy machine.
-const ANSWER_BEATS: u32 = 5;
+/// The beats for which a question waits after the owner's look is due: its machine may be busy.
+const LATE_BEATS: u32 = 4;
+/// The beats within which a question is deleted.
+const DELETE_BEATS: u32 = 5;
 
 /// A node that wants to write backups.
 pub(crate) struct Claimant<'a> {
@@ -70,7 +72,24 @@ impl<'a> Claimant<'a> {
         header.site.is_some_and(|site| site != self.site)
     }
 
-    /// Answers a question, if this node owns the repository. A running node calls this each beat.
+    /// Looks for questions and answers them, as long as `goes_on`.
+    pub(super) fn keep_answering(
+        &self,
+        repository: &Repository,
+        goes_on: impl Fn() -> bool,
+    ) -> Result<(), BackupError> {
+        let store = &repository.store;
+        for beat in (0..store.look_beats()).cycle().take_while(|_| goes_on()) {
+            if beat == 0 {
+                // The backups themselves report the errors of the store.
+                _ = self.answer(repository);
+            }
+            store.wait_a_beat()?;
+        }
+        Ok(())
+    }
+
+    /// Answers a question, if this node owns the repository.
     pub(super) fn answer(&self, repository: &Repository) -> Result<(), BackupError> {
         if repository.store.has(QUESTION)? && !self.is_elsewhere(&self.own_header(repository)?) {
             delete_question(repository)?;
@@ -118,7 +137,7 @@ impl<'a> Claimant<'a> {
 /// Returns an error if the owner of the repository runs.
 pub(super) fn ask_owner(repository: &Repository) -> Result<(), BackupError> {
     repository.store.put(QUESTION, b"The owner of these backups deletes this object.\n".to_vec())?;
-    for _ in 0..ANSWER_BEATS {
+    for _ in 0..repository.store.look_beats() + LATE_BEATS {
         repository.store.wait_a_beat()?;
         if !repository.store.has(QUESTION)? && holds(Rule::AskOwner) {
             return Err(BackupError::OwnerWrites(repository.url()));
@@ -129,5 +148,100 @@ pub(super) fn ask_owner(repository: &Repository) -> Result<(), BackupError> {
 
 fn delete_question(repository: &Repository) -> Result<(), BackupError> {
     let store = &repository.store;
-    store.delete(&[QUESTION.to_owned()], store.now() + store.beat() * ANSWER_BEATS).map(drop)
+    store.delete(&[QUESTION.to_owned()], store.now() + store.beat() * DELETE_BEATS).map(drop)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::cell::Cell;
+    use std::rc::Rc;
+    use std::time::Duration;
+
+    use super::super::Key;
+    use super::super::client::BUCKET_LOOK_BEATS;
+    use super::super::store::{Found, Store};
+    use super::*;
+
+    const BEAT: Duration = Duration::from_secs(5);
+
+    /// A bucket with a simulated clock.
+    #[derive(Clone, Default)]
+    struct Bucket {
+        beats: Rc<Cell<u32>>,
+        reads: Rc<Cell<u32>>,
+        /// A question exists until this beat.
+        answered_at: u32,
+        is_failing: bool,
+    }
+
+    impl Store for Bucket {
+        fn url(&self) -> String {
+            "memory".to_owned()
+        }
+
+        fn get(&self, _: &str) -> Found {
+            self.reads.set(self.reads.get() + 1);
+            if self.is_failing {
+                return Err(BackupError::Stopped);
+            }
+            Ok((self.beats.get() < self.answered_at).then(Vec::new))
+        }
+
+        fn begin_put(&self, _: &str, _: Vec<u8>) -> Result<(), BackupError> {
+            Ok(())
+        }
+
+        fn list(&self, _: &str, _: &mut dyn FnMut(&str)) -> Result<(), BackupError> {
+            Ok(())
+        }
+
+        fn top(&self) -> Result<Vec<String>, BackupError> {
+            Ok(Vec::new())
+        }
+
+        fn delete(&self, names: &[String], _: Duration) -> Result<usize, BackupError> {
+            Ok(names.len())
+        }
+
+        fn beat(&self) -> Duration {
+            BEAT
+        }
+
+        fn look_beats(&self) -> u32 {
+            BUCKET_LOOK_BEATS
+        }
+
+        fn now(&self) -> Duration {
+            BEAT * self.beats.get()
+        }
+
+        fn wait_a_beat(&self) -> Result<(), BackupError> {
+            self.beats.set(self.beats.get() + 1);
+            Ok(())
+        }
+    }
+
+    fn repository(bucket: Bucket) -> Repository {
+        Repository { store: Box::new(bucket), key: Key::generate() }
+    }
+
+    #[test]
+    fn an_idle_owner_asks_its_bucket_once_a_minute_also_while_that_fails() {
+        let memory = Remembered::without_file(rove_core::backup::Memory::default());
+        let owner = Claimant { owner: Owner { node: 1, id: String::new() }, site: 1, memory: &memory };
+        for is_failing in [false, true] {
+            let bucket = Bucket { is_failing, ..Bucket::default() };
+            owner.keep_answering(&repository(bucket.clone()), || bucket.now() < Duration::from_secs(86_400)).unwrap();
+            assert_eq!(bucket.reads.get(), 1_440);
+        }
+    }
+
+    #[test]
+    fn a_question_waits_for_the_next_look_of_the_owner() {
+        let ask = |answered_at| ask_owner(&repository(Bucket { answered_at, ..Bucket::default() }));
+        for beat in 1..=BUCKET_LOOK_BEATS + LATE_BEATS {
+            assert!(matches!(ask(beat), Err(BackupError::OwnerWrites(_))), "{beat}");
+        }
+        assert!(ask(u32::MAX).is_ok());
+    }
 }

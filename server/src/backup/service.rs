@@ -214,10 +214,7 @@ impl Backups {
                 _ = blocking(stop, move || {
                     let repository = Repository::unchecked(&section, patience)?;
                     let claimant = Claimant::new(&section, &this.data_dir, &this.memory);
-                    while this.section().as_ref() == Some(&section) {
-                        claimant.answer(&repository).and(repository.store.wait_a_beat())?;
-                    }
-                    Ok(())
+                    claimant.keep_answering(&repository, || this.section().as_ref() == Some(&section))
                 })
                 .await;
             }

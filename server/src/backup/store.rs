@@ -50,8 +50,13 @@ pub(super) trait Store {
         Ok(())
     }
 
-    /// Returns the interval at which a node looks for the signs of others in this store.
+    /// Returns the interval at which a node that waits for another looks into this store.
     fn beat(&self) -> Duration;
+
+    /// Returns the beats between two looks of an idle owner for a question.
+    fn look_beats(&self) -> u32 {
+        1
+    }
 
     /// Returns the time of a clock that nobody can set.
     fn now(&self) -> Duration;

@@ -45,7 +45,7 @@ pub(super) struct Turn<'a> {
     lease_until: Option<Duration>,
 }
 
-/// Lets a write fail on a full disk. Deletions must still free it, and no other node can write.
+/// Lets a write fail in a full store. Deletions must still free it, and no other node can write.
 pub(super) fn unless_full(written: Result<(), BackupError>) -> Result<bool, BackupError> {
     match written {
         Err(BackupError::Full(_)) => Ok(false),

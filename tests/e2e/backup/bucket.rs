@@ -1,4 +1,4 @@
-//! A bucket that fails, breaks off, and has Object Lock and the folder of a console.
+//! A bucket that fails, breaks off, is full, and has Object Lock and the folder of a console.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -22,6 +22,8 @@ struct Bucket {
     files_read: usize,
     denied: Option<usize>,
     reads: BTreeMap<String, usize>,
+    /// While the bucket has so many backups, each write gets this status and this code.
+    full: Option<(usize, u16, &'static str)>,
 }
 
 const FILE: usize = 100_000;
@@ -31,6 +33,10 @@ fn take(count: &mut usize) -> bool {
 }
 
 impl Bucket {
+    fn backups(&self) -> usize {
+        self.objects.keys().filter(|key| key.contains("/backups/")).count()
+    }
+
     fn list(&self, query: &str) -> Vec<u8> {
         let prefix = query.split('&').find_map(|pair| pair.strip_prefix("prefix=")).unwrap().replace("%2F", "/");
         let mut items = String::new();
@@ -44,6 +50,11 @@ impl Bucket {
     fn answer(&mut self, Request { method, target, head, body }: Request) -> Vec<u8> {
         let key = target.trim_start_matches("/shelf/").to_owned();
         let is_file = self.objects.get(&key).is_some_and(|object| object.len() > FILE);
+        if let Some((_, status, code)) = self.full.filter(|(backups, ..)| method == "PUT" && self.backups() >= *backups)
+        {
+            let body = format!("<Error><Code>{code}</Code></Error>");
+            return [http1::head(status, body.len(), "etag: \"1\""), body.into_bytes()].concat();
+        }
         let (status, body) = match (method.as_str(), target.split_once('?')) {
             _ if key.contains("/objects/") && take(&mut self.outage) => (503, Vec::new()),
             (_, Some((_, query))) => (200, self.list(query)),
@@ -62,8 +73,8 @@ impl Bucket {
     }
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn backups_outlast_a_failing_bucket_and_a_restore_continues() {
+/// Serves a bucket until the tasks are dropped. Also returns the flag with its address.
+async fn start() -> (Arc<Mutex<Bucket>>, String, JoinSet<()>) {
     let (listener, bucket) = (TcpListener::bind("127.0.0.1:0").await.unwrap(), Arc::new(Mutex::new(Bucket::default())));
     let endpoint = format!("--option=endpoint=http://{}", listener.local_addr().unwrap());
     let (mut store, served) = (JoinSet::new(), bucket.clone());
@@ -78,6 +89,41 @@ async fn backups_outlast_a_failing_bucket_and_a_restore_continues() {
             });
         }
     });
+    (bucket, endpoint, store)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_full_bucket_loses_its_expired_backups_and_takes_new_ones() {
+    let (bucket, endpoint, _store) = start().await;
+    let bucket = || bucket.lock().unwrap();
+    let world = BackedUp::start().await;
+    let place = ["s3://shelf/rove", &endpoint, "--option=allow_http=true", "--option=skip_signature=true"];
+    at(&world.home, &[&["backup", "init"][..], &place].concat()).succeeded();
+    let keep = |seconds| {
+        world.set("keep_s", seconds);
+        at(&world.home, &["reload"]).succeeded();
+    };
+    for (status, code) in [(403, "QuotaExceeded"), (400, "XMinioAdminBucketQuotaExceeded"), (507, "")] {
+        // The newest backup stays, and the next one needs room beside it.
+        while bucket().backups() < 3 {
+            at(&world.home, &["backup", "run"]).succeeded();
+        }
+        let backups = bucket().backups();
+        bucket().full = Some((backups, status, code));
+        at(&world.home, &["backup", "run"]).failed_with(&["the bucket is full", code]);
+        assert_eq!(bucket().backups(), backups, "none has expired");
+        keep(1);
+        rove_tests::until("a new backup", async || at(&world.home, &["backup", "run"]).code == Some(0)).await;
+        bucket().full = None;
+        keep(86_400);
+    }
+    at(&world.home, &["backup", "run"]).succeeded();
+    at(&world.home, &["backup", "verify", "--read"]).succeeded();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn backups_outlast_a_failing_bucket_and_a_restore_continues() {
+    let (bucket, endpoint, _store) = start().await;
     let bucket = || bucket.lock().unwrap();
     let mut world = BackedUp::start().await;
     let (dir, mut histories) = (world.dir.path(), Vec::new());

@@ -190,7 +190,7 @@ fn take(section: &BackupSection, data_dir: &Path, force: bool) -> Result<Reposit
     if !has_key {
         key.write(key_file)?;
     } else if !force && !repository.listed()?.is_empty() {
-        say("the place has backups: checking that no other cluster writes them");
+        say("the place has backups: checking that no other cluster writes them. In a bucket, this takes 80 s");
     }
     let taken = Claimant::new(section, data_dir, &memory).take(&repository, force, now_ms());
     // The write may have arrived although it has failed. The key must stay then.
