@@ -15,6 +15,7 @@ tests:
       - {series: 'rove_refused_total{job="rove", instance="a", limit="tcp_connections_per_network"}', values: '0+9x320'}
       - {series: 'rove_disk_free_bytes{job="rove", instance="a"}', values: '900000000000-1000000x320'}
       - {series: 'rove_disk_low{job="rove", instance="a"}', values: '0x320'}
+      - {series: 'rove_log_lines_dropped_total{job="rove", instance="a"}', values: '7x20 _x2 0x300'}
       - {series: 'rove_partitions_restoring{job="rove", instance="a"}', values: '0x320'}
       - {series: 'rove_history_reads_failed_total{job="rove", instance="a"}', values: '0x20 5x300'}
       - {series: 'rove_partitions_filling{job="rove", instance="a"}', values: '1x100 0x220'}
@@ -39,6 +40,9 @@ tests:
       - {series: 'rove_node_certificate_expires{job="rove", instance="alone"}', values: '0x320'}
       - {series: 'rove_peer_connected{job="rove", instance="b", peer="1"}', values: '1x20 0x2 1x300'}
       - {series: 'rove_peer_healthy{job="rove", instance="b", peer="1"}', values: '1x20 0x5 1x300'}
+      - {series: 'rove_cluster_stall_milliseconds{job="rove", instance="b", node="1", part="log"}', values: '0x40 3500 0x280'}
+      - {series: 'rove_cluster_sync_microseconds{job="rove", instance="b", node="1"}', values: '900x40 3500000 900x280'}
+      - {series: 'rove_cluster_link_bad{job="rove", instance="b", node="1", peer="3"}', values: '0x22 1 0x298'}
       - {series: 'rove_peer_links{job="rove", instance="b", peer="1"}', values: '1x22 2x300'}
       - {series: 'rove_partition_leader{job="rove", instance="a", partition="1"}', values: '1x19 0 _x2 0x300'}
       - {series: 'rove_partition_leader{job="rove", instance="b", partition="1"}', values: '0x20 1x302'}
@@ -72,6 +76,7 @@ tests:
       # 57.6 GB, of which 10 MB are used every 15 s: full after one day.
       - {series: 'rove_disk_free_bytes{job="rove", instance="filling"}', values: '57600000000-10000000x480'}
       - {series: 'rove_disk_low{job="rove", instance="full"}', values: '1x320'}
+      - {series: 'rove_log_lines_dropped_total{job="rove", instance="unread"}', values: '0x280 40x40'}
       - {series: 'rove_partitions_restoring{job="rove", instance="rotten"}', values: '6x320'}
       - {series: 'rove_state_damaged{job="rove", instance="rotten-alone"}', values: '1x320'}
       - {series: 'rove_history_reads_failed_total{job="rove", instance="thin"}', values: '0+3x320'}
@@ -100,6 +105,9 @@ tests:
       - {series: 'rove_peer_healthy{job="rove", instance="cut", peer="2"}', values: '0x320'}
       - {series: 'rove_peer_connected{job="rove", instance="told", peer="3"}', values: '1x320'}
       - {series: 'rove_peer_healthy{job="rove", instance="told", peer="3"}', values: '0x320'}
+      - {series: 'rove_cluster_stall_milliseconds{job="rove", instance="b", node="1", part="log"}', values: '3000+15000x320'}
+      - {series: 'rove_cluster_sync_microseconds{job="rove", instance="b", node="2"}', values: '400000x320'}
+      - {series: 'rove_cluster_link_bad{job="rove", instance="b", node="1", peer="3"}', values: '1x320'}
       - {series: 'rove_peer_links{job="rove", instance="flaps", peer="4"}', values: '0+1x320'}
       - {series: 'rove_partition_leader{job="rove", instance="none", partition="1"}', values: '0x320'}
       - {series: 'rove_partition_leader{job="rove", instance="one", partition="2"}', values: '1x320'}
@@ -121,6 +129,7 @@ tests:
           - {labels: '{alertname="RoveNodeFull", instance="crowded"}', value: 1}
           - {labels: '{alertname="RoveDiskFills", instance="filling"}', value: 1}
           - {labels: '{alertname="RoveDiskLow", instance="full"}', value: 1}
+          - {labels: '{alertname="RoveLogLinesDropped", instance="unread"}', value: 1}
           - {labels: '{alertname="RoveStateRestoring", instance="rotten"}', value: 1}
           - {labels: '{alertname="RoveHistoryUnreachable", instance="thin"}', value: 1}
           - {labels: '{alertname="RoveHistoryStillMoving", instance="thin"}', value: 1}
@@ -143,6 +152,9 @@ tests:
           - {labels: '{alertname="RoveNodeCertificateExpires", instance="aged"}', value: 1}
           - {labels: '{alertname="RovePeerAway", instance="cut", peer="2"}', value: 1}
           - {labels: '{alertname="RovePeerNotReady", instance="told", peer="3"}', value: 1}
+          - {labels: '{alertname="RoveNodeStalls", node="1", part="log"}', value: 1}
+          - {labels: '{alertname="RoveSyncsSlow", node="2"}', value: 1}
+          - {labels: '{alertname="RoveLinkBad", node="1", peer="3"}', value: 1}
           - {labels: '{alertname="RovePeerFlaps", instance="flaps", peer="4"}', value: 1}
           - {labels: '{alertname="RoveNoLeader", partition="1"}', value: 1}
           - {labels: '{alertname="RoveNoLeader", partition="2"}', value: 1}

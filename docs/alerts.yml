@@ -48,6 +48,13 @@ groups:
           summary: "{{ $labels.instance }} is full and refuses clients"
           action: Add a node, or raise the limit in docs/reference/limits.md that has a setting.
 
+      - alert: RoveLogLinesDropped
+        expr: increase(rove_log_lines_dropped_total[15m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} drops lines of its log"
+          action: Check the reader of its standard error, such as journald or the container runtime, and the disk of the log. Or lower log_level.
+
       - alert: RoveDiskFills
         expr: predict_linear(rove_disk_free_bytes[6h], 3 * 86400) < 0
         for: 1h
@@ -229,6 +236,30 @@ groups:
         annotations:
           summary: "node {{ $labels.peer }} reports to {{ $labels.instance }} that it is not ready"
           action: Request /readyz of node {{ $labels.peer }}. It returns the reason.
+
+      - alert: RoveNodeStalls
+        expr: max by (node, part) (rove_cluster_stall_milliseconds) > 0
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "node {{ $labels.node }} has a hanging disk or a stuck thread ({{ $labels.part }}: {{ $value }} ms)"
+          action: Check the disk and the load of that node. The others serve meanwhile, unless they are slow too.
+
+      - alert: RoveSyncsSlow
+        expr: max by (node) (avg_over_time(rove_cluster_sync_microseconds[2m])) > 250000
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "the disk of node {{ $labels.node }} is slow: its users wait for each message"
+          action: Run rove-server doctor on that node. Use a faster disk, or move other work away from it.
+
+      - alert: RoveLinkBad
+        expr: max by (node, peer) (rove_cluster_link_bad) == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "the link between nodes {{ $labels.node }} and {{ $labels.peer }} is broken, lossy or very slow"
+          action: Repair the network between the two. Do not stop another node before that.
 
       - alert: RovePeerFlaps
         expr: delta(rove_peer_links[15m]) > 5

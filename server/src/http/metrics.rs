@@ -4,6 +4,7 @@
 //! here declare the values that are read at each scrape. Times are in seconds unless the name has
 //! another unit, and sizes in bytes.
 
+mod health;
 mod push;
 mod scrapes;
 
@@ -55,6 +56,8 @@ impl Metrics {
         let registry = all.sub_registry_with_prefix("rove");
         nodes.node().stats().register(registry);
         edge.register(registry);
+        let help = "Lines of the log that were dropped, because standard error was blocked or has failed";
+        registry.register("log_lines_dropped", help, crate::streams::DROPPED.clone());
         let requests = Family::default();
         registry.register("http_requests", "Requests to the HTTP API, by route and status", requests.clone());
         // 1 ms to 8 s. A look-up takes less, a log-in behind a full queue of hashes more.
@@ -167,9 +170,7 @@ impl fmt::Debug for NodeCollector {
 
 impl Collector for NodeCollector {
     fn encode(&self, encoder: DescriptorEncoder<'_>) -> fmt::Result {
-        let (mut f, (name, help)) = (Figures(encoder), Waiting::NODE_READY);
-        f.gauge(name, help, u64::from(self.0.is_ready()))?;
-        self.partitions(&mut f)
+        self.partitions(&mut Figures(encoder))
     }
 }
 
@@ -224,6 +225,11 @@ struct ClusterCollector(Arc<Nodes>);
 impl Collector for ClusterCollector {
     fn encode(&self, encoder: DescriptorEncoder<'_>) -> fmt::Result {
         let mut f = Figures(encoder);
+        let (name, help) = Waiting::NODE_READY;
+        let is_sick = self.0.readiness().sickness.is_some();
+        f.gauge(name, help, u64::from(self.0.node().is_ready() && !is_sick))?;
+        f.gauge("node_sick", "1 while the node has given up its duties, because it is slow", u64::from(is_sick))?;
+        health::encode(&mut f, &self.0.healths())?;
         f.gauge("node_draining", "1 while the node is draining", u64::from(self.0.leaving().is_draining()))?;
         let version = [([("version", self.0.about().version)], 1)];
         f.gauges("build_info", "Always 1; the label has the version of the program", None, version.into_iter())?;

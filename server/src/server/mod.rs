@@ -45,7 +45,7 @@ use crate::cluster::{About, Nodes, Waiting};
 use crate::cluster::{Drainer, carry_out_duties, leads_nothing};
 use crate::cluster::{MapKeeper, opening, raise, time};
 use crate::config::NotificationLimits;
-use crate::config::{AdminSection, Config, Source};
+use crate::config::{AdminSection, Config, Source, Written};
 use crate::edge::{Edge, EdgeConfig, EndpointSecret, Hub, Refusals};
 use crate::engine::{Node, NodeRunner};
 use crate::erasure;
@@ -57,6 +57,7 @@ use crate::media::{Buckets, Media};
 use crate::oidc::Issuer;
 use crate::push::{News, Push};
 use crate::release::Release;
+use crate::storage::refusal;
 use crate::storage::space::space_of;
 use crate::tls::{Identity, Served};
 
@@ -91,6 +92,8 @@ pub(crate) struct Start {
     pub(crate) log: LogLevel,
     /// Reads the configuration again, for a reload.
     pub(crate) read_config: ReadConfig,
+    /// What the file had at the start.
+    pub(crate) written: Written,
     /// Where changed settings are written.
     pub(crate) source: Source,
     pub(crate) page: EmbeddedPage,
@@ -104,6 +107,7 @@ pub(crate) fn run(config: &Config, start: Start) -> Result<(), RunError> {
     if config.rehearsal {
         tracing::info!("this is a rehearsal: the node calls nobody, and ignores the settings of the environment");
     }
+    let watchdog = notify::Watchdog::start().map_err(system("the thread for the watchdog cannot start"))?;
     let served = Served::new(Identity::load(&config.tls_cert, &config.tls_key)?);
     if config.development {
         served.shorten_for_browsers();
@@ -139,6 +143,7 @@ pub(crate) fn run(config: &Config, start: Start) -> Result<(), RunError> {
             // Nothing is started that needs a drain.
             () = signals.next() => return Ok(()),
         };
+        refusal::forget(&config.data_dir);
         let Joined { hub, news, changes, node, runner, cluster } = joined;
         let (transport, connected) = match cluster {
             Some(cluster) => (Some(cluster.transport), Some((cluster.members, cluster.runner, cluster.replicas))),
@@ -164,6 +169,7 @@ pub(crate) fn run(config: &Config, start: Start) -> Result<(), RunError> {
             shutdown,
         };
         let running = Running::start(config, start, parts)?;
+        watchdog.watch(&running.nodes);
         if let Some((members, ..)) = &connected {
             let (inviter, backups) = running.for_peers.clone();
             members.running(running.nodes.clone(), inviter, (media, backups), acme);
@@ -176,6 +182,14 @@ pub(crate) fn run(config: &Config, start: Start) -> Result<(), RunError> {
     });
     // Does not wait for password hashes in progress: their clients are disconnected.
     runtime.shutdown_background();
+    match &result {
+        // Also a node that was stopped while it waited for its cluster has opened its data.
+        Ok(()) => refusal::forget(&config.data_dir),
+        Err(error) if error.is_about_stored_data() => {
+            refusal::record(&config.data_dir, config.node(), error.to_string())
+        }
+        Err(_) => {}
+    }
     result
 }
 
@@ -341,7 +355,6 @@ fn upkeep(
     shutdown: &CancellationToken,
 ) -> impl Future<Output = ()> + use<> {
     let (node, dir) = (nodes.node(), config.data_dir.clone());
-    let asking = nodes.clone().watch(shutdown.clone());
     let duties = carry_out_duties(nodes.clone(), disk_reserve, move || space_of(&dir), shutdown.clone());
     let raising = raise(node.clone(), keeper.cloned(), shutdown.clone());
     let opening = opening::open(node.clone(), keeper.cloned(), shutdown.clone());
@@ -349,7 +362,7 @@ fn upkeep(
     let timing = time::watch(node.clone(), shutdown.clone());
     let auditing = api.audit().clone().start(&config.data_dir, shutdown.clone());
     let telling = (!config.rehearsal).then(|| webhook::watch(node.clone(), api.hooks().clone(), shutdown.clone()));
-    async { _ = tokio::join!(asking, duties, raising, opening, erasing, timing, auditing, OptionFuture::from(telling)) }
+    async { _ = tokio::join!(duties, raising, opening, erasing, timing, auditing, OptionFuture::from(telling)) }
 }
 
 /// A server that accepts clients.
@@ -420,7 +433,7 @@ impl Running {
         let repairing = media.clone().watch(shutdown.clone());
         let members =
             keeper.clone().map(|keeper| keeper.watch(nodes.clone(), media.clone(), drainer.clone(), shutdown.clone()));
-        let Start { ready_file, announce, log, read_config, source, .. } = start;
+        let Start { ready_file, announce, log, read_config, written, source, .. } = start;
         let inviter = join::inviter(config, &source, &nodes, keeper.as_ref());
         let inviting = OptionFuture::from(inviter.clone().map(|inviter| inviter.watch(shutdown.clone())));
         let listening = Arc::new(Listening {
@@ -446,7 +459,7 @@ impl Running {
             log,
             listening: listening.clone(),
         };
-        let reloader = Reloader::new(read_config, source, config.clone(), changeable);
+        let reloader = Reloader::new(read_config, source, config.clone(), written, changeable);
         let reloading = reloader.clone().watch(hangup, shutdown.clone());
         let optional = futures::future::join3(inviting, OptionFuture::from(members), OptionFuture::from(pushing));
         let watching = tokio::spawn(async {
@@ -544,6 +557,7 @@ impl Running {
             () = signals.next() => {
                 tracing::warn!("stopping at once, without draining");
                 // Acknowledged data is in the log. The next start replays it.
+                crate::streams::flush();
                 std::process::exit(INTERRUPTED);
             }
         }

@@ -11,7 +11,7 @@ use std::path::Path;
 
 /// The files and directories that a node creates in its data directory. Nothing else is changed: a
 /// misspelt path may name a directory with other data.
-pub(crate) const NODE_FILES: [&str; 14] = [
+pub(crate) const NODE_FILES: [&str; 16] = [
     "acme",
     "node.key",
     "node.pem",
@@ -22,9 +22,11 @@ pub(crate) const NODE_FILES: [&str; 14] = [
     "cluster.json",
     "addresses.json",
     "backups.json",
+    "settings.json",
     "time.json",
     "quic.secret",
     "quarantined",
+    super::refusal::NAME,
     "lock",
 ];
 /// The mode bits of the group and of others.
