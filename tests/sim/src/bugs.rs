@@ -91,4 +91,10 @@ kinds! {
     OldReportCounts = "old-report-counts",
     /// A whole replica installs a snapshot without history.
     WholeTakesThinSnapshot = "whole-takes-thin-snapshot",
+    /// Timeouts do not follow the measured delays.
+    FixedTimeouts = "fixed-timeouts",
+    /// Nothing watches whether the writer of the log makes progress.
+    LogNotWatched = "log-not-watched",
+    /// The nodes do not report their links to each other.
+    LinksNotReported = "links-not-reported",
 }

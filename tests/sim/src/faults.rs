@@ -131,6 +131,11 @@ kinds! {
     /// A program edits and deletes messages in all partitions, and lets them expire. Counted when a
     /// text is erased in a replica that fills.
     Deletions = "deletions",
+    /// The nodes are in different regions, with round trips of up to 300 ms.
+    Distance = "distance",
+    /// Before the faults heal, a majority is made healthy, and the faults of all other nodes last.
+    /// The healthy nodes must serve meanwhile.
+    Lasting = "lasting",
 }
 
 #[cfg(test)]

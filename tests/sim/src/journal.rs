@@ -94,6 +94,15 @@ pub struct Mentions {
     pub shown: Vec<Seq>,
 }
 
+/// The duties that a node should have during lasting faults.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub enum Expected {
+    Anything,
+    Ready,
+    /// The node is not ready, and leads nothing.
+    NoDuties,
+}
+
 /// The outcome of a post.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum PostEnd {
@@ -440,6 +449,33 @@ pub enum Record {
         /// Whether the disk is damaged. If it is not, the node is wrong.
         damaged: bool,
         reason: String,
+    },
+    /// A probe asks a node for a write and a read in a partition, during lasting faults.
+    Demanded {
+        /// Unique in the journal.
+        call: u64,
+        node: NodeId,
+        partition: PartitionId,
+        /// Whether the node is a healthy voter of the partition. Other nodes owe the answer only
+        /// while they say that they are ready.
+        is_owed: bool,
+        within_us: u64,
+    },
+    /// The write and the read of a probe have succeeded.
+    Served {
+        call: u64,
+    },
+    /// The state of a running node during lasting faults.
+    Standing {
+        node: NodeId,
+        is_ready: bool,
+        leads: bool,
+        expected: Expected,
+    },
+    /// The number of new leaders while the faults stayed the same, and the most that is reasonable.
+    NewLeaders {
+        count: u64,
+        most: u64,
     },
     /// All faults are over. The cluster must recover within this time.
     Healed {

@@ -2,7 +2,9 @@
 //! ordered connections.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
+use rove_core::cluster::health::LinkSample;
 use rove_protocol::ids::NodeId;
 
 use crate::faults::{Fault, Fired};
@@ -11,6 +13,21 @@ use crate::rng::Rng;
 /// How long a path is blocked before its connection closes and loses its messages: 1 s, like an
 /// election.
 const IDLE_US: u64 = 1_000_000;
+
+/// The same time in the server. Runs that demand progress within a time use this one.
+pub const SERVER_IDLE_US: u64 = 3_000_000;
+
+/// The time between two packets on an idle connection.
+const PACKET_EVERY_US: u64 = 50_000;
+
+/// A link that works badly, in both directions.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct BadLink {
+    /// The additional delay of each message.
+    pub delay_us: u64,
+    /// How many of 1,000 Raft messages are lost.
+    pub loss: u64,
+}
 
 /// The conditions in the network, apart from blocked paths.
 #[derive(Debug, Clone, Copy, Default)]
@@ -56,7 +73,12 @@ pub struct LinkUp {
 #[derive(Debug)]
 pub struct Network {
     pub conditions: Conditions,
+    /// See [`Plan::distances_us`](crate::options::Plan::distances_us).
+    pub distances_us: [u64; 6],
+    pub idle_us: u64,
     latency_us: u64,
+    /// Each with the time at which it became bad.
+    bad_links: BTreeMap<(NodeId, NodeId), (BadLink, u64)>,
     blocks: Vec<Block>,
     connections: BTreeMap<(NodeId, NodeId), Connection>,
 }
@@ -69,7 +91,36 @@ impl Network {
     /// Creates a network without faults or connections. A message takes `latency_us`, or up to half
     /// as much again.
     pub fn new(latency_us: u64) -> Self {
-        Self { conditions: Conditions::default(), latency_us, blocks: Vec::new(), connections: BTreeMap::new() }
+        Self {
+            conditions: Conditions::default(),
+            distances_us: [0; 6],
+            idle_us: IDLE_US,
+            latency_us,
+            bad_links: BTreeMap::new(),
+            blocks: Vec::new(),
+            connections: BTreeMap::new(),
+        }
+    }
+
+    pub fn spoil(&mut self, one: NodeId, other: NodeId, link: BadLink, now_us: u64) {
+        self.bad_links.insert(pair(one, other), (link, now_us));
+    }
+
+    /// Returns the counters of the connection between two nodes, if there is one.
+    pub fn sample(&self, one: NodeId, other: NodeId, now_us: u64) -> Option<LinkSample> {
+        self.connections.get(&pair(one, other)).filter(|connection| connection.up)?;
+        let (link, since_us) = self.bad_links.get(&pair(one, other)).copied().unwrap_or_default();
+        Some(LinkSample {
+            round_trip: Duration::from_micros(2 * self.least_us(one, other)),
+            sent: now_us / PACKET_EVERY_US,
+            lost: (now_us - since_us) / PACKET_EVERY_US * link.loss / 1_000,
+        })
+    }
+
+    /// Repairs the paths between these nodes, and ends the bad conditions of the whole network.
+    pub fn heal_between(&mut self, nodes: &[NodeId]) {
+        self.blocks.retain(|block| !(nodes.contains(&block.from) && nodes.contains(&block.to)));
+        self.conditions = Conditions::default();
     }
 
     /// Blocks these paths for the fault with the number `by`.
@@ -84,6 +135,7 @@ impl Network {
 
     pub fn heal(&mut self) {
         self.blocks.clear();
+        self.bad_links.clear();
         self.conditions = Conditions::default();
     }
 
@@ -96,12 +148,29 @@ impl Network {
         self.blocks.iter().find(|block| (block.from, block.to) == (from, to)).map(|block| block.fault)
     }
 
-    fn travel_us(&self, rng: &mut Rng, fired: &mut Fired) -> u64 {
+    fn bad_link(&self, one: NodeId, other: NodeId) -> BadLink {
+        self.bad_links.get(&pair(one, other)).map(|(link, _)| *link).unwrap_or_default()
+    }
+
+    fn distance_us(&self, one: NodeId, other: NodeId) -> u64 {
+        let share = |node: NodeId| usize::try_from(node.0 - 1).ok().and_then(|at| self.distances_us.get(at).copied());
+        share(one).unwrap_or(0) + share(other).unwrap_or(0)
+    }
+
+    /// Returns the shortest time that a message takes.
+    fn least_us(&self, from: NodeId, to: NodeId) -> u64 {
+        self.latency_us + self.distance_us(from, to) / 2 + self.bad_link(from, to).delay_us
+    }
+
+    fn travel_us(&self, from: NodeId, to: NodeId, rng: &mut Rng, fired: &mut Fired) -> u64 {
+        if self.distance_us(from, to) > 0 {
+            fired.count(Fault::Distance);
+        }
         let extra = rng.below(self.conditions.delay_us + 1);
         if extra > 10 * self.latency_us.max(1_000) {
             fired.count(Fault::Delay);
         }
-        self.latency_us + rng.below(self.latency_us / 2 + 1) + extra
+        self.least_us(from, to) + rng.below(self.latency_us / 2 + 1) + extra
     }
 
     /// Returns the delays after which a Raft message arrives: none, one or two.
@@ -110,11 +179,11 @@ impl Network {
             fired.count(fault);
             return Vec::new();
         }
-        if rng.chance(self.conditions.loss) {
+        if rng.chance(self.conditions.loss + self.bad_link(from, to).loss) {
             fired.count(Fault::Loss);
             return Vec::new();
         }
-        let mut first = self.travel_us(rng, fired);
+        let mut first = self.travel_us(from, to, rng, fired);
         if rng.chance(self.conditions.reorder) {
             fired.count(Fault::Reorder);
             first += rng.below(20 * self.latency_us + 50_000);
@@ -137,7 +206,7 @@ impl Network {
         rng: &mut Rng,
         fired: &mut Fired,
     ) -> Option<(u64, u64)> {
-        let travel = self.travel_us(rng, fired);
+        let travel = self.travel_us(from, to, rng, fired);
         let connection = self.connections.get_mut(&pair(from, to)).filter(|connection| connection.up)?;
         let direction = usize::from(from > to);
         let at = (now_us + travel).max(connection.not_before_us[direction] + 1);
@@ -172,7 +241,7 @@ impl Network {
                 let connection = self.connections.entry(pair(*one, *other)).or_default();
                 if blocked {
                     let since = *connection.blocked_since_us.get_or_insert(now_us);
-                    connection.up &= now_us - since < IDLE_US;
+                    connection.up &= now_us - since < self.idle_us;
                 } else {
                     connection.blocked_since_us = None;
                     if !connection.up {

@@ -30,6 +30,13 @@ pub const CHECK_EVERY: u64 = 5;
 /// Only the multiples of this seed choose faults of [`WITH_SPREAD`]. Their runs take longer.
 pub const SPREAD_EVERY: u64 = 8;
 
+/// One of this many seeds chooses [`Fault::Lasting`], and every second of these also
+/// [`Fault::Distance`]. Their runs take three times as long.
+pub const LASTING_EVERY: u64 = 9;
+
+/// The longest round trip between two nodes that the manual promises.
+const FARTHEST_US: u64 = 300_000;
+
 /// Faults that need a spread history.
 pub const WITH_SPREAD: [Fault; 11] = [
     Fault::Spread,
@@ -58,8 +65,8 @@ const WITH_SNAPSHOTS: [Fault; 7] = [
 ];
 
 /// Faults that need a directory: for gates, or for the newest apply version.
-const WITH_DIRECTORY: [Fault; 5] =
-    [Fault::Check, Fault::Gate, Fault::RestoredStore, Fault::SideGroups, Fault::Browsing];
+const WITH_DIRECTORY: [Fault; 6] =
+    [Fault::Check, Fault::Gate, Fault::RestoredStore, Fault::SideGroups, Fault::Browsing, Fault::Lasting];
 
 /// One of the simulated worlds.
 pub trait Simulation: Copy + Eq + std::fmt::Debug {
@@ -164,6 +171,9 @@ pub struct Plan {
     pub post_every_us: u64,
     /// The shortest time that a message takes.
     pub latency_us: u64,
+    /// The share of each node in a round trip: the round trip between two nodes is longer by the
+    /// sum of their shares.
+    pub distances_us: [u64; 6],
     /// The average time that a write of the log takes, unless the disk is slow.
     pub sync_us: u64,
     pub flush_every_us: u64,
@@ -198,6 +208,8 @@ impl Plan {
             let is_chosen = match fault {
                 Fault::Check => options.seed.is_multiple_of(CHECK_EVERY),
                 Fault::Spread => options.seed.is_multiple_of(SPREAD_EVERY),
+                Fault::Lasting => options.seed % LASTING_EVERY == LASTING_EVERY - 2,
+                Fault::Distance => options.seed % (2 * LASTING_EVERY) == LASTING_EVERY - 2,
                 _ if WITH_SPREAD.contains(fault) => chosen.has(Fault::Spread) && of_spread.chance(700),
                 _ => rng.chance(600),
             };
@@ -214,7 +226,7 @@ impl Plan {
         let faults = options.faults_of_run(chosen);
         let (short, few) = (rng.chance(600), rng.between(2, 24));
         let short = (short && faults.iter().any(|fault| WITH_SNAPSHOTS.contains(&fault))).then_some(few);
-        let plan = Self {
+        let mut plan = Self {
             faults,
             steps: options.steps,
             is_spread: false,
@@ -229,6 +241,7 @@ impl Plan {
             fault_every_us: rng.between(80, 700) * 1_000,
             post_every_us: rng.between(20, 150) * 1_000,
             latency_us: rng.between(100, 5_000),
+            distances_us: [0; 6],
             sync_us: rng.between(200, 5_000),
             flush_every_us: rng.between(300, 3_000) * 1_000,
             keep_for_peers: short.unwrap_or(rng.between(400, 1_200)),
@@ -239,6 +252,16 @@ impl Plan {
             },
             keep_result_bytes: 0,
         };
+        if faults.has(Fault::Distance) {
+            plan.distances_us = distances(rng);
+        }
+        if faults.has(Fault::Lasting) {
+            // The promise names a time, so the timeouts are those of the server.
+            plan.election_ticks = [5, 7, 9, 6, 8, 10];
+            plan.election_ticks[..3].rotate_left(usize::try_from(first).unwrap_or(0));
+            // Some clusters have learners.
+            plan.founders = &NODES[..rng.pick(&[3, 3, 4]).unwrap_or(3)];
+        }
         if faults.iter().any(|fault| WITH_SPREAD.contains(&fault)) { plan.spread(&mut of_spread) } else { plan }
     }
 
@@ -257,6 +280,17 @@ impl Plan {
             keep_result_bytes: if self.faults.has(Fault::ForgottenResults) { few } else { KEPT_RESULT_BYTES },
             ..self
         }
+    }
+}
+
+/// Places the nodes: all equally far apart, one far from the others, or each anywhere.
+fn distances(rng: &mut Rng) -> [u64; 6] {
+    let round_trip_us = if rng.chance(400) { FARTHEST_US } else { rng.between(50_000, FARTHEST_US) };
+    let far = usize::try_from(rng.below(3)).unwrap_or(0);
+    match rng.below(3) {
+        0 => [round_trip_us / 2; 6],
+        1 => std::array::from_fn(|at| if at == far { round_trip_us } else { 0 }),
+        _ => std::array::from_fn(|_| rng.below(round_trip_us / 2)),
     }
 }
 

@@ -136,7 +136,8 @@ impl World {
         let Cluster { plan, nodes, applied_anywhere, .. } = &mut self.cluster;
         let (node, rng, fired) = (&mut nodes[index(id)], &mut self.rng, &mut Fired::default());
         let (peers, actions) = (Vec::new(), Vec::new());
-        let mut context = Context { now_us, rng, plan, bug: None, fired, applied_anywhere, peers, actions };
+        let mut context =
+            Context { now_us, rng, plan, bug: None, fired, applied_anywhere, peers, network: None, actions };
         work(node, &mut context);
         let boot = node.boot;
         for action in context.actions {

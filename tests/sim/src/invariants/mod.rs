@@ -12,6 +12,7 @@ mod i12_liveness;
 mod i14_gates;
 mod i15_time;
 mod i16_lists;
+mod i17_progress;
 mod i1_acknowledged_posts_are_kept;
 mod i2_posts_appear_once;
 mod i3_one_order;
@@ -68,6 +69,7 @@ pub fn all() -> Vec<Box<dyn Invariant>> {
         Box::new(i14_gates::Gates::default()),
         Box::new(i15_time::Time::default()),
         Box::new(i16_lists::Lists),
+        Box::new(i17_progress::Progress::default()),
         Box::new(commands_once::CommandsOnce::default()),
         Box::new(results::Results::default()),
         Box::new(pages::Pages::default()),

@@ -6,7 +6,7 @@ use rove_protocol::ids::PartitionId;
 use rove_protocol::registry::ErrorCode;
 
 use super::engine::{Outcome, Served};
-use super::{Action, Context, FLUSH_US, Node, NodeEvent, Running, Writer, reason};
+use super::{Action, Context, FLUSH_US, Node, NodeEvent, Running, SickDisk, Writer, reason};
 use crate::bugs::Bug;
 use crate::faults::Fault;
 use crate::journal::Record;
@@ -31,6 +31,9 @@ impl Node {
             if self.slow_disk {
                 takes += context.rng.between(50, 400) * 1_000;
                 context.fired.count(Fault::SlowDisk);
+            }
+            if let Some(SickDisk::SlowLog(delay_us)) = self.sick_disk {
+                takes += delay_us;
             }
             context.after(takes, NodeEvent::Written);
         }
@@ -99,6 +102,7 @@ impl Running {
                     context.record(Record::Leads { node: self.id, partition, term: leader.term });
                 }
             }
+            Do::Ready => self.has_caught_up = true,
             Do::SendThin { to, message } => return self.send_thin(to, message, context),
             Do::FetchChunk { partition } => Self::fetch_later(partition, context),
             Do::SendSnapshot { partition, to, is_thin } => self.capture_later(partition, to, is_thin, context),
@@ -111,7 +115,7 @@ impl Running {
             // status.
             | Do::Refused { .. } | Do::MembershipStep { .. } | Do::Release { .. } | Do::Open { .. }
             // No simulated node is asked to stop.
-            | Do::Ready | Do::Stopped { .. } => {}
+            | Do::Stopped { .. } => {}
         }
         Ok(())
     }

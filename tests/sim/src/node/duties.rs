@@ -3,18 +3,24 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rove_core::cluster::duties::{Duties, View};
+use rove_core::cluster::duties::{Duties, Sickness, View};
+use rove_core::cluster::health::{Activity, Health, LinkSample, Monitor, Part};
+use rove_core::cluster::readiness::Facts;
 use rove_core::cluster::steady_clock::Others;
 use rove_core::node::Event;
-use rove_core::raft::{Membership, node_of};
+use rove_core::raft::{Group, Membership, node_of};
 use rove_protocol::ids::{NodeId, PartitionId};
 
 use super::{Action, Clocks, Context, Node, NodeEvent, Pulse, Running, reason};
 use crate::bugs::Bug;
+use crate::faults::Fault;
 use crate::journal::Record;
 
 /// How often a node sends its report and checks its leaderships.
 const LOOK_US: u64 = 250_000;
+
+/// How often the server asks for a report. The health in the reports is renewed only that often.
+const ASK_EVERY_US: u64 = 1_000_000;
 
 /// The age at which a report is ignored.
 const STALE_US: u64 = 3_000_000;
@@ -25,8 +31,9 @@ const PROMPT_US: u64 = 1_000_000;
 /// The report of a node about itself.
 #[derive(Debug, Clone)]
 pub struct Report {
-    /// The node is not draining, and its clock is right as far as it knows.
+    /// The node is able to lead, is not draining, and its clock is right as far as it knows.
     may_lead: bool,
+    health: Health,
     /// When the node read its clocks.
     at_us: u64,
     wall_ms: u64,
@@ -47,6 +54,10 @@ struct Reading {
 
 pub(super) struct Watch {
     duties: Duties,
+    monitor: Monitor,
+    /// The health that the node reports, and when it was measured.
+    reported: (Health, u64),
+    sickness: Option<Sickness>,
     may_lead: bool,
     /// The last report of each node, with its arrival time.
     reports: BTreeMap<NodeId, (u64, Report)>,
@@ -58,6 +69,9 @@ impl Watch {
     pub(super) fn new(me: NodeId, now_us: u64) -> Self {
         Self {
             duties: Duties::new(me, now_us / 1_000),
+            monitor: Monitor::default(),
+            reported: Default::default(),
+            sickness: None,
             may_lead: true,
             reports: BTreeMap::new(),
             clocks: BTreeMap::new(),
@@ -79,13 +93,52 @@ impl Running {
     fn report(&self, clocks: Clocks, draining: bool, run: Option<Pulse>, now_us: u64) -> Report {
         let voters = self.core.statuses().filter(|(_, status)| status.replica.membership == Membership::Voter);
         Report {
-            may_lead: self.watch.may_lead && !draining && self.stalled().is_empty() && !self.is_restoring(),
+            may_lead: self.watch.may_lead
+                && !draining
+                && self.stalled().is_empty()
+                && self.readiness().is_able_to_lead(),
+            health: self.watch.reported.0.clone(),
             at_us: now_us,
             wall_ms: clocks.wall_ms(now_us),
             time_ms: self.now.time_ms,
             applied: voters.map(|(partition, status)| (partition, status.replica.applied)).collect(),
             run,
         }
+    }
+
+    pub(super) fn readiness(&self) -> Facts {
+        Facts {
+            is_restoring: self.is_restoring(),
+            is_disk_low: false,
+            has_started: self.has_caught_up,
+            sickness: self.watch.sickness,
+            reaches_leaders: self.core.statuses().all(|(_, status)| status.open),
+            is_halted: !self.halted.is_empty(),
+        }
+    }
+
+    /// Measures the health of this node.
+    fn measure(&mut self, context: &Context<'_>) -> Health {
+        let mut vitals = self.core.vitals();
+        let is_busy = self.waiting.hanging_reads > 0;
+        vitals.activities.push(Activity { part: Part::Reads, finished: self.waiting.finished_reads, is_busy });
+        if context.bug == Some(Bug::LogNotWatched) {
+            vitals.activities.retain(|activity| activity.part != Part::Log);
+        }
+        let sample = |node| match context.network {
+            Some(network) => network.sample(self.id, node, context.now_us),
+            None => Some(LinkSample::default()),
+        };
+        let others = self.map.all_present().map(|(node, _)| node).filter(|node| *node != self.id);
+        let samples = others.map(|node| (node, sample(node))).collect();
+        let health = self.watch.monitor.look(&vitals, &samples, context.now_us / 1_000);
+        if context.now_us >= self.watch.reported.1 + ASK_EVERY_US {
+            self.watch.reported = (health.clone(), context.now_us);
+        }
+        if context.bug == Some(Bug::LinksNotReported) {
+            self.watch.reported.0.links.clear();
+        }
+        health
     }
 
     /// Returns whether the node waits for a copy of some state. It then serves no clients.
@@ -114,7 +167,7 @@ impl Running {
     }
 
     /// Returns the cluster as this node sees it.
-    fn view(&self, own: &Report, others: &Others, draining: bool, now_us: u64) -> View {
+    fn view(&self, own: &Report, health: Health, others: &Others, draining: bool, now_us: u64) -> View {
         let last: BTreeMap<_, _> =
             self.core.statuses().map(|(partition, status)| (partition, status.replica)).collect();
         let lacks = |(node, report): (NodeId, &Report)| {
@@ -125,7 +178,12 @@ impl Running {
         };
         let recent = || self.watch.reports.iter().filter(|(_, (at_us, _))| now_us < at_us + STALE_US);
         let reports = recent().map(|(node, (_, report))| (*node, report));
+        let healths = reports.clone().map(|(node, report)| (node, report.health.clone()));
+        let voters = |group: Group| group.voters.into_iter().map(node_of).collect();
         View {
+            voters: self.core.groups().map(|(partition, group)| (partition, voters(group))).collect(),
+            health: healths.chain([(self.id, health)]).collect(),
+            has_started: self.has_caught_up,
             leaders: last.iter().map(|(partition, own)| (*partition, own.leader.map(node_of))).collect(),
             heirs: reports.chain([(self.id, own)]).filter(|(_, report)| report.may_lead).map(lacks).collect(),
             stalled: self.stalled(),
@@ -160,12 +218,21 @@ impl Node {
         if knows && !knew && wrong > usize::from(all) {
             context.record(Record::ClocksUnclear { node: self.id });
         }
+        let health = running.measure(context);
         let own = running.report(self.clocks, self.draining, run, now_us);
         let others = running.map.all_present().map(|(node, _)| node).filter(|node| *node != self.id);
         context.actions.extend(others.map(|node| Action::Report(node, own.clone())));
-        let view = running.view(&own, &clocks, self.draining, now_us);
+        let view = running.view(&own, health, &clocks, self.draining, now_us);
+        // Other runs keep their timeouts, so that their short faults cause many elections.
+        let has_delays = [Fault::Lasting, Fault::Distance].into_iter().any(|fault| context.plan.faults.has(fault));
+        if has_delays && context.bug != Some(Bug::FixedTimeouts) {
+            let delays = running.watch.monitor.delays(&view.health[&self.id], view.health.values());
+            running.notify_core(Event::Delays(delays));
+        }
         let decision = running.watch.duties.decide(&view, now_us / 1_000);
         running.watch.may_lead = !decision.clock.far;
+        running.watch.sickness = decision.sickness;
+        decision.resign.into_iter().for_each(|partition| running.notify_core(Event::Resign(partition)));
         for one in decision.hand_over {
             let id = if self.draining { reason::DRAIN } else { reason::DUTY };
             running.notify_core(Event::HandOver { partition: one.partition, to: one.heirs[0], id });

@@ -12,7 +12,7 @@ use rove_protocol::ids::{ConversationId, PartitionId};
 use rove_protocol::registry::ErrorCode;
 
 use super::history::StateView;
-use super::{Action, Context, NodeEvent, Running};
+use super::{Action, Context, HANG_US, NodeEvent, Running};
 use crate::bugs::Bug;
 use crate::faults::Fault;
 use crate::journal::Record;
@@ -47,6 +47,10 @@ pub(super) struct Waiting {
     timers: BTreeMap<u64, Box<dyn Then<()>>>,
     /// The read pool is full until this time.
     pub(super) full_until_us: u64,
+    pub(super) reads_hang: bool,
+    /// The number of reads that hang, and of those that have ended.
+    pub(super) hanging_reads: u64,
+    pub(super) finished_reads: u64,
 }
 
 impl Waiting {
@@ -128,7 +132,16 @@ impl Running {
         read: impl FnOnce(&StateView<'_>) -> Result<Result<T, ErrorCode>, ReadError> + 'static,
         then: impl Then<Result<T, ErrorCode>>,
     ) {
+        if self.waiting.reads_hang {
+            self.waiting.hanging_reads += 1;
+            return self.later(HANG_US, context, |node, (), context| {
+                node.waiting.hanging_reads -= 1;
+                node.read(context, read, then);
+                Ok(())
+            });
+        }
         self.later(context.rng.between(50, 5_000), context, |node, (), context| {
+            node.waiting.finished_reads += 1;
             if context.now_us < node.waiting.full_until_us {
                 context.fired.count(Fault::FullReads);
                 return then(node, Err(ErrorCode::Busy), context);

@@ -16,6 +16,7 @@ use super::{Node, thin};
 use crate::bugs::Bug;
 use crate::faults::{Fault, Fired};
 use crate::journal::Record;
+use crate::network::Network;
 use crate::options::Plan;
 use crate::rng::Rng;
 use crate::wire::{SessionId, ToClient, ToNode};
@@ -63,6 +64,8 @@ pub enum NodeEvent {
     ThinDue(thin::Due),
     /// The checker lets the node read the history from this event on.
     Probe(ConversationId, Seq),
+    /// The checker demands a write and a read, under this number.
+    Demand(u64, PartitionId),
 }
 
 /// An action of a node, which the world carries out.
@@ -111,6 +114,8 @@ pub struct Context<'a> {
     pub applied_anywhere: &'a mut BTreeMap<PartitionId, u64>,
     /// The other nodes that can answer a read of history now.
     pub peers: Vec<&'a Node>,
+    /// `None` in a world whose links never fail.
+    pub network: Option<&'a Network>,
     pub actions: Vec<Action>,
 }
 

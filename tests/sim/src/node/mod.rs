@@ -19,6 +19,7 @@ mod inbox;
 mod joining;
 mod leaderships;
 mod machine;
+mod sickness;
 mod snapshots;
 mod thin;
 mod writers;
@@ -59,6 +60,8 @@ use joining::Process;
 pub use joining::Waits;
 use leaderships::Leaderships;
 use machine::Machine;
+use sickness::HANG_US;
+pub use sickness::SickDisk;
 use snapshots::Snapshots;
 use thin::Thin;
 use writers::Writer;
@@ -107,6 +110,8 @@ struct Running {
     edge: Edge,
     inboxes: Inboxes,
     gates_held_until_us: u64,
+    /// Whether all partitions have caught up since the start.
+    has_caught_up: bool,
 }
 
 pub struct Node {
@@ -125,6 +130,7 @@ pub struct Node {
     pub slow_disk: bool,
     /// The number of the writer whose store is slow.
     pub slow_store: Option<usize>,
+    pub sick_disk: Option<SickDisk>,
     pub sync_fails: bool,
     /// The node is not started before this time.
     pub away_until_us: u64,
@@ -170,6 +176,7 @@ impl Node {
             draining: false,
             slow_disk: false,
             slow_store: None,
+            sick_disk: None,
             sync_fails: false,
             away_until_us: 0,
             cut_until_us: 0,
@@ -250,6 +257,7 @@ impl Node {
             node: self.id,
             rebuild,
             boot: if context.bug == Some(Bug::ForwardsFromOne) { 1 } else { self.data.starts },
+            tick: Duration::from_micros(TICK_US),
             // One for each partition, so that partitions can overtake each other.
             writers: usize::from(context.plan.partitions),
             flush_every: Duration::from_micros(context.plan.flush_every_us),
@@ -294,6 +302,7 @@ impl Node {
             waiting: Waiting::default(),
             edge: Edge::default(),
             gates_held_until_us: 0,
+            has_caught_up: false,
         })
     }
 
@@ -325,6 +334,7 @@ impl Node {
         let now = self.now(&steady, context);
         let Some(running) = &mut self.running else { return };
         running.now = now;
+        running.waiting.reads_hang = self.sick_disk == Some(SickDisk::ReadsHang);
         if let Err(reason) = self.event(event, context).and_then(|()| self.carry_out(context)) {
             self.quarantine(reason.to_string(), context);
         }
@@ -359,6 +369,10 @@ impl Node {
             }
             NodeEvent::Ack(from, ack) => running.notify_core(Event::ForwardAck { from, ack }),
             NodeEvent::LinkUp(with) => running.notify_core(Event::LinkUp(with)),
+            NodeEvent::Written if self.sick_disk == Some(SickDisk::LogHangs) => context.after(HANG_US, event),
+            NodeEvent::Write(writer) if self.sick_disk == Some(SickDisk::WriterHangs(writer)) => {
+                context.after(HANG_US, event);
+            }
             NodeEvent::Written => match self.data.log.complete(context.now_us, std::mem::take(&mut self.sync_fails)) {
                 Done::Written(rounds) => {
                     running.notify_core(Event::LogWritten { rounds });
@@ -404,6 +418,7 @@ impl Node {
             NodeEvent::Thin(from, message) => return self.receive_thin(from, message, context),
             NodeEvent::ThinDue(due) => return self.thin_due(due, context),
             NodeEvent::Probe(conversation, seq) => running.probe(conversation, seq, context)?,
+            NodeEvent::Demand(call, partition) => running.serve_probe(call, partition, context),
             NodeEvent::SnapshotDue(partition, due) => return self.snapshot_due(partition, due, context),
         }
         Ok(())

@@ -22,6 +22,9 @@ impl World {
         let mut indexes: BTreeMap<PartitionId, [u64; 3]> = BTreeMap::new();
         for node in self.all_present().filter(|node| !node.quarantined) {
             let Some(targets) = node.status() else { return false };
+            if self.lasting.is_some() && !node.is_ready() {
+                return false;
+            }
             for (partition, target) in targets {
                 let known = *indexes.entry(partition).or_insert(target.indexes);
                 let [last, committed, applied] = target.indexes;
@@ -97,6 +100,7 @@ impl World {
         if self.plan.is_spread {
             lines.push(format!("map {}, spread {}, {:?}", self.map.version, self.map.spread, self.map.placement));
         }
+        lines.extend(self.lasting.iter().map(|lasting| format!("{lasting:?}, distances {:?}", self.plan.distances_us)));
         for node in &self.nodes {
             let (id, is_running, quarantined) = (node.id, node.is_running(), node.quarantined);
             lines.push(format!("node {id}: running {is_running}, quarantined {quarantined}, waits {:?}", node.waits()));

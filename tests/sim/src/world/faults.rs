@@ -72,7 +72,9 @@ impl World {
             | Fault::Spread
             | Fault::ForgottenResults
             | Fault::LateReports
-            | Fault::Deletions => {}
+            | Fault::Deletions
+            | Fault::Distance
+            | Fault::Lasting => {}
             Fault::UndoSpread
             | Fault::MovedVotes
             | Fault::CutResults
@@ -258,15 +260,19 @@ impl World {
         self.healed = true;
         self.network.heal();
         for id in self.present() {
-            self.resume(id);
-            self.upgrade(id);
-            let node = self.node(id);
-            (node.slow_disk, node.sync_fails, node.cuts_snapshot) = (false, false, false);
-            (node.slow_store, node.cut_until_us) = (None, 0);
-            node.clocks.end_drift();
-            (node.crash_at, node.away_until_us, node.draining) = (None, 0, false);
+            self.heal_node(id);
             self.restart_later(id);
         }
         self.record(Record::Healed { within_us: self.heals_within_us() });
+    }
+
+    pub(super) fn heal_node(&mut self, id: NodeId) {
+        self.resume(id);
+        self.upgrade(id);
+        let node = self.node(id);
+        (node.slow_disk, node.sync_fails, node.cuts_snapshot) = (false, false, false);
+        (node.slow_store, node.sick_disk, node.cut_until_us) = (None, None, 0);
+        node.clocks.end_drift();
+        (node.crash_at, node.away_until_us, node.draining) = (None, 0, false);
     }
 }

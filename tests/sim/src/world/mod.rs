@@ -8,6 +8,7 @@ mod ending;
 mod faults;
 mod gates;
 mod joining;
+mod lasting;
 mod lists;
 mod members;
 mod ordered;
@@ -32,13 +33,14 @@ use crate::disk::Crash;
 use crate::faults::{Fault, Fired};
 use crate::journal::{CallEnd, Journal, Record, Stamped};
 use crate::nemesis::{Cure, Nemesis};
-use crate::network::Network;
+use crate::network::{Network, SERVER_IDLE_US};
 use crate::node::{Action, Clocks, Context, DataDir, EPOCH_MS, Node, NodeEvent};
 use crate::options::{Options, Plan};
 use crate::rng::Rng;
 use crate::wire::{SessionId, ToClient, ToNode};
 use client_connections::{ClientConnection, clients};
 use gates::Gates;
+use lasting::{CLIENTS_SLOW_DOWN, Lasting};
 use ordered::Item;
 use spread::Spreading;
 use truth::Truth;
@@ -53,8 +55,9 @@ const FIRST_START_US: u64 = 400_000;
 /// client.
 const HEAL_WITHIN_US: u64 = 30_000_000;
 
-/// The same time if the history is spread: a filling replica repeats a lost request after 30 s.
-const SPREAD_HEALS_WITHIN_US: u64 = 2 * HEAL_WITHIN_US;
+/// The same time if the history is spread, or after lasting faults: a filling replica repeats a
+/// lost request after 30 s, and a node that was sick waits before it is ready again.
+const SLOWLY_HEALS_WITHIN_US: u64 = 2 * HEAL_WITHIN_US;
 
 /// How long clients continue to post after the last fault, and after the last account was restored.
 const POST_ON_US: u64 = 3_000_000;
@@ -141,6 +144,8 @@ pub struct World {
     trace: Xxh3,
     next_name: u64,
     applied_anywhere: BTreeMap<PartitionId, u64>,
+    /// Set from the moment at which no fault begins or ends any more, until all of them heal.
+    lasting: Option<Lasting>,
     healed: bool,
     active: bool,
     events: u64,
@@ -184,6 +189,7 @@ impl World {
             trace: Xxh3::new(),
             next_name: 0,
             applied_anywhere: BTreeMap::new(),
+            lasting: None,
             healed: false,
             active: true,
             events: 0,
@@ -191,6 +197,10 @@ impl World {
             elections: 0,
             plan,
         };
+        world.network.distances_us = world.plan.distances_us;
+        if world.plan.faults.has(Fault::Lasting) {
+            world.network.idle_us = SERVER_IDLE_US;
+        }
         for node in &mut world.nodes {
             node.clocks = Clocks::new(&mut world.rng);
         }
@@ -242,6 +252,9 @@ impl World {
         while self.events < self.plan.steps && !self.checker.has_failed() {
             self.step();
         }
+        if self.plan.faults.has(Fault::Lasting) {
+            self.demand_progress();
+        }
         if !self.checker.has_failed() {
             self.heal();
             let begun_us = self.queue.now_us();
@@ -284,7 +297,7 @@ impl World {
     }
 
     fn heals_within_us(&self) -> u64 {
-        if self.plan.is_spread { SPREAD_HEALS_WITHIN_US } else { HEAL_WITHIN_US }
+        if self.plan.is_spread || self.lasting.is_some() { SLOWLY_HEALS_WITHIN_US } else { HEAL_WITHIN_US }
     }
 
     fn record(&mut self, record: Record) {
@@ -327,14 +340,14 @@ impl World {
             }
             WorldEvent::DiskGoesBack(node, copy) => self.go_back(node, *copy),
             WorldEvent::Fault => {
-                if !self.healed {
+                if !self.healed && self.lasting.is_none() {
                     self.fault();
                     let every = self.plan.fault_every_us;
                     self.queue.after(every / 4 + self.rng.below(every * 3 / 2), WorldEvent::Fault);
                 }
             }
             WorldEvent::Cure(cure) => {
-                if !self.healed {
+                if !self.healed && self.may_end(cure) {
                     self.cure(cure);
                 }
             }
@@ -346,7 +359,8 @@ impl World {
                 if !self.plan.is_spread || self.gates.is_raised_everywhere() {
                     self.with_client(at, |user, context| user.wake(context));
                 }
-                let every = self.plan.post_every_us;
+                let is_lasting = self.lasting.is_some() && !self.healed;
+                let every = self.plan.post_every_us * if is_lasting { CLIENTS_SLOW_DOWN } else { 1 };
                 self.queue.after(every / 2 + self.rng.below(every + 1), WorldEvent::ClientWake(at));
             }
             WorldEvent::ClientReceives(session, message) => {
@@ -408,6 +422,7 @@ impl World {
         let others = before.iter().chain(&*after).filter(|_| self.plan.is_spread);
         let mut context = Context {
             peers: others.filter(|peer| !peer.paused && !self.network.is_blocked(id, peer.id)).collect(),
+            network: Some(&self.network),
             now_us: self.queue.now_us(),
             rng: &mut self.rng,
             plan: &self.plan,

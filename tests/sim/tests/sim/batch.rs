@@ -54,6 +54,9 @@ const CHECK_RUNS: u64 = 12;
 /// Runs in which the history is spread: a few seconds.
 const SPREAD_RUNS: u64 = 8;
 
+/// Runs with lasting faults, on a LAN and at a distance: a few seconds each.
+const LASTING_RUNS: u64 = 12;
+
 /// Runs these seeds. Every invariant must hold, and each fault of `needed` must take effect.
 ///
 /// Every change of timing changes the runs. So further seeds follow while a fault is missing.
@@ -177,6 +180,13 @@ fn every_invariant_holds_while_replicas_thin_and_fill() {
     let others = Faults::parse("add,remove,replace,absence,loss,kill,power-loss-all,slow-store,browsing").unwrap();
     let faults = others.iter().fold(needed, Faults::with);
     checked(1..=SPREAD_RUNS, needed, |seed, _| Options { faults, ..Options::new(seed * SPREAD_EVERY) });
+}
+
+#[test]
+fn a_healthy_majority_serves_during_lasting_faults() {
+    for faults in ["lasting,kill,bridge", "lasting,distance,pause"] {
+        batch_of(Faults::parse(faults).unwrap(), LASTING_RUNS, DEFAULT_STEPS / 4);
+    }
 }
 
 #[test]

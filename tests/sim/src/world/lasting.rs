@@ -1,0 +1,259 @@
+//! Demands progress during faults that last.
+//!
+//! Faults that heal by themselves hide outages that do not. So at a random moment, the world makes
+//! a majority of each partition's voters healthy and connected. The faults of all other nodes stay,
+//! and each of these nodes gets one more. Ten seconds later, probes begin to demand service.
+
+use rove_protocol::ids::NodeId;
+
+use super::{World, WorldEvent};
+use crate::disk::Crash;
+use crate::faults::Fault;
+use crate::journal::{Expected, Record};
+use crate::nemesis::Cure;
+use crate::network::BadLink;
+use crate::node::{NodeEvent, SickDisk};
+
+/// The time after which the manual promises service.
+const PROMISED_US: u64 = 10_000_000;
+/// For how long probes begin.
+const PROBING_US: u64 = 5_000_000;
+/// The time between two probes of a node, and between two records of its state.
+const PROBE_EVERY_US: u64 = 500_000;
+/// How many times more slowly clients act during the lasting faults. Their posts would take most of
+/// the time of a run.
+pub(super) const CLIENTS_SLOW_DOWN: u64 = 12;
+/// The time for a probe. It takes four round trips, and may meet a handover, which takes three.
+const SERVED_WITHIN_US: u64 = 4_000_000;
+/// How long the world waits for a moment at which enough nodes are sound.
+const CHOOSE_WITHIN_US: u64 = 10_000_000;
+
+/// The lasting faults of a run.
+#[derive(Debug, Clone)]
+pub(super) struct Lasting {
+    healthy: Vec<NodeId>,
+    /// The other nodes, each with its new fault.
+    sick: Vec<(NodeId, Sickness)>,
+    /// A fault of all nodes. None of them is sick then.
+    shared: Option<Shared>,
+}
+
+#[derive(Debug, Clone, Copy)]
+enum Sickness {
+    Dead,
+    Frozen,
+    Disk(SickDisk),
+    /// The links to these many other nodes are cut, or bad.
+    Links(usize, Option<BadLink>),
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Shared {
+    /// No fault but the distance. One node has just restarted, if all of them ran.
+    Restart,
+    SlowDisks,
+    /// Each process often waits for a processor.
+    BusyProcessors,
+}
+
+impl World {
+    /// Runs the lasting faults, unless too few nodes are sound.
+    pub(super) fn demand_progress(&mut self) {
+        let until_us = self.queue.now_us() + CHOOSE_WITHIN_US;
+        let lasting = loop {
+            if self.queue.now_us() > until_us || self.checker.has_failed() {
+                return;
+            }
+            match self.choose_lasting() {
+                Some(lasting) => break lasting,
+                None => self.run_for(PROBE_EVERY_US / 5),
+            }
+        };
+        self.fired.count(Fault::Lasting);
+        self.begin_lasting(&lasting);
+        // No majority is healthy if all nodes are slow. They must serve, but each step takes
+        // longer.
+        let (first_us, within_us) = match lasting.shared {
+            Some(Shared::SlowDisks) => (2 * PROMISED_US, 5 * SERVED_WITHIN_US),
+            Some(Shared::BusyProcessors) => (PROMISED_US, 2 * SERVED_WITHIN_US),
+            Some(Shared::Restart) | None => (PROMISED_US, SERVED_WITHIN_US),
+        };
+        let mut elections = self.elections;
+        for since_us in (0..=first_us + PROBING_US + within_us).step_by(PROBE_EVERY_US.try_into().unwrap_or(1)) {
+            if since_us < first_us {
+                elections = self.elections;
+            } else {
+                self.record_standings(&lasting);
+            }
+            // Earlier probes only give the nodes work.
+            if since_us < first_us + PROBING_US {
+                self.probe(&lasting, (since_us >= first_us).then_some(within_us));
+            }
+            if lasting.shared == Some(Shared::BusyProcessors) {
+                self.starve_processors();
+            }
+            self.run_for(PROBE_EVERY_US);
+        }
+        // Each leadership may move once more, to a nearer node or to one that leads less.
+        let most = 2 * self.plan.all_partitions().count() as u64;
+        self.record(Record::NewLeaders { count: self.elections - elections, most });
+    }
+
+    /// Returns whether a fault may end now. During the lasting faults, only a process that waits
+    /// for a processor continues.
+    pub(super) fn may_end(&self, cure: Cure) -> bool {
+        let is_starved = |lasting: &Lasting| matches!(cure, Cure::Resume(id) if lasting.healthy.contains(&id));
+        self.lasting.as_ref().is_none_or(is_starved)
+    }
+
+    fn run_for(&mut self, time_us: u64) {
+        let until_us = self.queue.now_us() + time_us;
+        while self.queue.now_us() < until_us && !self.checker.has_failed() {
+            self.step();
+        }
+    }
+
+    /// Chooses the healthy nodes and the faults of the others. `None` if that is impossible now.
+    fn choose_lasting(&mut self) -> Option<Lasting> {
+        let is_sound = |id: &NodeId| self.nodes[Self::place_of(*id)].is_sound() && self.wrong_clock != Some(*id);
+        let mut healthy: Vec<NodeId> = self.present().into_iter().filter(is_sound).collect();
+        let follows = |id: &NodeId| self.nodes[Self::place_of(*id)].follows(&self.map);
+        let is_settled = self.change.is_none() && self.wanted.is_none() && healthy.iter().all(follows);
+        if !is_settled || !self.have_majorities(&healthy) {
+            return None;
+        }
+        if healthy == self.present() && self.rng.chance(300) {
+            let shared = self.rng.pick(&[Shared::Restart, Shared::SlowDisks, Shared::BusyProcessors]);
+            return Some(Lasting { healthy, sick: Vec::new(), shared });
+        }
+        for _ in 0..healthy.len() {
+            let victim = self.rng.pick(&healthy)?;
+            let rest: Vec<NodeId> = healthy.iter().copied().filter(|id| *id != victim).collect();
+            if self.have_majorities(&rest) {
+                healthy = rest;
+            }
+        }
+        let sick = self.present().into_iter().filter(|id| !healthy.contains(id));
+        let sick = sick.map(|id| (id, self.choose_sickness())).collect();
+        Some(Lasting { healthy, sick, shared: None })
+    }
+
+    fn have_majorities(&self, nodes: &[NodeId]) -> bool {
+        self.plan.all_partitions().all(|partition| {
+            let voters: Vec<NodeId> = self.map.placement.of(partition).collect();
+            2 * voters.iter().filter(|voter| nodes.contains(voter)).count() > voters.len()
+        })
+    }
+
+    fn choose_sickness(&mut self) -> Sickness {
+        let writers: Vec<usize> = self.plan.all_partitions().map(|partition| partition.0.into()).collect();
+        let links = if self.rng.chance(600) { 1 } else { self.nodes.len() };
+        match self.rng.below(12) {
+            0 => Sickness::Dead,
+            1 => Sickness::Frozen,
+            2 | 3 => Sickness::Disk(SickDisk::LogHangs),
+            4 => Sickness::Disk(SickDisk::SlowLog(self.rng.between(1_500, 6_000) * 1_000)),
+            5 => Sickness::Disk(SickDisk::WriterHangs(self.rng.pick(&writers).unwrap_or(1))),
+            6 => Sickness::Disk(SickDisk::ReadsHang),
+            7 => Sickness::Links(links, Some(BadLink { delay_us: self.rng.between(600, 1_200) * 1_000, loss: 0 })),
+            8 => Sickness::Links(links, Some(BadLink { delay_us: 0, loss: self.rng.between(350, 700) })),
+            _ => Sickness::Links(links, None),
+        }
+    }
+
+    fn begin_lasting(&mut self, lasting: &Lasting) {
+        self.lasting = Some(lasting.clone());
+        self.network.heal_between(&lasting.healthy);
+        for &id in &lasting.healthy {
+            self.heal_node(id);
+            self.deliver_event(id, None, NodeEvent::FullReads(0));
+        }
+        for &(id, sickness) in &lasting.sick {
+            self.make_sick(id, sickness);
+        }
+        match lasting.shared {
+            Some(Shared::Restart) => {
+                let id = self.rng.pick(&lasting.healthy).unwrap_or(NodeId(1));
+                self.crash(id, Crash::Kill, false);
+                self.restart_later(id);
+            }
+            Some(Shared::SlowDisks) => {
+                let delay_us = self.rng.between(500, 1_500) * 1_000;
+                for &id in &lasting.healthy {
+                    self.node(id).sick_disk = Some(SickDisk::SlowLog(delay_us));
+                }
+            }
+            Some(Shared::BusyProcessors) | None => {}
+        }
+    }
+
+    fn make_sick(&mut self, id: NodeId, sickness: Sickness) {
+        match sickness {
+            Sickness::Dead => {
+                self.crash(id, Crash::Kill, false);
+                self.node(id).away_until_us = u64::MAX;
+            }
+            Sickness::Frozen => self.node(id).paused = self.node(id).is_running(),
+            Sickness::Disk(disk) => self.node(id).sick_disk = Some(disk),
+            Sickness::Links(count, link) => {
+                let mut others: Vec<NodeId> = self.present().into_iter().filter(|other| *other != id).collect();
+                let first = usize::try_from(self.rng.below(others.len() as u64)).unwrap_or(0);
+                others.rotate_left(first);
+                others.truncate(count);
+                let now_us = self.queue.now_us();
+                match link {
+                    Some(link) => others.into_iter().for_each(|other| self.network.spoil(id, other, link, now_us)),
+                    None => _ = self.nemesis.separate(Fault::Bridge, &[id], &others, &mut self.network),
+                }
+            }
+        }
+    }
+
+    fn starve_processors(&mut self) {
+        for id in self.present() {
+            if self.rng.chance(500) && !self.node(id).paused {
+                self.node(id).paused = true;
+                self.queue.after(self.rng.between(50, 450) * 1_000, WorldEvent::Cure(Cure::Resume(id)));
+            }
+        }
+    }
+
+    fn probe(&mut self, lasting: &Lasting, within_us: Option<u64>) {
+        for node in self.present() {
+            for partition in self.plan.all_partitions() {
+                self.next_name += 1;
+                let call = self.next_name;
+                let is_owed = lasting.healthy.contains(&node) && self.node(node).votes_in(partition);
+                if let Some(within_us) = within_us {
+                    self.record(Record::Demanded { call, node, partition, is_owed, within_us });
+                }
+                self.deliver_event(node, None, NodeEvent::Demand(call, partition));
+            }
+        }
+    }
+
+    fn record_standings(&mut self, lasting: &Lasting) {
+        let votes_everywhere = |world: &Self, id: NodeId| {
+            world.plan.all_partitions().all(|partition| world.nodes[Self::place_of(id)].votes_in(partition))
+        };
+        // A node with a sick disk steps aside only for another one that is ready.
+        let has_ready_peer = lasting.healthy.iter().any(|id| votes_everywhere(self, *id));
+        for id in self.present() {
+            let has_sick_disk = lasting.sick.iter().any(|one| matches!(one, (sick, Sickness::Disk(_)) if *sick == id));
+            let node = &self.nodes[Self::place_of(id)];
+            let is_connected = lasting.healthy.iter().all(|other| !self.network.is_blocked(id, *other));
+            // A frozen process answers no check. A starved one answers late.
+            let is_frozen = node.paused && lasting.shared.is_none();
+            let expected = if lasting.shared.is_some() || (lasting.healthy.contains(&id) && votes_everywhere(self, id))
+            {
+                Expected::Ready
+            } else if has_sick_disk && has_ready_peer && is_connected && !is_frozen {
+                Expected::NoDuties
+            } else {
+                Expected::Anything
+            };
+            let leads = node.status().is_some_and(|all| all.values().any(|status| status.leads));
+            self.record(Record::Standing { node: id, is_ready: node.is_ready() && !is_frozen, leads, expected });
+        }
+    }
+}
