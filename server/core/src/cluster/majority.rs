@@ -22,6 +22,27 @@ pub fn lacking_without(node: NodeId, voters: &[Vec<NodeId>], staying: &BTreeSet<
     lacking
 }
 
+/// Returns two voters that would have to form a majority without `node`, but cannot reach each
+/// other. `broken` has the pairs of nodes without a working link, the lower id first.
+pub fn split_without(
+    node: NodeId,
+    voters: &[Vec<NodeId>],
+    staying: &BTreeSet<NodeId>,
+    broken: &BTreeSet<(NodeId, NodeId)>,
+) -> Option<(NodeId, NodeId)> {
+    voters.iter().filter(|voters| voters.contains(&node)).find_map(|voters| {
+        let left: Vec<NodeId> =
+            voters.iter().copied().filter(|voter| *voter != node && staying.contains(voter)).collect();
+        let reached = |leader: NodeId| {
+            left.iter().filter(|other| !broken.contains(&(leader.min(**other), leader.max(**other)))).count()
+        };
+        if left.iter().any(|leader| reached(*leader) > voters.len() / 2) {
+            return None;
+        }
+        broken.iter().copied().find(|(one, other)| left.contains(one) && left.contains(other))
+    })
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -38,6 +59,14 @@ mod tests {
         assert_eq!(lacking(&[&[1, 2, 3]], &[2, 3]), None);
         assert_eq!(lacking(&[&[1, 2, 3]], &[1, 2]), Some(vec![3]));
         assert_eq!(lacking(&[&[1, 2]], &[1, 2]), Some(vec![]));
+    }
+
+    #[test]
+    fn the_remaining_voters_must_reach_each_other() {
+        let voters = [(1..=3).map(NodeId).collect()];
+        let staying = (1..=4).map(NodeId).collect();
+        let split = |one, other| split_without(NodeId(1), &voters, &staying, &[(NodeId(one), NodeId(other))].into());
+        assert_eq!([split(2, 3), split(1, 2), split(3, 4)], [Some((NodeId(2), NodeId(3))), None, None]);
     }
 
     #[test]

@@ -18,7 +18,9 @@ impl Node {
         for partition in asked {
             // New entries would only wait. Proposals gather instead, and batches grow.
             let writer = writer_of(partition, self.config.writers);
-            let proposes = !self.rounds.is_log_full() && !self.rounds.is_full(writer);
+            // But the followers alone are a majority, so they must not wait for a slow log.
+            let has_room = !self.rounds.is_log_full() || self.rounds.is_log_late(self.now.clock);
+            let proposes = has_room && !self.rounds.is_full(writer);
             let time_ms = self.now.time_ms.filter(|_| proposes);
             let Some(one) = self.partitions.get_mut(&partition) else { continue };
             let mut outputs = PartitionOutputs::default();
@@ -97,7 +99,7 @@ impl Node {
     fn hand_out(&mut self) {
         if !self.log.is_empty() && !self.rounds.is_log_full() {
             let log = std::mem::take(&mut self.log);
-            self.rounds.write_log(&log);
+            self.rounds.write_log(&log, self.now.clock);
             self.actions.push_back(Action::WriteLog(log));
         }
         for (writer, round) in self.apply.iter_mut().enumerate() {

@@ -6,6 +6,7 @@ use std::time::Duration;
 use rove_protocol::ids::{NodeId, PartitionId};
 
 use crate::cluster::membership::MemberMap;
+use crate::cluster::timing::Delays;
 use crate::command::Envelope;
 use crate::directory::OutboxRow;
 use crate::partition::forwarding::{Forward, ForwardAck};
@@ -64,6 +65,10 @@ pub enum Event {
         to: NodeId,
         id: u64,
     },
+    /// Stop leading a partition, although no other node has taken over.
+    Resign(PartitionId),
+    /// New measurements, which the timeouts follow.
+    Delays(Delays),
     /// A new member map. It is durable on this node, and its nodes may connect.
     Members(Arc<MemberMap>),
     Raft {

@@ -15,7 +15,8 @@
 //!    contain work of all partitions. The writer reports when a round is finished. Each writer has
 //!    at most [`ROUNDS`] rounds in progress. While a writer has that many, its work gathers in the
 //!    next round, and its partitions propose nothing new. All other partitions continue, and all
-//!    messages are sent: a slow disk must not silence the node.
+//!    messages are sent: a slow disk must not silence the node. If the log is late, leaders propose
+//!    again, because their followers can commit without them.
 //! 4. **[`Action::Fail`] is the last action.** The process ends, and the next start begins with
 //!    what is on disk.
 
@@ -24,6 +25,7 @@ mod coalescer;
 mod collect;
 mod event;
 mod gates;
+mod pace;
 mod rounds;
 mod snapshots;
 #[cfg(test)]
@@ -43,18 +45,21 @@ pub use gates::{GATE_TICKETS, GATES_AT_ONCE};
 pub use rounds::ROUNDS;
 pub use snapshots::SENT_AT_ONCE;
 
+use crate::cluster::health::{Activity, Part, Vitals};
 use crate::cluster::life::Life;
 use crate::cluster::membership::MemberMap;
 use crate::cluster::placement::DIRECTORY;
+use crate::cluster::timing::Delays;
 use crate::directory::OutboxRow;
 use crate::partition::{Partition, PartitionOutputs};
 use crate::raft::{
     Group, PeerMessage, Recovered, Replica, ReplicaConfig, ReplicaError, ReplicaStatus, StepError, Truncation,
-    member_of,
+    member_of, node_of,
 };
 use crate::thin::Holding;
 use coalescer::Coalescer;
 use gates::Gates;
+use pace::Pace;
 use rounds::{Rounds, Unapplied};
 use snapshots::Snapshots;
 use thin::{History, Spread};
@@ -66,6 +71,10 @@ pub const DIRECTORY_WRITER: usize = 0;
 /// release. Above it, the partition drops new entries, and its leader sends them again later.
 const MAX_UNAPPLIED_BYTES: u64 = 64 * 1024 * 1024;
 
+/// The time after which a flush counts as an operation that may hang. A large one takes seconds on
+/// a healthy disk, and no client waits for it.
+const FLUSH_WITHIN: Duration = Duration::from_secs(15);
+
 /// Identity and settings of a node.
 #[derive(Clone, Debug)]
 pub struct Config {
@@ -74,6 +83,8 @@ pub struct Config {
     pub rebuild: u32,
     /// How many times it was started with the present disk, this start included.
     pub boot: u64,
+    /// The time between two [`Event::Tick`]s.
+    pub tick: Duration,
     /// The number of writers for the partitions of conversations.
     pub writers: usize,
     /// The longest time between two flushes of the state. A restart replays the log from the last
@@ -125,6 +136,8 @@ pub struct Status {
     /// Whether the writer of its state has work, but has not made progress for a second. Another
     /// node should lead the partition.
     pub stalled: bool,
+    /// The shortest election timeout at present.
+    pub election_timeout: Duration,
     /// Commands of this node that are not applied yet.
     pub waiting: usize,
     /// Whether no accepted command is in progress.
@@ -140,6 +153,7 @@ pub struct Node {
     gates: Gates,
     coalescer: Coalescer,
     rounds: Rounds,
+    pace: Pace,
     snapshots: Snapshots,
     spread: Spread,
     /// The next round of the log.
@@ -239,6 +253,7 @@ impl Node {
             gates: Gates::new(config.node, life, outbox),
             coalescer: Coalescer::default(),
             rounds: Rounds::new(config.writers),
+            pace: Pace::default(),
             snapshots: Snapshots::default(),
             spread: Spread::new(map, life, config.keep_result_bytes),
             log: LogRound::default(),
@@ -278,6 +293,8 @@ impl Node {
             Event::Propose { partition, envelope } => self.with(partition, |one| one.queue(envelope)),
             Event::Read { partition, id } => self.read(partition, id),
             Event::HandOver { partition, to, id } => self.hand_over(partition, to, id),
+            Event::Resign(partition) => self.with(partition, |one| one.replica().resign()),
+            Event::Delays(delays) => self.follow_delays(&delays),
             Event::Members(map) => self.spread.adopt(self.members.insert(map)),
             Event::Thin { from, message } => self.hear_thin(from, message),
             Event::Chunk { partition, chunk } => self.chunk_fetched(partition, chunk),
@@ -346,6 +363,16 @@ impl Node {
         self.partitions.iter().map(|(partition, one)| (*partition, one.partition.group()))
     }
 
+    /// Returns the measurements from which the [health](crate::cluster::health) of the node
+    /// follows.
+    pub fn vitals(&self) -> Vitals {
+        let flush = &self.flushes.conversations;
+        let is_late = flush.under_way && self.now.clock.saturating_sub(flush.last) >= FLUSH_WITHIN;
+        let mut activities = self.rounds.activities();
+        activities.push(Activity { part: Part::State, finished: 0, is_busy: is_late });
+        Vitals { activities, pause: self.pace.pause(), sync: self.pace.sync() }
+    }
+
     /// Returns the number of entries that this node has proposed since its start.
     pub fn entries_proposed(&self) -> u64 {
         self.entries_proposed
@@ -372,6 +399,7 @@ impl Node {
             copied: one.partition.is_copied(),
             halted: one.partition.is_halted(),
             stalled: self.rounds.is_stalled(self.writer_of(partition), self.now.clock),
+            election_timeout: one.partition.timing().election_timeout(self.config.tick),
             waiting: one.partition.waiting(),
             idle: one.partition.is_idle(),
         }
@@ -398,7 +426,15 @@ impl Node {
         }
     }
 
+    fn follow_delays(&mut self, delays: &Delays) {
+        for one in self.partitions.values_mut() {
+            let voters = one.partition.replica().voters().into_iter().map(node_of);
+            one.partition.set_timing(delays.timing(voters, self.config.tick));
+        }
+    }
+
     fn tick(&mut self) {
+        self.pace.tick(self.now.clock, self.config.tick);
         self.partitions.values_mut().for_each(|one| one.partition.tick());
         self.coalescer.tick();
         self.follow_members();
@@ -478,6 +514,7 @@ impl Node {
     }
 
     fn log_written(&mut self, rounds: usize) {
+        self.pace.written(self.rounds.end_write(self.now.clock));
         for (partition, ticket) in self.rounds.log_written(rounds) {
             self.with(partition, |one| one.persisted(ticket));
         }

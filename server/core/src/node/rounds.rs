@@ -6,6 +6,7 @@ use std::time::Duration;
 use rove_protocol::ids::PartitionId;
 
 use super::LogRound;
+use crate::cluster::health::{Activity, Part};
 
 /// The most rounds in progress at one writer: the one it works on, and others that it merges into
 /// the next.
@@ -15,11 +16,17 @@ pub const ROUNDS: usize = 8;
 /// 100 times as long as a round under full load.
 const STALLED_AFTER: Duration = Duration::from_secs(1);
 
+/// A write of the log that takes this long is late: ten times the sync of a spinning disk.
+const LATE_AFTER: Duration = Duration::from_millis(100);
+
 /// The rounds in progress.
 #[derive(Debug)]
 pub(super) struct Rounds {
     /// For each round of the log, the last ticket of each partition in it.
     log: VecDeque<Vec<(PartitionId, u64)>>,
+    /// When the writer of the log began its present write.
+    log_since: Duration,
+    log_writes: u64,
     apply: Vec<Progress>,
 }
 
@@ -29,15 +36,29 @@ struct Progress {
     rounds: usize,
     /// When the writer last reported progress, or got its first round.
     since: Duration,
+    reports: u64,
 }
 
 impl Rounds {
     pub(super) fn new(writers: usize) -> Self {
-        Self { log: VecDeque::new(), apply: vec![Progress::default(); 1 + writers] }
+        let apply = vec![Progress::default(); 1 + writers];
+        Self { log: VecDeque::new(), log_since: Duration::ZERO, log_writes: 0, apply }
     }
 
     pub(super) fn is_log_full(&self) -> bool {
         self.log.len() >= ROUNDS
+    }
+
+    /// Returns whether the present write of the log takes unusually long.
+    pub(super) fn is_log_late(&self, now: Duration) -> bool {
+        !self.log.is_empty() && now.saturating_sub(self.log_since) >= LATE_AFTER
+    }
+
+    /// Returns the activity of each writer.
+    pub(super) fn activities(&self) -> Vec<Activity> {
+        let log = Activity { part: Part::Log, finished: self.log_writes, is_busy: !self.log.is_empty() };
+        let state = |one: &Progress| Activity { part: Part::State, finished: one.reports, is_busy: one.rounds > 0 };
+        std::iter::once(log).chain(self.apply.iter().map(state)).collect()
     }
 
     /// Returns whether a writer of the state is full.
@@ -70,12 +91,16 @@ impl Rounds {
     /// Notes the progress of a writer, and removes its finished rounds.
     pub(super) fn applied(&mut self, writer: usize, rounds: usize, now: Duration) {
         if let Some(progress) = self.apply.get_mut(writer) {
-            *progress = Progress { rounds: progress.rounds.saturating_sub(rounds), since: now };
+            let reports = progress.reports + 1;
+            *progress = Progress { rounds: progress.rounds.saturating_sub(rounds), since: now, reports };
         }
     }
 
     /// Counts a new round of the log.
-    pub(super) fn write_log(&mut self, round: &LogRound) {
+    pub(super) fn write_log(&mut self, round: &LogRound, now: Duration) {
+        if self.log.is_empty() {
+            self.log_since = now;
+        }
         let mut tickets: Vec<(PartitionId, u64)> = Vec::new();
         for (partition, persist) in &round.persists {
             match tickets.last_mut().filter(|(last, _)| last == partition) {
@@ -84,6 +109,12 @@ impl Rounds {
             }
         }
         self.log.push_back(tickets);
+    }
+
+    /// Notes the end of a write of the log, and returns how long it has taken.
+    pub(super) fn end_write(&mut self, now: Duration) -> Duration {
+        self.log_writes += 1;
+        now.saturating_sub(std::mem::replace(&mut self.log_since, now))
     }
 
     /// Removes the oldest `rounds` of the log. Returns the last written ticket of each partition in
@@ -133,7 +164,7 @@ mod tests {
         assert!(!rounds.is_full(2) && !rounds.are_done());
         rounds.applied(2, ROUNDS - 1, now);
         assert!(rounds.are_done());
-        (0..ROUNDS).for_each(|_| rounds.write_log(&LogRound::default()));
+        (0..ROUNDS).for_each(|_| rounds.write_log(&LogRound::default(), now));
         assert!(rounds.is_log_full() && !rounds.is_full(2));
     }
 
@@ -156,9 +187,9 @@ mod tests {
         let mut rounds = Rounds::new(1);
         let persist = |partition, ticket| (PartitionId(partition), Persist { ticket, ..Persist::default() });
         let round = |persists| LogRound { persists, ..LogRound::default() };
-        rounds.write_log(&round(vec![persist(1, 4), persist(1, 5), persist(2, 7)]));
-        rounds.write_log(&round(vec![persist(1, 6)]));
-        rounds.write_log(&round(vec![persist(2, 8)]));
+        rounds.write_log(&round(vec![persist(1, 4), persist(1, 5), persist(2, 7)]), Duration::ZERO);
+        rounds.write_log(&round(vec![persist(1, 6)]), Duration::ZERO);
+        rounds.write_log(&round(vec![persist(2, 8)]), Duration::ZERO);
         assert_eq!(rounds.log_written(2), [(PartitionId(1), 5), (PartitionId(2), 7), (PartitionId(1), 6)]);
         assert_eq!(rounds.log_written(2), [(PartitionId(2), 8)]);
     }

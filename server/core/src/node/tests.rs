@@ -38,6 +38,7 @@ impl Alone {
             node,
             rebuild: 0,
             boot: 1,
+            tick: Duration::from_millis(50),
             writers: 1,
             flush_every: Duration::from_secs(3_600),
             flush_log_bytes: u64::MAX,

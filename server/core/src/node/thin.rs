@@ -102,7 +102,7 @@ impl Slot {
         voters.sort_unstable();
         voters.dedup();
         let leader = self.partition.leadership().map(|leader| leader.node).filter(|leader| voters.contains(leader));
-        Some(Group { voters, leader, committed })
+        Some(Group { voters, leader, committed, extra_ticks: self.partition.timing().extra_ticks })
     }
 }
 

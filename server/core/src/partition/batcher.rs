@@ -1,8 +1,8 @@
 //! Combines queued commands into log entries.
 //!
 //! There is no timer. When the log has room, all queued commands become one batch, up to the limits
-//! below. At most [`MAX_UNCOMMITTED_BATCHES`] batches are in flight at once. Under load, the next
-//! batch grows while they are replicated. Without load, a command is proposed at once and alone.
+//! below. Only a few batches are in flight at once. Under load, the next batch grows while they are
+//! replicated. Without load, a command is proposed at once and alone.
 
 use std::collections::VecDeque;
 
@@ -17,8 +17,8 @@ pub const MAX_BATCH_BYTES: usize = 512 * 1024;
 /// milliseconds.
 pub const MAX_BATCH_COMMANDS: usize = 4_096;
 
-/// The most batches that are proposed and not committed: one that the disk or the network is busy
-/// with, and one that is ready when it has finished.
+/// The most batches that are proposed and not committed on a LAN: one that the disk or the network
+/// is busy with, and one that is ready when it has finished.
 pub const MAX_UNCOMMITTED_BATCHES: u64 = 2;
 
 /// The commands of one partition that wait for room in its log. The owner limits their number.

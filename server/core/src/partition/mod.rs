@@ -9,10 +9,10 @@
 //! 5. Raft replicates and commits the entry, and every node applies it.
 //! 6. Each node then answers the clients of its own commands. The leader sends no results.
 //!
-//! During an election, commands wait. If there is no leader for 1.5 s, for example because two of
-//! three voters are down, the partition rejects new commands and reports the outcome of the waiting
-//! ones as unknown. Clients send them again later. When enough voters are back, they elect a
-//! leader, and the partition continues with all committed entries.
+//! During an election, commands wait. If there is no leader for several election timeouts, for
+//! example because two of three voters are down, the partition rejects new commands and reports the
+//! outcome of the waiting ones as unknown. Clients send them again later. When enough voters are
+//! back, they elect a leader, and the partition continues with all committed entries.
 //!
 //! A linearizable read ([`Partition::read_index`]) requests the commit index from the leader, and
 //! waits until this replica has applied it.
@@ -33,6 +33,7 @@ use std::ops::RangeInclusive;
 use rove_protocol::ids::{NodeId, PartitionId};
 
 use crate::cluster::life::Life;
+use crate::cluster::timing::Timing;
 use crate::command::Envelope;
 use crate::partition::batcher::Batcher;
 use crate::partition::forwarding::{Forward, ForwardAck, Intake, Leadership, Router};
@@ -49,8 +50,14 @@ use reads::Reads;
 const MAX_GATHERED: usize = 65_536;
 
 /// Ticks without a leader after which a partition rejects commands and gives up the waiting ones:
-/// 1.5 s. Several election time-outs long, so that only a node without a majority reaches it.
+/// 1.5 s on a LAN. Several election timeouts long, so that only a node without a majority reaches
+/// it.
 const GIVE_UP_TICKS: u32 = 30;
+
+/// Returns [`GIVE_UP_TICKS`] for these delays: two elections, with the longest timeout before each.
+fn give_up_ticks(timing: Timing) -> u32 {
+    GIVE_UP_TICKS + 6 * timing.extra_ticks
+}
 
 /// Work to do. The items of each field keep their order. The fields are independent of each other,
 /// except for [`PartitionOutputs::install`].
@@ -101,6 +108,10 @@ pub struct Partition {
     /// Whether the leader or its term has changed since the last outputs.
     leadership_changed: bool,
     leaderless_ticks: u32,
+    /// Whether there has been no leader for too long. Only a leader ends this, and not a longer
+    /// timeout.
+    has_given_up: bool,
+    timing: Timing,
     durable: u64,
     /// The last entry of the snapshot that is being installed.
     installing: Option<Truncated>,
@@ -121,6 +132,8 @@ impl Partition {
             leadership: None,
             leadership_changed: false,
             leaderless_ticks: 0,
+            has_given_up: false,
+            timing: Timing::default(),
             durable,
             installing: None,
         }
@@ -154,7 +167,7 @@ impl Partition {
     /// Returns whether commands are accepted. They are rejected when there has been no leader for
     /// several election time-outs, and while this replica applies nothing.
     pub fn is_open(&self) -> bool {
-        self.leaderless_ticks < GIVE_UP_TICKS && !self.is_restoring() && !self.is_halted()
+        !self.has_given_up && !self.is_restoring() && !self.is_halted()
     }
 
     /// Returns whether another replica needs a copy of this leader's state.
@@ -248,8 +261,19 @@ impl Partition {
     pub fn tick(&mut self) {
         self.replica.tick();
         self.router.tick();
-        self.reads.tick();
+        self.reads.tick(self.timing);
         self.leaderless_ticks = if self.leadership.is_some() { 0 } else { self.leaderless_ticks.saturating_add(1) };
+        let is_overdue = self.has_given_up || self.leaderless_ticks >= give_up_ticks(self.timing);
+        self.has_given_up = self.leadership.is_none() && is_overdue;
+    }
+
+    pub fn timing(&self) -> Timing {
+        self.timing
+    }
+
+    pub fn set_timing(&mut self, timing: Timing) {
+        self.timing = timing;
+        self.replica.set_extra_ticks(timing.extra_ticks);
     }
 
     /// Reports that all writes up to `ticket` are done. See [`Replica::persisted`].
@@ -364,7 +388,8 @@ impl Partition {
     }
 
     fn propose(&mut self, time_ms: u64, outputs: &mut PartitionOutputs) {
-        while let Some(taken) = self.batcher.take(time_ms, self.replica.uncommitted()) {
+        let extra = self.timing.extra_batches;
+        while let Some(taken) = self.batcher.take(time_ms, self.replica.uncommitted().saturating_sub(extra)) {
             match self.replica.propose(taken.batch.encode()) {
                 Ok(()) => outputs.proposed += 1,
                 Err(ProposeError::Busy) => {

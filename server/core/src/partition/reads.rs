@@ -7,27 +7,28 @@
 //!
 //! An index request can get lost without an error: on the network, when the leader changes, or
 //! because a new leader has not committed an entry of its term yet. So it is repeated, with a new
-//! id.
+//! id. An answer counts however late it comes, for all reads that waited when its request was sent.
 
 use rove_protocol::ids::NodeId;
 
-use super::GIVE_UP_TICKS;
+use super::give_up_ticks;
 use crate::cluster::life::Life;
+use crate::cluster::timing::Timing;
 
 /// The most waiting reads. A node needs a read only before it answers "not found" (D11), which is
 /// rare. Over the limit, it answers "busy".
 const MAX_WAITING: usize = 4_096;
 
-/// Ticks after which an unanswered index request is repeated: several round trips, and a fraction
-/// of an election time-out.
+/// Ticks after which an unanswered index request is repeated on a LAN: several round trips, and a
+/// fraction of an election timeout.
 const RETRY_TICKS: u32 = 2;
 
-/// A request to the leader for its commit index, and the reads that wait for it.
+/// The reads that were first part of the request with this `context`. The answer to a later request
+/// serves them too.
 #[derive(Debug)]
 struct IndexRequest {
     context: u64,
     index: Option<u64>,
-    ticks: u32,
     reads: Vec<Read>,
 }
 
@@ -45,6 +46,9 @@ pub(super) struct Reads {
     next_context: u64,
     unsent: Vec<Read>,
     sent: Vec<IndexRequest>,
+    /// Ticks since the last request, while one is unanswered.
+    unanswered_ticks: u32,
+    must_repeat: bool,
     ready: Vec<(u64, bool)>,
     /// Whether the partition's own read is done.
     caught_up: bool,
@@ -56,7 +60,15 @@ impl Reads {
         // restarts, when no old answer can be in flight any more.
         let next_context = (node.0 & 0xfff) << 52 | life.low_bits(20) << 32;
         let own = Read { context: None, ticks: 0 };
-        Self { next_context, unsent: vec![own], sent: Vec::new(), ready: Vec::new(), caught_up: false }
+        Self {
+            next_context,
+            unsent: vec![own],
+            sent: Vec::new(),
+            unanswered_ticks: 0,
+            must_repeat: false,
+            ready: Vec::new(),
+            caught_up: false,
+        }
     }
 
     /// Returns whether this replica has applied every write that was acknowledged before it first
@@ -78,22 +90,27 @@ impl Reads {
         true
     }
 
-    /// Returns the id of an index request to send now, for all reads that are not part of one yet.
+    /// Returns the id of an index request to send now, for new reads or as a repeat.
     pub(super) fn next(&mut self) -> Option<u64> {
-        if self.unsent.is_empty() {
+        if !std::mem::take(&mut self.must_repeat) && self.unsent.is_empty() {
             return None;
         }
         self.next_context += 1;
+        self.unanswered_ticks = 0;
         let context = self.next_context;
-        self.sent.push(IndexRequest { context, index: None, ticks: 0, reads: std::mem::take(&mut self.unsent) });
+        if !self.unsent.is_empty() {
+            self.sent.push(IndexRequest { context, index: None, reads: std::mem::take(&mut self.unsent) });
+        }
         Some(context)
     }
 
     /// Handles the leader's answer to the index request `context`: its reads must wait for `index`.
     /// This replica has applied `applied`.
     pub(super) fn found(&mut self, context: u64, index: u64, applied: u64) {
-        if let Some(request) = self.sent.iter_mut().find(|request| request.context == context) {
-            request.index = Some(index);
+        // The ids of another start are outside of this range.
+        let is_served = |request: &&mut IndexRequest| (request.context..=self.next_context).contains(&context);
+        for request in self.sent.iter_mut().filter(is_served) {
+            request.index.get_or_insert(index);
         }
         self.applied(applied);
     }
@@ -110,18 +127,14 @@ impl Reads {
     }
 
     /// Repeats unanswered index requests, and ends reads that have waited for too long.
-    pub(super) fn tick(&mut self) {
-        let unanswered = |request: &mut IndexRequest| {
-            request.ticks = request.ticks.saturating_add(1);
-            request.index.is_none() && request.ticks >= RETRY_TICKS
-        };
-        for request in self.sent.extract_if(.., unanswered) {
-            self.unsent.extend(request.reads);
-        }
+    pub(super) fn tick(&mut self, timing: Timing) {
+        let is_unanswered = self.sent.iter().any(|request| request.index.is_none());
+        self.unanswered_ticks = if is_unanswered { self.unanswered_ticks.saturating_add(1) } else { 0 };
+        self.must_repeat = self.unanswered_ticks >= RETRY_TICKS + timing.extra_ticks;
         let waiting = self.sent.iter_mut().flat_map(|request| &mut request.reads).chain(&mut self.unsent);
         waiting.for_each(|read| read.ticks = read.ticks.saturating_add(1));
         // The partition's own read never times out.
-        let old = |read: &mut Read| read.context.is_some() && read.ticks >= GIVE_UP_TICKS;
+        let old = |read: &mut Read| read.context.is_some() && read.ticks >= give_up_ticks(timing);
         let queues = self.sent.iter_mut().map(|request| &mut request.reads).chain([&mut self.unsent]);
         for reads in queues {
             self.ready.extend(reads.extract_if(.., old).filter_map(|read| Some((read.context?, false))));
@@ -138,6 +151,7 @@ impl Reads {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::partition::GIVE_UP_TICKS;
 
     fn ready(reads: &mut Reads) -> Vec<(u64, bool)> {
         let mut found = Vec::new();
@@ -168,17 +182,19 @@ mod tests {
     }
 
     #[test]
-    fn an_unanswered_index_request_is_repeated_and_a_late_answer_ignored() {
-        let mut reads = Reads::new(NodeId(1), Life::new(0, 1));
-        reads.ask(7);
-        let first = reads.next().unwrap();
-        (0..RETRY_TICKS).for_each(|_| reads.tick());
-        let second = reads.next().unwrap();
-        assert_ne!(first, second);
-        reads.found(first, 1, 9);
-        assert_eq!(ready(&mut reads), []);
-        reads.found(second, 9, 9);
-        assert_eq!(ready(&mut reads), [(7, true)]);
+    fn an_unanswered_index_request_is_repeated_and_either_answer_counts() {
+        for answered in 0..2 {
+            let mut reads = Reads::new(NodeId(1), Life::new(0, 1));
+            reads.ask(7);
+            let first = reads.next().unwrap();
+            (0..RETRY_TICKS).for_each(|_| reads.tick(Timing::default()));
+            let requests = [first, reads.next().unwrap()];
+            assert_ne!(requests[0], requests[1]);
+            reads.ask(8);
+            reads.next().unwrap();
+            reads.found(requests[answered], 9, 9);
+            assert_eq!(ready(&mut reads), [(7, true)], "read 8 began after both requests");
+        }
     }
 
     #[test]
@@ -187,29 +203,26 @@ mod tests {
         reads.ask(7);
         for _ in 0..GIVE_UP_TICKS {
             reads.next();
-            reads.tick();
+            reads.tick(Timing::default());
         }
         assert_eq!(ready(&mut reads), [(7, false)]);
     }
 
     #[test]
     fn a_replica_has_caught_up_when_it_has_applied_the_leaders_index() {
-        let mut reads = Reads::new(NodeId(1), Life::new(0, 1));
+        let mut reads = Reads::new(NodeId(1), Life::new(0, 2));
         let first = reads.next().unwrap();
         for _ in 0..2 * GIVE_UP_TICKS {
             reads.next();
-            reads.tick();
+            reads.tick(Timing::default());
         }
-        // Neither the replica's own applied index nor the answer to an abandoned request is enough.
+        // Neither the replica's own applied index nor the answer to another start is enough.
         reads.applied(100);
-        reads.found(first, 1, 100);
+        for boot in [1, 3] {
+            reads.found(Reads::new(NodeId(1), Life::new(0, boot)).next().unwrap(), 1, 100);
+        }
         assert!(!reads.caught_up());
-        let sent = std::iter::repeat_with(|| {
-            reads.tick();
-            reads.next()
-        });
-        let request = sent.take(100).flatten().next().unwrap();
-        reads.found(request, 9_000, 100);
+        reads.found(first, 9_000, 100);
         assert!(!reads.caught_up());
         reads.applied(9_000);
         assert!(reads.caught_up());

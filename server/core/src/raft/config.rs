@@ -38,6 +38,9 @@ pub fn rebuild_of(member: GroupMember) -> u32 {
 /// all the work of an idle node, which sends those of all groups in one packet.
 pub(crate) const HEARTBEAT_TICKS: usize = 2;
 
+/// The shortest election timeout on a LAN: two and a half missed heartbeats.
+pub(crate) const ELECTION_TICKS: u32 = 5;
+
 /// The most bytes of entries in one message to a peer. Holds a full batch, or many small entries
 /// for a follower that lags. On a slow link, heartbeats still get through between two messages.
 pub const MAX_MESSAGE_BYTES: u64 = 1024 * 1024;
@@ -83,9 +86,9 @@ impl ReplicaConfig {
             partition,
             id,
             voters,
-            // Two and a half missed heartbeats. The range is as wide again, so that two replicas
-            // rarely start an election at the same time.
-            election_ticks: 5..10,
+            // The range is as wide again, so that two replicas rarely start an election at the same
+            // time.
+            election_ticks: ELECTION_TICKS as usize..2 * ELECTION_TICKS as usize,
             // A follower that was offline for a minute, at 100 entries a second, catches up from
             // the log.
             keep_for_peers: 6_000,

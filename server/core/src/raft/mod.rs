@@ -44,7 +44,7 @@ mod replica;
 #[cfg(test)]
 mod tests;
 
-pub(crate) use config::HEARTBEAT_TICKS;
+pub(crate) use config::{ELECTION_TICKS, HEARTBEAT_TICKS};
 pub use config::{GroupMember, MAX_MESSAGE_BYTES, ReplicaConfig, member_of, node_of, rebuild_of};
 pub use error::{MembersError, MessageError, ProposeError, ReplicaError, SnapshotError, StepError};
 pub use kept::Kept;

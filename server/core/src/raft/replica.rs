@@ -20,15 +20,28 @@ pub(super) mod reads;
 mod receivers;
 mod snapshots;
 mod thin;
+mod timer;
 
 use members::Members;
 use paused::Paused;
+use timer::ElectionTimer;
+
+/// The most writes that may wait for the disk, and the most bytes of their entries. Above either,
+/// the replica takes no new entries. A follower gets them again later.
+const MAX_UNWRITTEN: usize = 1_024;
+const MAX_UNWRITTEN_BYTES: usize = 64 * 1024 * 1024;
+
+/// The number of waiting writes at which the replica also stops answering. Each heartbeat adds one,
+/// so a disk reaches this when it has hung for five minutes.
+const DEAF_FROM: usize = 4 * MAX_UNWRITTEN;
 
 /// A write that was handed out. It stays in the queue until it and all earlier writes are
 /// persisted.
 struct Outstanding {
     ticket: u64,
     waits: bool,
+    /// The size of its entries.
+    bytes: usize,
     /// The index of the membership that is stored with it.
     members: Option<u64>,
     /// The new start of the log, if the write resets the log.
@@ -44,6 +57,7 @@ pub struct Replica {
     config: ReplicaConfig,
     pub(super) raw: RawNode<MemoryLog>,
     outstanding: VecDeque<Outstanding>,
+    unwritten_bytes: usize,
     sendable: Vec<PeerMessage>,
     /// The last index in [`Outputs::committed`] so far.
     handed_out: u64,
@@ -90,6 +104,7 @@ pub struct Replica {
     /// See [`ReplicaStatus::elections`].
     elections: u64,
     ticks: u64,
+    timer: ElectionTimer,
     /// The tick at which each member of the group was last heard.
     heard: BTreeMap<GroupMember, u64>,
 }
@@ -134,6 +149,7 @@ impl Replica {
             config,
             raw,
             outstanding: VecDeque::new(),
+            unwritten_bytes: 0,
             sendable: Vec::new(),
             handed_out: applied,
             applied,
@@ -156,6 +172,7 @@ impl Replica {
             vote,
             elections: 0,
             ticks: 0,
+            timer: ElectionTimer::default(),
             heard: BTreeMap::new(),
         };
         changes.iter().try_for_each(|change| replica.apply_members(change))?;
@@ -170,12 +187,30 @@ impl Replica {
         self.ticks += 1;
         self.note_progress();
         // Not even an election may start: Raft would look for entries that do not exist yet.
-        if self.installing.is_none() {
-            if self.paused.is_some() {
-                self.tick_paused();
-            }
-            self.raw.tick();
+        if self.installing.is_some() {
+            return;
         }
+        if self.outstanding.len() >= DEAF_FROM {
+            if self.leader().is_some() {
+                self.forget_leader();
+            }
+            return;
+        }
+        let counts = self.tick_counts();
+        if self.paused.is_some() {
+            self.tick_paused(counts);
+        }
+        if counts {
+            self.raw.tick();
+            self.forget_silent_leader();
+        } else {
+            self.tick_heartbeats();
+        }
+    }
+
+    /// Returns whether so much waits for the disk that the replica takes no new entries.
+    fn is_backlogged(&self) -> bool {
+        self.outstanding.len() >= MAX_UNWRITTEN || self.unwritten_bytes >= MAX_UNWRITTEN_BYTES
     }
 
     /// Appends `data` to the log, if this replica leads. When the entry is committed,
@@ -188,6 +223,9 @@ impl Replica {
         if !self.leads() {
             return Err(ProposeError::NotLeader { leader: self.leader() });
         }
+        if self.is_backlogged() {
+            return Err(ProposeError::Busy);
+        }
         self.raw.propose(Vec::new(), data).map_err(|_| ProposeError::Busy)
     }
 
@@ -198,6 +236,9 @@ impl Replica {
     /// if this replica cannot be trusted any more.
     pub fn step(&mut self, message: PeerMessage) -> Result<(), StepError> {
         message.check(self.config.id)?;
+        if self.outstanding.len() >= DEAF_FROM || (message.carries_entries() && self.is_backlogged()) {
+            return Ok(());
+        }
         let mut message = message.0;
         let last = self.raw.raft.raft_log.last_index();
         let current = message.term >= self.raw.raft.term;
@@ -357,7 +398,10 @@ impl Replica {
     }
 
     fn await_persist(&mut self, persist: &Persist, votes: bool, messages: Vec<Message>) {
+        let bytes = persist.entries.iter().map(|entry| entry.data.len()).sum();
+        self.unwritten_bytes += bytes;
         self.outstanding.push_back(Outstanding {
+            bytes,
             ticket: persist.ticket,
             waits: persist.must_sync,
             members: persist.conf_state.as_ref().map(|(_, index)| *index),
@@ -508,6 +552,7 @@ impl Replica {
         while self.outstanding.front().is_some_and(|waiting| !waiting.waits) {
             if let Some(done) = self.outstanding.pop_front() {
                 self.raw.on_persist_ready(done.ticket);
+                self.unwritten_bytes -= done.bytes;
                 self.members.saved = done.members.unwrap_or(self.members.saved);
                 done.reset.into_iter().for_each(|begins| self.installed(begins.index));
                 self.sendable.extend(done.messages.into_iter().map(PeerMessage));

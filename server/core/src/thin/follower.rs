@@ -11,8 +11,8 @@ use xxhash_rust::xxh3::xxh3_64;
 use super::source::WINDOW;
 use super::{Body, Part, Written};
 
-/// Ticks that a due result may be late: 300 ms, about an election. The wait doubles with each
-/// source that does not answer, so that a slow network still works.
+/// Ticks that a due result may be late on a LAN: 300 ms, about an election. The wait doubles with
+/// each source that does not answer, so that a slow network still works.
 const PATIENCE: u32 = 6;
 const MOST_PATIENCE: u32 = 48;
 /// Ticks between two messages that keep an idle stream open.
@@ -33,6 +33,8 @@ pub(crate) struct Group {
     pub(crate) leader: Option<NodeId>,
     /// The last entry that is committed, and in the replica's own log.
     pub(crate) committed: u64,
+    /// See [`Timing::extra_ticks`](crate::cluster::timing::Timing::extra_ticks).
+    pub(crate) extra_ticks: u32,
 }
 
 pub(crate) type Sent = Vec<(NodeId, Body)>;
@@ -164,7 +166,7 @@ impl Follower {
         let is_due = group.committed > after;
         stream.ticks += 1;
         stream.late = if is_due && !is_full { stream.late + 1 } else { 0 };
-        if stream.late > (PATIENCE << self.failures.min(8)).min(MOST_PATIENCE) {
+        if stream.late > (PATIENCE << self.failures.min(8)).min(MOST_PATIENCE) + group.extra_ticks {
             self.end(true);
         } else if !is_due && stream.ticks >= RETURN_AFTER && group.leader.is_some_and(|leader| leader != stream.source)
         {

@@ -213,7 +213,7 @@ fn a_large_result_arrives_in_parts_within_the_window() {
     let (result, now) = (Written::new(1, &batch, &[], &[0]), std::time::Duration::ZERO);
     let (mut source, mut follower, mut streams) = (Source::new(usize::MAX), Follower::new(0), 0);
     source.keep(PARTITION, result.clone(), now);
-    let group = Group { voters: vec![NodeId(1)], leader: Some(NodeId(1)), committed: 1 };
+    let group = Group { voters: vec![NodeId(1)], leader: Some(NodeId(1)), committed: 1, extra_ticks: 0 };
     for _ in 0..4 {
         assert_eq!(follower.take(1), None);
         let mut sent = Sent::new();

@@ -1,16 +1,22 @@
 //! Decides about the *duties* of a node: which partitions it leads, and whether its sessions may
 //! stay.
 //!
-//! A node hands over all leaderships while it drains or stops, while its clock is wrong, and while
-//! its disk is almost full. If only the store of some partitions is stuck, it hands over those.
-//! Otherwise leaderships are spread evenly over the nodes. Sessions are asked to move when a node
-//! has been unable to take their posts for a while: see [`Trouble`].
+//! A node hands over all leaderships while it drains or stops, while its clock is wrong, while its
+//! disk is almost full, and while it is [sick](Sickness). It hands over single ones if their store
+//! is stuck, or if another node is better placed in the network. Otherwise leaderships are spread
+//! evenly over the well placed nodes. If a handover fails although users wait for it, the node
+//! resigns.
+//!
+//! Sessions are asked to move when a node has been unable to take their posts for a while: see
+//! [`Trouble`].
 //!
 //! [`Duties::decide`] is called again and again, and remembers little. A handover that has failed
 //! is decided again.
 
 mod clock;
 mod disk;
+mod position;
+mod sickness;
 mod spreading;
 #[cfg(test)]
 mod tests;
@@ -19,9 +25,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use rove_protocol::ids::{NodeId, PartitionId};
 
+use super::health::Health;
 pub use clock::ClockLook;
 use clock::ClockWatch;
 use disk::Reserve;
+use position::Advantage;
+pub use sickness::Sickness;
+use sickness::SicknessWatch;
 use spreading::Spreader;
 
 /// The most entries that a new leader may lack. They are sent to it first, and nothing is proposed
@@ -33,13 +43,22 @@ pub(crate) const MAX_LAG: u64 = 1_024;
 const CUT_OFF_MS: u64 = 2_000;
 /// The same for a disk that is almost full. A compaction may free its space again at once.
 const LOW_MS: u64 = 2_000;
-/// The same for a store that is stuck. Its posts only wait, and a busy disk often recovers.
-const STALLED_MS: u64 = 10_000;
+/// Milliseconds for which another node must be better placed. Reports are up to a second old, so a
+/// node that has died still looks reachable from the others for a while.
+const MISPLACED_MS: u64 = 2_000;
+/// Milliseconds after which a leader gives up a handover that users wait for, and resigns. A
+/// handover takes three round trips.
+const RESIGN_MS: u64 = 1_500;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct View {
     /// The leader of each partition, the directory included. `None`: no leader is known.
     pub leaders: BTreeMap<PartitionId, Option<NodeId>>,
+    pub voters: BTreeMap<PartitionId, Vec<NodeId>>,
+    /// The health of this node, and of the others that have reported theirs lately.
+    pub health: BTreeMap<NodeId, Health>,
+    /// Whether this node has caught up since its start.
+    pub has_started: bool,
     /// The nodes that may take over leaderships, perhaps with this node. Each has the number of
     /// entries that it lacks, for the partitions in which it votes.
     pub heirs: BTreeMap<NodeId, BTreeMap<PartitionId, u64>>,
@@ -71,8 +90,7 @@ pub struct HandOver {
 pub enum Trouble {
     /// Other nodes may have the majority that this one lacks.
     NoMajority,
-    /// The store of some partition is stuck, so the node answers no post of it.
-    SlowDisk,
+    Sick(Sickness),
     LowDisk,
 }
 
@@ -91,6 +109,10 @@ impl Since {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Decision {
     pub hand_over: Vec<HandOver>,
+    /// The partitions that this node stops leading at once.
+    pub resign: Vec<PartitionId>,
+    /// Why this node is not ready and must not lead, although it runs and reaches the leaders.
+    pub sickness: Option<Sickness>,
     /// Why sessions are asked to move, if they are.
     pub move_sessions: Option<Trouble>,
     pub clock: ClockLook,
@@ -105,9 +127,12 @@ pub struct Duties {
     clock: ClockWatch,
     disk: Reserve,
     spreader: Spreader,
+    sickness: SicknessWatch,
     cut_off: Since,
-    stalled: Since,
     low: Since,
+    /// For each partition that this node leads: since when another node is better placed, and since
+    /// when users wait for a handover.
+    led: BTreeMap<PartitionId, (Since, Since)>,
 }
 
 impl Duties {
@@ -117,9 +142,10 @@ impl Duties {
             clock: ClockWatch::default(),
             disk: Reserve::default(),
             spreader: Spreader::new(me, now_ms),
+            sickness: SicknessWatch::default(),
             cut_off: Since::default(),
-            stalled: Since::default(),
             low: Since::default(),
+            led: BTreeMap::new(),
         }
     }
 
@@ -130,30 +156,57 @@ impl Duties {
             Some((free, reserve)) => self.disk.look(free, reserve),
             None => self.disk.is_low(),
         };
-        let move_sessions = self.trouble(view, disk_low, now_ms);
+        let sickness = self.sickness.look(view, self.me, now_ms);
+        let move_sessions = self.trouble(view, sickness, disk_low, now_ms);
+        // If all other disks are slow, a handover interrupts the service for several syncs.
+        let is_cheap = sickness::has_quick_heir(view, self.me);
+        let (misplaced, resign) = self.review_leaderships(view, sickness.is_some(), now_ms);
         // The spreader must see every change, even if its decision is not used.
         let spread = self.spreader.decide(view, now_ms);
-        let hand_over = if view.leaving || clock.far || disk_low {
-            self.give(view, |_| true)
-        } else if view.stalled.is_empty() {
-            spread.into_iter().collect()
-        } else {
-            self.give(view, |partition| view.stalled.contains(&partition))
-        };
-        Decision { hand_over, move_sessions, clock, disk_low }
+        let gives_all = view.leaving || clock.far || disk_low || sickness.is_some();
+        let is_stalled = |partition| is_cheap && view.stalled.contains(&partition);
+        let gives = |partition| gives_all || is_stalled(partition) || misplaced.contains(&partition);
+        let mut hand_over = self.give(view, gives);
+        if is_cheap && hand_over.is_empty() && view.stalled.is_empty() {
+            hand_over.extend(spread);
+        }
+        Decision { hand_over, resign, sickness, move_sessions, clock, disk_low }
     }
 
-    fn trouble(&mut self, view: &View, disk_low: bool, now_ms: u64) -> Option<Trouble> {
+    /// Returns the partitions that a better placed node should lead, and those from which this node
+    /// resigns.
+    fn review_leaderships(&mut self, view: &View, is_sick: bool, now_ms: u64) -> (Vec<PartitionId>, Vec<PartitionId>) {
+        let mine = view.leaders.iter().filter(|(_, leader)| **leader == Some(self.me)).map(|(partition, _)| *partition);
+        let mine: Vec<PartitionId> = mine.collect();
+        self.led.retain(|partition, _| mine.contains(partition));
+        let mut misplaced = Vec::new();
+        let mut resign = Vec::new();
+        for partition in mine {
+            let (worse, urgent) = self.led.entry(partition).or_default();
+            let reason = position::reason_to_move(view, self.me, partition);
+            let is_worthwhile = reason
+                .is_some_and(|reason| reason == Advantage::ReachesMore || sickness::has_quick_heir(view, self.me));
+            let is_misplaced = worse.lasts(is_worthwhile, MISPLACED_MS, now_ms);
+            if is_misplaced {
+                misplaced.push(partition);
+            }
+            let is_urgent = is_sick || (is_misplaced && reason == Some(Advantage::ReachesMore));
+            if urgent.lasts(is_urgent, RESIGN_MS, now_ms) && position::others_can_elect(view, self.me, partition) {
+                resign.push(partition);
+            }
+        }
+        (misplaced, resign)
+    }
+
+    fn trouble(&mut self, view: &View, sickness: Option<Sickness>, disk_low: bool, now_ms: u64) -> Option<Trouble> {
         let cut_off = self.cut_off.lasts(view.cut_off, CUT_OFF_MS, now_ms);
-        let stalled = self.stalled.lasts(!view.stalled.is_empty(), STALLED_MS, now_ms);
         let low = self.low.lasts(disk_low, LOW_MS, now_ms);
-        // If all nodes have the same trouble, sessions would go round in circles. A node that is
-        // stuck still counts as ready, but is no heir.
-        if cut_off {
+        if let Some(sickness) = sickness {
+            Some(Trouble::Sick(sickness))
+        } else if cut_off {
             Some(Trouble::NoMajority)
-        } else if stalled && view.heirs.keys().any(|node| *node != self.me) {
-            Some(Trouble::SlowDisk)
         } else {
+            // If all disks are full, sessions would go round in circles.
             (low && view.has_ready_peer).then_some(Trouble::LowDisk)
         }
     }
@@ -184,7 +237,9 @@ fn heirs(
 ) -> Vec<NodeId> {
     let votes = |(node, lacks): (&NodeId, &BTreeMap<PartitionId, u64>)| Some((*node, *lacks.get(&partition)?));
     let others = view.heirs.iter().filter_map(votes).filter(|(node, _)| *node != me);
-    rank(others.map(|(node, lacks)| Candidate { node, lacks, leads: leads(leaders, node) }))
+    let mut heirs = rank(others.map(|(node, lacks)| Candidate { node, lacks, leads: leads(leaders, node) }));
+    heirs.sort_by_key(|heir| !position::is_well_placed(view, *heir, partition));
+    heirs
 }
 
 #[derive(Debug, Clone, Copy)]

@@ -3,7 +3,7 @@
 //! Each node decides regularly whether to hand over a leadership:
 //!
 //! - Only the node that leads the most partitions hands over, one partition at a time, to the node
-//!   that leads the fewest.
+//!   that leads the fewest. That node must be well placed in the network.
 //! - The difference must be at least two. So each step makes the distribution more even, and the
 //!   next step never undoes it.
 //! - Leaders and nodes must have been unchanged for [`CALM_MS`]. Elections and drains are finished
@@ -13,6 +13,7 @@ use std::collections::BTreeMap;
 
 use rove_protocol::ids::{NodeId, PartitionId};
 
+use super::position::is_well_placed;
 use super::{HandOver, MAX_LAG, View, leads};
 
 /// How long leaders and nodes must be unchanged. 5 s: longer than a few elections and several
@@ -65,7 +66,8 @@ fn hand_over(view: &View, me: NodeId) -> Option<HandOver> {
     heirs.sort_by_key(|(node, _)| (leads(**node), **node));
     heirs.into_iter().find_map(|(heir, lacks)| {
         let lag = |partition: &PartitionId| lacks.get(partition).copied().unwrap_or(u64::MAX);
-        let partition = mine.iter().copied().min_by_key(|partition| (lag(partition), *partition))?;
+        let suitable = mine.iter().copied().filter(|partition| is_well_placed(view, *heir, *partition));
+        let partition = suitable.min_by_key(|partition| (lag(partition), *partition))?;
         (lag(&partition) <= MAX_LAG).then(|| HandOver { partition, heirs: vec![*heir] })
     })
 }

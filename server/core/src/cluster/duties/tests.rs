@@ -1,4 +1,7 @@
+use std::time::Duration;
+
 use super::*;
+use crate::cluster::health::{Link, Part, Slowness};
 
 const ME: NodeId = NodeId(1);
 const HOUR: i64 = 3_600_000;
@@ -73,9 +76,89 @@ fn sessions_leave_a_low_disk_only_if_another_node_is_ready() {
     assert_eq!(troubles(&View { has_ready_peer: true, ..low }, LOW_MS), [None, Some(Trouble::LowDisk)]);
 }
 
+/// Returns the view with these round trips between the nodes 1 and 2, 1 and 3, and 2 and 3. `None`
+/// is a broken link.
+fn placed(round_trips_ms: [Option<u64>; 3]) -> View {
+    let mut view = View { has_started: true, ..view() };
+    view.voters = view.leaders.keys().map(|partition| (*partition, (1..=3).map(NodeId).collect())).collect();
+    view.health = (1..=3).map(|node| (NodeId(node), Health::default())).collect();
+    for ((one, other), ms) in [(1, 2), (1, 3), (2, 3)].into_iter().zip(round_trips_ms) {
+        let Some(ms) = ms else { continue };
+        let link = Link { round_trip: Duration::from_millis(ms), is_poor: false };
+        view.health.get_mut(&NodeId(one)).unwrap().links.insert(NodeId(other), link);
+        view.health.get_mut(&NodeId(other)).unwrap().links.insert(NodeId(one), link);
+    }
+    view
+}
+
+/// Returns a LAN in which the logs of the nodes take these seconds.
+fn slow(seconds: [u64; 3]) -> View {
+    let mut view = placed([Some(1); 3]);
+    for (health, delay) in view.health.values_mut().zip(seconds.map(Duration::from_secs)) {
+        health.slowest = (!delay.is_zero()).then_some(Slowness { part: Part::Log, waiting: delay, delay, lasts: true });
+    }
+    view
+}
+
+/// Returns the decision at `at_ms`, if the view stays the same.
+fn after(view: &View, at_ms: u64) -> Decision {
+    let mut duties = Duties::new(ME, 0);
+    (0..=at_ms).step_by(250).map(|now_ms| duties.decide(view, now_ms)).last().unwrap()
+}
+
 #[test]
-fn sessions_leave_a_stuck_store_only_if_another_node_is_not_stuck() {
-    let stuck = View { stalled: [PartitionId(4)].into(), has_ready_peer: true, ..view() };
-    assert_eq!(troubles(&stuck, STALLED_MS), [None, Some(Trouble::SlowDisk)]);
-    assert_eq!(troubles(&View { heirs: BTreeMap::new(), ..stuck }, STALLED_MS), [None, None]);
+fn a_slow_node_gives_up_its_duties_only_if_another_one_is_much_faster() {
+    let sick = Some(Sickness::Slow(Part::Log));
+    let decision = decide(&slow([3, 0, 0]));
+    assert_eq!((decision.sickness, decision.move_sessions), (sick, sick.map(Trouble::Sick)));
+    assert_eq!(decision.hand_over.len(), 4);
+    assert_eq!(decide(&slow([60, 2, 2])).sickness, sick);
+    assert_eq!(decide(&slow([3, 2, 2])), Decision::default());
+    assert_eq!(decide(&View { heirs: BTreeMap::new(), ..slow([3, 0, 0]) }), Decision::default());
+    assert_eq!(decide(&View { has_started: false, ..slow([3, 0, 0]) }), Decision::default());
+}
+
+#[test]
+fn a_stuck_replica_thread_is_sick_also_without_other_nodes() {
+    let mut view = View { heirs: BTreeMap::new(), ..slow([3, 0, 0]) };
+    view.health.get_mut(&ME).unwrap().slowest.as_mut().unwrap().part = Part::Replicas;
+    assert_eq!(decide(&view).sickness, Some(Sickness::Slow(Part::Replicas)));
+}
+
+#[test]
+fn a_node_waits_twice_as_long_after_each_relapse() {
+    let mut duties = Duties::new(ME, 0);
+    let mut seconds = 0..;
+    let mut sick_for = |healthy_before: usize| {
+        let mut is_sick = |view: View| duties.decide(&view, seconds.next().unwrap() * 1_000).sickness.is_some();
+        assert!((0..healthy_before).all(|_| !is_sick(slow([0; 3]))) && is_sick(slow([3, 0, 0])));
+        (1..1_000).find(|_| !is_sick(slow([0; 3]))).unwrap()
+    };
+    assert_eq!([0, 0, 0, 0, 0, 0, 0, 400].map(&mut sick_for), [5, 10, 20, 40, 80, 160, 160, 5]);
+}
+
+#[test]
+fn leaders_move_to_the_node_that_reaches_both_ends_of_a_broken_link() {
+    let view = placed([None, Some(1), Some(1)]);
+    assert_eq!(given(&after(&view, MISPLACED_MS - 1)), []);
+    assert_eq!(given(&after(&view, MISPLACED_MS)), [(0, 3), (1, 3), (2, 3), (3, 3)]);
+}
+
+#[test]
+fn a_far_node_hands_over_and_gets_nothing() {
+    assert_eq!(after(&placed([Some(80), Some(80), Some(1)]), MISPLACED_MS).hand_over.len(), 4);
+    assert_eq!(given(&after(&placed([Some(90), Some(100), Some(80)]), MISPLACED_MS)), []);
+    assert_eq!(given(&after(&placed([Some(80); 3]), 5_000)), [(0, 3)], "node 3 leads the fewest");
+    assert_eq!(given(&after(&placed([Some(1), Some(80), Some(80)]), 5_000)), [(0, 2)]);
+}
+
+#[test]
+fn a_leader_resigns_if_users_wait_and_the_others_have_a_majority() {
+    assert_eq!(after(&slow([3, 0, 0]), RESIGN_MS - 1).resign, []);
+    assert_eq!(after(&slow([3, 0, 0]), RESIGN_MS).resign.len(), 4);
+    assert_eq!(after(&placed([None, Some(1), Some(1)]), MISPLACED_MS + RESIGN_MS).resign.len(), 4);
+    assert_eq!(after(&placed([Some(80), Some(80), Some(1)]), 60_000).resign, [], "it is only far");
+    let mut needed = slow([3, 0, 0]);
+    needed.health.values_mut().for_each(|health| health.links.retain(|node, _| *node == ME));
+    assert_eq!(after(&needed, 60_000).resign, []);
 }

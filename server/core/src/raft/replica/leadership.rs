@@ -60,7 +60,7 @@ impl Replica {
     /// enough: the leader clears it whenever it counts its followers, and it stays clear until the
     /// next response.
     pub(super) fn answers(&self, member: GroupMember) -> bool {
-        let within = self.config.election_ticks.start as u64;
+        let within = self.timeout_ticks();
         self.heard.get(&member).is_some_and(|at| self.ticks - at <= within)
     }
 

@@ -56,17 +56,19 @@ pub(super) enum Paused {
 }
 
 impl Replica {
-    /// Keeps this replica from leading, in each tick.
-    pub(super) fn tick_paused(&mut self) {
+    /// Keeps this replica from leading, in each tick. The tick `counts` for the election timer, or
+    /// does not.
+    pub(super) fn tick_paused(&mut self, counts: bool) {
         self.tick_thin();
         if self.follows_to().is_some() && !self.raw.raft.promotable() {
             return;
         }
         let (halted, time_out) = (self.is_halted(), self.config.election_ticks.start);
         let raft = &mut self.raw.raft;
-        self.leaderless_ticks = if raft.leader_id == INVALID_ID { self.leaderless_ticks + 1 } else { 0 };
+        self.leaderless_ticks =
+            if raft.leader_id == INVALID_ID { self.leaderless_ticks + usize::from(counts) } else { 0 };
         let leads = raft.state == StateRole::Leader;
-        let times_out = raft.election_elapsed + 1 >= time_out;
+        let times_out = counts && raft.election_elapsed + 1 >= time_out;
         let stands = !halted && self.leaderless_ticks >= LAST_RESORT * time_out;
         if times_out && (raft.state == StateRole::Follower && !stands || leads && halted) {
             // It no longer follows its leader, so that it can vote for another one.
@@ -242,10 +244,7 @@ impl Replica {
     pub(super) fn note_request(&mut self, response: &mut Message) {
         let asks = std::mem::take(&mut response.request_snapshot) != raft::INVALID_INDEX;
         // A request may have been on its way while the last copy arrived.
-        let late = self
-            .copied
-            .get(&response.from)
-            .is_some_and(|at| self.ticks <= at + self.config.election_ticks.start as u64);
+        let late = self.copied.get(&response.from).is_some_and(|at| self.ticks <= at + self.timeout_ticks());
         if asks && !late && self.leads() && self.raw.raft.prs().get(response.from).is_some() {
             self.copies.insert(response.from);
             self.raw.store().want(response.from);

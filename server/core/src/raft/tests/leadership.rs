@@ -140,3 +140,68 @@ fn entries_lost_with_a_connection_are_sent_again() {
     cluster.tick(4);
     assert_eq!(cluster.values(follower), ["a", "b", "c"]);
 }
+
+#[test]
+fn extra_ticks_delay_the_election_but_not_the_heartbeats() {
+    let mut cluster = Cluster::new(3);
+    let leader = cluster.elect(&ALL);
+    let others: Vec<u64> = ALL.into_iter().filter(|id| *id != leader).collect();
+    // The followers keep their short timeout, so they would notice fewer heartbeats.
+    cluster.replica(leader).set_extra_ticks(100);
+    cluster.tick(100);
+    assert!(ALL.iter().all(|id| cluster.replica(*id).status().leader == Some(leader)));
+    for id in &others {
+        cluster.replica(*id).set_extra_ticks(100);
+    }
+    cluster.crash(leader);
+    cluster.tick(100);
+    assert!(others.iter().all(|id| cluster.replica(*id).status().leader == Some(leader)));
+    cluster.tick(1_000);
+    assert!(others.iter().any(|id| cluster.replica(*id).status().role == ReplicaRole::Leader));
+}
+
+#[test]
+fn a_leader_whose_disk_hangs_commits_with_its_followers_and_can_resign() {
+    let mut cluster = Cluster::new(3);
+    let leader = cluster.elect(&ALL);
+    let others: Vec<u64> = ALL.into_iter().filter(|id| *id != leader).collect();
+    cluster.slow_disk(leader, true);
+    cluster.propose(leader, "x").unwrap();
+    cluster.tick(3);
+    assert_eq!(cluster.values(others[0]), ["x"]);
+    cluster.replica(leader).resign();
+    assert_eq!(cluster.replica(leader).status().leader, None);
+    cluster.tick(100);
+    assert!(others.iter().any(|id| cluster.replica(*id).status().role == ReplicaRole::Leader));
+}
+
+#[test]
+fn the_writes_that_wait_for_a_hanging_disk_have_a_limit() {
+    let mut cluster = Cluster::new(3);
+    let leader = cluster.elect(&ALL);
+    let sick = ALL.into_iter().find(|id| *id != leader).unwrap();
+    cluster.slow_disk(sick, true);
+    for _ in 0..1_200 {
+        cluster.propose(leader, "x").unwrap();
+        cluster.tick(2);
+    }
+    assert!(cluster.replica(sick).status().last < 1_100, "it takes no more entries");
+    cluster.tick(10_000);
+    assert_eq!(cluster.replica(sick).status().leader, None, "it takes no more heartbeats");
+    cluster.slow_disk(sick, false);
+    cluster.tick(100);
+    assert_eq!(cluster.values(sick).len(), 1_200);
+}
+
+#[test]
+fn a_learner_forgets_a_silent_leader() {
+    let mut cluster = Cluster::new(3);
+    let leader = cluster.elect(&ALL);
+    cluster.join(4);
+    cluster.replica(leader).propose_members(MemberChange::AddLearner(4)).unwrap();
+    cluster.tick(100);
+    assert_eq!(cluster.replica(4).status().leader, Some(leader));
+    cluster.isolate(4);
+    cluster.tick(100);
+    assert_eq!(cluster.replica(4).status().leader, None);
+}

@@ -1,0 +1,97 @@
+//! Decides whether a node is so much worse than another one that it gives up all duties.
+//!
+//! A node is *sick* if a part of it is slow for seconds, or if its links to the voters are poor,
+//! and another node is better off. If all nodes are slow, or the node is alone, it keeps serving.
+
+use std::time::Duration;
+
+use rove_protocol::ids::NodeId;
+
+use super::View;
+use crate::cluster::health::{Health, Part, SLOW};
+
+/// The time without symptoms after which a node serves again. It doubles with each relapse, because
+/// a disk may be slow only under the load of clients.
+const FIRST_WAIT_MS: u64 = 5_000;
+const LONGEST_WAIT_MS: u64 = 160_000;
+/// Symptoms that return within this time are a relapse.
+const RELAPSE_WITHIN_MS: u64 = 2 * LONGEST_WAIT_MS;
+
+/// Another node is better off if its slowest part is this many times as fast. It stays so down to
+/// half of that, so that the verdict does not flap.
+const FASTER: u32 = 4;
+
+/// A replica thread that stands still for this long is stuck. Its connections have timed out then.
+const STUCK: Duration = Duration::from_secs(3);
+
+/// The reason why a node gives up its duties.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Sickness {
+    Slow(Part),
+    /// The node has only poor links to the other voters of some partition.
+    PoorLinks,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct SicknessWatch {
+    /// The last symptom, until the node has recovered.
+    symptom: Option<Sickness>,
+    seen_ms: Option<u64>,
+    wait_ms: u64,
+    /// Whether another node was better off at the last look.
+    is_sick: bool,
+}
+
+impl SicknessWatch {
+    /// Returns the sickness for which the node gives up its duties now.
+    pub(super) fn look(&mut self, view: &View, me: NodeId, now_ms: u64) -> Option<Sickness> {
+        let own = view.health.get(&me)?;
+        // Such a node hears nothing of the others, and serves nobody.
+        if own.slowest.is_some_and(|slowest| slowest.part == Part::Replicas && slowest.waiting >= STUCK) {
+            return Some(Sickness::Slow(Part::Replicas));
+        }
+        // The replay of a log keeps the writers busy for long.
+        self.note(if view.has_started { symptom(view, me, own) } else { None }, now_ms);
+        let faster = if std::mem::take(&mut self.is_sick) { FASTER / 2 } else { FASTER };
+        let sickness = self.symptom?;
+        let is_better = |health: &Health| match sickness {
+            Sickness::Slow(_) => health.delay().max(health.sync) * faster <= own.delay().max(SLOW),
+            Sickness::PoorLinks => health.links.values().any(|link| !link.is_poor),
+        };
+        // A node of an older release reports no health.
+        let mut others = view.heirs.keys().filter(|node| **node != me);
+        self.is_sick = others.any(|node| view.health.get(node).is_none_or(is_better));
+        self.is_sick.then_some(sickness)
+    }
+
+    fn note(&mut self, symptom: Option<Sickness>, now_ms: u64) {
+        let quiet_ms = self.seen_ms.map(|seen_ms| now_ms.saturating_sub(seen_ms));
+        if symptom.is_none() {
+            self.symptom.take_if(|_| quiet_ms >= Some(self.wait_ms));
+            return;
+        }
+        if self.symptom.is_none() {
+            let is_relapse = quiet_ms.is_some_and(|quiet_ms| quiet_ms < RELAPSE_WITHIN_MS);
+            self.wait_ms = if is_relapse { (2 * self.wait_ms).min(LONGEST_WAIT_MS) } else { FIRST_WAIT_MS };
+        }
+        self.symptom = symptom;
+        self.seen_ms = Some(now_ms);
+    }
+}
+
+/// Returns whether another node may lead whose disk is far from slow.
+pub(super) fn has_quick_heir(view: &View, me: NodeId) -> bool {
+    let is_quick = |health: &Health| health.delay().max(health.sync) * FASTER <= SLOW;
+    view.heirs.keys().any(|node| *node != me && view.health.get(node).is_none_or(is_quick))
+}
+
+fn symptom(view: &View, me: NodeId, own: &Health) -> Option<Sickness> {
+    if let Some(slowest) = own.slowest.filter(|slowest| slowest.lasts) {
+        return Some(Sickness::Slow(slowest.part));
+    }
+    let are_poor = |voters: &Vec<NodeId>| {
+        let mut links = voters.iter().filter(|voter| **voter != me).filter_map(|voter| own.links.get(voter)).peekable();
+        links.peek().is_some() && links.all(|link| link.is_poor)
+    };
+    view.voters.values().any(are_poor).then_some(Sickness::PoorLinks)
+}

@@ -1,0 +1,106 @@
+//! Measures the health of a node: whether its threads make progress, and how well it reaches the
+//! other nodes.
+//!
+//! A [`Monitor`] looks at the node a few times a second. The nodes exchange the resulting
+//! [`Health`], and decide their [duties](super::duties) from it.
+
+mod links;
+mod progress;
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use rove_protocol::ids::NodeId;
+use serde::{Deserialize, Serialize};
+
+use super::timing::Delays;
+use links::LinkWatch;
+pub use links::{Link, LinkSample};
+use progress::Stopwatch;
+pub use progress::{Activity, Part, SLOW, Slowness};
+
+/// The most time that counts between two looks. After a longer one, the whole process was
+/// suspended, and its threads are not to blame.
+const LONGEST_LOOK_MS: u64 = 500;
+
+/// The measurements that a node takes of itself.
+#[derive(Debug, Clone, Default)]
+pub struct Vitals {
+    /// Each thread keeps its position in this list.
+    pub activities: Vec<Activity>,
+    /// The longest recent time that the node has waited for a processor.
+    pub pause: Duration,
+    /// The time that a write of the log takes.
+    pub sync: Duration,
+}
+
+/// The health of a node, as it reports it to the others. Its encoding is a part of the protocol
+/// between nodes.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Health {
+    /// The connected nodes.
+    pub links: BTreeMap<NodeId, Link>,
+    /// The slowest part of the node, if one is [`SLOW`].
+    pub slowest: Option<Slowness>,
+    /// See [`Vitals`].
+    pub pause: Duration,
+    pub sync: Duration,
+}
+
+impl Health {
+    /// Returns the link to `node`, if it works well.
+    pub fn good_link(&self, node: NodeId) -> Option<Link> {
+        self.links.get(&node).copied().filter(|link| !link.is_poor)
+    }
+
+    /// Returns how long the slowest part takes, or zero if none is slow.
+    pub fn delay(&self) -> Duration {
+        self.slowest.map_or(Duration::ZERO, |slowest| slowest.delay)
+    }
+
+    /// Returns the time of a write of the log, or that of the present write if it is slow.
+    pub fn sync_time(&self) -> Duration {
+        let of_log = self.slowest.filter(|slowest| slowest.part == Part::Log);
+        of_log.map_or(self.sync, |slowest| slowest.delay)
+    }
+
+    /// Returns for how long a thread that must never wait has stood still. Only a restart may help
+    /// then.
+    pub fn stuck_for(&self) -> Duration {
+        self.slowest.filter(|slowest| !slowest.part.uses_disk()).map_or(Duration::ZERO, |slowest| slowest.waiting)
+    }
+}
+
+/// Derives the health of one node from its measurements.
+#[derive(Debug, Default)]
+pub struct Monitor {
+    stopwatches: Vec<Stopwatch>,
+    links: BTreeMap<NodeId, LinkWatch>,
+    last_ms: Option<u64>,
+}
+
+impl Monitor {
+    /// Returns the health of this moment. `samples` has each other node, with its connection if
+    /// there is one. `now_ms` is a clock that never goes back.
+    pub fn look(&mut self, vitals: &Vitals, samples: &BTreeMap<NodeId, Option<LinkSample>>, now_ms: u64) -> Health {
+        let passed_ms = self.last_ms.replace(now_ms).map_or(0, |last_ms| now_ms.saturating_sub(last_ms));
+        let passed = Duration::from_millis(passed_ms.min(LONGEST_LOOK_MS));
+        self.stopwatches.resize_with(vitals.activities.len(), Stopwatch::default);
+        let watched = self.stopwatches.iter_mut().zip(&vitals.activities);
+        let slow = watched.filter_map(|(stopwatch, activity)| stopwatch.look(*activity, passed));
+        let slowest = slow.max_by_key(Slowness::severity);
+        self.links.retain(|node, _| samples.contains_key(node));
+        let link = |(node, sample): (&NodeId, &Option<LinkSample>)| {
+            Some((*node, self.links.entry(*node).or_default().look((*sample)?, now_ms)))
+        };
+        let links = samples.iter().filter_map(link).collect();
+        Health { links, slowest, pause: vitals.pause, sync: vitals.sync }
+    }
+
+    /// Returns the delays that timeouts follow. `others` has the recent health of the other nodes.
+    pub fn delays<'a>(&self, own: &Health, others: impl Iterator<Item = &'a Health>) -> Delays {
+        let latest = |node: &NodeId| Some((*node, self.links.get(node)?.latest()));
+        let pause = others.map(|health| health.pause).fold(own.pause, Duration::max);
+        Delays { round_trips: own.links.keys().filter_map(latest).collect(), pause, sync: own.sync }
+    }
+}

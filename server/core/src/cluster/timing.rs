@@ -1,0 +1,112 @@
+//! Derives the timeouts between nodes from measured delays.
+//!
+//! Each timeout has a fixed part, which is enough on a LAN, and grows with the round trips and the
+//! pauses that the nodes measure. Every delay has a limit here, so that one sick node cannot make
+//! the others slow to elect a leader.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use rove_protocol::ids::NodeId;
+
+use crate::raft::ELECTION_TICKS;
+
+/// The longest round trip between two nodes that is tested and promised.
+pub const SUPPORTED_ROUND_TRIP: Duration = Duration::from_millis(300);
+
+/// The longest round trip, pause of a process and sync of a disk that timeouts follow.
+const MOST_ROUND_TRIP: Duration = Duration::from_millis(500);
+const MOST_PAUSE: Duration = Duration::from_secs(1);
+const MOST_SYNC: Duration = Duration::from_secs(2);
+
+/// The part of the shortest election timeout that heartbeats leave for delays.
+const SLACK: Duration = Duration::from_millis(100);
+
+/// A leader has one more batch in flight for each such part of its round trip. So a post waits
+/// about this long for room, and not for a whole round trip.
+const BATCH_EVERY: Duration = Duration::from_millis(5);
+/// The most such batches: about half of the messages that a follower may leave unacknowledged.
+const MOST_EXTRA_BATCHES: u64 = 30;
+
+/// The delays that a node has measured.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Delays {
+    /// The round trip to each connected node.
+    pub round_trips: BTreeMap<NodeId, Duration>,
+    /// The longest recent time that any node has waited for a processor.
+    pub pause: Duration,
+    /// The time that a write of this node's log takes.
+    pub sync: Duration,
+}
+
+/// The timing of one partition on one node.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Timing {
+    /// Ticks that a request and its answer may take longer than on a LAN, with one retransmission.
+    pub extra_ticks: u32,
+    /// Batches that a leader may have in flight, beyond those of a LAN.
+    pub extra_batches: u64,
+}
+
+impl Timing {
+    /// Returns the shortest election timeout. The longest is twice as long.
+    pub fn election_timeout(self, tick: Duration) -> Duration {
+        tick * (ELECTION_TICKS + self.extra_ticks)
+    }
+}
+
+impl Delays {
+    /// Returns the timing of a partition with these voters.
+    pub fn timing(&self, voters: impl Iterator<Item = NodeId>, tick: Duration) -> Timing {
+        let round_trips: Vec<Duration> = voters.filter_map(|voter| self.round_trips.get(&voter).copied()).collect();
+        let farthest = round_trips.iter().max().copied().unwrap_or_default();
+        let nearest = round_trips.iter().min().copied().unwrap_or_default();
+        let extra_ticks = self.extra(farthest).as_micros().div_ceil(tick.as_micros().max(1));
+        let extra_batches = u64::try_from(nearest.as_micros() / BATCH_EVERY.as_micros()).unwrap_or(u64::MAX);
+        Timing {
+            extra_ticks: u32::try_from(extra_ticks).unwrap_or(u32::from(u16::MAX)),
+            extra_batches: extra_batches.min(MOST_EXTRA_BATCHES),
+        }
+    }
+
+    /// Returns the timeout of a linearizable read that has `on_lan` on a LAN. At a follower, such a
+    /// read takes two round trips.
+    pub fn read_timeout(&self, on_lan: Duration) -> Duration {
+        on_lan + 2 * self.extra(self.round_trips.values().max().copied().unwrap_or_default())
+    }
+
+    fn extra(&self, round_trip: Duration) -> Duration {
+        let once = round_trip.min(MOST_ROUND_TRIP) + self.pause.min(MOST_PAUSE) + self.sync.min(MOST_SYNC);
+        (2 * once).saturating_sub(SLACK)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const TICK: Duration = Duration::from_millis(50);
+
+    fn timing(round_trips_ms: [u64; 3], sync_ms: u64) -> (u128, u64) {
+        let round_trips = (2..).map(NodeId).zip(round_trips_ms.map(Duration::from_millis)).collect();
+        let delays = Delays { round_trips, sync: Duration::from_millis(sync_ms), ..Delays::default() };
+        let timing = delays.timing((1..=3).map(NodeId), TICK);
+        (timing.election_timeout(TICK).as_millis(), timing.extra_batches)
+    }
+
+    #[test]
+    fn a_lan_keeps_its_timeout_also_with_a_distant_learner() {
+        assert_eq!(timing([1, 2, 300], 20), (250, 0));
+    }
+
+    #[test]
+    fn the_timeout_follows_the_farthest_voter_and_the_batches_the_nearest() {
+        assert_eq!(timing([30, 300, 0], 0), (750, 6));
+    }
+
+    #[test]
+    fn a_sick_link_or_disk_lengthens_the_timeout_only_up_to_a_limit() {
+        assert_eq!(timing([1, 60_000, 0], 0), (1_150, 0));
+        assert_eq!(timing([0, 0, 0], 60_000), (4_150, 0));
+    }
+}
