@@ -219,7 +219,8 @@ mod tests {
         (queue, reader)
     }
 
-    /// Checks that each line arrives in order or is reported in its place. Returns the dropped ones.
+    /// Checks that each line arrives in order or is reported in its place. Returns the dropped
+    /// ones.
     fn read_to_the_end(reader: PipeReader) -> u64 {
         let mut next = 0;
         let mut dropped = 0;

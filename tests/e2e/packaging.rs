@@ -8,8 +8,8 @@ use std::path::Path;
 use std::process::Command;
 
 use rove_tests::server::{binary, run};
-use rove_tests::tools::{has_python, python};
-use rove_tests::{Cluster, PATIENCE, skipped};
+use rove_tests::tools::{has_program, has_python, python};
+use rove_tests::{Cluster, PATIENCE, Server, http3, skipped, until};
 
 /// Runs packaging/test/containers.py, if the `tool` that reads the file is installed.
 fn containers(name: &str, tool: &str) {
@@ -126,6 +126,7 @@ fn a_node_that_waits_for_the_others_has_started_for_systemd() {
         command.args(arguments).current_dir(&dir).env("ROVE_CONFIG", "rove.toml").env("ROVE_CLUSTER_PEERS", &peers);
         command.envs(["QUIC", "HTTPS"].map(|port| (format!("ROVE_LISTEN_{port}"), "127.0.0.1:0")));
         command.env("ROVE_CLUSTER_LISTEN", "127.0.0.1:0").env("HOSTNAME", "rove-1").env("NOTIFY_SOCKET", &socket);
+        command.env("WATCHDOG_USEC", "2000000");
         command
     };
     let node = Killed(program(&["serve", "--init", "--shared", "shared"]).spawn().unwrap());
@@ -134,7 +135,59 @@ fn a_node_that_waits_for_the_others_has_started_for_systemd() {
     let health = program(&["health"]).output().unwrap();
     let error = String::from_utf8_lossy(&health.stderr);
     assert!(health.status.code() == Some(1) && error.contains("waits for node 2"), "{error}");
+    let live = program(&["health", "--live"]).output().unwrap();
+    assert!(live.status.success(), "{live:?}");
+    // The watchdog is fed during the start too.
+    systemd.until("WATCHDOG=1");
     drop(node);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_stuck_thread_fails_the_liveness_checks_until_it_runs_again() {
+    if !has_program("a stuck thread", "strace") {
+        return;
+    }
+    let dir = tempfile::tempdir().unwrap();
+    let socket = dir.path().join("notify");
+    let systemd = Systemd::at(&socket);
+    let variables = [("NOTIFY_SOCKET", socket.to_str().unwrap()), ("WATCHDOG_USEC", "8000000")];
+    let server = Server::start_with_variables(dir.path(), "", &variables);
+    let is_live = || {
+        let mut command = Command::new(binary("rove-server"));
+        command.args(["health", "--live", "--config"]).arg(server.dir().join("rove.toml"));
+        command.output().unwrap().status.success()
+    };
+    systemd.until("WATCHDOG=1");
+    assert!(is_live());
+
+    let threads = std::fs::read_dir(format!("/proc/{}/task", server.pid())).unwrap().map(Result::unwrap);
+    let name = |thread: &std::fs::DirEntry| std::fs::read_to_string(thread.path().join("comm")).unwrap_or_default();
+    let replicas = threads.filter(|thread| name(thread).trim() == "rove-replicas").map(|thread| thread.file_name());
+    let mut strace = Command::new("strace");
+    strace.args(["-q", "-o", "/dev/null", "-e", "inject=all:delay_enter=600s"]);
+    for thread in replicas {
+        strace.arg("-p").arg(thread);
+    }
+    let holder = Killed(strace.spawn().unwrap());
+    // A full socket would stop the notifications too.
+    systemd.0.set_nonblocking(true).unwrap();
+    let received = || std::iter::from_fn(|| systemd.0.recv(&mut [0; 4_096]).ok()).count();
+    until("the failure of /healthz", async || {
+        received();
+        http3::get_text(&server, "/healthz").await.0 == 503
+    })
+    .await;
+    let (status, why) = http3::get_text(&server, "/readyz").await;
+    assert!(status == 503 && why.contains("stuck"), "{status}: {why}");
+    assert!(!is_live());
+    server.wait_for_log("the watchdog of systemd restarts it").await;
+    received();
+
+    drop(holder);
+    systemd.0.set_nonblocking(false).unwrap();
+    systemd.until("WATCHDOG=1");
+    assert!(is_live());
+    until("the readiness", async || http3::get_text(&server, "/readyz").await.0 == 200).await;
 }
 
 /// A process that ends with the test.

@@ -15,6 +15,7 @@ pub mod hooks;
 pub(crate) mod import;
 pub(crate) mod keys;
 pub(crate) mod lag;
+pub mod links;
 pub(crate) mod pages;
 pub(crate) mod purge;
 pub mod push;

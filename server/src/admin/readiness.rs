@@ -1,5 +1,6 @@
 //! Decides from the status whether a cluster is ready.
 
+use super::links::LinkStatus;
 use super::status::{Status, partition_warnings};
 
 impl Status {
@@ -9,13 +10,15 @@ impl Status {
         members.nodes.iter().filter(|node| node.standing != "removed").map(|node| node.node).collect()
     }
 
-    /// Returns the members and partitions that do not work. A draining node works.
+    /// Returns the members, links and partitions that do not work. A draining node works.
     pub fn outages(&self) -> Vec<String> {
         let of_node = |id| match self.nodes.iter().find(|node| node.node == id) {
             Some(node) => node.warning(),
             None => Some(format!("node {id} has not connected")),
         };
-        self.member_ids().into_iter().filter_map(of_node).chain(partition_warnings(&self.partitions)).collect()
+        let links = self.links.iter().filter_map(LinkStatus::outage);
+        let nodes = self.member_ids().into_iter().filter_map(of_node);
+        nodes.chain(links).chain(partition_warnings(&self.partitions)).collect()
     }
 
     /// Returns what must change until the cluster is ready and has at least `nodes` members.

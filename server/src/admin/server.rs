@@ -134,6 +134,7 @@ pub(super) fn router(admin: Admin) -> Router {
     let purge = purge::router(admin.api.node().clone());
     Router::new()
         .route("/v1/status", get(status))
+        .route("/v1/alive", get(alive))
         .route("/v1/transfer-leader", post(transfer_leader))
         .route("/v1/drain", get(progress).merge(post(drain)))
         .route("/v1/members", get(members).merge(post(change_members)))
@@ -246,6 +247,13 @@ async fn status(State(admin): State<Admin>, extract::RawQuery(query): extract::R
     );
     status.warnings.extend(admin.backups.stopped());
     Json(Status { backup: admin.backups.status().ok(), ..status })
+}
+
+async fn alive(State(admin): State<Admin>) -> Response {
+    match admin.nodes.why_not_alive() {
+        None => StatusCode::NO_CONTENT.into_response(),
+        Some(why) => failure(StatusCode::SERVICE_UNAVAILABLE, why),
+    }
 }
 
 async fn transfer_leader(State(admin): State<Admin>, Json(body): Json<TransferLeader>) -> Response {

@@ -11,6 +11,7 @@ use rove_core::thin::Holding;
 use rove_protocol::ids::{NodeId, PartitionId};
 use serde::{Deserialize, Serialize};
 
+use super::links::{self, LinkStatus, milliseconds};
 use crate::backup::BackupStatus;
 use crate::cluster::notes::{self, Notes};
 use crate::cluster::report::ReplicaReport;
@@ -30,6 +31,9 @@ pub struct Status {
     /// The queried node.
     pub node: u64,
     pub nodes: Vec<NodeStatus>,
+    /// The links between the running nodes.
+    #[serde(default)]
+    pub links: Vec<LinkStatus>,
     /// All partitions; the first is the directory (0).
     pub partitions: Vec<PartitionStatus>,
     /// The progress of the queried node's drain.
@@ -75,6 +79,10 @@ pub struct NodeStatus {
     pub links: u64,
     /// The round-trip time to this node, in microseconds.
     pub rtt_us: Option<u64>,
+    /// The time of a write to the node's Raft log, in microseconds. While a write hangs, its time
+    /// so far.
+    #[serde(default)]
+    pub sync_us: Option<u64>,
     /// The age of the node's last report, in milliseconds.
     pub age_ms: Option<u64>,
     /// The reason why there is no connection to this node.
@@ -127,17 +135,23 @@ impl Status {
             partition.add_history(&disks);
         }
         let mut warnings = warnings(seen, &notes, &partitions);
+        let links = LinkStatus::all(&nodes.healths());
+        warnings.extend(links.iter().filter_map(LinkStatus::warning));
         let without_disk = members.as_ref().map_or(&[][..], |members| &members.without_disk);
         warnings.extend(map.iter().flat_map(|map| spread::warnings(map, &disks, without_disk)));
         let history = map.map(|map| SpreadStatus::new(map, &disks)).filter(|now| now.spread || now.to_fill > 0);
         if nodes.leaving().why() == Some(Why::Minority) {
-            warnings.insert(
-                0,
+            // Another node may still reach the leader. Nothing is lost then.
+            let lacks = nodes.node().unreachable();
+            let is_led = |one: &PartitionStatus| one.leader.is_some() || !lacks.contains(&PartitionId(one.partition));
+            let warning = if partitions.iter().all(is_led) && nodes.has_ready_peer() {
+                "this node does not reach all leaders, and moves its sessions to other nodes"
+            } else {
                 "this node reaches no majority: it serves only history, and moves its sessions to \
                  other nodes. If the other nodes are lost with their disks, save its data with \
                  `rove-server backup run --alone`"
-                    .to_owned(),
-            );
+            };
+            warnings.insert(0, warning.to_owned());
         }
         if nodes.node().stats().state_damaged.get() != 0 {
             let what = "files of the conversations or the directory are damaged, and no other node has a copy";
@@ -158,7 +172,18 @@ impl Status {
         let (nodes_seen, apply_version) =
             (seen.iter().map(|seen| node(seen, &notes)).collect(), nodes.node().apply_version());
         let node = nodes.node().id().0;
-        Self { node, nodes: nodes_seen, partitions, drain, members, history, apply_version, backup: None, warnings }
+        Self {
+            node,
+            nodes: nodes_seen,
+            links,
+            partitions,
+            drain,
+            members,
+            history,
+            apply_version,
+            backup: None,
+            warnings,
+        }
     }
 }
 
@@ -197,6 +222,10 @@ fn node(seen: &Seen, notes: &BTreeMap<NodeId, Notes>) -> NodeStatus {
         load_permille: report.map_or(0, |report| report.load_permille),
         links: link.map_or(0, |link| link.links),
         rtt_us: link.and_then(|link| link.rtt).map(|rtt| whole(rtt, 1)),
+        sync_us: notes
+            .get(&seen.node)
+            .and_then(|notes| notes.health.as_ref())
+            .map(|health| whole(health.sync_time(), 1)),
         age_ms: report.map(|_| whole(seen.age, 1_000)),
         last_error: link.filter(|link| !link.connected).and_then(|link| link.last_error.clone()),
     }
@@ -216,7 +245,7 @@ fn partitions(seen: &[Seen]) -> Vec<PartitionStatus> {
 
 fn one_partition(partition: u16, replicas: &[(u64, ReplicaReport)]) -> PartitionStatus {
     let newest = replicas.iter().max_by_key(|(_, replica)| (replica.term, replica.leader.is_some()));
-    // A learner holds no elections, so it never forgets a leader that has failed.
+    // A learner of an older release never forgets a leader that has failed.
     let is_confirmed = |leader: &NodeId| {
         replicas.iter().any(|(_, replica)| replica.leader == Some(*leader) && replica.role() != Some(Role::Learner))
     };
@@ -265,7 +294,9 @@ fn warnings(seen: &[Seen], notes: &BTreeMap<NodeId, Notes>, partitions: &[Partit
     let mut warnings = Vec::new();
     for seen in seen {
         warnings.extend(node(seen, notes).warning());
-        if seen.link.is_some() && seen.report.as_ref().is_some_and(|report| !report.more.may_lead) {
+        // The warning of a node that is not ready has the exact reason.
+        let is_explained = notes.get(&seen.node).is_some_and(|notes| notes.not_ready.is_some());
+        if seen.link.is_some() && !is_explained && seen.report.as_ref().is_some_and(|report| !report.more.may_lead) {
             let why = "its clock is wrong, its disk is slow, or its state is damaged: see its log";
             warnings.push(format!("node {} cannot lead: {why}", seen.node));
         }
@@ -336,7 +367,7 @@ impl Status {
         let mut text = String::new();
         let dash = || "-".to_owned();
         let mut rows = vec![
-            ["node", "address", "state", "version", "boot", "links", "rtt", "sessions", "load", "commit"]
+            ["node", "address", "state", "version", "boot", "links", "rtt", "sessions", "load", "commit", "sync"]
                 .map(str::to_owned),
         ];
         for node in &self.nodes {
@@ -348,10 +379,11 @@ impl Status {
                 if node.version.is_empty() { dash() } else { node.version.clone() },
                 if node.boot == 0 { dash() } else { node.boot.to_string() },
                 if this { dash() } else { node.links.to_string() },
-                node.rtt_us.map_or_else(dash, |micros| format!("{}.{} ms", micros / 1_000, micros % 1_000 / 100)),
+                node.rtt_us.map_or_else(dash, milliseconds),
                 node.sessions.to_string(),
                 format!("{}.{} %", node.load_permille / 10, node.load_permille % 10),
                 if node.commit.is_empty() { dash() } else { node.commit.clone() },
+                node.sync_us.map_or_else(dash, milliseconds),
             ]);
         }
         table(&mut text, &rows);
@@ -374,6 +406,9 @@ impl Status {
         text.push('\n');
         if let Some(members) = &self.members {
             let _ = writeln!(text, "{}", members.line());
+        }
+        if !self.links.is_empty() {
+            let _ = writeln!(text, "{}", links::line(&self.links));
         }
         if let Some(history) = &self.history {
             let _ = writeln!(text, "{}", history.line());

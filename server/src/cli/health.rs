@@ -7,11 +7,13 @@ use http::Method;
 
 use super::admin::{AdminCliError, asked};
 use super::{ConfigArgs, print};
+use crate::admin::client::AdminError;
 use crate::admin::status::Status;
 
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:
   rove-server health
+  rove-server health --live
   docker exec rove rove-server health
 
 This is the health check of a container. The exit code is 0 if this node is ready for clients, and
@@ -19,6 +21,9 @@ otherwise 1, with the reason. `rove-server cluster status --check` checks all no
 pub(super) struct HealthArgs {
     #[command(flatten)]
     config: ConfigArgs,
+    /// Be a liveness probe: fail only if the node is stuck, and not while it starts.
+    #[arg(long)]
+    live: bool,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -30,6 +35,9 @@ pub(super) enum HealthError {
 }
 
 pub(super) fn command(args: &HealthArgs) -> Result<(), HealthError> {
+    if args.live {
+        return liveness(&args.config);
+    }
     let status: Status = asked(&args.config, Method::GET, "/v1/status", None::<&()>)?;
     let own = status.nodes.into_iter().find(|node| node.node == status.node);
     match own.map(|own| (own.state, own.reason)) {
@@ -41,4 +49,15 @@ pub(super) fn command(args: &HealthArgs) -> Result<(), HealthError> {
         Some((state, None)) => Err(HealthError::NotReady(state)),
         None => Err(HealthError::NotReady("no member of its cluster".to_owned())),
     }
+}
+
+fn liveness(config: &ConfigArgs) -> Result<(), HealthError> {
+    print(match asked::<()>(config, Method::GET, "/v1/alive", None::<&()>) {
+        Ok(()) => "alive",
+        // The socket exists only when the data is open. A restart would begin that work again.
+        Err(AdminCliError::Admin(AdminError::NotRunning { .. })) => "starting, or not running",
+        Err(AdminCliError::Admin(AdminError::Waiting(_))) => "starting",
+        Err(error) => return Err(error.into()),
+    });
+    Ok(())
 }

@@ -29,7 +29,8 @@ const UNCONFIRMED: &str = "unconfirmed";
 const TEXT: &str = "This node waits for another node to confirm its data directory.\n";
 /// How long the node waits before it logs that. The other nodes may start at the same time.
 const PATIENCE: Duration = Duration::from_secs(2);
-/// How long a node may take to answer. A node that hangs must not delay the answers of the others.
+/// How long a node may take to answer, in addition to two round trips. A node that hangs must not
+/// delay the answers of the others.
 const ANSWER_WITHIN: Duration = Duration::from_millis(500);
 /// The interval between two queries of the nodes that have not answered. A healthy cluster answers
 /// the first one.
@@ -94,7 +95,8 @@ pub async fn confirmed(
 /// Asks a node about this data directory. `None` if it does not answer in time.
 async fn ask(cluster: &Interconnect, runs: &Runs, node: NodeId) -> Option<Testimony> {
     let asked = cluster.call(node, Question::Confirm(runs.clone()).encode());
-    let answer = tokio::time::timeout(ANSWER_WITHIN, asked).await.ok()?.ok()?;
+    let round_trip = cluster.peers().into_iter().find(|peer| peer.node == node)?.rtt?;
+    let answer = tokio::time::timeout(ANSWER_WITHIN + 2 * round_trip, asked).await.ok()?.ok()?;
     // An earlier release remembers nothing, and needs no confirmation itself.
     Some(report::decode_answer(&answer).unwrap_or(Testimony::Confirmed))
 }

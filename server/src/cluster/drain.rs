@@ -6,15 +6,17 @@
 //!    leaderships are moved too, until the drain is cancelled.
 //!
 //! A drained node is about to be stopped, so it counts for no majority. A drain begins only if all
-//! partitions keep one without this node. The node reports that it is about to drain *before* it
-//! asks the others. So of two nodes that begin at the same time, at least one notices the other.
+//! partitions keep a connected one without this node. The node reports that it is about to drain
+//! *before* it asks the others. So of two nodes that begin at the same time, at least one notices
+//! the other.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use rove_core::cluster::majority::lacking_without;
+use rove_core::cluster::links;
+use rove_core::cluster::majority::{lacking_without, split_without};
 use rove_core::raft::node_of;
 use serde::{Deserialize, Serialize};
 use tokio_util::sync::CancellationToken;
@@ -29,6 +31,8 @@ use crate::cluster::{Nodes, Seen};
 const LEADERS_MOVE_WITHIN: Duration = Duration::from_secs(10);
 /// The interval between two checks of the progress.
 const CHECK_EVERY: Duration = Duration::from_millis(100);
+
+const NO_MAJORITY: &str = "without this node, the cluster would have no majority";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -147,11 +151,16 @@ impl Drainer {
         let groups = node.groups().into_iter();
         let voters: Vec<Vec<_>> = groups.map(|group| group.voters.into_iter().map(node_of).collect()).collect();
         let staying = seen.iter().filter(|other| other.stays()).map(|other| other.node).collect();
-        let lacking = lacking_without(node.id(), &voters, &staying)?;
+        let Some(lacking) = lacking_without(node.id(), &voters, &staying) else {
+            let links = links::between(&self.nodes.healths()).into_iter();
+            let broken = links.filter(|(_, link)| link.is_none()).map(|(pair, _)| pair).collect();
+            let (one, other) = split_without(node.id(), &voters, &staying, &broken)?;
+            return Some(format!("{NO_MAJORITY}: nodes {one} and {other} cannot reach each other"));
+        };
         let state = |node| seen.iter().find(|other| other.node == node).map_or("unreachable", Seen::state);
         let each: Vec<_> = lacking.into_iter().map(|node| format!("node {node} is {}", state(node))).collect();
         let why = if each.is_empty() { "fewer than three nodes vote".to_owned() } else { each.join(", and ") };
-        Some(format!("without this node, the cluster would have no majority: {why}"))
+        Some(format!("{NO_MAJORITY}: {why}"))
     }
 
     /// Begins to drain without any check, unless a drain is in progress.

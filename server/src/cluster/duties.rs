@@ -1,5 +1,8 @@
 //! Carries out the decisions of [`rove_core::cluster::duties`]: hands over leaderships, and asks
 //! sessions to move.
+//!
+//! This work has a thread of its own, which never waits for a disk. So it goes on while any other
+//! thread of the node is stuck.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -9,28 +12,88 @@ use std::time::{Duration, Instant};
 
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
+use parking_lot::Mutex;
 use rove_core::cluster::duties::{ClockLook, Duties, HandOver, Trouble, View};
-use rove_protocol::ids::PartitionId;
+use rove_core::cluster::health::{Activity, Health, LinkSample, Monitor, Part};
+use rove_core::raft::{Group, node_of};
+use rove_protocol::ids::{NodeId, PartitionId};
+use tokio::task::{JoinSet, spawn_blocking};
 use tokio::time::MissedTickBehavior;
 use tokio_util::sync::CancellationToken;
 
+use super::health::{OwnHealth, slowness};
 use crate::cluster::{Nodes, Seen};
 use crate::engine::{NodeStats, Role};
+use crate::interconnect::PeerStatus;
 use crate::storage::space::Space;
 
 /// Time between two decisions. At 500 MB/s, the reserve of the disk lasts for several of them.
 const DECIDE_EVERY: Duration = Duration::from_millis(250);
 
-/// Decides and acts until `stop`. `reserve` is the number of bytes that must stay free on the disk;
-/// `space` returns the free space.
+/// The measurements that the runtime of the sessions takes.
+struct Samples {
+    /// Grows while that runtime runs its tasks.
+    pulses: AtomicU64,
+    /// The free bytes of the disk, if they are known.
+    free: Mutex<Option<u64>>,
+}
+
+/// Asks the other nodes for their reports, decides and acts, until `stop`. `reserve` is the number
+/// of bytes that must stay free on the disk; `space` returns the free space.
 pub(crate) async fn watch(
     nodes: Arc<Nodes>,
     reserve: Arc<AtomicU64>,
-    space: impl Fn() -> io::Result<Space>,
+    space: impl Fn() -> io::Result<Space> + Send + Sync + 'static,
     stop: CancellationToken,
 ) {
+    // The first decision must know a full disk, or the node would be ready for a moment.
+    let samples = Arc::new(Samples { pulses: AtomicU64::new(0), free: Mutex::new(free_bytes(space())) });
+    // Dropping the set ends both tasks.
+    let mut sampling = JoinSet::new();
+    sampling.spawn(pulse(samples.clone()));
+    sampling.spawn(measure_space(samples.clone(), Arc::new(space)));
+    // The thread also ends if this future is dropped.
+    let stop = stop.child_token();
+    let _stops = stop.clone().drop_guard();
+    let thread = spawn_blocking(move || {
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build()?;
+        runtime.block_on(async {
+            tokio::join!(nodes.clone().watch(stop.clone()), decide(&nodes, &reserve, &samples, &stop))
+        });
+        nodes.health.lock().measured = None;
+        io::Result::Ok(())
+    });
+    if let Err(error) = thread.await.unwrap_or_else(|error| Err(error.into())) {
+        tracing::error!(%error, "the thread that checks the health of the nodes has failed: restart the node");
+    }
+}
+
+async fn pulse(samples: Arc<Samples>) {
+    loop {
+        samples.pulses.fetch_add(1, Ordering::Relaxed);
+        tokio::time::sleep(DECIDE_EVERY).await;
+    }
+}
+
+async fn measure_space(samples: Arc<Samples>, space: Arc<dyn Fn() -> io::Result<Space> + Send + Sync>) {
+    loop {
+        tokio::time::sleep(DECIDE_EVERY).await;
+        let space = space.clone();
+        let Ok(measured) = spawn_blocking(move || space()).await else { return };
+        *samples.free.lock() = free_bytes(measured);
+    }
+}
+
+fn free_bytes(measured: io::Result<Space>) -> Option<u64> {
+    let measured = measured.inspect_err(|error| tracing::error!(%error, "the free space of data_dir cannot be read"));
+    measured.ok().map(|space| space.free)
+}
+
+async fn decide(nodes: &Nodes, reserve: &AtomicU64, samples: &Samples, stop: &CancellationToken) {
+    let node = nodes.node();
     let began = Instant::now();
-    let mut duties = Duties::new(nodes.node().id(), 0);
+    let mut duties = Duties::new(node.id(), 0);
+    let mut monitor = Monitor::default();
     let mut draining = nodes.leaving().draining();
     let mut look = tokio::time::interval(DECIDE_EVERY);
     look.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -44,32 +107,48 @@ pub(crate) async fn watch(
             // A handover that is stuck must not delay those of a drain.
             Ok(()) = draining.changed() => moving.clear(),
         }
-        let free = space().inspect_err(|error| tracing::error!(%error, "the free space of data_dir cannot be read"));
-        let free = free.ok().map(|space| space.free);
+        let free = *samples.free.lock();
         let disk = free.map(|free| (free, reserve.load(Ordering::Relaxed)));
         if let Some((free, reserve)) = disk {
-            nodes.node().set_disk_spare(free.saturating_sub(2 * reserve));
+            node.set_disk_spare(free.saturating_sub(2 * reserve));
         }
         let now_ms = u64::try_from(began.elapsed().as_millis()).unwrap_or(u64::MAX);
-        let wall_ms = nodes.node().clock().wall_ms();
+        let wall_ms = node.clock().wall_ms();
         let (others, sure_ahead_ms) = nodes.clocks(wall_ms);
-        nodes.node().clock().look(wall_ms, &others, &sure_ahead_ms);
-        let view = view(&nodes, disk, others.ahead_ms);
+        node.clock().look(wall_ms, &others, &sure_ahead_ms);
+        let health = measure(nodes, &mut monitor, samples, now_ms);
+        let view = view(nodes, health.clone(), disk, others.ahead_ms);
         let decision = duties.decide(&view, now_ms);
+        node.adapt(monitor.delays(&health, view.health.values()), &decision.resign);
+        let own = OwnHealth { measured: Some((health, Instant::now())), sickness: decision.sickness };
+        let before = std::mem::replace(&mut *nodes.health.lock(), own);
+        show_health(&before.measured.map(|(health, _)| health).unwrap_or_default(), &view.health[&node.id()]);
         show_stalled(&stalled, &view.stalled);
         stalled = view.stalled;
-        show_disk(nodes.node().stats(), decision.disk_low, free);
-        show_clock(nodes.node().stats(), decision.clock);
-        ask_sessions(&nodes, decision.move_sessions);
+        show_disk(node.stats(), decision.disk_low, free);
+        show_clock(node.stats(), decision.clock);
+        ask_sessions(nodes, decision.move_sessions);
+        if !decision.resign.is_empty() {
+            tracing::warn!(partitions = ?decision.resign, "no other node has taken over: this node stops leading");
+        }
         // The next handovers are decided when the last ones have ended.
         if moving.is_empty() {
-            moving.extend(decision.hand_over.into_iter().map(|one| hand_over(&nodes, one)));
+            moving.extend(decision.hand_over.into_iter().map(|one| hand_over(nodes, one)));
         }
     }
 }
 
+fn measure(nodes: &Nodes, monitor: &mut Monitor, samples: &Samples, now_ms: u64) -> Health {
+    let sessions = Activity { part: Part::Sessions, finished: samples.pulses.load(Ordering::Relaxed), is_busy: true };
+    let sample = |link: PeerStatus| {
+        let sample = |round_trip| LinkSample { round_trip, sent: link.sent_packets, lost: link.lost_packets };
+        (link.node, link.rtt.map(sample))
+    };
+    monitor.look(&nodes.node().vitals(sessions), &nodes.links().into_iter().map(sample).collect(), now_ms)
+}
+
 /// Returns the cluster as this node sees it.
-fn view(nodes: &Nodes, disk: Option<(u64, u64)>, others_ahead_ms: Vec<i64>) -> View {
+fn view(nodes: &Nodes, health: Health, disk: Option<(u64, u64)>, others_ahead_ms: Vec<i64>) -> View {
     let node = nodes.node();
     let replicas = node.partition_stats();
     let own: BTreeMap<_, _> = replicas.iter().map(|replica| (replica.partition, replica.last)).collect();
@@ -85,13 +164,21 @@ fn view(nodes: &Nodes, disk: Option<(u64, u64)>, others_ahead_ms: Vec<i64>) -> V
     // If a partition is halted on all nodes, its sessions would go round in circles.
     let is_halted = |partition| replicas.iter().any(|one| one.partition == partition && one.role == Role::Halted);
     let halted = node.unreachable().into_iter().all(is_halted);
+    // A damaged leader keeps its state while others wait for a copy, but it cannot send one.
+    let is_damaged = node.stats().state_damaged.get() != 0;
     let has_ready_peer = nodes.has_ready_peer();
+    let mut healths = nodes.reported_healths();
+    healths.insert(node.id(), health);
+    let voters = |group: Group| group.voters.into_iter().map(node_of).collect();
     View {
+        voters: (0..).map(PartitionId).zip(node.groups().into_iter().map(voters)).collect(),
+        health: healths,
+        has_started: node.has_started(),
         leaders: own.keys().map(|partition| (*partition, node.leader(*partition))).collect(),
         heirs: nodes.seen().into_iter().filter(Seen::may_lead).map(lacks).collect(),
         stalled: replicas.iter().filter(|replica| replica.stalled).map(|replica| replica.partition).collect(),
         // A node that copies its state should not lead: it cannot serve what it would decide.
-        leaving: nodes.leaving().is_draining() || node.is_restoring(),
+        leaving: nodes.leaving().is_draining() || node.is_restoring() || is_damaged,
         // A node that is still starting has had no time to get sessions.
         cut_off: !nodes.is_alone() && node.has_started() && !node.is_ready() && (!halted || has_ready_peer),
         has_ready_peer,
@@ -142,7 +229,12 @@ fn ask_sessions(nodes: &Nodes, trouble: Option<Trouble>) {
              sessions to reconnect to other nodes. Check the network between the nodes, and \
              `rove-server cluster status` on each"
         ),
-        Some(trouble) => {
+        Some(Trouble::Sick(sickness)) => tracing::warn!(
+            sessions,
+            "this node is not ready, stops leading, and asks its sessions to reconnect to other nodes: {}",
+            nodes.describe(sickness)
+        ),
+        Some(trouble @ Trouble::LowDisk) => {
             tracing::warn!(
                 ?trouble,
                 sessions,
@@ -150,6 +242,17 @@ fn ask_sessions(nodes: &Nodes, trouble: Option<Trouble>) {
             );
         }
         None => tracing::info!("this node has recovered, or no other node can take over: its sessions may stay"),
+    }
+}
+
+fn show_health(before: &Health, now: &Health) {
+    let lasting = |health: &Health| health.slowest.filter(|slowest| slowest.lasts);
+    if let (None, Some(slowest)) = (lasting(before), lasting(now)) {
+        tracing::warn!("this node {}", slowness(slowest));
+    }
+    let is_poor = |health: &Health, peer: &NodeId| health.links.get(peer).is_some_and(|link| link.is_poor);
+    for peer in now.links.keys().filter(|peer| is_poor(now, peer) && !is_poor(before, peer)) {
+        tracing::warn!(%peer, "the link to the node is very slow, or loses many packets: check the network");
     }
 }
 

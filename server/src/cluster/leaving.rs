@@ -25,9 +25,10 @@ const ASK_AGAIN: Duration = Duration::from_secs(30);
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Why {
     LowDisk,
-    SlowDisk,
     /// This node reaches no leader of some partition.
     Minority,
+    /// This node is much slower than another one.
+    Sick,
     Drain,
     Stop,
 }
@@ -44,7 +45,7 @@ impl From<Trouble> for Why {
     fn from(trouble: Trouble) -> Self {
         match trouble {
             Trouble::NoMajority => Self::Minority,
-            Trouble::SlowDisk => Self::SlowDisk,
+            Trouble::Sick(_) => Self::Sick,
             Trouble::LowDisk => Self::LowDisk,
         }
     }

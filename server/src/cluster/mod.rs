@@ -11,8 +11,9 @@
 //!   and `notes` their texts for operators.
 //! - `waiting` reports what the node waits for, until it has joined.
 //! - `duties` hands over leaderships: to spread them evenly over the nodes, and if this node
-//!   drains, has a wrong clock or an almost full disk. It also asks sessions to move if this node
-//!   cannot take their posts.
+//!   drains, is sick, has a wrong clock or an almost full disk. It also asks sessions to move if
+//!   this node cannot take their posts.
+//! - `health` says whether this node is ready and alive, and why not.
 //! - `drain` moves all leaderships and sessions to other nodes, so that the operator can stop this
 //!   one.
 //! - `leaving` limits how fast sessions are asked to reconnect to other nodes.
@@ -26,6 +27,7 @@ pub mod change;
 pub mod confirmation;
 mod drain;
 mod duties;
+mod health;
 mod keeper;
 mod leaving;
 mod nodes;

@@ -23,6 +23,7 @@ use futures::stream::FuturesUnordered;
 use parking_lot::{Mutex, RwLock};
 use rove_core::backup::Memory;
 use rove_core::cluster::discovery::{NodeState, rank};
+use rove_core::cluster::health::Health;
 use rove_core::cluster::room::Disks;
 use rove_core::cluster::steady_clock::Others;
 use rove_core::partition::HandoverError;
@@ -30,6 +31,7 @@ use rove_protocol::ids::{NodeId, PartitionId};
 use tokio::time::MissedTickBehavior;
 use tokio_util::sync::CancellationToken;
 
+use super::health::OwnHealth;
 use super::notes::{self, Notes};
 use super::report::{self, HandOver, More, Question, ReplicaReport, Report};
 use crate::cluster::Leaving;
@@ -103,7 +105,9 @@ impl Seen {
     /// Returns whether the node may take over leaderships.
     pub(crate) fn may_lead(&self) -> bool {
         let takes = |report: &Report| !report.draining && report.more.may_lead;
-        self.healthy && self.report.as_ref().is_some_and(takes)
+        let is_recent = self.age <= STALE && self.link.as_ref().is_none_or(|link| link.connected);
+        let is_able = is_recent && self.report.as_ref().is_some_and(|report| report.more.is_able_to_lead);
+        (self.healthy || is_able) && self.report.as_ref().is_some_and(takes)
     }
 
     /// Returns whether the node is ready, and not draining.
@@ -151,6 +155,7 @@ pub struct Nodes {
     reports: Mutex<BTreeMap<NodeId, ReceivedReport>>,
     /// See [`More::about_to_drain`].
     pub(super) about_to_drain: AtomicBool,
+    pub(super) health: Mutex<OwnHealth>,
     settings: Mutex<BTreeMap<String, String>>,
     other_notes: OnceLock<OtherNotes>,
 }
@@ -179,6 +184,7 @@ impl Nodes {
             cluster,
             reports: Mutex::default(),
             about_to_drain: AtomicBool::new(false),
+            health: Mutex::default(),
             settings: Mutex::default(),
             other_notes: OnceLock::new(),
         })
@@ -218,6 +224,22 @@ impl Nodes {
     /// Returns whether this node has no peers.
     pub fn is_alone(&self) -> bool {
         self.cluster.as_ref().is_none_or(|cluster| cluster.peers().is_empty())
+    }
+
+    /// Returns the connections to all other nodes.
+    pub(super) fn links(&self) -> Vec<PeerStatus> {
+        self.cluster.as_ref().map(Interconnect::peers).unwrap_or_default()
+    }
+
+    /// Returns the health of the connected nodes whose reports are not stale.
+    pub(super) fn reported_healths(&self) -> BTreeMap<NodeId, Health> {
+        let connected = self.links().into_iter().filter(|link| link.connected);
+        let reports = self.reports.lock();
+        let health = |link: PeerStatus| {
+            let last = reports.get(&link.node).filter(|last| last.at.elapsed() <= STALE)?;
+            Some((link.node, last.notes.health.clone()?))
+        };
+        connected.filter_map(health).collect()
     }
 
     /// Queries the status of all peers until `stop` is cancelled.
@@ -338,8 +360,10 @@ impl Nodes {
         for theirs in self.backups() {
             other.backups.iter_mut().for_each(|own| own.merge(&theirs));
         }
+        other.problems.extend(self.tolerated_slowness());
         Notes {
-            not_ready: notes::why_not_ready(&self.node),
+            not_ready: self.why_not_ready(),
+            health: self.own_health(),
             settings: self.settings.lock().clone(),
             disk: self.node.disk(),
             commit: self.about().commit.to_owned(),
@@ -373,7 +397,8 @@ impl Nodes {
         let about = self.about();
         let load = sessions.saturating_mul(1_000) / about.full_sessions.max(1);
         let replicas = self.node.partition_stats();
-        let stalled = replicas.iter().any(|replica| replica.stalled);
+        let readiness = self.readiness();
+        let stalled = readiness.sickness.is_some() || replicas.iter().any(|replica| replica.stalled);
         let replicas = replicas.into_iter().map(|replica| ReplicaReport {
             partition: replica.partition,
             role: ReplicaReport::number(replica.role),
@@ -390,8 +415,7 @@ impl Nodes {
             pins: about.pins.clone(),
             sessions: sessions as u64,
             load_permille: u16::try_from(load).unwrap_or(u16::MAX),
-            // A node that cannot write should get neither clients nor leaderships.
-            ready: self.node.is_ready() && !self.node.is_disk_low(),
+            ready: readiness.not_ready().is_none(),
             draining: self.leaving.is_draining(),
             version: about.version.to_owned(),
             boot: self.node.boot(),
@@ -403,6 +427,7 @@ impl Nodes {
                 doubts_time,
                 votes: self.node.clock().votes(),
                 about_to_drain,
+                is_able_to_lead: readiness.is_able_to_lead(),
             },
             run: self.node.runs().present(),
         }

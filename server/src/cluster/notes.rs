@@ -6,11 +6,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use rove_core::backup::Memory;
+use rove_core::cluster::health::Health;
 use rove_core::cluster::room::Disk;
 use rove_protocol::ids::NodeId;
 use serde::{Deserialize, Serialize};
-
-use crate::engine::Node;
 
 /// The keys whose effect must not depend on the node that a client reaches, or that leads. For a
 /// table, only its presence is compared.
@@ -65,28 +64,12 @@ pub struct Notes {
     /// Sent after `addresses`, and only if it has histories.
     #[serde(skip)]
     pub disk: Disk,
-    /// The commit of the program. Sent last, since version 0.1.2.
+    /// The commit of the program. Sent after `disk`, since version 0.1.2.
     #[serde(skip)]
     pub commit: String,
-}
-
-/// Returns why a node is not ready. `None` if it is ready, or stops.
-pub(crate) fn why_not_ready(node: &Node) -> Option<String> {
-    let unreachable = node.unreachable();
-    if node.is_damaged() {
-        Some("it copies damaged data from the other nodes".to_owned())
-    } else if node.is_restoring() {
-        Some("its thin replicas have missed too much, and copy their rows from the leaders".to_owned())
-    } else if node.is_disk_low() {
-        let free_mib = node.stats().disk_free_bytes.get() >> 20;
-        Some(format!("its disk is almost full ({free_mib} MiB free), so it rejects messages and cannot lead"))
-    } else if !unreachable.is_empty() {
-        Some(format!("it reaches no leader of {}", listed("partition", &unreachable)))
-    } else if node.has_caught_up() {
-        (!node.is_open()).then(|| "the new cluster has not raised its apply version yet".to_owned())
-    } else {
-        Some("it has not caught up since its start".to_owned())
-    }
+    /// Sent last, since version 0.1.2.
+    #[serde(skip)]
+    pub health: Option<Health>,
 }
 
 /// Selects the values that all nodes should share from the settings in force.

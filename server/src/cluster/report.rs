@@ -58,8 +58,8 @@ pub struct Report {
     pub sessions: u64,
     /// The number of sessions, in thousandths of the node's capacity.
     pub load_permille: u16,
-    /// Whether the node has caught up since its start, reaches a leader of every partition, and has
-    /// free disk space.
+    /// Whether the node has caught up since its start, reaches a leader of every partition, has
+    /// free disk space, and is not sick.
     pub ready: bool,
     /// Whether the node is draining or stopping.
     pub draining: bool,
@@ -95,11 +95,22 @@ pub struct More {
     /// What the devices at the node say about `time_ms`. Sent with `doubts_time`.
     #[serde(skip)]
     pub votes: i32,
+    /// Whether the node could lead even if it is not ready. Sent with [`Notes::health`].
+    #[serde(skip)]
+    pub is_able_to_lead: bool,
 }
 
 impl Default for More {
     fn default() -> Self {
-        Self { clock_ms: None, may_lead: true, time_ms: None, about_to_drain: false, doubts_time: false, votes: 0 }
+        Self {
+            clock_ms: None,
+            may_lead: true,
+            time_ms: None,
+            about_to_drain: false,
+            doubts_time: false,
+            votes: 0,
+            is_able_to_lead: false,
+        }
     }
 }
 
@@ -109,7 +120,7 @@ impl Report {
         let last = (self.more.doubts_time, self.more.votes, &notes.backups, &notes.addresses);
         let report = framed(more.into(), &(self.more.time_ms, self.run, self.more.about_to_drain, notes, last));
         let disk = if notes.disk.histories.is_empty() { &Disk::default() } else { &notes.disk };
-        framed(report.into(), &(disk, &notes.commit))
+        framed(report.into(), &(disk, &notes.commit, self.more.is_able_to_lead, &notes.health))
     }
 
     /// Decodes a response. `None` if this program does not know its version.
@@ -121,9 +132,10 @@ impl Report {
         let ((about_to_drain, notes), rest) = postcard::take_from_bytes(rest).unwrap_or_default();
         let ((doubts_time, votes, backups, addresses), rest) = postcard::take_from_bytes(rest).unwrap_or_default();
         let (disk, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
-        let (commit, _) = postcard::take_from_bytes(rest).unwrap_or_default();
-        let more = More { time_ms, about_to_drain, doubts_time, votes, ..more };
-        Some((Self { more, run, ..report }, Notes { backups, addresses, disk, commit, ..notes }))
+        let (commit, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
+        let ((is_able_to_lead, health), _) = postcard::take_from_bytes(rest).unwrap_or_default();
+        let more = More { time_ms, about_to_drain, doubts_time, votes, is_able_to_lead, ..more };
+        Some((Self { more, run, ..report }, Notes { backups, addresses, disk, commit, health, ..notes }))
     }
 }
 
@@ -209,6 +221,7 @@ fn framed(head: Vec<u8>, body: &impl Serialize) -> Bytes {
 #[cfg(test)]
 mod tests {
     use rove_core::cluster::formation::{Boot, StoreId};
+    use rove_core::cluster::health::{Health, Link};
 
     use super::*;
 
@@ -241,6 +254,7 @@ mod tests {
                 about_to_drain: true,
                 doubts_time: false,
                 votes: 0,
+                is_able_to_lead: true,
             },
             run: Some(Run { boot: Boot { store: StoreId([1; 16]), number: 4, nonce: 5 }, seconds: 6, stopped: false }),
         }
@@ -248,7 +262,8 @@ mod tests {
 
     fn notes() -> Notes {
         let disk = Disk { spare: 7, histories: vec![(rove_core::thin::Holding::Filling, 8)] };
-        Notes { not_ready: Some("why".to_owned()), disk, commit: "0123abcd".to_owned(), ..Notes::default() }
+        let health = Some(Health { links: [(NodeId(3), Link::default())].into(), ..Health::default() });
+        Notes { not_ready: Some("why".to_owned()), disk, commit: "0123abcd".to_owned(), health, ..Notes::default() }
     }
 
     #[test]
@@ -274,10 +289,10 @@ mod tests {
     #[test]
     fn a_report_without_the_latest_fields_keeps_the_others() {
         let earlier = framed(answer(&report()).into(), &report().more);
-        let more = More { time_ms: None, about_to_drain: false, ..report().more };
+        let more = More { time_ms: None, about_to_drain: false, is_able_to_lead: false, ..report().more };
         assert_eq!(Report::decode(&earlier), Some((Report { more, run: None, ..report() }, Notes::default())));
         let without_notes = framed(earlier.into(), &(report().more.time_ms, report().run));
-        let more = More { about_to_drain: false, ..report().more };
+        let more = More { about_to_drain: false, is_able_to_lead: false, ..report().more };
         assert_eq!(Report::decode(&without_notes), Some((Report { more, ..report() }, Notes::default())));
     }
 

@@ -107,7 +107,8 @@ fn is_unsafe(key: &str, old: &Value, now: &BTreeMap<String, Value>) -> bool {
 #[serde(default)]
 pub(crate) struct Written {
     has_settings: bool,
-    /// The values of [`RISKS`], and all numbers. Defaults are not here, so a release can change them.
+    /// The values of [`RISKS`], and all numbers. Defaults are not here, so a release can change
+    /// them.
     values: BTreeMap<String, Value>,
     /// The keys of `values` that the file has lost, and that stay in force.
     kept: Vec<String>,

@@ -122,6 +122,12 @@ fn node(facts: &Facts, found: &mut Findings) {
     if let Some(reason) = &facts.quarantine {
         let action = "start the node with an empty data_dir, and run `rove-server cluster replace` on another node";
         found.fault(format!("the data directory is quarantined: {reason}"), action);
+    } else if let (Some(reason), NodeState::Stopped) = (&facts.refusal, &facts.node) {
+        let action = "follow this message, and start the node; the fault ends when a start succeeds";
+        found.fault(format!("the last start has ended with an error: {reason}"), action);
+    }
+    if facts.is_half_restored {
+        found.fault("a restore to data_dir is not finished", "run the same `rove-server restore` again");
     }
     if facts.metric("rove_state_damaged") == Some(1) {
         found.fault("stored data is damaged, and no other node has a copy", "check the disk, and restore a backup");
@@ -413,7 +419,12 @@ fn peers(facts: &Facts, found: &mut Findings) {
     if let NodeState::Running(status) = &facts.node {
         let outages = status.outages();
         for outage in &outages {
-            found.fault(outage, format!("start the nodes that are down, or open their UDP ports. {STATUS}"));
+            let action = if outage.contains("disk") {
+                "check the disk of that node"
+            } else {
+                "start the nodes that are down, or open their UDP ports"
+            };
+            found.fault(outage, format!("{action}. {STATUS}"));
         }
         for problem in status.problems().into_iter().filter(|problem| !outages.contains(problem)) {
             let level = if problem.contains(FOREIGN_NODE) { Level::Fault } else { Level::Advice };

@@ -20,8 +20,8 @@ use crate::limits::Limit;
 use crate::limits::table::{SEARCHES_PER_ACCOUNT, SEARCHING_ACCOUNTS};
 use crate::metrics::Counted;
 
-/// How long the first request of a search waits for the replicas to catch up. Usually it takes
-/// milliseconds. Without a leader, the node searches what it has.
+/// How long the first request of a search waits for the replicas to catch up, on a LAN. Usually it
+/// takes milliseconds. Without a leader, the node searches what it has.
 const CATCH_UP: Duration = Duration::from_secs(1);
 
 /// The queue of scans.
@@ -85,7 +85,7 @@ pub(super) async fn answer(session: &Session, request: Search) -> Reply {
             None => (1..=node.partitions()).map(PartitionId).collect(),
         };
         let caught_up = futures::future::join_all(partitions.into_iter().map(|partition| node.catch_up(partition)));
-        _ = tokio::time::timeout(CATCH_UP, caught_up).await;
+        _ = tokio::time::timeout(node.read_timeout(CATCH_UP), caught_up).await;
     }
     let hub = Arc::clone(&edge.hub);
     let scan = move || {

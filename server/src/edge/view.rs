@@ -42,7 +42,7 @@ pub(super) async fn view_at<T: Send + 'static>(
         if let Some(result) = lookup.judge(control::state(read.await)?) {
             return result;
         }
-        let caught_up = tokio::time::timeout(BEHIND_WAIT, node.catch_up(partition)).await;
+        let caught_up = tokio::time::timeout(node.read_timeout(BEHIND_WAIT), node.catch_up(partition)).await;
         caught_up.map_err(|_| ErrorCode::Behind)?.map_err(CallError::code)?;
     }
 }

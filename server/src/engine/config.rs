@@ -38,7 +38,7 @@ pub struct NodeConfig {
     /// created.
     pub partitions: u16,
     /// The unit of Raft's timers: a leader sends a heartbeat every 2 ticks, and an election starts
-    /// after 5 to 10 ticks without one.
+    /// after 5 to 10 ticks without one, or later if the nodes are far apart.
     pub tick: Duration,
     /// The number of CPU cores, from which the number of threads follows.
     pub cores: usize,

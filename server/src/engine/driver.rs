@@ -160,6 +160,10 @@ impl Driver {
         }
         self.core.handle(Event::DiskLow(self.shared.stats.disk_low.get() != 0), self.now());
         self.core.handle(Event::DiskSpare(self.shared.disk_spare.load(Ordering::Relaxed)), self.now());
+        let orders = std::mem::take(&mut *self.shared.vitals.orders.lock());
+        for order in orders {
+            self.core.handle(order, self.now());
+        }
         self.core.handle(Event::Tick, self.now());
         self.shared.stats.replica_ticks.inc();
         self.show_status();
@@ -343,7 +347,10 @@ impl Driver {
         self.shared.stats.partitions_restoring.inner().store(restoring as u64, Ordering::Release);
         *self.shared.status.lock() = self.core.statuses().map(status).collect();
         self.shared.members.set_groups(self.core.groups().map(|(_, group)| group).collect());
+        *self.shared.vitals.of_core.lock() = self.core.vitals();
         let stats = &self.shared.stats;
+        let timeout = self.core.statuses().map(|(_, status)| status.election_timeout).max().unwrap_or_default();
+        stats.election_timeout_milliseconds.set(timeout.as_millis().try_into().unwrap_or(0));
         stats.proposals_queued.set(self.shared.admissions.iter().map(Admission::queued).sum::<usize>() as u64);
         stats.log_kept_bytes.set(self.core.statuses().map(|(_, status)| status.replica.kept_bytes).sum());
         let holding = |holding| self.core.statuses().filter(|(_, status)| status.holding == holding).count() as u64;

@@ -39,6 +39,7 @@ use super::stats::{NodeStats, PartitionStats};
 use super::supervisor::Supervisor;
 use super::tickets::{TicketTable, Waiter};
 use super::turns::Turns;
+use super::vitals::SharedVitals;
 use crate::limits::Refusals;
 use crate::storage::damaged::{Damage, Store, StoreFiles};
 use crate::storage::quarantine::Quarantine;
@@ -95,6 +96,7 @@ pub(super) struct Shared {
     /// The size of each partition's history, from partition 1 on. See [`Node::disk`].
     pub(super) history_bytes: Mutex<Vec<u64>>,
     pub(super) retention: Retention,
+    pub(super) vitals: SharedVitals,
     /// Set when a purge has erased messages. The scrubber clears it.
     pub(super) purged: AtomicBool,
     pub(super) listeners: Listeners,

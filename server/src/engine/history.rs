@@ -20,6 +20,7 @@ use tokio::time::{sleep, timeout};
 use super::handle::Shared;
 use super::peers::Peers;
 use super::stats::NodeStats;
+use super::vitals::unwatched;
 use crate::storage::state::{Remote, StateDb};
 
 /// The first byte of a question and of its answer.
@@ -38,7 +39,7 @@ pub(super) fn remote(shared: &Arc<Shared>, peers: &Arc<dyn Peers>, runtime: &Han
     Box::new(move |question| {
         let (begun, partition) = (Instant::now(), question.partition);
         let answer = match peers.upgrade() {
-            Some(peers) => runtime.block_on(ask(peers.as_ref(), voters(&shared, partition), question)),
+            Some(peers) => unwatched(|| runtime.block_on(ask(peers.as_ref(), voters(&shared, partition), question))),
             None => Err("this node is stopping".to_owned()),
         };
         shared.stats.history_reads.inc();

@@ -39,6 +39,7 @@ mod admission;
 mod clock;
 mod config;
 mod crash_points;
+mod directory_checker;
 mod directory_writer;
 mod disk;
 mod driver;
@@ -72,6 +73,7 @@ mod supervisor;
 mod tests;
 mod tickets;
 mod turns;
+mod vitals;
 mod watermark_writer;
 
 pub use clock::Clock;

@@ -16,6 +16,7 @@ use std::thread;
 
 use crossbeam_channel::{Receiver, Sender, bounded, select};
 use parking_lot::Mutex;
+use rove_core::cluster::health::Part;
 use rove_core::cluster::placement::DIRECTORY;
 use rove_core::directory::DirectoryRead;
 use rove_core::inbox::SharedRows;
@@ -29,6 +30,7 @@ use super::error::{CallError, FatalError, StartError};
 use super::stats::NodeStats;
 use super::supervisor::{Stage, Supervisor};
 use super::turns::Turns;
+use super::vitals::watched;
 use crate::limits::table::{READS, READS_PER_ACCOUNT};
 use crate::limits::{Limit, Refusals, Rotation};
 use crate::storage::directory::{DirectoryReader, DirectoryRows};
@@ -121,6 +123,7 @@ pub(super) fn start(
 }
 
 fn run(queue: &Queues, end: &Receiver<()>, context: &mut ReadContext, stats: &NodeStats) -> Result<(), FatalError> {
+    stats.threads.add(Part::Reads);
     loop {
         if context.state.has_thin() && !queue.has_grown.swap(true, Ordering::AcqRel) {
             return grow(queue, end, context, stats);
@@ -129,16 +132,15 @@ fn run(queue: &Queues, end: &Receiver<()>, context: &mut ReadContext, stats: &No
             recv(queue.jobs) -> job => job.ok(),
             recv(queue.turns) -> _ => queue.of_accounts.lock().pop(),
             recv(queue.shared_turns) -> _ => {
-                run_shared(&queue.shared, &context.state, stats);
+                watched(|| run_shared(&queue.shared, &context.state, stats));
                 continue;
             }
             // No value is ever sent. The channel disconnects when the node has stopped.
             recv(end) -> _ => return Ok(()),
         };
         let Some(job) = job else { return Ok(()) };
-        let rows = context.directory.rows();
-        let rows = rows.map_err(|error| FatalError::Apply { partition: DIRECTORY, message: error.to_string() })?;
-        job(&context.state, rows);
+        watched(|| context.directory.rows().map(|rows| job(&context.state, rows)))
+            .map_err(|error| FatalError::Apply { partition: DIRECTORY, message: error.to_string() })?;
         stats.reads_done.inc();
         stats.reads_queued.dec();
     }

@@ -49,7 +49,7 @@ use super::stores::{LoadedDirectory, load_directory, load_state, open_store};
 use super::supervisor::{Stage, Supervisor};
 use super::tickets::TicketTable;
 use super::turns::{Inputs, ReplicaTask, Turns};
-use super::{history, log_reader, log_writer, raft_logger, read_pool, scrubber, watermark_writer};
+use super::{directory_checker, history, log_reader, log_writer, raft_logger, read_pool, scrubber, watermark_writer};
 use crate::storage::damaged::{Damage, Store, StoreFiles};
 use crate::storage::directory::{DirectoryFiles, DirectoryReader};
 use crate::storage::notes::{last_time, time_file};
@@ -181,7 +181,7 @@ fn open(config: NodeConfig) -> Result<Opened, StartError> {
     let (state, machines) =
         open_store(&config, &log, Store::Conversations, |path| load_state(&config, path, &options))?;
     let LoadedDirectory { directory, files, readers, installed } =
-        open_store(&config, &log, Store::Directory, |path| load_directory(&config, path, layout.readers))?;
+        open_store(&config, &log, Store::Directory, |path| load_directory(&config, &log, path, layout.readers))?;
 
     let mut synced = Vec::new();
     let mut find = |partition, applied, durable, state_hash, holding| {
@@ -268,6 +268,7 @@ fn run(
         log_writer::run(&of, &log_of, &synced_of, &mut to_log, &out, &on)
     })?;
 
+    directory_checker::start(supervisor, files.clone())?;
     let snapshots = Snapshots {
         shared: Arc::clone(&shared),
         state: Arc::clone(&state),
@@ -374,6 +375,7 @@ fn shared(
         disk_spare: AtomicU64::new(u64::MAX),
         history_bytes: Mutex::default(),
         retention: Retention::default(),
+        vitals: super::vitals::SharedVitals::default(),
         purged: AtomicBool::new(false),
         listeners: super::listeners::Listeners::default(),
         clock: Clock::start(config, map.all_present().count())?,
@@ -468,6 +470,7 @@ fn core(
         node: config.node_id,
         rebuild: rebuild_of(config, map),
         boot: identity.incarnation,
+        tick: config.tick,
         writers: Layout::of(config.cores, config.partitions).appliers,
         flush_every: config.flush_every,
         flush_log_bytes: config.flush_log_bytes,

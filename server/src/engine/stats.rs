@@ -3,6 +3,7 @@
 use rove_core::thin::Holding;
 use rove_protocol::ids::{NodeId, PartitionId};
 
+use super::vitals::WatchedThreads;
 use crate::metrics::{Counter, Gauge, Gauges, Seconds, SignedGauge, Timings, metrics};
 
 metrics! {
@@ -38,6 +39,9 @@ metrics! {
         clock_ahead_milliseconds: SignedGauge,
         /// Difference between this node's clock and the median of all nodes, ahead or behind.
         clock_off_milliseconds: Gauge,
+        /// The shortest election timeout of the partition with the longest one. It follows the
+        /// round trips, the sync time and the load of the processors.
+        election_timeout_milliseconds: Gauge,
         /// Rounds of the thread that runs the Raft replicas.
         replica_rounds: Counter,
         /// Clock ticks of the thread that runs the Raft replicas.
@@ -162,6 +166,9 @@ metrics! {
         check_duration_seconds: Timings,
         /// Time of the call of a check.
         check_call_duration_seconds: Timings,
+    }
+    with {
+        pub(super) threads: WatchedThreads,
     }
 }
 

@@ -4,9 +4,11 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use crossbeam_channel::{Receiver, RecvTimeoutError};
+use rove_core::cluster::health::Part;
 
 use super::error::FatalError;
 use super::handle::Shared;
+use super::vitals::watched;
 use crate::storage::watermark::SyncedLogs;
 
 /// One small sync a second does not measurably slow the log's own syncs. It covers the log well
@@ -15,12 +17,13 @@ const EVERY: Duration = Duration::from_secs(1);
 
 /// Runs until `end` disconnects. The log is complete then, unless the node was killed.
 pub(super) fn run(shared: &Shared, synced: &SyncedLogs, end: &Receiver<()>) -> Result<(), FatalError> {
+    shared.stats.threads.add(Part::DataDir);
     loop {
         let ended = end.recv_timeout(EVERY) == Err(RecvTimeoutError::Disconnected);
         if shared.killed.load(Ordering::Acquire) {
             return Ok(());
         }
-        synced.record(ended)?;
+        watched(|| synced.record(ended))?;
         if ended {
             return Ok(());
         }

@@ -6,6 +6,7 @@ use axum::Json;
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use http::{StatusCode, header};
+use rove_core::cluster::readiness::NotReady;
 use rove_protocol::ids::NodeId;
 use rove_protocol::registry::ErrorCode;
 use serde::{Deserialize, Serialize};
@@ -17,6 +18,8 @@ use super::extract::Parameters;
 use super::files::FileLimits;
 use crate::metrics::OPEN_METRICS;
 
+/// The response of `/healthz` while the process is alive.
+pub(super) const ALIVE: &str = "ok\n";
 /// The response of `/readyz` until the node has replayed its log.
 pub(super) const STARTING: &str = "starting\n";
 
@@ -82,35 +85,39 @@ pub(super) async fn discovery(
     Json(Discovery { nodes: nodes.collect(), pins, certificate_sha256, files })
 }
 
-/// Returns 200 while the process is alive.
-#[utoipa::path(get, path = "/healthz", tag = "operation", responses((status = 200, body = String)))]
-pub(super) async fn healthz() -> &'static str {
-    "ok\n"
+/// Returns 200 while the process is alive, and 503 with the reason if a thread is stuck.
+///
+/// Use it as a liveness probe. A long start and a slow disk do not fail it.
+#[utoipa::path(get, path = "/healthz", tag = "operation",
+    responses((status = 200, body = String), (status = 503, body = String)))]
+pub(super) async fn healthz(State(api): State<Api>) -> (StatusCode, Cow<'static, str>) {
+    match api.0.nodes.why_not_alive() {
+        None => (StatusCode::OK, ALIVE.into()),
+        Some(why) => (StatusCode::SERVICE_UNAVAILABLE, format!("{why}\n").into()),
+    }
 }
 
 /// Returns 200 if the node can serve clients, and 503 with the reason if it cannot.
 ///
 /// A node is ready when it has replayed its log, reaches a leader of every partition, has enough
-/// free disk space and is not draining.
+/// free disk space, is not much slower than the other nodes, and is not draining.
 #[utoipa::path(get, path = "/readyz", tag = "operation",
     responses((status = 200, body = String), (status = 503, body = String)))]
 pub(super) async fn readyz(State(api): State<Api>) -> (StatusCode, Cow<'static, str>) {
-    let not = StatusCode::SERVICE_UNAVAILABLE;
-    let unreachable = api.node().unreachable();
-    if api.0.nodes.leaving().is_draining() {
-        (not, "draining\n".into())
-    } else if api.node().is_restoring() {
-        (not, "damaged data is being copied from the other nodes\n".into())
-    } else if !api.node().has_started() {
-        (not, STARTING.into())
-    } else if api.node().is_disk_low() {
-        (not, "the disk is almost full; messages are rejected\n".into())
-    } else if unreachable.is_empty() {
-        (StatusCode::OK, "ready\n".into())
-    } else {
-        let partitions: Vec<_> = unreachable.iter().map(ToString::to_string).collect();
-        (not, format!("no leader can be reached for partitions {}\n", partitions.join(", ")).into())
-    }
+    let nodes = &api.0.nodes;
+    let why = match nodes.readiness().not_ready() {
+        _ if nodes.leaving().is_draining() => "draining\n".into(),
+        None => return (StatusCode::OK, "ready\n".into()),
+        Some(NotReady::Restoring) => "damaged data is being copied from the other nodes\n".into(),
+        Some(NotReady::DiskLow) => "the disk is almost full; messages are rejected\n".into(),
+        Some(NotReady::Starting) => STARTING.into(),
+        Some(NotReady::Sick(sickness)) => format!("the node is sick: {}\n", nodes.describe(sickness)).into(),
+        Some(NotReady::NoLeader) => {
+            let partitions: Vec<_> = api.node().unreachable().iter().map(ToString::to_string).collect();
+            format!("no leader can be reached for partitions {}\n", partitions.join(", ")).into()
+        }
+    };
+    (StatusCode::SERVICE_UNAVAILABLE, why)
 }
 
 /// Returns the metrics for Prometheus, in the OpenMetrics text format.

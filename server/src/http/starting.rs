@@ -13,7 +13,7 @@ use tower::ServiceExt as _;
 
 use super::error::ApiError;
 use super::notifications::{self, Reason};
-use super::operation::{STARTING, healthz};
+use super::operation::{ALIVE, STARTING};
 use super::request::answer_early;
 use crate::cluster::Waiting;
 use crate::engine::Node;
@@ -53,7 +53,7 @@ async fn answer(State(slot): State<ApiSlot>, request: Request) -> Response {
     let (head, body) = request.into_parts();
     let asks = head.method == Method::GET || head.method == Method::HEAD;
     let response = match (head.uri.path(), &slot.metrics) {
-        ("/healthz", _) if asks => healthz().await.into_response(),
+        ("/healthz", _) if asks => ALIVE.into_response(),
         ("/metrics", Some(waiting)) if asks => waiting.metrics(),
         (notifications::PATH, _) if asks => notifications::later(Reason::Starting),
         ("/readyz", _) if asks => (StatusCode::SERVICE_UNAVAILABLE, STARTING).into_response(),

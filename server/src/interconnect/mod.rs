@@ -200,6 +200,9 @@ pub struct PeerStatus {
     pub remote: Option<SocketAddr>,
     pub since: Option<SystemTime>,
     pub rtt: Option<Duration>,
+    /// The packets that were sent on the connection, and those of them that were lost.
+    pub sent_packets: u64,
+    pub lost_packets: u64,
     pub hello: Option<PeerHello>,
     /// The latest formation state of the peer.
     pub formation: Option<Bytes>,

@@ -120,13 +120,16 @@ impl Peer {
     pub(super) fn status(&self) -> PeerStatus {
         let link = self.link();
         let link = link.as_ref();
+        let path = link.map(|link| link.connection.stats().path);
         PeerStatus {
             node: self.node,
             address: self.at.address.clone(),
             connected: link.is_some(),
             remote: link.map(|link| link.connection.remote_address()),
             since: link.map(|link| link.since.1),
-            rtt: link.map(|link| link.connection.rtt()),
+            rtt: path.map(|path| path.rtt),
+            sent_packets: path.map_or(0, |path| path.sent_packets),
+            lost_packets: path.map_or(0, |path| path.lost_packets),
             hello: link.map(|link| link.hello.clone()),
             formation: link.map(|link| link.formation.lock().clone()),
             links: self.links.load(Ordering::Relaxed),

@@ -1,10 +1,13 @@
-//! Tells systemd (`Type=notify`) when the start has succeeded, and what the node does.
+//! Tells systemd (`Type=notify`) when the start has succeeded, what the node does, and that it is
+//! alive.
 //!
 //! The start has succeeded when the ports are bound, the data is open and commands get an answer.
 //! It does not wait for other nodes: that would block the first of three starts.
 
 use std::convert::Infallible;
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
+use std::{io, thread};
 
 use sd_notify::NotifyState;
 use tokio::time::{Instant, sleep};
@@ -21,6 +24,40 @@ const OTHERS_ANSWER: Duration = Duration::from_secs(3);
 fn notify(states: &[NotifyState<'_>]) {
     if let Err(error) = sd_notify::notify(states) {
         tracing::warn!(%error, "systemd cannot be notified at NOTIFY_SOCKET");
+    }
+}
+
+/// Feeds the watchdog of systemd (`WatchdogSec`) while the node is alive.
+///
+/// It has a thread of its own, and trusts a node that does not serve yet. So the recovery of a
+/// large data directory may take any time.
+pub(super) struct Watchdog(Arc<OnceLock<Weak<Nodes>>>);
+
+impl Watchdog {
+    /// Starts the thread if systemd asks for it. The thread ends after this is dropped.
+    pub(super) fn start() -> io::Result<Self> {
+        let watched = Arc::<OnceLock<Weak<Nodes>>>::default();
+        if let Some(timeout) = sd_notify::watchdog_enabled() {
+            let watched = Arc::downgrade(&watched);
+            thread::Builder::new().name("rove-watchdog".to_owned()).spawn(move || feed(&watched, timeout))?;
+        }
+        Ok(Self(watched))
+    }
+
+    pub(super) fn watch(&self, nodes: &Arc<Nodes>) {
+        // Called once.
+        _ = self.0.set(Arc::downgrade(nodes));
+    }
+}
+
+fn feed(watched: &Weak<OnceLock<Weak<Nodes>>>, timeout: Duration) {
+    while let Some(nodes) = watched.upgrade().map(|watched| watched.get().and_then(Weak::upgrade)) {
+        match nodes.and_then(|nodes| nodes.why_not_alive()) {
+            None => notify(&[NotifyState::Watchdog]),
+            Some(why) => tracing::error!("{why}; if this lasts, the watchdog of systemd restarts it"),
+        }
+        // Three notifications in a row may be late.
+        thread::sleep(timeout / 4);
     }
 }
 
@@ -65,7 +102,7 @@ pub(super) fn stopping() {
 }
 
 fn state(nodes: &Nodes) -> String {
-    match crate::cluster::notes::why_not_ready(nodes.node()) {
+    match nodes.why_not_ready() {
         _ if nodes.leaving().is_draining() => "draining".to_owned(),
         Some(why) => format!("not ready: {why}"),
         None => "ready".to_owned(),

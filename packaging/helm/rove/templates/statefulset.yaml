@@ -43,7 +43,13 @@ spec:
             - { name: https, containerPort: 7683, protocol: TCP }
             - { name: quic, containerPort: 7683, protocol: UDP }
             - { name: peers, containerPort: 7684, protocol: UDP }
-          # There is no liveness probe: a node that cannot continue ends by itself.
+          # Restarts a node with a stuck thread. A long recovery and a slow disk do not fail it.
+          livenessProbe:
+            exec:
+              command: [rove-server, health, --live]
+            periodSeconds: 15
+            timeoutSeconds: 10
+            failureThreshold: 4
           readinessProbe:
             exec:
               command: [rove-server, health]

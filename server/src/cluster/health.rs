@@ -1,0 +1,121 @@
+//! The health of this node: its readiness and its liveness, with the reasons for operators.
+
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+
+use rove_core::cluster::duties::Sickness;
+use rove_core::cluster::health::{Health, Part, Slowness};
+use rove_core::cluster::readiness::{Facts, NotReady};
+use rove_protocol::ids::NodeId;
+
+use super::Nodes;
+use super::notes::listed;
+use crate::engine::Role;
+
+/// The time for which a thread must stand still until the node is not alive. A loaded machine
+/// delays it by a second or two.
+const DEAD_AFTER: Duration = Duration::from_secs(10);
+
+/// The result of the last look at this node.
+#[derive(Debug, Clone, Default)]
+pub(super) struct OwnHealth {
+    /// The health, with the time of its measurement. `None` while the node is not watched.
+    pub(super) measured: Option<(Health, Instant)>,
+    pub(super) sickness: Option<Sickness>,
+}
+
+impl Nodes {
+    pub(super) fn own_health(&self) -> Option<Health> {
+        self.health.lock().measured.clone().map(|(health, _)| health)
+    }
+
+    /// Returns the health of this node, and of the connected nodes that have reported theirs
+    /// lately.
+    pub fn healths(&self) -> BTreeMap<NodeId, Health> {
+        let mut all = self.reported_healths();
+        all.extend(self.own_health().map(|health| (self.node().id(), health)));
+        all
+    }
+
+    pub fn readiness(&self) -> Facts {
+        let node = self.node();
+        Facts {
+            is_restoring: node.is_restoring(),
+            is_disk_low: node.is_disk_low(),
+            has_started: node.has_started(),
+            sickness: self.health.lock().sickness,
+            reaches_leaders: node.unreachable().is_empty(),
+            is_halted: node.partition_stats().iter().any(|replica| replica.role == Role::Halted),
+        }
+    }
+
+    /// Returns why this node is not ready. `None` if it is ready.
+    pub(crate) fn why_not_ready(&self) -> Option<String> {
+        let node = self.node();
+        let unreachable = node.unreachable();
+        Some(match self.readiness().not_ready()? {
+            NotReady::Restoring if node.is_damaged() => "it copies damaged data from the other nodes".to_owned(),
+            NotReady::Restoring => {
+                "its thin replicas have missed too much, and copy their rows from the leaders".to_owned()
+            }
+            NotReady::DiskLow => {
+                let free_mib = node.stats().disk_free_bytes.get() >> 20;
+                format!("its disk is almost full ({free_mib} MiB free), so it rejects messages and cannot lead")
+            }
+            NotReady::Sick(sickness) => self.describe(sickness),
+            NotReady::Starting if unreachable.is_empty() && node.has_caught_up() => {
+                "the new cluster has not raised its apply version yet".to_owned()
+            }
+            NotReady::Starting if unreachable.is_empty() => "it has not caught up since its start".to_owned(),
+            NotReady::Starting | NotReady::NoLeader => {
+                format!("it reaches no leader of {}", listed("partition", &unreachable))
+            }
+        })
+    }
+
+    pub(crate) fn describe(&self, sickness: Sickness) -> String {
+        let slowest = self.own_health().and_then(|health| health.slowest);
+        match (sickness, slowest) {
+            (Sickness::PoorLinks, _) => "its links to the other nodes are very slow, or lose many packets".to_owned(),
+            (Sickness::Slow(_), Some(slowest)) => format!("it {}", slowness(slowest)),
+            (Sickness::Slow(part), None) => {
+                let what = if part.uses_disk() { "its disk" } else { "one of its threads" };
+                format!("{what} was slow a moment ago, and it waits whether the fault returns")
+            }
+        }
+    }
+
+    /// Returns the problem of a node that is slow, but keeps serving because no other node is
+    /// better off. It continues a sentence that begins with "node 3".
+    pub(super) fn tolerated_slowness(&self) -> Option<String> {
+        let own = self.health.lock().clone();
+        let slowest = own.measured?.0.slowest?;
+        (slowest.lasts && own.sickness.is_none()).then(|| slowness(slowest))
+    }
+
+    /// Returns why this process needs a restart. A slow disk is no reason: a restart does not
+    /// repair it.
+    pub fn why_not_alive(&self) -> Option<String> {
+        let (health, at) = self.health.lock().measured.clone()?;
+        if at.elapsed() >= DEAD_AFTER {
+            return Some("the node has a stuck thread: it has stopped checking its own health".to_owned());
+        }
+        let slowest = health.slowest?;
+        (health.stuck_for() >= DEAD_AFTER).then(|| format!("the node {}", slowness(slowest)))
+    }
+}
+
+/// Describes a slow part. The text continues a sentence that begins with "node 3".
+pub(super) fn slowness(Slowness { part, delay, .. }: Slowness) -> String {
+    let seconds = delay.as_secs_f64();
+    let on_disk = |what| format!("has a slow or hanging disk: {what} has taken {seconds:.1} s");
+    let in_thread = |what| format!("has a stuck or overloaded thread: {what} stood still for {seconds:.1} s");
+    match part {
+        Part::Log => on_disk("a write of the Raft log"),
+        Part::State => on_disk("a write of its databases"),
+        Part::Reads => on_disk("a read of its databases"),
+        Part::DataDir => on_disk("a small write in data_dir"),
+        Part::Replicas => in_thread("its Raft replicas"),
+        Part::Sessions => in_thread("its sessions"),
+    }
+}
