@@ -67,8 +67,8 @@ impl Liveness {
         }
     }
 
-    /// Returns since when a post or request has waited, and nothing has arrived. At a slow node, the
-    /// silence counts later, so that the heartbeats are [`PROBE_MS`] apart.
+    /// Returns since when a post or request has waited, and nothing has arrived. At a slow node,
+    /// the silence counts later, so that the heartbeats are [`PROBE_MS`] apart.
     fn awaited_ms(&self) -> Option<u64> {
         let pause_ms = if self.is_slow { PROBE_MS - TRY_OTHERS_MS / 2 } else { 0 };
         self.awaits.then_some(self.heard_ms.max(self.asked_ms) + pause_ms)
