@@ -119,7 +119,7 @@ tests:
       - {series: 'rove_partition_applied_index{job="rove", instance="lags", partition="4"}', values: '0+900x320'}
       - {series: 'rove_snapshots_failed_total{job="rove", instance="sends"}', values: '0+1x320'}
     promql_expr_test:
-      - expr: count by (alertname, instance, partition, peer) (ALERTS{alertstate="firing"})
+      - expr: count by (alertname, instance, partition, peer, node, part) (ALERTS{alertstate="firing"})
         eval_time: 75m
         exp_samples:
           - {labels: '{alertname="RoveNodeDown", instance="down"}', value: 1}

@@ -14,7 +14,7 @@ from device import BenchError
 from namespaces import Namespace
 
 NODES = range(3)
-# All addresses exist only in the namespaces of the benchmark. The third byte is the number of the node.
+# All addresses exist only in the namespaces of the benchmark. The third byte is the node.
 ADDRESSES = [f"198.18.{node}.2" for node in NODES]
 SOURCE_NODE, DESTINATION_NODE = 14, 18
 # The routing table that leads to the relay.

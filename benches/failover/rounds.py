@@ -27,7 +27,7 @@ class Row:
     series: dict[str, Series]
     # For each round, whether the server has run into the fault.
     felt: list[bool] = field(default_factory=list)
-    # The longest delay of a write by the load itself, during a fault. A gap may be too long by this.
+    # The longest delay of a write by the load itself, during a fault. It can lengthen a gap.
     load_delay: float = 0.0
     # The time that all rounds took.
     seconds: int = 0

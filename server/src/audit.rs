@@ -33,6 +33,8 @@ const FILE: &str = "audit-queue.json";
 const FLUSH_EVERY: Duration = Duration::from_millis(500);
 /// How long a caller waits for the log: enough for an election.
 const PATIENCE: Duration = Duration::from_secs(1);
+/// How long a caller then waits for the file: the time after which a disk counts as sick.
+const SAVE_WITHIN: Duration = Duration::from_secs(3);
 /// The interval of writes of the file while records wait. It can have 15 MB.
 const SAVE_EVERY: Duration = Duration::from_secs(10);
 /// Limits of the details of a record. The longest id of a user has 128 bytes.
@@ -80,9 +82,13 @@ impl Audit {
         }
     }
 
-    /// Returns when the queued records of these kinds are in the log, or else in the file.
+    /// Returns when the queued records of these kinds are in the log, or else in the file. With a
+    /// hanging disk it returns sooner, so that the operator can still drain the node.
     pub(crate) async fn settle(self: &Arc<Self>, kinds: &[AuditKind]) {
-        self.save(self.flush(kinds).await).await;
+        let is_flushed = self.flush(kinds).await;
+        if tokio::time::timeout(SAVE_WITHIN, self.save(is_flushed)).await.is_err() {
+            tracing::warn!(records = self.waiting(), "records of the audit log wait for the disk");
+        }
     }
 
     /// Returns the number of records that this node has yet to bring into the log.

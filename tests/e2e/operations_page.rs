@@ -124,6 +124,10 @@ fn every_command_of_the_page_is_run_by_a_script_or_a_test() {
     }
     // The page calls no other programs than these.
     for line in on_page.iter().filter(|line| command(line).is_none()) {
+        if let Some((_, sql)) = line.strip_prefix("sqlite3 ").and_then(|rest| rest.split_once(' ')) {
+            assert!(read("tests/e2e/backup/damage.rs").contains(sql.trim_matches('\'')), "no test runs {line}");
+            continue;
+        }
         let for_admin = line.contains("openssl rand -hex 32 > admin-token") || line.contains("cat admin-token");
         let program = line.split(' ').take(2).collect::<Vec<_>>().join(" ");
         let for_install = !line.starts_with("curl ") && installs.contains(&program) || program == "rustup target";

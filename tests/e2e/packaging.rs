@@ -1,7 +1,12 @@
 //! Tests what the packages rely on: the commands and variables of the containers, and the
 //! notifications for systemd. `make test-package` tests the packages themselves.
 
-#![allow(clippy::expect_used, clippy::unwrap_used, reason = "a test fails if something that it needs is missing")]
+#![allow(
+    clippy::expect_used,
+    clippy::unwrap_used,
+    clippy::large_futures,
+    reason = "a test fails if something that it needs is missing"
+)]
 
 use std::os::unix::net::UnixDatagram;
 use std::path::Path;

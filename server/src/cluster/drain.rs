@@ -115,6 +115,10 @@ impl Drainer {
         }
     }
 
+    pub fn stay(&self) -> Duration {
+        *self.stay.lock()
+    }
+
     /// Sets how long a session may stay. Applies to the next drain.
     pub fn set_stay(&self, stay: Duration) {
         *self.stay.lock() = stay;

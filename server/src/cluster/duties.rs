@@ -119,7 +119,7 @@ async fn decide(nodes: &Nodes, reserve: &AtomicU64, samples: &Samples, stop: &Ca
         let health = measure(nodes, &mut monitor, samples, now_ms);
         let view = view(nodes, health.clone(), disk, others.ahead_ms);
         let decision = duties.decide(&view, now_ms);
-        node.adapt(monitor.delays(&health, view.health.values()), &decision.resign);
+        node.adapt(monitor.delays(&health, view.health.values()), &decision);
         let own = OwnHealth { measured: Some((health, Instant::now())), sickness: decision.sickness };
         let before = std::mem::replace(&mut *nodes.health.lock(), own);
         show_health(&before.measured.map(|(health, _)| health).unwrap_or_default(), &view.health[&node.id()]);

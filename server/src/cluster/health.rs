@@ -93,6 +93,18 @@ impl Nodes {
         (slowest.lasts && own.sickness.is_none()).then(|| slowness(slowest))
     }
 
+    /// Returns whether requests would hang here, while another node can answer them.
+    pub(crate) fn refuses_requests(&self) -> bool {
+        let own = self.health.lock();
+        own.sickness.is_some() && own.measured.as_ref().is_some_and(|(health, _)| health.has_hanging_disk())
+    }
+
+    /// Returns whether the disk has been slow for seconds.
+    pub(crate) fn has_slow_disk(&self) -> bool {
+        let slowest = self.own_health().and_then(|health| health.slowest);
+        slowest.is_some_and(|slowest| slowest.lasts && slowest.part.uses_disk())
+    }
+
     /// Returns why this process needs a restart. A slow disk is no reason: a restart does not
     /// repair it.
     pub fn why_not_alive(&self) -> Option<String> {
@@ -115,6 +127,7 @@ pub(super) fn slowness(Slowness { part, delay, .. }: Slowness) -> String {
         Part::State => on_disk("a write of its databases"),
         Part::Reads => on_disk("a read of its databases"),
         Part::DataDir => on_disk("a small write in data_dir"),
+        Part::Files => on_disk("a read or write of an uploaded file"),
         Part::Replicas => in_thread("its Raft replicas"),
         Part::Sessions => in_thread("its sessions"),
     }

@@ -34,6 +34,7 @@ use tokio_util::sync::CancellationToken;
 use super::Nodes;
 use super::addresses::Addresses;
 use super::notes::listed;
+use super::record_writer::RecordWriter;
 use super::report::Report;
 use super::spread::SpreadStatus;
 use crate::cluster::Drainer;
@@ -55,7 +56,7 @@ const IN_FLIGHT: Duration = Duration::from_secs(1);
 pub struct MapKeeper {
     pub(super) me: NodeId,
     pub(super) addresses: Mutex<Addresses>,
-    file: FormationFile,
+    records: Arc<RecordWriter>,
     pub(super) formation: Mutex<Formation>,
     /// The invitations in the directory, and the time at which they were read.
     pub(super) invitations: Mutex<(Invitations, u64)>,
@@ -95,7 +96,7 @@ impl MapKeeper {
             me,
             addresses: Mutex::new(addresses),
             invitations: Mutex::default(),
-            file,
+            records: RecordWriter::new(file),
             formation: Mutex::new(formation),
             rebuild,
             excluded: Mutex::default(),
@@ -363,16 +364,15 @@ impl MapKeeper {
         }
     }
 
-    /// Saves a new formation before anything acts on it. Returns whether the member map has
-    /// changed. The file is small, and is written rarely: after a change, and when a peer has
-    /// restarted.
+    /// Saves a new formation. Returns whether the member map has changed: that is durable before
+    /// anything acts on it. The restart of a peer does not wait for a hanging disk.
     fn keep(
         &self,
         formation: &mut Formation,
         next: Formation,
     ) -> Result<bool, crate::storage::formation::FormationFileError> {
-        self.file.save(next.record())?;
         let news = next.map() != formation.map();
+        if news { self.records.save(next.record()) } else { self.records.save_soon(next.record()) }?;
         *formation = next;
         Ok(news)
     }

@@ -34,6 +34,7 @@ mod nodes;
 pub mod notes;
 pub(crate) mod opening;
 mod raising;
+mod record_writer;
 pub mod report;
 pub mod spread;
 pub mod status;

@@ -4,15 +4,17 @@
 //! [monitor](rove_core::cluster::health) times it from outside, so a thread that hangs is noticed
 //! too.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use rove_core::cluster::duties::Decision;
 use rove_core::cluster::health::{Activity, Part, Vitals};
 use rove_core::cluster::timing::Delays;
 use rove_core::node::Event;
-use rove_protocol::ids::PartitionId;
+use rove_protocol::ids::NodeId;
 
 use super::handle::{Node, Phase};
 
@@ -54,6 +56,9 @@ pub(super) struct SharedVitals {
     /// The measurements of the core, as of the last tick.
     pub(super) of_core: Mutex<Vitals>,
     delays: Mutex<Delays>,
+    avoided: Mutex<BTreeSet<NodeId>>,
+    /// The number of the last operation on files, and the numbers of those in progress.
+    files: Mutex<(u64, BTreeSet<u64>)>,
     /// The events for the next tick. Newer ones replace them.
     pub(super) orders: Mutex<Vec<Event>>,
 }
@@ -66,7 +71,13 @@ impl Node {
         let is_running = shared.phase() != Phase::Stopping;
         let replicas =
             Activity { part: Part::Replicas, finished: shared.stats.replica_ticks.get(), is_busy: is_running };
-        vitals.activities.splice(0..0, [first, replicas]);
+        let (last, oldest) = {
+            let (last, open) = &*shared.vitals.files.lock();
+            (*last, open.first().copied())
+        };
+        let files =
+            Activity { part: Part::Files, finished: oldest.map_or(last, |it| it - 1), is_busy: oldest.is_some() };
+        vitals.activities.splice(0..0, [first, replicas, files]);
         vitals.activities.extend(shared.stats.threads.0.lock().iter().map(|(part, counter)| {
             let count = counter.load(Ordering::Relaxed);
             Activity { part: *part, finished: count / 2, is_busy: count % 2 == 1 }
@@ -74,11 +85,33 @@ impl Node {
         vitals
     }
 
-    /// Makes the timeouts follow `delays`, and stops leading the partitions in `resign`.
-    pub(crate) fn adapt(&self, delays: Delays, resign: &[PartitionId]) {
+    /// Runs and times an operation on uploaded files. It must be short on a healthy disk.
+    pub(crate) fn watch_file_operation<T>(&self, operation: impl FnOnce() -> T) -> T {
+        let files = &self.0.shared.vitals.files;
+        let number = {
+            let (last, open) = &mut *files.lock();
+            *last += 1;
+            open.insert(*last);
+            *last
+        };
+        let result = operation();
+        files.lock().1.remove(&number);
+        result
+    }
+
+    /// Makes the timeouts follow `delays`, and takes the parts of a decision that concern the
+    /// engine.
+    pub(crate) fn adapt(&self, delays: Delays, decision: &Decision) {
         let vitals = &self.0.shared.vitals;
         vitals.delays.lock().clone_from(&delays);
-        *vitals.orders.lock() = resign.iter().copied().map(Event::Resign).chain([Event::Delays(delays)]).collect();
+        vitals.avoided.lock().clone_from(&decision.avoided);
+        let resign = decision.resign.iter().copied().map(Event::Resign);
+        *vitals.orders.lock() = resign.chain([Event::Delays(delays)]).collect();
+    }
+
+    /// See [`Decision::avoided`].
+    pub(crate) fn avoids(&self, node: NodeId) -> bool {
+        self.0.shared.vitals.avoided.lock().contains(&node)
     }
 
     /// Returns the time for [`Node::catch_up`] that corresponds to `on_lan` at the present delays.

@@ -180,22 +180,40 @@ async fn count_and_finish(State(api): State<Api>, request: Request, next: Next) 
     forbid_caching(if streams { notifications::retry_instead_of_error(response) } else { response })
 }
 
+/// The routes of the API that a node with a hanging disk still serves. Both tell clients of other
+/// nodes.
+const WITHOUT_DISK: [&str; 2] = ["/v1/discovery", rove_quic::SESSION_PATH];
+
 /// Admits requests that have arrived completely. Health checks are always answered.
 async fn admit(State(api): State<Api>, Peer(from): Peer, request: Request, next: Next) -> Response {
     if ["/healthz", "/readyz"].contains(&request.uri().path()) {
         return next.run(request).await;
     }
+    let path = request.uri().path();
+    let needs_disk = path.starts_with("/v1/") && !WITHOUT_DISK.contains(&path);
     let work = async {
+        if needs_disk {
+            refuse_while_hanging(&api)?;
+        }
         if !request.method().is_safe() {
             starting::opened(api.node()).await?;
         }
         Ok(next.run(request).await)
     };
-    admitted(&api, from, work).await.into_response()
+    admitted_within(&api, from, DEADLINE, work).await.into_response()
+}
+
+/// Sends the client to another node at once, instead of letting its request hang.
+fn refuse_while_hanging(api: &Api) -> Result<(), ApiError> {
+    if api.0.nodes.refuses_requests() {
+        return Err(ApiError::new(ErrorCode::Unavailable, "the disk of this node hangs; try another node"));
+    }
+    Ok(())
 }
 
 /// Does the work of a request in one of the places for requests, and within their deadline.
 async fn admitted<T>(api: &Api, from: IpAddr, work: impl Future<Output = Result<T, ApiError>>) -> Result<T, ApiError> {
+    refuse_while_hanging(api)?;
     admitted_within(api, from, DEADLINE, work).await
 }
 

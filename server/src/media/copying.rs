@@ -27,7 +27,7 @@ const PAUSE: Duration = Duration::from_millis(100);
 
 impl Media {
     pub(super) async fn look(&self, upload: Upload) -> Result<Holding, MediaError> {
-        self.on_disk(move |disk| disk.look(upload)).await
+        self.on_disk(self.watched(move |disk| disk.look(upload))).await
     }
 
     /// Fails unless the disk can take `bytes` more of an upload.
@@ -40,7 +40,8 @@ impl Media {
     /// Writes bytes of an upload to the disk of this node. The caller keeps the pace.
     pub(super) async fn write(&self, upload: Upload, offset: u64, bytes: Bytes) -> Result<(), MediaError> {
         self.check_room(upload, bytes.len() as u64).await?;
-        let written = self.change(upload.scope, upload.file.sha256, move |disk| disk.write(upload, offset, &bytes));
+        let written =
+            self.change(upload.scope, upload.file.sha256, self.watched(move |disk| disk.write(upload, offset, &bytes)));
         if written.await? { Ok(()) } else { Err(MediaError::Interrupted) }
     }
 

@@ -34,6 +34,9 @@ impl Media {
         let Some(transport) = self.0.transport.as_ref().filter(|_| node != self.me()) else {
             return self.clone().answer(question).await;
         };
+        if self.0.node.avoids(node) {
+            return Bytes::new();
+        }
         let lane = match question {
             Question::Copy { .. } => FileLane::Copy,
             Question::Read { .. } => FileLane::Read,
@@ -125,7 +128,7 @@ impl Media {
                 encode_answer(&if has { Holding::Complete } else { Holding::Nothing })
             }
             Question::Read { upload, offset, length } => {
-                self.on_disk(move |disk| disk.read(upload, offset, length as usize)).await?
+                self.on_disk(self.watched(move |disk| disk.read(upload, offset, length as usize))).await?
             }
             Question::Suspect { scope, file } => {
                 self.0.changes.push(Job::Hash(scope, file.sha256));

@@ -35,6 +35,15 @@ impl Media {
         done.await.unwrap_or(Err(MediaError::Unavailable))
     }
 
+    /// Returns `work` as an operation whose time counts for the health of the node.
+    pub(super) fn watched<T, F: FnOnce(&Disk) -> io::Result<T>>(
+        &self,
+        work: F,
+    ) -> impl FnOnce(&Disk) -> io::Result<T> + use<T, F> {
+        let node = self.0.node.clone();
+        move |disk| node.watch_file_operation(|| work(disk))
+    }
+
     /// Runs `work` like [`Media::on_disk`], while nothing else changes this file or its uploads.
     pub(super) async fn change<T: Send + 'static>(
         &self,

@@ -79,6 +79,10 @@ const OPENS_WITHIN: Duration = rove_core::cluster::opening::PATIENCE.saturating_
 /// The time that leaders have to move to other nodes when this node stops. The operator or
 /// supervisor that sent the signal will not wait long.
 const LEADERS_AT_STOP: Duration = Duration::from_secs(3);
+/// The time for the last writes of a node that stops with a slow disk: a few of its syncs.
+const SLOW_DISK_AT_STOP: Duration = Duration::from_secs(10);
+/// The time for the exit handlers, after which the process kills itself. They take milliseconds.
+const EXIT_WITHIN: Duration = Duration::from_secs(2);
 /// The file with the secret for QUIC's connection ids and reset tokens. With it, clients notice at
 /// once that the node was restarted.
 const ENDPOINT_SECRET: &str = "quic.secret";
@@ -186,7 +190,7 @@ pub(crate) fn run(config: &Config, start: Start) -> Result<(), RunError> {
         // Also a node that was stopped while it waited for its cluster has opened its data.
         Ok(()) => refusal::forget(&config.data_dir),
         Err(error) if error.is_about_stored_data() => {
-            refusal::record(&config.data_dir, config.node(), error.to_string())
+            refusal::record(&config.data_dir, config.node(), error.to_string());
         }
         Err(_) => {}
     }
@@ -532,6 +536,8 @@ impl Running {
     async fn drain(self, runner: NodeRunner, mut signals: Signals) -> Result<(), RunError> {
         tracing::info!("draining; a second signal stops the node at once");
         notify::stopping();
+        let has_slow_disk = self.nodes.has_slow_disk();
+        let limit = LEADERS_AT_STOP + self.drainer.stay() + SLOW_DISK_AT_STOP;
         let drained = async {
             self.drainer.stop().await;
             if let Some(why) = self.drainer.why_needed(&self.nodes.seen()).filter(|_| self.nodes.has_ready_peer()) {
@@ -556,14 +562,28 @@ impl Running {
             stopped = drained => stopped?,
             () = signals.next() => {
                 tracing::warn!("stopping at once, without draining");
-                // Acknowledged data is in the log. The next start replays it.
-                crate::streams::flush();
-                std::process::exit(INTERRUPTED);
+                exit_at_once(INTERRUPTED);
+            }
+            () = tokio::time::sleep(limit), if has_slow_disk => {
+                tracing::error!("the disk hangs: stopping without a flush");
+                exit_at_once(1);
             }
         }
         tracing::info!("stopped");
         Ok(())
     }
+}
+
+/// Ends the process without a flush. Acknowledged data is in the log, and the next start replays
+/// it.
+fn exit_at_once(code: i32) -> ! {
+    crate::streams::flush();
+    // RocksDB's exit handlers wait for its threads, which may hang in the disk.
+    _ = std::thread::Builder::new().spawn(|| {
+        std::thread::sleep(EXIT_WITHIN);
+        nix::sys::signal::raise(nix::sys::signal::Signal::SIGKILL)
+    });
+    std::process::exit(code)
 }
 
 /// The signals that stop a node: SIGTERM, SIGINT, and SIGHUP unless `hangup` was taken out.

@@ -282,7 +282,7 @@ async fn events_that_expire_unread_are_a_gap_but_an_idle_cursor_lives() {
         json!({ "reason": "expired", "from_ms": old.events.last().unwrap()["time_ms"], "until_ms": lost["time_ms"] });
     let calls = world.receiver.calls("events");
     assert_eq!(calls[calls.len() - 2..], [json!({ "events": [], "gap": gap }), json!({ "events": kept, "gap": null })]);
-    assert!(world.server.log().contains("a back end has lost events"));
+    world.server.wait_for_log("a back end has lost events").await;
     assert_eq!(metric(&world.server, "rove_backend_event_gaps_total").await, 2);
 }
 

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use rove_tests::faults::{FOREVER, Faults, Files};
+use tokio::task::block_in_place;
 
 use super::people::People;
 use super::scene::{Scene, eventually, stays};
@@ -87,6 +88,23 @@ async fn a_leader_in_another_region_is_out_while_its_log_hangs() {
         disk.delay_syncs(Files::Log, FOREVER);
     };
     the_node_is_out_until_the_repair(&scene, hang_at_a_distance).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_sick_node_outlasts_the_restart_of_another_one_and_can_be_drained_and_stopped() {
+    let Some(mut scene) = Scene::start(3, LEADS_CONVERSATIONS).await else { return };
+    let people = the_others_take_over(&scene, |disk| disk.delay_syncs(Files::All, FOREVER)).await;
+    scene.cluster.node_mut(3).kill();
+    block_in_place(|| scene.cluster.node_mut(3).restart());
+    people.go_on("after the restart").await;
+    scene.warns(3, &[&format!("node {SICK}"), "disk"]).await;
+    stays("the liveness of the sick node", async || scene.get(SICK, "/healthz").await == 200).await;
+    assert_eq!(scene.get(SICK, "/v1/export").await, 503, "a request would hang");
+    assert_eq!(scene.get(SICK, "/v1/discovery").await, 200);
+    let (code, printed) = scene.command(SICK, &["drain"]);
+    assert!(code == Some(0) && printed.contains("this node can be stopped"), "{code:?}: {printed}");
+    assert!(!block_in_place(|| scene.cluster.node_mut(SICK).terminate()).success());
+    assert!(scene.cluster.node(SICK).log().contains("stopping without a flush"));
 }
 
 /// No node has a better disk, so all must stay ready.

@@ -45,6 +45,7 @@ pub(super) enum Remedy {
 }
 
 /// How much the link adds to a wait.
+#[allow(clippy::struct_field_names, reason = "the unit is a part of each name")]
 pub(super) struct Delays {
     welcome_ms: u64,
     answer_ms: u64,

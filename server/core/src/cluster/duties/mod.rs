@@ -113,6 +113,9 @@ pub struct Decision {
     pub resign: Vec<PartitionId>,
     /// Why this node is not ready and must not lead, although it runs and reaches the leaders.
     pub sickness: Option<Sickness>,
+    /// The other nodes that have given up their duties because they are slow, and that no majority
+    /// needs. Requests about files treat them as absent, instead of waiting for them.
+    pub avoided: BTreeSet<NodeId>,
     /// Why sessions are asked to move, if they are.
     pub move_sessions: Option<Trouble>,
     pub clock: ClockLook,
@@ -170,7 +173,8 @@ impl Duties {
         if is_cheap && hand_over.is_empty() && view.stalled.is_empty() {
             hand_over.extend(spread);
         }
-        Decision { hand_over, resign, sickness, move_sessions, clock, disk_low }
+        let avoided = sickness::avoided(view, self.me);
+        Decision { hand_over, resign, sickness, avoided, move_sessions, clock, disk_low }
     }
 
     /// Returns the partitions that a better placed node should lead, and those from which this node

@@ -3,6 +3,7 @@
 //! A node is *sick* if a part of it is slow for seconds, or if its links to the voters are poor,
 //! and another node is better off. If all nodes are slow, or the node is alone, it keeps serving.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use rove_protocol::ids::NodeId;
@@ -83,6 +84,17 @@ impl SicknessWatch {
 pub(super) fn has_quick_heir(view: &View, me: NodeId) -> bool {
     let is_quick = |health: &Health| health.delay().max(health.sync) * FASTER <= SLOW;
     view.heirs.keys().any(|node| *node != me && view.health.get(node).is_none_or(is_quick))
+}
+
+/// Returns the other nodes that are sick, unless some partition has no majority without them.
+pub(super) fn avoided(view: &View, me: NodeId) -> BTreeSet<NodeId> {
+    let has_majority =
+        |voters: &Vec<NodeId>| 2 * voters.iter().filter(|voter| view.heirs.contains_key(voter)).count() > voters.len();
+    if !view.voters.values().all(has_majority) {
+        return BTreeSet::new();
+    }
+    let slow = view.health.iter().filter(|(_, health)| health.slowest.is_some_and(|slowest| slowest.lasts));
+    slow.map(|(node, _)| *node).filter(|node| *node != me && !view.heirs.contains_key(node)).collect()
 }
 
 fn symptom(view: &View, me: NodeId, own: &Health) -> Option<Sickness> {

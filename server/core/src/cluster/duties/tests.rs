@@ -119,6 +119,16 @@ fn a_slow_node_gives_up_its_duties_only_if_another_one_is_much_faster() {
 }
 
 #[test]
+fn a_sick_node_is_avoided_unless_a_majority_needs_it() {
+    let mut view = slow([0, 0, 3]);
+    assert_eq!(decide(&view).avoided, [].into(), "it has not given up its duties");
+    view.heirs.remove(&NodeId(3));
+    assert_eq!(decide(&view).avoided, [NodeId(3)].into());
+    view.heirs.remove(&NodeId(2));
+    assert_eq!(decide(&view).avoided, [].into());
+}
+
+#[test]
 fn a_stuck_replica_thread_is_sick_also_without_other_nodes() {
     let mut view = View { heirs: BTreeMap::new(), ..slow([3, 0, 0]) };
     view.health.get_mut(&ME).unwrap().slowest.as_mut().unwrap().part = Part::Replicas;

@@ -64,6 +64,11 @@ impl Health {
         of_log.map_or(self.sync, |slowest| slowest.delay)
     }
 
+    /// Returns whether one operation of the disk has not ended for seconds.
+    pub fn has_hanging_disk(&self) -> bool {
+        self.slowest.is_some_and(|slowest| slowest.part.uses_disk() && slowest.waiting >= progress::LASTING)
+    }
+
     /// Returns for how long a thread that must never wait has stood still. Only a restart may help
     /// then.
     pub fn stuck_for(&self) -> Duration {

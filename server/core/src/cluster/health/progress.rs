@@ -9,7 +9,7 @@ pub const SLOW: Duration = Duration::from_secs(1);
 
 /// The total time of slow operations in a row after which the slowness lasts. A busy disk often
 /// recovers sooner.
-const LASTING: Duration = Duration::from_secs(3);
+pub(super) const LASTING: Duration = Duration::from_secs(3);
 
 /// The time without work after which earlier operations are forgotten.
 const FORGOTTEN_AFTER: Duration = Duration::from_secs(3);
@@ -29,10 +29,13 @@ pub enum Part {
     Replicas,
     /// The threads that serve clients.
     Sessions,
+    /// The reads and writes of uploaded files, which may have a disk of their own.
+    Files,
 }
 
 impl Part {
-    pub const ALL: [Self; 6] = [Self::Log, Self::State, Self::Reads, Self::DataDir, Self::Replicas, Self::Sessions];
+    pub const ALL: [Self; 7] =
+        [Self::Log, Self::State, Self::Reads, Self::DataDir, Self::Replicas, Self::Sessions, Self::Files];
 
     /// Returns the name in metrics and in JSON.
     pub const fn name(self) -> &'static str {
@@ -43,6 +46,7 @@ impl Part {
             Self::DataDir => "data_dir",
             Self::Replicas => "replicas",
             Self::Sessions => "sessions",
+            Self::Files => "files",
         }
     }
 
