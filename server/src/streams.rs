@@ -238,7 +238,7 @@ mod tests {
     }
 
     #[test]
-    fn a_blocked_pipe_stops_no_caller_and_no_exit_and_each_dropped_line_is_reported() {
+    fn a_blocked_pipe_stops_nothing_and_each_dropped_line_is_reported() {
         for flags in [OFlag::empty(), OFlag::O_NONBLOCK] {
             let (queue, reader) = overflowed(flags);
             queue.flush(Duration::from_millis(10), NEVER);

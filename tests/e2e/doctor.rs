@@ -236,7 +236,7 @@ async fn doctor_finds_faults_of_a_node_that_runs_and_of_its_backups() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn doctor_reports_a_start_that_the_stored_data_has_stopped_until_one_succeeds() {
+async fn doctor_reports_a_start_that_the_data_has_stopped_until_one_succeeds() {
     let dir = tempfile::tempdir().unwrap();
     let mut server = Server::start_with(dir.path(), SMALL_RESERVE);
     let (doctor, data) = (Doctor::of(dir.path()), dir.path().join("data"));

@@ -97,7 +97,7 @@ async fn damage_that_nobody_reads_is_found() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_single_node_with_a_flipped_bit_serves_the_rest_and_keeps_its_backups_sound() {
+async fn a_single_node_with_a_flipped_bit_serves_and_keeps_its_backups_sound() {
     let mut world = BackedUp::start().await;
     let home = &world.home.clone();
     signed_up(&world.server, "bob").await;

@@ -91,7 +91,7 @@ async fn a_leader_in_another_region_is_out_while_its_log_hangs() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_sick_node_outlasts_the_restart_of_another_one_and_can_be_drained_and_stopped() {
+async fn a_sick_node_outlasts_a_peers_restart_and_can_be_drained_and_stopped() {
     let Some(mut scene) = Scene::start(3, LEADS_CONVERSATIONS).await else { return };
     let people = the_others_take_over(&scene, |disk| disk.delay_syncs(Files::All, FOREVER)).await;
     scene.cluster.node_mut(3).kill();

@@ -368,7 +368,7 @@ fn a_post_gets_past_two_stuck_nodes_of_five_within_ten_seconds() {
 }
 
 #[test]
-fn a_client_does_not_return_to_a_node_that_it_has_left_while_another_one_works() {
+fn a_client_does_not_return_to_a_node_while_another_one_works() {
     for (is_sent_away, end) in [false, true].into_iter().flat_map(|sent| (0..3).map(move |end| (sent, end))) {
         let go_away = |world: &mut World, others: &[&str]| {
             let alternatives = alternatives(others).into();
@@ -396,7 +396,7 @@ fn a_client_does_not_return_to_a_node_that_it_has_left_while_another_one_works()
 }
 
 #[test]
-fn a_session_begins_at_another_node_than_the_one_that_has_failed_the_log_in() {
+fn a_session_avoids_the_node_that_has_failed_the_log_in() {
     let mut world = World::new(0, 3);
     world.shell.handle(Event::NodeFailed { node: "a".to_owned() });
     assert_eq!(world.warmed().home(), "b");

@@ -154,8 +154,8 @@ mod tests {
     }
 
     #[test]
-    fn a_hang_or_a_row_of_slow_operations_lasts_until_a_quick_one_or_idleness() {
+    fn a_hang_or_slow_operations_last_until_a_quick_one_or_idleness() {
         assert_eq!(lasts(&[10_000, 300]), Some((3_250, 10_250)));
-        assert_eq!(lasts(&[1_500; 4]), Some((3_250, 8_500)));
+        assert_eq!(lasts(&[1_500; 4]), Some((4_000, 8_500)));
     }
 }

@@ -287,7 +287,7 @@ fn rows_that_an_earlier_release_has_written_are_no_damage() {
 }
 
 #[test]
-fn a_damaged_index_of_an_earlier_release_does_not_spread_but_its_backup_opens() {
+fn a_damaged_index_of_an_old_release_does_not_spread_but_its_backup_opens() {
     let (dir, other) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     drop(filled(dir.path(), 1..=9));
     let earlier = Connection::open(dir.path().join("directory.db")).unwrap();
