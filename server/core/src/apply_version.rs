@@ -116,6 +116,10 @@ pub const WITH_SPREAD: u16 = 10;
 /// The first apply version in which a family of refresh tokens has one row, instead of each token.
 pub const WITH_FAMILY_ROWS: u16 = 10;
 
+/// The first apply version in which a log-in that reaches the log late cannot replace the secrets
+/// of its repeat.
+pub const WITH_GUARDED_SECRETS: u16 = 11;
+
 /// The apply version of an empty state. The nodes that form a cluster may have different binaries,
 /// so this is not the newest version: the log raises it later. Do not change it while a binary with
 /// this value may still take part.
@@ -134,7 +138,7 @@ impl ApplyVersions {
     /// A version also fixes the limits that are checked and the extensions that are known. To
     /// change any of this, raise `highest`, and let the new behaviour depend on the version in the
     /// state. Versions 1 to 10 are released and closed: they gain no command and no other effect.
-    pub const THIS: Self = Self { lowest: 1, highest: WITH_VERIFICATIONS };
+    pub const THIS: Self = Self { lowest: 1, highest: WITH_GUARDED_SECRETS };
 
     pub const fn check(self, version: u16) -> Result<(), CannotApply> {
         if self.lowest <= version && version <= self.highest {

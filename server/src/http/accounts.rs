@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use axum::Json;
 use axum::extract::State;
 use http::StatusCode;
-use rove_core::apply_version::WITH_CODES;
+use rove_core::apply_version::{WITH_CODES, WITH_GUARDED_SECRETS};
 use rove_core::directory::{
     AccountRow, CodePurpose, Digest, DirectoryCommand, DirectoryError, DirectoryOutcome, Handle, HandleLookup,
     NewDevice,
@@ -143,9 +143,12 @@ pub(super) async fn sign_up(
     let mut outcome = api.node().propose_directory(&command).await?;
     if let DirectoryOutcome::Repeated { account, device } = outcome {
         let verified = repeated(&api, account, request.password, from).await?;
-        let credentials = secrets.credentials(lifetimes);
-        let reissue = DirectoryCommand::Reissue { account, device, verified, credentials };
-        outcome = api.node().propose_directory(&reissue).await?;
+        outcome = if api.node().apply_version() < WITH_GUARDED_SECRETS {
+            let credentials = secrets.credentials(lifetimes);
+            api.node().propose_directory(&DirectoryCommand::Reissue { account, device, verified, credentials }).await?
+        } else {
+            replace_secrets(&api, account, device, &secrets).await?
+        };
     }
     let signed_in = signed_in(&api, outcome, &secrets)?;
     networks::remember(&api, from, typed_handle, signed_in.account).await;
@@ -201,7 +204,7 @@ pub(super) async fn log_in(
         device: NewDevice { name: request.device_name, credentials: secrets.credentials(api.lifetimes()) },
         idempotency: idempotency("log-in", handle.normalised(), key),
     };
-    let outcome = api.node().propose_directory(&command).await?;
+    let outcome = propose_log_in(&api, &command, &secrets).await?;
     let signed_in = signed_in(&api, outcome, &secrets).map_err(|error| error.with_suspect(Some(account.handle)))?;
     networks::remember(&api, from, typed_handle, account.id).await;
     Ok(Json(signed_in))
@@ -342,6 +345,40 @@ pub(super) fn short(field: &str, text: &str) -> Result<(), ApiError> {
 /// cannot find another account.
 pub(super) fn idempotency(method: &str, handle: &str, key: Option<String>) -> Option<Digest> {
     key.map(|key| Digest::of_parts(&[method.as_bytes(), handle.as_bytes(), key.as_bytes()]))
+}
+
+/// Proposes a log-in with these secrets. A repeat gets the device of the first request.
+pub(super) async fn propose_log_in(
+    api: &Api,
+    command: &DirectoryCommand,
+    secrets: &DeviceSecrets,
+) -> Result<DirectoryOutcome, ApiError> {
+    match api.node().propose_directory(command).await? {
+        DirectoryOutcome::Repeated { account, device } => replace_secrets(api, account, device, secrets).await,
+        outcome => Ok(outcome),
+    }
+}
+
+/// Gives the device of a repeated request new secrets. The command names the present secret, so it
+/// has no effect if it reaches the log after a further repeat.
+async fn replace_secrets(
+    api: &Api,
+    account: AccountId,
+    device: DeviceId,
+    secrets: &DeviceSecrets,
+) -> Result<DirectoryOutcome, ApiError> {
+    let credentials = secrets.credentials(api.lifetimes());
+    // Each further round follows the success of another repeat. The deadline of a request ends it.
+    loop {
+        let Some(row) = read(api, move |directory| directory.device(device)).await? else {
+            return Ok(DirectoryOutcome::Failed(ErrorCode::Revoked));
+        };
+        let command = DirectoryCommand::ReplaceSecrets { account, device, previous: row.secret, credentials };
+        let outcome = api.node().propose_directory(&command).await?;
+        if outcome != DirectoryOutcome::Overtaken {
+            return Ok(outcome);
+        }
+    }
 }
 
 /// Verifies the password of a repeated sign-up: only that proves who created the account. Returns

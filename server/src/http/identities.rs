@@ -12,7 +12,7 @@ use rove_protocol::registry::ErrorCode;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::accounts::{SignedIn, idempotency, name_taken, owner, read, short, signed_in};
+use super::accounts::{SignedIn, idempotency, name_taken, owner, propose_log_in, read, short, signed_in};
 use super::api::{Api, Peer};
 use super::app::tokens;
 use super::error::{ApiError, ErrorBody};
@@ -81,7 +81,7 @@ pub(super) async fn log_in_oidc(
         device: NewDevice { name: request.device_name, credentials: secrets.credentials(api.lifetimes()) },
         idempotency: idempotency("log-in/oidc", &identity.subject, key),
     };
-    let signed_in = signed_in(&api, api.node().propose_directory(&command).await?, &secrets)?;
+    let signed_in = signed_in(&api, propose_log_in(&api, &command, &secrets).await?, &secrets)?;
     let account = signed_in.account;
     let handle = read(&api, move |directory| directory.account(account)).await?.map(|row| row.handle);
     Ok(Json(SignedInAs { signed_in, handle: handle.unwrap_or_default() }))
@@ -100,7 +100,7 @@ async fn log_in_user(
     api.0.limits.log_in(from, account.id, api.node().now_ms())?;
     let secrets = DeviceSecrets::draw()?;
     let device = NewDevice { name, credentials: secrets.credentials(api.lifetimes()) };
-    match api.node().propose_directory(&DirectoryCommand::LogInCode { code, device, idempotency }).await? {
+    match propose_log_in(api, &DirectoryCommand::LogInCode { code, device, idempotency }, &secrets).await? {
         DirectoryOutcome::Failed(code @ ErrorCode::Unauthenticated) => Err(tokens::invalid(code)),
         outcome => Ok(SignedInAs { signed_in: signed_in(api, outcome, &secrets)?, handle: account.handle }),
     }

@@ -74,7 +74,8 @@ pub enum DirectoryCommand {
     },
     /// Adds a device to an account after its password was verified. The outcome is
     /// [`DirectoryOutcome::SignedIn`], [`ErrorCode::Unauthenticated`], [`ErrorCode::Revoked`] (the
-    /// account is suspended) or [`ErrorCode::LimitExceeded`].
+    /// account is suspended) or [`ErrorCode::LimitExceeded`]. From apply version 11 on, it is
+    /// [`DirectoryOutcome::Repeated`] for a repeat.
     AddDevice {
         account: AccountId,
         /// The hash that the password was verified against. It must still be the account's.
@@ -257,6 +258,11 @@ pub enum DirectoryCommand {
     /// [`DirectoryOutcome::Exchanged`], [`ErrorCode::Unauthenticated`] or [`ErrorCode::Revoked`].
     /// Proposed only from apply version 10 on.
     ExchangeRefresh { presented: Presented, access: NewToken, refresh: NewToken },
+    /// Replaces the credentials of a device after [`DirectoryOutcome::Repeated`], if the device
+    /// still has the secret `previous`. The outcome is [`DirectoryOutcome::SignedIn`],
+    /// [`DirectoryOutcome::Overtaken`] or [`ErrorCode::Revoked`]. Proposed only from apply version
+    /// 11 on.
+    ReplaceSecrets { account: AccountId, device: DeviceId, previous: Digest, credentials: Credentials },
 }
 
 impl DirectoryCommand {
@@ -301,6 +307,7 @@ impl DirectoryCommand {
             | Self::AddDevice { .. }
             | Self::CreateBot { .. }
             | Self::Reissue { .. }
+            | Self::ReplaceSecrets { .. }
             | Self::RotateRefresh { .. }
             | Self::ExchangeRefresh { .. }
             | Self::RegisterPush { .. }
@@ -332,8 +339,9 @@ pub enum DirectoryOutcome {
         account: AccountId,
         device: DeviceId,
     },
-    /// An earlier sign-up with this idempotency key has created this account and device. If the
-    /// password is correct, [`DirectoryCommand::Reissue`] gives the device new credentials.
+    /// An earlier request with this idempotency key has created this device, and nothing has
+    /// changed. [`DirectoryCommand::ReplaceSecrets`] gives the device new credentials. For a
+    /// sign-up, the caller must verify the password first.
     Repeated {
         account: AccountId,
         device: DeviceId,
@@ -351,8 +359,8 @@ pub enum DirectoryOutcome {
     Done,
     /// Nothing was changed, except that a token family may have ended.
     Failed(ErrorCode),
-    /// Nothing was changed, because the command was made for an earlier map of members or an
-    /// earlier apply version. The caller must start again from the current one.
+    /// Nothing was changed, because the command was made for an earlier map of members, apply
+    /// version or secret. The caller must start again from the current one.
     Overtaken,
     /// The key packages of a claim, and its time.
     Claimed {

@@ -162,6 +162,9 @@ impl<T: DirectoryTx + ?Sized> Step<'_, T> {
             DirectoryCommand::Reissue { account, device, verified, credentials } => {
                 self.reissue(account, device, &verified, &credentials)
             }
+            DirectoryCommand::ReplaceSecrets { account, device, previous, credentials } => {
+                self.replace_secrets(account, device, &previous, &credentials)
+            }
             DirectoryCommand::RotateRefresh { presented, access, refresh } => {
                 self.rotate(&presented, &access, &refresh)
             }

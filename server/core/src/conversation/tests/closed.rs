@@ -188,7 +188,7 @@ fn different_logs_have_different_hashes() {
 /// apply version, and the values of the old versions must stay here.
 #[test]
 fn the_behaviour_of_each_apply_version_is_pinned() {
-    assert_eq!((FIRST, ApplyVersions::THIS.highest), (1, 10), "pin the new version beside the old ones");
+    assert_eq!((FIRST, ApplyVersions::THIS.highest), (1, 11), "pin the new version beside the old ones");
     let first = eventful(World::new()).machine.state_hash();
     assert_eq!(first, 0xbebd_138a_2d5f_b3df, "the state hash is {first:#x}");
     let second = eventful(World::raised_to(2)).machine.state_hash();
@@ -210,6 +210,9 @@ fn the_behaviour_of_each_apply_version_is_pinned() {
     assert_eq!(ninth, 0x216b_4ee8_3033_1761, "the state hash is {ninth:#x}");
     let tenth = eventful(World::raised_to(10)).machine.state_hash();
     assert_eq!(tenth, 0xe07d_c752_3c4b_768e, "the state hash is {tenth:#x}");
+    // Only the directory differs from the tenth version.
+    let eleventh = eventful(World::raised_to(11)).machine.state_hash();
+    assert_eq!(eleventh, 0xd23c_5950_9f95_0ec8, "the state hash is {eleventh:#x}");
 }
 
 /// The value is that of release 0.1.1, for the commands that [`eventful`] lacks.

@@ -95,7 +95,7 @@ impl<T: DirectoryTx + ?Sized> Step<'_, T> {
         // A repeat gets only the device of the first request. So a log-out ends the code for good.
         if let Some(first) = self.remembered(idempotency)? {
             return match self.active(first.account, first.device)? {
-                Ok((_, row)) => self.issue_anew(row, &device.credentials),
+                Ok((_, row)) => self.repeat_log_in(row, &device.credentials),
                 Err(code) => Ok(DirectoryOutcome::Failed(code)),
             };
         }

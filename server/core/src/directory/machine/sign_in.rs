@@ -4,7 +4,7 @@ use rove_protocol::ids::{AccountId, DeviceId};
 use rove_protocol::registry::ErrorCode;
 
 use super::Step;
-use crate::apply_version::WITH_CODES;
+use crate::apply_version::{WITH_CODES, WITH_GUARDED_SECRETS};
 use crate::directory::command::{Credentials, DirectoryOutcome, NewDevice};
 use crate::directory::error::DirectoryError;
 use crate::directory::handle::Handle;
@@ -65,13 +65,11 @@ impl<T: DirectoryTx + ?Sized> Step<'_, T> {
             return Ok(DirectoryOutcome::Failed(code));
         }
         self.end_erasure(account)?;
-        // The client repeats the request because it has not received the reply. It gets the same
-        // device with new credentials.
         if let Some(row) = self.remembered(idempotency)?
             && row.account == account
             && let Ok((_, known)) = self.active(account, row.device)?
         {
-            return self.issue_anew(known, &device.credentials);
+            return self.repeat_log_in(known, &device.credentials);
         }
         if self.has_max_devices(account)? {
             if self.meta.apply_version < WITH_CODES {
@@ -123,6 +121,36 @@ impl<T: DirectoryTx + ?Sized> Step<'_, T> {
             self.tx.put_link(&LinkRow { key: link, account, expires_ms: NEVER_MS })?;
         }
         Ok(DirectoryOutcome::Done)
+    }
+
+    /// Answers a log-in whose idempotency key has already created `device`.
+    ///
+    /// A sick node may bring the first request into the log after its repeat, when the client uses
+    /// the secrets of the repeat. So only a second command replaces them, which a node proposes
+    /// while its client still waits.
+    pub(super) fn repeat_log_in(
+        &mut self,
+        device: DeviceRow,
+        credentials: &Credentials,
+    ) -> Result<DirectoryOutcome, DirectoryError> {
+        if self.meta.apply_version < WITH_GUARDED_SECRETS {
+            return self.issue_anew(device, credentials);
+        }
+        Ok(DirectoryOutcome::Repeated { account: device.account, device: device.id })
+    }
+
+    pub(super) fn replace_secrets(
+        &mut self,
+        account: AccountId,
+        device: DeviceId,
+        previous: &Digest,
+        credentials: &Credentials,
+    ) -> Result<DirectoryOutcome, DirectoryError> {
+        match self.active(account, device)? {
+            Ok((_, row)) if row.secret == *previous => self.issue_anew(row, credentials),
+            Ok(_) => Ok(DirectoryOutcome::Overtaken),
+            Err(code) => Ok(DirectoryOutcome::Failed(code)),
+        }
     }
 
     pub(super) fn reissue(
@@ -183,7 +211,7 @@ impl<T: DirectoryTx + ?Sized> Step<'_, T> {
         Ok(DirectoryOutcome::SignedIn { account, device: row.id })
     }
 
-    pub(super) fn issue_anew(
+    fn issue_anew(
         &mut self,
         mut row: DeviceRow,
         credentials: &Credentials,

@@ -5,6 +5,7 @@ mod deletion;
 mod families;
 mod keys;
 mod passwords;
+mod repeats;
 mod usage;
 
 use rove_protocol::ids::{AccountId, DeviceId, NodeId};
