@@ -85,6 +85,11 @@ pub(crate) enum BackupError {
     /// The text has the URL and the cause.
     #[error("no space left in {0}. Free some space. If it has several backups, you can also keep fewer")]
     Full(String),
+    #[error(
+        "no space left in {0}. The backups were last written from another host or data_dir, and this node cannot ask \
+         whether that writer still runs. So it deletes nothing. Add room for one backup"
+    )]
+    FullElsewhere(String),
     #[error("{url}: {why}")]
     Store { url: String, why: String },
     #[error(

@@ -136,7 +136,10 @@ impl<'a> Claimant<'a> {
 
 /// Returns an error if the owner of the repository runs.
 pub(super) fn ask_owner(repository: &Repository) -> Result<(), BackupError> {
-    repository.store.put(QUESTION, b"The owner of these backups deletes this object.\n".to_vec())?;
+    match repository.store.put(QUESTION, b"The owner of these backups deletes this object.\n".to_vec()) {
+        Err(BackupError::Full(place)) => return Err(BackupError::FullElsewhere(place)),
+        asked => asked?,
+    }
     for _ in 0..repository.store.look_beats() + LATE_BEATS {
         repository.store.wait_a_beat()?;
         if !repository.store.has(QUESTION)? && holds(Rule::AskOwner) {
@@ -172,6 +175,7 @@ mod tests {
         /// A question exists until this beat.
         answered_at: u32,
         is_failing: bool,
+        is_full: bool,
     }
 
     impl Store for Bucket {
@@ -188,7 +192,7 @@ mod tests {
         }
 
         fn begin_put(&self, _: &str, _: Vec<u8>) -> Result<(), BackupError> {
-            Ok(())
+            if self.is_full { Err(BackupError::Full(self.url())) } else { Ok(()) }
         }
 
         fn list(&self, _: &str, _: &mut dyn FnMut(&str)) -> Result<(), BackupError> {
@@ -234,6 +238,12 @@ mod tests {
             owner.keep_answering(&repository(bucket.clone()), || bucket.now() < Duration::from_secs(86_400)).unwrap();
             assert_eq!(bucket.reads.get(), 1_440);
         }
+    }
+
+    #[test]
+    fn a_full_bucket_that_takes_no_question_proves_nothing_about_its_owner() {
+        let asked = ask_owner(&repository(Bucket { is_full: true, ..Bucket::default() }));
+        assert!(matches!(asked, Err(BackupError::FullElsewhere(_))), "{asked:?}");
     }
 
     #[test]
