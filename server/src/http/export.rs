@@ -11,6 +11,7 @@ use axum::extract::State;
 use axum::response::{IntoResponse as _, Response};
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use futures::future::try_join_all;
 use http::header;
 use rove_core::command::{Actor, privacy_home};
 use rove_core::conversation::{ReadError, View, content, read, vault};
@@ -243,12 +244,13 @@ pub(super) async fn export(
     let wrong = || ApiError::invalid("after: must be from the last line of a page, or missing");
     api.0.hub.limits().call(actor.account, EXPORT_CALLS, api.node().now_ms())?;
     let mut position = query.after.as_deref().map(|after| Position::parse(after).ok_or_else(wrong)).transpose()?;
-    let mut page = if position.is_none() { about(&api, actor).await? } else { Page::default() };
     let node = api.node_for(actor.account);
     let first = position.map_or(PartitionId(1), |position| node.partition_of(position.conversation));
-    for partition in (first.0..=node.partitions()).map(PartitionId) {
-        // This replica may lack the newest conversations.
-        node.catch_up(partition).await?;
+    let partitions = (first.0..=node.partitions()).map(PartitionId);
+    // This node may lack the newest conversations. All at once, because each takes round trips.
+    try_join_all(partitions.clone().map(|partition| node.catch_up(partition))).await?;
+    let mut page = if position.is_none() { about(&api, actor).await? } else { Page::default() };
+    for partition in partitions {
         let from = position.take();
         let read = node.read(move |state| page.fill(state, partition, actor.account, from).map(|next| (page, next)));
         let next;
@@ -276,7 +278,6 @@ async fn about(api: &Api, actor: Actor) -> Result<Page, ApiError> {
     let (account, avatar, (identity, leaves), (usage, targets), status, devices) =
         found.await?.ok_or_else(|| ApiError::new(ErrorCode::NotFound, "the account does not exist any more"))?;
     let (partition, now_ms) = (api.node().partition_of(privacy_home(actor.account)), api.node().now_ms());
-    api.node().catch_up(partition).await?;
     let node = api.node_for(actor.account);
     let own = node.read(move |state| {
         Ok::<_, ReadError>((

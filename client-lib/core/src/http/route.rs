@@ -24,8 +24,8 @@ pub fn is_fault_of_node(error: &Error) -> bool {
 
 /// The nodes for one call, best first.
 ///
-/// The shell must close a request before it sends the next one. A node that finished a log-in late
-/// would replace the secrets of the repeat (ROVE-7.1-4).
+/// The shell must close a request before it sends the next one. A log-in that is still open may
+/// replace the secrets of its repeat (ROVE-7.1-4).
 #[derive(Debug, Clone)]
 pub struct Route {
     nodes: Vec<String>,
@@ -37,9 +37,7 @@ impl Route {
     /// `answer_ms` is how long the cluster's slow answers take, or 0. `random` is any uniformly
     /// distributed number.
     pub fn new(request: &HttpRequest, nodes: Vec<String>, answer_ms: u64, random: u64) -> Self {
-        // A page of an export may take long on any node.
-        let is_read = request.method == "GET" && !request.path.starts_with("/v1/export");
-        let may_repeat = is_read || REPEATABLE.contains(&request.path.as_str());
+        let may_repeat = request.method == "GET" || REPEATABLE.contains(&request.path.as_str());
         let wait_ms = HANG_MS.max(2 * answer_ms);
         let early_moves = if may_repeat { early_moves(nodes.len()) } else { 0 };
         Self { nodes, wait_ms: wait_ms + random % (wait_ms / 4), early_moves }
@@ -88,12 +86,14 @@ mod tests {
     fn a_call_leaves_only_as_many_nodes_early_as_may_be_sick() {
         let counts = ["a", "ab", "abc", "abcde", "abcdefghi"].map(|nodes| visits("POST", "/v1/log-in", nodes, 0).len());
         assert_eq!(counts, [1, 2, 2, 3, 3]);
-        assert_eq!(visits("GET", "/v1/devices", "abc", 5_000), [("a".into(), Some(10_007)), ("b".into(), None)]);
+        for path in ["/v1/devices", "/v1/export?after=a"] {
+            assert_eq!(visits("GET", path, "abc", 5_000), [("a".into(), Some(10_007)), ("b".into(), None)]);
+        }
     }
 
     #[test]
     fn a_call_whose_repeat_has_another_result_gets_its_full_time() {
-        for (method, path) in [("PUT", "/v1/password"), ("POST", "/v1/recovery-codes"), ("GET", "/v1/export?after=a")] {
+        for (method, path) in [("PUT", "/v1/password"), ("POST", "/v1/recovery-codes")] {
             assert_eq!(visits(method, path, "abc", 0), [("a".into(), None)]);
         }
     }
