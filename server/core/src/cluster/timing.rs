@@ -14,6 +14,9 @@ use crate::raft::ELECTION_TICKS;
 /// The longest round trip between two nodes that is tested and promised.
 pub const SUPPORTED_ROUND_TRIP: Duration = Duration::from_millis(300);
 
+/// A link with a longer round trip is poor: three times the supported one.
+pub(super) const POOR_ROUND_TRIP: Duration = Duration::from_secs(1);
+
 /// The longest round trip, pause of a process and sync of a disk that timeouts follow.
 const MOST_ROUND_TRIP: Duration = Duration::from_millis(500);
 const MOST_PAUSE: Duration = Duration::from_secs(1);
@@ -58,7 +61,13 @@ impl Timing {
 impl Delays {
     /// Returns the timing of a partition with these voters.
     pub fn timing(&self, voters: impl Iterator<Item = NodeId>, tick: Duration) -> Timing {
-        let round_trips: Vec<Duration> = voters.filter_map(|voter| self.round_trips.get(&voter).copied()).collect();
+        let voters: Vec<Option<Duration>> = voters.map(|voter| self.round_trips.get(&voter).copied()).collect();
+        let mut round_trips: Vec<Duration> = voters.iter().flatten().copied().collect();
+        // An election need not wait for a poor link, if this node has a majority without it.
+        let good = round_trips.iter().filter(|round_trip| **round_trip <= POOR_ROUND_TRIP).count();
+        if 2 * (good + 1) > voters.len() {
+            round_trips.retain(|round_trip| *round_trip <= POOR_ROUND_TRIP);
+        }
         let farthest = round_trips.iter().max().copied().unwrap_or_default();
         let nearest = round_trips.iter().min().copied().unwrap_or_default();
         let extra_ticks = self.extra(farthest).as_micros().div_ceil(tick.as_micros().max(1));
@@ -105,8 +114,14 @@ mod tests {
     }
 
     #[test]
+    fn a_poor_link_does_not_count_beside_a_majority_with_good_ones() {
+        assert_eq!(timing([1, 1_600, 0], 0), (250, 0));
+    }
+
+    #[test]
     fn a_sick_link_or_disk_lengthens_the_timeout_only_up_to_a_limit() {
-        assert_eq!(timing([1, 60_000, 0], 0), (1_150, 0));
+        assert_eq!(timing([1, 900, 0], 0), (1_150, 0));
+        assert_eq!(timing([60_000, 60_000, 0], 0).0, 1_150);
         assert_eq!(timing([0, 0, 0], 60_000), (4_150, 0));
     }
 }

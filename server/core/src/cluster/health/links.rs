@@ -5,12 +5,11 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use crate::cluster::timing::POOR_ROUND_TRIP;
+
 /// The looks whose shortest round trip counts as the distance: 3 s. Busy processors and bursts of
 /// traffic lengthen some of them.
 const LOOKS: usize = 12;
-
-/// A link with a longer round trip is poor: three times the supported one.
-const POOR_FROM: Duration = Duration::from_secs(1);
 
 /// The fewest packets, and the shortest time, from which the loss is judged.
 const PACKETS: u64 = 40;
@@ -58,7 +57,7 @@ impl LinkWatch {
         self.round_trips.push_back(sample.round_trip);
         self.judge_loss(sample, now_ms);
         let round_trip = self.round_trips.iter().min().copied().unwrap_or_default();
-        Link { round_trip, is_poor: self.is_lossy || round_trip > POOR_FROM }
+        Link { round_trip, is_poor: self.is_lossy || round_trip > POOR_ROUND_TRIP }
     }
 
     pub(super) fn latest(&self) -> Duration {
