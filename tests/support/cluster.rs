@@ -186,8 +186,13 @@ impl Cluster {
 
     /// Creates and starts another node, whose configuration lists all the others.
     pub fn start_new_node(&mut self) -> Starting {
+        self.start_new_node_with("")
+    }
+
+    /// Like [`Cluster::start_new_node`], with these keys in its configuration.
+    pub fn start_new_node_with(&mut self, keys: &str) -> Starting {
         let node = u16::try_from(self.nodes.len() + 1).expect("a small number");
-        prepare(&self.dir, self.address, node, node, "");
+        prepare(&self.dir, self.address, node, node, keys);
         Starting::spawn(self.dir.join(format!("node-{node}")), None)
     }
 

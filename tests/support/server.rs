@@ -371,9 +371,14 @@ impl Server {
         self.child.send(Signal::SIGHUP);
     }
 
+    /// Sends SIGTERM, and does not wait.
+    pub fn ask_to_stop(&self) {
+        self.child.send(Signal::SIGTERM);
+    }
+
     /// Sends SIGTERM, and waits until the server has drained and ended.
     pub fn terminate(&mut self) -> ExitStatus {
-        self.child.send(Signal::SIGTERM);
+        self.ask_to_stop();
         self.ended()
     }
 

@@ -11,6 +11,7 @@
 
 use std::collections::BTreeMap;
 use std::path::Path;
+use std::sync::Arc;
 
 use rove_core::cluster::formation::StoreId;
 use rove_core::cluster::membership::{Member, MemberMap};
@@ -18,6 +19,7 @@ use rove_protocol::ids::NodeId;
 use serde::{Deserialize, Serialize};
 
 use crate::interconnect::PeerAddress;
+use crate::storage::background::{BRIEFLY, BackgroundWriter};
 use crate::storage::notes::NoteFile;
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -33,13 +35,15 @@ pub(crate) struct Addresses {
     /// Further addresses of nodes that this one does not reach.
     hints: BTreeMap<NodeId, String>,
     announced: BTreeMap<NodeId, Announced>,
-    file: NoteFile<BTreeMap<NodeId, Announced>>,
+    file: Arc<BackgroundWriter<BTreeMap<NodeId, Announced>>>,
 }
 
 impl Addresses {
     pub(crate) fn read(data_dir: &Path, configured: BTreeMap<NodeId, String>) -> Self {
         let file = NoteFile::new(data_dir, "addresses.json");
-        Self { configured, hints: BTreeMap::new(), announced: file.read().unwrap_or_default(), file }
+        let announced = file.read().unwrap_or_default();
+        let file = BackgroundWriter::new(move |announced| file.write(announced));
+        Self { configured, hints: BTreeMap::new(), announced, file }
     }
 
     /// Stores the address that a node announces. Returns whether the node has just moved.
@@ -53,7 +57,7 @@ impl Addresses {
             tracing::info!(%node, address, "a node has a new address");
         }
         self.announced.insert(node, Announced { store, address: address.to_owned(), has_moved });
-        if let Err(error) = self.file.write(&self.announced) {
+        if let Err(error) = self.file.write_within(self.announced.clone(), BRIEFLY) {
             tracing::warn!(%error, "the addresses of the nodes cannot be stored");
         }
         has_moved

@@ -156,7 +156,7 @@ impl MapKeeper {
                     let stored = node.read_directory(|directory| directory.members()).await;
                     let accepted = stored.is_ok_and(|map| map.is_ok_and(|map| map.as_ref() == Some(&next)));
                     if accepted {
-                        self.adopt(&next);
+                        self.adopt_within(&next, DECIDED_WITHIN).await;
                         return Ok(());
                     }
                     return Err(ChangeRefused::Overtaken);
@@ -190,7 +190,7 @@ impl MapKeeper {
             DirectoryOutcome::Done => {
                 // This node will also get the map from the directory, but the caller must see it
                 // now.
-                self.adopt(&map);
+                self.adopt_within(&map, DECIDED_WITHIN).await;
                 Ok(())
             }
             _ => Err(ChangeRefused::Overtaken),

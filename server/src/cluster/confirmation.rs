@@ -19,8 +19,9 @@ use rove_core::cluster::runs::{Runs, Testimony, Verdict, verdict};
 use rove_protocol::ids::NodeId;
 use tokio::time::Instant;
 
-use super::keeper::{LOG_EVERY, MapKeeper};
+use super::keeper::MapKeeper;
 use super::report::{self, Question};
+use super::waiting::LOG_EVERY;
 use crate::interconnect::Interconnect;
 use crate::storage::runs::RunRecord;
 

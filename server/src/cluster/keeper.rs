@@ -9,59 +9,62 @@
 //! 1. Before the cluster is formed, the nodes of the configuration introduce themselves to each
 //!    other. When all have done so, each creates the same first map.
 //! 2. Later maps come from the directory, or from a peer with a newer one.
-//! 3. The keeper saves a new map before anything else uses it.
+//! 3. The keeper saves a new map before anything else uses it. While the disk hangs, the old map
+//!    stays in effect.
 //! 4. The transport then connects to the nodes in the map, and disconnects all others. The Raft
 //!    groups that this node leads change their members.
 //!
 //! The keeper also decides which peers are admitted. A node may be rejected because of its data
 //! directory, its configuration or its apply versions.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::fmt;
+use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
+use std::{fmt, io};
 
 use bytes::Bytes;
 use parking_lot::Mutex;
 use rove_core::cluster::formation::{Formation, FormationError, Introduction};
-use rove_core::cluster::membership::{MemberMap, Standing, follows};
+use rove_core::cluster::membership::MemberMap;
 use rove_core::directory::invitations::Invitations;
-use rove_protocol::ids::{NodeId, PartitionId};
+use rove_protocol::ids::NodeId;
 use tokio::sync::watch;
 use tokio::time::{Instant, MissedTickBehavior};
 use tokio_util::sync::CancellationToken;
 
 use super::Nodes;
 use super::addresses::Addresses;
-use super::notes::listed;
 use super::record_writer::RecordWriter;
-use super::report::Report;
-use super::spread::SpreadStatus;
 use crate::cluster::Drainer;
 use crate::engine::Node;
 use crate::interconnect::{Interconnect, NotAllowed, PeerAddress, PeerStatus};
 use crate::media::Media;
 use crate::storage::formation::FormationFile;
 
-/// The interval of log messages while this node waits for others.
-pub(super) const LOG_EVERY: Duration = Duration::from_secs(5);
 /// The interval between two checks whether a leaving node has left every Raft group.
 const CHECK_EVERY: Duration = Duration::from_millis(200);
-/// How long a removal waits for a remaining node that is silent: longer than a restart.
-const DOWN_AFTER: Duration = Duration::from_secs(10);
 /// How long a report may still arrive from a process that has ended.
 const IN_FLIGHT: Duration = Duration::from_secs(1);
+
+/// The result of saving a formation.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Kept {
+    SameMap,
+    NewMap,
+    /// The new map is not on the disk yet. [`MapKeeper::watch`] adopts it when it is.
+    Later,
+}
 
 /// Keeps the member map.
 pub struct MapKeeper {
     pub(super) me: NodeId,
     pub(super) addresses: Mutex<Addresses>,
-    records: Arc<RecordWriter>,
+    records: RecordWriter,
     pub(super) formation: Mutex<Formation>,
     /// The invitations in the directory, and the time at which they were read.
     pub(super) invitations: Mutex<(Invitations, u64)>,
     /// How many times this node was rebuilt. `None` until it belongs to a cluster.
-    rebuild: watch::Sender<Option<u32>>,
+    pub(super) rebuild: watch::Sender<Option<u32>>,
     /// The last logged reason why this node is not admitted to the cluster.
     excluded: Mutex<Option<FormationError>>,
     /// The reason why this node cannot take part in the cluster, however long it waits.
@@ -145,73 +148,8 @@ impl MapKeeper {
         self.act();
     }
 
-    /// Waits until this node belongs to a cluster. Meanwhile, logs which nodes are missing.
-    pub async fn formed(&self) -> MemberMap {
-        let mut rebuild = self.rebuild.subscribe();
-        loop {
-            tokio::select! {
-                // This cannot fail, because `self` has the sender.
-                Ok(_) = rebuild.wait_for(Option::is_some) => if let Some(map) = self.formation.lock().map() {
-                    return map.clone();
-                },
-                () = tokio::time::sleep(LOG_EVERY) => self.log_missing_nodes(),
-            }
-        }
-    }
-
-    fn log_missing_nodes(&self) {
-        if let Some(why) = &*self.excluded.lock() {
-            tracing::warn!("waiting to be admitted to the cluster: {why}");
-        } else if !self.formation.lock().may_found() {
-            tracing::info!("waiting {}", self.waits_for().unwrap_or_default());
-        } else {
-            let (missing, why) = self.missing();
-            tracing::info!(?missing, ?why, "waiting for the other nodes, to form the cluster");
-        }
-    }
-
-    /// Returns the nodes without which the cluster cannot be formed, and the errors of the attempts
-    /// to connect to them.
-    fn missing(&self) -> (BTreeSet<u64>, BTreeMap<u64, String>) {
-        let missing: BTreeSet<u64> = self.formation.lock().missing().iter().map(|node| node.0).collect();
-        let failed = self.links().into_iter().filter(|peer| missing.contains(&peer.node.0) && !peer.connected);
-        let why = failed.filter_map(|peer| Some((peer.node.0, peer.last_error?))).collect();
-        (missing, why)
-    }
-
     pub(super) fn links(&self) -> Vec<PeerStatus> {
         self.transport.get().map(Interconnect::peers).unwrap_or_default()
-    }
-
-    /// Continues the sentence "the node waits", if its replicas cannot start yet.
-    pub(super) fn waits_for(&self) -> Option<String> {
-        let (missing, why) = self.missing();
-        let could_confirm = self.could_confirm.lock().clone();
-        let errors = why.iter().map(|(node, error)| format!("node {node}: {error}"));
-        if let Some(why) = self.excluded() {
-            Some(format!("to be admitted to the cluster: {why}"))
-        } else if self.map().is_none() && !self.formation.lock().may_found() {
-            let first = format!(
-                "to be added to its cluster, because its data directory is empty, and cluster.may_found is false or \
-                 the file rove.founded exists. The cluster adds a node from `rove-server join` by itself. If the disk \
-                 of data_dir is not mounted, mount it and restart. If this node has lost its data, run on another \
-                 node: rove-server cluster replace {}",
-                self.me
-            );
-            Some(std::iter::once(first).chain(errors).collect::<Vec<_>>().join("\n  "))
-        } else if !missing.is_empty() {
-            let first = format!("for {} to form the cluster", listed("node", &missing));
-            Some(std::iter::once(first).chain(errors).collect::<Vec<_>>().join("\n  "))
-        } else if !could_confirm.is_empty() {
-            Some(format!(
-                "for a confirmation that its data directory is not an old copy, from {}. If such a node has \
-                 moved, put its address into cluster.peers, and restart. If no such node can be started, \
-                 run: rove-server cluster trust --config rove.toml",
-                listed("node", &could_confirm)
-            ))
-        } else {
-            None
-        }
     }
 
     /// Admits a peer that connects, with its introduction.
@@ -246,9 +184,17 @@ impl MapKeeper {
         match next.hear(from, &peer) {
             Ok(false) => *formation = next,
             Ok(true) => {
-                let news = self.keep(&mut formation, next).map_err(|error| error.to_string())?;
+                let kept = self.keep(&mut formation, next).map_err(|error| error.to_string())?;
+                if kept == Kept::Later {
+                    // The old map decides about the peer. Its errors would be out of date.
+                    let mut next = formation.clone();
+                    next.hear(from, &Introduction { map: None, ..peer.clone() }).map_err(|_| {
+                        format!("node {} has a slow disk, and has not stored the new list of members yet", self.me)
+                    })?;
+                    self.keep(&mut formation, next).map_err(|error| error.to_string())?;
+                }
                 drop(formation);
-                if news {
+                if kept == Kept::NewMap {
                     self.act();
                 }
             }
@@ -340,18 +286,29 @@ impl MapKeeper {
         self.refused(&FormationError::Removed { node: self.me });
     }
 
-    /// Adopts a map of the directory, if it is newer.
-    pub(super) fn adopt(&self, map: &MemberMap) {
+    /// Like [`MapKeeper::adopt`], but waits up to `patience` for a slow disk.
+    pub(super) async fn adopt_within(&self, map: &MemberMap, patience: Duration) {
+        self.adopt(map);
+        let mut saved = self.records.saved_map();
+        let is_saved = saved.wait_for(|saved| saved.as_ref().is_some_and(|saved| saved.version >= map.version));
+        if tokio::time::timeout(patience, is_saved).await.is_ok() {
+            self.adopt(map);
+        }
+    }
+
+    /// Adopts a map of the directory, if it is newer. On a slow disk, it takes effect later.
+    fn adopt(&self, map: &MemberMap) {
         let mut formation = self.formation.lock();
         let mut next = formation.clone();
         if !next.adopt(map) {
             return;
         }
         match self.keep(&mut formation, next) {
-            Ok(_) => {
+            Ok(Kept::NewMap) => {
                 drop(formation);
                 self.act();
             }
+            Ok(Kept::SameMap | Kept::Later) => {}
             // The directory has the map. The next change or the next start adopts it.
             Err(error) => tracing::error!(%error, "the new member map could not be saved, and is not used"),
         }
@@ -364,17 +321,20 @@ impl MapKeeper {
         }
     }
 
-    /// Saves a new formation. Returns whether the member map has changed: that is durable before
-    /// anything acts on it. The restart of a peer does not wait for a hanging disk.
-    fn keep(
-        &self,
-        formation: &mut Formation,
-        next: Formation,
-    ) -> Result<bool, crate::storage::formation::FormationFileError> {
-        let news = next.map() != formation.map();
-        if news { self.records.save(next.record()) } else { self.records.save_soon(next.record()) }?;
+    /// Saves `next`, and makes it the formation unless its map has to wait for the disk. Only a
+    /// node that serves nobody yet waits for the disk here.
+    fn keep(&self, formation: &mut Formation, next: Formation) -> io::Result<Kept> {
+        if self.node.get().is_some() {
+            self.records.save_soon(next.record())
+        } else {
+            self.records.save(next.record())
+        }?;
+        let has_new_map = next.map() != formation.map();
+        if has_new_map && !self.records.has_saved(next.map()) {
+            return Ok(Kept::Later);
+        }
         *formation = next;
-        Ok(news)
+        Ok(if has_new_map { Kept::NewMap } else { Kept::SameMap })
     }
 
     /// Passes the saved map to the transport and to the Raft groups. This is idempotent.
@@ -480,7 +440,9 @@ impl MapKeeper {
         let node = nodes.node();
         let mut member_map = node.member_map();
         member_map.mark_changed();
-        let (mut left_at, mut rejected_since) = (None, BTreeMap::new());
+        let mut saved_map = self.records.saved_map();
+        let mut left_at = None;
+        let mut rejected_since = BTreeMap::new();
         let mut check = tokio::time::interval(CHECK_EVERY);
         check.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
@@ -495,6 +457,12 @@ impl MapKeeper {
                         self.adopt(&map);
                     }
                 }
+                Ok(()) = saved_map.changed() => {
+                    let map = saved_map.borrow_and_update().clone();
+                    if let Some(map) = map {
+                        self.adopt(&map);
+                    }
+                }
                 _ = check.tick() => {
                     self.find_missing(&nodes);
                     self.find_running(&nodes, &mut rejected_since);
@@ -502,56 +470,6 @@ impl MapKeeper {
                     self.end_leaving(&nodes, &media, &mut left_at).await;
                 }
             }
-        }
-    }
-
-    fn standing(&self, map: &MemberMap) -> Option<Standing> {
-        map.nodes.get(&self.me).map(|member| member.standing)
-    }
-
-    fn drain_if_leaving(&self, nodes: &Nodes, drainer: &Drainer) {
-        let leaves = self.formation.lock().map().is_some_and(|map| self.standing(map) == Some(Standing::Leaving));
-        // If no other node is ready, this node continues to serve. The next check tries again.
-        if leaves && nodes.has_ready_peer() {
-            drainer.start();
-        }
-    }
-
-    /// Marks leaving nodes as removed when they have left every Raft group. The leader of the
-    /// directory does this. If two nodes do it at the same time, the directory accepts one of the
-    /// changes.
-    ///
-    /// The other nodes must have applied the new groups first. Otherwise they could still need the
-    /// vote of the removed node. `left_at` has the log indexes from the previous check for this.
-    /// They must also have copied their new files and history, while the leaving node is still a
-    /// source.
-    async fn end_leaving(&self, nodes: &Nodes, media: &Media, left_at: &mut Option<Vec<u64>>) {
-        let (node, earlier) = (nodes.node(), left_at.take());
-        let next = self.formation.lock().map().and_then(|map| Some((map.without_leaving()?, map.clone())));
-        let Some((next, map)) = next else { return };
-        let leads = node.leader(PartitionId(0)) == Some(self.me);
-        let groups = node.groups();
-        // There are no groups before the first tick.
-        let done = leads
-            && !groups.is_empty()
-            && (0..).map(PartitionId).zip(&groups).all(|(partition, group)| follows(&map, partition, group));
-        if !done {
-            return;
-        }
-        let indexes = left_at.insert(
-            earlier.unwrap_or_else(|| nodes.own().partitions.iter().map(|replica| replica.committed).collect()),
-        );
-        let knows =
-            |report: Report| report.partitions.iter().zip(&*indexes).all(|(replica, index)| replica.applied >= *index);
-        let remaining =
-            nodes.seen().into_iter().filter(|seen| next.present(seen.node).is_some() && seen.age < DOWN_AFTER);
-        let (others, reports): (Vec<_>, Vec<_>) = remaining.filter_map(|seen| Some((seen.node, seen.report?))).unzip();
-        if reports.into_iter().all(knows)
-            && SpreadStatus::new(&map, &nodes.disks()).to_fill == 0
-            && media.have_settled(others).await
-            && let Err(error) = self.propose(node, next).await
-        {
-            tracing::debug!(%error, "the end of a node's removal has to wait");
         }
     }
 }
@@ -566,7 +484,7 @@ fn encode(introduction: &Introduction) -> Bytes {
 mod tests {
     use rove_core::apply_version::ApplyVersions;
     use rove_core::cluster::formation::{Boot, Identity, Record, StoreId};
-    use rove_core::cluster::membership::{ADDRESS_BYTES, Member, NODES, SPREAD_MEMBERS};
+    use rove_core::cluster::membership::{ADDRESS_BYTES, Member, NODES, SPREAD_MEMBERS, Standing};
 
     use super::*;
     use crate::engine::MAX_PARTITIONS;

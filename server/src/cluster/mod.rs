@@ -5,7 +5,7 @@
 //! - `confirmation` asks the other nodes whether the data directory is an old copy, before the
 //!   replicas start.
 //! - `change` adds, replaces and removes nodes for an operator, and `status` reports the progress.
-//!   `admission` adds the nodes that have joined with a token.
+//!   `admission` adds the nodes that have joined with a token, and `removal` completes a removal.
 //! - `spread` lets the nodes drop the history of the partitions in which they do not vote.
 //! - `nodes` queries the status of every other node once a second. `report` defines the messages,
 //!   and `notes` their texts for operators.
@@ -35,6 +35,7 @@ pub mod notes;
 pub(crate) mod opening;
 mod raising;
 mod record_writer;
+mod removal;
 pub mod report;
 pub mod spread;
 pub mod status;

@@ -364,11 +364,19 @@ impl Nodes {
         Notes {
             not_ready: self.why_not_ready(),
             health: self.own_health(),
+            peers_not_ready: self.peers_not_ready(),
             settings: self.settings.lock().clone(),
             disk: self.node.disk(),
             commit: self.about().commit.to_owned(),
             ..other
         }
+    }
+
+    fn peers_not_ready(&self) -> BTreeMap<NodeId, String> {
+        let reports = self.reports.lock();
+        let recent = reports.iter().filter(|(_, last)| last.at.elapsed() <= STALE);
+        let reasons = recent.filter_map(|(node, last)| Some((*node, last.notes.not_ready.clone()?)));
+        reasons.take(notes::RELAYED_PEERS).collect()
     }
 
     /// Returns what the peers remember of the backups. Stale reports count too.

@@ -46,6 +46,8 @@ const SHARED: [&str; 27] = [
 pub(crate) const FOREIGN_NODE: &str = "is dialled by a node with another authority";
 /// Limit of a value in characters. Nodes send their notes every second, and one packet should do.
 const VALUE_CHARS: usize = 200;
+/// Limit of [`Notes::peers_not_ready`], for the same reason.
+pub(super) const RELAYED_PEERS: usize = 3;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Notes {
@@ -67,9 +69,12 @@ pub struct Notes {
     /// The commit of the program. Sent after `disk`, since version 0.1.2.
     #[serde(skip)]
     pub commit: String,
-    /// Sent last, since version 0.1.2.
+    /// Sent after `commit`, since version 0.1.2.
     #[serde(skip)]
     pub health: Option<Health>,
+    /// Why peers of this node are not ready, for the nodes that do not reach them. Sent last.
+    #[serde(skip)]
+    pub peers_not_ready: BTreeMap<NodeId, String>,
 }
 
 /// Selects the values that all nodes should share from the settings in force.
@@ -92,6 +97,10 @@ pub fn warnings(notes: &BTreeMap<NodeId, Notes>) -> Vec<String> {
         for (key, value) in &notes.settings {
             values.entry(key).or_default().entry(value).or_default().insert(*node);
         }
+    }
+    let relayed: BTreeMap<_, _> = notes.values().flat_map(|notes| &notes.peers_not_ready).collect();
+    for (node, why) in relayed.into_iter().filter(|(node, _)| !notes.contains_key(node)) {
+        warnings.push(format!("node {node} has told another node that it is not ready: {why}"));
     }
     for (key, values) in values.into_iter().filter(|(_, values)| values.len() > 1) {
         let each: Vec<_> =

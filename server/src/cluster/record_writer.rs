@@ -1,55 +1,64 @@
-//! Saves the formation record, without letting a hanging disk stop the thread of the transport.
+//! Saves the formation record, and tells which member map is on the disk.
 
-use std::sync::{Arc, mpsc};
-use std::thread;
-use std::time::Duration;
+use std::io;
+use std::sync::Arc;
 
 use parking_lot::Mutex;
 use rove_core::cluster::formation::Record;
+use rove_core::cluster::membership::MemberMap;
+use tokio::sync::watch;
 
-use crate::storage::formation::{FormationFile, FormationFileError};
-
-/// How long a caller waits for a record that may be saved later: less than an election timeout.
-const WAIT: Duration = Duration::from_millis(100);
+use crate::storage::background::{BRIEFLY, BackgroundWriter};
+use crate::storage::formation::FormationFile;
 
 #[derive(Debug)]
 pub(super) struct RecordWriter {
-    file: FormationFile,
-    /// Held during a write, so that an older record never replaces a newer one.
-    writing: Mutex<()>,
-    /// The newest record that waits. At most one thread writes and one more waits for this.
-    pending: Mutex<Option<Record>>,
+    writer: Arc<BackgroundWriter<Record>>,
+    /// The newest map of all records. A later record must not take an older map back to the disk.
+    newest_map: Mutex<Option<MemberMap>>,
+    saved_map: watch::Receiver<Option<MemberMap>>,
 }
 
 impl RecordWriter {
-    pub(super) fn new(file: FormationFile) -> Arc<Self> {
-        Arc::new(Self { file, writing: Mutex::default(), pending: Mutex::default() })
+    pub(super) fn new(file: FormationFile) -> Self {
+        let (saved, saved_map) = watch::channel(None);
+        let writer = BackgroundWriter::new(move |record: &Record| {
+            file.save(record).map_err(io::Error::other)?;
+            saved.send_replace(record.map.clone());
+            Ok(())
+        });
+        Self { writer, newest_map: Mutex::default(), saved_map }
     }
 
     /// Returns when the record is on the disk.
-    pub(super) fn save(&self, record: &Record) -> Result<(), FormationFileError> {
-        let _writing = self.writing.lock();
-        self.file.save(record)?;
-        *self.pending.lock() = None;
-        Ok(())
+    pub(super) fn save(&self, record: &Record) -> io::Result<()> {
+        self.writer.write(&self.with_newest_map(record))
     }
 
     /// Saves the record at once if the disk is quick, and otherwise when the disk continues.
-    pub(super) fn save_soon(self: &Arc<Self>, record: &Record) -> Result<(), FormationFileError> {
-        if self.pending.lock().replace(record.clone()).is_some() {
-            return Ok(());
-        }
-        let (done, result) = mpsc::sync_channel(1);
-        let this = Arc::clone(self);
-        // The thread is not joined, because its write may never return.
-        let thread = thread::Builder::new().name("rove-record".to_owned()).spawn(move || {
-            let _writing = this.writing.lock();
-            let record = this.pending.lock().take();
-            if let Err(mpsc::SendError(Err(error))) = done.send(record.map_or(Ok(()), |record| this.file.save(&record)))
-            {
-                tracing::error!(%error, "the last start of another node could not be saved");
-            }
-        });
-        if thread.is_err() { self.save(record) } else { result.recv_timeout(WAIT).unwrap_or(Ok(())) }
+    pub(super) fn save_soon(&self, record: &Record) -> io::Result<()> {
+        self.writer.write_within(self.with_newest_map(record), BRIEFLY)
     }
+
+    /// Returns the map of the last record that this process has saved.
+    pub(super) fn saved_map(&self) -> watch::Receiver<Option<MemberMap>> {
+        self.saved_map.clone()
+    }
+
+    /// Returns whether this map, or a newer one, has been saved.
+    pub(super) fn has_saved(&self, map: Option<&MemberMap>) -> bool {
+        version(self.saved_map.borrow().as_ref()) >= version(map)
+    }
+
+    fn with_newest_map(&self, record: &Record) -> Record {
+        let mut newest = self.newest_map.lock();
+        if version(record.map.as_ref()) >= version(newest.as_ref()) {
+            newest.clone_from(&record.map);
+        }
+        Record { map: newest.clone(), seen: record.seen.clone() }
+    }
+}
+
+fn version(map: Option<&MemberMap>) -> Option<u64> {
+    map.map(|map| map.version)
 }

@@ -120,7 +120,7 @@ impl Report {
         let last = (self.more.doubts_time, self.more.votes, &notes.backups, &notes.addresses);
         let report = framed(more.into(), &(self.more.time_ms, self.run, self.more.about_to_drain, notes, last));
         let disk = if notes.disk.histories.is_empty() { &Disk::default() } else { &notes.disk };
-        framed(report.into(), &(disk, &notes.commit, self.more.is_able_to_lead, &notes.health))
+        framed(report.into(), &(disk, &notes.commit, self.more.is_able_to_lead, &notes.health, &notes.peers_not_ready))
     }
 
     /// Decodes a response. `None` if this program does not know its version.
@@ -133,9 +133,12 @@ impl Report {
         let ((doubts_time, votes, backups, addresses), rest) = postcard::take_from_bytes(rest).unwrap_or_default();
         let (disk, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
         let (commit, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
-        let ((is_able_to_lead, health), _) = postcard::take_from_bytes(rest).unwrap_or_default();
+        let ((is_able_to_lead, health, peers_not_ready), _) = postcard::take_from_bytes(rest).unwrap_or_default();
         let more = More { time_ms, about_to_drain, doubts_time, votes, is_able_to_lead, ..more };
-        Some((Self { more, run, ..report }, Notes { backups, addresses, disk, commit, health, ..notes }))
+        Some((
+            Self { more, run, ..report },
+            Notes { backups, addresses, disk, commit, health, peers_not_ready, ..notes },
+        ))
     }
 }
 
@@ -263,7 +266,9 @@ mod tests {
     fn notes() -> Notes {
         let disk = Disk { spare: 7, histories: vec![(rove_core::thin::Holding::Filling, 8)] };
         let health = Some(Health { links: [(NodeId(3), Link::default())].into(), ..Health::default() });
-        Notes { not_ready: Some("why".to_owned()), disk, commit: "0123abcd".to_owned(), health, ..Notes::default() }
+        let peers_not_ready = [(NodeId(3), "its reason".to_owned())].into();
+        let commit = "0123abcd".to_owned();
+        Notes { not_ready: Some("why".to_owned()), disk, commit, health, peers_not_ready, ..Notes::default() }
     }
 
     #[test]

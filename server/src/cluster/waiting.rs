@@ -1,6 +1,8 @@
 //! What a node reports until it has joined its cluster.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
 use axum::response::{IntoResponse as _, Response};
 use http::header;
@@ -8,9 +10,14 @@ use prometheus_client::encoding::text::encode;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
+use rove_core::cluster::membership::MemberMap;
 
 use super::MapKeeper;
+use super::notes::listed;
 use crate::metrics::OPEN_METRICS;
+
+/// The interval of log messages while this node waits for others.
+pub(super) const LOG_EVERY: Duration = Duration::from_secs(5);
 
 /// A node that starts. A node of a cluster may wait for the others for any length of time.
 #[derive(Debug, Default)]
@@ -53,5 +60,72 @@ impl Waiting {
         // Writing to a string cannot fail.
         let _ = encode(&mut text, &registry);
         ([(header::CONTENT_TYPE, OPEN_METRICS)], text).into_response()
+    }
+}
+
+impl MapKeeper {
+    /// Waits until this node belongs to a cluster. Meanwhile, logs which nodes are missing.
+    pub async fn formed(&self) -> MemberMap {
+        let mut rebuild = self.rebuild.subscribe();
+        loop {
+            tokio::select! {
+                // This cannot fail, because `self` has the sender.
+                Ok(_) = rebuild.wait_for(Option::is_some) => if let Some(map) = self.formation.lock().map() {
+                    return map.clone();
+                },
+                () = tokio::time::sleep(LOG_EVERY) => self.log_missing_nodes(),
+            }
+        }
+    }
+
+    fn log_missing_nodes(&self) {
+        if let Some(why) = self.excluded() {
+            tracing::warn!("waiting to be admitted to the cluster: {why}");
+        } else if !self.formation.lock().may_found() {
+            tracing::info!("waiting {}", self.waits_for().unwrap_or_default());
+        } else {
+            let (missing, why) = self.missing();
+            tracing::info!(?missing, ?why, "waiting for the other nodes, to form the cluster");
+        }
+    }
+
+    /// Returns the nodes without which the cluster cannot be formed, and the errors of the attempts
+    /// to connect to them.
+    fn missing(&self) -> (BTreeSet<u64>, BTreeMap<u64, String>) {
+        let missing: BTreeSet<u64> = self.formation.lock().missing().iter().map(|node| node.0).collect();
+        let failed = self.links().into_iter().filter(|peer| missing.contains(&peer.node.0) && !peer.connected);
+        let why = failed.filter_map(|peer| Some((peer.node.0, peer.last_error?))).collect();
+        (missing, why)
+    }
+
+    /// Continues the sentence "the node waits", if its replicas cannot start yet.
+    fn waits_for(&self) -> Option<String> {
+        let (missing, why) = self.missing();
+        let could_confirm = self.could_confirm.lock().clone();
+        let errors = why.iter().map(|(node, error)| format!("node {node}: {error}"));
+        if let Some(why) = self.excluded() {
+            Some(format!("to be admitted to the cluster: {why}"))
+        } else if self.map().is_none() && !self.formation.lock().may_found() {
+            let first = format!(
+                "to be added to its cluster, because its data directory is empty, and cluster.may_found is false or \
+                 the file rove.founded exists. The cluster adds a node from `rove-server join` by itself. If the disk \
+                 of data_dir is not mounted, mount it and restart. If this node has lost its data, run on another \
+                 node: rove-server cluster replace {}",
+                self.me
+            );
+            Some(std::iter::once(first).chain(errors).collect::<Vec<_>>().join("\n  "))
+        } else if !missing.is_empty() {
+            let first = format!("for {} to form the cluster", listed("node", &missing));
+            Some(std::iter::once(first).chain(errors).collect::<Vec<_>>().join("\n  "))
+        } else if !could_confirm.is_empty() {
+            Some(format!(
+                "for a confirmation that its data directory is not an old copy, from {}. If such a node has \
+                 moved, put its address into cluster.peers, and restart. If no such node can be started, \
+                 run: rove-server cluster trust --config rove.toml",
+                listed("node", &could_confirm)
+            ))
+        } else {
+            None
+        }
     }
 }

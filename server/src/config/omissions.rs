@@ -121,12 +121,8 @@ impl Written {
     }
 
     /// Stores this for the next start, if it differs from the stored one.
-    pub(crate) fn store(&self, data_dir: &Path) {
-        if *self != Self::recall(data_dir)
-            && let Err(error) = NoteFile::new(data_dir, FILE).write(self)
-        {
-            tracing::warn!(%error, "the next start cannot notice that the configuration has lost its new lines");
-        }
+    pub(crate) fn store(&self, data_dir: &Path) -> std::io::Result<()> {
+        if *self == Self::recall(data_dir) { Ok(()) } else { NoteFile::new(data_dir, FILE).write(self) }
     }
 
     /// Returns the warning about the values that stay in force without their lines.

@@ -7,7 +7,7 @@
 //! 3. Joins the cluster and starts the node core (`join`).
 //! 4. Starts everything that serves clients, peers and the operator ([`Running::start`]).
 //! 5. Announces the addresses when the node is ready.
-//! 6. After a signal, moves leaders and sessions to other nodes, then stops.
+//! 6. After a signal, moves leaders and sessions to other nodes, then stops (`stop`).
 
 mod error;
 mod join;
@@ -18,8 +18,8 @@ mod notify;
 mod open_files;
 mod peers;
 pub(crate) mod reload;
+mod stop;
 
-use std::io;
 use std::net::{SocketAddr, TcpListener, UdpSocket};
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -31,18 +31,18 @@ use rove_core::cluster::formation::FormationError;
 use rove_quic::SessionStore;
 use rove_quic::config::TLS_SESSIONS;
 use tokio::runtime::{Builder, Runtime};
-use tokio::signal::unix::{Signal, SignalKind, signal};
+use tokio::signal::unix::Signal;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
 use crate::acme::Acme;
 use crate::address::{authority, reachable};
 use crate::admin::{self, Admin, AdminServer, Remote};
-use crate::audit::{Audit, AuditKind};
+use crate::audit::Audit;
 use crate::backend::webhook;
 use crate::backup::Backups;
 use crate::cluster::{About, Nodes, Waiting};
-use crate::cluster::{Drainer, carry_out_duties, leads_nothing};
+use crate::cluster::{Drainer, carry_out_duties};
 use crate::cluster::{MapKeeper, opening, raise, time};
 use crate::config::NotificationLimits;
 use crate::config::{AdminSection, Config, Source, Written};
@@ -70,24 +70,16 @@ use listen::{Listening, bind};
 use logging::LogLevel;
 use notes::notes;
 use reload::{Changeable, ReadConfig, Reloader};
+use stop::Signals;
 
 /// How long the announcement waits for the log. A node that still replays it after that time
 /// announces its addresses anyway; `/readyz` reports when it is ready.
 const PATIENCE: Duration = Duration::from_secs(10);
 /// How long the announcement then waits for a new cluster. One that keeps its leaders opens sooner.
 const OPENS_WITHIN: Duration = rove_core::cluster::opening::PATIENCE.saturating_mul(2);
-/// The time that leaders have to move to other nodes when this node stops. The operator or
-/// supervisor that sent the signal will not wait long.
-const LEADERS_AT_STOP: Duration = Duration::from_secs(3);
-/// The time for the last writes of a node that stops with a slow disk: a few of its syncs.
-const SLOW_DISK_AT_STOP: Duration = Duration::from_secs(10);
-/// The time for the exit handlers, after which the process kills itself. They take milliseconds.
-const EXIT_WITHIN: Duration = Duration::from_secs(2);
 /// The file with the secret for QUIC's connection ids and reset tokens. With it, clients notice at
 /// once that the node was restarted.
 const ENDPOINT_SECRET: &str = "quic.secret";
-/// The exit code after a second signal, as a shell reports it for an interrupt.
-const INTERRUPTED: i32 = 130;
 
 /// The parts of a start that are not in the configuration.
 pub(crate) struct Start {
@@ -524,96 +516,6 @@ impl Running {
             tracing::warn!("the node is still catching up; /readyz reports when it is ready");
         } else if tokio::time::timeout(OPENS_WITHIN, self.node.opened()).await.is_err() {
             tracing::warn!("the new cluster has lost a leader; /readyz reports when the node is ready");
-        }
-    }
-
-    /// Drains and stops the node:
-    ///
-    /// 1. The node reports that it is not ready.
-    /// 2. Its leaders, and then its sessions, move to other nodes.
-    /// 3. Requests in progress are answered.
-    /// 4. The node core finishes its work and flushes.
-    async fn drain(self, runner: NodeRunner, mut signals: Signals) -> Result<(), RunError> {
-        tracing::info!("draining; a second signal stops the node at once");
-        notify::stopping();
-        let has_slow_disk = self.nodes.has_slow_disk();
-        let limit = LEADERS_AT_STOP + self.drainer.stay() + SLOW_DISK_AT_STOP;
-        let drained = async {
-            self.drainer.stop().await;
-            if let Some(why) = self.drainer.why_needed(&self.nodes.seen()).filter(|_| self.nodes.has_ready_peer()) {
-                tracing::warn!(why, "the other nodes reject messages until a majority runs again");
-            }
-            self.nodes.leaving().set_draining(true);
-            if self.nodes.has_heir() {
-                leads_nothing(&self.nodes, LEADERS_AT_STOP).await;
-            }
-            self.shutdown.cancel();
-            let (http, watching, ()) = tokio::join!(self.http, self.watching, self.edge.drained());
-            if let Err(error) = http.and(watching) {
-                tracing::error!(%error, "a task failed");
-            }
-            if let Some(admin) = self.admin {
-                admin.stop().await;
-            }
-            self.audit.settle(&AuditKind::ALL).await;
-            runner.stop().await
-        };
-        tokio::select! {
-            stopped = drained => stopped?,
-            () = signals.next() => {
-                tracing::warn!("stopping at once, without draining");
-                exit_at_once(INTERRUPTED);
-            }
-            () = tokio::time::sleep(limit), if has_slow_disk => {
-                tracing::error!("the disk hangs: stopping without a flush");
-                exit_at_once(1);
-            }
-        }
-        tracing::info!("stopped");
-        Ok(())
-    }
-}
-
-/// Ends the process without a flush. Acknowledged data is in the log, and the next start replays
-/// it.
-fn exit_at_once(code: i32) -> ! {
-    crate::streams::flush();
-    // RocksDB's exit handlers wait for its threads, which may hang in the disk.
-    _ = std::thread::Builder::new().spawn(|| {
-        std::thread::sleep(EXIT_WITHIN);
-        nix::sys::signal::raise(nix::sys::signal::Signal::SIGKILL)
-    });
-    std::process::exit(code)
-}
-
-/// The signals that stop a node: SIGTERM, SIGINT, and SIGHUP unless `hangup` was taken out.
-struct Signals {
-    terminate: Signal,
-    interrupt: Signal,
-    hangup: Option<Signal>,
-}
-
-impl Signals {
-    fn new() -> io::Result<Self> {
-        Ok(Self {
-            terminate: signal(SignalKind::terminate())?,
-            interrupt: signal(SignalKind::interrupt())?,
-            hangup: Some(signal(SignalKind::hangup())?),
-        })
-    }
-
-    async fn next(&mut self) {
-        let Self { terminate, interrupt, hangup } = self;
-        let hangup = async {
-            match hangup {
-                Some(hangup) => hangup.recv().await,
-                None => std::future::pending().await,
-            }
-        };
-        tokio::select! {
-            _ = terminate.recv() => {}
-            _ = interrupt.recv() => {}
-            _ = hangup => {}
         }
     }
 }

@@ -25,7 +25,11 @@ use crate::edge::{EdgeLimits, Hub};
 use crate::expiry::Expiry;
 use crate::http::{Api, Files};
 use crate::interconnect::{Interconnect, TrustError};
+use crate::storage::background::BackgroundWriter;
 use crate::tls::{self, Identity, Served, TlsError};
+
+/// How long a reload waits for the data directory. A slower disk makes the node sick.
+const REMEMBER_WITHIN: Duration = Duration::from_secs(3);
 
 /// The keys that take effect without a restart. `Reloader::apply` applies them.
 const AT_ONCE: [&str; 41] = [
@@ -131,6 +135,8 @@ pub(super) struct Reloader {
     current: Mutex<Config>,
     /// What the file had at the last reload. Locked during a reload.
     written: Mutex<Written>,
+    /// Stores `written` for the next start.
+    memory: Arc<BackgroundWriter<Written>>,
     parts: Changeable,
 }
 
@@ -194,16 +200,21 @@ impl Reloader {
         written: Written,
         parts: Changeable,
     ) -> Arc<Self> {
+        let data_dir = started.data_dir.clone();
+        // `rove-server dev` reads no file, and must not make a data directory forget its own.
+        let has_file = !started.development;
+        let memory =
+            BackgroundWriter::new(move |written: &Written| if has_file { written.store(&data_dir) } else { Ok(()) });
         let current = Mutex::new(started.clone());
-        let this = Self { read_config, source: source.into(), current, written: written.into(), started, parts };
+        let this =
+            Self { read_config, source: source.into(), current, written: written.into(), memory, started, parts };
         this.remember(&this.written.lock());
         Arc::new(this)
     }
 
     fn remember(&self, written: &Written) {
-        // `rove-server dev` reads no file, and must not make a data directory forget its own.
-        if !self.started.development {
-            written.store(&self.started.data_dir);
+        if let Err(error) = self.memory.write_within(written.clone(), REMEMBER_WITHIN) {
+            tracing::warn!(%error, "the next start cannot notice that the configuration has lost its new lines");
         }
     }
 

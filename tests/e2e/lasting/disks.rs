@@ -2,11 +2,14 @@
 
 use std::time::Duration;
 
+use rove_tests::cluster::edit;
 use rove_tests::faults::{FOREVER, Faults, Files};
 use tokio::task::block_in_place;
 
 use super::people::People;
 use super::scene::{Scene, eventually, stays};
+use crate::backup::world::at;
+use crate::files::{File, Http};
 
 const SICK: u64 = 1;
 const HEALTHY: u64 = 2;
@@ -105,6 +108,64 @@ async fn a_sick_node_outlasts_a_peers_restart_and_can_be_drained_and_stopped() {
     assert!(code == Some(0) && printed.contains("this node can be stopped"), "{code:?}: {printed}");
     assert!(!block_in_place(|| scene.cluster.node_mut(SICK).terminate()).success());
     assert!(scene.cluster.node(SICK).log().contains("stopping without a flush"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_sick_node_outlasts_a_change_of_the_members_and_follows_it_later() {
+    let Some(mut scene) = Scene::start(3, LEADS_CONVERSATIONS).await else { return };
+    let people = the_others_take_over(&scene, |disk| disk.delay_syncs(Files::All, FOREVER)).await;
+    let starting = scene.cluster.start_new_node_with(&format!("partitions = {}\n", scene.partitions));
+    eventually("the new member", async || scene.command(HEALTHY, &["add", "4", "--force"]).0 == Some(0)).await;
+    block_in_place(|| scene.cluster.joined(starting));
+    stays("the liveness of the sick node", async || scene.get(SICK, "/healthz").await == 200).await;
+    for node in [SICK, HEALTHY] {
+        scene.warns(node, &[&format!("node {SICK}"), "disk"]).await;
+    }
+    people.newcomer_works(scene.cluster.node(4)).await;
+
+    scene.cluster.faults(SICK).repair_disk();
+    scene.recovers().await;
+    assert_eq!(scene.cluster.status(SICK)["nodes"][3]["state"], "ready");
+    people.are_served_by(scene.cluster.node(SICK)).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_sick_node_is_named_across_a_broken_link_and_obeys_its_signals() {
+    let Some(mut scene) = Scene::start(3, LEADS_CONVERSATIONS).await else { return };
+    let people = the_others_take_over(&scene, |disk| disk.delay_syncs(Files::All, FOREVER)).await;
+    scene.cluster.cut(SICK, 3);
+    scene.warns(3, &[&format!("node {SICK} is unreachable")]).await;
+    scene.warns(3, &[&format!("node {SICK}"), "disk"]).await;
+    people.go_on("with both faults").await;
+
+    let home = scene.cluster.home(SICK);
+    edit(&home, |text| format!("drain_s = 300\nkeep_days = 30\n{}", text.replace("drain_s =", "# drain_s =")));
+    let reloaded = at(&home, &["reload"]).succeeded();
+    assert!(reloaded.out.contains("keep_days"), "{}", reloaded.out);
+
+    scene.cluster.node(SICK).ask_to_stop();
+    scene.cluster.node(SICK).wait_for_log("a second signal stops the node").await;
+    assert!(!block_in_place(|| scene.cluster.node_mut(SICK).terminate()).success());
+    assert!(scene.cluster.node(SICK).log().contains("stopping at once"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_is_out_while_only_the_syncs_of_uploaded_files_hang() {
+    let Some(scene) = Scene::start(3, LEADS_CONVERSATIONS).await else { return };
+    let people = People::join(&scene, SICK, HEALTHY).await;
+    scene.cluster.faults(SICK).delay_syncs(Files::Media, FOREVER);
+    let healthy = scene.cluster.node(HEALTHY);
+    let mut session = people.owner.connect(healthy).await;
+    let http = Http::new(healthy, &people.owner.token);
+    let file = File::random(100_000);
+    let seq = http.share(&mut session, people.groups[0], &file).await;
+    scene.warns(HEALTHY, &[&format!("node {SICK}"), "uploaded file"]).await;
+    eventually("the sick node failing /readyz", async || scene.get(SICK, "/readyz").await == 503).await;
+    assert_eq!(http.download(people.groups[0], seq, &file).await.body, file.bytes);
+    people.go_on("during the fault").await;
+
+    scene.cluster.faults(SICK).repair_disk();
+    scene.recovers().await;
 }
 
 /// No node has a better disk, so all must stay ready.

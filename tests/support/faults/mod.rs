@@ -76,6 +76,8 @@ pub enum Files {
     Log,
     /// The database of the conversations.
     State,
+    /// The uploaded files.
+    Media,
     /// The whole data directory.
     All,
 }
@@ -149,6 +151,7 @@ impl Faults {
         let beginning = self.home.join(match files {
             Files::Log => "data/raft",
             Files::State => "data/state",
+            Files::Media => "data/media",
             Files::All => "data",
         });
         self.write(PATH, &[beginning.as_os_str().as_bytes(), b"\0"].concat());
