@@ -239,7 +239,8 @@ async fn doctor_finds_faults_of_a_node_that_runs_and_of_its_backups() {
 async fn doctor_reports_a_start_that_the_data_has_stopped_until_one_succeeds() {
     let dir = tempfile::tempdir().unwrap();
     let mut server = Server::start_with(dir.path(), SMALL_RESERVE);
-    let (doctor, data) = (Doctor::of(dir.path()), dir.path().join("data"));
+    let doctor = Doctor::of(dir.path());
+    let data = dir.path().join("data");
     rove_tests::people::signed_up(&server, "alice").await;
     assert!(block_in_place(|| server.terminate()).success());
     let logs = fs::read_dir(data.join("raft")).unwrap().map(|entry| entry.unwrap().path());

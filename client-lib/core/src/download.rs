@@ -151,7 +151,8 @@ mod tests {
 
     #[test]
     fn only_the_first_node_on_a_good_link_is_left_early() {
-        let (mut retries, good) = (Retries::new(0), Patience::default());
+        let mut retries = Retries::new(0);
+        let good = Patience::default();
         let mut slow = good;
         slow.measured(600);
         assert_eq!(

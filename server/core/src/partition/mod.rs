@@ -108,8 +108,8 @@ pub struct Partition {
     /// Whether the leader or its term has changed since the last outputs.
     leadership_changed: bool,
     leaderless_ticks: u32,
-    /// Whether there has been no leader for too long. Only a leader ends this, and not a longer
-    /// timeout.
+    /// True if the partition has had no leader for too long. Only a new leader clears the flag; a
+    /// longer timeout does not.
     has_given_up: bool,
     timing: Timing,
     durable: u64,

@@ -40,7 +40,7 @@ struct Failures {
     topic: Question,
     first_ms: u64,
     last_ms: u64,
-    /// Whether the last error was `Busy`.
+    /// True if the last error was `Busy`.
     is_busy: bool,
 }
 

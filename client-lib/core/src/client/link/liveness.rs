@@ -27,7 +27,7 @@ pub(crate) struct Liveness {
     awaits: bool,
     /// When the client last began to wait for an answer.
     asked_ms: u64,
-    /// Whether the node has answered a heartbeat instead, and has sent nothing since.
+    /// True if the node has answered only a heartbeat while a post or request waits.
     is_slow: bool,
     /// When the client began to check a path that has probably changed, until the node answers.
     checking_ms: Option<u64>,
@@ -211,7 +211,8 @@ impl Link {
         let now_ms = io.now_ms();
         self.liveness.awaits &= io.has_unanswered();
         self.liveness.is_slow &= self.liveness.awaits;
-        let (is_attentive, is_fixed) = (self.is_attentive(), self.is_fixed());
+        let is_attentive = self.is_attentive();
+        let is_fixed = self.is_fixed();
         if self.liveness.heard_ms == now_ms && !io.has_unanswered() {
             io.waits.all_sent();
         }
@@ -239,7 +240,10 @@ impl Link {
         let silence_ms = if is_regular { now_ms.saturating_sub(beats.sent_at_ms().max(used_ms)) } else { 0 };
         // One lost datagram must not cost a handshake, so the heartbeat is repeated once.
         let repeat_ms = |beats: &Heartbeats| {
-            let since_ms = beats.unanswered_since_ms().filter(|_| self.connections.loses_heartbeats())?;
+            if !self.connections.loses_heartbeats() {
+                return None;
+            }
+            let since_ms = beats.unanswered_since_ms()?;
             (beats.newest_unanswered_ms()? == since_ms).then_some(since_ms + patience_ms? * 3 / 5)
         };
         if repeat_ms(beats).is_some_and(|repeat_ms| repeat_ms <= now_ms) {

@@ -56,7 +56,8 @@ impl Delays {
     /// `round_trip_ms` is that of the last heartbeat, which includes the queues of the link.
     pub(super) fn new(io: &Io, time_outs: &TimeOuts<'_>, round_trip_ms: Option<u64>) -> Self {
         let round_trip_ms = time_outs.lag_ms.max(round_trip_ms.unwrap_or(0));
-        let (usual_ms, sending_ms) = (time_outs.usual_silence_ms(io), io.waits.sending_ms(0));
+        let usual_ms = time_outs.usual_silence_ms(io);
+        let sending_ms = io.waits.sending_ms(0);
         // A heartbeat may overtake a long post, on a link that is narrow but has short queues.
         let queued_ms = if usual_ms > 0 { usual_ms + 2 * sending_ms } else { sending_ms / 4 };
         let welcome_ms = usual_ms.max(WELCOME_TRIPS * time_outs.lag_ms);

@@ -39,7 +39,7 @@ pub(super) struct SicknessWatch {
     symptom: Option<Sickness>,
     seen_ms: Option<u64>,
     wait_ms: u64,
-    /// Whether another node was better off at the last look.
+    /// True if another node was healthier than this one at the last decision.
     is_sick: bool,
 }
 

@@ -73,7 +73,7 @@ pub struct Slowness {
     pub waiting: Duration,
     /// The same, or the time of the last operation if that was longer.
     pub delay: Duration,
-    /// Whether this is more than a moment of load.
+    /// True if the part has been slow for longer than a moment of load explains.
     pub lasts: bool,
 }
 

@@ -25,7 +25,9 @@ const PAGE: usize = 4_096;
 
 fn put_rows_of(rows: &mut dyn DirectoryTx, number: u8) -> Result<(), DirectoryError> {
     let id = u64::from(number);
-    let (account, device, family) = (AccountId(id), DeviceId(id), FamilyId(id));
+    let account = AccountId(id);
+    let device = DeviceId(id);
+    let family = FamilyId(id);
     let key = Digest([number; 32]);
     let expires_ms = 9_000 + id;
     rows.put_access_token(&AccessTokenRow { token: key, account, device, family, expires_ms })?;
@@ -88,7 +90,8 @@ macro_rules! answers {
 fn by_key(rows: &dyn DirectoryRead) -> Answers {
     let mut all = answers![rows.meta(), rows.members(), rows.invitations(), rows.restore(), rows.hooks()];
     for number in 0..=ACCOUNTS + 1 {
-        let (account, device) = (AccountId(number.into()), DeviceId(number.into()));
+        let account = AccountId(number.into());
+        let device = DeviceId(number.into());
         let key = &Digest([number; 32]);
         all.extend(answers![
             rows.account(account),
@@ -149,7 +152,8 @@ fn flip_bits(seeds: std::ops::Range<u64>) {
     let original = tempfile::tempdir().unwrap();
     let bytes = with_all_tables(original.path());
     let db = DirectoryDb::open(original.path()).unwrap();
-    let (right, right_lists) = (by_key(&db.committed()), listed(&db.committed()));
+    let right = by_key(&db.committed());
+    let right_lists = listed(&db.committed());
     assert!(right.iter().all(Option::is_some));
     // Most other bytes are free space.
     let used: Vec<usize> = (0..bytes.len()).filter(|at| bytes[*at] != 0).collect();
@@ -178,7 +182,8 @@ fn flip_bits(seeds: std::ops::Range<u64>) {
         let mut reader = db.reader().unwrap();
         overwrite(dir.path(), position, flipped);
         let rows = reader.rows().unwrap();
-        let (answers, lists) = (by_key(rows), listed(rows));
+        let answers = by_key(rows);
+        let lists = listed(rows);
         for (answer, right) in answers.iter().zip(&right) {
             assert!(answer.is_none() || answer == right, "{case}: {answer:?}, not {right:?}");
         }
@@ -240,10 +245,12 @@ fn a_write_does_not_hide_damage() {
 
 #[test]
 fn sender_and_receiver_each_refuse_a_damaged_copy() {
-    let (one, other) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let one = tempfile::tempdir().unwrap();
+    let other = tempfile::tempdir().unwrap();
     drop(filled(one.path(), 1..=9));
     damage_password(one.path());
-    let (from, to) = (DirectoryDb::open(one.path()).unwrap(), DirectoryDb::open(other.path()).unwrap());
+    let from = DirectoryDb::open(one.path()).unwrap();
+    let to = DirectoryDb::open(other.path()).unwrap();
     let staged = ship(from.files().capture().unwrap(), &to, 10_000);
     assert!(is_damaged(&staged.applied()) && is_damaged(&staged.applied_with_sound_indexes()));
     assert_eq!(to.files().damage().reason(), None);
@@ -288,7 +295,8 @@ fn rows_that_an_earlier_release_has_written_are_no_damage() {
 
 #[test]
 fn a_damaged_index_of_an_old_release_does_not_spread_but_its_backup_opens() {
-    let (dir, other) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let dir = tempfile::tempdir().unwrap();
+    let other = tempfile::tempdir().unwrap();
     drop(filled(dir.path(), 1..=9));
     let earlier = Connection::open(dir.path().join("directory.db")).unwrap();
     earlier.execute("DELETE FROM checksum", []).unwrap();
@@ -309,7 +317,8 @@ fn a_damaged_index_of_an_old_release_does_not_spread_but_its_backup_opens() {
 fn reads_beside_writes_report_no_damage() {
     let dir = tempfile::tempdir().unwrap();
     let (mut db, mut machine) = filled(dir.path(), 1..=1);
-    let (mut reader, files) = (db.reader().unwrap(), db.files().clone());
+    let mut reader = db.reader().unwrap();
+    let files = db.files().clone();
     let writing = std::thread::spawn(move || (2..200).for_each(|number| sign_up(&mut db, &mut machine, number)));
     while !writing.is_finished() {
         for _ in 0..100 {
