@@ -115,6 +115,11 @@ impl Starting {
         self.child.send(Signal::SIGHUP);
     }
 
+    /// Sends SIGTERM, and does not wait.
+    pub fn ask_to_stop(&self) {
+        self.child.send(Signal::SIGTERM);
+    }
+
     /// Waits until the process ends.
     ///
     /// # Panics

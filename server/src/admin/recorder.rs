@@ -15,11 +15,12 @@ use super::import::PERSON;
 use crate::audit::{Audit, AuditKind, Trace};
 
 /// Reads that show nothing of any conversation. Monitoring and waiting commands repeat them.
-const PLAIN_READS: [&str; 19] = [
+const PLAIN_READS: [&str; 20] = [
     "/metrics",
     "/v1/accounts",
     "/v1/accounts/{handle}",
     "/v1/acme/renew",
+    "/v1/alive",
     "/v1/audit",
     "/v1/backup",
     "/v1/bots",

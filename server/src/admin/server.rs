@@ -4,6 +4,7 @@ use std::io;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::time::Duration;
 
 use ::http::StatusCode;
 use axum::extract::{self, State};
@@ -38,6 +39,21 @@ use crate::invitations::{Invite, InviteRefused, Inviter};
 use crate::media::{Media, MediaStatus};
 use crate::push::{Push, Tested};
 use crate::routing::{get, post, put};
+
+/// The beginnings of the routes that work beside a hanging disk.
+const WITHOUT_DISK: [&str; 8] = [
+    "/metrics",
+    "/v1/alive",
+    "/v1/drain",
+    "/v1/push",
+    "/v1/reload",
+    "/v1/settings",
+    "/v1/status",
+    "/v1/transfer-leader",
+];
+/// How long an operation of the disk may take before the other requests fail. An import outlasts
+/// shorter stalls, and a command waits twice as long.
+const HANGS_AFTER: Duration = Duration::from_secs(10);
 
 /// The parts of the node that the handlers use.
 #[derive(Clone)]
@@ -117,7 +133,7 @@ impl AdminServer {
         // A request that does not end must not delay the shutdown.
         let aborts: Vec<_> = self.tasks.iter().map(JoinHandle::abort_handle).collect();
         let ended = futures::future::join_all(self.tasks);
-        if tokio::time::timeout(std::time::Duration::from_secs(1), ended).await.is_err() {
+        if tokio::time::timeout(Duration::from_secs(1), ended).await.is_err() {
             aborts.iter().for_each(AbortHandle::abort);
         }
         // If this fails, the next start removes the socket.
@@ -127,6 +143,7 @@ impl AdminServer {
 
 pub(super) fn router(admin: Admin) -> Router {
     let api = admin.api.clone();
+    let nodes = admin.nodes.clone();
     let accounts = accounts::router(admin.api.clone());
     let reports = reports::router(admin.api.clone());
     let metrics = http::metrics_router(admin.api.clone());
@@ -165,8 +182,21 @@ pub(super) fn router(admin: Admin) -> Router {
         .merge(purge)
         .merge(super::groups::router(api.clone()))
         .merge(super::audit::router(api.clone()))
+        .layer(middleware::from_fn_with_state(nodes, unless_hanging))
         .layer(middleware::from_fn_with_state(api.audit().clone(), super::recorder::record))
         .layer(middleware::from_fn(log_change))
+}
+
+/// Ends a request that waits for a hanging disk, and names the disk.
+async fn unless_hanging(State(nodes): State<Arc<Nodes>>, request: extract::Request, next: Next) -> Response {
+    if WITHOUT_DISK.iter().any(|path| request.uri().path().starts_with(path)) {
+        return next.run(request).await;
+    }
+    tokio::select! {
+        biased;
+        why = nodes.until_hanging(HANGS_AFTER) => failure(StatusCode::SERVICE_UNAVAILABLE, why),
+        response = next.run(request) => response,
+    }
 }
 
 /// Logs what operators change. Bodies are left out, because responses contain codes.

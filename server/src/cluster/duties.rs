@@ -60,7 +60,7 @@ pub(crate) async fn watch(
         runtime.block_on(async {
             tokio::join!(nodes.clone().watch(stop.clone()), decide(&nodes, &reserve, &samples, &stop))
         });
-        nodes.health.lock().measured = None;
+        nodes.health.lock().measured_at = None;
         io::Result::Ok(())
     });
     if let Err(error) = thread.await.unwrap_or_else(|error| Err(error.into())) {
@@ -120,9 +120,9 @@ async fn decide(nodes: &Nodes, reserve: &AtomicU64, samples: &Samples, stop: &Ca
         let view = view(nodes, health.clone(), disk, others.ahead_ms);
         let decision = duties.decide(&view, now_ms);
         node.adapt(monitor.delays(&health, view.health.values()), &decision);
-        let own = OwnHealth { measured: Some((health, Instant::now())), sickness: decision.sickness };
+        let own = OwnHealth { health: Some(health), measured_at: Some(Instant::now()), sickness: decision.sickness };
         let before = std::mem::replace(&mut *nodes.health.lock(), own);
-        show_health(&before.measured.map(|(health, _)| health).unwrap_or_default(), &view.health[&node.id()]);
+        show_health(&before.health.unwrap_or_default(), &view.health[&node.id()]);
         show_stalled(&stalled, &view.stalled);
         stalled = view.stalled;
         show_disk(node.stats(), decision.disk_low, free);

@@ -16,17 +16,22 @@ use crate::engine::Role;
 /// delays it by a second or two.
 const DEAD_AFTER: Duration = Duration::from_secs(10);
 
+/// How often a request that waits checks the disk. A quick request ends before its first timer.
+const LOOK_EVERY: Duration = Duration::from_millis(500);
+
 /// The result of the last look at this node.
 #[derive(Debug, Clone, Default)]
 pub(super) struct OwnHealth {
-    /// The health, with the time of its measurement. `None` while the node is not watched.
-    pub(super) measured: Option<(Health, Instant)>,
+    /// The last measurement. A node that stops keeps it.
+    pub(super) health: Option<Health>,
+    /// The time of that measurement. `None` while the node is not watched.
+    pub(super) measured_at: Option<Instant>,
     pub(super) sickness: Option<Sickness>,
 }
 
 impl Nodes {
     pub(super) fn own_health(&self) -> Option<Health> {
-        self.health.lock().measured.clone().map(|(health, _)| health)
+        self.health.lock().health.clone()
     }
 
     /// Returns the health of this node, and of the connected nodes that have reported theirs
@@ -85,18 +90,33 @@ impl Nodes {
         }
     }
 
-    /// Returns the problem of a node that is slow, but keeps serving because no other node is
-    /// better off. It continues a sentence that begins with "node 3".
-    pub(super) fn tolerated_slowness(&self) -> Option<String> {
+    /// Returns the problem of a slow node whose state does not show it: the node drains, or keeps
+    /// serving because no other node is better off. It continues a sentence that begins with
+    /// "node 3".
+    pub(super) fn hidden_slowness(&self) -> Option<String> {
         let own = self.health.lock().clone();
-        let slowest = own.measured?.0.slowest?;
-        (slowest.lasts && own.sickness.is_none()).then(|| slowness(slowest))
+        let slowest = own.health?.slowest?;
+        (slowest.lasts && (own.sickness.is_none() || self.leaving().is_draining())).then(|| slowness(slowest))
     }
 
     /// Returns whether requests would hang here, while another node can answer them.
-    pub(crate) fn refuses_requests(&self) -> bool {
+    fn refuses_requests(&self) -> bool {
         let own = self.health.lock();
-        own.sickness.is_some() && own.measured.as_ref().is_some_and(|(health, _)| health.has_hanging_disk())
+        own.sickness.is_some() && own.health.as_ref().is_some_and(Health::has_hanging_disk)
+    }
+
+    /// Waits until the node refuses requests, and one operation of its disk has taken at least
+    /// `hanging`. Returns the reason for the client.
+    pub(crate) async fn until_hanging(&self, hanging: Duration) -> String {
+        loop {
+            if self.refuses_requests()
+                && let Some(slowest) = self.own_health().and_then(|health| health.slowest)
+                && slowest.waiting >= hanging
+            {
+                return format!("this node {}; try another node", slowness(slowest));
+            }
+            tokio::time::sleep(LOOK_EVERY).await;
+        }
     }
 
     /// Returns whether the disk has been slow for seconds.
@@ -108,7 +128,8 @@ impl Nodes {
     /// Returns why this process needs a restart. A slow disk is no reason: a restart does not
     /// repair it.
     pub fn why_not_alive(&self) -> Option<String> {
-        let (health, at) = self.health.lock().measured.clone()?;
+        let own = self.health.lock().clone();
+        let (health, at) = own.health.zip(own.measured_at)?;
         if at.elapsed() >= DEAD_AFTER {
             return Some("the node has a stuck thread: it has stopped checking its own health".to_owned());
         }

@@ -360,7 +360,7 @@ impl Nodes {
         for theirs in self.backups() {
             other.backups.iter_mut().for_each(|own| own.merge(&theirs));
         }
-        other.problems.extend(self.tolerated_slowness());
+        other.problems.extend(self.hidden_slowness());
         Notes {
             not_ready: self.why_not_ready(),
             health: self.own_health(),

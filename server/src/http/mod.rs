@@ -192,29 +192,29 @@ async fn admit(State(api): State<Api>, Peer(from): Peer, request: Request, next:
     let path = request.uri().path();
     let needs_disk = path.starts_with("/v1/") && !WITHOUT_DISK.contains(&path);
     let work = async {
-        if needs_disk {
-            refuse_while_hanging(&api)?;
-        }
         if !request.method().is_safe() {
             starting::opened(api.node()).await?;
         }
         Ok(next.run(request).await)
     };
-    admitted_within(&api, from, DEADLINE, work).await.into_response()
+    let answer = admitted_within(&api, from, DEADLINE, work);
+    if needs_disk { unless_hanging(&api, answer).await } else { answer.await }.into_response()
 }
 
-/// Sends the client to another node at once, instead of letting its request hang.
-fn refuse_while_hanging(api: &Api) -> Result<(), ApiError> {
-    if api.0.nodes.refuses_requests() {
-        return Err(ApiError::new(ErrorCode::Unavailable, "the disk of this node hangs; try another node"));
+/// Sends the client to another node as soon as the disk hangs, also in the middle of its request.
+async fn unless_hanging<T>(api: &Api, work: impl Future<Output = Result<T, ApiError>>) -> Result<T, ApiError> {
+    tokio::select! {
+        biased;
+        _ = api.0.nodes.until_hanging(Duration::ZERO) => {
+            Err(ApiError::new(ErrorCode::Unavailable, "the disk of this node hangs; try another node"))
+        }
+        answer = work => answer,
     }
-    Ok(())
 }
 
 /// Does the work of a request in one of the places for requests, and within their deadline.
 async fn admitted<T>(api: &Api, from: IpAddr, work: impl Future<Output = Result<T, ApiError>>) -> Result<T, ApiError> {
-    refuse_while_hanging(api)?;
-    admitted_within(api, from, DEADLINE, work).await
+    unless_hanging(api, admitted_within(api, from, DEADLINE, work)).await
 }
 
 async fn admitted_within<T>(

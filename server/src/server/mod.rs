@@ -70,7 +70,7 @@ use listen::{Listening, bind};
 use logging::LogLevel;
 use notes::notes;
 use reload::{Changeable, ReadConfig, Reloader};
-use stop::Signals;
+use stop::{Signals, StartWatch};
 
 /// How long the announcement waits for the log. A node that still replays it after that time
 /// announces its addresses anyway; `/readyz` reports when it is ready.
@@ -133,12 +133,15 @@ pub(crate) fn run(config: &Config, start: Start) -> Result<(), RunError> {
         let api = ApiSlot::new(api_config(config).public_metrics.then(|| waiting.clone()));
         let https = Https::start(tcp, api, proxies(config), tcp_tls, shutdown.clone())?;
         let mut interface = admin::Starting::new(config.data_dir.clone(), remote, waiting.clone());
+        let start_watch = StartWatch::begin().map_err(system("signals cannot be handled"))?;
         let joined = tokio::select! {
             joined = join(config, &start.source, https.refusals.clone(), &mut interface) => joined?,
             never = notify::while_joining(&waiting) => match never {},
+            never = start_watch.pulse() => match never {},
             // Nothing is started that needs a drain.
             () = signals.next() => return Ok(()),
         };
+        drop(start_watch);
         refusal::forget(&config.data_dir);
         let Joined { hub, news, changes, node, runner, cluster } = joined;
         let (transport, connected) = match cluster {

@@ -1,10 +1,14 @@
-//! Stops a server after a signal.
+//! Stops a server after a signal, also if its disk hangs.
 
+use std::convert::Infallible;
 use std::io;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::pin::pin;
 use std::time::Duration;
 
 use tokio::signal::unix::{Signal, SignalKind, signal};
+use tokio::sync::watch;
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep, timeout};
 
 use super::{RunError, Running, notify};
 use crate::audit::AuditKind;
@@ -18,6 +22,8 @@ const LEADERS_AT_STOP: Duration = Duration::from_secs(3);
 const SLOW_DISK_AT_STOP: Duration = Duration::from_secs(10);
 /// The time for the exit handlers, after which the process kills itself. They take milliseconds.
 const EXIT_WITHIN: Duration = Duration::from_secs(2);
+/// The time between two log lines of a start that is busy with its data.
+const START_LOGS_EVERY: Duration = Duration::from_secs(10);
 /// The exit code after a second signal, as a shell reports it for an interrupt.
 const INTERRUPTED: i32 = 130;
 
@@ -31,7 +37,7 @@ impl Running {
     pub(super) async fn drain(self, runner: NodeRunner, mut signals: Signals) -> Result<(), RunError> {
         tracing::info!("draining; a second signal stops the node at once");
         notify::stopping();
-        let has_slow_disk = AtomicBool::new(self.nodes.has_slow_disk());
+        let nodes = self.nodes.clone();
         let limit = LEADERS_AT_STOP + self.drainer.stay() + SLOW_DISK_AT_STOP;
         let drained = async {
             self.drainer.stop().await;
@@ -42,8 +48,6 @@ impl Running {
             if self.nodes.has_heir() {
                 leads_nothing(&self.nodes, LEADERS_AT_STOP).await;
             }
-            // The node stops checking its health now.
-            has_slow_disk.fetch_or(self.nodes.has_slow_disk(), Ordering::Relaxed);
             self.shutdown.cancel();
             let (http, watching, ()) = tokio::join!(self.http, self.watching, self.edge.drained());
             if let Err(error) = http.and(watching) {
@@ -56,9 +60,11 @@ impl Running {
             runner.stop().await
         };
         let hangs = async {
-            tokio::time::sleep(limit).await;
-            has_slow_disk.load(Ordering::Relaxed)
+            sleep(limit).await;
+            nodes.has_slow_disk()
         };
+        // `select!` would drop the future first, and its drop waits for threads that may hang.
+        let drained = pin!(drained);
         tokio::select! {
             stopped = drained => stopped?,
             () = signals.next() => {
@@ -73,6 +79,52 @@ impl Running {
         tracing::info!("stopped");
         Ok(())
     }
+}
+
+/// Watches the thread that opens the data directory, which handles no signal meanwhile. The watch
+/// ends when this is dropped.
+pub(super) struct StartWatch {
+    pulse: watch::Sender<()>,
+    _tasks: JoinSet<()>,
+}
+
+impl StartWatch {
+    pub(super) fn begin() -> io::Result<Self> {
+        let (pulse, pulses) = watch::channel(());
+        let mut tasks = JoinSet::new();
+        tasks.spawn(log_long_start(pulses));
+        tasks.spawn(end_stuck_start(Signals { hangup: None, ..Signals::new()? }));
+        Ok(Self { pulse, _tasks: tasks })
+    }
+
+    /// Shows that the calling thread runs.
+    pub(super) async fn pulse(&self) -> Infallible {
+        loop {
+            self.pulse.send_replace(());
+            sleep(START_LOGS_EVERY / 10).await;
+        }
+    }
+}
+
+async fn log_long_start(mut pulses: watch::Receiver<()>) {
+    let began = Instant::now();
+    loop {
+        match timeout(START_LOGS_EVERY, pulses.changed()).await {
+            Ok(Ok(())) => {}
+            Ok(Err(_)) => return,
+            Err(_) => tracing::warn!(
+                seconds = began.elapsed().as_secs(),
+                "still opening data_dir: it is large, or its disk is slow or hangs"
+            ),
+        }
+    }
+}
+
+async fn end_stuck_start(mut signals: Signals) {
+    signals.next().await;
+    let is_repeated = timeout(SLOW_DISK_AT_STOP, signals.next()).await.is_ok();
+    tracing::error!("stopping at once, while data_dir is being opened");
+    exit_at_once(if is_repeated { INTERRUPTED } else { 1 });
 }
 
 /// Ends the process without a flush. Acknowledged data is in the log, and the next start replays

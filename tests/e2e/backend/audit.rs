@@ -41,6 +41,7 @@ async fn the_audit_log_names_actors_and_objects_but_no_secret_or_text() {
     refused(&server, "bot webhook nobody https://127.0.0.1/hunter2", "");
     admin(&server, "bot create ci");
     admin(&server, "account list");
+    crate::backup::world::at(server.dir(), &["health", "--live"]).succeeded();
     for token in [TOKEN, TOKEN, "hunter2"] {
         read_reports_remotely(&server, token).await;
     }

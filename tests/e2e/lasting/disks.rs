@@ -139,14 +139,51 @@ async fn a_sick_node_is_named_across_a_broken_link_and_obeys_its_signals() {
     people.go_on("with both faults").await;
 
     let home = scene.cluster.home(SICK);
+    let refusal = async || at(&home, &["admin", "bot", "create", "late"]).error.contains("hanging disk");
+    eventually("a command that names the disk", refusal).await;
     edit(&home, |text| format!("drain_s = 300\nkeep_days = 30\n{}", text.replace("drain_s =", "# drain_s =")));
     let reloaded = at(&home, &["reload"]).succeeded();
     assert!(reloaded.out.contains("keep_days"), "{}", reloaded.out);
 
     scene.cluster.node(SICK).ask_to_stop();
     scene.cluster.node(SICK).wait_for_log("a second signal stops the node").await;
+    scene.cluster.status_until(HEALTHY, "the drain", |status| status["nodes"][0]["state"] == "draining").await;
+    scene.warns(HEALTHY, &[&format!("node {SICK}"), "hanging disk"]).await;
     assert!(!block_in_place(|| scene.cluster.node_mut(SICK).terminate()).success());
     assert!(scene.cluster.node(SICK).log().contains("stopping at once"));
+
+    let starting = scene.cluster.start_in(home);
+    scene.cluster.node(SICK).wait_for_log("still opening data_dir").await;
+    starting.ask_to_stop();
+    assert!(!block_in_place(|| starting.ended()).success());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_request_in_progress_ends_when_the_disk_turns_out_to_hang() {
+    let Some(scene) = Scene::start(3, LEADS_CONVERSATIONS).await else { return };
+    let people = People::join(&scene, SICK, HEALTHY).await;
+    scene.cluster.faults(SICK).delay_reads(Files::All, FOREVER);
+    scene.cluster.faults(SICK).delay_syncs(Files::All, FOREVER);
+    let http = Http::new(scene.cluster.node(SICK), &people.owner.token);
+    eventually("a request that names the disk", async || {
+        let answer = http.get("/v1/export", &[]).await;
+        let body = String::from_utf8_lossy(&answer.body);
+        assert!(!body.contains("took too long"), "{body}");
+        body.contains("the disk of this node hangs")
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_slow_node_leads_if_only_it_reaches_both_others() {
+    let Some(scene) = Scene::start(3, LEADS_CONVERSATIONS).await else { return };
+    let people = People::join(&scene, HEALTHY, 3).await;
+    scene.cluster.faults(SICK).delay_syncs(Files::All, Duration::from_millis(1_500));
+    scene.cluster.cut(HEALTHY, 3);
+    scene.leaders_become(SICK, "the slow node leading all partitions", |leader| leader == SICK).await;
+    scene.all_become_ready().await;
+    tokio::join!(people.go_on("slowly"), stays("the readiness of all nodes", async || scene.all_are_ready().await));
+    scene.warns(HEALTHY, &[&format!("node {SICK}"), "disk"]).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

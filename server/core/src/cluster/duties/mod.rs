@@ -161,8 +161,8 @@ impl Duties {
         };
         let sickness = self.sickness.look(view, self.me, now_ms);
         let move_sessions = self.trouble(view, sickness, disk_low, now_ms);
-        // If all other disks are slow, a handover interrupts the service for several syncs.
-        let is_cheap = sickness::has_quick_heir(view, self.me);
+        // If a majority needs a slow disk, a handover interrupts the service for several syncs.
+        let is_cheap = sickness::has_quick_heir(view, self.me) && !self.sickness.is_needed();
         let (misplaced, resign) = self.review_leaderships(view, sickness.is_some(), now_ms);
         // The spreader must see every change, even if its decision is not used.
         let spread = self.spreader.decide(view, now_ms);

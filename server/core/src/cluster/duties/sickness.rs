@@ -2,13 +2,14 @@
 //!
 //! A node is *sick* if a part of it is slow for seconds, or if its links to the voters are poor,
 //! and another node is better off. If all nodes are slow, or the node is alone, it keeps serving.
+//! So it does if its log is slow, and the others have no majority without it.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
 use rove_protocol::ids::NodeId;
 
-use super::View;
+use super::{View, position};
 use crate::cluster::health::{Health, Part, SLOW};
 
 /// The time without symptoms after which a node serves again. It doubles with each relapse, because
@@ -24,6 +25,9 @@ const FASTER: u32 = 4;
 
 /// A replica thread that stands still for this long is stuck. Its connections have timed out then.
 const STUCK: Duration = Duration::from_secs(3);
+
+/// A slow disk whose operation takes this long has begun to hang.
+const HANGS: Duration = Duration::from_secs(10);
 
 /// The reason why a node gives up its duties.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -41,6 +45,11 @@ pub(super) struct SicknessWatch {
     wait_ms: u64,
     /// True if another node was healthier than this one at the last decision.
     is_sick: bool,
+    /// True if the log has finished slow writes since the symptom began.
+    has_slow_log: bool,
+    /// True if commits waited for the slow log of this node at the last decision, whichever node
+    /// leads.
+    is_needed: bool,
 }
 
 impl SicknessWatch {
@@ -54,7 +63,13 @@ impl SicknessWatch {
         // The replay of a log keeps the writers busy for long.
         self.note(if view.has_started { symptom(view, me, own) } else { None }, now_ms);
         let faster = if std::mem::take(&mut self.is_sick) { FASTER / 2 } else { FASTER };
+        self.has_slow_log = self.symptom.is_some() && (self.has_slow_log || own.sync * FASTER >= SLOW);
+        let is_only_slow = own.slowest.is_none_or(|slowest| slowest.part.uses_disk() && slowest.waiting < HANGS);
+        self.is_needed = self.has_slow_log && is_only_slow && completes_a_majority(view, me);
         let sickness = self.symptom?;
+        if self.is_needed && sickness != Sickness::PoorLinks {
+            return None;
+        }
         let is_better = |health: &Health| match sickness {
             Sickness::Slow(_) => health.delay().max(health.sync) * faster <= own.delay().max(SLOW),
             Sickness::PoorLinks => health.links.values().any(|link| !link.is_poor),
@@ -63,6 +78,11 @@ impl SicknessWatch {
         let mut others = view.heirs.keys().filter(|node| **node != me);
         self.is_sick = others.any(|node| view.health.get(node).is_none_or(is_better));
         self.is_sick.then_some(sickness)
+    }
+
+    /// Returns whether a handover would help nobody, because the others need this node's log.
+    pub(super) fn is_needed(&self) -> bool {
+        self.is_needed
     }
 
     fn note(&mut self, symptom: Option<Sickness>, now_ms: u64) {
@@ -78,6 +98,14 @@ impl SicknessWatch {
         self.symptom = symptom;
         self.seen_ms = Some(now_ms);
     }
+}
+
+/// Returns whether the other voters of some partition have no majority without `me`.
+fn completes_a_majority(view: &View, me: NodeId) -> bool {
+    // A node of an older release does not report its links.
+    let are_links_known = view.heirs.keys().all(|node| view.health.contains_key(node));
+    let mut own = view.voters.iter().filter(|(_, voters)| voters.contains(&me));
+    are_links_known && own.any(|(partition, _)| !position::others_can_elect(view, me, *partition))
 }
 
 /// Returns whether another node may lead whose disk is far from slow.

@@ -119,6 +119,23 @@ fn a_slow_node_gives_up_its_duties_only_if_another_one_is_much_faster() {
 }
 
 #[test]
+fn a_slow_log_that_every_majority_needs_keeps_its_duties_until_it_hangs() {
+    let needed = |seconds| {
+        let mut view = slow([seconds, 0, 0]);
+        for (node, health) in &mut view.health {
+            health.links.retain(|other, _| *node == ME || *other == ME);
+        }
+        view.health.get_mut(&ME).unwrap().sync = Duration::from_secs(2);
+        view
+    };
+    assert_eq!(after(&needed(3), 60_000), Decision::default());
+    assert!(decide(&needed(10)).sickness.is_some());
+    let mut spare = slow([3, 0, 0]);
+    spare.health.get_mut(&ME).unwrap().sync = Duration::from_secs(2);
+    assert!(decide(&spare).sickness.is_some());
+}
+
+#[test]
 fn a_sick_node_is_avoided_unless_a_majority_needs_it() {
     let mut view = slow([0, 0, 3]);
     assert_eq!(decide(&view).avoided, [].into(), "it has not given up its duties");
