@@ -52,7 +52,7 @@ usage: make bench WHAT=NAME [ARGS=…]     without WHAT, micro and load
   start          the start of a phone app with 1,000 and 10,000 conversations
   trace          each packet, wake-up and sync of one message (needs root): ARGS="--nodes 1"
   peers          NATS, etcd, Mosquitto and others: ARGS="--only nats,etcd --seconds 5"
-  failover       a leader's faults beside etcd and JetStream, and regions (needs root): ARGS="--jobs 3"
+  failover       a leader's faults beside etcd and JetStream, and regions (needs root): ARGS="--jobs 6"
   roaming        Socket.IO and MQTT on a changing network (needs root): ARGS="--skip idle"
 END
         [ "$what" = help ] || { printf '\nThere is no measurement "%s".\n' "$what" >&2 && exit 2; }

@@ -45,7 +45,7 @@ STAGGER_SECONDS = 1.0
 GRACE_SECONDS = 30
 INTERRUPTED = 130
 EXAMPLES = """examples:
-  --jobs 18                                   everything, with all rows side by side
+  --jobs 6                                    everything, in 15 minutes on two cores
   --systems rove --faults kill --regions ''   one row
   --faults '' --regions 150/150/150           only a post across regions
 """

@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use bytes::Bytes;
+use http::Method;
 use rove_tests::cluster::edit;
 use rove_tests::faults::{FOREVER, Faults, Files};
 use tokio::task::block_in_place;
@@ -163,15 +165,10 @@ async fn a_request_in_progress_ends_when_the_disk_turns_out_to_hang() {
     let Some(scene) = Scene::start(3, LEADS_CONVERSATIONS).await else { return };
     let people = People::join(&scene, SICK, HEALTHY).await;
     scene.cluster.faults(SICK).delay_reads(Files::All, FOREVER);
-    scene.cluster.faults(SICK).delay_syncs(Files::All, FOREVER);
     let http = Http::new(scene.cluster.node(SICK), &people.owner.token);
-    eventually("a request that names the disk", async || {
-        let answer = http.get("/v1/export", &[]).await;
-        let body = String::from_utf8_lossy(&answer.body);
-        assert!(!body.contains("took too long"), "{body}");
-        body.contains("the disk of this node hangs")
-    })
-    .await;
+    let answer = http.try_call(Method::GET, "/v1/export", &[], Bytes::new()).await.unwrap();
+    let body = String::from_utf8_lossy(&answer.body);
+    assert!(answer.status == 503 && body.contains("the disk of this node hangs"), "{body}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
