@@ -1,4 +1,4 @@
-//! One link is broken, and all other links work.
+//! Links that are broken, lose packets, or are very slow.
 
 use std::time::Duration;
 
@@ -45,6 +45,38 @@ async fn leaders_move_to_the_node_that_reaches_both_ends_of_a_broken_link() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_link_that_works_in_one_direction_counts_as_broken() {
     the_third_node_leads(|cluster| cluster.cut_one_way(2, 1)).await;
+}
+
+/// Spoils the links between node 1, which leads, and each other node.
+async fn the_others_take_over(spoil: impl Fn(&Cluster, u64)) {
+    let Some(scene) = Scene::start(3, &[1, 2, 3]).await else { return };
+    let people = People::join(&scene, 1, 2).await;
+    for other in [2, 3] {
+        spoil(&scene.cluster, other);
+    }
+    scene.leaders_become(2, "node 1 leading nothing", |leader| leader != 1).await;
+    eventually("node 1 failing /readyz", async || !scene.is_ready(1).await).await;
+    people.go_on("during the fault").await;
+    people.newcomer_works(scene.cluster.node(2)).await;
+    let others_serve =
+        async || scene.is_ready(2).await && scene.is_ready(3).await && !scene.leaders(2).contains(&Some(1));
+    stays("the service of the other nodes", others_serve).await;
+
+    for other in [2, 3] {
+        scene.cluster.set_round_trip(1, other, Duration::ZERO);
+    }
+    scene.recovers().await;
+    people.are_served_by(scene.cluster.node(1)).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_leader_is_out_while_its_links_lose_half_of_the_packets() {
+    the_others_take_over(|cluster, other| cluster.lose_half(1, other)).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_leader_is_out_while_its_round_trips_exceed_a_second() {
+    the_others_take_over(|cluster, other| cluster.set_round_trip(1, other, Duration::from_millis(1_600))).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -39,6 +39,12 @@ impl Cluster {
         self.cut_one_way(other, one);
     }
 
+    /// Drops half of the datagrams between two nodes.
+    pub fn lose_half(&self, one: u64, other: u64) {
+        self.faults(one).lose_half_to(self.cluster_port(other));
+        self.faults(other).lose_half_to(self.cluster_port(one));
+    }
+
     fn cluster_port(&self, node: u64) -> SocketAddr {
         self.peer_address(node).parse().expect("an address")
     }

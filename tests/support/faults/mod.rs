@@ -41,6 +41,8 @@ const DELAYS_US: u64 = PATH + 4_096;
 const SIZE: u64 = DELAYS_US + 4 * 65_536;
 /// The delay of datagrams that never arrive.
 const CUT: u32 = u32::MAX;
+/// The delay of datagrams of which half arrive.
+const LOSSY: u32 = CUT - 1;
 
 /// The compiled library. It is kept beside the running program, for other processes.
 static LIBRARY: LazyLock<PathBuf> = LazyLock::new(|| {
@@ -121,6 +123,11 @@ impl Faults {
     /// Drops the node's datagrams to the port of `to`.
     pub fn cut_to(&self, to: SocketAddr) {
         self.write(offset_of(to.port()), &CUT.to_ne_bytes());
+    }
+
+    /// Drops half of the node's datagrams to the port of `to`.
+    pub fn lose_half_to(&self, to: SocketAddr) {
+        self.write(offset_of(to.port()), &LOSSY.to_ne_bytes());
     }
 
     /// Lets each sync of these files take `delay` longer, or hang with [`FOREVER`].

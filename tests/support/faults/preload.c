@@ -18,6 +18,8 @@
 #include <unistd.h>
 
 #define CUT UINT32_MAX
+// Half of the datagrams are lost.
+#define LOSSY (CUT - 1)
 // The limit of the queue. A link with 1 Gbit/s carries a third of it in 150 ms.
 #define QUEUED_BYTES (64 << 20)
 // Sockets with queued datagrams. A node has one for the other nodes.
@@ -189,6 +191,7 @@ ssize_t sendmsg(int socket, const struct msghdr *message, int flags) {
     const struct sockaddr_in *to = message->msg_name;
     int has_port = to && (to->sin_family == AF_INET || to->sin_family == AF_INET6);
     uint32_t delay_us = has_port ? rules->delay_us[ntohs(to->sin_port)] : 0;
+    if (delay_us == LOSSY) delay_us = random() % 2 ? CUT : 0;
     if (delay_us == 0) return syscall(SYS_sendmsg, socket, message, flags);
     size_t size = 0;
     for (size_t part = 0; part < message->msg_iovlen; part++) size += message->msg_iov[part].iov_len;

@@ -19,7 +19,7 @@ pub(super) const POOR_ROUND_TRIP: Duration = Duration::from_secs(1);
 
 /// The longest round trip, pause of a process and sync of a disk that timeouts follow.
 const MOST_ROUND_TRIP: Duration = Duration::from_millis(500);
-const MOST_PAUSE: Duration = Duration::from_secs(1);
+const MOST_PAUSE: Duration = Duration::from_millis(500);
 const MOST_SYNC: Duration = Duration::from_secs(2);
 
 /// The part of the shortest election timeout that heartbeats leave for delays.
@@ -111,6 +111,14 @@ mod tests {
     #[test]
     fn the_timeout_follows_the_farthest_voter_and_the_batches_the_nearest() {
         assert_eq!(timing([30, 300, 0], 0), (750, 6));
+    }
+
+    #[test]
+    fn a_long_pause_adds_at_most_a_second_to_the_timeout() {
+        let round_trips = [(NodeId(2), SUPPORTED_ROUND_TRIP)].into();
+        let delays = Delays { round_trips, pause: Duration::from_secs(60), ..Delays::default() };
+        let shortest = delays.timing((1..=3).map(NodeId), TICK).election_timeout(TICK);
+        assert_eq!(shortest, Duration::from_millis(1_750));
     }
 
     #[test]

@@ -163,7 +163,7 @@ impl Duties {
         let move_sessions = self.trouble(view, sickness, disk_low, now_ms);
         // If a majority needs a slow disk, a handover interrupts the service for several syncs.
         let is_cheap = sickness::has_quick_heir(view, self.me) && !self.sickness.is_needed();
-        let (misplaced, resign) = self.review_leaderships(view, sickness.is_some(), now_ms);
+        let (misplaced, resign) = self.review_leaderships(view, sickness, now_ms);
         // The spreader must see every change, even if its decision is not used.
         let spread = self.spreader.decide(view, now_ms);
         let gives_all = view.leaving || clock.far || disk_low || sickness.is_some();
@@ -179,7 +179,14 @@ impl Duties {
 
     /// Returns the partitions that a better placed node should lead, and those from which this node
     /// resigns.
-    fn review_leaderships(&mut self, view: &View, is_sick: bool, now_ms: u64) -> (Vec<PartitionId>, Vec<PartitionId>) {
+    fn review_leaderships(
+        &mut self,
+        view: &View,
+        sickness: Option<Sickness>,
+        now_ms: u64,
+    ) -> (Vec<PartitionId>, Vec<PartitionId>) {
+        // A handover over poor links takes longer than an election without this node.
+        let resign_ms = if sickness == Some(Sickness::PoorLinks) { 0 } else { RESIGN_MS };
         let mine = view.leaders.iter().filter(|(_, leader)| **leader == Some(self.me)).map(|(partition, _)| *partition);
         let mine: Vec<PartitionId> = mine.collect();
         self.led.retain(|partition, _| mine.contains(partition));
@@ -194,8 +201,8 @@ impl Duties {
             if is_misplaced {
                 misplaced.push(partition);
             }
-            let is_urgent = is_sick || (is_misplaced && reason == Some(Advantage::ReachesMore));
-            if urgent.lasts(is_urgent, RESIGN_MS, now_ms) && position::others_can_elect(view, self.me, partition) {
+            let is_urgent = sickness.is_some() || (is_misplaced && reason == Some(Advantage::ReachesMore));
+            if urgent.lasts(is_urgent, resign_ms, now_ms) && position::others_can_elect(view, self.me, partition) {
                 resign.push(partition);
             }
         }

@@ -185,6 +185,9 @@ fn a_leader_resigns_if_users_wait_and_the_others_have_a_majority() {
     assert_eq!(after(&slow([3, 0, 0]), RESIGN_MS).resign.len(), 4);
     assert_eq!(after(&placed([None, Some(1), Some(1)]), MISPLACED_MS + RESIGN_MS).resign.len(), 4);
     assert_eq!(after(&placed([Some(80), Some(80), Some(1)]), 60_000).resign, [], "it is only far");
+    let mut poor = placed([Some(1); 3]);
+    poor.health.get_mut(&ME).unwrap().links.values_mut().for_each(|link| link.is_poor = true);
+    assert_eq!(decide(&poor).resign.len(), 4, "it does not wait for a handover");
     let mut needed = slow([3, 0, 0]);
     needed.health.values_mut().for_each(|health| health.links.retain(|node, _| *node == ME));
     assert_eq!(after(&needed, 60_000).resign, []);

@@ -12,7 +12,7 @@ use crate::cluster::timing::POOR_ROUND_TRIP;
 const LOOKS: usize = 12;
 
 /// The fewest packets, and the shortest time, from which the loss is judged.
-const PACKETS: u64 = 40;
+const PACKETS: u64 = 30;
 const JUDGE_EVERY_MS: u64 = 1_000;
 /// One lost packet of this many is too much. Congestion loses a few of 100.
 const LOST_OF: u64 = 5;
