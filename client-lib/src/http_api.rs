@@ -61,7 +61,7 @@ pub(crate) async fn once(
     }
 }
 
-/// `hang` replaces the time-out for the start of the answer.
+/// `hang` replaces the time-outs for the start of the answer, and for each further part.
 async fn exchange(http: &mut Http, call: &HttpRequest, hang: Option<Duration>) -> Result<Bytes, Error> {
     let mut request = Request::builder().method(call.method).header(header::CONTENT_TYPE, call.content_type());
     if call.method == "POST" {
@@ -73,5 +73,5 @@ async fn exchange(http: &mut Http, call: &HttpRequest, hang: Option<Duration>) -
     let body = call.body.clone().unwrap_or_default();
     let limit = hang.unwrap_or(Duration::from_millis(ANSWER_MS)) + Duration::from_millis(BYTE_MS * body.len() as u64);
     let answer = tokio::time::timeout(limit, http.send(request, &call.path, body.into())).await;
-    http.json(answer.map_err(|_| http.silence("a request to the HTTP API"))??).await
+    http.json(answer.map_err(|_| http.silence("a request to the HTTP API"))??, hang).await
 }

@@ -180,12 +180,20 @@ impl Http {
         Error::Timeout(request).during(Some(&Outage::no_answer(&self.at, "")))
     }
 
-    /// Returns the body of an answer of the JSON API, if it reports success.
-    pub(crate) async fn json(&mut self, mut response: Response<Body>) -> Result<Bytes, Error> {
+    /// Returns the body of an answer of the JSON API, if it reports success. `silence` replaces
+    /// the time-out for each part of it.
+    pub(crate) async fn json(
+        &mut self,
+        mut response: Response<Body>,
+        silence: Option<Duration>,
+    ) -> Result<Bytes, Error> {
         if !response.status().is_success() || has_type(&response, "text/html") {
             return Err(self.refusal(response).await);
         }
-        answer(response.status().as_u16(), self.read_all(response.body_mut()).await?)
+        answer(
+            response.status().as_u16(),
+            self.read_until_silent(response.body_mut(), silence.unwrap_or(SILENCE)).await?,
+        )
     }
 
     /// Returns the error for an unexpected answer. A web page is not read: it may be long.
@@ -228,9 +236,13 @@ impl Http {
     }
 
     pub(crate) async fn read_all(&mut self, body: &mut Body) -> Result<Bytes, Error> {
+        self.read_until_silent(body, SILENCE).await
+    }
+
+    async fn read_until_silent(&mut self, body: &mut Body, silence: Duration) -> Result<Bytes, Error> {
         let mut answer = Vec::new();
         while let Some(bytes) =
-            timeout(SILENCE, self.read(body)).await.map_err(|_| self.silence("reading an answer"))??
+            timeout(silence, self.read(body)).await.map_err(|_| self.silence("reading an answer"))??
         {
             if answer.len() + bytes.len() > MAX_ANSWER {
                 return Err(Outage::foreign_answer("it is too long").into());

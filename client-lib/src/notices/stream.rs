@@ -48,7 +48,7 @@ async fn get(
 
 async fn nodes(http: &mut Http, limit: Duration) -> Result<Vec<String>, Error> {
     let answer = get(http, Request::builder(), "/v1/discovery", limit).await?;
-    let discovery: Discovery = parse(&http.json(answer).await?)?;
+    let discovery: Discovery = parse(&http.json(answer, None).await?)?;
     Ok(discovery.nodes.into_iter().map(|node| node.address).collect())
 }
 

@@ -164,6 +164,11 @@ async fn a_log_in_leaves_a_node_that_hangs() {
 }
 
 #[tokio::test]
+async fn a_log_in_leaves_a_node_that_hangs_in_the_middle_of_its_answer() {
+    log_in_past(|node| node.hangs_after_head = true).await;
+}
+
+#[tokio::test]
 async fn a_log_in_leaves_a_node_that_is_unavailable() {
     let number = ErrorCode::Unavailable.0;
     log_in_past(|node| {

@@ -16,6 +16,8 @@ pub struct State {
     pub status: http::StatusCode,
     /// While true, requests get no answer.
     pub hangs: bool,
+    /// While true, answers get no body.
+    pub hangs_after_head: bool,
     /// The path with its query, and the header `Authorization`.
     pub requests: Vec<(String, String)>,
 }
@@ -68,12 +70,12 @@ async fn serve(endpoint: quinn::Endpoint, state: Arc<Mutex<State>>) {
 
 async fn answer(request: RequestResolver<h3_quinn::Connection, Bytes>, state: &Mutex<State>) {
     let Ok((request, mut stream)) = request.resolve_request().await else { return };
-    let (body, status, hangs) = {
+    let (body, status, hangs, hangs_after_head) = {
         let mut state = state.lock().unwrap_or_else(PoisonError::into_inner);
         let path = request.uri().path_and_query().map(ToString::to_string).unwrap_or_default();
         let bearer = request.headers().get(http::header::AUTHORIZATION).and_then(|value| value.to_str().ok());
         state.requests.push((path, bearer.unwrap_or_default().to_owned()));
-        (Bytes::from(state.answer.clone()), state.status, state.hangs)
+        (Bytes::from(state.answer.clone()), state.status, state.hangs, state.hangs_after_head)
     };
     if hangs {
         return std::future::pending().await;
@@ -82,6 +84,9 @@ async fn answer(request: RequestResolver<h3_quinn::Connection, Bytes>, state: &M
     *response.status_mut() = status;
     // The client may have disconnected.
     let _ = stream.send_response(response).await;
+    if hangs_after_head {
+        return std::future::pending().await;
+    }
     let _ = stream.send_data(body).await;
     let _ = stream.finish().await;
 }
