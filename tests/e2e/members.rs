@@ -139,6 +139,19 @@ async fn a_node_is_rebuilt_on_an_empty_disk_and_its_old_disk_is_refused() {
     };
     cluster.status_until(1, "node 3 logging that its old disk is rejected", is_logged).await;
     drop(starting);
+
+    // The old disk runs in another machine, beside the new one.
+    let home = cluster.prepare_unknown_node(6);
+    rove_tests::cluster::edit(&home, |text| {
+        let (known, _) = text.split_once("[[cluster.peers]]\nnode = 4").unwrap();
+        known.replace("\nnode_id = 6\n", "\nnode_id = 3\n").replace("node-6.", "../node-3/node-3.")
+    });
+    std::fs::rename(&data, home.join("data")).unwrap();
+    std::fs::rename(data.with_extension("new"), &data).unwrap();
+    cluster.node_mut(3).restart();
+    let _replaced = cluster.start_in(home);
+    let names_it = |status: &Value| status["warnings"].to_string().contains("node 3 runs, and a second process at");
+    cluster.status_until(1, "the advice to stop the replaced node", names_it).await;
     drop((alice, bob));
 }
 

@@ -192,11 +192,19 @@ async fn unless_hanging(State(nodes): State<Arc<Nodes>>, request: extract::Reque
     if WITHOUT_DISK.iter().any(|path| request.uri().path().starts_with(path)) {
         return next.run(request).await;
     }
-    tokio::select! {
-        biased;
-        why = nodes.until_hanging(HANGS_AFTER) => failure(StatusCode::SERVICE_UNAVAILABLE, why),
-        response = next.run(request) => response,
+    if let Some(why) = nodes.why_hanging(HANGS_AFTER) {
+        return failure(StatusCode::SERVICE_UNAVAILABLE, format!("{why}; try another node"));
     }
+    let why = tokio::select! {
+        why = nodes.until_hanging(HANGS_AFTER) => why,
+        response = next.run(request) => match nodes.why_hanging(Duration::ZERO) {
+            // The handler would blame the leader, whose entries this node cannot apply.
+            Some(why) if response.status() == StatusCode::SERVICE_UNAVAILABLE => why,
+            _ => return response,
+        },
+    };
+    let advice = "a change may have taken effect all the same: check that at another node";
+    failure(StatusCode::SERVICE_UNAVAILABLE, format!("{why}; {advice}"))
 }
 
 /// Logs what operators change. Bodies are left out, because responses contain codes.

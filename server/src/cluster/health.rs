@@ -99,21 +99,20 @@ impl Nodes {
         (slowest.lasts && (own.sickness.is_none() || self.leaving().is_draining())).then(|| slowness(slowest))
     }
 
-    /// Returns whether requests would hang here, while another node can answer them.
-    fn refuses_requests(&self) -> bool {
+    /// Returns why requests would hang here while another node can answer them, if one operation of
+    /// the disk has taken at least `hanging`.
+    pub(crate) fn why_hanging(&self, hanging: Duration) -> Option<String> {
         let own = self.health.lock();
-        own.sickness.is_some() && own.health.as_ref().is_some_and(Health::has_hanging_disk)
+        let health = own.health.as_ref().filter(|health| own.sickness.is_some() && health.has_hanging_disk())?;
+        let slowest = health.slowest.filter(|slowest| slowest.waiting >= hanging)?;
+        Some(format!("this node {}", slowness(slowest)))
     }
 
-    /// Waits until the node refuses requests, and one operation of its disk has taken at least
-    /// `hanging`. Returns the reason for the client.
+    /// Waits for a result of [`Nodes::why_hanging`].
     pub(crate) async fn until_hanging(&self, hanging: Duration) -> String {
         loop {
-            if self.refuses_requests()
-                && let Some(slowest) = self.own_health().and_then(|health| health.slowest)
-                && slowest.waiting >= hanging
-            {
-                return format!("this node {}; try another node", slowness(slowest));
+            if let Some(why) = self.why_hanging(hanging) {
+                return why;
             }
             tokio::time::sleep(LOOK_EVERY).await;
         }

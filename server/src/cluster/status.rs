@@ -75,6 +75,8 @@ pub struct GroupStatus {
 impl MembersStatus {
     /// Returns the members from `keeper`, and the Raft groups from `node`.
     pub(super) fn new(keeper: &MapKeeper, node: &Node) -> Self {
+        let links = keeper.links();
+        let runs = |id: NodeId| id == keeper.me || links.iter().any(|link| link.node == id && link.connected);
         let formation = keeper.formation.lock();
         let Some(map) = formation.map() else { return Self::default() };
         let lost = lost_majority(map, &node.groups(), |node| formation.is_without_disk(node));
@@ -89,6 +91,9 @@ impl MembersStatus {
                     format!(
                         "node {node} has joined with a token, and waits; this node's log says if it cannot be added"
                     )
+                } else if known && !stranger.empty && runs(*node) {
+                    let address = &stranger.address;
+                    format!("node {node} runs, and a second process at {address} has its number and other data; stop that one")
                 } else if lost.is_empty() {
                     advice(node.0, known, stranger.empty)
                 } else {
