@@ -140,7 +140,7 @@ fn node(facts: &Facts, found: &mut Findings) {
     match &facts.node {
         NodeState::Running(_) => found.otherwise_ok(format!("node {id} runs")),
         NodeState::Stopped => {
-            found.add(Level::Skipped, format!("node {id} does not run, or is still opening its data"), None)
+            found.add(Level::Skipped, format!("node {id} does not run, or is still opening its data"), None);
         }
         NodeState::Waiting(why) => {
             found.fault(why, "follow the node's log; `rove-server cluster wait` returns when the node is ready");

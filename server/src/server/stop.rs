@@ -41,7 +41,9 @@ impl Running {
         let limit = LEADERS_AT_STOP + self.drainer.stay() + SLOW_DISK_AT_STOP;
         let drained = async {
             self.drainer.stop().await;
-            if let Some(why) = self.drainer.why_needed(&self.nodes.seen()).filter(|_| self.nodes.has_ready_peer()) {
+            if self.nodes.has_ready_peer()
+                && let Some(why) = self.drainer.why_needed(&self.nodes.seen())
+            {
                 tracing::warn!(why, "the other nodes reject messages until a majority runs again");
             }
             self.nodes.leaving().set_draining(true);
