@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use rove_protocol::ids::NodeId;
 
-use super::{View, position};
+use super::{MISPLACED_MS, RESIGN_MS, Since, View, position};
 use crate::cluster::health::{Health, Part, SLOW};
 
 /// The time without symptoms after which a node serves again. It doubles with each relapse, because
@@ -29,11 +29,15 @@ const STUCK: Duration = Duration::from_secs(3);
 /// A slow disk whose operation takes this long has begun to hang.
 const HANGS: Duration = Duration::from_secs(10);
 
+/// The time within which a leader moves away from a poor link, if another voter is better placed.
+const LEADER_MOVES_MS: u64 = MISPLACED_MS + RESIGN_MS + 1_000;
+
 /// The reason why a node gives up its duties.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Sickness {
     Slow(Part),
-    /// The node has only poor links to the other voters of some partition.
+    /// The node has only poor links to the other voters of some partition, or a poor link to a
+    /// leader that does not move.
     PoorLinks,
 }
 
@@ -43,6 +47,7 @@ pub(super) struct SicknessWatch {
     symptom: Option<Sickness>,
     seen_ms: Option<u64>,
     wait_ms: u64,
+    poor_link_to_leader: Since,
     /// True if another node was healthier than this one at the last decision.
     is_sick: bool,
     /// True if the log has finished slow writes since the symptom began.
@@ -60,8 +65,12 @@ impl SicknessWatch {
         if own.slowest.is_some_and(|slowest| slowest.part == Part::Replicas && slowest.waiting >= STUCK) {
             return Some(Sickness::Slow(Part::Replicas));
         }
+        let is_poor = |leader: &NodeId| own.links.get(leader).is_some_and(|link| link.is_poor);
+        let has_poor_link = view.leaders.values().flatten().any(is_poor);
+        let is_stranded = self.poor_link_to_leader.lasts(has_poor_link, LEADER_MOVES_MS, now_ms);
+        let symptom = symptom(view, me, own).or(is_stranded.then_some(Sickness::PoorLinks));
         // The replay of a log keeps the writers busy for long.
-        self.note(if view.has_started { symptom(view, me, own) } else { None }, now_ms);
+        self.note(if view.has_started { symptom } else { None }, now_ms);
         let faster = if std::mem::take(&mut self.is_sick) { FASTER / 2 } else { FASTER };
         self.has_slow_log = self.symptom.is_some() && (self.has_slow_log || own.sync * FASTER >= SLOW);
         let is_only_slow = own.slowest.is_none_or(|slowest| slowest.part.uses_disk() && slowest.waiting < HANGS);

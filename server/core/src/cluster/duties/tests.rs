@@ -136,6 +136,17 @@ fn a_slow_log_that_every_majority_needs_keeps_its_duties_until_it_hangs() {
 }
 
 #[test]
+fn a_node_is_sick_if_a_leader_stays_behind_its_one_poor_link() {
+    let mut view = placed([Some(1); 3]);
+    view.health.get_mut(&ME).unwrap().links.get_mut(&NodeId(2)).unwrap().is_poor = true;
+    view.leaders.values_mut().for_each(|leader| *leader = Some(NodeId(2)));
+    assert_eq!(after(&view, MISPLACED_MS + RESIGN_MS).sickness, None, "the leader may still move");
+    assert_eq!(after(&view, 5_000).sickness, Some(Sickness::PoorLinks));
+    view.leaders.values_mut().for_each(|leader| *leader = Some(NodeId(3)));
+    assert_eq!(after(&view, 60_000).sickness, None);
+}
+
+#[test]
 fn a_sick_node_is_avoided_unless_a_majority_needs_it() {
     let mut view = slow([0, 0, 3]);
     assert_eq!(decide(&view).avoided, [].into(), "it has not given up its duties");
