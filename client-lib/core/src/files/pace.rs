@@ -18,7 +18,7 @@ pub(super) const LARGEST: u64 = 4 << 20;
 /// The bursts in a piece on a full link: half a second. If the link slows down, the queue grows
 /// until the end of the piece.
 const BURSTS: u64 = 6;
-/// How long a piece may take, also without a queue. A cut wastes at most this time.
+/// How long a piece may be on its way, also without a queue. A cut wastes at most this time.
 const PIECE_MS: u64 = 2_000;
 /// The same in round trips, for a long path. A request on a new connection needs three.
 const PIECE_ROUND_TRIPS: u64 = 5;
@@ -47,13 +47,23 @@ pub(super) struct Pace {
     /// True if the shell can pace a piece. Only such a shell reports the progress of a request.
     can_spread: bool,
     shortest_round_trip_ms: Option<u64>,
+    /// The shortest time that a piece has taken beyond its way over the link. Distant nodes and
+    /// slow disks need it for a piece of any size.
+    server_ms: Option<u64>,
     /// When the newest piece began, and the longest round trip that has begun since then.
     measured: (u64, Option<u64>),
 }
 
 impl Default for Pace {
     fn default() -> Self {
-        Self { burst: SMALLEST, is_full: false, can_spread: false, shortest_round_trip_ms: None, measured: (0, None) }
+        Self {
+            burst: SMALLEST,
+            is_full: false,
+            can_spread: false,
+            shortest_round_trip_ms: None,
+            server_ms: None,
+            measured: (0, None),
+        }
     }
 }
 
@@ -87,6 +97,9 @@ impl Pace {
             None if self.can_spread => at_most_ms,
             None => at_most_ms.min(QUEUE_MS / 2),
         };
+        if self.measured.1.is_some() {
+            self.server_ms = Some(self.server_ms.unwrap_or(u64::MAX).min(at_most_ms - queue_ms));
+        }
         // The rest of a file says little about the link.
         if bytes < self.burst && queue_ms <= QUEUE_MS {
             return;
@@ -94,7 +107,7 @@ impl Pace {
         // A shaper lets some packets pass at once, so a short queue may be too short.
         let growth = if queue_ms < QUEUE_MS / 8 { 4 } else { 2 };
         let burst = (bytes * QUEUE_MS / (spread_ms + queue_ms).max(1)).clamp(self.burst / 2, growth * self.burst);
-        let piece_ms = PIECE_MS.max(PIECE_ROUND_TRIPS * base_ms);
+        let piece_ms = PIECE_MS.max(PIECE_ROUND_TRIPS * base_ms) + self.server_ms.unwrap_or(0);
         self.burst = burst.min(bytes * piece_ms / took_ms.max(1)).clamp(SMALLEST, LARGEST);
         self.is_full = queue_ms >= QUEUE_MS / 2;
     }
@@ -134,11 +147,12 @@ impl Pace {
 mod tests {
     use super::*;
 
-    /// A link with a queue, and a server whose disk takes 20 ms.
+    /// A link with a queue, and a server that takes `server_ms` for each piece.
     struct Link {
         pace: Pace,
         bytes_a_ms: u64,
         round_trip_ms: u64,
+        server_ms: u64,
         now_ms: u64,
     }
 
@@ -147,7 +161,7 @@ mod tests {
             let mut pace = Pace::default();
             pace.shell_spreads();
             pace.round_trip(0, round_trip_ms);
-            Self { pace, bytes_a_ms, round_trip_ms, now_ms: round_trip_ms }
+            Self { pace, bytes_a_ms, round_trip_ms, server_ms: 20, now_ms: round_trip_ms }
         }
 
         /// Sends pieces for 20 s. Returns the longest queue, and the use of the link in percent.
@@ -160,7 +174,7 @@ mod tests {
                 self.pace.began(self.now_ms);
                 let left_ms = self.now_ms + spread_ms + 1;
                 self.pace.round_trip(left_ms, left_ms + queue_ms + self.round_trip_ms);
-                let took_ms = spread_ms + queue_ms + self.round_trip_ms + 20;
+                let took_ms = spread_ms + queue_ms + self.round_trip_ms + self.server_ms;
                 self.pace.carried(stride.size, spread_ms, took_ms);
                 self.now_ms += took_ms;
                 (longest_ms, bytes) = (longest_ms.max(queue_ms), bytes + stride.size);
@@ -200,6 +214,13 @@ mod tests {
     #[test]
     fn pieces_grow_on_a_fast_link_with_a_round_trip_of_seconds() {
         let mut link = Link::new(1_250, 3_000);
+        link.upload();
+        assert!(link.pace.next().size > 32 * SMALLEST);
+    }
+
+    #[test]
+    fn pieces_grow_on_a_fast_link_to_a_cluster_that_takes_seconds() {
+        let mut link = Link { server_ms: 3_000, ..Link::new(12_500, 20) };
         link.upload();
         assert!(link.pace.next().size > 32 * SMALLEST);
     }
