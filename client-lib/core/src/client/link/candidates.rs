@@ -220,7 +220,9 @@ impl Link {
     pub(super) fn leave_network(&mut self, io: &mut Io) {
         self.connections.udp.reset_tries();
         self.connections.replacements = Replacements::default();
-        (self.connections.time_outs, self.connections.knows_network) = (0, false);
+        self.connections.time_outs = 0;
+        self.connections.knows_network = false;
+        self.connections.last_handshake_ms = 0;
         let Some(current) = &self.connections.current else { return };
         let is_leaving = self.connections.destination().is_some_and(|connection| !self.can_migrate(connection));
         if current.welcome.is_some() {

@@ -103,6 +103,8 @@ pub(super) struct Connections {
     pub(super) knows_network: bool,
     /// True if the last attempt had an answer before it timed out.
     pub(super) was_reached: bool,
+    /// The time of the last complete handshake on this network, or 0.
+    pub(super) last_handshake_ms: u64,
     /// Since when the network seems to wait for a log-in.
     pub(super) portal_ms: Option<u64>,
     /// When to connect next, and where.
@@ -126,6 +128,7 @@ impl Connections {
             time_outs: 0,
             knows_network: false,
             was_reached: false,
+            last_handshake_ms: 0,
             portal_ms: None,
             retry: None,
             closing: None,

@@ -1,10 +1,11 @@
 //! Decides how long an attempt to connect may take, and how long a session may be silent.
 //!
 //! A short attempt leaves a dead node soon, and finds the end of a tunnel. Only a long one gets
-//! through a slow link. Three things make an attempt longer:
+//! through a slow link. Four things make an attempt longer:
 //!
 //! - **The round trip**, from heartbeats, handshakes and late answers to knocks.
 //! - **Each step of its handshake** that the shell reports.
+//! - **The last handshake**, which is long on a narrow link, however short the round trip is.
 //! - **Earlier time-outs**, because a link may be too slow for any measurement.
 
 use super::Link;
@@ -151,7 +152,7 @@ impl TimeOuts<'_> {
             }
         } else if time_outs >= nodes {
             long_ms(time_outs / nodes - u32::from(is_fast))
-        } else if nodes > 1 {
+        } else if nodes > 1 && self.connections.last_handshake_ms < CONNECT_NEXT_MS {
             CONNECT_NEXT_MS
         } else {
             CONNECT_MS
@@ -242,7 +243,11 @@ impl Link {
         attempt.stepped_ms = now_ms;
         let all_trips = if attempt.carrier == Carrier::Quic { 2 } else { HANDSHAKE_TRIPS };
         let trips = if is_complete { all_trips } else { attempt.steps };
-        self.round_trip.at_least(now_ms.saturating_sub(attempt.began_ms) / trips);
+        let took_ms = now_ms.saturating_sub(attempt.began_ms);
+        self.round_trip.at_least(took_ms / trips);
+        if is_complete {
+            self.connections.last_handshake_ms = took_ms;
+        }
         let deadline_ms = now_ms + self.time_outs().handshake_ms(0);
         if let Some(attempt) = self.connections.with_fallbacks(id) {
             attempt.deadline_ms = attempt.deadline_ms.max(deadline_ms);

@@ -59,6 +59,8 @@ const SLOW: Path = Path { round_trip_ms: 3_000, kbit_per_s: 16, ..GOOD };
 const LONGEST: usize = 16_000;
 /// Enough for a dead node, the longest backoff, and eight of the longest messages each way.
 const SETTLE_MS: u64 = 300_000;
+/// A seed in which the handshakes of a browser take 6 s, at a round trip of 300 ms.
+const NARROW_BROWSER: u64 = 1_066;
 
 impl Path {
     fn has_tcp(self) -> bool {
@@ -146,7 +148,7 @@ fn slow_paths() -> impl Iterator<Item = (Device, Path)> {
 fn once_any_path_works_every_queued_message_arrives_once() {
     let seeds = std::env::var("ROVE_SEEDS").unwrap_or_else(|_| "0..200".to_owned());
     let (from, to) = seeds.split_once("..").unwrap();
-    for seed in from.parse().unwrap()..to.parse().unwrap() {
+    for seed in (from.parse().unwrap()..to.parse().unwrap()).chain([NARROW_BROWSER]) {
         let rng = &mut ChaCha12Rng::seed_from_u64(seed);
         let (device, nodes) = (pick(rng, &DEVICES), &NODES[..pick(rng, &[1, 3, 3])]);
         let mut user = User::new(device, nodes, Path::random(rng, nodes.len()));
