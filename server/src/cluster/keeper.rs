@@ -59,7 +59,7 @@ enum Kept {
 pub struct MapKeeper {
     pub(super) me: NodeId,
     pub(super) addresses: Mutex<Addresses>,
-    records: RecordWriter,
+    pub(super) records: RecordWriter,
     pub(super) formation: Mutex<Formation>,
     /// The invitations in the directory, and the time at which they were read.
     pub(super) invitations: Mutex<(Invitations, u64)>,
@@ -387,6 +387,7 @@ impl MapKeeper {
     fn refused(&self, error: &FormationError) {
         let concerns_this_node = match error {
             FormationError::OtherStore { node, .. }
+            | FormationError::Replaced { node, .. }
             | FormationError::OldCopy { node, .. }
             | FormationError::CannotApply { node, .. }
             | FormationError::NotMember { node }

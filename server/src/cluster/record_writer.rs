@@ -50,6 +50,11 @@ impl RecordWriter {
         version(self.saved_map.borrow().as_ref()) >= version(map)
     }
 
+    /// Returns the newest map, also if it still waits for the disk.
+    pub(super) fn newest_map(&self) -> Option<MemberMap> {
+        self.newest_map.lock().clone()
+    }
+
     fn with_newest_map(&self, record: &Record) -> Record {
         let mut newest = self.newest_map.lock();
         if version(record.map.as_ref()) >= version(newest.as_ref()) {

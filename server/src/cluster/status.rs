@@ -77,17 +77,21 @@ impl MembersStatus {
     pub(super) fn new(keeper: &MapKeeper, node: &Node) -> Self {
         let links = keeper.links();
         let runs = |id: NodeId| id == keeper.me || links.iter().any(|link| link.node == id && link.connected);
+        let newest = keeper.records.newest_map();
         let formation = keeper.formation.lock();
         let Some(map) = formation.map() else { return Self::default() };
         let lost = lost_majority(map, &node.groups(), |node| formation.is_without_disk(node));
         let waiting = formation.strangers().iter().map(|(node, stranger)| {
             let known = map.present(*node).is_some();
+            let added = newest.as_ref().and_then(|newest| newest.present(*node));
             StrangerStatus {
                 node: node.0,
                 store: stranger.store.to_string(),
                 address: stranger.address.clone(),
                 empty: stranger.empty,
-                advice: if lost.is_empty() && keeper.is_invited(&formation, *node) {
+                advice: if added.is_some_and(|member| member.store == stranger.store) {
+                    format!("node {node} is a member; node {} admits it when its disk has stored that", keeper.me)
+                } else if lost.is_empty() && keeper.is_invited(&formation, *node) {
                     format!(
                         "node {node} has joined with a token, and waits; this node's log says if it cannot be added"
                     )

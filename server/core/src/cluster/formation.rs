@@ -111,6 +111,13 @@ pub enum FormationError {
          run on another node: rove-server cluster replace {node} --config rove.toml"
     )]
     OtherStore { node: NodeId, known: StoreId, found: StoreId },
+    /// Like [`FormationError::OtherStore`], for the directory that the node had before.
+    #[error(
+        "node {node} has another data directory than the cluster knows, because the node has \
+         been replaced: stop the process that uses the old one (store {found}), and keep \
+         it from starting again"
+    )]
+    Replaced { node: NodeId, found: StoreId },
     /// A peer runs on an old copy of its data directory, or two processes run on copies of the same
     /// one.
     #[error(
@@ -383,8 +390,8 @@ impl Formation {
         let version = self.map().into_iter().chain(&peer.map).map(|map| map.version).max();
         let newest = self.map().into_iter().chain(&peer.map).filter(|map| Some(map.version) == version);
         for map in newest {
-            admitted(map, self.me.node, self.me.boot.store)?;
-            admitted(map, node, peer.boot.store)?;
+            admitted(map, self.me.node, self.me.boot.store, self.map())?;
+            admitted(map, node, peer.boot.store, peer.map.as_ref())?;
         }
         if let Some(of) = self.map().zip(peer.map.as_ref()).and_then(|(ours, theirs)| disputed(ours, theirs)) {
             return Err(FormationError::OtherFounding { node, of });
@@ -414,13 +421,16 @@ impl Formation {
 
     /// Remembers a peer that was rejected because of its data directory. An operator may admit it.
     fn remember(&mut self, node: NodeId, peer: &Introduction, error: &FormationError) {
-        if let FormationError::OtherStore { node: of, .. } | FormationError::OldCopy { node: of } = error
+        if let FormationError::OtherStore { node: of, .. }
+        | FormationError::Replaced { node: of, .. }
+        | FormationError::OldCopy { node: of } = error
             && *of == node
         {
             self.without_disk.insert(node);
         }
         let of_it = match error {
             FormationError::OtherStore { node: of, .. }
+            | FormationError::Replaced { node: of, .. }
             | FormationError::NotMember { node: of }
             | FormationError::Removed { node: of } => *of == node,
             FormationError::OldCopy { .. }
@@ -457,10 +467,16 @@ fn disputed(ours: &MemberMap, theirs: &MemberMap) -> Option<NodeId> {
     (ours.version == theirs.version).then(differs).flatten()
 }
 
-fn admitted(map: &MemberMap, node: NodeId, store: StoreId) -> Result<(), FormationError> {
+/// Checks a node against the newest `map`. `stored` is the map in the node's own data directory.
+fn admitted(map: &MemberMap, node: NodeId, store: StoreId, stored: Option<&MemberMap>) -> Result<(), FormationError> {
+    let before = stored.and_then(|stored| stored.nodes.get(&node));
+    let replaces = |member: &Member| before.is_some_and(|old| old.store == store && old.rebuild < member.rebuild);
     match map.nodes.get(&node) {
         None => Err(FormationError::NotMember { node }),
         Some(member) if member.standing == Standing::Removed => Err(FormationError::Removed { node }),
+        Some(member) if member.store != store && replaces(member) => {
+            Err(FormationError::Replaced { node, found: store })
+        }
         Some(member) if member.store != store => {
             Err(FormationError::OtherStore { node, known: member.store, found: store })
         }

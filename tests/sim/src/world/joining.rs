@@ -58,7 +58,10 @@ impl World {
                 self.with_node(*node, |node, context| node.quarantine(why.to_string(), context));
             }
             // The node waits for an operator, or will learn that it was removed.
-            FormationError::OtherStore { .. } | FormationError::NotMember { .. } | FormationError::Removed { .. } => {}
+            FormationError::OtherStore { .. }
+            | FormationError::Replaced { .. }
+            | FormationError::NotMember { .. }
+            | FormationError::Removed { .. } => {}
             _ => self.record(Record::Wrong { what: why.to_string() }),
         }
     }

@@ -153,7 +153,7 @@ fn a_replaced_disk_is_rejected_permanently() {
     let (mut all, rebuilt) = replaced();
     let back = all[2].introduction();
     let other_store = |refused: Result<bool, FormationError>| {
-        assert!(matches!(refused, Err(FormationError::OtherStore { node: NodeId(3), .. })), "{refused:?}");
+        assert!(matches!(refused, Err(FormationError::Replaced { node: NodeId(3), .. })), "{refused:?}");
     };
     other_store(all[0].hear(NodeId(3), &back));
     assert!(!all[0].strangers()[&NodeId(3)].empty, "the disk is not empty");
@@ -199,7 +199,7 @@ fn a_newer_map_of_another_cluster_is_rejected() {
     };
     let foreign = begin(2, boot(2, 1, 2), nodes(), foreign);
     let refused = all[0].hear(NodeId(2), &foreign.introduction());
-    assert!(matches!(refused, Err(FormationError::OtherStore { node: NodeId(1), .. })), "{refused:?}");
+    assert!(matches!(refused, Err(FormationError::Replaced { node: NodeId(1), .. })), "{refused:?}");
     assert_eq!(all[0].map(), Some(&map));
 }
 
