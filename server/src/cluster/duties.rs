@@ -119,7 +119,7 @@ async fn decide(nodes: &Nodes, reserve: &AtomicU64, samples: &Samples, stop: &Ca
         let health = measure(nodes, &mut monitor, samples, now_ms);
         let view = view(nodes, health.clone(), disk, others.ahead_ms);
         let decision = duties.decide(&view, now_ms);
-        node.adapt(monitor.delays(&health, view.health.values()), &decision);
+        node.adapt(monitor.delays(&health, &view.health), &decision);
         let own = OwnHealth { health: Some(health), measured_at: Some(Instant::now()), sickness: decision.sickness };
         let before = std::mem::replace(&mut *nodes.health.lock(), own);
         show_health(&before.health.unwrap_or_default(), &view.health[&node.id()]);

@@ -124,6 +124,8 @@ async fn a_sick_node_outlasts_a_change_of_the_members_and_follows_it_later() {
         scene.warns(node, &[&format!("node {SICK}"), "disk"]).await;
     }
     people.newcomer_works(scene.cluster.node(4)).await;
+    let (_, status) = scene.command(SICK, &["status"]);
+    assert!(!status.contains("cluster add"), "{status}");
 
     scene.cluster.faults(SICK).repair_disk();
     scene.recovers().await;
@@ -181,6 +183,17 @@ async fn a_slow_node_leads_if_only_it_reaches_both_others() {
     scene.all_become_ready().await;
     tokio::join!(people.go_on("slowly"), stays("the readiness of all nodes", async || scene.all_are_ready().await));
     scene.warns(HEALTHY, &[&format!("node {SICK}"), "disk"]).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_slow_node_returns_to_its_duties_when_another_one_dies() {
+    let Some(mut scene) = Scene::start(3, LEADS_CONVERSATIONS).await else { return };
+    let people = the_others_take_over(&scene, |disk| disk.delay_syncs(Files::All, Duration::from_millis(1_500))).await;
+    scene.cluster.node_mut(3).kill();
+    scene.leaders_become(HEALTHY, "new leaders", |leader| leader != 3).await;
+    let both_are_ready = async || scene.is_ready(SICK).await && scene.is_ready(HEALTHY).await;
+    eventually("the readiness of both nodes", both_are_ready).await;
+    tokio::join!(people.go_on("slowly"), stays("the readiness of both nodes", both_are_ready));
 }
 
 #[tokio::test(flavor = "multi_thread")]

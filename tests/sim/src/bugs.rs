@@ -97,4 +97,6 @@ kinds! {
     LogNotWatched = "log-not-watched",
     /// The nodes do not report their links to each other.
     LinksNotReported = "links-not-reported",
+    /// Timeouts follow only the node's own disk.
+    OtherDisksIgnored = "other-disks-ignored",
 }

@@ -136,6 +136,9 @@ kinds! {
     /// Before the faults heal, a majority is made healthy, and the faults of all other nodes last.
     /// The healthy nodes must serve meanwhile.
     Lasting = "lasting",
+    /// With `lasting`: one voter has a slow log, and every majority needs it, because another voter
+    /// is dead or the other two cannot reach each other. All running nodes must serve, slowly.
+    NeededDisk = "needed-disk",
 }
 
 #[cfg(test)]

@@ -30,8 +30,8 @@ pub const CHECK_EVERY: u64 = 5;
 /// Only the multiples of this seed choose faults of [`WITH_SPREAD`]. Their runs take longer.
 pub const SPREAD_EVERY: u64 = 8;
 
-/// One of this many seeds chooses [`Fault::Lasting`], and every second of these also
-/// [`Fault::Distance`]. Their runs take three times as long.
+/// One of this many seeds chooses [`Fault::Lasting`]. Every second of these also chooses
+/// [`Fault::Distance`], and every fifth [`Fault::NeededDisk`]. Their runs take three times as long.
 pub const LASTING_EVERY: u64 = 9;
 
 /// The longest round trip between two nodes that the manual promises.
@@ -210,6 +210,7 @@ impl Plan {
                 Fault::Spread => options.seed.is_multiple_of(SPREAD_EVERY),
                 Fault::Lasting => options.seed % LASTING_EVERY == LASTING_EVERY - 2,
                 Fault::Distance => options.seed % (2 * LASTING_EVERY) == LASTING_EVERY - 2,
+                Fault::NeededDisk => options.seed % (5 * LASTING_EVERY) == 3 * LASTING_EVERY - 2,
                 _ if WITH_SPREAD.contains(fault) => chosen.has(Fault::Spread) && of_spread.chance(700),
                 _ => rng.chance(600),
             };

@@ -54,7 +54,7 @@ use crate::directory::OutboxRow;
 use crate::partition::{Partition, PartitionOutputs};
 use crate::raft::{
     Group, PeerMessage, Recovered, Replica, ReplicaConfig, ReplicaError, ReplicaStatus, StepError, Truncation,
-    member_of, node_of,
+    member_of,
 };
 use crate::thin::Holding;
 use coalescer::Coalescer;
@@ -428,8 +428,7 @@ impl Node {
 
     fn follow_delays(&mut self, delays: &Delays) {
         for one in self.partitions.values_mut() {
-            let voters = one.partition.replica().voters().into_iter().map(node_of);
-            one.partition.set_timing(delays.timing(voters, self.config.tick));
+            one.partition.follow_delays(delays, self.config.tick);
         }
     }
 

@@ -29,11 +29,12 @@ mod reads;
 mod tests;
 
 use std::ops::RangeInclusive;
+use std::time::Duration;
 
 use rove_protocol::ids::{NodeId, PartitionId};
 
 use crate::cluster::life::Life;
-use crate::cluster::timing::Timing;
+use crate::cluster::timing::{Delays, Timing};
 use crate::command::Envelope;
 use crate::partition::batcher::Batcher;
 use crate::partition::forwarding::{Forward, ForwardAck, Intake, Leadership, Router};
@@ -56,7 +57,7 @@ const GIVE_UP_TICKS: u32 = 30;
 
 /// Returns [`GIVE_UP_TICKS`] for these delays: two elections, with the longest timeout before each.
 fn give_up_ticks(timing: Timing) -> u32 {
-    GIVE_UP_TICKS + 6 * timing.extra_ticks
+    GIVE_UP_TICKS + 6 * timing.extra_ticks + 2 * timing.write_ticks
 }
 
 /// Work to do. The items of each field keep their order. The fields are independent of each other,
@@ -271,9 +272,11 @@ impl Partition {
         self.timing
     }
 
-    pub fn set_timing(&mut self, timing: Timing) {
-        self.timing = timing;
-        self.replica.set_extra_ticks(timing.extra_ticks);
+    pub fn follow_delays(&mut self, delays: &Delays, tick: Duration) {
+        let voters: Vec<NodeId> = self.replica.voters().into_iter().map(node_of).collect();
+        self.timing = delays.timing(self.node, &voters, tick);
+        self.replica.set_extra_ticks(self.timing.extra_ticks);
+        self.replica.set_write_ticks(self.timing.write_ticks);
     }
 
     /// Reports that all writes up to `ticket` are done. See [`Replica::persisted`].

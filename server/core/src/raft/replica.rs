@@ -344,11 +344,12 @@ impl Replica {
         self.members.note(&mut persist, self.members.index != before);
         self.defer_commit(&mut persist);
         let votes = self.votes(&persist);
-        // A heartbeat response promises only the term, so it does not wait for entries: otherwise a
-        // slow sync would silence this follower.
+        // A heartbeat response promises only the term, and a read request nothing. So they do not
+        // wait for entries: otherwise a slow sync would silence this follower.
         if !votes && !self.outstanding.iter().any(|waiting| waiting.votes) {
-            let at_once =
-                messages.extract_if(.., |message| message.get_msg_type() == MessageType::MsgHeartbeatResponse);
+            let at_once = messages.extract_if(.., |message| {
+                matches!(message.get_msg_type(), MessageType::MsgHeartbeatResponse | MessageType::MsgReadIndex)
+            });
             outputs.messages.extend(at_once.map(PeerMessage));
         }
         self.await_persist(&persist, votes, messages);

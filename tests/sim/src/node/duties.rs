@@ -226,7 +226,10 @@ impl Node {
         // Other runs keep their timeouts, so that their short faults cause many elections.
         let has_delays = [Fault::Lasting, Fault::Distance].into_iter().any(|fault| context.plan.faults.has(fault));
         if has_delays && context.bug != Some(Bug::FixedTimeouts) {
-            let delays = running.watch.monitor.delays(&view.health[&self.id], view.health.values());
+            let mut delays = running.watch.monitor.delays(&view.health[&self.id], &view.health);
+            if context.bug == Some(Bug::OtherDisksIgnored) {
+                delays.other_syncs.clear();
+            }
             running.notify_core(Event::Delays(delays));
         }
         let decision = running.watch.duties.decide(&view, now_us / 1_000);

@@ -5,6 +5,7 @@ use rove_core::command::ConversationCommand;
 use rove_core::directory::DirectoryCommand;
 use rove_core::raft::Membership;
 use rove_protocol::ids::PartitionId;
+use rove_protocol::registry::ErrorCode;
 
 use super::engine::Outcome;
 use super::{Context, Node, Running};
@@ -12,6 +13,9 @@ use crate::journal::Record;
 
 /// How often work that hangs looks whether the disk was repaired.
 pub(super) const HANG_US: u64 = 200_000;
+
+/// The pause before a probe is repeated at a node whose queue is full.
+const BUSY_US: u64 = 100_000;
 
 /// A lasting fault of a disk.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -33,8 +37,7 @@ impl Running {
         } else {
             ConversationCommand::Expire { due: Vec::new() }.encode()
         };
-        // A refused probe is not served.
-        _ = self.propose(partition, command, context, move |node, outcome, _| {
+        let taken = self.propose(partition, command, context, move |node, outcome, _| {
             if !matches!(outcome, Outcome::Unknown) {
                 node.catch_up(partition, move |node, current, context| {
                     if current.is_ok() {
@@ -45,6 +48,14 @@ impl Running {
             }
             Ok(())
         });
+        // The simulated queue is small, and fills during one slow write. No other refusal is
+        // repeated.
+        if taken == Err(ErrorCode::Busy) {
+            self.later(BUSY_US, context, move |node, (), context| {
+                node.serve_probe(call, partition, context);
+                Ok(())
+            });
+        }
     }
 
     fn read_for_probe(&mut self, call: u64, context: &mut Context<'_>) {

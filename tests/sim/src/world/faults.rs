@@ -74,7 +74,8 @@ impl World {
             | Fault::LateReports
             | Fault::Deletions
             | Fault::Distance
-            | Fault::Lasting => {}
+            | Fault::Lasting
+            | Fault::NeededDisk => {}
             Fault::UndoSpread
             | Fault::MovedVotes
             | Fault::CutResults

@@ -4,7 +4,7 @@
 //! a majority of each partition's voters healthy and connected. The faults of all other nodes stay,
 //! and each of these nodes gets one more. Ten seconds later, probes begin to demand service.
 
-use rove_protocol::ids::NodeId;
+use rove_protocol::ids::{NodeId, PartitionId};
 
 use super::{World, WorldEvent};
 use crate::disk::Crash;
@@ -22,7 +22,7 @@ const PROBING_US: u64 = 5_000_000;
 const PROBE_EVERY_US: u64 = 500_000;
 /// How many times more slowly clients act during the lasting faults. Their posts would take most of
 /// the time of a run.
-pub(super) const CLIENTS_SLOW_DOWN: u64 = 12;
+const CLIENTS_SLOW_DOWN: u64 = 12;
 /// The time for a probe. It takes four round trips, and may meet a handover, which takes three.
 const SERVED_WITHIN_US: u64 = 4_000_000;
 /// How long the world waits for a moment at which enough nodes are sound.
@@ -34,7 +34,7 @@ pub(super) struct Lasting {
     healthy: Vec<NodeId>,
     /// The other nodes, each with its new fault.
     sick: Vec<(NodeId, Sickness)>,
-    /// A fault of all nodes. None of them is sick then.
+    /// A fault that the healthy nodes cannot route around.
     shared: Option<Shared>,
 }
 
@@ -54,6 +54,12 @@ enum Shared {
     SlowDisks,
     /// Each process often waits for a processor.
     BusyProcessors,
+    /// The log of the voter `slow` takes `sync_us`, and the other two voters have no link.
+    NeededDisk {
+        slow: NodeId,
+        sync_us: u64,
+        others: [NodeId; 2],
+    },
 }
 
 impl World {
@@ -76,6 +82,8 @@ impl World {
         let (first_us, within_us) = match lasting.shared {
             Some(Shared::SlowDisks) => (2 * PROMISED_US, 5 * SERVED_WITHIN_US),
             Some(Shared::BusyProcessors) => (PROMISED_US, 2 * SERVED_WITHIN_US),
+            // A write may wait for the one before. A handover needs three writes, and a probe one.
+            Some(Shared::NeededDisk { sync_us, .. }) => (PROMISED_US + 8 * sync_us, SERVED_WITHIN_US + 4 * sync_us),
             Some(Shared::Restart) | None => (PROMISED_US, SERVED_WITHIN_US),
         };
         let mut elections = self.elections;
@@ -106,6 +114,19 @@ impl World {
         self.lasting.as_ref().is_none_or(is_starved)
     }
 
+    /// Returns how many times more slowly than usual the clients act.
+    pub(super) fn slowdown_of_clients(&self) -> u64 {
+        match &self.lasting {
+            _ if self.healed => 1,
+            None => 1,
+            // The posts of a few writes must fit into the small queue of a simulated node.
+            Some(Lasting { shared: Some(Shared::NeededDisk { sync_us, .. }), .. }) => {
+                CLIENTS_SLOW_DOWN * sync_us.div_ceil(1_000_000)
+            }
+            Some(_) => CLIENTS_SLOW_DOWN,
+        }
+    }
+
     fn run_for(&mut self, time_us: u64) {
         let until_us = self.queue.now_us() + time_us;
         while self.queue.now_us() < until_us && !self.checker.has_failed() {
@@ -122,6 +143,9 @@ impl World {
         if !is_settled || !self.have_majorities(&healthy) {
             return None;
         }
+        if healthy == self.present() && self.plan.faults.has(Fault::NeededDisk) {
+            return self.choose_needed_disk(healthy);
+        }
         if healthy == self.present() && self.rng.chance(300) {
             let shared = self.rng.pick(&[Shared::Restart, Shared::SlowDisks, Shared::BusyProcessors]);
             return Some(Lasting { healthy, sick: Vec::new(), shared });
@@ -136,6 +160,22 @@ impl World {
         let sick = self.present().into_iter().filter(|id| !healthy.contains(id));
         let sick = sick.map(|id| (id, self.choose_sickness())).collect();
         Some(Lasting { healthy, sick, shared: None })
+    }
+
+    fn choose_needed_disk(&mut self, mut healthy: Vec<NodeId>) -> Option<Lasting> {
+        let partitions: Vec<PartitionId> = self.plan.all_partitions().collect();
+        let mut voters: Vec<NodeId> = self.map.placement.of(self.rng.pick(&partitions)?).collect();
+        let slow = self.rng.pick(&voters)?;
+        voters.retain(|voter| *voter != slow);
+        let others: [NodeId; 2] = voters.try_into().ok()?;
+        let sync_us = self.rng.between(300, 5_000) * 1_000;
+        let mut sick = Vec::new();
+        if self.rng.chance(400) {
+            let dead = self.rng.pick(&others)?;
+            healthy.retain(|id| *id != dead);
+            sick.push((dead, Sickness::Dead));
+        }
+        Some(Lasting { healthy, sick, shared: Some(Shared::NeededDisk { slow, sync_us, others }) })
     }
 
     fn have_majorities(&self, nodes: &[NodeId]) -> bool {
@@ -182,6 +222,11 @@ impl World {
                 for &id in &lasting.healthy {
                     self.node(id).sick_disk = Some(SickDisk::SlowLog(delay_us));
                 }
+            }
+            Some(Shared::NeededDisk { slow, sync_us, others: [one, other] }) => {
+                self.fired.count(Fault::NeededDisk);
+                self.node(slow).sick_disk = Some(SickDisk::SlowLog(sync_us));
+                self.nemesis.separate(Fault::Bridge, &[one], &[other], &mut self.network);
             }
             Some(Shared::BusyProcessors) | None => {}
         }
@@ -244,7 +289,7 @@ impl World {
             let is_connected = lasting.healthy.iter().all(|other| !self.network.is_blocked(id, *other));
             // A frozen process answers no check. A starved one answers late.
             let is_frozen = node.paused && lasting.shared.is_none();
-            let expected = if lasting.shared.is_some() || (lasting.healthy.contains(&id) && votes_everywhere(self, id))
+            let expected = if lasting.healthy.contains(&id) && (lasting.shared.is_some() || votes_everywhere(self, id))
             {
                 Expected::Ready
             } else if has_sick_disk && has_ready_peer && is_connected && !is_frozen {

@@ -40,7 +40,7 @@ use crate::rng::Rng;
 use crate::wire::{SessionId, ToClient, ToNode};
 use client_connections::{ClientConnection, clients};
 use gates::Gates;
-use lasting::{CLIENTS_SLOW_DOWN, Lasting};
+use lasting::Lasting;
 use ordered::Item;
 use spread::Spreading;
 use truth::Truth;
@@ -359,8 +359,7 @@ impl World {
                 if !self.plan.is_spread || self.gates.is_raised_everywhere() {
                     self.with_client(at, |user, context| user.wake(context));
                 }
-                let is_lasting = self.lasting.is_some() && !self.healed;
-                let every = self.plan.post_every_us * if is_lasting { CLIENTS_SLOW_DOWN } else { 1 };
+                let every = self.plan.post_every_us * self.slowdown_of_clients();
                 self.queue.after(every / 2 + self.rng.below(every + 1), WorldEvent::ClientWake(at));
             }
             WorldEvent::ClientReceives(session, message) => {

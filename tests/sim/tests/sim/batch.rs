@@ -190,6 +190,11 @@ fn a_healthy_majority_serves_during_lasting_faults() {
 }
 
 #[test]
+fn all_nodes_serve_if_every_majority_needs_a_slow_disk() {
+    batch_of(Faults::parse("lasting,needed-disk").unwrap(), LASTING_RUNS, DEFAULT_STEPS / 12);
+}
+
+#[test]
 fn lists_equal_the_logs_after_refused_reads_and_lagging_nodes() {
     let faults = "side-groups,browsing,full-reads,absence,slow-store,partition,client-cut,kill,restored-store";
     let batch = batch_of(Faults::parse(faults).unwrap(), INBOX_RUNS, DEFAULT_STEPS);

@@ -49,6 +49,9 @@ const MISPLACED_MS: u64 = 2_000;
 /// Milliseconds after which a leader gives up a handover that users wait for, and resigns. A
 /// handover takes three round trips.
 const RESIGN_MS: u64 = 1_500;
+/// The syncs of the heir that a handover takes: of the last entries and of its vote, each after the
+/// one before, and two as a margin.
+const HANDOVER_SYNCS: u32 = 6;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct View {
@@ -185,8 +188,6 @@ impl Duties {
         sickness: Option<Sickness>,
         now_ms: u64,
     ) -> (Vec<PartitionId>, Vec<PartitionId>) {
-        // A handover over poor links takes longer than an election without this node.
-        let resign_ms = if sickness == Some(Sickness::PoorLinks) { 0 } else { RESIGN_MS };
         let mine = view.leaders.iter().filter(|(_, leader)| **leader == Some(self.me)).map(|(partition, _)| *partition);
         let mine: Vec<PartitionId> = mine.collect();
         self.led.retain(|partition, _| mine.contains(partition));
@@ -195,13 +196,12 @@ impl Duties {
         for partition in mine {
             let (worse, urgent) = self.led.entry(partition).or_default();
             let reason = position::reason_to_move(view, self.me, partition);
-            let is_worthwhile = reason
-                .is_some_and(|reason| reason == Advantage::ReachesMore || sickness::has_quick_heir(view, self.me));
-            let is_misplaced = worse.lasts(is_worthwhile, MISPLACED_MS, now_ms);
+            let is_misplaced = worse.lasts(reason.is_some(), MISPLACED_MS, now_ms);
             if is_misplaced {
                 misplaced.push(partition);
             }
             let is_urgent = sickness.is_some() || (is_misplaced && reason == Some(Advantage::ReachesMore));
+            let resign_ms = resign_after_ms(view, self.me, partition, sickness);
             if urgent.lasts(is_urgent, resign_ms, now_ms) && position::others_can_elect(view, self.me, partition) {
                 resign.push(partition);
             }
@@ -239,6 +239,21 @@ impl Duties {
     }
 }
 
+/// Returns for how long the leader `me` tries a handover that users wait for.
+fn resign_after_ms(view: &View, me: NodeId, partition: PartitionId, sickness: Option<Sickness>) -> u64 {
+    match sickness {
+        // A handover over poor links takes longer than an election without this node.
+        Some(Sickness::PoorLinks) => 0,
+        Some(Sickness::Slow(_)) => RESIGN_MS,
+        // A slow heir would win an election no sooner.
+        None => {
+            let best = heirs(&view.leaders, view, me, partition).first().and_then(|heir| view.health.get(heir));
+            let writes = best.map(Health::sync_time).unwrap_or_default().saturating_mul(HANDOVER_SYNCS);
+            RESIGN_MS.saturating_add(u64::try_from(writes.as_millis()).unwrap_or(u64::MAX))
+        }
+    }
+}
+
 /// Returns the nodes that may take over a partition from `me`, best first.
 fn heirs(
     leaders: &BTreeMap<PartitionId, Option<NodeId>>,
@@ -249,7 +264,7 @@ fn heirs(
     let votes = |(node, lacks): (&NodeId, &BTreeMap<PartitionId, u64>)| Some((*node, *lacks.get(&partition)?));
     let others = view.heirs.iter().filter_map(votes).filter(|(node, _)| *node != me);
     let mut heirs = rank(others.map(|(node, lacks)| Candidate { node, lacks, leads: leads(leaders, node) }));
-    heirs.sort_by_key(|heir| !position::is_well_placed(view, *heir, partition));
+    heirs.sort_by_key(|heir| (!position::is_well_placed(view, *heir, partition), !sickness::is_quick(view, *heir)));
     heirs
 }
 

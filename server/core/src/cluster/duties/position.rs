@@ -8,6 +8,7 @@ use std::time::Duration;
 use rove_protocol::ids::{NodeId, PartitionId};
 
 use super::View;
+use super::sickness::is_quick;
 
 /// A leader hands over if its round trip to a majority exceeds the best one by half, and by this
 /// much. A node gets leaderships only if it is within half of both margins, so none moves back.
@@ -51,14 +52,19 @@ impl Position {
 }
 
 /// Returns the nodes that may take over a partition from `node`, with their positions.
-fn rivals(view: &View, node: NodeId, partition: PartitionId) -> impl Iterator<Item = Position> {
+fn rivals(view: &View, node: NodeId, partition: PartitionId) -> impl Iterator<Item = (NodeId, Position)> {
     let heirs = view.heirs.iter().filter(move |(heir, lacks)| **heir != node && lacks.contains_key(&partition));
-    heirs.filter_map(move |(heir, _)| Position::of(view, *heir, partition))
+    heirs.filter_map(move |(heir, _)| Some((*heir, Position::of(view, *heir, partition)?)))
 }
 
 fn best_advantage(view: &View, node: NodeId, partition: PartitionId, strictness: u32) -> Option<Advantage> {
     let own = Position::of(view, node, partition)?;
-    rivals(view, node, partition).filter_map(|rival| rival.advantage_over(own, strictness)).max()
+    let advantage = |(rival, position): (NodeId, Position)| {
+        // A slow disk costs more than a shorter way saves.
+        let counts = |advantage: &Advantage| *advantage == Advantage::ReachesMore || is_quick(view, rival);
+        position.advantage_over(own, strictness).filter(counts)
+    };
+    rivals(view, node, partition).filter_map(advantage).max()
 }
 
 /// Returns why `leader` should hand the partition over, if another node is clearly better placed.

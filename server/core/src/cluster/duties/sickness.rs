@@ -119,8 +119,12 @@ fn completes_a_majority(view: &View, me: NodeId) -> bool {
 
 /// Returns whether another node may lead whose disk is far from slow.
 pub(super) fn has_quick_heir(view: &View, me: NodeId) -> bool {
-    let is_quick = |health: &Health| health.delay().max(health.sync) * FASTER <= SLOW;
-    view.heirs.keys().any(|node| *node != me && view.health.get(node).is_none_or(is_quick))
+    view.heirs.keys().any(|node| *node != me && is_quick(view, *node))
+}
+
+/// Returns whether the disk of a node is far from slow, as far as the node reports it.
+pub(super) fn is_quick(view: &View, node: NodeId) -> bool {
+    view.health.get(&node).is_none_or(|health| health.delay().max(health.sync) * FASTER <= SLOW)
 }
 
 /// Returns the other nodes that are sick, unless some partition has no majority without them.

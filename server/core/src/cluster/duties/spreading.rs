@@ -3,7 +3,7 @@
 //! Each node decides regularly whether to hand over a leadership:
 //!
 //! - Only the node that leads the most partitions hands over, one partition at a time, to the node
-//!   that leads the fewest. That node must be well placed in the network.
+//!   that leads the fewest. That node must be well placed in the network, and have a quick disk.
 //! - The difference must be at least two. So each step makes the distribution more even, and the
 //!   next step never undoes it.
 //! - Leaders and nodes must have been unchanged for [`CALM_MS`]. Elections and drains are finished
@@ -14,6 +14,7 @@ use std::collections::BTreeMap;
 use rove_protocol::ids::{NodeId, PartitionId};
 
 use super::position::is_well_placed;
+use super::sickness::is_quick;
 use super::{HandOver, MAX_LAG, View, leads};
 
 /// How long leaders and nodes must be unchanged. 5 s: longer than a few elections and several
@@ -63,6 +64,7 @@ fn hand_over(view: &View, me: NodeId) -> Option<HandOver> {
         return None;
     }
     let mut heirs: Vec<_> = view.heirs.iter().filter(|(node, _)| leads(**node) + 2 <= mine.len()).collect();
+    heirs.retain(|(node, _)| is_quick(view, **node));
     heirs.sort_by_key(|(node, _)| (leads(**node), **node));
     heirs.into_iter().find_map(|(heir, lacks)| {
         let lag = |partition: &PartitionId| lacks.get(partition).copied().unwrap_or(u64::MAX);

@@ -203,3 +203,21 @@ fn a_leader_resigns_if_users_wait_and_the_others_have_a_majority() {
     needed.health.values_mut().for_each(|health| health.links.retain(|node, _| *node == ME));
     assert_eq!(after(&needed, 60_000).resign, []);
 }
+
+#[test]
+fn a_leader_gives_a_slow_heir_the_time_for_its_writes() {
+    let mut view = placed([None, Some(1), Some(1)]);
+    view.health.get_mut(&NodeId(3)).unwrap().sync = Duration::from_secs(2);
+    assert_eq!(after(&view, 15_000).resign, []);
+    assert_eq!(after(&view, 16_000).resign.len(), 4);
+}
+
+#[test]
+fn a_node_with_a_slow_disk_gets_no_leadership_that_a_quick_one_can_take() {
+    for (round_trips_ms, leaving) in [([1, 1, 1], false), ([1, 1, 1], true), ([80, 80, 1], false)] {
+        let mut view = View { leaving, ..placed(round_trips_ms.map(Some)) };
+        view.health.get_mut(&NodeId(3)).unwrap().sync = Duration::from_millis(700);
+        let given = given(&after(&view, 5_000));
+        assert!(!given.is_empty() && given.iter().all(|(_, heir)| *heir == 2), "{given:?}");
+    }
+}

@@ -103,9 +103,10 @@ impl Monitor {
     }
 
     /// Returns the delays that timeouts follow. `others` has the recent health of the other nodes.
-    pub fn delays<'a>(&self, own: &Health, others: impl Iterator<Item = &'a Health>) -> Delays {
+    pub fn delays(&self, own: &Health, others: &BTreeMap<NodeId, Health>) -> Delays {
         let latest = |node: &NodeId| Some((*node, self.links.get(node)?.latest()));
-        let pause = others.map(|health| health.pause).fold(own.pause, Duration::max);
-        Delays { round_trips: own.links.keys().filter_map(latest).collect(), pause, sync: own.sync }
+        let pause = others.values().map(|health| health.pause).fold(own.pause, Duration::max);
+        let other_syncs = others.iter().map(|(node, health)| (*node, health.sync_time())).collect();
+        Delays { round_trips: own.links.keys().filter_map(latest).collect(), pause, sync: own.sync, other_syncs }
     }
 }

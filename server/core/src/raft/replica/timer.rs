@@ -4,6 +4,8 @@
 //! heartbeats keep their interval:
 //!
 //! - The timeout grows with [`Replica::set_extra_ticks`], for distant or busy nodes.
+//! - A candidate and a leader also get [`Replica::set_write_ticks`]: a vote and a handover wait for
+//!   the disk of another node. A follower waits only for heartbeats, which need no disk.
 //! - It doubles with each further election that ends without a result. The disk of a voter may be
 //!   slower than this node knows.
 //! - Without a leader, the timer stands still while the replica's own vote is being written. The
@@ -24,6 +26,7 @@ const RESIGNED_TIMEOUTS: u64 = 3;
 #[derive(Debug, Default)]
 pub(super) struct ElectionTimer {
     extra_ticks: u32,
+    write_ticks: u32,
     /// Grows by [`ELECTION_TICKS`] with each tick. A tick counts when this reaches the timeout.
     credit: u32,
     /// The elections that this replica has started since it last knew a leader.
@@ -40,6 +43,11 @@ impl Replica {
         self.timer.extra_ticks = ticks;
     }
 
+    /// Lengthens it further while this replica waits for the writes of other voters.
+    pub fn set_write_ticks(&mut self, ticks: u32) {
+        self.timer.write_ticks = ticks;
+    }
+
     /// Returns the shortest election timeout, in ticks.
     pub(super) fn timeout_ticks(&self) -> u64 {
         let configured = self.config.election_ticks.start as u64;
@@ -50,7 +58,8 @@ impl Replica {
     pub fn resign(&mut self) {
         if self.leads() {
             self.forget_leader();
-            self.timer.resigned_until = self.ticks + RESIGNED_TIMEOUTS * self.timeout_ticks();
+            let timeout = self.timeout_ticks() + u64::from(self.timer.write_ticks);
+            self.timer.resigned_until = self.ticks + RESIGNED_TIMEOUTS * timeout;
         }
     }
 
@@ -75,7 +84,10 @@ impl Replica {
             timer.elections = timer.elections.saturating_add(1);
         }
         let doublings = if is_candidate { timer.elections.saturating_sub(USUAL_ELECTIONS) } else { 0 };
-        let timeout = (ELECTION_TICKS + timer.extra_ticks) << doublings.min(MOST_DOUBLINGS);
+        let mut timeout = (ELECTION_TICKS + timer.extra_ticks) << doublings.min(MOST_DOUBLINGS);
+        if is_candidate || raft.state == StateRole::Leader {
+            timeout += timer.write_ticks;
+        }
         timer.credit += ELECTION_TICKS;
         let counts = timer.credit >= timeout;
         timer.credit %= timeout;
