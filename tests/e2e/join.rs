@@ -297,6 +297,7 @@ async fn lost_nodes_are_replaced_and_the_first_founds_no_second_cluster() {
     settled(&cluster, 1, 3).await;
 
     // The machine of node 3 is gone. The new one has other addresses.
+    let old_home = cluster.node(3).dir().to_owned();
     cluster.node_mut(3).kill();
     cluster.status_until(1, "node 3 being missed", |status| status["nodes"][2]["state"] == "unreachable").await;
     let (_, token, error) = block_in_place(|| cluster.command(1, &["invite", "--replace", "3"]));
@@ -307,6 +308,14 @@ async fn lost_nodes_are_replaced_and_the_first_founds_no_second_cluster() {
     let status = settled(&cluster, 3, 3).await;
     assert_eq!(status["members"]["nodes"][2]["address"], cluster.peer_address(4));
     settled(&cluster, 2, 3).await;
+
+    let old_machine = cluster.start_in(old_home.clone());
+    let has_advice = |_: &Value| {
+        let error = crate::backup::world::at(&old_home, &["cluster", "status"]).error;
+        error.contains("the node has been replaced: stop the process") && !error.contains("cluster trust")
+    };
+    cluster.status_until(1, "the advice on the old machine", has_advice).await;
+    drop(old_machine);
 
     cluster.node_mut(1).kill();
     let last = say(&at_alice, "after").await;

@@ -82,7 +82,7 @@ pub async fn confirmed(
                 return Ok(());
             }
             Verdict::WaitFor(nodes) => {
-                waiting.log(&nodes);
+                waiting.log(keeper, &nodes);
                 // `cluster trust` works only from then on.
                 if waiting.exists {
                     *keeper.could_confirm.lock() = nodes;
@@ -133,7 +133,7 @@ impl Waiting {
         self.exists && !self.file.exists()
     }
 
-    fn log(&mut self, nodes: &[NodeId]) {
+    fn log(&mut self, keeper: &MapKeeper, nodes: &[NodeId]) {
         if Instant::now() < self.next_log {
             return;
         }
@@ -143,6 +143,10 @@ impl Waiting {
                 Ok(()) => self.exists = true,
                 Err(error) => tracing::error!(path = %self.file.display(), %error, "the file cannot be written"),
             }
+        }
+        if let Some(why) = keeper.why_not_admitted(nodes) {
+            tracing::warn!("waiting to be admitted to the cluster: {why}");
+            return;
         }
         let nodes: Vec<u64> = nodes.iter().map(|node| node.0).collect();
         tracing::warn!(

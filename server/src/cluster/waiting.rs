@@ -11,6 +11,7 @@ use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
 use rove_core::cluster::membership::MemberMap;
+use rove_protocol::ids::NodeId;
 
 use super::MapKeeper;
 use super::notes::listed;
@@ -98,12 +99,23 @@ impl MapKeeper {
         (missing, why)
     }
 
+    /// Returns why the cluster does not admit this node, as the node has found itself, or as one of
+    /// the `awaited` nodes says. A node that has lost its disk knows nothing about that.
+    pub(super) fn why_not_admitted(&self, awaited: &[NodeId]) -> Option<String> {
+        if let Some(why) = self.excluded() {
+            return Some(why.to_string());
+        }
+        let mut peers = self.links();
+        peers.retain(|peer| awaited.contains(&peer.node) && !self.is_without_disk(peer.node));
+        peers.into_iter().find_map(|peer| Some(format!("node {} refuses it, and {}", peer.node, peer.refusal?)))
+    }
+
     /// Continues the sentence "the node waits", if its replicas cannot start yet.
     fn waits_for(&self) -> Option<String> {
         let (missing, why) = self.missing();
         let could_confirm = self.could_confirm.lock().clone();
         let errors = why.iter().map(|(node, error)| format!("node {node}: {error}"));
-        if let Some(why) = self.excluded() {
+        if let Some(why) = self.why_not_admitted(&could_confirm) {
             Some(format!("to be admitted to the cluster: {why}"))
         } else if self.map().is_none() && !self.formation.lock().may_found() {
             let first = format!(

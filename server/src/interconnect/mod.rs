@@ -210,6 +210,8 @@ pub struct PeerStatus {
     pub links: u64,
     /// The reason why the last connection ended or the last attempt failed.
     pub last_error: Option<String>,
+    /// The same, only if the peer runs and does not admit this node.
+    pub refusal: Option<String>,
     pub classes: [ClassStatus; Class::ALL.len()],
 }
 

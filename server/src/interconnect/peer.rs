@@ -40,6 +40,8 @@ pub(super) struct Peer {
     counters: [Arc<Counters>; Class::ALL.len()],
     link: Mutex<Option<Arc<Link>>>,
     last_error: Mutex<Option<String>>,
+    /// See [`PeerStatus::refusal`].
+    refusal: Mutex<Option<String>>,
     resting_until: Mutex<Option<Instant>>,
     /// Cancelled when the peer is removed or gets a new address.
     pub(super) gone: CancellationToken,
@@ -58,6 +60,7 @@ impl Peer {
             counters: Default::default(),
             link: Mutex::default(),
             last_error: Mutex::default(),
+            refusal: Mutex::default(),
             resting_until: Mutex::default(),
             gone,
             unwanted: watch::Sender::new(None),
@@ -78,6 +81,7 @@ impl Peer {
         if link.is_some() {
             self.links.fetch_add(1, Ordering::Relaxed);
             *self.last_error.lock() = None;
+            *self.refusal.lock() = None;
         }
         *self.link.lock() = link;
     }
@@ -98,6 +102,7 @@ impl Peer {
 
     fn failed(&self, shared: &Shared, failure: &Failure) {
         *self.last_error.lock() = Some(failure.text.clone());
+        *self.refusal.lock() = None;
         shared.failures.log(FailureSource::Peer(self.node), failure);
     }
 
@@ -108,9 +113,12 @@ impl Peer {
                 if error.is_violation() {
                     *self.resting_until.lock() = Some(Instant::now() + registry::REST);
                 }
-                self.failed(shared, &error.into());
+                let failure = Failure::from(error);
+                self.failed(shared, &failure);
                 if error.closed_with() == Some(CloseCode::REMOVED) {
                     shared.sink.removed(self.node);
+                } else if error.closed_with() == Some(CloseCode::NOT_ALLOWED) {
+                    *self.refusal.lock() = Some(failure.text);
                 }
             }
             GreetError::Refused(_, refusal) => self.failed(shared, &refusal.into()),
@@ -134,6 +142,7 @@ impl Peer {
             formation: link.map(|link| link.formation.lock().clone()),
             links: self.links.load(Ordering::Relaxed),
             last_error: self.last_error.lock().clone(),
+            refusal: self.refusal.lock().clone(),
             classes: Class::ALL
                 .map(|class| self.counters(class).status(class, link.map_or((0, 0), |link| link.queue(class).size()))),
         }
