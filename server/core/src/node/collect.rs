@@ -97,7 +97,7 @@ impl Node {
 
     /// Hands a round to each writer that has work and room.
     fn hand_out(&mut self) {
-        if !self.log.is_empty() && !self.rounds.is_log_full() {
+        if !self.log.is_empty() && self.rounds.takes_log_round(self.pace.sync()) {
             let log = std::mem::take(&mut self.log);
             self.rounds.write_log(&log, self.now.clock);
             self.actions.push_back(Action::WriteLog(log));

@@ -49,6 +49,14 @@ impl Rounds {
         self.log.len() >= ROUNDS
     }
 
+    /// Returns whether the writer of the log gets another round, if a write takes `sync`.
+    ///
+    /// A slow writer gets one at a time. Otherwise it would begin its next write with the rounds
+    /// that have fitted, and all later entries would wait for one more sync.
+    pub(super) fn takes_log_round(&self, sync: Duration) -> bool {
+        if sync >= LATE_AFTER { self.log.is_empty() } else { !self.is_log_full() }
+    }
+
     /// Returns whether the present write of the log takes unusually long.
     pub(super) fn is_log_late(&self, now: Duration) -> bool {
         !self.log.is_empty() && now.saturating_sub(self.log_since) >= LATE_AFTER
@@ -154,6 +162,14 @@ impl Unapplied {
 mod tests {
     use super::*;
     use crate::raft::Persist;
+
+    #[test]
+    fn a_slow_log_gets_one_round_at_a_time() {
+        let mut rounds = Rounds::new(1);
+        assert!(rounds.takes_log_round(LATE_AFTER));
+        rounds.write_log(&LogRound::default(), Duration::ZERO);
+        assert!(rounds.takes_log_round(LATE_AFTER / 2) && !rounds.takes_log_round(LATE_AFTER));
+    }
 
     #[test]
     fn every_destination_has_a_limit_of_rounds() {
