@@ -231,7 +231,7 @@ fn ask_sessions(nodes: &Nodes, trouble: Option<Trouble>) {
         ),
         Some(Trouble::Sick(sickness)) => tracing::warn!(
             sessions,
-            "this node is not ready, stops leading, and asks its sessions to reconnect to other nodes: {}",
+            "this node is not ready, stops leading where others can take over, and asks its sessions to reconnect to other nodes: {}",
             nodes.describe(sickness)
         ),
         Some(trouble @ Trouble::LowDisk) => {
@@ -261,7 +261,7 @@ fn show_stalled(before: &BTreeSet<PartitionId>, now: &BTreeSet<PartitionId>) {
         tracing::warn!(
             partitions = ?now,
             "the disk is too slow for the state of some partitions: other nodes take over as their \
-             leaders. Check the load and the health of the disk"
+             leaders if they are better off. Check the load and the health of the disk"
         );
     } else if now.is_empty() && !before.is_empty() {
         tracing::info!("the disk has caught up with the state of all partitions");

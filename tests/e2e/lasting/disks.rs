@@ -186,6 +186,20 @@ async fn a_slow_node_leads_if_only_it_reaches_both_others() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn the_node_that_reaches_both_others_leads_on_when_its_log_hangs() {
+    let Some(scene) = Scene::start(3, LEADS_CONVERSATIONS).await else { return };
+    let people = People::join(&scene, HEALTHY, 3).await;
+    scene.cluster.cut(HEALTHY, 3);
+    scene.leaders_become(SICK, "the middle node leading all partitions", |leader| leader == SICK).await;
+    people.go_on("with the broken link").await;
+    scene.cluster.faults(SICK).delay_syncs(Files::Log, FOREVER);
+    people.go_on("with both faults").await;
+    eventually("the sick node failing /readyz", async || scene.get(SICK, "/readyz").await == 503).await;
+    stays("the leader", async || scene.leaders(HEALTHY).iter().all(|leader| *leader == Some(SICK))).await;
+    people.go_on("beside the sick leader").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_slow_node_returns_to_its_duties_when_another_one_dies() {
     let Some(mut scene) = Scene::start(3, LEADS_CONVERSATIONS).await else { return };
     let people = the_others_take_over(&scene, |disk| disk.delay_syncs(Files::All, Duration::from_millis(1_500))).await;

@@ -256,6 +256,10 @@ impl Plan {
         if faults.has(Fault::Distance) {
             plan.distances_us = distances(rng);
         }
+        if faults.has(Fault::NeededDisk) {
+            // The slow node must serve, so the logs keep the entries of a few of its writes.
+            plan.keep_for_peers = plan.keep_for_peers.max(1_200);
+        }
         if faults.has(Fault::Lasting) {
             // The promise names a time, so the timeouts are those of the server.
             plan.election_ticks = [5, 7, 9, 6, 8, 10];

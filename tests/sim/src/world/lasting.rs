@@ -82,8 +82,9 @@ impl World {
         let (first_us, within_us) = match lasting.shared {
             Some(Shared::SlowDisks) => (2 * PROMISED_US, 5 * SERVED_WITHIN_US),
             Some(Shared::BusyProcessors) => (PROMISED_US, 2 * SERVED_WITHIN_US),
-            // A write may wait for the one before. A handover needs three writes, and a probe one.
-            Some(Shared::NeededDisk { sync_us, .. }) => (PROMISED_US + 8 * sync_us, SERVED_WITHIN_US + 4 * sync_us),
+            // A write may wait for the one before, and for room among the leader's messages. At the
+            // slow node, both the post and the read of a probe wait for such a write.
+            Some(Shared::NeededDisk { sync_us, .. }) => (PROMISED_US + 8 * sync_us, SERVED_WITHIN_US + 8 * sync_us),
             Some(Shared::Restart) | None => (PROMISED_US, SERVED_WITHIN_US),
         };
         let mut elections = self.elections;
@@ -225,8 +226,12 @@ impl World {
             }
             Some(Shared::NeededDisk { slow, sync_us, others: [one, other] }) => {
                 self.fired.count(Fault::NeededDisk);
-                self.node(slow).sick_disk = Some(SickDisk::SlowLog(sync_us));
                 self.nemesis.separate(Fault::Bridge, &[one], &[other], &mut self.network);
+                // The leaders may have moved to the node before its disk becomes slow.
+                if self.rng.chance(300) {
+                    self.run_for(PROMISED_US);
+                }
+                self.node(slow).sick_disk = Some(SickDisk::SlowLog(sync_us));
             }
             Some(Shared::BusyProcessors) | None => {}
         }

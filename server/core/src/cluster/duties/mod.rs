@@ -5,7 +5,7 @@
 //! disk is almost full, and while it is [sick](Sickness). It hands over single ones if their store
 //! is stuck, or if another node is better placed in the network. Otherwise leaderships are spread
 //! evenly over the well placed nodes. If a handover fails although users wait for it, the node
-//! resigns.
+//! resigns. A slow disk is no reason to hand over a partition whose every majority needs it.
 //!
 //! Sessions are asked to move when a node has been unable to take their posts for a while: see
 //! [`Trouble`].
@@ -169,9 +169,13 @@ impl Duties {
         let (misplaced, resign) = self.review_leaderships(view, sickness, now_ms);
         // The spreader must see every change, even if its decision is not used.
         let spread = self.spreader.decide(view, now_ms);
-        let gives_all = view.leaving || clock.far || disk_low || sickness.is_some();
-        let is_stalled = |partition| is_cheap && view.stalled.contains(&partition);
-        let gives = |partition| gives_all || is_stalled(partition) || misplaced.contains(&partition);
+        let has_sick_disk = matches!(sickness, Some(Sickness::Slow(part)) if part.uses_disk());
+        let gives_all = view.leaving || clock.far || disk_low || (sickness.is_some() && !has_sick_disk);
+        let gives = |partition| {
+            let is_slow = has_sick_disk || (is_cheap && view.stalled.contains(&partition));
+            let is_held_up = is_slow && !sickness::leads_despite_its_disk(view, self.me, partition);
+            gives_all || is_held_up || misplaced.contains(&partition)
+        };
         let mut hand_over = self.give(view, gives);
         if is_cheap && hand_over.is_empty() && view.stalled.is_empty() {
             hand_over.extend(spread);

@@ -7,7 +7,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use rove_protocol::ids::NodeId;
+use rove_protocol::ids::{NodeId, PartitionId};
 
 use super::{MISPLACED_MS, RESIGN_MS, Since, View, position};
 use crate::cluster::health::{Health, Part, SLOW};
@@ -111,10 +111,21 @@ impl SicknessWatch {
 
 /// Returns whether the other voters of some partition have no majority without `me`.
 fn completes_a_majority(view: &View, me: NodeId) -> bool {
+    view.voters.keys().any(|partition| is_in_every_majority(view, me, *partition))
+}
+
+fn is_in_every_majority(view: &View, me: NodeId, partition: PartitionId) -> bool {
     // A node of an older release does not report its links.
     let are_links_known = view.heirs.keys().all(|node| view.health.contains_key(node));
-    let mut own = view.voters.iter().filter(|(_, voters)| voters.contains(&me));
-    are_links_known && own.any(|(partition, _)| !position::others_can_elect(view, me, *partition))
+    let votes = view.voters.get(&partition).is_some_and(|voters| voters.contains(&me));
+    are_links_known && votes && !position::others_can_elect(view, me, partition)
+}
+
+/// Returns whether the leader `me` keeps a partition however slow its disk is, because any other
+/// leader would wait for that disk too. Only a state that hangs stops this leader, and no other.
+pub(super) fn leads_despite_its_disk(view: &View, me: NodeId, partition: PartitionId) -> bool {
+    let hangs = view.health.get(&me).and_then(|own| own.slowest).is_some_and(|slowest| slowest.waiting >= HANGS);
+    is_in_every_majority(view, me, partition) && !(hangs && view.stalled.contains(&partition))
 }
 
 /// Returns whether another node may lead whose disk is far from slow.

@@ -221,3 +221,19 @@ fn a_node_with_a_slow_disk_gets_no_leadership_that_a_quick_one_can_take() {
         assert!(!given.is_empty() && given.iter().all(|(_, heir)| *heir == 2), "{given:?}");
     }
 }
+
+#[test]
+fn a_sick_node_that_every_majority_needs_leads_until_its_state_hangs() {
+    let given_with = |seconds, stalled: &[u16]| {
+        let mut view = View { stalled: stalled.iter().copied().map(PartitionId).collect(), ..slow([seconds, 0, 0]) };
+        for (node, health) in &mut view.health {
+            health.links.retain(|other, _| *node == ME || *other == ME);
+        }
+        let decision = after(&view, 60_000);
+        assert!(decision.sickness.is_some() && decision.resign.is_empty());
+        given(&decision)
+    };
+    assert_eq!(given_with(3, &[0]), []);
+    assert_eq!(given_with(60, &[]), []);
+    assert_eq!(given_with(60, &[0]), [(0, 3)]);
+}
