@@ -255,6 +255,8 @@ impl Plan {
         };
         if faults.has(Fault::Distance) {
             plan.distances_us = distances(rng);
+            // A log that is shorter than a round trip would make a healthy node need snapshots.
+            plan.keep_for_peers = plan.keep_for_peers.max(200);
         }
         if faults.has(Fault::NeededDisk) {
             // The slow node must serve, so the logs keep the entries of a few of its writes.

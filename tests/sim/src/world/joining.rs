@@ -85,7 +85,9 @@ impl World {
     /// At most one disk is damaged.
     pub(super) fn go_back(&mut self, id: NodeId, mut copy: DataDir) {
         let damaged = self.all_present().any(Node::is_damaged);
-        if self.healed || self.change.is_some() || damaged || !self.is_protected(id, &copy) {
+        // During lasting faults, the healthy nodes stay healthy.
+        let have_faults_ended = self.healed || self.lasting.is_some();
+        if have_faults_ended || self.change.is_some() || damaged || !self.is_protected(id, &copy) {
             return;
         }
         self.crash(id, Crash::Kill, false);

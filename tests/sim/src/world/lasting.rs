@@ -274,7 +274,9 @@ impl World {
                 self.next_name += 1;
                 let call = self.next_name;
                 let is_owed = lasting.healthy.contains(&node) && self.node(node).votes_in(partition);
-                if let Some(within_us) = within_us {
+                if let Some(within_us) = within_us
+                    && (is_owed || self.node(node).is_ready())
+                {
                     self.record(Record::Demanded { call, node, partition, is_owed, within_us });
                 }
                 self.deliver_event(node, None, NodeEvent::Demand(call, partition));

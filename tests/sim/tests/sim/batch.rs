@@ -99,7 +99,10 @@ fn the_first_spread_seed_holds_every_invariant() {
 #[test]
 fn a_batch_of_seeds_holds_every_invariant() {
     // These are too rare for so few runs.
-    let needed = WITH_SPREAD.into_iter().chain([Fault::Remove, Fault::LostState]).fold(Faults::all(), Faults::without);
+    let needed = WITH_SPREAD
+        .into_iter()
+        .chain([Fault::Remove, Fault::LostState, Fault::NeededDisk])
+        .fold(Faults::all(), Faults::without);
     // A rare fault takes effect much sooner alone. Every third added seed still has all faults,
     // because some of them need others.
     assert_busy(&checked(1..=RUNS, needed, |seed, missing| {
