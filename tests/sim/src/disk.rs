@@ -60,6 +60,8 @@ struct Kept {
     /// The members, and the index of the entry that changed them last.
     conf_state: (ConfState, u64),
     truncated: Truncated,
+    /// The start of the log after its last snapshot.
+    reset_index: u64,
     /// Also has entries up to `truncated` that replicas may still need.
     entries: VecDeque<LogEntry>,
 }
@@ -102,6 +104,7 @@ impl Kept {
         if let Some(truncated) = persist.reset {
             self.entries.clear();
             self.truncated = truncated;
+            self.reset_index = truncated.index;
         }
         self.conf_state = persist.conf_state.unwrap_or_else(|| std::mem::take(&mut self.conf_state));
         self.hard_state = persist.hard_state.unwrap_or_else(|| std::mem::take(&mut self.hard_state));
@@ -114,7 +117,10 @@ impl Kept {
     }
 
     fn truncate(&mut self, truncation: Truncation) {
-        self.truncated = truncation.begins;
+        // As in the server, a late truncation of the old log does not undo a reset.
+        if truncation.begins.index >= self.reset_index {
+            self.truncated = truncation.begins;
+        }
         while self.entries.front().is_some_and(|entry| entry.index <= truncation.delete_to) {
             self.entries.pop_front();
         }

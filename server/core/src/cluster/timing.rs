@@ -30,7 +30,7 @@ const SYNCS_OF_AN_ANSWER: u32 = 3;
 /// The part of the shortest election timeout that heartbeats leave for delays.
 const SLACK: Duration = Duration::from_millis(100);
 
-/// A leader has one more batch in flight for each such part of the time of a commit. So a post waits
+/// A leader has one more batch in flight for each such part of a commit's time. So a post waits
 /// about this long for room, and not for a whole round trip or a slow sync.
 const BATCH_EVERY: Duration = Duration::from_millis(5);
 /// The most such batches: about half of the messages that a follower may leave unacknowledged.

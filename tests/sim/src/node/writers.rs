@@ -22,8 +22,8 @@ pub(super) struct Writer {
     queue: VecDeque<Work>,
     /// The writer is working, or will start soon.
     busy: bool,
-    /// A slow store has delayed the present work already.
-    delayed: bool,
+    /// The number of works in the queue that a slow store has delayed already.
+    delayed: usize,
     /// The state that is being installed. It belongs to the first round in the queue.
     installing: Option<(PartitionId, Install)>,
 }
@@ -124,13 +124,15 @@ impl Node {
     pub(super) fn write(&mut self, number: usize, context: &mut Context<'_>) -> Served {
         let Some(running) = &mut self.running else { return Ok(()) };
         let writer = &mut running.writers[number];
-        if self.slow_store == Some(number) && !std::mem::replace(&mut writer.delayed, true) {
+        if self.slow_store == Some(number) && writer.delayed == 0 {
+            // The server writes all waiting rounds at once. That matters where a run measures time.
+            writer.delayed = if context.plan.faults.has(Fault::Lasting) { writer.queue.len().max(1) } else { 1 };
             context.fired.count(Fault::SlowStore);
             let delay_us = context.rng.between(50, 1_500) * 1_000;
             context.after(delay_us, NodeEvent::Write(number));
             return Ok(());
         }
-        writer.delayed = false;
+        writer.delayed = writer.delayed.saturating_sub(1);
         let partitions = match writer.queue.pop_front() {
             Some(Work::Apply(mut round)) => {
                 let copied = round.copies.iter().map(|(partition, _)| *partition);
