@@ -88,9 +88,9 @@ is_found! {
     a_report_under_an_older_map_that_counts_is_found: OldReportCounts, "three copies", "undo-spread,bit-rot", 100;
     a_thin_snapshot_on_a_whole_replica_is_found: WholeTakesThinSnapshot, "three copies", "late-reports,absence", 40;
     timeouts_that_ignore_the_delays_are_found: FixedTimeouts, "I17 progress during faults", "lasting,distance", 80;
-    timeouts_that_ignore_a_needed_disk_are_found: OtherDisksIgnored, "I17 progress during faults", "lasting,needed-disk", 40;
     a_log_that_hangs_unnoticed_is_found: LogNotWatched, "I17 progress during faults", "lasting", 80;
     a_leader_that_stays_behind_a_broken_link_is_found: LinksNotReported, "I17 progress during faults", "lasting", 80;
+    timeouts_that_ignore_a_needed_disk_are_found: OtherDisksIgnored, "I17 progress during faults", "lasting,needed-disk", 40;
 }
 
 #[test]
