@@ -69,8 +69,9 @@ impl SicknessWatch {
         let has_poor_link = view.leaders.values().flatten().any(is_poor);
         let is_stranded = self.poor_link_to_leader.lasts(has_poor_link, LEADER_MOVES_MS, now_ms);
         let symptom = symptom(view, me, own).or(is_stranded.then_some(Sickness::PoorLinks));
-        // The replay of a log keeps the writers busy for long.
-        self.note(if view.has_started { symptom } else { None }, now_ms);
+        // The replay of a log keeps the state busy for long, but writes little to the log.
+        let counts = view.has_started || matches!(symptom, Some(Sickness::Slow(Part::Log | Part::DataDir)));
+        self.note(if counts { symptom } else { None }, now_ms);
         let faster = if std::mem::take(&mut self.is_sick) { FASTER / 2 } else { FASTER };
         self.has_slow_log = self.symptom.is_some() && (self.has_slow_log || own.sync * FASTER >= SLOW);
         let is_only_slow = own.slowest.is_none_or(|slowest| slowest.part.uses_disk() && slowest.waiting < HANGS);

@@ -115,7 +115,10 @@ fn a_slow_node_gives_up_its_duties_only_if_another_one_is_much_faster() {
     assert_eq!(decide(&slow([60, 2, 2])).sickness, sick);
     assert_eq!(decide(&slow([3, 2, 2])), Decision::default());
     assert_eq!(decide(&View { heirs: BTreeMap::new(), ..slow([3, 0, 0]) }), Decision::default());
-    assert_eq!(decide(&View { has_started: false, ..slow([3, 0, 0]) }), Decision::default());
+    let mut starting = View { has_started: false, ..slow([3, 0, 0]) };
+    assert_eq!(decide(&starting).sickness, sick, "it must not become ready for a moment");
+    starting.health.get_mut(&ME).unwrap().slowest.as_mut().unwrap().part = Part::State;
+    assert_eq!(decide(&starting), Decision::default());
 }
 
 #[test]
