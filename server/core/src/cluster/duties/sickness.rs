@@ -123,7 +123,7 @@ fn is_in_every_majority(view: &View, me: NodeId, partition: PartitionId) -> bool
 }
 
 /// Returns whether the leader `me` keeps a partition however slow its disk is, because any other
-/// leader would wait for that disk too. Only a state that hangs stops this leader, and no other.
+/// leader would wait for that disk too. It hands over only if its writer of the state hangs.
 pub(super) fn leads_despite_its_disk(view: &View, me: NodeId, partition: PartitionId) -> bool {
     let hangs = view.health.get(&me).and_then(|own| own.slowest).is_some_and(|slowest| slowest.waiting >= HANGS);
     is_in_every_majority(view, me, partition) && !(hangs && view.stalled.contains(&partition))
