@@ -13,9 +13,9 @@ use rove_protocol::registry::{ContentType, ConversationKind, EventKind, PostExte
 use crate::client::{Client, Command, ItemChange};
 use crate::error::{Error, not_empty};
 use crate::files::{self, Attachment};
-use crate::mention;
+use crate::messages::mention;
+use crate::messages::timeline::{ItemId, TimelineItem};
 use crate::outbox::{Draft, Unresolved};
-use crate::timeline::{ItemId, TimelineItem};
 
 /// The options of a new message.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]

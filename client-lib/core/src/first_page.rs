@@ -1,6 +1,6 @@
 //! Decides what a shell loads to show the top of the list, before the rest of a large store.
 //!
-//! 1. The store loads the [listed](crate::store::Listed) rows with their expiries, the outbox, the
+//! 1. The store loads the [listed](crate::storage::store::Listed) rows with their expiries, the outbox, the
 //!    names of [`accounts`] with their look-alikes, and some [`keys`].
 //! 2. The shell makes a client of that. This client gets only the commands that it [`answers`], and
 //!    the shell carries out none of its actions. So it never writes or connects.
@@ -15,7 +15,7 @@ use rove_protocol::ids::AccountId;
 use rove_protocol::message::{Body as _, Event};
 
 use crate::client::{Command, ConversationQuery, Filter, Shows};
-use crate::store::Loaded;
+use crate::storage::store::Loaded;
 
 /// The initial length of the list of conversations: a few screens.
 pub const ROWS: usize = 100;
@@ -55,7 +55,7 @@ pub fn accounts(loaded: &Loaded) -> BTreeSet<AccountId> {
 /// Returns a text that is the same for names and handles that look alike. The label of an account
 /// depends on whether any other account has the look of its name.
 pub fn look(name: &str) -> String {
-    crate::look_alike::look(name)
+    crate::accounts::look_alike::look(name)
 }
 
 /// Returns the beginnings of the names of the needed [`Loaded::keys`]. The states of MLS, which are

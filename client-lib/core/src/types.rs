@@ -11,8 +11,8 @@ use rove_protocol::message::{self, AvatarId, Body as _, Event, Right, Settings, 
 use rove_protocol::registry::{ContentType, ConversationKind, ErrorCode, NotifyLevel, PresenceStatus, Role, Setting};
 use rove_protocol::wire::Reader;
 
-use crate::consent::Standing;
-use crate::timeline::TimelineItem;
+use crate::conversation::consent::Standing;
+use crate::messages::timeline::TimelineItem;
 
 /// Counts the changes of a value. If it is higher than before, the value has changed.
 pub type Version = u64;
@@ -214,7 +214,7 @@ impl StoredEvent {
     /// Returns whether this version knows all critical extensions of the event. If not, an app must
     /// not show its body (ROVE-2.5-5).
     pub fn is_understood(&self) -> bool {
-        crate::timeline::is_understood(&self.event)
+        crate::messages::timeline::is_understood(&self.event)
     }
 
     /// Returns the body if it is text, or the caption of files.

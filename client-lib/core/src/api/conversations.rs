@@ -13,11 +13,11 @@ use rove_protocol::wire::List;
 use super::reply::response;
 use super::{Api, Reply, Shell, request};
 use crate::client::{Answer, Client, Command};
+use crate::conversation::join::{GroupLink, Joined, LinkOptions};
+use crate::conversation::preference::Flag;
+use crate::conversation::settings::{self, History, SettingChange, notes_id};
 use crate::error::Error;
-use crate::join::{GroupLink, Joined, LinkOptions};
-use crate::preference::Flag;
-use crate::settings::{self, History, SettingChange, notes_id};
-use crate::timeline::ItemId;
+use crate::messages::timeline::ItemId;
 use crate::types::{AccountInfo, ConversationDetails};
 
 pub(super) fn created(answer: Answer) -> Result<ConversationId, Error> {

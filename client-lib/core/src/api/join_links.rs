@@ -6,10 +6,10 @@ use rove_protocol::registry::Method;
 
 use super::reply::response;
 use super::{Api, Shell, request};
+use crate::conversation::join::{GroupLink, GroupPreview};
+use crate::conversation::settings::History;
 use crate::error::Error;
 use crate::files::{Format, PREVIEW_PIXELS, check_picture};
-use crate::join::{GroupLink, GroupPreview};
-use crate::settings::History;
 
 impl<S: Shell> Api<S> {
     /// Describes the group of a link. `nodes` are the names of the own server, for the error about

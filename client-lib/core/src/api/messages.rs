@@ -10,9 +10,9 @@ use crate::client::{Answer, Client, Command, FeedId, Shows};
 use crate::error::Error;
 use crate::feed::timeline::{End, LINES};
 use crate::files::{Attachment, attachments};
-use crate::lost::LostCommand;
-use crate::receipts;
-use crate::timeline::{ItemId, TimelineItem};
+use crate::messages::receipts;
+use crate::messages::timeline::{ItemId, TimelineItem};
+use crate::storage::lost::LostCommand;
 use crate::types::StoredEvent;
 
 /// Events that [`Api::read_by`] has in memory at once: at most about 4 MB.

@@ -11,9 +11,9 @@ use rove_protocol::registry::Method;
 
 use super::reply::response;
 use super::{Api, Reply, Shell, request};
+use crate::accounts::people::{FoundPeople, PeopleOptions};
 use crate::client::{Answer, Command};
 use crate::error::Error;
-use crate::people::{FoundPeople, PeopleOptions};
 use crate::types::{AccountInfo, Profile};
 
 fn no_account(account: AccountId) -> Error {

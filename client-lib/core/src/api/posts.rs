@@ -14,10 +14,10 @@ use super::reply::only;
 use super::{Api, Reply, Shell};
 use crate::client::{Answer, Client, Command, Conversation, ItemChange};
 use crate::compose::{Message, PostOptions, forwarded_item};
-use crate::drafts::SavedDraft;
 use crate::error::Error;
+use crate::messages::drafts::SavedDraft;
+use crate::messages::timeline::{ItemId, LocalId, thread_of};
 use crate::outbox::{Cancel, Pending};
-use crate::timeline::{ItemId, LocalId, thread_of};
 use crate::types::Unsent;
 
 /// Time-out of a look-up, because the message is not stored yet. 1 s is several round trips. After

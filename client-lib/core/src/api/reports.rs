@@ -10,7 +10,7 @@ use rove_protocol::wire::List;
 
 use super::opened::{if_built, is_opened};
 use super::{Api, Shell, request};
-use crate::consent::Report;
+use crate::conversation::consent::Report;
 use crate::error::Error;
 
 /// Limit of all copies of one call, as for the events of a plain report.

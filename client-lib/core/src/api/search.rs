@@ -20,12 +20,12 @@ use super::opened::if_built;
 use super::reply::response;
 use super::waits::Wait;
 use super::{Api, Shell, request};
+use crate::accounts::people::PeopleOptions;
 use crate::client::{Client, Conversation};
 use crate::encryption::IS_BUILT;
 use crate::error::Error;
-use crate::people::PeopleOptions;
-use crate::search::steps::{Cursor, Position, Source, found, position};
-use crate::search::{Filters, Found, Partial, Query, SearchQuery, SearchResults, Wanted};
+use crate::messages::search::steps::{Cursor, Position, Source, found, position};
+use crate::messages::search::{Filters, Found, Partial, Query, SearchQuery, SearchResults, Wanted};
 use crate::types::AccountInfo;
 
 /// How long a step waits for a connection: an app that has just started, or has lost its node, has

@@ -8,8 +8,8 @@ use rove_protocol::registry::Method;
 use super::reply::response;
 use super::{Api, Shell, request};
 use crate::error::Error;
-use crate::threads::FollowedThread;
-use crate::timeline::TimelineItem;
+use crate::messages::threads::FollowedThread;
+use crate::messages::timeline::TimelineItem;
 
 /// Threads whose messages are loaded at the same time. Each has two, and a fetch stream takes 8.
 const AT_ONCE: usize = 4;

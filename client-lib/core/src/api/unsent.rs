@@ -6,11 +6,11 @@ use rove_protocol::registry::EventKind;
 use super::account::CONNECT_MS;
 use super::{Api, Shell};
 use crate::client::{Client, Conversation};
-use crate::drafts::{RefusedEdit, SavedDraft};
 use crate::files::attachments;
-use crate::loss::{Loss, NAMED, UnsentItem, UnsentKind};
+use crate::messages::drafts::{RefusedEdit, SavedDraft};
+use crate::messages::timeline::ItemId;
 use crate::outbox::{Delivery, Pending};
-use crate::timeline::ItemId;
+use crate::storage::loss::{Loss, NAMED, UnsentItem, UnsentKind};
 
 /// Sending has stopped after this time without progress: enough for a change of the leader.
 const STALLED_MS: u64 = 5_000;

@@ -6,7 +6,7 @@ use std::task::Poll;
 
 use super::{Api, Shell};
 use crate::client::Client;
-use crate::patience::Slowness;
+use crate::requests::patience::Slowness;
 
 /// How often a waiting call looks at the state that it awaits, and at the link.
 const LOOK_MS: u64 = 20;

@@ -9,8 +9,8 @@ use rove_protocol::registry::{ContentType, EventKind};
 use rove_protocol::wire::{List, Reader, Wire};
 
 use crate::encryption::{Many, stored};
-use crate::lost::Kept;
-use crate::timeline::UnavailableRange;
+use crate::messages::timeline::UnavailableRange;
+use crate::storage::lost::Kept;
 
 stored!(UnavailableRange { from, to, reason });
 

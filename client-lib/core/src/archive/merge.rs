@@ -12,8 +12,8 @@ use rove_protocol::registry::{ContentType, EventKind, UnavailableReason};
 
 use super::Chunk;
 use crate::encryption::{EncryptionNotice, Protection, closed, is_plain_text};
-use crate::erasure::Erasure;
-use crate::timeline::UnavailableRange;
+use crate::messages::erasure::Erasure;
+use crate::messages::timeline::UnavailableRange;
 
 /// Returns whether an event stands for a post that the device could not open.
 pub(super) fn is_closed(event: &Event) -> bool {
@@ -143,8 +143,8 @@ mod tests {
     use rove_protocol::ids::{AccountId, MessageId};
 
     use super::*;
-    use crate::lost::Kept;
-    use crate::timeline::tests::event;
+    use crate::messages::timeline::tests::event;
+    use crate::storage::lost::Kept;
 
     #[test]
     fn the_opened_message_of_an_archive_replaces_a_plain_forgery() {

@@ -8,7 +8,7 @@ use super::conversations::{Conversations, lost};
 use super::io::ReadTicket;
 use super::{Answer, CallId, Client, Command, Query};
 use crate::error::Error;
-use crate::store::Change;
+use crate::storage::store::Change;
 
 impl Client {
     /// Commands that do not return early are answered at once.

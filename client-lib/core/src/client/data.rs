@@ -6,8 +6,8 @@ use rove_protocol::registry::{EventKind, PostExtension};
 
 use super::conversations::lost;
 use super::{Client, FeedId};
+use crate::messages::timeline::{ItemId, TimelineItem};
 use crate::outbox::{Delivery, Pending};
-use crate::timeline::{ItemId, TimelineItem};
 use crate::types::TotalUnread;
 
 /// Returns whether an item shows the text of this post.

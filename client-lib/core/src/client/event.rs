@@ -12,19 +12,19 @@ use super::account::{Credentials, IdTokenLogIn, PasswordChange, Proof};
 use super::conversations::{ConversationQuery, FeedId, ItemChange, Shows};
 use super::trace::TraceEvent;
 use crate::archive::LinkingCommand;
-use crate::drafts::SavedDraft;
+use crate::connection::knock::KnockId;
+use crate::conversation::preference::Flag;
 use crate::encryption::KeysCommand;
 use crate::error::{Error, Outage};
 use crate::feed::timeline::End;
 use crate::files::{FileAction, TransferAnswer, TransferFailure, TransferId, TransferRequest};
-use crate::http::{HttpFailure, HttpRequest};
 use crate::ids::{CallId, ConnectionId, StreamId};
-use crate::knock::KnockId;
-use crate::lost::LostCommand;
+use crate::messages::drafts::SavedDraft;
+use crate::messages::timeline::{ItemId, LocalId, TimelineItem, UnavailableRange};
 use crate::outbox::{Cancel, Draft, Outcome};
-use crate::preference::Flag;
-use crate::store::Change;
-use crate::timeline::{ItemId, LocalId, TimelineItem, UnavailableRange};
+use crate::requests::http::{HttpFailure, HttpRequest};
+use crate::storage::lost::LostCommand;
+use crate::storage::store::Change;
 use crate::types::{Carrier, ConnectionState, DeviceDetails, ExportPage, StoredEvent};
 
 /// The time of an event, and random bytes for it.
@@ -327,7 +327,7 @@ pub enum Action {
     },
     /// Find out whether a node can be reached with the packets of this carrier, without a
     /// handshake of TLS. [`Event::KnockAnswered`] follows if it answers within
-    /// [`KNOCK_MS`](crate::knock::KNOCK_MS). A shell that cannot do this ignores the action.
+    /// [`KNOCK_MS`](crate::connection::knock::KNOCK_MS). A shell that cannot do this ignores the action.
     Knock {
         id: KnockId,
         node: String,

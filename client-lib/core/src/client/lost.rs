@@ -1,14 +1,14 @@
-//! Reads and searches the [lost messages](crate::lost).
+//! Reads and searches the [lost messages](crate::storage::lost).
 
 use rove_protocol::ids::ConversationId;
 
 use super::Client;
 use super::conversations::lost;
 use crate::feed::timeline::LINES;
-use crate::lost::{Lost, LostMessage};
-use crate::search::steps::matched;
-use crate::search::{Filters, Found, Query, Wanted};
-use crate::timeline::TimelineItem;
+use crate::messages::search::steps::matched;
+use crate::messages::search::{Filters, Found, Query, Wanted};
+use crate::messages::timeline::TimelineItem;
+use crate::storage::lost::{Lost, LostMessage};
 
 impl Client {
     /// Returns the lost messages of a conversation, newest first.

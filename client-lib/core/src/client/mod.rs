@@ -47,12 +47,12 @@ mod trace;
 use std::collections::VecDeque;
 use std::mem::take;
 
-use crate::carriers::Carriers;
+use crate::connection::carriers::Carriers;
 use crate::encryption::{Keyring, Mls, Rules};
 use crate::error::Error;
 pub use crate::ids::{CallId, ConnectionId, StreamId};
-pub use crate::store::Expiring;
-use crate::store::Loaded;
+pub use crate::storage::store::Expiring;
+use crate::storage::store::Loaded;
 use account::Account;
 pub use account::{Credentials, IdTokenLogIn, LogInMethods, PasswordChange, Proof};
 use conversations::Conversations;
@@ -87,7 +87,7 @@ pub struct Options {
     pub max_backoff_ms: u64,
     pub carriers: Carriers,
     /// The first interval between tries of QUIC while the session is on a WebSocket, in
-    /// milliseconds. Usually [`QUIC_RETRY_MS`](crate::carriers::QUIC_RETRY_MS).
+    /// milliseconds. Usually [`QUIC_RETRY_MS`](crate::connection::carriers::QUIC_RETRY_MS).
     pub quic_retry_ms: u64,
 }
 
@@ -109,7 +109,7 @@ impl Client {
         let account = Account::new(loaded.account.take().unwrap_or_default());
         let nodes = loaded.nodes.clone();
         let networks = take(&mut loaded.networks_without_udp);
-        let restore = loaded.inbox.iter().find(|(partition, _)| *partition == crate::store::RESTORE);
+        let restore = loaded.inbox.iter().find(|(partition, _)| *partition == crate::storage::store::RESTORE);
         let mut io = Io::new(restore.map_or(0, |(_, time)| time.0));
         for id in &loaded.outdated {
             io.write_row(*id);

@@ -10,19 +10,19 @@ use rove_protocol::registry::ErrorCode;
 use super::conversations::features::{linking, pages, posts};
 use super::conversations::{Table, mentions, view, witness};
 use super::{Client, ConnectionId, Conversation, FeedId, Filter, TraceEntry};
+use crate::accounts::presence::PresenceTable;
 use crate::archive::{HistoryProgress, KnownVaults};
+use crate::connection::nodes::Nodes;
 use crate::encryption::{
     EncryptionStatus, KeyWarning, Keyring, Mls, Protection, PublicKey, Readers, SafetyNumber, Shared, safety_number,
 };
 use crate::error::{Error, Outage};
 use crate::feed::Change;
 use crate::files::describe_limit;
-use crate::http::{HttpRequest, Route};
-use crate::nodes::Nodes;
-use crate::presence::PresenceTable;
-use crate::search::{Found, Wanted};
-use crate::store::AccountRow;
-use crate::timeline::{ItemId, TimelineItem};
+use crate::messages::search::{Found, Wanted};
+use crate::messages::timeline::{ItemId, TimelineItem};
+use crate::requests::http::{HttpRequest, Route};
+use crate::storage::store::AccountRow;
 use crate::types::{AccountInfo, Carrier, ClientStats, ConversationSummary, Person, Unsent};
 
 impl Client {
@@ -92,12 +92,12 @@ impl Client {
         Route::new(request, nodes, self.io.progress.answer_ms(self.io.now_ms()), random)
     }
 
-    pub(crate) fn slowness(&self) -> crate::patience::Slowness {
+    pub(crate) fn slowness(&self) -> crate::requests::patience::Slowness {
         self.link.time_outs().slowness(&self.io)
     }
 
     /// Returns the round trip of a slow link, for the time-outs of a shell.
-    pub fn patience(&self) -> crate::patience::Patience {
+    pub fn patience(&self) -> crate::requests::patience::Patience {
         self.link.time_outs().patience()
     }
 

@@ -14,7 +14,7 @@ use rove_protocol::message::{
 use rove_protocol::registry::{ContentType, EventKind, PostExtension};
 
 use super::{Check, Committed, EncryptionNotice, EncryptionStatus, Keyring, Plan, Reading, Rules, Secret, Wish};
-use crate::timeline::{self, Source};
+use crate::messages::timeline::{self, Source};
 
 const ROOM: ConversationId = ConversationId([7; 16]);
 const WRITER: WriterId = WriterId([1; 16]);

@@ -23,10 +23,12 @@ use rove_protocol::message::Event;
 use rove_protocol::registry::{ContentType, EventKind, UnavailableReason};
 
 use super::{Change, Feed};
-use crate::erasure::Erasure;
+use crate::messages::erasure::Erasure;
+use crate::messages::timeline::{
+    ItemId, Source, TimelineItem, UnavailableRange, fold, is_item, is_line, newest, thread_of,
+};
 use crate::outbox::{Delivery, LocalId, Pending};
 use crate::small;
-use crate::timeline::{ItemId, Source, TimelineItem, UnavailableRange, fold, is_item, is_line, newest, thread_of};
 pub(crate) use line::size;
 use line::{Line, Origin};
 

@@ -29,11 +29,11 @@ use self::ceiling::Ceiling;
 use self::file::{Flight, Upload, Verdict, failure, final_error};
 use super::pace::{self, Pace};
 use crate::error::{Error, Outage};
-use crate::http::early_moves;
 use crate::ids::CallId;
 use crate::outbox::LocalId;
-use crate::patience::Patience;
-use crate::reconnect::Backoff;
+use crate::requests::http::early_moves;
+use crate::requests::patience::Patience;
+use crate::requests::reconnect::Backoff;
 
 /// Time-out of a request without progress. A busy server lets it wait 10 s for a place, and cuts a
 /// silent body after 30 s.

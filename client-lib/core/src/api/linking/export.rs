@@ -13,12 +13,12 @@ use crate::api::reply::{body, only, response};
 use crate::api::{Api, Shell};
 use crate::archive::{ArchiveKey, Chunk, HistoryStep, HistorySummary, LinkingCommand, Sealer, Tally, is_readable};
 use crate::client::{Answer, Client, Command, Conversation};
-use crate::consent::Standing;
+use crate::conversation::consent::Standing;
+use crate::conversation::sync::Held;
 use crate::encryption::Secret;
 use crate::error::Error;
-use crate::lost::{Kept, LostMessage};
-use crate::sync::Held;
-use crate::timeline::UnavailableRange;
+use crate::messages::timeline::UnavailableRange;
+use crate::storage::lost::{Kept, LostMessage};
 
 /// The seqs of a chunk, apart from unavailable ones. Its events have at most 8 MiB.
 pub(super) const CHUNK_EVENTS: u32 = 256;

@@ -19,7 +19,7 @@ use crate::archive::{ArchiveKey, Chunk, HistoryStep, Later, LinkingCommand, Open
 use crate::client::{Answer, Command};
 use crate::encryption::closed;
 use crate::error::Error;
-use crate::lost::Kept;
+use crate::storage::lost::Kept;
 
 /// How often the import of a chunk is tried while new deletions arrive.
 const WRITES: u32 = 100;

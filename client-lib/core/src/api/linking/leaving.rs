@@ -10,7 +10,7 @@ use crate::archive::HistoryStep;
 use crate::client::{Answer, Client, Command, Proof};
 use crate::encryption::EncryptionStatus;
 use crate::error::Error;
-use crate::loss::{Loss, LossReason};
+use crate::storage::loss::{Loss, LossReason};
 
 /// Time-out for revoking the device when logging out, because the user waits for it.
 const LOG_OUT_MS: u64 = 5_000;

@@ -1,4 +1,4 @@
-//! Keeps the messages of an archive that the server's log no longer has, as [lost](crate::lost).
+//! Keeps the messages of an archive that the server's log no longer has, as [lost](crate::storage::lost).
 
 use rove_protocol::ids::{AccountId, ConversationId, Seq};
 use rove_protocol::message::Event;
@@ -10,8 +10,8 @@ use crate::api::{Api, Shell};
 use crate::archive::{Chunk, LinkingCommand};
 use crate::client::{Answer, Client, Command};
 use crate::error::Error;
-use crate::lost::{Kept, Lost, LostCommand, LostMessage, is_only_copy};
-use crate::timeline::{Content, event_content};
+use crate::messages::timeline::{Content, event_content};
+use crate::storage::lost::{Kept, Lost, LostCommand, LostMessage, is_only_copy};
 
 /// The archived messages of a conversation that its log lacks.
 #[derive(Default)]

@@ -11,9 +11,9 @@ use crate::api::opened::{if_built, is_reading};
 use crate::api::{Api, Shell};
 use crate::client::{Client, Conversation};
 use crate::error::Error;
-use crate::search::steps::{Position, matched, position};
-use crate::search::{Filters, Found, Query, Wanted};
-use crate::timeline::line;
+use crate::messages::search::steps::{Position, matched, position};
+use crate::messages::search::{Filters, Found, Query, Wanted};
+use crate::messages::timeline::line;
 
 /// Events that a search without words has in memory at once: at most about 4 MB.
 const SCANNED_EVENTS: usize = 256;

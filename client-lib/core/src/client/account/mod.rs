@@ -23,8 +23,8 @@ use super::io::{AccountEvent, Io, Output};
 use super::{Action, Answer, CallId};
 use crate::error::Error;
 use crate::files::{Format, PREVIEW_PIXELS, check_picture};
-use crate::http::{AVATAR_PATH, Attempts, HttpFailure, HttpRequest, foreign_body, invalid_answer, parse};
-use crate::store::AccountRow;
+use crate::requests::http::{AVATAR_PATH, Attempts, HttpFailure, HttpRequest, foreign_body, invalid_answer, parse};
+use crate::storage::store::AccountRow;
 use crate::types::{DeviceDetails, ExportPage};
 
 /// The purpose of a call. It decides how the answer is read.
@@ -524,7 +524,7 @@ impl Account {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::http::refused;
+    use crate::requests::http::refused;
 
     #[test]
     fn a_page_of_an_export_ends_with_the_next_one() {

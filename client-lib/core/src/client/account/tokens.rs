@@ -11,8 +11,8 @@ use super::{Account, Call, Progress, Purpose};
 use crate::client::io::{AccountEvent, Io, Output};
 use crate::client::{Answer, CallId};
 use crate::error::Error;
-use crate::http::invalid_answer;
-use crate::store::AccountRow;
+use crate::requests::http::invalid_answer;
+use crate::storage::store::AccountRow;
 
 fn signed_out() -> Error {
     Error::Server { code: ErrorCode::Unauthenticated, message: String::new(), retry_after_ms: 0 }.of_device()

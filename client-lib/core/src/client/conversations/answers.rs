@@ -13,8 +13,8 @@ use super::table::{Changed, deleted, view, witness};
 use crate::client::io::{Io, Read, ReadTicket, Waiting};
 use crate::client::{Answer, CallId, Rows};
 use crate::error::Error;
-use crate::lost;
-use crate::store::Change;
+use crate::storage::lost;
+use crate::storage::store::Change;
 
 impl Conversations {
     pub(crate) fn answered(&mut self, io: &mut Io, response: Response) -> Result<(), Violation> {

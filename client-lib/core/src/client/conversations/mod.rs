@@ -31,7 +31,7 @@ use rove_protocol::message::Restore;
 
 use crate::client::io::{Io, LinkEvent};
 use crate::client::{CallId, Options};
-use crate::store::Loaded;
+use crate::storage::store::Loaded;
 use base::Base;
 use exchange::Exchange;
 use features::Feature;

@@ -8,7 +8,7 @@ use super::features::expiry;
 use super::table::{Concern, Conversation};
 use crate::client::io::{Io, Session};
 use crate::client::{Answer, CallId};
-use crate::nodes::Nodes;
+use crate::connection::nodes::Nodes;
 
 impl Conversations {
     /// Does the work that is due, except for the control stream. Uploads go to `nodes` with the

@@ -16,10 +16,10 @@ use rove_protocol::message::{DeviceTimes, Message, Policy};
 
 use super::trace::Trace;
 use super::{Action, Answer, CallId, ConnectionId, Note, Now, StreamId, TraceEntry, TraceEvent};
-use crate::data::LoadedData;
 use crate::error::Error;
-use crate::patience::Patience;
-use crate::revisions::Revisions;
+use crate::requests::patience::Patience;
+use crate::storage::data::LoadedData;
+use crate::storage::revisions::Revisions;
 pub(super) use output::{AccountEvent, ConversationsEvent, LinkEvent, Output, Session, StoreEvent};
 use progress::Progress;
 pub(super) use progress::{Question, Stall};

@@ -10,7 +10,7 @@ use super::Waiting;
 use crate::client::{Action, ConnectionId, StreamId};
 use crate::error::Error;
 use crate::files::AvatarId;
-use crate::store::Change;
+use crate::storage::store::Change;
 
 /// An action for the shell, or an event of the part that the variant names.
 #[derive(Debug)]

@@ -1,6 +1,6 @@
 //! The state of the link that the time-outs of all parts follow.
 
-use crate::patience::Patience;
+use crate::requests::patience::Patience;
 
 /// The rate of the narrowest link, 16 kbit/s, without the headers of its packets.
 const BYTES_PER_S: u64 = 1_500;

@@ -27,9 +27,9 @@ use rove_protocol::ids::ConversationId;
 use super::{Io, Output, StoreEvent};
 use crate::client::{Action, Answer, CallId};
 use crate::error::Error;
+use crate::messages::timeline::{ItemId, LocalId};
 use crate::outbox;
-use crate::store::{AccountRow, Change, ConversationRow};
-use crate::timeline::{ItemId, LocalId};
+use crate::storage::store::{AccountRow, Change, ConversationRow};
 
 /// Limit of event bytes that wait for the disk: some seconds of a slow disk. Above it, streams are
 /// no longer read.

@@ -13,9 +13,9 @@
 use rove_protocol::registry::ErrorCode;
 
 use super::Link;
-use crate::carriers::Carriers;
 use crate::client::io::Io;
-use crate::nodes::Attempt;
+use crate::connection::carriers::Carriers;
+use crate::connection::nodes::Attempt;
 use crate::types::Carrier;
 
 /// Time-out of an attempt in a tunnel. The delay of a WebSocket varies by 4 s, so the sockets

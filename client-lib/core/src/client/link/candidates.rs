@@ -18,10 +18,10 @@ use super::replacements::Replacements;
 use super::stalls::{Delays, Remedy};
 use super::time_outs::{CONNECT_MS, CONNECT_NEXT_MS};
 use super::{Link, begin_session, trace_lost};
-use crate::carriers::{Carriers, HEAD_START_MS};
 use crate::client::io::Io;
 use crate::client::{Action, ConnectionId, TraceEvent};
-use crate::reconnect::{Backoff, STABLE_MS};
+use crate::connection::carriers::{Carriers, HEAD_START_MS};
+use crate::requests::reconnect::{Backoff, STABLE_MS};
 use crate::types::{Carrier, ConnectionState};
 
 /// How many nodes are tried, one after the other, when the session's node drains or stalls.

@@ -13,10 +13,10 @@ use super::candidates::{Candidate, Moves};
 use super::fallback::Fallback;
 use super::liveness::Liveness;
 use super::replacements::Replacements;
-use crate::carriers::Udp;
 use crate::client::io::{Io, LinkEvent, Output};
 use crate::client::{Action, CallId, ConnectionId, Early, StreamId, TraceEvent};
-use crate::nodes::Nodes;
+use crate::connection::carriers::Udp;
+use crate::connection::nodes::Nodes;
 use crate::types::Carrier;
 
 #[derive(Debug)]

@@ -8,17 +8,17 @@
 //!    it sends `Hello` again, because the later of two `Hello`s would replace the other's session.
 //!
 //! Posts that were sent on the closed connection are repeated, and take effect once (D7).
-//! [`carriers`](crate::carriers) explains how the session returns to QUIC.
+//! [`carriers`](crate::connection::carriers) explains how the session returns to QUIC.
 
 use rove_protocol::registry::ErrorCode;
 
 use super::connections::{Connection, Connections, disconnect};
 use super::{Link, trace_lost};
-use crate::carriers::{Carriers, HEAD_START_MS};
 use crate::client::io::Io;
 use crate::client::{Action, ConnectionId};
-use crate::heartbeat::TRY_OTHERS_MS;
-use crate::store::Change;
+use crate::connection::carriers::{Carriers, HEAD_START_MS};
+use crate::connection::heartbeat::TRY_OTHERS_MS;
+use crate::storage::store::Change;
 use crate::types::{Carrier, ConnectionState};
 
 /// The head start from the handshake to `Welcome`. A busy server is more likely than a network that

@@ -1,4 +1,4 @@
-//! Sends heartbeats. [`heartbeat`](crate::heartbeat) explains how the client notices that its node
+//! Sends heartbeats. [`heartbeat`](crate::connection::heartbeat) explains how the client notices that its node
 //! is dead.
 
 use rove_protocol::message::{Heartbeat, HeartbeatAck, Message as _};
@@ -6,9 +6,9 @@ use rove_protocol::message::{Heartbeat, HeartbeatAck, Message as _};
 use super::Link;
 use crate::client::io::{Io, LinkEvent, Output};
 use crate::client::{Action, ConnectionId, TraceEvent};
-use crate::failover::FailoverBackoff;
-use crate::heartbeat::{Beat, Heartbeats, PROBE_MS, TRY_OTHERS_MS};
-use crate::path::LIVELY_MS;
+use crate::connection::failover::FailoverBackoff;
+use crate::connection::heartbeat::{Beat, Heartbeats, PROBE_MS, TRY_OTHERS_MS};
+use crate::connection::path::LIVELY_MS;
 
 /// The least wait for the answer to a heartbeat on a connection that cannot move: enough for one
 /// retransmission of TCP.

@@ -32,8 +32,8 @@ use rove_protocol::session::client as machines;
 
 use super::io::{Io, Kind, LinkEvent, Output};
 use super::{ConnectionId, Options, TraceEvent};
-use crate::carriers::{Carriers, Udp};
-use crate::nodes::Nodes;
+use crate::connection::carriers::{Carriers, Udp};
+use crate::connection::nodes::Nodes;
 use connections::{Connection, Connections, client_state};
 use liveness::Liveness;
 use roaming::Roaming;

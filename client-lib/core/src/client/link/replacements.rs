@@ -3,7 +3,7 @@
 
 use super::Link;
 use crate::client::io::Io;
-use crate::reconnect::STABLE_MS;
+use crate::requests::reconnect::STABLE_MS;
 
 /// How many useless sessions in a row are replaced. Changes of the network rarely cause as many.
 const USELESS_SESSIONS: u32 = 3;

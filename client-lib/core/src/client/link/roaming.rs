@@ -1,13 +1,13 @@
 //! Keeps the session going while the device moves: changes of the network, sleep, mappings that a
-//! NAT forgets ([`path`](crate::path)), and outages ([`knock`](crate::knock)).
+//! NAT forgets ([`path`](crate::connection::path)), and outages ([`knock`](crate::connection::knock)).
 
 use super::Link;
 use crate::client::io::{Io, LinkEvent, Output};
 use crate::client::{Action, ConnectionId, Now, TraceEvent};
-use crate::knock::{KnockId, Knocks};
-use crate::nodes::Nodes;
-use crate::path::{Checks, SHORTEST_MS};
-use crate::patience::SLOW_ROUND_TRIP_MS;
+use crate::connection::knock::{KnockId, Knocks};
+use crate::connection::nodes::Nodes;
+use crate::connection::path::{Checks, SHORTEST_MS};
+use crate::requests::patience::SLOW_ROUND_TRIP_MS;
 use crate::types::Carrier;
 
 /// A report of the app within this time is about the change that the shell has noticed.

@@ -15,8 +15,8 @@ use super::liveness::Silence;
 use super::{Link, begin_session, trace_lost};
 use crate::client::io::{Io, Kind, LinkEvent, Output, Session};
 use crate::client::{Action, Answer, CallId, ConnectionId, Early, TraceEvent};
-use crate::nodes::Attempt;
-use crate::store::{AccountRow, Change};
+use crate::connection::nodes::Attempt;
+use crate::storage::store::{AccountRow, Change};
 use crate::types::{Carrier, ConnectionState};
 
 /// How long the address that answered last may take for a handshake, before the node's other

@@ -12,8 +12,8 @@
 use super::connections::Connection;
 use super::time_outs::TimeOuts;
 use crate::client::io::{Io, Stall};
-use crate::heartbeat::TRY_OTHERS_MS;
-use crate::patience::MAX_PATIENCE_MS;
+use crate::connection::heartbeat::TRY_OTHERS_MS;
+use crate::requests::patience::MAX_PATIENCE_MS;
 
 /// The least wait. A healthy cluster in three regions answers within 2 s. The waits at two stuck
 /// nodes in a row take less than 10 s.

@@ -12,12 +12,12 @@ use super::Link;
 use super::browser::TUNNEL_ATTEMPT_MS;
 use super::connections::{Connection, Connections};
 use super::liveness::Liveness;
-use crate::carriers::HEAD_START_MS;
 use crate::client::ConnectionId;
 use crate::client::io::{Io, RECORD_MS};
-use crate::heartbeat::PROBE_MS;
-use crate::knock::Knocks;
-use crate::patience::{Patience, SLOW_ROUND_TRIP_MS, Slowness};
+use crate::connection::carriers::HEAD_START_MS;
+use crate::connection::heartbeat::PROBE_MS;
+use crate::connection::knock::Knocks;
+use crate::requests::patience::{Patience, SLOW_ROUND_TRIP_MS, Slowness};
 use crate::types::Carrier;
 
 /// Time-out of an attempt: several retransmissions on a bad mobile network.

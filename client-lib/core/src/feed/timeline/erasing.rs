@@ -1,7 +1,7 @@
 //! Removes texts from a timeline that gets no event for that.
 
 use super::Timeline;
-use crate::erasure::Erasure;
+use crate::messages::erasure::Erasure;
 
 impl Timeline {
     pub(crate) fn erase(&mut self, erasure: &Erasure) {

@@ -7,9 +7,9 @@ use rove_protocol::message::Event;
 use rove_protocol::registry::{EventKind, UnavailableReason};
 
 use super::{CHANGES, LINES};
-use crate::erasure::Erasure;
+use crate::messages::erasure::Erasure;
+use crate::messages::timeline::{ItemId, Replies, Source, TimelineItem, UnavailableRange, fold};
 use crate::outbox::Pending;
-use crate::timeline::{ItemId, Replies, Source, TimelineItem, UnavailableRange, fold};
 
 #[derive(Debug, Clone)]
 pub(super) enum Origin {

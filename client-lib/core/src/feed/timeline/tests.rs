@@ -3,9 +3,9 @@ use rove_protocol::extension::Extensions;
 use rove_protocol::registry::{ErrorCode, EventKind, UnavailableReason};
 
 use super::*;
+use crate::messages::timeline::Content;
+use crate::messages::timeline::tests::event as log_event;
 use crate::outbox::Draft;
-use crate::timeline::Content;
-use crate::timeline::tests::event as log_event;
 
 const ME: AccountId = AccountId(1);
 const BOB: AccountId = AccountId(2);

@@ -7,8 +7,8 @@ use rove_protocol::registry::ErrorCode;
 use super::{Owner, Piece, Step, TransferAnswer, TransferId, TransferRequest};
 use crate::error::{Error, Outage, describe};
 use crate::files::pace::Stride;
-use crate::http::refused;
-use crate::reconnect::Backoff;
+use crate::requests::http::refused;
+use crate::requests::reconnect::Backoff;
 
 /// Attempts at an optional file, and the longest wait between two. A text waits for the file.
 const OPTIONAL_ATTEMPTS: u32 = 3;

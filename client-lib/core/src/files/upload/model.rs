@@ -5,7 +5,7 @@ use rand_chacha::rand_core::{Rng as _, SeedableRng as _};
 
 use super::tests::refusal;
 use super::*;
-use crate::patience::SLOW_ROUND_TRIP_MS;
+use crate::requests::patience::SLOW_ROUND_TRIP_MS;
 
 const POST: Owner = Owner::Post(LocalId(1));
 const PORTALS: [u16; 15] = [200, 201, 204, 302, 400, 401, 403, 404, 409, 410, 413, 416, 422, 502, 503];

@@ -8,8 +8,8 @@ use rove_protocol::session::client as machines;
 use crate::client::conversations::table::{Changed, Table};
 use crate::client::io::{Io, Kind};
 use crate::client::{Action, ConnectionId, StreamId};
-use crate::inbox::InboxCursors;
-use crate::store::{AWAITS_LIST, Change, RESTORE};
+use crate::conversation::inbox::InboxCursors;
+use crate::storage::store::{AWAITS_LIST, Change, RESTORE};
 
 /// The shortest wait before an inbox is opened again that the server has closed. It doubles each
 /// time.

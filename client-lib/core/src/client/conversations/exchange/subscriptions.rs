@@ -11,8 +11,8 @@ use super::unconfirmed::Unconfirmed;
 use crate::client::conversations::table::{Changed, Conversation, Table};
 use crate::client::io::{ConversationsEvent, Io, Kind, Output, Question};
 use crate::client::{Action, ConnectionId, StreamId};
-use crate::reconnect::Backoff;
-use crate::streams::Streams;
+use crate::conversation::streams::Streams;
+use crate::requests::reconnect::Backoff;
 
 /// More posts are added to a transmission until it has this many bytes.
 const SEND_BYTES: usize = limits::FRAME;

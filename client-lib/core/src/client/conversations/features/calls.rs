@@ -23,14 +23,14 @@ use rove_protocol::message::{
 use rove_protocol::registry::{ErrorCode, Method, RequestAnswer, Role};
 
 use super::{Feature, encryption};
+use crate::accounts::people::FoundPeople;
 use crate::client::conversations::base::Base;
 use crate::client::conversations::exchange::{Asked, PATIENCE_MS, WITH_PROFILES, refusal_of, timed_out};
 use crate::client::io::{ConversationsEvent, Io, LinkEvent, Output};
 use crate::client::{Answer, CallId, ConnectionId};
-use crate::consent::Standing;
+use crate::conversation::consent::Standing;
+use crate::conversation::settings;
 use crate::error::Error;
-use crate::people::FoundPeople;
-use crate::settings;
 
 /// The wait before each heartbeat that asks for the inbox version. A node raises the version just
 /// after its response. 3 s: far longer than that, and most commands need no heartbeat.

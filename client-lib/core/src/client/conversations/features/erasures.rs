@@ -19,10 +19,10 @@ use crate::client::conversations::table::{Changed, view};
 use crate::client::io::{Io, LinkEvent, ReadTicket};
 use crate::client::{Query, Rows};
 use crate::encryption::IS_BUILT;
-use crate::erasure::Erasure;
 use crate::error::Error;
+use crate::messages::erasure::Erasure;
 use crate::outbox::Pending;
-use crate::store::Change;
+use crate::storage::store::Change;
 
 /// The first minor version of the protocol with `GetErasures`.
 const WITH_JOURNAL: u16 = 4;

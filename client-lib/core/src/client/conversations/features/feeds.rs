@@ -18,7 +18,7 @@ use crate::feed::timeline::{Loading, Timeline};
 use crate::feed::total::{Share, Total};
 use crate::feed::{Change, Feed};
 pub use crate::ids::FeedId;
-use crate::timeline::{TimelineItem, thread_of};
+use crate::messages::timeline::{TimelineItem, thread_of};
 use crate::types::{ConversationSummary, Person, TotalUnread};
 
 /// Limit of the signals that wait for the app in one feed: two of each member of the largest group.

@@ -13,15 +13,15 @@ use crate::client::conversations::base::Base;
 use crate::client::conversations::table::Changed;
 use crate::client::io::{ConversationsEvent, Io, LinkEvent, Output};
 use crate::client::{Action, Answer, CallId, ConnectionId, TraceEvent};
-use crate::erasure::Erasure;
+use crate::connection::nodes::Nodes;
 use crate::error::{Error, Outage};
 use crate::files::upload::{self, ALMOST_DONE, Owner, Step, Uploads};
 use crate::files::{FileAction, TransferAnswer, TransferFailure, TransferId};
-use crate::nodes::Nodes;
+use crate::messages::erasure::Erasure;
+use crate::messages::timeline::ItemId;
 use crate::outbox::{self, Item, LocalId, Outcome};
 use crate::small;
-use crate::store::{Change, Loaded};
-use crate::timeline::ItemId;
+use crate::storage::store::{Change, Loaded};
 
 /// The shortest time between two reports of progress: a bar looks smooth with 4 steps a second.
 const PROGRESS_MS: u64 = 250;

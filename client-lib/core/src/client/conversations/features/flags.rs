@@ -16,9 +16,9 @@ use crate::client::conversations::exchange::RequestTicket;
 use crate::client::conversations::table::Changed;
 use crate::client::io::Io;
 use crate::client::{Answer, CallId};
+use crate::conversation::preference::Flag;
 use crate::error::Error;
-use crate::preference::Flag;
-use crate::unread;
+use crate::messages::unread;
 
 #[derive(Debug, Default)]
 pub(crate) struct Flags {

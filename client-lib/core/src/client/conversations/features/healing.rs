@@ -6,10 +6,10 @@
 //! 2. Every conversation is *doubted*: it gets no stream, and its inbox entry waits. So events of
 //!    the two logs never mix.
 //! 3. An entry that names the newest event that the device knows ends the doubt. The other
-//!    conversations are [compared](crate::comparison) with the server, one at a time.
+//!    conversations are [compared](crate::storage::comparison) with the server, one at a time.
 //! 4. If events are lost, one transaction deletes the stored events and keeps the device's own lost
 //!    messages as refused posts. An encrypted conversation loses only the lost events, and keeps
-//!    their texts as [lost messages](crate::lost). Without any of these, a conversation that the
+//!    their texts as [lost messages](crate::storage::lost). Without any of these, a conversation that the
 //!    server does not have leaves the list.
 //! 5. The store gets the time of the restore last. So a client that is killed begins again, and
 //!    finds nothing to do where it has finished.
@@ -27,14 +27,14 @@ use crate::client::conversations::exchange::{Doubt, FetchTicket, FetchedPage, ov
 use crate::client::conversations::table::{Changed, lost, witness};
 use crate::client::io::{Io, LinkEvent, ReadTicket};
 use crate::client::{Action, Note, Query, Rows};
-use crate::comparison::{Comparison, Difference, Step, id_of};
-use crate::consent::Standing;
+use crate::conversation::consent::Standing;
+use crate::conversation::preference::{Flags, Preference};
 use crate::error::Error;
-use crate::lost::LostMessage;
+use crate::messages::timeline::{Content, TimelineItem, has_expired};
 use crate::outbox::Effects;
-use crate::preference::{Flags, Preference};
-use crate::store::{Change, RESTORE};
-use crate::timeline::{Content, TimelineItem, has_expired};
+use crate::storage::comparison::{Comparison, Difference, Step, id_of};
+use crate::storage::lost::LostMessage;
+use crate::storage::store::{Change, RESTORE};
 
 /// The shortest wait after a failed step. After a restore, all clients come to one node at once.
 const RETRY_MS: u32 = 1_000;

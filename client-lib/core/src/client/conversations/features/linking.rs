@@ -13,8 +13,8 @@ use crate::client::conversations::table::Changed;
 use crate::client::io::{Io, ReadTicket};
 use crate::client::{Answer, CallId, Query};
 use crate::encryption::EncryptionStatus;
-use crate::erasure::Erasure;
 use crate::feed::timeline::End;
+use crate::messages::erasure::Erasure;
 
 /// The items that an open timeline has after an import: several screens.
 const RELOADED_ITEMS: usize = 200;

@@ -14,13 +14,13 @@ use crate::client::conversations::base::Base;
 use crate::client::conversations::table::{Conversation, Location, mentions, view};
 use crate::client::io::Io;
 use crate::client::{Answer, CallId};
-use crate::drafts::SavedDraft;
+use crate::conversation::preference::Flag;
 use crate::encryption::IS_BUILT;
 use crate::error::{Error, not_empty};
 use crate::files;
+use crate::messages::drafts::SavedDraft;
+use crate::messages::timeline::{ItemId, LocalId};
 use crate::outbox::{Cancel, Delivery, Draft, Effects, Pending, Unresolved};
-use crate::preference::Flag;
-use crate::timeline::{ItemId, LocalId};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ItemChange {

@@ -12,8 +12,8 @@ use crate::client::conversations::base::Base;
 use crate::client::conversations::table::Conversation;
 use crate::client::io::Io;
 use crate::client::{Answer, CallId};
+use crate::conversation::preference::Flag;
 use crate::ids::FeedId;
-use crate::preference::Flag;
 
 /// The server is told of a seen reply only if at most 24 follow it. It looks for the next unread
 /// reply among the newest 32, and more may arrive while the mark is on its way.

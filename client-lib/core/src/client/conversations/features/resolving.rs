@@ -13,16 +13,17 @@ use rove_protocol::message::{Body, Event, FindAccounts, HandleRef, Response};
 use rove_protocol::registry::{ContentType, ErrorCode, EventKind, Method, PostExtension};
 
 use super::Feature;
+use crate::accounts::people::{FoundPeople, PeopleOptions};
 use crate::client::conversations::base::Base;
 use crate::client::conversations::exchange::{
     FetchTicket, FetchedPage, RequestTicket, WITH_PROFILES, events_from, is_overload, overload_ms,
 };
 use crate::client::conversations::table::{Table, mentions};
 use crate::client::io::{Io, LinkEvent};
+use crate::files;
+use crate::messages::mention;
+use crate::messages::timeline::thread_of;
 use crate::outbox::{Draft, Effects, Item, LocalId, Privacy, Unresolved};
-use crate::people::{FoundPeople, PeopleOptions};
-use crate::timeline::thread_of;
-use crate::{files, mention};
 
 const PAGE: usize = limits::FOUND_PEOPLE as usize;
 /// Limit of the pages of members for one look-up. 10 pages are five passes through the largest

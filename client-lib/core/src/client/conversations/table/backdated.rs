@@ -5,7 +5,7 @@ use rove_protocol::message::{Event, InboxLine};
 use rove_protocol::registry::Setting;
 use rove_protocol::wire::{Reader, Wire as _};
 
-use crate::store::ConversationRow;
+use crate::storage::store::ConversationRow;
 
 /// A setting that only the store has: the id and the time of the last backdated head.
 pub(super) const HEAD: Setting = Setting(u32::MAX - 31);

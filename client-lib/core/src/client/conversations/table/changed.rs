@@ -3,9 +3,9 @@
 use rove_protocol::ids::Seq;
 use rove_protocol::message::{Event, JournalHead, LineDetails};
 
-use crate::erasure::Erasure;
+use crate::messages::erasure::Erasure;
+use crate::messages::timeline::{ItemId, LocalId, UnavailableRange};
 use crate::outbox::Outcome;
-use crate::timeline::{ItemId, LocalId, UnavailableRange};
 
 #[derive(Debug)]
 pub(crate) enum Changed {

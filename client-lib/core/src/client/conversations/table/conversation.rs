@@ -12,16 +12,16 @@ use rove_protocol::wire::Wire as _;
 use super::backdated;
 use super::marks::Marks;
 use crate::client::{CallId, ConnectionId};
-use crate::consent::Standing;
+use crate::conversation::consent::Standing;
+use crate::conversation::preference::Flag;
 use crate::encryption::is_meant_for;
-use crate::erasure::Erasure;
+use crate::messages::erasure::Erasure;
+use crate::messages::receipts::Receipts;
+use crate::messages::timeline::{self, LocalId, is_line};
+use crate::messages::typist::Typist;
+use crate::messages::unread::{self, Unread};
 use crate::outbox::{Outbox, Privacy};
-use crate::preference::Flag;
-use crate::receipts::Receipts;
-use crate::store::ConversationRow;
-use crate::timeline::{self, LocalId, is_line};
-use crate::typist::Typist;
-use crate::unread::{self, Unread};
+use crate::storage::store::ConversationRow;
 
 /// An extension of the last event that is never sent: the seq of the edit whose text it has.
 const EDIT: PostExtension = PostExtension(u32::MAX - 11);

@@ -14,10 +14,10 @@ use rove_protocol::wire::Wire as _;
 use super::conversation::DROPPED;
 use super::{Conversation, Table, erasing, lost};
 use crate::client::io::Io;
-use crate::consent::Standing;
-use crate::erasure::Erasure;
+use crate::conversation::consent::Standing;
+use crate::messages::erasure::Erasure;
 use crate::outbox::Effects;
-use crate::store::ConversationRow;
+use crate::storage::store::ConversationRow;
 
 /// Returns whether the device has dropped a conversation.
 pub(crate) fn is(table: &Table, id: ConversationId) -> bool {

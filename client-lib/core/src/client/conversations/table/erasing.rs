@@ -8,8 +8,8 @@ use rove_protocol::wire::Wire as _;
 use super::{Changed, Conversation, Table, lost};
 use crate::client::io::Io;
 use crate::encryption::stored;
-use crate::erasure::Erasure;
-use crate::store::{Change, ConversationRow};
+use crate::messages::erasure::Erasure;
+use crate::storage::store::{Change, ConversationRow};
 
 pub(super) const PROGRESS: Setting = Setting(u32::MAX - 11);
 /// Limit of the erasures that wait for an older page: more than arrive in its round trip.

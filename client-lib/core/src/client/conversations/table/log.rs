@@ -11,13 +11,13 @@ use super::{Table, erasing, timer, witness};
 use crate::archive::Merged;
 use crate::client::ConnectionId;
 use crate::client::io::Io;
-use crate::erasure::Erasure;
+use crate::conversation::sync::{Arrival, Held};
+use crate::messages::erasure::Erasure;
+use crate::messages::timeline::{self, UnavailableRange, is_in_timeline};
+use crate::messages::unread::{self, ServerCount, Unread};
 use crate::outbox::Effects;
-use crate::store::Change;
-use crate::sync::{Arrival, Held};
-use crate::timeline::{self, UnavailableRange, is_in_timeline};
+use crate::storage::store::Change;
 use crate::types::AccountInfo;
-use crate::unread::{self, ServerCount, Unread};
 
 /// What to do with a conversation's stream after a frame.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -1,4 +1,4 @@
-//! Connects the [lost messages](crate::lost) with the store, the names and the list.
+//! Connects the [lost messages](crate::storage::lost) with the store, the names and the list.
 
 use bytes::Bytes;
 use rove_protocol::ids::{ConversationId, MessageId};
@@ -7,9 +7,9 @@ use rove_protocol::registry::{ConversationKind, Role};
 use super::{Conversation, Table, view};
 use crate::client::io::Io;
 use crate::encryption::IS_BUILT;
-use crate::lost::{Kept, Lost, LostCommand, LostMessage, of_row};
-use crate::store::Change;
-use crate::timeline::TimelineItem;
+use crate::messages::timeline::TimelineItem;
+use crate::storage::lost::{Kept, Lost, LostCommand, LostMessage, of_row};
+use crate::storage::store::Change;
 
 /// Takes the lost messages among the rows of the keys.
 pub(crate) fn load(table: &mut Table, rows: &[(Bytes, Bytes)]) {

@@ -6,10 +6,10 @@ use rove_protocol::registry::PostExtension;
 
 use super::Table;
 use super::conversation::Conversation;
-use crate::mention;
+use crate::messages::mention;
+use crate::messages::timeline::TimelineItem;
 use crate::outbox::{Draft, Unresolved};
 use crate::small;
-use crate::timeline::TimelineItem;
 
 /// Returns the unread mentions, and the first unread reply of each followed thread, ascending.
 pub(crate) fn unread_mentions(table: &Table, conv: &Conversation) -> Vec<UnreadMention> {

@@ -50,11 +50,11 @@ use rove_protocol::registry::{ConversationKind, Role};
 
 use crate::client::io::Io;
 use crate::client::{Action, Options};
-use crate::consent::Standing;
+use crate::conversation::consent::Standing;
 use crate::encryption::{EncryptionStatus, IS_BUILT, Keyring};
-use crate::lost::Lost;
-use crate::store::{AccountRow, Expiring, Loaded};
-use crate::timeline::LocalId;
+use crate::messages::timeline::LocalId;
+use crate::storage::lost::Lost;
+use crate::storage::store::{AccountRow, Expiring, Loaded};
 use crate::types::ClientStats;
 pub(crate) use changed::{Changed, Listing};
 pub(crate) use concern::Concern;

@@ -7,11 +7,11 @@ use super::changed::Changed;
 use super::{Concern, Table};
 use crate::client::io::{Io, Waiting};
 use crate::client::{Action, Answer, CallId, Note};
-use crate::drafts::Drafts;
 use crate::error::{Error, describe_wait};
+use crate::messages::drafts::Drafts;
+use crate::messages::timeline::{ItemId, LocalId};
 use crate::outbox::{Cancel, Delivery, Draft, Effects, Outbox, Outcome, Pending};
-use crate::store::Change;
-use crate::timeline::{ItemId, LocalId};
+use crate::storage::store::Change;
 
 /// The app is told about limits that last longer. 1 min: limits on bursts end within seconds.
 const LONG_LIMIT_MS: u64 = 60_000;

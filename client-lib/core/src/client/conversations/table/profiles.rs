@@ -10,13 +10,13 @@ use rove_protocol::limits;
 use rove_protocol::message::{self, Event, Presence, SetProfile, Status};
 use rove_protocol::registry::PostExtension;
 
+use crate::accounts::look_alike::LookAlikes;
+use crate::accounts::presence::PresenceTable;
 use crate::client::Action;
 use crate::client::io::Io;
 use crate::files::AvatarId;
-use crate::look_alike::LookAlikes;
-use crate::presence::PresenceTable;
 use crate::small;
-use crate::store::{AppInfo, Change, NameRow};
+use crate::storage::store::{AppInfo, Change, NameRow};
 use crate::types::{AccountInfo, Profile};
 
 /// How long a name is used before it is requested again. With 1 h, a group of 100 active members

@@ -10,10 +10,10 @@ use super::changed::Changed;
 use super::conversation::{Conversation, DROPPED};
 use super::{Table, backdated, erasing, timer, witness};
 use crate::client::io::Io;
-use crate::consent::Standing;
+use crate::conversation::consent::Standing;
+use crate::conversation::preference::Flag;
 use crate::outbox::Privacy;
-use crate::preference::Flag;
-use crate::store::ConversationRow;
+use crate::storage::store::ConversationRow;
 
 /// Takes the kind and the other account that the server names, if the id agrees with them. So no
 /// conversation can pose as the direct one with a contact, and that one never becomes a group.

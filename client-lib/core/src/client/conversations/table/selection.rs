@@ -5,8 +5,8 @@ use rove_protocol::message::Right;
 use rove_text::fold;
 
 use super::{Conversation, Filter, Table, mentions, view};
-use crate::consent::Standing;
-use crate::settings::notes_id;
+use crate::conversation::consent::Standing;
+use crate::conversation::settings::notes_id;
 
 /// Selects among all conversations of the account. A conversation must meet every condition.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -4,9 +4,9 @@
 use rove_protocol::message::InboxLine;
 
 use super::Conversation;
-use crate::consent::Standing;
-use crate::preference::Flag;
-use crate::store::{ConversationRow, Listed};
+use crate::conversation::consent::Standing;
+use crate::conversation::preference::Flag;
+use crate::storage::store::{ConversationRow, Listed};
 
 impl Conversation {
     /// Returns the row to write.

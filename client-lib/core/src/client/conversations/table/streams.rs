@@ -10,9 +10,9 @@ use super::log::Next;
 use super::{Concern, Table, erasing};
 use crate::client::ConnectionId;
 use crate::client::io::Io;
-use crate::erasure::Erasure;
+use crate::messages::erasure::Erasure;
 use crate::outbox::{self, Draft, Effects};
-use crate::store::Change;
+use crate::storage::store::Change;
 
 impl Table {
     /// Prepares for a new stream with this many unanswered posts, and returns its first frame.

@@ -8,7 +8,7 @@ use rove_protocol::ids::{AccountId, ConversationId, WriterId};
 use super::concern::Concern;
 use super::conversation::Conversation;
 use crate::outbox::Outbox;
-use crate::store::ConversationRow;
+use crate::storage::store::ConversationRow;
 
 #[derive(Debug, Default)]
 pub(super) struct Tracked {

@@ -11,14 +11,14 @@ use rove_protocol::registry::{ConversationKind, ErrorCode, EventKind, NotifyLeve
 
 use super::conversation::{Conversation, DROPPED};
 use super::{Concern, Table, backdated, erasing, mentions, timer, witness};
-use crate::consent::Standing;
+use crate::conversation::consent::Standing;
+use crate::conversation::preference::{Flag, Preference};
+use crate::conversation::settings::{self, notes_id};
 use crate::encryption::IS_BUILT;
 use crate::error::{Error, describe};
 use crate::files::Progress;
-use crate::preference::{Flag, Preference};
-use crate::search::{Found, Wanted};
-use crate::settings::{self, notes_id};
-use crate::timeline::{self, Content, LocalId, TimelineItem};
+use crate::messages::search::{Found, Wanted};
+use crate::messages::timeline::{self, Content, LocalId, TimelineItem};
 use crate::types::{ConversationSummary, NotifyPreference, StoredEvent, Unsent};
 
 /// Selects the conversations of a list. The first four leave out requests, and declined, blocked

@@ -12,7 +12,7 @@ use rove_protocol::wire::{Reader, Wire};
 
 use super::{Conversation, Table, view};
 use crate::encryption::{IS_BUILT, Many, Protection, is_plain_text, received, stored, unopened};
-use crate::timeline::TimelineItem;
+use crate::messages::timeline::TimelineItem;
 
 pub(super) const SEEN: Setting = Setting(u32::MAX - 15);
 /// Limit of the runs of unverified messages. Beyond it, the oldest two become one for all authors.

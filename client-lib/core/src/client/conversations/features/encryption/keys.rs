@@ -11,7 +11,7 @@ use crate::client::conversations::base::Base;
 use crate::client::conversations::exchange::{Job, PATIENCE_MS, RequestTicket, overload_ms};
 use crate::client::io::Io;
 use crate::client::{Answer, CallId};
-use crate::consent::Standing;
+use crate::conversation::consent::Standing;
 use crate::encryption::{Check, EncryptionStatus, Keyring, KeysCommand, Secret, Wish};
 use crate::error::{Error, describe};
 

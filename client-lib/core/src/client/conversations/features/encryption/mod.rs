@@ -32,7 +32,7 @@ use crate::client::conversations::table::Changed;
 use crate::client::io::{Io, LinkEvent};
 use crate::encryption::{IS_BUILT, Keyring};
 use crate::error::Error;
-use crate::store::Change;
+use crate::storage::store::Change;
 pub(crate) use choices::request_accepted;
 pub(crate) use reading::show_hidden_commits;
 pub(crate) use sending::wrong_epoch;

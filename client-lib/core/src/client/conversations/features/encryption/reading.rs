@@ -18,7 +18,7 @@ use crate::client::io::Io;
 use crate::encryption::{
     Committed, EncryptionNotice, Keyring, Protection, Reading, is_plain_text, received, unreadable,
 };
-use crate::timeline;
+use crate::messages::timeline;
 
 impl Encryption {
     /// Returns the event that the store gets for the one after the cursor. `None` if that has to

@@ -7,7 +7,7 @@ use super::Encryption;
 use crate::client::conversations::base::Base;
 use crate::client::conversations::table::{Concern, Conversation};
 use crate::client::io::Io;
-use crate::consent::Standing;
+use crate::conversation::consent::Standing;
 use crate::encryption::{EncryptionStatus, Keyring};
 
 /// Returns whether the device may commit without a post. Otherwise the other account would learn of

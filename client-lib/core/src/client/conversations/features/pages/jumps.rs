@@ -19,7 +19,7 @@ use crate::client::io::{Io, LinkEvent};
 use crate::client::{Answer, CallId};
 use crate::error::Error;
 use crate::feed::timeline::{Page, size};
-use crate::timeline::UnavailableRange;
+use crate::messages::timeline::UnavailableRange;
 
 /// The first minor version of the protocol with `FetchRelated`.
 const WITH_RELATED: u16 = 2;

@@ -12,7 +12,7 @@ use crate::client::{Answer, CallId};
 use crate::error::Error;
 use crate::feed::timeline::{End, LINES, Loading, Page};
 use crate::ids::FeedId;
-use crate::timeline::{self, Source};
+use crate::messages::timeline::{self, Source};
 
 /// A command asks for no further page after this many seqs: 32 full pages, or over four hours of
 /// one edit a second.

@@ -29,7 +29,7 @@ use crate::client::{Answer, CallId, Rows};
 use crate::error::Error;
 use crate::feed::timeline::{End, Page};
 use crate::ids::FeedId;
-use crate::timeline;
+use crate::messages::timeline;
 use fills::Fills;
 pub(crate) use jumps::has_related;
 use jumps::{Goal, Jumps};

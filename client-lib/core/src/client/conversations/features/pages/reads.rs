@@ -18,9 +18,9 @@ use crate::client::{Answer, CallId, Query, Rows};
 use crate::error::Error;
 use crate::feed::timeline::{End, Loading, Page};
 use crate::ids::FeedId;
+use crate::messages::timeline::{self, Source, TimelineItem, UnavailableRange, has_expired, is_in_timeline};
 use crate::outbox::Outbox;
 use crate::small;
-use crate::timeline::{self, Source, TimelineItem, UnavailableRange, has_expired, is_in_timeline};
 
 /// How many events are read at once for a timeline.
 const CHUNK: usize = 256;

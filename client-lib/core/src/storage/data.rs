@@ -9,9 +9,9 @@ use rove_protocol::ids::{AccountId, ConversationId, Seq};
 use rove_protocol::message::{CustomData, Event};
 use rove_protocol::registry::{EventKind, PostExtension};
 
-use crate::erasure::Erasure;
-use crate::store::Change;
-use crate::timeline::last_edit;
+use crate::messages::erasure::Erasure;
+use crate::messages::timeline::last_edit;
+use crate::storage::store::Change;
 
 /// Limit of the messages of earlier reads: as many as a timeline has. The last read stays whole.
 const EARLIER: usize = 1_000;

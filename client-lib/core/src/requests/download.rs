@@ -10,8 +10,8 @@
 use rove_protocol::registry::ErrorCode;
 
 use crate::error::Error;
-use crate::http::early_moves;
-use crate::patience::Patience;
+use crate::requests::http::early_moves;
+use crate::requests::patience::Patience;
 
 /// Time-out of a request without a byte, on a good link. A node may wait 10 s for a free place.
 const SILENCE_MS: u64 = 15_000;
@@ -187,7 +187,7 @@ mod tests {
             for (range, etag) in [("", ""), ("bytes 10-19/50", r#""page""#), ("bytes 11-19/50", "")] {
                 assert_eq!(start(status, range, etag), None);
             }
-            assert_eq!(Retries::new(0).failed(&crate::http::refused(status, b"<html>"), 0), Next::Pause(200));
+            assert_eq!(Retries::new(0).failed(&crate::requests::http::refused(status, b"<html>"), 0), Next::Pause(200));
         }
         assert_eq!(Retries::new(0).failed(&Error::Tls(String::new()), 0), Next::Pause(200));
     }

@@ -13,10 +13,10 @@
 use rove_protocol::ids::{DeviceId, WriterId};
 use rove_protocol::registry::ErrorCode;
 
-use crate::address::{Address, canonical};
+use crate::connection::address::{Address, canonical};
 use crate::encryption::{IS_BUILT, with_former_device};
 use crate::error::Error;
-use crate::store::{AccountRow, Change, Loaded};
+use crate::storage::store::{AccountRow, Change, Loaded};
 
 /// A log-in with a store that has the account of an earlier device.
 #[derive(Debug, Clone, Copy)]

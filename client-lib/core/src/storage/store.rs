@@ -6,15 +6,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-use crate::consent::Standing;
-use crate::drafts::Drafts;
+use crate::conversation::consent::Standing;
+use crate::conversation::preference::{Flags, Preference};
+use crate::conversation::sync::Held;
 use crate::encryption::RowChange;
-use crate::erasure::Erasure;
+use crate::messages::drafts::Drafts;
+use crate::messages::erasure::Erasure;
+use crate::messages::timeline::UnavailableRange;
+use crate::messages::unread::{ServerCount, Unread};
 use crate::outbox::{self, Item};
-use crate::preference::{Flags, Preference};
-use crate::sync::Held;
-use crate::timeline::UnavailableRange;
-use crate::unread::{ServerCount, Unread};
 use bytes::Bytes;
 use rove_protocol::ids::{AccountId, ConversationId, DeviceId, MessageId, PartitionId, PostNo, Seq, WriterId};
 use rove_protocol::message::Settings;
@@ -205,7 +205,7 @@ pub enum Change {
     Event {
         conversation: ConversationId,
         seq: Seq,
-        /// See [`target`](crate::timeline::target).
+        /// See [`target`](crate::messages::timeline::target).
         refers_to: Seq,
         encoded: Bytes,
     },

@@ -58,7 +58,7 @@ impl Checks {
         let left = std::mem::replace(&mut self.current, next);
         if left.learned.is_some() {
             self.others.insert(0, left);
-            self.others.truncate(crate::carriers::MAX_NETWORKS);
+            self.others.truncate(crate::connection::carriers::MAX_NETWORKS);
         }
     }
 

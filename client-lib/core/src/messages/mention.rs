@@ -8,7 +8,7 @@ use rove_protocol::limits;
 use rove_protocol::registry::PostExtension;
 use rove_text::{Candidate, EVERYONE};
 
-use crate::format::{Span, SpanKind, spans_with};
+use crate::messages::format::{Span, SpanKind, spans_with};
 use crate::outbox::{Draft, Unresolved};
 use crate::small;
 

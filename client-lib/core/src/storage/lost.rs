@@ -16,10 +16,10 @@ use rove_protocol::registry::{ContentType, ErrorCode, EventKind};
 use rove_protocol::wire::{Reader, Wire};
 
 use crate::encryption::{RowChange, TARGET, unverified};
-use crate::erasure::Erasure;
-use crate::store::Change;
-use crate::timeline::{self, Delivery, ItemId, Protection, TimelineItem};
-use crate::unread::erases_author;
+use crate::messages::erasure::Erasure;
+use crate::messages::timeline::{self, Delivery, ItemId, Protection, TimelineItem};
+use crate::messages::unread::erases_author;
+use crate::storage::store::Change;
 
 /// The first byte of the name of a row. It is far above those of the keyring.
 pub const ROW: u8 = 0xf0;

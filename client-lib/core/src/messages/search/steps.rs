@@ -11,7 +11,7 @@ use rove_text::{Query, cut_chars};
 
 use super::{Found, Part, excerpt};
 use crate::error::Error;
-use crate::timeline::{TimelineItem, line};
+use crate::messages::timeline::{TimelineItem, line};
 
 /// The length of an excerpt without a match, in characters: about three lines on a phone.
 const BEGINNING: usize = 160;

@@ -2,8 +2,8 @@
 
 use rove_protocol::ids::{ConversationId, Seq};
 
-use crate::erasure::Erasure;
-use crate::store::Change;
+use crate::messages::erasure::Erasure;
+use crate::storage::store::Change;
 
 /// Limit of remembered changes: 128 KiB. Beyond it, all messages get a new revision.
 const CHANGES: usize = 4_096;

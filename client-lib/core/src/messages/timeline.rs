@@ -19,14 +19,14 @@ use rove_protocol::message::{Body, Created, Event, MemberChange, MembersChanged,
 use rove_protocol::registry::{ContentType, EventKind, FileKind, PostExtension, Role, UnavailableReason};
 use rove_protocol::wire::List;
 
+use crate::conversation::settings::SettingChange;
 pub use crate::encryption::Protection;
 use crate::encryption::is_meant_for;
 use crate::error::Error;
 use crate::files::{self, Attachment, AvatarId, Progress};
-use crate::format::Span;
+use crate::messages::format::Span;
 pub use crate::outbox::{Delivery, LocalId};
 use crate::outbox::{Draft, Pending};
-use crate::settings::SettingChange;
 use crate::small;
 
 /// Limit of the reactions of an item. Each new one is compared with the others, and a member can

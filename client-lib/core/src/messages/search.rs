@@ -12,7 +12,7 @@ pub use rove_text::Query;
 
 pub use self::steps::{Filters, Partial, SearchQuery, SearchResults};
 pub use self::typed::TypedSearch;
-use crate::timeline::{Source, TimelineItem, fold};
+use crate::messages::timeline::{Source, TimelineItem, fold};
 
 /// A search for messages.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -8,8 +8,8 @@ use rove_protocol::ids::ConversationId;
 use rove_protocol::message::JoinLink;
 use rove_protocol::registry::ErrorCode;
 
+use crate::conversation::settings::History;
 use crate::error::Error;
-use crate::settings::History;
 
 /// A join link as users share it: `https://HOST[:PORT]/j#` and 64 hex digits. Browsers do not send
 /// the part after `#`, so no web server logs the secret.

@@ -10,7 +10,7 @@ use rove_protocol::registry::ErrorCode;
 use rove_protocol::wire::{Reader, Wire};
 
 use crate::error::Error;
-use crate::timeline::ItemId;
+use crate::messages::timeline::ItemId;
 
 /// Limit of the drafts of one conversation, because each new message writes them again. 256 KiB
 /// are 16 messages, so a pasted text that is too long stays while the user shortens it.
@@ -154,7 +154,7 @@ impl SavedDraft {
 /// The drafts of a conversation, ascending by thread, as its row has them.
 ///
 /// The text outside of threads is not here. The methods get it as `text`, which is
-/// [`ConversationRow::draft`](crate::store::ConversationRow::draft).
+/// [`ConversationRow::draft`](crate::storage::store::ConversationRow::draft).
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Drafts(Vec<SavedDraft>);
 

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use rove_protocol::ids::{AccountId, Seq};
 use rove_protocol::message::Event;
 
-use crate::timeline::{Content, event_content};
+use crate::messages::timeline::{Content, event_content};
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Positions {

@@ -16,7 +16,8 @@ use rove_protocol::message::{Event, Fetch, KnownEvent, Unavailable};
 use rove_protocol::registry::{Anchor, ContentType, ErrorCode, EventKind, UnavailableReason};
 
 use crate::encryption::IS_BUILT;
-use crate::{lost, timeline};
+use crate::messages::timeline;
+use crate::storage::lost;
 
 /// Events that are compared at once, after the first one. Most conversations have lost fewer.
 const CHUNK: u32 = 128;

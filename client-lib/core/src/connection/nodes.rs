@@ -13,7 +13,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::reconnect::{Backoff, STABLE_MS};
+use crate::requests::reconnect::{Backoff, STABLE_MS};
 use crate::small;
 
 /// Limit of stored nodes. A cluster has three to nine nodes, and each may name others.

@@ -8,7 +8,7 @@ use rove_protocol::file::{self, FileKind};
 use rove_protocol::registry::ContentType;
 
 use super::TimelineItem;
-use crate::format::{self, SpanKind};
+use crate::messages::format::{self, SpanKind};
 
 fn links(text: &str, formatted: bool) -> Vec<String> {
     let spans = format::spans(text, formatted).into_iter();

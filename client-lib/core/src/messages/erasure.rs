@@ -6,8 +6,8 @@ use rove_protocol::message::{self, Body as _, Event};
 use rove_protocol::registry::{ContentType, ErasureKind, EventKind};
 
 use crate::encryption::{Protection, TARGET, is_meant_for};
-use crate::timeline::{edited_text, is_understood};
-use crate::unread::erases_author;
+use crate::messages::timeline::{edited_text, is_understood};
+use crate::messages::unread::erases_author;
 
 /// The expiry of a purged message, which hides it.
 const EXPIRED_S: u64 = 1;
@@ -128,7 +128,7 @@ fn after_edit(edit: &Event, event: &Event) -> Option<Event> {
 mod tests {
     use super::*;
     use crate::encryption::unverified;
-    use crate::timeline::tests::event;
+    use crate::messages::timeline::tests::event;
 
     #[test]
     fn rove_6_14_5_only_an_opened_edit_replaces_an_encrypted_text() {

@@ -2,7 +2,7 @@
 
 use rove_protocol::ids::{ConversationId, Seq};
 
-use crate::timeline::TimelineItem;
+use crate::messages::timeline::TimelineItem;
 
 /// A thread that the account follows.
 #[derive(Debug, Clone, PartialEq, Eq)]

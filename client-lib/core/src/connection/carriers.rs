@@ -11,7 +11,7 @@
 //! A session that works and soon falls silent has probably met another change of the network. But
 //! some firewalls end each flow of UDP early, so many such sessions in a row delay the next try.
 
-use crate::reconnect::STABLE_MS;
+use crate::requests::reconnect::STABLE_MS;
 use crate::types::Carrier;
 
 /// The head start of QUIC: its handshake on a slow mobile network. A user hardly notices it.

@@ -1,0 +1,10 @@
+//! The connection to a node: which one, over which carrier, and when it is dead.
+
+pub mod address;
+pub mod carriers;
+pub mod failover;
+pub mod heartbeat;
+pub mod knock;
+pub mod lifecycle;
+pub mod nodes;
+pub mod path;

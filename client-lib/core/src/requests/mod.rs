@@ -1,0 +1,8 @@
+//! Requests to a server: the HTTP API, downloads, timeouts and retries.
+
+pub mod download;
+pub mod event_stream;
+pub mod http;
+pub mod patience;
+pub mod push;
+pub mod reconnect;

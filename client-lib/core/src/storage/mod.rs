@@ -1,0 +1,9 @@
+//! The rows on the device, and what happens to them at a login or after a restore.
+
+pub(crate) mod comparison;
+pub(crate) mod data;
+pub mod handover;
+pub mod loss;
+pub mod lost;
+pub(crate) mod revisions;
+pub mod store;
