@@ -25,6 +25,12 @@ ONLY_IN_TESTS = re.compile(r"cfg\((?:test|all\((?:[^()]*,)?test(?:,.*)?\))\)")
 PUBLIC_ITEM = re.compile(r"^pub(?:\([^)]*\))? (?:\w+ )*?(?:struct|enum|trait|type|fn|const|static) (?!fn )(\w+)", re.M)
 ITEMS = ("fn", "impl", "mod", "struct", "enum", "trait", "type", "const", "static", "use")
 
+# For the root of a crate, the modules whose children are checked too.
+NESTED = {
+    "apps/terminal/src/lib.rs": r"cli(::.*)?",
+    "client-lib/core/src/lib.rs": r"accounts|connection|conversation|messages|requests|storage",
+}
+
 Names = tuple[str, ...]
 
 
@@ -145,19 +151,24 @@ class Crate:
                     end = last + 1
             at = end
 
-    def imports(self) -> dict[str, dict[str, str]]:
-        """Returns for each top-level module the modules that it imports, each with one place."""
-        owners = {module[0]: module[0] for module in self.items if module}
+    def imports(self, parent: Names = ()) -> dict[str, dict[str, str]]:
+        """Returns for each module in `parent` the siblings that it imports, each with one place."""
+
+        def inside(path: Names) -> Names:
+            return path[len(parent) :] if path[: len(parent)] == parent else ()
+
+        owners = {module[0]: module[0] for module in map(inside, self.items) if module}
         edges: dict[str, dict[str, str]] = {name: {} for name in owners}
         for use in self.uses:
-            path = absolute(use)
-            if not use.module and use.name and path and path[0] in edges:
-                for name in self.items.get(path[:-1], []) if use.name == "*" else [use.name]:
+            path = inside(absolute(use))
+            if use.module == parent and use.name and path and path[0] in edges:
+                for name in self.items.get(parent + path[:-1], []) if use.name == "*" else [use.name]:
                     owners.setdefault(name, path[0])
         for use in self.uses:
-            path = absolute(use)
-            if use.module and path and owners.get(path[0], use.module[0]) != use.module[0]:
-                edges[use.module[0]].setdefault(owners[path[0]], use.place)
+            path = inside(absolute(use))
+            module = inside(use.module)
+            if module and path and owners.get(path[0], module[0]) != module[0]:
+                edges[module[0]].setdefault(owners[path[0]], use.place)
         return edges
 
 
@@ -202,19 +213,28 @@ def roots(workspace: Path) -> Iterator[Path]:
             yield from sorted(workspace.glob(f"{member}/src/{pattern}"))
 
 
+def describe(title: str, edges: dict[str, dict[str, str]]) -> Iterator[str]:
+    """Yields the lines that report each circle, with the place of each import."""
+    for circle in circles(edges):
+        closed = (*circle, circle[0])
+        yield f"{title}: import circle {' -> '.join(closed)}"
+        for index, module in enumerate(circle):
+            imported = closed[index + 1]
+            yield f"  {edges[module][imported]}: {module} imports {imported}"
+
+
 def main() -> int:
     workspace = Path(sys.argv[1] if len(sys.argv) > 1 else Path(__file__).parent.parent).resolve()
-    count = 0
+    lines: list[str] = []
     for root in roots(workspace):
-        edges = Crate(workspace, root).imports()
-        for circle in circles(edges):
-            count += 1
-            closed = (*circle, circle[0])
-            print(f"{root.relative_to(workspace)}: import circle {' -> '.join(closed)}", file=sys.stderr)
-            for index, module in enumerate(circle):
-                imported = closed[index + 1]
-                print(f"  {edges[module][imported]}: {module} imports {imported}", file=sys.stderr)
-    return 1 if count else 0
+        crate = Crate(workspace, root)
+        title = root.relative_to(workspace).as_posix()
+        for module in crate.items:
+            if not module or re.fullmatch(NESTED.get(title, ""), "::".join(module)):
+                lines += describe(title, crate.imports(module))
+    for line in lines:
+        print(line, file=sys.stderr)
+    return 1 if lines else 0
 
 
 if __name__ == "__main__":

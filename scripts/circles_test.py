@@ -77,6 +77,13 @@ class Circles(unittest.TestCase):
         ]
         self.assertEqual(check("mod deep;", files), expected)
 
+    def test_the_commands_of_the_terminal_are_checked_at_every_depth(self) -> None:
+        files = {
+            "Cargo.toml": 'members = ["apps/terminal"]',
+            "apps/terminal/src/lib.rs": "mod cli { mod x { mod a { use super::b; } mod b { use crate::cli::x::a; } } }",
+        }
+        self.assertEqual(check("", files)[0], "apps/terminal/src/lib.rs: import circle a -> b -> a")
+
 
 if __name__ == "__main__":
     unittest.main()

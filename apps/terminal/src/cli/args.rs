@@ -1,12 +1,23 @@
-//! The arguments of all commands. The doc comments are the texts of `--help`.
+//! The list of all commands. The doc comments are the texts of `--help`.
 
 use std::path::PathBuf;
 
-use clap::{Args, Parser, Subcommand};
-use rove_client::ServerAddress;
+use clap::{Parser, Subcommand};
 
-use super::devices::DevicesArgs;
-use super::error::EXIT_CODES;
+use super::accounts::account_args::{
+    DeviceArgs, LinkIdentityArgs, LogInArgs, PasswordArgs, PasswordInput, ResetPasswordArgs, SignUpArgs,
+};
+use super::accounts::devices::DevicesArgs;
+use super::accounts::trace::TraceArgs;
+use super::common::error::EXIT_CODES;
+use super::conversations::chat::OpenArgs;
+use super::conversations::leave::LeaveArgs;
+use super::conversations::list::{ListArgs, NewGroupArgs};
+use super::conversations::mute::{MuteArgs, ReadArgs};
+use super::conversations::notifications::NotificationsArgs;
+use super::messages::history::HistoryArgs;
+use super::messages::search::SearchArgs;
+use super::messages::tail::TailArgs;
 use super::replay::ReplayArgs;
 use crate::demo::DemoArgs;
 
@@ -19,7 +30,7 @@ pub struct Cli {
     pub profile: Option<PathBuf>,
 
     #[command(flatten)]
-    pub proxy: super::proxy::ProxyArgs,
+    pub proxy: super::common::proxy::ProxyArgs,
 
     #[command(subcommand)]
     pub command: Command,
@@ -94,7 +105,7 @@ command then fails.")]
 
 All your devices are logged out at once. The server erases the account and its
 messages later, usually after 14 days. Log in before that to keep the account.")]
-    DeleteAccount(super::password::ProofArgs),
+    DeleteAccount(super::common::password::ProofArgs),
 
     /// List your conversations
     List(ListArgs),
@@ -126,10 +137,10 @@ In an encrypted chat, it does so only after /previews on."
     NewGroup(NewGroupArgs),
 
     /// List, add or remove the members of a group, or change their roles
-    Members(super::members::MembersArgs),
+    Members(super::conversations::members::MembersArgs),
 
     /// Find people by name, among the members of your conversations
-    People(super::people::PeopleArgs),
+    People(super::accounts::people::PeopleArgs),
 
     /// Leave a group
     #[command(after_help = "Examples:
@@ -138,10 +149,10 @@ In an encrypted chat, it does so only after /previews on."
     Leave(LeaveArgs),
 
     #[command(flatten)]
-    Organize(super::organize::Command),
+    Organize(super::conversations::organize::Command),
 
     #[command(flatten)]
-    Consent(super::consent::Command),
+    Consent(super::conversations::consent::Command),
 
     #[command(flatten)]
     Encryption(super::encryption::Command),
@@ -159,17 +170,17 @@ In an encrypted chat, it does so only after /previews on."
   rove profile --name 'Alice Miller'
   rove profile --status 'at lunch' --for 1h
   rove profile bob")]
-    Profile(super::about::AboutArgs),
+    Profile(super::accounts::about::AboutArgs),
 
     /// Mark a conversation as read on all your devices
     #[command(after_help = "Example:\n  rove read bob")]
     Read(ReadArgs),
 
     #[command(flatten)]
-    Post(super::send::Command),
+    Post(super::messages::send::Command),
 
     #[command(flatten)]
-    Files(super::files::Command),
+    Files(super::messages::files::Command),
 
     /// Print the events of a conversation as they arrive
     #[command(after_help = "Examples:
@@ -183,7 +194,7 @@ To continue later, give the last seq to --after.")]
     Tail(TailArgs),
 
     #[command(flatten)]
-    Signals(super::signals::Command),
+    Signals(super::messages::signals::Command),
 
     /// Print changes in all your conversations as they happen
     #[command(after_help = "Examples:
@@ -253,298 +264,6 @@ The exit code is 0 only if no message was lost, duplicated, altered or reordered
         /// Directory to write to; created if it does not exist
         dir: PathBuf,
     },
-}
-
-#[derive(Debug, Args)]
-pub struct SignUpArgs {
-    /// The handle of the account
-    pub handle: String,
-
-    #[command(flatten)]
-    pub device: DeviceArgs,
-
-    /// An invitation from the operator, if the server requires one
-    #[arg(long, value_name = "CODE")]
-    pub invitation: Option<String>,
-}
-
-#[derive(Debug, Args)]
-pub struct PasswordArgs {
-    /// Log out all other devices of the account
-    #[arg(long)]
-    pub log_out_others: bool,
-
-    /// Read the present password and the new one from the first two lines of standard input
-    /// [default: ask]
-    #[arg(long)]
-    pub password_stdin: bool,
-}
-
-#[derive(Debug, Args)]
-pub struct PasswordInput {
-    /// Read the password from the first line of standard input [default: $ROVE_PASSWORD, or ask]
-    #[arg(long)]
-    pub password_stdin: bool,
-}
-
-#[derive(Debug, Args)]
-pub struct LinkIdentityArgs {
-    /// A file with a new ID token of the provider; - is standard input
-    #[arg(long, value_name = "PATH")]
-    pub id_token_file: PathBuf,
-
-    #[command(flatten)]
-    pub input: PasswordInput,
-}
-
-#[derive(Debug, Args)]
-pub struct ResetPasswordArgs {
-    /// The code
-    pub code: String,
-
-    /// The address of the server
-    #[arg(long, value_name = "rove://HOST:PORT?pin=…", env = "ROVE_SERVER")]
-    pub server: ServerAddress,
-
-    /// Read the new password from the first line of standard input [default: $ROVE_PASSWORD, or
-    /// ask]
-    #[arg(long)]
-    pub password_stdin: bool,
-}
-
-#[derive(Debug, Args)]
-pub struct LogInArgs {
-    /// The handle of the account; with an ID token, it is used only for a new account
-    #[arg(required_unless_present = "id_token_file")]
-    pub handle: Option<String>,
-
-    #[command(flatten)]
-    pub device: DeviceArgs,
-
-    /// Use an OIDC ID token, or a token from an app's back end, instead of a password; - reads it
-    /// from standard input
-    #[arg(long, value_name = "PATH", conflicts_with = "password_stdin")]
-    pub id_token_file: Option<PathBuf>,
-}
-
-#[derive(Debug, Args)]
-pub struct DeviceArgs {
-    /// The address of the server, as printed by `rove-server init` or `rove-server dev`
-    #[arg(long, value_name = "rove://HOST:PORT?pin=…", env = "ROVE_SERVER")]
-    pub server: ServerAddress,
-
-    /// Read the password from the first line of standard input [default: $ROVE_PASSWORD, or ask]
-    #[arg(long)]
-    pub password_stdin: bool,
-
-    /// The name of this device in the account's list of devices
-    #[arg(long, value_name = "NAME")]
-    pub device_name: Option<String>,
-
-    /// Do not ask before the encrypted messages of another account are deleted from the profile
-    #[arg(long)]
-    pub yes: bool,
-}
-
-#[derive(Debug, Args)]
-pub struct ListArgs {
-    /// List the archived conversations instead
-    #[arg(long)]
-    pub archived: bool,
-
-    /// Print one JSON object per line
-    #[arg(long)]
-    pub json: bool,
-
-    /// Seconds to wait for the server before the list on this device is printed; the default grows
-    /// on a slow or silent link [default: 5]
-    #[arg(long, value_name = "SECONDS")]
-    pub wait: Option<u64>,
-}
-
-#[derive(Debug, Args)]
-pub struct OpenArgs {
-    /// A handle, #TITLE for a group, or the id of a conversation [default: show the list]
-    pub target: Option<String>,
-
-    /// Use only ASCII characters [default: depends on the locale]
-    #[arg(long)]
-    pub plain: bool,
-}
-
-#[derive(Debug, Args)]
-pub struct NewGroupArgs {
-    /// The title of the group
-    pub title: String,
-
-    /// The other members
-    #[arg(value_name = "HANDLE")]
-    pub handles: Vec<String>,
-
-    /// The history that new members see
-    #[arg(long, value_name = "RULE", default_value = "joined")]
-    pub history: crate::group::NewMembersSee,
-
-    /// Encrypt the group end to end; new members never see earlier messages
-    #[arg(long)]
-    pub encrypted: bool,
-
-    /// Print JSON
-    #[arg(long)]
-    pub json: bool,
-}
-
-#[derive(Debug, Args)]
-pub struct LeaveArgs {
-    /// #TITLE or the id of the group
-    pub group: String,
-
-    /// A member to make an owner; required if you are the last owner and other members stay
-    #[arg(long, value_name = "HANDLE")]
-    pub owner: Option<String>,
-}
-
-#[derive(Debug, Args)]
-pub struct MuteArgs {
-    /// A handle, #TITLE for a group, or the id of a conversation
-    pub target: String,
-
-    /// For how long: 30m, 8h, 2d [default: until you undo it]
-    #[arg(long = "for", value_name = "TIME")]
-    pub time: Option<String>,
-
-    /// Still notify of messages that mention you
-    #[arg(long)]
-    pub mentions: bool,
-
-    /// Notify of all messages again
-    #[arg(long, conflicts_with_all = ["time", "mentions"])]
-    pub undo: bool,
-}
-
-#[derive(Debug, Args)]
-pub struct ReadArgs {
-    /// A handle, #TITLE for a group, or the id of a conversation
-    pub target: String,
-}
-
-#[derive(Debug, Args)]
-pub struct TailArgs {
-    /// A handle, #TITLE for a group, or the id of a conversation
-    pub target: String,
-
-    /// Print one JSON object per line
-    #[arg(long)]
-    pub json: bool,
-
-    /// Start after this seq; 0 prints all events [default: print only new events]
-    #[arg(long, value_name = "SEQ")]
-    pub after: Option<u64>,
-
-    /// Start at this time: yesterday, 3d, 2026-11-24 or 2026-11-24T12:30
-    #[arg(long, value_name = "DATE", conflicts_with = "after")]
-    pub since: Option<String>,
-
-    /// Stop after this number of events
-    #[arg(long, value_name = "N")]
-    pub count: Option<u64>,
-}
-
-#[derive(Debug, Args)]
-pub struct NotificationsArgs {
-    /// Print one JSON object per line
-    #[arg(long)]
-    pub json: bool,
-
-    /// Print only changes since this id [default: start with all conversations]
-    #[arg(long, value_name = "ID")]
-    pub after: Option<String>,
-}
-
-#[derive(Debug, Args)]
-pub struct TraceArgs {
-    /// Print one JSON object per line
-    #[arg(long)]
-    pub json: bool,
-}
-
-#[derive(Debug, Args)]
-pub struct HistoryArgs {
-    /// A handle, #TITLE for a group, or the id of a conversation
-    pub target: String,
-
-    /// Print the last messages before this seq [default: the newest messages]
-    #[arg(long, value_name = "SEQ", conflicts_with = "since")]
-    pub before: Option<u64>,
-
-    /// Print the thread that begins with the message with this seq
-    #[arg(long, value_name = "SEQ", conflicts_with_all = ["before", "since"])]
-    pub thread: Option<u64>,
-
-    /// Print the first messages since this time: yesterday, 3d, 2026-11-24 or 2026-11-24T12:30, in
-    /// local time or with an offset or Z
-    #[arg(long, value_name = "DATE")]
-    pub since: Option<String>,
-
-    /// Print all encrypted messages that the server has lost and this device keeps, and no others
-    #[arg(long, conflicts_with_all = ["before", "since", "thread", "limit"])]
-    pub lost: bool,
-
-    /// Delete a lost message from this device: its id from --lost --json, or "all"
-    #[arg(long, value_name = "ID", conflicts_with_all = ["before", "since", "thread", "limit", "lost", "json"])]
-    pub remove_lost: Option<String>,
-
-    /// Print at most this number of events
-    #[arg(long, value_name = "N", default_value_t = 50)]
-    pub limit: usize,
-
-    /// Print one JSON object per line
-    #[arg(long)]
-    pub json: bool,
-}
-
-#[derive(Debug, Args)]
-#[allow(clippy::struct_excessive_bools, reason = "these are flags")]
-pub struct SearchArgs {
-    /// Words to search for; a message must contain all of them, or words that begin with them
-    #[arg(required_unless_present_any = ["target", "from", "since", "before", "files"], value_name = "WORD")]
-    pub words: Vec<String>,
-
-    /// Search only this conversation: a handle, #TITLE for a group, or an id
-    #[arg(long = "in", value_name = "CONVERSATION")]
-    pub target: Option<String>,
-
-    /// Only messages of this author
-    #[arg(long, value_name = "HANDLE")]
-    pub from: Option<String>,
-
-    /// Only messages from this time on: yesterday, 3d, 2026-11-24 or 2026-11-24T12:30
-    #[arg(long, value_name = "DATE")]
-    pub since: Option<String>,
-
-    /// Only messages before this time; a date means the start of that day
-    #[arg(long, value_name = "DATE")]
-    pub before: Option<String>,
-
-    /// Only messages with files; the words are also found in their names
-    #[arg(long)]
-    pub files: bool,
-
-    /// Search only the messages on this device
-    #[arg(long, requires = "words")]
-    pub local: bool,
-
-    /// Give the words to the server without a warning, although you have encrypted conversations
-    #[arg(long, conflicts_with = "local")]
-    pub remote: bool,
-
-    /// Print at most this number of messages
-    #[arg(long, value_name = "N", default_value_t = 50)]
-    pub limit: usize,
-
-    /// Print one JSON object per line
-    #[arg(long)]
-    pub json: bool,
 }
 
 #[cfg(test)]

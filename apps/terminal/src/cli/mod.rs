@@ -1,51 +1,21 @@
-//! The commands. Small related commands share a file.
+//! The commands. Each file has its commands with their arguments, and [`args`] lists them all.
 
-pub mod about;
-pub mod account;
+pub mod accounts;
 pub mod args;
-pub mod chat;
-pub mod consent;
-pub mod data;
-pub mod devices;
+pub mod common;
+pub mod conversations;
 pub mod encryption;
-pub mod error;
-pub mod files;
-pub mod history;
-pub mod key_warning;
-pub mod leave;
-pub mod link;
-pub mod list;
-pub mod loss;
-pub mod lost;
-pub mod members;
-pub mod meter;
-pub mod mute;
-pub mod notifications;
-pub mod organize;
-pub mod output;
-pub mod password;
-pub mod people;
-pub mod profile;
-pub mod proxy;
-pub mod question;
+pub mod messages;
 pub mod replay;
-pub mod search;
-pub mod send;
-pub mod settings;
 pub mod shell;
-pub mod signals;
-pub mod tail;
-pub mod target;
-pub mod threads;
-pub mod trace;
-pub mod unsent;
-pub mod waiting;
-pub mod warnings;
 
 use std::process::ExitCode;
 
+use accounts::{about, account, devices, people, trace};
 use args::{Cli, Command};
-use error::Failure;
+use common::error::Failure;
+use conversations::{chat, consent, leave, list, members, mute, notifications, organize};
+use messages::{files, history, search, send, signals, tail};
 
 /// Runs a command and returns its exit code.
 pub async fn run(cli: Cli) -> ExitCode {

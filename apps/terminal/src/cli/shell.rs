@@ -6,8 +6,8 @@ use clap::CommandFactory as _;
 use clap_complete::Shell;
 
 use super::args::Cli;
-use super::error::Failure;
-use super::output::print_line;
+use super::common::error::Failure;
+use super::common::output::print_line;
 
 pub fn completions(shell: Shell) -> Result<(), Failure> {
     // Not directly to standard output: the generator panics if a pipe is closed.

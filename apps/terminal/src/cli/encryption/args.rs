@@ -2,7 +2,7 @@
 
 use clap::{Args, Subcommand};
 
-use crate::cli::password::ProofArgs;
+use crate::cli::common::password::ProofArgs;
 
 #[derive(Debug, Subcommand)]
 pub enum Command {

@@ -1,19 +1,17 @@
 //! The commands `rove encryption link`, `use-code` and `recovery`.
 
 use std::io::{IsTerminal as _, stdin};
-use std::time::Duration;
 
 use clap::Subcommand;
 use jiff::tz::TimeZone;
-use rove_client::{Client, Error, HistoryStep, HistorySummary};
+use rove_client::{Client, HistorySummary};
 use serde_json::json;
 
-use super::confirm;
-use crate::cli::error::Failure;
-use crate::cli::meter::Meter;
-use crate::cli::output::{local, print_json, print_line};
+use crate::cli::common::error::Failure;
+use crate::cli::common::meter::with_meter;
+use crate::cli::common::output::{local, print_json, print_line};
+use crate::cli::common::question::confirm;
 
-const DRAW_EVERY: Duration = Duration::from_millis(200);
 const REPLACE_WARNING: &str = "Your present history code stops working. The new one opens only the messages that \
     this device has.";
 const REMOVE_WARNING: &str = "Without a history code, you lose your encrypted messages if you lose all your devices.";
@@ -210,28 +208,4 @@ fn print_summary(done: &str, summary: HistorySummary, json: bool) -> Result<(), 
     let (messages, conversations) = (count(messages, "message"), count(conversations.into(), "encrypted conversation"));
     let rest = if is_complete { "" } else { "; the oldest messages did not fit" };
     print_line(&format!("{done} {messages} of {conversations}{rest}")).map_err(Failure::after_change)
-}
-
-/// Shows the progress of a transfer until it ends.
-pub async fn with_meter<T>(client: &Client, transfer: impl Future<Output = Result<T, Error>>) -> Result<T, Error> {
-    let (mut transfer, mut shown) = (std::pin::pin!(transfer), None);
-    loop {
-        if let Ok(result) = tokio::time::timeout(DRAW_EVERY, &mut transfer).await {
-            return result;
-        }
-        let Some(progress) = client.history_progress() else { continue };
-        shown.take_if(|(step, _)| *step != progress.step);
-        let (_, meter) = shown.get_or_insert_with(|| (progress.step, Meter::new(activity(progress.step))));
-        meter.show_percent(u32::try_from(progress.done * 100 / progress.total.max(1)).unwrap_or(100));
-    }
-}
-
-fn activity(step: HistoryStep) -> &'static str {
-    match step {
-        HistoryStep::Registering => "registering the keys",
-        HistoryStep::Waiting => "waiting for the other device",
-        HistoryStep::Reading => "reading new messages",
-        HistoryStep::Sending => "sending the history",
-        _ => "receiving the history",
-    }
 }

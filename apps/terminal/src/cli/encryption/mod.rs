@@ -3,7 +3,6 @@
 mod args;
 mod linking;
 
-use std::io::{IsTerminal as _, stderr, stdin};
 use std::path::Path;
 
 use rove_client::ids::ConversationId;
@@ -13,12 +12,12 @@ use serde_json::json;
 
 pub use self::args::Command;
 use self::args::{EncryptionCommand, SafetyNumberArgs};
-pub use self::linking::with_meter;
-use super::error::Failure;
-use super::output::{print_json, print_line};
-use super::password::ProofArgs;
-use super::warnings::Warnings;
-use super::{key_warning, list, profile, target, waiting};
+use super::common::error::Failure;
+use super::common::output::{print_json, print_line};
+use super::common::password::ProofArgs;
+use super::common::question::confirm;
+use super::common::warnings::Warnings;
+use super::common::{key_warning, names, profile, target, waiting};
 use crate::{consent, encryption};
 
 pub async fn run(at: Option<&Path>, command: Command) -> Result<(), Failure> {
@@ -104,7 +103,7 @@ async fn status(client: &Client, json: bool) -> Result<(), Failure> {
         changed.push(client.account_info(account).await?);
     }
     if json {
-        let changed: Vec<_> = changed.iter().map(list::account_json).collect();
+        let changed: Vec<_> = changed.iter().map(names::account_json).collect();
         let warning = client.key_warning().map(key_warning::name);
         return print_json(
             &json!({ "status": encryption::status_name(status), "changed": changed, "warning": warning }),
@@ -193,20 +192,4 @@ async fn send_waiting(client: &Client) {
     if is_sending() {
         note!("rove: some messages are still queued; see `rove encryption status`");
     }
-}
-
-/// Shows a warning, and fails unless the user agrees.
-pub fn confirm(warning: &str, question: &str, yes: bool) -> Result<(), Failure> {
-    if yes {
-        return Ok(());
-    }
-    note!("{}", crate::wrap::wrap(warning, 80).join("\n"));
-    if !stdin().is_terminal() || !stderr().is_terminal() {
-        return Err(Failure::usage("there is no terminal to ask for a confirmation: add --yes"));
-    }
-    draw!("{question} [y/N] ");
-    let mut answer = String::new();
-    stdin().read_line(&mut answer).map_err(|error| Failure::failed(format!("could not read the answer: {error}")))?;
-    let agrees = ["y", "yes"].contains(&answer.trim().to_lowercase().as_str());
-    if agrees { Ok(()) } else { Err(Failure::failed("nothing was changed")) }
 }

@@ -10,7 +10,7 @@ use super::plan::{FilePlan, Plan};
 use super::post::{FileResults, LineResult};
 use super::progress::Progress;
 use super::verify::{Held, Judge, PostedLine, Verdict};
-use crate::cli::error::Failure;
+use crate::cli::common::error::Failure;
 
 /// Events per read from a store.
 const PAGE: usize = 512;

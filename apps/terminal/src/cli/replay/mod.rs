@@ -28,7 +28,7 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 use rove_client::{Client, ServerAddress};
 use rove_import::irc;
 
-use crate::cli::error::Failure;
+use crate::cli::common::error::Failure;
 use people::People;
 use plan::Plan;
 use progress::Progress;
@@ -106,9 +106,9 @@ pub async fn run(args: ReplayArgs) -> ExitCode {
     match replay(&args).await {
         Ok(report) => {
             let printed = if args.json {
-                crate::cli::output::print_json(&report.to_json())
+                crate::cli::common::output::print_json(&report.to_json())
             } else {
-                crate::cli::output::print_line(&report.to_string())
+                crate::cli::common::output::print_line(&report.to_string())
             };
             match printed {
                 Err(failure) => failure.report(),

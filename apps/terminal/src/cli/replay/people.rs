@@ -11,7 +11,7 @@ use tokio::task::JoinSet;
 use super::ReplayArgs;
 use super::plan::{Plan, handle};
 use super::progress::Progress;
-use crate::cli::error::Failure;
+use crate::cli::common::error::Failure;
 
 /// The accounts exist for one run on a test server, so this password protects nothing.
 const PASSWORD: &str = "replayed for testing";

@@ -13,7 +13,7 @@ use super::people::Group;
 use super::plan::Plan;
 use super::post::{FileResults, LineResult};
 use super::verify::{Tally, Verdict};
-use crate::cli::output::hex;
+use crate::cli::common::output::hex;
 
 #[derive(Debug, Clone, Copy)]
 pub struct Times {

@@ -1,0 +1,17 @@
+//! What the commands share: the profile, errors, output, questions and waiting.
+
+pub mod data;
+pub mod error;
+pub mod key_warning;
+pub mod loss;
+pub mod meter;
+pub mod names;
+pub mod output;
+pub mod password;
+pub mod profile;
+pub mod proxy;
+pub mod question;
+pub mod target;
+pub mod unsent;
+pub mod waiting;
+pub mod warnings;

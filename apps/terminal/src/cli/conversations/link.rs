@@ -1,0 +1,153 @@
+//! The commands `rove link` and `rove join`.
+
+use std::io::IsTerminal as _;
+
+use clap::Args;
+use jiff::tz::TimeZone;
+use rove_client::registry::Role;
+use rove_client::{Client, GroupLink, JoinLink, Joined, LinkOptions, Preview, Right, SettingChange};
+use serde_json::json;
+
+use crate::cli::common::error::Failure;
+use crate::cli::common::output::{local, print_json, print_line};
+use crate::cli::common::target;
+use crate::cli::messages::files;
+use crate::group::{describe, history_name};
+use crate::mute::parse_time;
+use crate::ui::{Look, now_ms};
+use crate::wrap::clean_line;
+
+#[derive(Debug, Args)]
+#[command(after_help = "Examples:
+  rove link '#Lunch'                         shows the link
+  rove link '#Lunch' --new --for 2d --uses 10
+  rove link '#Lunch' --new --approval        `rove members` lists and approves requests
+  rove link '#Lunch' --revoke")]
+pub struct LinkArgs {
+    /// #TITLE or the id of the group
+    group: String,
+
+    /// Create a link; an earlier one stops working
+    #[arg(long)]
+    new: bool,
+
+    /// End the link after 30m, 8h, 2d, … [default: no end]
+    #[arg(long = "for", value_name = "TIME", requires = "new", value_parser = parse_time)]
+    for_ms: Option<u64>,
+
+    /// Let only this number of accounts use the link
+    #[arg(long, value_name = "N", requires = "new")]
+    uses: Option<u32>,
+
+    /// Let an admin approve each new member
+    #[arg(long, requires = "new")]
+    approval: bool,
+
+    /// Revoke the link
+    #[arg(long, conflicts_with_all = ["new", "for_ms", "uses", "approval"])]
+    revoke: bool,
+
+    /// Print JSON
+    #[arg(long)]
+    json: bool,
+}
+
+#[derive(Debug, Args)]
+pub struct JoinArgs {
+    /// The link: `https://HOST/j#…`
+    link: GroupLink,
+
+    /// Show the title, the picture and the size of the group, and do not join
+    #[arg(long)]
+    preview: bool,
+
+    /// Print JSON
+    #[arg(long)]
+    json: bool,
+}
+
+pub async fn run(client: &Client, args: &LinkArgs) -> Result<(), Failure> {
+    if !target::names_group(&args.group) {
+        return Err(Failure::usage(format!("name a group: write '#{}', or its id", args.group)));
+    }
+    let group = target::open_synced(client, &args.group).await?;
+    if args.revoke {
+        return super::settings::set(&group, SettingChange::Link(None)).await;
+    }
+    let (link, details) = if args.new {
+        let until_ms = args.for_ms.map(|for_ms| now_ms().saturating_add(for_ms));
+        let options = LinkOptions { until_ms, max_uses: args.uses, approval: args.approval };
+        let link = group.create_link(options).await?;
+        let details = options.with_secret(link.secret)?;
+        (link, details)
+    } else if group.can(Right::Add) {
+        let found = group.link().zip(group.summary().and_then(|summary| summary.settings.link()));
+        found.ok_or_else(|| Failure::failed("this group has no join link: an admin creates one with --new"))?
+    } else {
+        return Err(Failure::rejected("only members who may add others see the join link"));
+    };
+    if args.json {
+        return print_json(&json!({
+            "link": link.to_string(),
+            "until_ms": (details.until_ms > 0).then_some(details.until_ms),
+            "max_uses": (details.max_uses > 0).then_some(details.max_uses),
+            "used": details.used,
+            "approval": details.approval,
+        }))
+        .map_err(Failure::after_change_if(args.new));
+    }
+    print_line(&link.to_string()).map_err(Failure::after_change_if(args.new))?;
+    note!("{}", conditions(&details));
+    Ok(())
+}
+
+fn conditions(link: &JoinLink) -> String {
+    let limit = if link.max_uses > 0 { format!(" of {}", link.max_uses) } else { String::new() };
+    let advice = if link.is_usable(now_ms()) { "use it with `rove join LINK`" } else { "it no longer works" };
+    let parts = [
+        Some(format!("uses: {}{limit}", link.used)),
+        (link.until_ms > 0).then(|| format!("until {}", local(link.until_ms, &TimeZone::system()))),
+        link.approval.then(|| "an admin must approve".to_owned()),
+        Some(advice.to_owned()),
+    ];
+    parts.into_iter().flatten().collect::<Vec<_>>().join("; ")
+}
+
+pub async fn join(client: &Client, args: &JoinArgs) -> Result<(), Failure> {
+    if args.preview {
+        return preview(client, args).await;
+    }
+    target::synced(client, target::PATIENCE).await?;
+    let was_member = client.summary(args.link.conversation).is_some_and(|summary| summary.role != Role::None);
+    let Joined { conversation, title, asked } = client.join(&args.link).await?;
+    let printed = if args.json {
+        print_json(&json!({ "conversation": conversation.to_string(), "title": title, "asked": asked }))
+    } else if asked {
+        print_line(&format!("asked to join #{}: an admin must approve", clean_line(&title)))
+    } else if was_member {
+        print_line(&format!("you are already a member of #{}", clean_line(&title)))
+    } else {
+        print_line(&format!("joined #{}", clean_line(&title)))
+    };
+    printed.map_err(Failure::after_change_if(!was_member))
+}
+
+async fn preview(client: &Client, args: &JoinArgs) -> Result<(), Failure> {
+    let group = client.preview_link(&args.link).await?;
+    if args.json {
+        return print_json(&json!({
+            "conversation": group.conversation.to_string(),
+            "title": group.title,
+            "members": group.member_count,
+            "history": history_name(group.history),
+            "approval": group.approval,
+            "is_member": group.is_member,
+            "has_picture": group.picture.is_some(),
+        }));
+    }
+    print_line(&format!("#{}\n{}", clean_line(&group.title), describe(&group)))?;
+    if group.picture.is_some() && std::io::stdout().is_terminal() && Look::from_environment().palette().is_some() {
+        files::show(group.picture.and_then(Preview::checked)).await?;
+    }
+    Ok(())
+}

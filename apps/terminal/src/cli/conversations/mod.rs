@@ -1,0 +1,13 @@
+//! The commands that list, open and organize conversations.
+
+pub mod chat;
+pub mod consent;
+pub mod leave;
+pub mod link;
+pub mod list;
+pub mod members;
+pub mod mute;
+pub mod notifications;
+pub mod organize;
+pub mod settings;
+pub mod threads;

@@ -1,0 +1,46 @@
+//! The part of `rove history` for the encrypted messages that the server has lost.
+
+use jiff::tz::TimeZone;
+use rove_client::{Conversation, TimelineItem};
+use serde_json::json;
+
+use crate::caution::with_protection;
+use crate::cli::common::error::Failure;
+use crate::cli::common::output::{file_json, local, print_json, print_line, rfc_3339};
+use crate::lost::{MARK, all, author, explain, marked_author};
+use crate::wrap::{clean, clean_line};
+
+pub fn print(conversation: &Conversation, item: &TimelineItem, json: bool, zone: &TimeZone) -> Result<(), Failure> {
+    if !json {
+        let text = clean(&item.summary().unwrap_or_default()).replace('\n', "\n    ");
+        let author = clean_line(&marked_author(conversation, item));
+        return print_line(&format!("{} {author} ({MARK}): {text}", local(item.time_ms, zone)));
+    }
+    let message = json!({
+        "type": "lost",
+        "conversation": conversation.id().to_string(),
+        "id": item.id.to_string(),
+        "time_ms": item.time_ms,
+        "time": rfc_3339(item.time_ms),
+        "author": item.author.0,
+        "name": author(item),
+        "text": item.text(),
+        "edited": item.edited,
+        "files": item.files.iter().map(|file| file_json(&file.info)).collect::<Vec<_>>(),
+    });
+    print_json(&with_protection(message, conversation.client().protection(conversation.id(), item)))
+}
+
+/// Deletes the lost message with this id, or `all`.
+pub async fn remove(conversation: &Conversation, which: &str) -> Result<(), Failure> {
+    let count = conversation.client().lost_count(conversation.id());
+    let item = all(conversation).into_iter().map(|item| item.id).find(|id| id.to_string() == which);
+    if item.is_none() && which != "all" {
+        return Err(Failure::usage("no lost message has this id; see `rove history --lost --json`"));
+    } else if item.is_none() && count > 0 {
+        crate::cli::common::question::warn_or_ask(&explain(count), "Delete this copy?", false)?;
+    }
+    conversation.remove_lost(item).await?;
+    print_line(&format!("lost messages deleted from this device: {}", item.map_or(count, |_| 1)))
+        .map_err(Failure::after_change)
+}
