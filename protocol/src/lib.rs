@@ -25,7 +25,8 @@ pub mod file;
 pub mod frame;
 pub mod ids;
 mod json;
-mod kinds;
+#[doc(hidden)]
+pub mod kinds;
 pub mod limits;
 pub mod message;
 pub mod reaction;

@@ -129,6 +129,10 @@ pub const DELIVERIES: usize = 128;
 pub const JOURNALS: usize = 64;
 /// Length of a reaction. The longest emoji has 35 bytes, and the name of a custom one up to 102.
 pub const REACTION: usize = 128;
+/// Mentions and extensions of a reaction together. The tag has 16 bytes; the rest is for later use.
+pub const REACTION_EXTRAS: usize = 256;
+/// Reactions of one account to one message that count. A bot can offer one for each day of a month.
+pub const ACCOUNT_REACTIONS: usize = 32;
 /// Largest body of an encrypted post: the whole post, its padding and the fields of MLS.
 pub const SEALED_BODY: usize = BODY + 4 * 1024;
 /// Accounts in an encrypted conversation.

@@ -3,9 +3,10 @@
 //! The state machines of the server depend on these rules, so a change needs a new apply version.
 
 use crate::file::{Attachments, FileInfo, FileKind};
+use crate::kinds::EventRelation;
 use crate::limits;
 use crate::message::{Body as _, Event};
-use crate::registry::{ContentType, EventKind, PostExtension};
+use crate::registry::{ContentType, PostExtension};
 
 /// The bytes of an empty extension, and of the type of a frame.
 const MARK_BYTES: usize = 3;
@@ -25,10 +26,11 @@ impl Event {
     /// Like [`Event::erased`], but also for a reaction. An empty one stays: it removes others.
     #[must_use]
     pub fn without_text(&self) -> Option<Self> {
-        if self.kind != EventKind::Reaction || self.body.is_empty() {
-            return self.erased();
+        match self.kind.relation() {
+            EventRelation::Annotates if self.body.is_empty() => None,
+            EventRelation::Annotates => self.stub(),
+            EventRelation::Item | EventRelation::Replaces | EventRelation::Erases => self.erased(),
         }
-        Some(Self { kind: self.kind, ..Self { kind: EventKind::Edit, ..self.clone() }.erased()? })
     }
 
     /// Returns a message without the text and data that an edit has replaced. `None` without text.

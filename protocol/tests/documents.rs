@@ -17,7 +17,7 @@ use crate::common::entropy::{Entropy, Make};
 use crate::examples::example;
 use rove_protocol::file::*;
 use rove_protocol::message::*;
-use rove_protocol::registry::{FrameType, Method};
+use rove_protocol::registry::{EventKind, FrameType, Method, PostExtension};
 
 fn root() -> PathBuf {
     // Read at run time: clones may share a build directory, so the path at compile time may be
@@ -234,7 +234,7 @@ fn the_kinds_of_events_have_the_properties_in_the_specification() {
     let table = page.lines().skip_while(|line| !line.starts_with("| kind | encrypted"));
     let specified: Vec<&str> = table.skip(2).take_while(|line| !line.is_empty()).collect();
     let mut implemented = Vec::new();
-    for kind in (0..64).map(rove_protocol::registry::EventKind) {
+    for kind in (0..64).map(EventKind) {
         let properties = [
             kind.is_encrypted(),
             kind.counts_as_unread(),
@@ -249,4 +249,26 @@ fn the_kinds_of_events_have_the_properties_in_the_specification() {
         }
     }
     assert_eq!(implemented, specified);
+}
+
+#[test]
+fn the_kinds_of_events_carry_what_the_specification_says() {
+    fn names(all: &[impl std::fmt::Display]) -> String {
+        let names: Vec<String> = all.iter().map(|one| format!("`{one}`")).collect();
+        if names.is_empty() { "none".to_owned() } else { names.join(", ") }
+    }
+    let page = document("conversations.md");
+    let table = page.lines().skip_while(|line| !line.starts_with("| kind | content types"));
+    let specified: Vec<&str> = table.skip(2).take_while(|line| !line.is_empty()).collect();
+    let mut implemented = Vec::new();
+    for (kind, name, _) in EventKind::ALL.iter().filter(|(kind, ..)| *kind != EventKind::Void) {
+        let row = kind.row();
+        let cells = [names(row.content_types), names(row.extensions), names(row.server_extensions)];
+        implemented.push(format!("| `{name}` | {} |", cells.join(" | ")));
+    }
+    assert_eq!(implemented, specified);
+    for (id, name, _) in PostExtension::ALL {
+        let is_allowed = |kind: EventKind| kind != EventKind::Void && kind.row().allows_in_event(*id);
+        assert!(EventKind::ALL.iter().any(|(kind, ..)| is_allowed(*kind)), "{name} is in no row");
+    }
 }

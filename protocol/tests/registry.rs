@@ -169,6 +169,8 @@ pub(crate) fn limits_of_code() -> BTreeMap<String, u64> {
         DELIVERIES,
         JOURNALS,
         REACTION,
+        REACTION_EXTRAS,
+        ACCOUNT_REACTIONS,
         SEARCH_TEXT,
         SEARCH_HITS,
         REPORTED_COPIES,

@@ -5,6 +5,7 @@ use bytes::Bytes;
 use super::{body, message};
 use crate::extension::Extensions;
 use crate::ids::{AccountId, DeviceId, MessageId, PostNo, Seq, WriterId};
+use crate::kinds::EventRelation;
 use crate::message::AccountRef;
 use crate::registry::{ContentType, ConversationKind, EventKind, Role};
 use crate::wire::{List, wire_struct};
@@ -50,8 +51,17 @@ impl Event {
     /// if the event has no text to erase.
     #[must_use]
     pub fn erased(&self) -> Option<Self> {
-        let has_text = [EventKind::Message, EventKind::Edit].contains(&self.kind);
-        (has_text && self.content_type != ContentType::Erased).then(|| Self {
+        match self.kind.relation() {
+            EventRelation::Item | EventRelation::Replaces if self.kind.is_posted() => self.stub(),
+            EventRelation::Item | EventRelation::Replaces | EventRelation::Erases | EventRelation::Annotates => None,
+        }
+    }
+
+    /// Like [`Event::erased`], for an event of any kind.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn stub(&self) -> Option<Self> {
+        (self.content_type != ContentType::Erased).then(|| Self {
             content_type: ContentType::Erased,
             crypto_epoch: 0,
             mentions: List::default(),

@@ -60,6 +60,11 @@ impl Extensions {
         self
     }
 
+    /// Removes the extensions for whose id `keeps` is false.
+    pub fn retain(&mut self, keeps: &dyn Fn(u32) -> bool) {
+        self.0.retain(|extension| keeps(extension.id));
+    }
+
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }

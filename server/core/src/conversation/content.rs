@@ -1,20 +1,68 @@
-//! Reads an event as clients do, so that a text which its recipients see cannot hide from the
-//! operators. The epoch of an event proves nothing: older apply versions accepted any.
+//! What a post may carry, and how clients read it. A text which its recipients see must not hide
+//! from the operators. The epoch of an event proves nothing: older apply versions accepted any.
 //!
 //! The state machine depends on these rules, so a change needs a new apply version.
 
 use bytes::Bytes;
 use rove_protocol::file::text_of;
-use rove_protocol::message::Event;
-use rove_protocol::registry::{ContentType, EventKind};
+use rove_protocol::kinds::EventRelation;
+use rove_protocol::limits;
+use rove_protocol::message::{Event, Post};
+use rove_protocol::registry::{ContentType, ErrorCode, EventKind, PostExtension};
+
+use crate::apply_version::{
+    WITH_CHECKED_CONTENT, WITH_ENCRYPTION, WITH_FILES, WITH_JOURNAL, WITH_KIND_ROWS, WITH_READABLE_POSTS,
+};
+
+/// Checks a post against the row of its kind, as far as an apply version does, and removes the
+/// extensions that the kind does not carry.
+pub(super) fn fit_to_kind(post: &mut Post, must_be_sealed: bool, apply: u16) -> Result<(), ErrorCode> {
+    let known: &[u32] = if apply < WITH_FILES { &[] } else { &[PostExtension::Files.0] };
+    post.extensions.refuse_critical(known).map_err(|_| ErrorCode::CriticalExtension)?;
+    check_type(post, must_be_sealed, apply)?;
+    let row = post.kind.row();
+    let plain_limit = if apply < WITH_JOURNAL { limits::BODY } else { row.body_bytes };
+    if post.body.len() > if must_be_sealed { limits::SEALED_BODY } else { plain_limit } {
+        return Err(ErrorCode::BodyTooLarge);
+    }
+    if apply < WITH_KIND_ROWS {
+        return Ok(());
+    }
+    // A critical extension must not be ignored. A misplaced `Files` fails the check of files.
+    post.extensions.retain(&|id| id % 2 == 1 || row.allows_in_post(PostExtension(id)));
+    if row.fits_extras(&post.mentions, &post.extensions) { Ok(()) } else { Err(ErrorCode::BodyTooLarge) }
+}
+
+fn check_type(post: &Post, must_be_sealed: bool, apply: u16) -> Result<(), ErrorCode> {
+    let is_forged = match post.content_type {
+        // Only the server erases a text.
+        ContentType::Erased => apply >= WITH_CHECKED_CONTENT,
+        // Only a client's own store has notices.
+        ContentType::Notice => apply >= WITH_ENCRYPTION,
+        _ => false,
+    };
+    if is_forged {
+        return Err(ErrorCode::InvalidArgument);
+    }
+    if must_be_sealed || apply < WITH_READABLE_POSTS {
+        return Ok(());
+    }
+    let is_allowed = apply < WITH_KIND_ROWS || !post.kind.is_posted() || post.kind.row().allows_type(post.content_type);
+    match (post.content_type == ContentType::Mls, post.crypto_epoch != 0) {
+        (false, false) if is_allowed => Ok(()),
+        // A restore may have undone the switch of the conversation.
+        (true, true) if post.kind.is_encrypted() => Err(ErrorCode::WrongEpoch),
+        _ => Err(ErrorCode::InvalidArgument),
+    }
+}
 
 /// Returns the type by which clients read a body. They ignore most types of edits and reactions.
 pub(super) fn shown_type(kind: EventKind, content_type: ContentType, body: &Bytes) -> ContentType {
-    let is_ignored = match kind {
-        EventKind::Edit => ![ContentType::Files, ContentType::Erased].contains(&content_type),
+    let is_ignored = match kind.relation() {
+        EventRelation::Replaces => ![ContentType::Files, ContentType::Erased].contains(&content_type),
         // An empty reaction removes others.
-        EventKind::Reaction => !body.is_empty(),
-        _ => false,
+        EventRelation::Annotates => !body.is_empty(),
+        EventRelation::Item | EventRelation::Erases => false,
     };
     if is_ignored && std::str::from_utf8(body).is_ok() { ContentType::Text } else { content_type }
 }

@@ -9,8 +9,9 @@
 //! that has not read it yet needs it to show the edit.
 
 use rove_protocol::ids::{ConversationId, Seq};
+use rove_protocol::kinds::EventRelation;
 use rove_protocol::message::{Body as _, Event};
-use rove_protocol::registry::{ContentType, EventKind, PostExtension};
+use rove_protocol::registry::{ContentType, PostExtension};
 
 use super::files::files_of;
 use super::machine::Applier;
@@ -30,8 +31,10 @@ impl<S: StateRead> Applier<'_, S> {
         }
         let rest = if decoded(&self.event(id, event.refers_to)?)?.content_type == ContentType::Erased {
             self.stub(&event)
+        } else if self.has_journal() && event.kind.relation() == EventRelation::Replaces {
+            event.without_previews()
         } else {
-            event.without_previews().filter(|_| self.has_journal() && event.kind == EventKind::Edit)
+            None
         };
         Ok(rest.unwrap_or(event))
     }
@@ -41,19 +44,27 @@ impl<S: StateRead> Applier<'_, S> {
         let event = decoded(&self.event(id, seq)?)?;
         let target = event.refers_to;
         let is_news = self.has_journal() && decoded(&self.event(id, target)?)?.content_type != ContentType::Erased;
-        self.erase(id, event.kind, target, seq)?;
-        let erased = match event.kind {
-            EventKind::Edit if is_news => {
-                self.replace_text(id, &event)?;
-                vec![Erased::Edited { message: target, edit: seq }]
+        let mut erased = Vec::new();
+        match event.kind.relation() {
+            EventRelation::Replaces => {
+                self.set_last_edit(id, target, seq)?;
+                if is_news {
+                    self.replace_text(id, &event)?;
+                    erased.push(Erased::Edited { message: target, edit: seq });
+                }
             }
-            EventKind::Deletion if is_news => {
-                self.erase_reactions(id, target, None)?;
-                vec![Erased::Deleted(target)]
+            EventRelation::Erases => {
+                self.erase_with_edit(id, target)?;
+                if is_news {
+                    self.erase_reactions(id, target, None)?;
+                    erased.push(Erased::Deleted(target));
+                }
             }
-            _ if is_news && event.body.is_empty() => self.erase_reactions(id, target, Some(event.author))?,
-            _ => Vec::new(),
-        };
+            EventRelation::Annotates if is_news && event.body.is_empty() => {
+                erased = self.erase_reactions(id, target, Some(event.author))?;
+            }
+            EventRelation::Annotates | EventRelation::Item => {}
+        }
         self.record_event(id, erased)
     }
 
@@ -76,28 +87,28 @@ impl<S: StateRead> Applier<'_, S> {
         self.detach(id, &Event { extensions: rest.extensions.with_files(&dropped), ..message })
     }
 
-    /// Removes the texts that an edit or a deletion at `seq` of the message at `target` replaces.
-    pub(super) fn erase(
-        &mut self,
-        id: ConversationId,
-        kind: EventKind,
-        target: Seq,
-        seq: Seq,
-    ) -> Result<(), ReadError> {
-        if self.row.apply_version < WITH_ERASURE || ![EventKind::Edit, EventKind::Deletion].contains(&kind) {
+    /// Removes the text of an event, and that of its last edit.
+    pub(super) fn erase_with_edit(&mut self, id: ConversationId, seq: Seq) -> Result<(), ReadError> {
+        if self.row.apply_version < WITH_ERASURE {
             return Ok(());
         }
-        let key = keys::edited(self.rows.partition, id, target);
-        let edited = self.appended_row(&key)?.map(|row| EditedRow::decode(&row)).transpose()?;
-        if let Some(EditedRow { last }) = edited {
-            self.erase_one(id, last)?;
-        }
-        if kind == EventKind::Deletion {
-            self.erase_one(id, target)?;
-        } else {
-            self.append_row(key, EditedRow { last: seq }.encode(self.row.apply_version));
+        self.erase_last_edit(id, seq)?;
+        self.erase_one(id, seq)
+    }
+
+    /// Records the new edit of a message, and removes the text of the previous one.
+    fn set_last_edit(&mut self, id: ConversationId, message: Seq, last: Seq) -> Result<(), ReadError> {
+        if self.row.apply_version >= WITH_ERASURE {
+            self.erase_last_edit(id, message)?;
+            let key = keys::edited(self.rows.partition, id, message);
+            self.append_row(key, EditedRow { last }.encode(self.row.apply_version));
         }
         Ok(())
+    }
+
+    fn erase_last_edit(&mut self, id: ConversationId, message: Seq) -> Result<(), ReadError> {
+        let Some(row) = self.appended_row(&keys::edited(self.rows.partition, id, message))? else { return Ok(()) };
+        self.erase_one(id, EditedRow::decode(&row)?.last)
     }
 
     /// Returns the event without its text. Earlier apply versions keep only its tag.
@@ -119,10 +130,10 @@ impl<S: StateRead> Applier<'_, S> {
         Ok(())
     }
 
-    /// Removes the text of a reaction, in the same way as that of an edit.
-    pub(super) fn erase_reaction(&mut self, id: ConversationId, row: &EventRow, reaction: Event) {
-        if let Some(stub) = (Event { kind: EventKind::Edit, ..reaction }).erased() {
-            self.replace_event(id, row, &Event { kind: EventKind::Reaction, ..stub });
+    /// Erases a reaction, also an empty one.
+    pub(super) fn erase_reaction(&mut self, id: ConversationId, row: &EventRow, reaction: &Event) {
+        if let Some(stub) = reaction.stub() {
+            self.replace_event(id, row, &stub);
         }
     }
 

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use rove_protocol::extension::Extensions;
 use rove_protocol::ids::{AccountId, ConversationId, PartitionId, Seq};
 use rove_protocol::message::{Body as _, Event};
-use rove_protocol::registry::{ErrorCode, EventKind, PostExtension, Role};
+use rove_protocol::registry::{ErrorCode, PostExtension, Role};
 
 use super::erase::decoded;
 use super::machine::{Applier, End, failed};
@@ -103,7 +103,7 @@ impl<S: StateRead> Applier<'_, S> {
                     self.erase_one(id, seq)?;
                 } else {
                     // The last edit has the keys too, and may belong to a later step.
-                    self.erase(id, EventKind::Deletion, seq, seq)?;
+                    self.erase_with_edit(id, seq)?;
                 }
             }
         }

@@ -12,6 +12,7 @@ use std::collections::BTreeMap;
 use rove_protocol::extension::Extensions;
 use rove_protocol::file::FileRef;
 use rove_protocol::ids::{AccountId, ConversationId, DeviceId, PostNo, Seq, WriterId};
+use rove_protocol::kinds::EventRelation;
 use rove_protocol::limits;
 use rove_protocol::message::{AccountRef, Body as _, Post, Right};
 use rove_protocol::registry::{ContentType, ConversationKind, ErrorCode, EventKind, PostExtension, Role};
@@ -41,10 +42,12 @@ impl Import {
             Target::Group { title } => title.len() <= limits::TITLE,
         };
         let is_valid_step = |step: &Step| match step {
-            Step::Post(post) => {
-                [EventKind::Message, EventKind::Reaction].contains(&post.kind)
-                    && post.mentions.len() <= limits::MENTIONS
-            }
+            Step::Post(post) => match post.kind.relation() {
+                EventRelation::Item | EventRelation::Annotates => {
+                    post.kind.is_posted() && post.mentions.len() <= limits::MENTIONS
+                }
+                EventRelation::Replaces | EventRelation::Erases => false,
+            },
             Step::Files { post, files, .. } => {
                 post.kind == EventKind::Message
                     && post.mentions.len() <= limits::MENTIONS

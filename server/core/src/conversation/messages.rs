@@ -2,9 +2,9 @@
 
 use rove_protocol::file::FileRef;
 use rove_protocol::ids::{AccountId, ConversationId, Seq};
+use rove_protocol::kinds::EventRelation;
 use rove_protocol::limits;
 use rove_protocol::message::{Event, Post, Right};
-use rove_protocol::reaction::is_wordless;
 use rove_protocol::registry::{ErrorCode, EventKind, PostExtension, Role};
 
 use super::erase::decoded;
@@ -64,7 +64,7 @@ impl<S: StateRead> Applier<'_, S> {
             return Ok(None);
         }
         let keep_s = self.keep_s;
-        let has_words = self.has_journal() && post.kind == EventKind::Reaction && !is_wordless(&post.body);
+        let has_words = self.has_journal() && post.kind.row().needs_right_for_words(&post.body);
         let (row, is_message) = (self.conversation(id)?, post.kind == EventKind::Message);
         let settings = row.settings();
         let allows = |right| settings.allows(right, role, row.kind, row.member_count);
@@ -75,15 +75,17 @@ impl<S: StateRead> Applier<'_, S> {
         let target = asked.thread().filter(|_| is_message);
         let mentions_all = asked.has(PostExtension::Everyone) && allows(Right::MentionAll);
         let everyone = mentions_all && is_message && target.is_none();
-        let expiry = match post.kind {
-            kind if !kind.expires() => None,
-            kind if kind.belongs_to_message() => self.remaining_s(id, post.refers_to)?,
-            _ => asked.expires_s().into_iter().chain(settings.keep_s()).chain(keep_s).min(),
+        let expiry = match post.kind.relation() {
+            _ if !post.kind.expires() => None,
+            EventRelation::Item => asked.expires_s().into_iter().chain(settings.keep_s()).chain(keep_s).min(),
+            EventRelation::Replaces | EventRelation::Erases | EventRelation::Annotates => {
+                self.remaining_s(id, post.refers_to)?
+            }
         };
         let root = target.map(|seq| self.root_for(id, author, seq)).transpose()?;
         post.extensions =
             asked.with_thread(root.flatten()).with_flag(PostExtension::Everyone, everyone).with_expiry(expiry);
-        if post.kind == EventKind::Edit {
+        if post.kind.relation() == EventRelation::Replaces {
             self.admit_edit(id, post, mentions_all)?;
         }
         let is_invalid = root == Some(None) || post.extensions.iter().count() > limits::EXTENSIONS;
@@ -183,20 +185,19 @@ impl<S: StateRead> Applier<'_, S> {
             }
             let row = self.event(conversation, seq)?;
             let event = decoded(&row)?;
-            if event.kind == EventKind::Reaction {
-                // A device that lacks the message does not know when the reaction expires.
-                self.record(
-                    conversation,
-                    None,
-                    event.without_text().map(|_| Erased::Deleted(seq)).into_iter().collect(),
-                )?;
-                self.erase_reaction(conversation, &row, event);
-            } else if event.kind == EventKind::Commit {
-                self.prune_commit(conversation, seq)?;
-            } else {
-                self.retract(conversation, seq)?;
-                self.erase(conversation, EventKind::Deletion, seq, seq)?;
-                self.shared_change(conversation, |_| {})?;
+            match event.kind.relation() {
+                EventRelation::Annotates => {
+                    // A device that lacks the message does not know when the reaction expires.
+                    let erased = event.without_text().map(|_| Erased::Deleted(seq));
+                    self.record(conversation, None, erased.into_iter().collect())?;
+                    self.erase_reaction(conversation, &row, &event);
+                }
+                EventRelation::Item if event.kind == EventKind::Commit => self.prune_commit(conversation, seq)?,
+                EventRelation::Item | EventRelation::Replaces | EventRelation::Erases => {
+                    self.retract(conversation, seq)?;
+                    self.erase_with_edit(conversation, seq)?;
+                    self.shared_change(conversation, |_| {})?;
+                }
             }
         }
         Ok(ConversationOutcome::Done)

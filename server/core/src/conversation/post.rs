@@ -16,9 +16,9 @@ use bytes::Bytes;
 use rove_protocol::extension::Extensions;
 use rove_protocol::file::text_of;
 use rove_protocol::ids::{AccountId, ConversationId, DeviceId, MessageId, PostNo, Seq, WriterId};
-use rove_protocol::limits;
+use rove_protocol::kinds::{EventRelation, EventSender};
 use rove_protocol::message::{Body, Event, Post};
-use rove_protocol::registry::{ContentType, ErrorCode, EventKind, PostExtension, Role};
+use rove_protocol::registry::{ContentType, ErrorCode, EventKind, Role};
 use rove_protocol::wire::varint_prefix;
 
 use super::erase::decoded;
@@ -26,16 +26,9 @@ use super::machine::{Applier, End, advance};
 use super::messages::Extras;
 use super::rows::{Digest, Encryption, PAGE, Recorded, RecordedPost, ReferenceRow, Row, WriterPageRow, WriterRow};
 use super::{MemberRow, ReadError, content, keys, read};
-use crate::apply_version::{
-    WITH_CHECKED_CONTENT, WITH_ENCRYPTION, WITH_FILES, WITH_JOURNAL, WITH_READABLE_POSTS, WITH_THREADS,
-};
+use crate::apply_version::{WITH_JOURNAL, WITH_READABLE_POSTS, WITH_THREADS};
 use crate::command::{Actor, ConversationOutcome, FileCheck, PostedOutcome, RefusedOutcome};
 use crate::store::StateRead;
-
-/// Returns the critical extensions of posts that an apply version knows.
-fn known_extensions(apply: u16) -> &'static [u32] {
-    if apply < WITH_FILES { &[] } else { &[PostExtension::Files.0] }
-}
 
 #[derive(Clone, Copy)]
 struct Writer {
@@ -139,13 +132,13 @@ impl<S: StateRead> Applier<'_, S> {
         if accepts {
             self.accept(conversation)?;
         }
-        let read = match kind {
+        let read = match kind.relation() {
             _ if !counts => false,
-            EventKind::Message => {
+            EventRelation::Item => {
                 self.announce(conversation, actor.account, seq, &extras)?;
                 extras.thread.is_none() && self.see_own(conversation, actor.account, seen, end)?
             }
-            _ => {
+            EventRelation::Replaces | EventRelation::Erases | EventRelation::Annotates => {
                 self.refer(conversation, kind, target, seq)?;
                 false
             }
@@ -171,11 +164,14 @@ impl<S: StateRead> Applier<'_, S> {
         let Some(target) = self.find_event(id, post.refers_to)?.filter(|_| is_plain && !must_be_sealed) else {
             return Ok(false);
         };
-        if post.kind == EventKind::Reaction {
-            return self.has_reacted(id, post.refers_to, author);
+        match post.kind.relation() {
+            EventRelation::Annotates => self.has_reacted(id, post.refers_to, author),
+            EventRelation::Erases => {
+                let target = decoded(&target)?;
+                Ok(target.author == author && target.kind.is_deletable() && target.without_text().is_some())
+            }
+            EventRelation::Item | EventRelation::Replaces => Ok(false),
         }
-        let target = decoded(&target)?;
-        Ok(target.author == author && target.kind != EventKind::Edit && target.without_text().is_some())
     }
 
     pub(super) fn raise_fence(
@@ -205,12 +201,11 @@ impl<S: StateRead> Applier<'_, S> {
             self.put_reference(id, at, seq);
             owner = self.owner_of(id, at)?;
         }
-        if kind == EventKind::Deletion {
-            self.retract(id, target)?;
-        } else if kind == EventKind::Reaction {
-            self.expire_with(id, target, seq)?;
-        } else if kind == EventKind::Edit {
-            self.mention_anew(id, seq)?;
+        match kind.relation() {
+            EventRelation::Item => {}
+            EventRelation::Replaces => self.mention_anew(id, seq)?,
+            EventRelation::Erases => self.retract(id, target)?,
+            EventRelation::Annotates => self.expire_with(id, target, seq)?,
         }
         self.erase_for(id, seq)
     }
@@ -221,7 +216,10 @@ impl<S: StateRead> Applier<'_, S> {
             return Ok(None);
         }
         let event = decoded(&self.event(id, seq)?)?;
-        if event.kind == EventKind::Reaction { Ok(Some(event.refers_to)) } else { self.thread_of(id, &event) }
+        match event.kind.relation() {
+            EventRelation::Annotates => Ok(Some(event.refers_to)),
+            EventRelation::Item | EventRelation::Replaces | EventRelation::Erases => self.thread_of(id, &event),
+        }
     }
 
     pub(super) fn put_reference(&mut self, id: ConversationId, target: Seq, seq: Seq) {
@@ -250,26 +248,10 @@ impl<S: StateRead> Applier<'_, S> {
         if !member.role.may_post() {
             return Ok(Some(ErrorCode::Forbidden));
         }
-        if post.extensions.refuse_critical(known_extensions(self.row.apply_version)).is_err() {
-            return Ok(Some(ErrorCode::CriticalExtension));
-        }
-        // Only the server erases a text.
-        if post.content_type == ContentType::Erased && self.row.apply_version >= WITH_CHECKED_CONTENT {
-            return Ok(Some(ErrorCode::InvalidArgument));
-        }
-        // Only a client's own store has notices, so a member must not forge one.
-        if post.content_type == ContentType::Notice && self.row.apply_version >= WITH_ENCRYPTION {
-            return Ok(Some(ErrorCode::InvalidArgument));
-        }
-        let must_be_readable = encryption.is_none() && self.row.apply_version >= WITH_READABLE_POSTS;
-        if must_be_readable && let Some(code) = claim_of_encryption(post) {
+        if let Err(code) = content::fit_to_kind(post, encryption.is_some(), self.row.apply_version) {
             return Ok(Some(code));
         }
-        let is_short = post.kind == EventKind::Reaction && self.row.apply_version >= WITH_JOURNAL;
-        let plain_limit = if is_short { limits::REACTION } else { limits::BODY };
-        if post.body.len() > if encryption.is_some() { limits::SEALED_BODY } else { plain_limit } {
-            return Ok(Some(ErrorCode::BodyTooLarge));
-        }
+        let must_be_readable = encryption.is_none() && self.row.apply_version >= WITH_READABLE_POSTS;
         // The author of a reply need not see the root, which `admit` checks.
         let names_root = self.row.apply_version >= WITH_THREADS
             && post.kind == EventKind::Message
@@ -384,18 +366,8 @@ fn change_of_writer(last: PostNo, device: DeviceId, post: RecordedPost) -> [u8; 
     bytes
 }
 
-/// Returns the reason to reject a post that must be plain, if it claims to be encrypted.
-fn claim_of_encryption(post: &Post) -> Option<ErrorCode> {
-    match (post.content_type == ContentType::Mls, post.crypto_epoch != 0) {
-        (false, false) => None,
-        // A restore may have undone the switch of the conversation.
-        (true, true) if post.kind.is_encrypted() => Some(ErrorCode::WrongEpoch),
-        _ => Some(ErrorCode::InvalidArgument),
-    }
-}
-
 fn is_edit_without_text(post: &Post) -> bool {
-    post.kind == EventKind::Edit
+    post.kind.relation() == EventRelation::Replaces
         && text_of(content::shown_type(post.kind, post.content_type, &post.body), &post.body).is_none()
 }
 
@@ -407,14 +379,12 @@ enum Refers {
 }
 
 fn reference(head: Seq, member: &MemberRow, post: &Post, apply: u16) -> Refers {
-    let must_be_read = match post.kind {
-        kind if kind.is_posted() => kind.belongs_to_message(),
-        // Only the server creates these events.
-        EventKind::Commit if apply >= WITH_JOURNAL => return Refers::Wrongly(ErrorCode::InvalidArgument),
-        EventKind::Created | EventKind::MembersChanged | EventKind::SettingsChanged => {
+    let must_be_read = match post.kind.row().sender {
+        EventSender::Member | EventSender::Author | EventSender::AuthorOrManager => post.kind.belongs_to_message(),
+        EventSender::Server if post.kind != EventKind::Commit || apply >= WITH_JOURNAL => {
             return Refers::Wrongly(ErrorCode::InvalidArgument);
         }
-        _ => return Refers::Wrongly(ErrorCode::Unsupported),
+        EventSender::Server | EventSender::Unknown => return Refers::Wrongly(ErrorCode::Unsupported),
     };
     match post.refers_to {
         Seq(0) if must_be_read => Refers::Wrongly(ErrorCode::InvalidArgument),
@@ -426,18 +396,18 @@ fn reference(head: Seq, member: &MemberRow, post: &Post, apply: u16) -> Refers {
     }
 }
 
-/// Checks the rules for references.
-///
-/// - Only the author edits a message.
-/// - Every member who may post can react to a message.
-/// - Messages and reactions are deleted by their author, or by a member who manages the group.
+/// Checks that a member may refer to an event of the kind `target`, which may be its `own`.
 fn may_refer(kind: EventKind, target: EventKind, own: bool, role: Role) -> Result<(), ErrorCode> {
-    let (fits, allowed) = match kind {
-        EventKind::Edit => (target == EventKind::Message, own),
-        EventKind::Deletion => {
-            (target == EventKind::Message || target == EventKind::Reaction, own || role.may_manage())
-        }
-        _ => (target == EventKind::Message, true),
+    let fits = match kind.relation() {
+        EventRelation::Item => true,
+        EventRelation::Replaces | EventRelation::Annotates => target == EventKind::Message,
+        EventRelation::Erases => target.is_deletable(),
+    };
+    let allowed = match kind.row().sender {
+        EventSender::Member => true,
+        EventSender::Author => own,
+        EventSender::AuthorOrManager => own || role.may_manage(),
+        EventSender::Server | EventSender::Unknown => false,
     };
     if !fits {
         return Err(ErrorCode::InvalidArgument);

@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use rove_protocol::ids::{ConversationId, PartitionId, Seq};
+use rove_protocol::kinds::EventRelation;
 use rove_protocol::message::Event;
 use rove_protocol::registry::{ContentType, ErrorCode, EventKind};
 use serde::{Deserialize, Serialize};
@@ -52,17 +53,17 @@ impl std::ops::AddAssign for PurgeCount {
 
 impl PurgeCount {
     fn count(&mut self, event: &Event, is_due: bool) {
-        match event.kind {
-            _ if event.content_type == ContentType::Erased => {}
-            EventKind::Message if is_due => {
+        match event.kind.relation() {
+            _ if event.content_type == ContentType::Erased || !event.kind.is_posted() => {}
+            EventRelation::Item if is_due => {
                 let files = files_of(event);
                 self.messages += 1;
                 self.files += files.len() as u64;
                 self.file_bytes += total_size(&files);
             }
-            EventKind::Message => self.kept += 1,
-            EventKind::Reaction if is_due => self.reactions += 1,
-            _ => {}
+            EventRelation::Item => self.kept += 1,
+            EventRelation::Annotates => self.reactions += u64::from(is_due),
+            EventRelation::Replaces | EventRelation::Erases => {}
         }
     }
 }
@@ -114,15 +115,15 @@ fn is_due(
     body_of: impl FnOnce(Seq) -> Result<Option<Bytes>, ReadError>,
 ) -> Result<bool, ReadError> {
     let (has_text, is_old) = (event.content_type != ContentType::Erased, event.time_ms < before_ms);
-    match event.kind {
+    match event.kind.relation() {
         // A deleted message gets the expiry too, so that its line goes with the others.
-        EventKind::Message => Ok(is_old && (has_text || event.expires_ms().is_none())),
-        EventKind::Edit | EventKind::Reaction if has_text && is_old => Ok(true),
-        EventKind::Edit | EventKind::Reaction if has_text => {
+        EventRelation::Item => Ok(event.kind.is_posted() && is_old && (has_text || event.expires_ms().is_none())),
+        EventRelation::Replaces | EventRelation::Annotates if is_old || !has_text => Ok(has_text),
+        EventRelation::Replaces | EventRelation::Annotates => {
             let message = body_of(event.refers_to)?.map(|body| read::EventPrefix::of(&body)).transpose()?;
             Ok(message.is_some_and(|message| message.time_ms < before_ms))
         }
-        _ => Ok(false),
+        EventRelation::Erases => Ok(false),
     }
 }
 
@@ -143,10 +144,11 @@ impl<S: StateRead> Applier<'_, S> {
                 continue;
             }
             changed.entry(id).or_default().extend((event.kind == EventKind::Message).then_some(seq));
-            match event.kind {
-                EventKind::Message => self.purge_message(id, seq)?,
-                EventKind::Edit => self.erase_one(id, seq)?,
-                _ => self.erase_reaction(id, &row, event),
+            match event.kind.relation() {
+                EventRelation::Item => self.purge_message(id, seq)?,
+                EventRelation::Replaces => self.erase_one(id, seq)?,
+                EventRelation::Annotates => self.erase_reaction(id, &row, &event),
+                EventRelation::Erases => {}
             }
         }
         self.effects.extend((!changed.is_empty()).then_some(Effect::Purged));
@@ -161,7 +163,7 @@ impl<S: StateRead> Applier<'_, S> {
 
     fn purge_message(&mut self, id: ConversationId, seq: Seq) -> Result<(), ReadError> {
         self.retract(id, seq)?;
-        self.erase(id, EventKind::Deletion, seq, seq)?;
+        self.erase_with_edit(id, seq)?;
         let row = self.event(id, seq)?;
         let mut stub = decoded(&row)?;
         stub.extensions = stub.extensions.with_expiry(Some(EXPIRED_S));

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use bytes::Bytes;
 use rove_protocol::ids::{AccountId, ConversationId, Seq};
+use rove_protocol::kinds::EventRelation;
 use rove_protocol::message::Event;
-use rove_protocol::registry::EventKind;
 
 use super::erase::decoded;
 use super::machine::Applier;
@@ -18,7 +18,8 @@ pub(super) const STEP_REFERENCES: usize = 512;
 
 /// Returns whether an event is a reaction with a text: of this author, or of anybody.
 fn is_reaction(event: &Event, message: Seq, author: Option<AccountId>) -> bool {
-    (event.kind, event.refers_to) == (EventKind::Reaction, message)
+    event.kind.relation() == EventRelation::Annotates
+        && event.refers_to == message
         && !event.body.is_empty()
         && author.is_none_or(|author| author == event.author)
 }

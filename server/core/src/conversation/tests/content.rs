@@ -1,34 +1,39 @@
 //! A text that its recipients can read does not hide from the operators.
 
+use rove_protocol::extension::Extensions;
 use rove_protocol::ids::Seq;
-use rove_protocol::message::{Body as _, Event, Post};
-use rove_protocol::registry::{ContentType, ErrorCode, EventKind, ReportReason, Role};
+use rove_protocol::limits;
+use rove_protocol::message::{AccountRef, Body as _, Event, Post};
+use rove_protocol::registry::{ContentType, ErrorCode, EventKind, PostExtension, ReportReason, Role};
+use rove_protocol::wire::List;
 
 use super::support::*;
-use crate::apply_version::WITH_READABLE_POSTS;
+use crate::apply_version::{WITH_KIND_ROWS, WITH_READABLE_POSTS};
 use crate::command::ConversationCommand;
 use crate::conversation::{content, read};
 
-/// Alice posts a text, and then `post`. Only the newest apply version rejects it.
-fn assert_rejected_now(post: &Post, code: ErrorCode) {
+/// Alice posts a text, and then `post`. Only the apply versions from `first` on reject it.
+fn assert_rejected_from(first: u16, post: &Post, code: ErrorCode) {
     let outcome = |version| {
         let mut world = World::raised_to(version);
         let id = world.direct(alice(), bob());
         world.say(id, alice(), 1, "hello");
         world.post(id, alice(), post)
     };
-    posted(outcome(WITH_READABLE_POSTS - 1));
-    assert_eq!(outcome(WITH_READABLE_POSTS), refused_permanently(2, code), "{post:?}");
+    posted(outcome(first - 1));
+    for version in first..=WITH_KIND_ROWS {
+        assert_eq!(outcome(version), refused_permanently(2, code), "{post:?}");
+    }
 }
 
 #[test]
 fn rove_6_4_9_a_plain_post_cannot_pose_as_encrypted() {
     for kind in [EventKind::Message, EventKind::Edit, EventKind::Reaction, EventKind::Deletion] {
         let post = |content_type, crypto_epoch| Post { content_type, crypto_epoch, ..about(2, kind, 2) };
-        assert_rejected_now(&post(ContentType::Text, 1), ErrorCode::InvalidArgument);
-        assert_rejected_now(&post(ContentType::Mls, 0), ErrorCode::InvalidArgument);
+        assert_rejected_from(WITH_READABLE_POSTS, &post(ContentType::Text, 1), ErrorCode::InvalidArgument);
+        assert_rejected_from(WITH_READABLE_POSTS, &post(ContentType::Mls, 0), ErrorCode::InvalidArgument);
         let code = if kind == EventKind::Deletion { ErrorCode::InvalidArgument } else { ErrorCode::WrongEpoch };
-        assert_rejected_now(&post(ContentType::Mls, 1), code);
+        assert_rejected_from(WITH_READABLE_POSTS, &post(ContentType::Mls, 1), code);
     }
 }
 
@@ -36,7 +41,7 @@ fn rove_6_4_9_a_plain_post_cannot_pose_as_encrypted() {
 fn rove_6_4_10_an_edit_of_a_text_is_a_text() {
     for content_type in [ContentType::Text, ContentType::Files, ContentType(99)] {
         let edit = Post { content_type, body: vec![0xff].into(), ..about(2, EventKind::Edit, 2) };
-        assert_rejected_now(&edit, ErrorCode::InvalidArgument);
+        assert_rejected_from(WITH_READABLE_POSTS, &edit, ErrorCode::InvalidArgument);
     }
 }
 
@@ -64,4 +69,49 @@ fn rove_6_11_10_a_report_has_the_last_edit_that_its_reporter_may_see() {
     assert_eq!(reported(bob(), &[seq]), ["", "insult"]);
     assert_eq!(reported(bob(), &[seq, edit]), ["", "insult"]);
     assert_eq!(reported(carol(), &[seq]), [""]);
+}
+
+#[test]
+fn rove_6_1_5_a_post_has_a_content_type_of_its_kind() {
+    let system = [EventKind::Message, EventKind::Edit, EventKind::Deletion, EventKind::Reaction];
+    let files = [EventKind::Deletion, EventKind::Reaction];
+    for (content_type, kinds) in [(ContentType::System, &system[..]), (ContentType::Files, &files[..])] {
+        for kind in kinds {
+            let post = Post { content_type, ..about(2, *kind, 2) };
+            assert_rejected_from(WITH_KIND_ROWS, &post, ErrorCode::InvalidArgument);
+        }
+    }
+}
+
+#[test]
+fn rove_6_1_5_a_post_keeps_unknown_extensions_and_those_of_its_kind() {
+    let stays = |version, kind, extension: PostExtension| {
+        let mut world = World::raised_to(version);
+        let id = world.direct(alice(), bob());
+        world.say(id, alice(), 1, "hello");
+        let extensions = Extensions::default().with_flag(extension, true);
+        posted(world.post(id, alice(), &Post { extensions, ..about(2, kind, 2) }));
+        world.events(id)[2].extensions.has(extension)
+    };
+    let of_servers = [PostExtension::Replaced, PostExtension::AccountErased, PostExtension::ConversationDeleted];
+    let of_devices = [u32::MAX - 15, u32::MAX - 3, u32::MAX - 1].map(PostExtension);
+    for kind in [EventKind::Message, EventKind::Edit, EventKind::Reaction] {
+        for forged in of_servers.into_iter().chain(of_devices) {
+            assert!(stays(WITH_KIND_ROWS - 1, kind, forged) && !stays(WITH_KIND_ROWS, kind, forged), "{kind} {forged}");
+        }
+        for allowed in [PostExtension::Automatic, PostExtension(126), PostExtension(u32::MAX - 17)] {
+            assert!(stays(WITH_KIND_ROWS, kind, allowed), "{kind} {allowed}");
+        }
+        assert_eq!(stays(WITH_KIND_ROWS, kind, PostExtension::Forwarded), kind == EventKind::Message);
+    }
+}
+
+#[test]
+fn rove_6_8_17_a_reaction_has_no_room_for_padding() {
+    let padding = Extensions::default().with(0x7000, vec![0; limits::REACTION_EXTRAS].into());
+    let mentions = List::extended(vec![(AccountRef { account: bob().account }, padding.clone())]);
+    let reaction = about(2, EventKind::Reaction, 2);
+    for post in [Post { extensions: padding, ..reaction.clone() }, Post { mentions, ..reaction }] {
+        assert_rejected_from(WITH_KIND_ROWS, &post, ErrorCode::BodyTooLarge);
+    }
 }
