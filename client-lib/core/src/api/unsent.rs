@@ -24,7 +24,7 @@ fn is_refused(post: &Pending<'_>) -> bool {
 /// Returns the queued and the refused posts of a conversation, oldest first.
 pub(super) fn posts(conv: &Conversation) -> Vec<Pending<'_>> {
     let mut posts = conv.outbox.pending();
-    posts.retain(|post| is_refused(post) || (post.seq.is_none() && !post.draft.is_acknowledged()));
+    posts.retain(|post| is_refused(post) || (post.seq.is_none() && !post.draft.state.is_acknowledged));
     posts
 }
 

@@ -16,7 +16,7 @@ fn shows(item: &TimelineItem, post: &Pending<'_>) -> bool {
         return !item.edited && post.tag.map(ItemId::Post) == Some(item.id);
     }
     item.edited
-        && post.draft.deferred().map_or(item.seq == Some(post.draft.refers_to), |tag| item.id == ItemId::Post(tag))
+        && post.draft.state.deferred.map_or(item.seq == Some(post.draft.refers_to), |tag| item.id == ItemId::Post(tag))
         && !matches!(post.delivery, Delivery::Refused(_))
         && item.text() == Some(&post.draft.caption())
 }

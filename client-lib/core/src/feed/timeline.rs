@@ -16,8 +16,6 @@ mod reading;
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 
-use bytes::Bytes;
-use rove_protocol::extension::Extensions;
 use rove_protocol::ids::{AccountId, PostTag, Seq};
 use rove_protocol::message::Event;
 use rove_protocol::registry::{ContentType, EventKind, UnavailableReason};
@@ -27,7 +25,7 @@ use crate::messages::erasure::Erasure;
 use crate::messages::timeline::{
     ItemId, Source, TimelineItem, UnavailableRange, fold, is_item, is_line, newest, thread_of,
 };
-use crate::outbox::{Delivery, LocalId, Pending};
+use crate::outbox::{Delivery, Draft, LocalId, Pending};
 use crate::small;
 pub(crate) use line::size;
 use line::{Line, Origin};
@@ -104,7 +102,7 @@ pub struct Timeline {
     since: Vec<Origin>,
     erased_since: Vec<Erasure>,
     /// The posts of the outbox that the app has.
-    pending: BTreeMap<LocalId, (ItemId, Delivery, Bytes, Extensions)>,
+    pending: BTreeMap<LocalId, (ItemId, Delivery, Draft)>,
     changing: BTreeMap<Seq, Vec<LocalId>>,
     feed: Feed<ItemId, Rank>,
 }
@@ -515,9 +513,9 @@ impl Timeline {
     fn mark_outbox(&mut self, posts: &BTreeMap<ItemId, &Pending<'_>>, changing: &BTreeMap<Seq, Vec<&Pending<'_>>>) {
         let shown = |(id, pending): (&ItemId, &&Pending<'_>)| {
             let draft = last_edit(changing, pending).map_or(pending.draft, |edit| edit.draft);
-            (pending.local, (*id, pending.delivery, draft.body.clone(), draft.extensions.clone()))
+            (pending.local, (*id, pending.delivery, draft.clone()))
         };
-        let now: BTreeMap<LocalId, (ItemId, Delivery, Bytes, Extensions)> = small::tree(posts.iter().map(shown));
+        let now: BTreeMap<LocalId, (ItemId, Delivery, Draft)> = small::tree(posts.iter().map(shown));
         for (local, post) in &now {
             if self.pending.get(local) != Some(post) {
                 self.feed.mark(post.0);

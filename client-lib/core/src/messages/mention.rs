@@ -72,7 +72,7 @@ pub(crate) fn apply(draft: &mut Draft, open: Unresolved, accounts: &[(AccountId,
         }
     }
     let is_open = open.lacks_target || !unknown(&text, open.formatted, accounts).is_empty();
-    draft.set_unresolved(is_open.then_some(open));
+    draft.state.unresolved = is_open.then_some(open);
 }
 
 /// Returns the handles to look up before a text is posted, because their accounts would change its

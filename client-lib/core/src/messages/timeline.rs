@@ -470,7 +470,7 @@ fn pending_line(pending: &Pending<'_>, me: AccountId) -> TimelineItem {
         delivery: pending.delivery,
         ..TimelineItem::new(id, pending.seq, me, content(draft.kind, draft.content_type, &draft.body))
     }
-    .extended(me, draft.mentions.clone(), &draft.sent_extensions())
+    .extended(me, draft.mentions.clone(), &draft.extensions)
 }
 
 /// Returns the content of an event. If it cannot be decoded, that is [`Content::Other`].

@@ -175,7 +175,7 @@ impl Outbox {
             self.resolve(0, Outcome::Refused(code), effects);
         }
         self.kept.retain(|local, Kept { item, outcome }| {
-            let is_unsent = matches!(outcome, Outcome::Refused(_)) && !item.draft.is_acknowledged();
+            let is_unsent = matches!(outcome, Outcome::Refused(_)) && !item.draft.state.is_acknowledged;
             let stays = is_unsent && item.draft.kind == EventKind::Message;
             effects.changes.extend((!stays).then_some(Change::Remove(*local)));
             stays

@@ -18,9 +18,9 @@ impl Outbox {
             return Err(OutboxFull { limit: self.limit });
         }
         // The retry of a lost post is a new post.
-        draft.set_acknowledged(false);
-        draft.set_sealed(None);
-        self.may_have_deferred |= draft.deferred().is_some();
+        draft.state.is_acknowledged = false;
+        draft.state.sealed = None;
+        self.may_have_deferred |= draft.state.deferred.is_some();
         let (tag, writer) = (Some(tag), self.writer);
         let item = Item { local, tag, writer, number: None, draft, created_ms: now_ms, void: None };
         if item.draft.needs_upload() {
@@ -76,7 +76,7 @@ impl Draft {
         let extensions = std::mem::take(&mut self.extensions).with_flag(PostExtension::Everyone, everyone);
         self.extensions = extensions.with_data(edit.extensions.data().as_ref());
         // A reply may still lack the message that it answers.
-        self.set_unresolved(self.unresolved().filter(|open| open.lacks_target).or(edit.unresolved()));
+        self.state.unresolved = self.state.unresolved.take().filter(|open| open.lacks_target).or(edit.state.unresolved);
         (self.body, self.mentions) = (edit.body, edit.mentions);
     }
 }

@@ -12,19 +12,13 @@
 
 use rove_protocol::ids::{PostTag, Seq};
 use rove_protocol::registry::{ErrorCode, EventKind};
-use rove_protocol::wire::Wire;
 
-use super::item::DEFERRED;
 use super::{Change, Delivery, Draft, Effects, Item, LocalId, Outbox, Outcome, Pending};
 
 impl Draft {
-    /// Returns the tag of the message for which the post waits.
-    pub(crate) fn deferred(&self) -> Option<PostTag> {
-        Wire::from_bytes(self.extensions.get(DEFERRED.0)?)
-    }
-
-    pub(crate) fn defer(self, message: PostTag) -> Self {
-        Self { extensions: self.extensions.with(DEFERRED.0, message.to_bytes()), ..self }
+    pub(crate) fn defer(mut self, message: PostTag) -> Self {
+        self.state.deferred = Some(message);
+        self
     }
 }
 
@@ -33,7 +27,11 @@ impl Pending<'_> {
     pub(crate) fn edits(&self, message: &Pending<'_>) -> bool {
         self.draft.kind == EventKind::Edit
             && !matches!(self.delivery, Delivery::Refused(_))
-            && self.draft.deferred().map_or(message.seq == Some(self.draft.refers_to), |tag| message.tag == Some(tag))
+            && self
+                .draft
+                .state
+                .deferred
+                .map_or(message.seq == Some(self.draft.refers_to), |tag| message.tag == Some(tag))
     }
 }
 
@@ -47,7 +45,7 @@ impl Outbox {
             return Vec::new();
         }
         let items = self.kept.values().map(|kept| &kept.item).chain(self.all().map(|entry| &entry.item));
-        items.filter(|item| item.draft.deferred().is_some()).cloned().collect()
+        items.filter(|item| item.draft.state.deferred.is_some()).cloned().collect()
     }
 
     /// Changes a post that has no number, or is refused.
@@ -68,7 +66,7 @@ impl Outbox {
 
     fn release(&mut self, local: LocalId, refers_to: Seq, effects: &mut Effects) {
         let change = |draft: &mut Draft| {
-            draft.extensions = std::mem::take(&mut draft.extensions).with_flag(DEFERRED, false);
+            draft.state.deferred = None;
             draft.refers_to = refers_to;
         };
         self.change_draft(local, &change, effects);
@@ -77,7 +75,7 @@ impl Outbox {
     /// Gives the seq of a message to the posts that wait for it, in the transaction that removes
     /// the message from the outbox. An encrypted edit needs its event, so `Posted` is too early.
     pub(super) fn release_deferred(&mut self, message: Option<PostTag>, seq: Seq, effects: &mut Effects) {
-        for post in self.deferred_posts().iter().filter(|post| post.draft.deferred() == message) {
+        for post in self.deferred_posts().iter().filter(|post| post.draft.state.deferred == message) {
             self.release(post.local, seq, effects);
         }
     }
@@ -89,7 +87,7 @@ impl Outbox {
         let (posts, mut merged) = (self.deferred_posts(), Vec::new());
         self.may_have_deferred = !posts.is_empty();
         for Item { local, draft, .. } in posts.into_iter().filter(|post| post.void.is_none()) {
-            let (tag, is_edit) = (draft.deferred(), draft.kind == EventKind::Edit);
+            let (tag, is_edit) = (draft.state.deferred, draft.kind == EventKind::Edit);
             let kept = self.kept.values().find(|kept| kept.item.tag == tag).map(|kept| (kept.item.local, kept.outcome));
             let queued = self.all().find(|entry| entry.item.tag == tag && !entry.reported);
             let (message, refusal) = match (kept, queued) {

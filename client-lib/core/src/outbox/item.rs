@@ -8,20 +8,9 @@ use rove_protocol::file::{Attachments, FileKind, FileRef};
 use rove_protocol::ids::{AccountId, ConversationId, MessageId, PostNo, PostTag, Seq, WriterId};
 use rove_protocol::message::{AccountRef, Body as _, Event, Post};
 use rove_protocol::registry::{ContentType, ErrorCode, EventKind, PostExtension};
-use rove_protocol::wire::{List, Reader, Wire};
+use rove_protocol::wire::List;
 
-/// An extension of drafts that is stored and never sent: the conversation and the seq of the
-/// message whose files are forwarded.
-const SOURCE: u32 = u32::MAX;
-/// An extension of drafts that is stored and never sent: the server has acknowledged the post.
-pub(super) const ACKNOWLEDGED: PostExtension = PostExtension(u32::MAX - 1);
-/// An extension of drafts that is stored and never sent: the epoch and the encrypted body.
-const SEALED: PostExtension = PostExtension(u32::MAX - 2);
-/// An extension of drafts that is stored and never sent: the mentions are not complete.
-pub(super) const UNRESOLVED: PostExtension = PostExtension(u32::MAX - 4);
-/// An extension of drafts that is stored and never sent: the tag of the unposted message that the
-/// post edits or answers.
-pub(super) const DEFERRED: PostExtension = PostExtension(u32::MAX - 5);
+use super::post_state::{ForwardedFiles, PostState};
 
 /// The id of a post in the local store, assigned when the post is queued. Later posts have higher
 /// ids.
@@ -61,6 +50,7 @@ pub struct Draft {
     pub forwarded: bool,
     /// The other extensions of the post, such as its thread. The outbox adds the tag.
     pub extensions: Extensions,
+    pub state: PostState,
 }
 
 impl Draft {
@@ -75,6 +65,7 @@ impl Draft {
             body: Bytes::copy_from_slice(text.as_bytes()),
             forwarded: false,
             extensions: Extensions::default(),
+            state: PostState::default(),
         }
     }
 
@@ -107,48 +98,20 @@ impl Draft {
         self.needs_upload().then(|| Self {
             content_type: ContentType::Text,
             body: if caption.is_empty() { first.url.clone() } else { caption }.into(),
-            extensions: self.sent_extensions().with_files(&[]),
+            extensions: self.extensions.clone().with_files(&[]),
+            state: PostState::default(),
             ..self.clone()
         })
     }
 
     /// Returns the message from which the server copies the files, if they are forwarded.
     pub fn source(&self) -> Option<(ConversationId, Seq)> {
-        let mut reader = Reader::new(self.extensions.get(SOURCE)?.clone());
-        Wire::take(&mut reader).ok().zip(Wire::take(&mut reader).ok())
+        self.state.source.map(|source| (source.conversation, source.seq))
     }
 
-    pub(crate) fn with_source(self, conversation: ConversationId, seq: Seq) -> Self {
-        let value = [conversation.to_bytes(), seq.to_bytes()].concat();
-        Self { extensions: self.extensions.with(SOURCE, value.into()), ..self }
-    }
-
-    /// Returns the extensions without those that only the store has.
-    pub(crate) fn sent_extensions(&self) -> Extensions {
-        let stored = [PostExtension(SOURCE), ACKNOWLEDGED, SEALED, UNRESOLVED, DEFERRED];
-        stored.into_iter().fold(self.extensions.clone(), |extensions, id| extensions.with_flag(id, false))
-    }
-
-    /// Returns the epoch and the encrypted body of a post that has its number.
-    pub(super) fn sealed(&self) -> Option<(u64, Bytes)> {
-        let mut reader = Reader::new(self.extensions.get(SEALED.0)?.clone());
-        Wire::take(&mut reader).ok().zip(Wire::take(&mut reader).ok())
-    }
-
-    /// Returns the tag of the message that the sealed post changes.
-    pub(super) fn sealed_target(&self) -> Option<PostTag> {
-        let reader = &mut Reader::new(self.extensions.get(SEALED.0)?.clone());
-        u64::take(reader).and(<Bytes as Wire>::take(reader)).and(Wire::take(reader)).ok()?
-    }
-
-    pub(super) fn set_sealed(&mut self, sealed: Option<(u64, &Bytes, Option<PostTag>)>) {
-        let extensions = std::mem::take(&mut self.extensions);
-        self.extensions = match sealed {
-            Some((epoch, body, target)) => {
-                extensions.with(SEALED.0, [epoch.to_bytes(), body.to_bytes(), target.to_bytes()].concat().into())
-            }
-            None => extensions.with_flag(SEALED, false),
-        };
+    pub(crate) fn with_source(mut self, conversation: ConversationId, seq: Seq) -> Self {
+        self.state.source = Some(ForwardedFiles { conversation, seq });
+        self
     }
 
     /// Returns the text, or the caption of the files.
@@ -183,14 +146,20 @@ impl Item {
     /// Returns the message to send under `number`.
     pub(super) fn post(&self, number: PostNo) -> Post {
         let post = self.plain_post(number);
-        let Some((crypto_epoch, body)) = self.draft.sealed() else { return post };
+        let Some(sealed) = &self.draft.state.sealed else { return post };
         let extensions = post.extensions.with_format(false).with_data(None);
-        Post { content_type: ContentType::Mls, crypto_epoch, body, extensions, ..post }
+        Post {
+            content_type: ContentType::Mls,
+            crypto_epoch: sealed.epoch,
+            body: sealed.body.clone(),
+            extensions,
+            ..post
+        }
     }
 
     /// Returns the message with its text.
     pub(super) fn plain_post(&self, number: PostNo) -> Post {
-        let mut extensions = self.draft.sent_extensions().with_flag(PostExtension::Forwarded, self.draft.forwarded);
+        let mut extensions = self.draft.extensions.clone().with_flag(PostExtension::Forwarded, self.draft.forwarded);
         if let Some(tag) = self.tag {
             extensions = extensions.with(PostExtension::Tag.0, Bytes::copy_from_slice(&tag.0));
         }
@@ -248,6 +217,7 @@ pub enum Outcome {
 
 /// A change for the store. Changes are written in order.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[allow(clippy::large_enum_variant, reason = "a box would cost each post an allocation")]
 pub enum Change {
     /// Insert or replace the row of this post, and raise the last number of its writer to the
     /// post's number. This must be durable before the post is sent, and before the app learns that

@@ -8,8 +8,7 @@ use rove_protocol::ids::{PostTag, Seq};
 use rove_protocol::message::{Event, KnownEvent};
 use rove_protocol::registry::{ContentType, ErrorCode, EventKind, PostExtension};
 
-use super::item::ACKNOWLEDGED;
-use super::{Change, Delivery, Draft, Effects, Item, Kept, LocalId, Outbox, Outcome};
+use super::{Change, Delivery, Draft, Effects, Item, Kept, LocalId, Outbox, Outcome, PostState};
 use crate::encryption::TARGET;
 
 const LOST: Outcome = Outcome::Refused(ErrorCode::LogReplaced);
@@ -17,6 +16,7 @@ const LOST: Outcome = Outcome::Refused(ErrorCode::LogReplaced);
 impl Draft {
     pub(crate) fn of(event: Event) -> Self {
         Self {
+            state: PostState::default(),
             kind: event.kind,
             refers_to: event.refers_to,
             content_type: event.content_type,
@@ -32,14 +32,6 @@ impl Draft {
                 .with_flag(PostExtension::Replaced, false)
                 .with_flag(PostExtension::Forwarded, false),
         }
-    }
-
-    pub(crate) fn is_acknowledged(&self) -> bool {
-        self.extensions.has(ACKNOWLEDGED)
-    }
-
-    pub(super) fn set_acknowledged(&mut self, is_set: bool) {
-        self.extensions = std::mem::take(&mut self.extensions).with_flag(ACKNOWLEDGED, is_set);
     }
 
     fn refers_after(&self, seq: Seq) -> bool {
@@ -74,15 +66,17 @@ impl Outbox {
     /// Stores which posts are acknowledged and still wait for their events. Otherwise the next run
     /// takes them for unanswered, and would send them to a cluster that has lost them.
     pub fn store_acknowledged(&mut self, effects: &mut Effects) {
-        for kept in self.kept.values_mut().filter(|kept| kept.event().is_some() && !kept.item.draft.is_acknowledged()) {
-            kept.item.draft.set_acknowledged(true);
+        for kept in
+            self.kept.values_mut().filter(|kept| kept.event().is_some() && !kept.item.draft.state.is_acknowledged)
+        {
+            kept.item.draft.state.is_acknowledged = true;
             effects.changes.push(Change::Put(kept.item.clone()));
         }
     }
 
     /// Returns whether a post is queued that the server has never answered.
     pub fn has_unanswered(&self) -> bool {
-        self.all().any(|entry| !entry.reported && !entry.item.draft.is_acknowledged())
+        self.all().any(|entry| !entry.reported && !entry.item.draft.state.is_acknowledged)
     }
 
     /// Returns whether a queued post refers to an event after `seq`.

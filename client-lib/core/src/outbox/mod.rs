@@ -96,6 +96,7 @@ mod deferred;
 mod item;
 mod lost;
 mod outcomes;
+mod post_state;
 mod retracting;
 mod sealing;
 mod sending;
@@ -110,8 +111,9 @@ use rove_protocol::limits;
 use rove_protocol::registry::ErrorCode;
 
 pub use item::{Change, Delivery, Draft, Effects, Item, LocalId, Outcome};
+pub use post_state::PostState;
+pub(crate) use post_state::Unresolved;
 pub use sealing::Privacy;
-pub(crate) use unresolved::Unresolved;
 
 /// Limit of refused posts that are kept until the user dismisses them. The oldest go first. A
 /// larger outbox keeps as many as it can queue, because a group that closes refuses them all.
@@ -181,7 +183,7 @@ impl Entry {
     fn unbind(&mut self, writer: WriterId) {
         self.item.writer = writer;
         self.item.number = None;
-        self.item.draft.set_sealed(None);
+        self.item.draft.state.sealed = None;
         self.is_stale = false;
         (self.unchecked, self.stored, self.disputed, self.as_it_was) = (false, false, false, false);
     }
@@ -278,7 +280,7 @@ impl Outbox {
 
     /// Restores a post from the store. The caller restores them in the order of their local ids.
     pub fn restore_item(&mut self, mut item: Item, refused: Option<ErrorCode>) {
-        self.may_have_deferred |= item.draft.deferred().is_some();
+        self.may_have_deferred |= item.draft.state.deferred.is_some();
         if let Some(code) = refused {
             self.kept.insert(item.local, Kept { item, outcome: Outcome::Refused(code) });
             return;

@@ -10,6 +10,7 @@ use rove_protocol::ids::{PostNo, PostTag};
 use rove_protocol::message::{Event, Post};
 use rove_protocol::registry::ErrorCode;
 
+use super::post_state::SealedBody;
 use super::{Change, Effects, Entry, Outbox, Outcome};
 
 /// Whether the texts of a conversation may be sent as they are.
@@ -53,7 +54,8 @@ impl Outbox {
     /// Gives the post of [`Outbox::next_to_seal`] its encrypted body and its number.
     pub(crate) fn seal(&mut self, epoch: u64, body: &Bytes, target: Option<PostTag>, effects: &mut Effects) {
         if let Some(index) = self.index_to_seal() {
-            self.entries[index].item.draft.set_sealed(Some((epoch, body, target)));
+            let sealed = SealedBody { epoch, body: body.clone(), target };
+            self.entries[index].item.draft.state.sealed = Some(Box::new(sealed));
             self.number(effects);
         }
     }
@@ -79,7 +81,7 @@ impl Outbox {
     pub(crate) fn has_other_epoch(&self, epoch: u64) -> bool {
         let mut texts =
             self.numbered_entries().map(|entry| &entry.item.draft).filter(|draft| draft.kind.is_encrypted());
-        texts.any(|draft| draft.sealed().is_none_or(|(sealed_in, _)| sealed_in != epoch))
+        texts.any(|draft| draft.state.sealed.as_ref().is_none_or(|sealed| sealed.epoch != epoch))
     }
 
     /// Returns whether the server has confirmed that no copy of the store has used the writer.
@@ -92,7 +94,7 @@ impl Outbox {
         let mut items = self.all().map(|entry| &entry.item).chain(self.kept.values().map(|kept| &kept.item));
         items
             .find(|item| item.tag.is_some() && item.is(event))
-            .map(|item| (item.plain_post(PostNo(1)), item.draft.sealed_target()))
+            .map(|item| (item.plain_post(PostNo(1)), item.draft.state.sealed.as_ref().and_then(|sealed| sealed.target)))
     }
 
     /// Takes the numbers from the posts that got `WrongEpoch`, if no other post has a number.

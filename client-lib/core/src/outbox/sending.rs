@@ -81,7 +81,7 @@ impl Outbox {
         let mut entries = self.entries.iter().take(self.window).take_while(is_in_order);
         let index = entries.position(|entry| entry.item.number.is_none())?;
         let entry = &self.entries[index];
-        let is_complete = entry.item.draft.unresolved().is_none() && entry.item.draft.deferred().is_none();
+        let is_complete = entry.item.draft.state.unresolved.is_none() && entry.item.draft.state.deferred.is_none();
         (!entry.unchecked && is_complete && !self.could_overtake(index)).then_some(index)
     }
 
@@ -169,7 +169,7 @@ impl Outbox {
 
     /// Returns whether a post has to be sealed before it gets a number.
     pub(super) fn lacks_seal(&self, item: &Item) -> bool {
-        self.privacy == Privacy::Encrypted && item.draft.kind.is_encrypted() && item.draft.sealed().is_none()
+        self.privacy == Privacy::Encrypted && item.draft.kind.is_encrypted() && item.draft.state.sealed.is_none()
     }
 
     /// Returns whether a post stays plain, like a deletion, and follows an unanswered text. The

@@ -91,7 +91,7 @@ impl Outbox {
             }
             match entry.item.void {
                 // The server has acknowledged the number, and has lost it since.
-                None if !entry.unchecked && entry.item.draft.is_acknowledged() => {
+                None if !entry.unchecked && entry.item.draft.state.is_acknowledged => {
                     self.give_up(index, ErrorCode::LogReplaced, effects);
                 }
                 // Cancelled before the client knew whether the post is in the log. It is not.

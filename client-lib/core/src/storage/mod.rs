@@ -5,5 +5,6 @@ pub(crate) mod data;
 pub mod handover;
 pub mod loss;
 pub mod lost;
+pub(crate) mod record;
 pub(crate) mod revisions;
 pub mod store;

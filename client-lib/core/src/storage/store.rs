@@ -20,6 +20,7 @@ use rove_protocol::ids::{AccountId, ConversationId, DeviceId, MessageId, Partiti
 use rove_protocol::message::Settings;
 use rove_protocol::registry::{ConversationKind, ErrorCode, Role};
 
+pub use super::record::DeviceRecord;
 use crate::types::AccountInfo;
 
 /// The partition whose inbox cursor is the time of the last restore that the store has dealt with.
@@ -98,6 +99,7 @@ pub struct ConversationRow {
     pub standing: Standing,
     pub flags: Flags,
     pub settings: Settings,
+    pub record: DeviceRecord,
     /// The accounts that ask to join.
     pub asking: Vec<AccountId>,
     /// See [`ConversationRow::counted`]. The client fills this field and the next one only in the
@@ -128,6 +130,7 @@ impl ConversationRow {
             standing: Standing::Normal,
             flags: Flags::default(),
             settings: Settings::default(),
+            record: DeviceRecord::default(),
             asking: Vec::new(),
             unread: Bytes::new(),
             listed: Listed::Needed,

@@ -214,7 +214,7 @@ fn write_conversation(transaction: &Transaction<'_>, key: i64, row: &Conversatio
             int(standing.map_or(0, |line| line.by.0)),
             numbers_blob(row.server_count.mentions.iter().map(|(_, author)| author.0)),
             &row.flags.to_bytes()[..],
-            &row.settings.to_bytes()[..],
+            &row.record.encode(&row.settings)[..],
             numbers_blob(row.asking.iter().map(|account| account.0)),
             numbers_blob(row.server_count.threads.iter().flat_map(|one| [one.seq.0, one.thread.0, one.author.0])),
             &row.drafts.encode()[..],

@@ -14,7 +14,7 @@ use rusqlite::{Connection, OptionalExtension, Params, Row};
 
 use super::values::{blob, int, numbers, sixteen, small, uint};
 use super::{keys, outbox};
-use rove_client_core::store::{AccountRow, AppInfo, ConversationRow, Listed, Loaded, NameRow};
+use rove_client_core::store::{AccountRow, AppInfo, ConversationRow, DeviceRecord, Listed, Loaded, NameRow};
 use rove_client_core::types::AccountInfo;
 
 fn all<T>(
@@ -133,6 +133,7 @@ fn load_conversation(row: &Row<'_>) -> rusqlite::Result<ConversationRow> {
     let authors = numbers(row, 24)?.into_iter().chain(std::iter::repeat(0)).map(AccountId);
     let standing = LineStanding { standing: registry::Standing(small(row, 22)?), by: AccountId(uint(row, 23)?) };
     let thread = |one: &[u64]| UnreadMention { seq: Seq(one[0]), thread: Seq(one[1]), author: AccountId(one[2]) };
+    let (record, settings) = DeviceRecord::split(Wire::from_bytes(&blob(row, 26)?).unwrap_or_default());
     Ok(ConversationRow {
         id: ConversationId(sixteen(row, 1)?),
         partition: PartitionId(row.get(2)?),
@@ -163,7 +164,8 @@ fn load_conversation(row: &Row<'_>) -> rusqlite::Result<ConversationRow> {
         read_sent: Seq(uint(row, 19)?),
         standing: Standing::from_line(standing),
         flags: Wire::from_bytes(&blob(row, 25)?).unwrap_or_default(),
-        settings: Wire::from_bytes(&blob(row, 26)?).unwrap_or_default(),
+        settings,
+        record,
         asking: numbers(row, 27)?.into_iter().map(AccountId).collect(),
         unread: blob(row, 30)?,
         listed: Listed::Needed,

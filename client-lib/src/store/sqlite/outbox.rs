@@ -1,6 +1,6 @@
 //! The table of queued posts.
 
-use rove_client_core::outbox::{self, Draft, Item};
+use rove_client_core::outbox::{self, Draft, Item, PostState};
 use rove_client_core::timeline::LocalId;
 use rove_protocol::extension::Extensions;
 use rove_protocol::ids::{AccountId, ConversationId, PostNo, PostTag, Seq, WriterId};
@@ -37,7 +37,7 @@ pub(super) fn apply(transaction: &Transaction<'_>, key: i64, change: &outbox::Ch
                     item.void.map(|code| code.0),
                     item.tag.map(|tag| tag.0),
                     draft.forwarded,
-                    &draft.extensions.to_bytes()[..]
+                    &draft.state.encode(&draft.extensions)[..]
                 ])?;
             // Local ids must stay unique, but the rows of answered posts are deleted. So the last
             // id is stored separately.
@@ -66,6 +66,7 @@ pub(super) fn apply(transaction: &Transaction<'_>, key: i64, change: &outbox::Ch
 
 pub(super) fn load(row: &Row<'_>) -> rusqlite::Result<OutboxRow> {
     let mentions = numbers(row, 9)?.into_iter().map(AccountId).collect();
+    let (state, extensions) = PostState::split(Extensions::from_bytes(&blob(row, 15)?).unwrap_or_default());
     Ok(OutboxRow {
         conversation: ConversationId(sixteen(row, 16)?),
         refused: row.get::<_, Option<u32>>(12)?.map(ErrorCode),
@@ -83,7 +84,8 @@ pub(super) fn load(row: &Row<'_>) -> rusqlite::Result<OutboxRow> {
                 mentions,
                 body: blob(row, 10)?,
                 forwarded: row.get(14)?,
-                extensions: Extensions::from_bytes(&blob(row, 15)?).unwrap_or_default(),
+                extensions,
+                state,
             },
             void: row.get::<_, Option<u32>>(11)?.map(ErrorCode),
         },

@@ -4,8 +4,8 @@
 use bytes::Bytes;
 use rove_client_core::consent::Standing;
 use rove_client_core::drafts::Drafts;
-use rove_client_core::outbox::{Draft, Item, LocalId};
-use rove_client_core::store::{AccountRow, ConversationRow, Listed};
+use rove_client_core::outbox::{Draft, Item, LocalId, PostState};
+use rove_client_core::store::{AccountRow, ConversationRow, DeviceRecord, Listed};
 use rove_client_core::sync::Held;
 use rove_client_core::unread::ServerCount;
 use rove_protocol::error::DecodeError;
@@ -92,7 +92,7 @@ pub(super) fn conversation(row: &ConversationRow) -> Bytes {
         row.draft,
         row.standing.to_line(),
         row.flags.to_bytes(),
-        row.settings.to_bytes(),
+        row.record.encode(&row.settings),
         many(&row.asking),
         row.drafts.encode(),
         row.unread,
@@ -101,7 +101,7 @@ pub(super) fn conversation(row: &ConversationRow) -> Bytes {
 
 pub(super) fn take_conversation(reader: &mut Reader) -> Decoded<ConversationRow> {
     let mentions = take_many(reader)?.into_iter().zip(take_many(reader)?).collect();
-    Ok(ConversationRow {
+    let mut row = ConversationRow {
         id: take(reader)?,
         partition: take(reader)?,
         kind: take(reader)?,
@@ -135,7 +135,10 @@ pub(super) fn take_conversation(reader: &mut Reader) -> Decoded<ConversationRow>
         drafts: take(reader).map(Drafts::decode).unwrap_or_default(),
         unread: take(reader).unwrap_or_default(),
         listed: Listed::Needed,
-    })
+        record: DeviceRecord::default(),
+    };
+    (row.record, row.settings) = DeviceRecord::split(row.settings);
+    Ok(row)
 }
 
 pub(super) fn post(conversation: ConversationId, item: &Item) -> Bytes {
@@ -153,7 +156,7 @@ pub(super) fn post(conversation: ConversationId, item: &Item) -> Bytes {
         many(&draft.mentions),
         draft.body,
         draft.forwarded,
-        draft.extensions.to_bytes(),
+        draft.state.encode(&draft.extensions),
         item.created_ms,
         item.void,
     ]
@@ -161,7 +164,7 @@ pub(super) fn post(conversation: ConversationId, item: &Item) -> Bytes {
 
 pub(super) fn take_post(reader: &mut Reader) -> Decoded<(ConversationId, Item)> {
     let conversation = take(reader)?;
-    let item = Item {
+    let mut item = Item {
         local: LocalId(take(reader)?),
         tag: take(reader)?,
         writer: take(reader)?,
@@ -175,9 +178,11 @@ pub(super) fn take_post(reader: &mut Reader) -> Decoded<(ConversationId, Item)> 
             body: take(reader)?,
             forwarded: take(reader)?,
             extensions: take_nested(reader)?,
+            state: PostState::default(),
         },
         created_ms: take(reader)?,
         void: take(reader)?,
     };
+    (item.draft.state, item.draft.extensions) = PostState::split(item.draft.extensions);
     Ok((conversation, item))
 }

@@ -14,7 +14,7 @@ use rove_protocol::registry::{ErasureKind, ErrorCode, Method};
 use super::Feature;
 use crate::client::conversations::base::Base;
 use crate::client::conversations::exchange::{FetchTicket, RequestTicket};
-use crate::client::conversations::table::erasing::{self, Progress};
+use crate::client::conversations::table::erasing;
 use crate::client::conversations::table::{Changed, view};
 use crate::client::io::{Io, LinkEvent, ReadTicket};
 use crate::client::{Query, Rows};
@@ -22,6 +22,7 @@ use crate::encryption::IS_BUILT;
 use crate::error::Error;
 use crate::messages::erasure::Erasure;
 use crate::outbox::Pending;
+use crate::storage::record::JournalProgress;
 use crate::storage::store::Change;
 
 /// The first minor version of the protocol with `GetErasures`.
@@ -93,7 +94,7 @@ impl Erasures {
     fn ask(&mut self, io: &mut Io, base: &mut Base) {
         self.due.retain(|id, due| {
             let Some(row) = base.table.get(*id).map(|conv| &conv.row) else { return false };
-            let (progress, has_events) = (Progress::of(row), row.held.cursor >= due.head);
+            let (progress, has_events) = (JournalProgress::of(row), row.held.cursor >= due.head);
             // An earlier release has stored events, and has not erased all that they replace.
             if progress.is_behind() && has_events && progress.done >= due.unannounced.max(MessageId(1)) {
                 erasing::followed(&mut base.table, io, *id, progress.newest);
@@ -140,7 +141,7 @@ impl Erasures {
         // After a restore, the same seqs may be other events.
         let Some(conv) = base.table.get(id).filter(|_| !base.exchange.doubts.has(id)) else { return };
         let (cursor, is_encrypted, is_next) =
-            (conv.row.held.cursor, conv.is_encrypted(), Progress::of(&conv.row).done == after);
+            (conv.row.held.cursor, conv.is_encrypted(), JournalProgress::of(&conv.row).done == after);
         let mut highest = Seq(0);
         for entry in page.erasures.iter() {
             if IS_BUILT && is_encrypted && entry.kind == ErasureKind::Edited && entry.before <= cursor {
@@ -181,7 +182,7 @@ pub(crate) fn edit_read(io: &mut Io, conversation: ConversationId, rows: Result<
 pub(crate) fn stored(io: &mut Io, base: &mut Base, change: &Change) {
     let Change::Erase { conversation, erasure } = change else { return };
     let is_void = |post: &&Pending<'_>| {
-        post.draft.kind.adds_text() && post.draft.deferred().is_none() && erasure.removes(post.draft.refers_to)
+        post.draft.kind.adds_text() && post.draft.state.deferred.is_none() && erasure.removes(post.draft.refers_to)
     };
     let pending = base.table.get(*conversation).map(|conv| conv.outbox.pending()).unwrap_or_default();
     for local in pending.iter().filter(is_void).map(|post| post.local).collect::<Vec<_>>() {
@@ -196,7 +197,8 @@ impl Feature for Erasures {
             Changed::Journal => MessageId(u64::MAX),
             _ => return,
         };
-        let Some(row) = base.table.get(id).map(|conv| &conv.row).filter(|row| Progress::of(row).is_behind()) else {
+        let Some(row) = base.table.get(id).map(|conv| &conv.row).filter(|row| JournalProgress::of(row).is_behind())
+        else {
             return;
         };
         let waits = self.is_done_once && row.member_count > limits::RECEIPT_MEMBERS;

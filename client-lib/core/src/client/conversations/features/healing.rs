@@ -34,6 +34,7 @@ use crate::messages::timeline::{Content, TimelineItem, has_expired};
 use crate::outbox::Effects;
 use crate::storage::comparison::{Comparison, Difference, Step, id_of};
 use crate::storage::lost::LostMessage;
+use crate::storage::record::DeviceRecord;
 use crate::storage::store::{Change, RESTORE};
 
 /// The shortest wait after a failed step. After a restore, all clients come to one node at once.
@@ -234,6 +235,7 @@ fn heal(io: &mut Io, base: &mut Base, id: ConversationId, difference: &Differenc
         (row.role, row.member_count, row.last_message_id) = (Role::None, 0, newest);
         (row.flags, row.notify) = (Flags::default(), Preference::default());
         (row.settings, row.asking) = (Settings::default(), Vec::new());
+        row.record = DeviceRecord::default();
         base.table.set_encrypted(id, is_encrypted);
         base.table.set_standing(io, id, Standing::Normal);
     }

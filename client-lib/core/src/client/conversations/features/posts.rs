@@ -20,7 +20,7 @@ use crate::error::{Error, not_empty};
 use crate::files;
 use crate::messages::drafts::SavedDraft;
 use crate::messages::timeline::{ItemId, LocalId};
-use crate::outbox::{Cancel, Delivery, Draft, Effects, Pending, Unresolved};
+use crate::outbox::{Cancel, Delivery, Draft, Effects, Pending, PostState, Unresolved};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ItemChange {
@@ -109,7 +109,14 @@ impl Posts {
             }
             (Location::Log(refers_to), ItemChange::Edit(draft)) => {
                 let (mentions, extensions) = (Vec::new(), only_data(&draft));
-                let draft = Draft { kind: EventKind::Edit, refers_to, mentions, extensions, ..draft };
+                let draft = Draft {
+                    kind: EventKind::Edit,
+                    refers_to,
+                    mentions,
+                    extensions,
+                    state: PostState::default(),
+                    ..draft
+                };
                 self.edit(io, base, shown, origin, id, draft);
             }
             (Location::Log(seq), ItemChange::Delete) => {
@@ -299,7 +306,7 @@ fn post_edit(
     message: Option<&Event>,
 ) {
     if message.is_none() && base.exchange.session().is_none() {
-        draft.set_unresolved(Some(Unresolved { lacks_target: true, ..Unresolved::default() }));
+        draft.state.unresolved = Some(Unresolved { lacks_target: true, ..Unresolved::default() });
     }
     let edit = match message {
         Some(message) => edit_of(base, &Draft::of(message.clone()), draft),
@@ -310,7 +317,7 @@ fn post_edit(
 
 /// Returns an edit with the files of its message, and with the mentions of its text.
 fn edit_of(base: &Base, message: &Draft, edit: Draft) -> Result<Draft, Error> {
-    let edit = Draft { extensions: only_data(&edit).with_files(&message.files()), ..edit };
+    let edit = Draft { extensions: only_data(&edit).with_files(&message.files()), state: PostState::default(), ..edit };
     edited(mentions::with_mentions(&base.table, message, edit), message.content_type, &message.body)
 }
 
@@ -368,7 +375,7 @@ fn reply_to_unposted(
 ) -> Result<Draft, Error> {
     let (Pending { draft: message, tag, .. }, me) = (unposted(base, id, post)?, base.table.me().account);
     let tag = tag.filter(|_| message.kind == EventKind::Message && !message.needs_upload()).ok_or_else(being_sent)?;
-    let mut open = reply.unresolved().unwrap_or_default();
+    let mut open = reply.state.unresolved.clone().unwrap_or_default();
     open.answers(&mut reply, (me, message.extensions.thread()), me);
     reply.refers_to = reply.extensions.thread().unwrap_or_default();
     Ok(mentions::resolved(&base.table, reply, open).defer(tag))

@@ -161,7 +161,7 @@ impl Resolving {
                 continue;
             }
             if draft.kind == EventKind::Edit {
-                draft.set_unresolved(None);
+                draft.state.unresolved = None;
                 if let Some(message) = &target {
                     draft = edit_of(&base.table, message, is_plain, draft);
                 }
@@ -202,7 +202,7 @@ fn ask_for_members(base: &mut Base, id: ConversationId, page: usize) {
 /// Releases a post. Handles that are still unknown mention nobody.
 fn finish(io: &mut Io, table: &mut Table, id: ConversationId, post: Item, open: Unresolved) {
     let mut draft = mentions::resolved(table, post.draft, open);
-    draft.set_unresolved(None);
+    draft.state.unresolved = None;
     store(io, table, id, post.local, draft);
 }
 

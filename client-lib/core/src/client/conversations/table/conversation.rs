@@ -6,7 +6,7 @@ use bytes::Bytes;
 use rove_protocol::ids::{AccountId, MessageId, PartitionId, Seq};
 use rove_protocol::limits;
 use rove_protocol::message::{Body as _, Event, KnownEvent};
-use rove_protocol::registry::{ContentType, ConversationKind, EventKind, PostExtension, Role, Setting};
+use rove_protocol::registry::{ContentType, ConversationKind, EventKind, PostExtension, Role};
 use rove_protocol::wire::Wire as _;
 
 use super::backdated;
@@ -25,8 +25,6 @@ use crate::storage::store::ConversationRow;
 
 /// An extension of the last event that is never sent: the seq of the edit whose text it has.
 const EDIT: PostExtension = PostExtension(u32::MAX - 11);
-/// A setting that only the store has: the device has [dropped](super::deleted) the conversation.
-pub(super) const DROPPED: Setting = Setting(u32::MAX - 9);
 
 #[derive(Debug)]
 pub struct Conversation {
@@ -254,7 +252,7 @@ impl Conversation {
     }
 
     pub(crate) fn is_dropped(&self) -> bool {
-        self.row.settings.get(DROPPED).is_some()
+        self.row.record.is_dropped
     }
 
     /// Returns whether the conversation is absent, and has no message of the outbox to show.

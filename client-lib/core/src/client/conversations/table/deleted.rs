@@ -11,7 +11,6 @@ use rove_protocol::message::{Field, InboxLine, Preferences};
 use rove_protocol::registry::{LineExtension, Preference, Role, Setting};
 use rove_protocol::wire::Wire as _;
 
-use super::conversation::DROPPED;
 use super::{Conversation, Table, erasing, lost};
 use crate::client::io::Io;
 use crate::conversation::consent::Standing;
@@ -50,7 +49,7 @@ pub(crate) fn drop_all(table: &mut Table, io: &mut Io, line: &InboxLine) {
         held: *held,
         ..ConversationRow::new(id)
     };
-    conv.row.settings.set(DROPPED.to(&true));
+    conv.row.record.is_dropped = true;
     if is_encrypted {
         conv.row.settings.set(Setting::Encrypted.to(&true));
     }

@@ -1,35 +1,24 @@
 //! How texts leave the store and the list, and how far the device has followed the server's journal
-//! of erasures. The row stores that as a setting that the app does not see.
+//! of erasures.
 
 use rove_protocol::ids::{ConversationId, MessageId, PartitionId, Seq};
-use rove_protocol::registry::Setting;
-use rove_protocol::wire::Wire as _;
 
 use super::{Changed, Conversation, Table, lost};
 use crate::client::io::Io;
-use crate::encryption::stored;
 use crate::messages::erasure::Erasure;
+use crate::storage::record::JournalProgress;
 use crate::storage::store::{Change, ConversationRow};
 
-pub(super) const PROGRESS: Setting = Setting(u32::MAX - 11);
 /// Limit of the erasures that wait for an older page: more than arrive in its round trip.
 const BELOW: usize = 32;
 
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(crate) struct Progress {
-    /// The device has no text that the journal names up to here.
-    pub(crate) done: MessageId,
-    pub(crate) newest: MessageId,
-}
-stored!(Progress { done, newest });
-
-impl Progress {
+impl JournalProgress {
     /// The end of a journal whose last inbox entry an earlier release has taken.
     const UNKNOWN: MessageId = MessageId(u64::MAX);
 
     pub(crate) fn of(row: &ConversationRow) -> Self {
         let newest = if row.partition == PartitionId(0) { MessageId(0) } else { Self::UNKNOWN };
-        row.settings.get(PROGRESS).and_then(Self::from_bytes).unwrap_or(Self { done: MessageId(0), newest })
+        row.record.journal.unwrap_or(Self { done: MessageId(0), newest })
     }
 
     pub(crate) fn is_behind(self) -> bool {
@@ -37,7 +26,7 @@ impl Progress {
     }
 
     fn store(self, row: &mut ConversationRow) {
-        row.settings.set(PROGRESS.to(&self));
+        row.record.journal = Some(self);
     }
 }
 
@@ -45,22 +34,22 @@ impl Progress {
 /// nothing to erase. But the server keeps the first ciphertext of an edited message.
 pub(super) fn listed(conv: &mut Conversation, newest: MessageId) {
     let is_clean = conv.row.held.is_empty() && conv.last.is_none() && !conv.is_encrypted();
-    let done = if is_clean { newest } else { Progress::of(&conv.row).done.min(newest) };
-    Progress { done, newest }.store(&mut conv.row);
+    let done = if is_clean { newest } else { JournalProgress::of(&conv.row).done.min(newest) };
+    JournalProgress { done, newest }.store(&mut conv.row);
 }
 
 /// Notes that the device has followed the journal up to `done`.
 pub(crate) fn followed(table: &mut Table, io: &mut Io, id: ConversationId, done: MessageId) {
     let row = &mut table.all.untracked(id).row;
-    Progress { done, ..Progress::of(row) }.store(row);
+    JournalProgress { done, ..JournalProgress::of(row) }.store(row);
     io.write_row(id);
 }
 
 /// Notes that the server has no more erasures. That ends a journal whose end was unknown.
 pub(crate) fn exhausted(table: &mut Table, io: &mut Io, id: ConversationId) {
     let row = &mut table.all.untracked(id).row;
-    if let Progress { done, newest: Progress::UNKNOWN } = Progress::of(row) {
-        Progress { done, newest: done }.store(row);
+    if let JournalProgress { done, newest: JournalProgress::UNKNOWN } = JournalProgress::of(row) {
+        JournalProgress { done, newest: done }.store(row);
         io.write_row(id);
     }
 }
@@ -68,7 +57,7 @@ pub(crate) fn exhausted(table: &mut Table, io: &mut Io, id: ConversationId) {
 /// Follows the journal again from its beginning, because an archive has brought old texts.
 pub(super) fn imported(table: &mut Table, id: ConversationId) {
     let row = &mut table.all.untracked(id).row;
-    Progress { done: MessageId(0), ..Progress::of(row) }.store(row);
+    JournalProgress { done: MessageId(0), ..JournalProgress::of(row) }.store(row);
     table.record(id, Changed::Journal);
 }
 

@@ -78,11 +78,15 @@ pub(crate) fn resolved(table: &Table, mut draft: Draft, open: Unresolved) -> Dra
 /// Gives the new text of a queued post its mentions. A forwarded text mentions nobody.
 pub(crate) fn rewritten(table: &Table, old: &Draft, mut new: Draft) -> Draft {
     if old.forwarded {
-        new.set_unresolved(None);
+        new.state.unresolved = None;
         return Draft { mentions: Vec::new(), ..new };
     }
     let (formatted, kept) = (old.extensions.is_formatted(), beside_text(table, old));
-    resolved(table, new, old.unresolved().unwrap_or(Unresolved { formatted, kept, ..Unresolved::default() }))
+    resolved(
+        table,
+        new,
+        old.state.unresolved.clone().unwrap_or(Unresolved { formatted, kept, ..Unresolved::default() }),
+    )
 }
 
 /// Gives an edit of a posted message the mentions of its text, read in the format of the

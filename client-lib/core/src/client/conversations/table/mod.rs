@@ -54,6 +54,7 @@ use crate::conversation::consent::Standing;
 use crate::encryption::{EncryptionStatus, IS_BUILT, Keyring};
 use crate::messages::timeline::LocalId;
 use crate::storage::lost::Lost;
+use crate::storage::record::JournalProgress;
 use crate::storage::store::{AccountRow, Expiring, Loaded};
 use crate::types::ClientStats;
 pub(crate) use changed::{Changed, Listing};
@@ -121,7 +122,7 @@ impl Table {
             if row.notify.is_unsent() || row.flags.is_unsent() {
                 new.record(row.id, Changed::Preference);
             }
-            if erasing::Progress::of(&row).is_behind() {
+            if JournalProgress::of(&row).is_behind() {
                 new.record(row.id, Changed::Journal);
             }
             if let Standing::Blocked(account) = row.standing {

@@ -3,12 +3,12 @@
 //! Only inbox entries change a standing, so all devices of the account agree.
 
 use rove_protocol::ids::{AccountId, ConversationId, MessageId, Seq};
-use rove_protocol::message::{ConversationInfo, Field, InboxLine, LineDetails, Notify, Preferences, UnreadMention};
+use rove_protocol::message::{ConversationInfo, InboxLine, LineDetails, Notify, Preferences, UnreadMention};
 use rove_protocol::registry::{ConversationKind, Role, Setting};
 
 use super::changed::Changed;
-use super::conversation::{Conversation, DROPPED};
-use super::{Table, backdated, erasing, timer, witness};
+use super::conversation::Conversation;
+use super::{Table, backdated, erasing, witness};
 use crate::client::io::Io;
 use crate::conversation::consent::Standing;
 use crate::conversation::preference::Flag;
@@ -55,11 +55,6 @@ impl Table {
         let has_moved = self.set_encrypted(id, knows_encryption && settings.is_encrypted());
         let encrypted = Setting::Encrypted;
         settings.set(if self.all.edit(id).is_encrypted() { encrypted.to(&true) } else { encrypted.to_default() });
-        settings.set(DROPPED.to_default());
-        for own in [witness::SEEN, timer::LAST_CHANGE, erasing::PROGRESS, backdated::HEAD] {
-            let value = self.all.edit(id).row.settings.get(own).cloned().unwrap_or_default();
-            settings.set(Field { id: own.0, value });
-        }
         let row = &mut self.all.edit(id).row;
         if matches!(standing, Standing::Request(_) | Standing::Asked) && line.role == Role::None {
             // An invitation has no event that gives it a rank in the list.
@@ -71,6 +66,7 @@ impl Table {
         row.member_count = line.member_count().unwrap_or(row.member_count);
         row.title.clone_from(&line.title);
         row.settings = settings;
+        row.record.is_dropped = false;
         backdated::listed(row, line);
         row.asking = asking;
         row.last_message_id = row.last_message_id.max(line.last_message_id);

@@ -1,28 +1,16 @@
 //! The timer of an encrypted conversation, as the user has set or seen it (ROVE-14.5-8).
 //!
-//! An inbox entry can shorten the timer, but only a line of the timeline can end it. The row stores
-//! the last change as a setting that the app does not see.
+//! An inbox entry can shorten the timer, but only a line of the timeline can end it.
 
 use rove_protocol::ids::{ConversationId, Seq};
-use rove_protocol::registry::{Setting, UnavailableReason};
-use rove_protocol::wire::{Reader, Wire as _};
+use rove_protocol::registry::UnavailableReason;
 
 use super::{Conversation, Table};
-use crate::encryption::{IS_BUILT, stored};
+use crate::encryption::IS_BUILT;
+use crate::storage::record::TimerChange;
 
-pub(super) const LAST_CHANGE: Setting = Setting(u32::MAX - 13);
-
-/// A change of the timer. 0 seconds turn it off.
-#[derive(Debug, Clone, Copy)]
-struct Change {
-    seq: Seq,
-    seconds: u64,
-}
-stored!(Change { seq, seconds });
-
-fn last_change(conv: &Conversation) -> Option<Change> {
-    let value = conv.row.settings.get(LAST_CHANGE).filter(|_| IS_BUILT)?;
-    Change::take(&mut Reader::new(value.clone())).ok()
+fn last_change(conv: &Conversation) -> Option<TimerChange> {
+    if IS_BUILT { conv.row.record.timer } else { None }
 }
 
 /// Returns the seconds after which new messages disappear.
@@ -35,14 +23,14 @@ pub(crate) fn seconds(conv: &Conversation) -> Option<u64> {
 /// Notes the timer that the user sees at `seq`.
 pub(crate) fn set(table: &mut Table, id: ConversationId, seq: Seq, seconds: u64) {
     if IS_BUILT && table.get(id).is_some_and(Conversation::is_encrypted) {
-        table.all.edit(id).row.settings.set(LAST_CHANGE.to(&Change { seq, seconds }));
+        table.all.edit(id).row.record.timer = Some(TimerChange { seq, seconds });
     }
 }
 
 /// Takes the server's timer after missing events, if the timeline has a line for them.
 pub(super) fn skipped(conv: &mut Conversation, reason: UnavailableReason) {
     if reason != UnavailableReason::Hidden && last_change(conv).is_some() {
-        conv.row.settings.set(LAST_CHANGE.to_default());
+        conv.row.record.timer = None;
     }
 }
 

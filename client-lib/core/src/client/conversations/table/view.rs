@@ -9,8 +9,8 @@ use rove_protocol::message::{Body as _, Event, Right, Settings};
 use rove_protocol::reaction::is_wordless;
 use rove_protocol::registry::{ConversationKind, ErrorCode, EventKind, NotifyLevel, Role, Setting};
 
-use super::conversation::{Conversation, DROPPED};
-use super::{Concern, Table, backdated, erasing, mentions, timer, witness};
+use super::conversation::Conversation;
+use super::{Concern, Table, mentions, timer};
 use crate::conversation::consent::Standing;
 use crate::conversation::preference::{Flag, Preference};
 use crate::conversation::settings::{self, notes_id};
@@ -257,18 +257,11 @@ pub(crate) fn stored_events(
     Ok(stored.filter(|stored| stored.seq <= cursor).collect())
 }
 
-/// Returns the settings for the app: with the device's own timer, and without its records.
+/// Returns the settings for the app, with the device's own timer.
 fn shown_settings(conv: &Conversation) -> Settings {
     let mut settings = conv.row.settings.clone();
-    settings.set(erasing::PROGRESS.to_default());
-    settings.set(DROPPED.to_default());
-    settings.set(backdated::HEAD.to_default());
-    if conv.is_encrypted() {
-        settings.set(witness::SEEN.to_default());
-        settings.set(timer::LAST_CHANGE.to_default());
-        if IS_BUILT && conv.row.held.is_up_to_date() {
-            settings.set(timer::seconds(conv).map_or(Setting::Keep.to_default(), |seconds| Setting::Keep.to(&seconds)));
-        }
+    if IS_BUILT && conv.is_encrypted() && conv.row.held.is_up_to_date() {
+        settings.set(timer::seconds(conv).map_or(Setting::Keep.to_default(), |seconds| Setting::Keep.to(&seconds)));
     }
     settings
 }

@@ -2,51 +2,25 @@
 //! which messages were plain or unverified.
 //!
 //! The released `TimelineItem` has no field for its [`Protection`], so this module finds it by the
-//! item's seq. The row stores these facts as a setting that the app does not see.
+//! item's seq.
 
 use bytes::Bytes;
 use rove_protocol::ids::{AccountId, ConversationId, PartitionId, Seq};
 use rove_protocol::message::Event;
-use rove_protocol::registry::{ConversationKind, EventKind, Setting};
-use rove_protocol::wire::{Reader, Wire};
+use rove_protocol::registry::{ConversationKind, EventKind};
 
 use super::{Conversation, Table, view};
-use crate::encryption::{IS_BUILT, Many, Protection, is_plain_text, received, stored, unopened};
+use crate::encryption::{IS_BUILT, Protection, is_plain_text, received, unopened};
 use crate::messages::timeline::TimelineItem;
+use crate::storage::record::{SeenProtection, UnverifiedRun};
 
-pub(super) const SEEN: Setting = Setting(u32::MAX - 15);
 /// Limit of the runs of unverified messages. Beyond it, the oldest two become one for all authors.
 const RUNS: usize = 32;
 
-/// The messages of an author in a range of seqs. The author 0 stands for all.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct Run {
-    author: AccountId,
-    from: Seq,
-    to: Seq,
-    /// True until the author's next verified message.
-    is_open: bool,
-}
-stored!(Run { author, from, to, is_open });
-
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-struct Seen {
-    /// The app has got no plain text with a higher seq.
-    plain_until: Seq,
-    unverified: Many<Run>,
-    /// True if the store is older than this record. Each read then corrects `plain_until`.
-    is_guessed: bool,
-}
-stored!(Seen { plain_until, unverified, is_guessed });
-
-impl Seen {
-    fn stored(conv: &Conversation) -> Option<Self> {
-        Self::take(&mut Reader::new(conv.row.settings.get(SEEN)?.clone())).ok()
-    }
-
+impl SeenProtection {
     /// Without a record, all that the device has from before the first commit counts as plain.
     fn of(table: &Table, conv: &Conversation) -> Self {
-        Self::stored(conv).unwrap_or_else(|| {
+        conv.row.record.protection.clone().unwrap_or_else(|| {
             let first = table.keyring().and_then(|keyring| keyring.first_commit(conv.row.id));
             let last = conv.last.as_ref().filter(|last| is_plain_text(last)).map_or(Seq(0), |last| last.seq);
             let plain_until = first.unwrap_or(conv.row.held.cursor).max(last).max(conv.transit.plain_until);
@@ -62,23 +36,24 @@ impl Seen {
             Some(run) => run.is_open = false,
             None if is_unverified => {
                 let seq = if is_edit { event.refers_to } else { event.seq };
-                runs.push(Run { author, from: seq, to: seq, is_open: !is_edit });
+                runs.push(UnverifiedRun { author, from: seq, to: seq, is_open: !is_edit });
             }
             None => {}
         }
         if runs.len() > RUNS {
-            let (Run { from, to, .. }, next) = (runs.remove(0), runs[0]);
-            runs[0] = Run { author: AccountId(0), from: from.min(next.from), to: to.max(next.to), is_open: false };
+            let (UnverifiedRun { from, to, .. }, next) = (runs.remove(0), runs[0]);
+            runs[0] =
+                UnverifiedRun { author: AccountId(0), from: from.min(next.from), to: to.max(next.to), is_open: false };
         }
     }
 }
 
-fn change(table: &mut Table, id: ConversationId, change: &mut dyn FnMut(&mut Seen)) {
+fn change(table: &mut Table, id: ConversationId, change: &mut dyn FnMut(&mut SeenProtection)) {
     let Some(conv) = table.get(id).filter(|conv| conv.is_encrypted()) else { return };
-    let mut seen = Seen::of(table, conv);
+    let mut seen = SeenProtection::of(table, conv);
     change(&mut seen);
-    if Seen::stored(conv).as_ref() != Some(&seen) {
-        table.all.edit(id).row.settings.set(SEEN.to(&seen));
+    if conv.row.record.protection.as_ref() != Some(&seen) {
+        table.all.edit(id).row.record.protection = Some(seen);
     }
 }
 
@@ -98,7 +73,8 @@ pub(super) fn shown(table: &mut Table, id: ConversationId, event: &Event) {
 
 /// Notes the events that the store has returned, in ascending order.
 pub(crate) fn read(table: &mut Table, id: ConversationId, rows: &[(Seq, Bytes)]) {
-    let is_guessed = |conv: &&Conversation| IS_BUILT && conv.is_encrypted() && Seen::of(table, conv).is_guessed;
+    let is_guessed =
+        |conv: &&Conversation| IS_BUILT && conv.is_encrypted() && SeenProtection::of(table, conv).is_guessed;
     let Some(unstored) = table.get(id).filter(is_guessed).map(|conv| conv.transit.plain_until) else { return };
     change(table, id, &mut |seen| {
         let events = view::decode(rows).unwrap_or_default();
@@ -147,8 +123,9 @@ pub(crate) fn protection(table: &Table, id: ConversationId, item: &TimelineItem)
         return Protection::Plain;
     };
     let Some(seq) = item.seq.filter(|_| item.local.is_none()) else { return Protection::Encrypted };
-    let (seen, held) = (Seen::of(table, conv), conv.row.held);
-    let has_item = |run: &Run| (run.from..=run.to).contains(&seq) && [item.author, AccountId(0)].contains(&run.author);
+    let (seen, held) = (SeenProtection::of(table, conv), conv.row.held);
+    let has_item =
+        |run: &UnverifiedRun| (run.from..=run.to).contains(&seq) && [item.author, AccountId(0)].contains(&run.author);
     if seq <= seen.plain_until.max(held.floor) || seq > held.cursor {
         Protection::Plain
     } else if seen.unverified.0.iter().any(has_item) {
