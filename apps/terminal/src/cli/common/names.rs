@@ -8,7 +8,7 @@ use serde_json::json;
 use super::waiting;
 
 /// Time limit to load the name of one account. After it, the number of the account is shown.
-const NAMING: Duration = Duration::from_secs(2);
+pub const NAMING: Duration = Duration::from_secs(2);
 
 /// Loads the handles that the list does not have yet.
 pub async fn load_names(client: &Client, summary: &mut ConversationSummary) {

@@ -12,7 +12,7 @@ use serde_json::json;
 use super::settings;
 use crate::caution::{Caution, with_protection};
 use crate::cli::common::error::Failure;
-use crate::cli::common::names::{account_json, load_names, name};
+use crate::cli::common::names::{NAMING, account_json, load_names, name};
 use crate::cli::common::output::{file_json, local, print_json, print_line};
 use crate::cli::common::waiting::{self, Limit};
 use crate::cli::common::{profile, target};
