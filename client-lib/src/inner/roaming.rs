@@ -13,6 +13,7 @@ use bytes::Bytes;
 use rove_client_core::client::{Command, Event, SLEPT_MS};
 use rove_client_core::knock::KnockId;
 use rove_client_core::types::{Carrier, ConnectionState};
+use rove_protocol::backoff::Backoff;
 use rove_protocol::transport::Connection as _;
 
 use super::Inner;
@@ -24,7 +25,7 @@ use crate::system::wall_ms;
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 /// The time from a report to the next look. It doubles up to [`LOOK_EVERY`]. Linux reports the
 /// removal of an address before the routes through it are gone, and does not report those.
-const LOOK_AGAIN: Duration = Duration::from_millis(4);
+const LOOK_AGAIN: Backoff<Duration> = Backoff::new(Duration::from_millis(4), LOOK_EVERY);
 /// With the value `0`, this variable leaves all reports to the app.
 const SWITCH: &str = "ROVE_WATCH_NETWORK";
 
@@ -125,8 +126,8 @@ async fn watch(inner: &Arc<Inner>) {
         inner.look_at_routes();
         let looks = *on_screen.borrow_and_update() || pause < LOOK_EVERY;
         tokio::select! {
-            () = reports.next() => pause = LOOK_AGAIN,
-            () = tokio::time::sleep(pause), if looks => pause = LOOK_EVERY.min(2 * pause),
+            () = reports.next() => pause = LOOK_AGAIN.first,
+            () = tokio::time::sleep(pause), if looks => pause = LOOK_AGAIN.after(pause),
             _ = on_screen.changed() => {}
             _ = connection.changed() => {}
         }

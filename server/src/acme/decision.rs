@@ -5,6 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use rove_protocol::backoff::Backoff;
 use rove_protocol::ids::NodeId;
 
 use super::record::Attempt;
@@ -129,7 +130,7 @@ pub(super) fn settles_for(rest: &Names, wanted: &Names, held: Option<&Held>, now
 }
 
 fn pause_after(failures: u32) -> u64 {
-    FIRST_PAUSE.saturating_mul(4_u64.saturating_pow(failures.saturating_sub(1))).min(LONGEST_PAUSE)
+    Backoff::new(FIRST_PAUSE, LONGEST_PAUSE).delay(failures.saturating_sub(1).saturating_mul(2))
 }
 
 #[cfg(test)]

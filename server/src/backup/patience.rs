@@ -6,13 +6,14 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use rove_protocol::backoff::Backoff;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 /// The time limit of a first attempt. It doubles, so 4 MiB also get through a slow line.
 const FIRST_LIMIT: Duration = Duration::from_secs(30);
 /// The first and the longest pause after a failure. The pause doubles.
-const PAUSES: (Duration, Duration) = (Duration::from_millis(250), Duration::from_secs(5));
+const PAUSES: Backoff<Duration> = Backoff::new(Duration::from_millis(250), Duration::from_secs(5));
 
 #[derive(Clone)]
 pub(crate) struct Patience {
@@ -42,7 +43,9 @@ impl Patience {
         may_pass: impl Fn(&E) -> bool,
         mut attempt: impl FnMut(Duration) -> F,
     ) -> Option<Result<T, E>> {
-        let (mut spent, mut limit, mut pause) = (Duration::ZERO, FIRST_LIMIT, PAUSES.0);
+        let mut spent = Duration::ZERO;
+        let mut limit = FIRST_LIMIT;
+        let mut pause = PAUSES.first;
         loop {
             let began = Instant::now();
             let result = attempt(limit).await;
@@ -57,7 +60,8 @@ impl Patience {
             }
             (self.tell)(&why);
             tokio::time::sleep(pause).await;
-            (limit, pause) = (limit + waited, (pause * 2).min(PAUSES.1));
+            limit += waited;
+            pause = PAUSES.after(pause);
         }
     }
 }

@@ -14,6 +14,7 @@ use std::time::{Duration, Instant};
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use quinn::ConnectionError;
+use rove_protocol::backoff::Backoff;
 use rove_protocol::ids::NodeId;
 use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
@@ -152,12 +153,12 @@ impl Peer {
 /// The delay before the next dial: random up to a limit that doubles (full jitter). So nodes that
 /// lose each other at the same moment do not dial again at the same moment.
 #[derive(Debug)]
-struct Backoff {
+struct DialDelay {
     bound: Duration,
     at_least: Duration,
 }
 
-impl Backoff {
+impl DialDelay {
     fn new(is_higher: bool) -> Self {
         let at_least = if is_higher { registry::HIGHER_ID_DELAY } else { Duration::ZERO };
         Self { bound: Duration::ZERO, at_least }
@@ -169,7 +170,7 @@ impl Backoff {
 
     fn next(&mut self) -> Duration {
         let wait = rand::random_range(Duration::ZERO..=self.bound);
-        self.bound = (self.bound * 2).clamp(registry::BACKOFF_FIRST, registry::BACKOFF_MOST);
+        self.bound = Backoff::new(registry::BACKOFF_FIRST, registry::BACKOFF_MOST).after(self.bound);
         self.at_least + wait
     }
 }
@@ -245,13 +246,13 @@ pub(super) struct PeerTask {
     dial: Option<Dial>,
     /// An incoming connection that is unanswered until the dial in progress has ended.
     held: Option<Candidate>,
-    backoff: Backoff,
+    backoff: DialDelay,
 }
 
 impl PeerTask {
     pub(super) fn new(shared: Arc<Shared>, peer: Arc<Peer>, candidates: mpsc::Receiver<Candidate>) -> Self {
         let unwanted = peer.unwanted.subscribe();
-        let backoff = Backoff::new(shared.config.node > peer.node);
+        let backoff = DialDelay::new(shared.config.node > peer.node);
         Self { shared, peer, candidates, unwanted, running: None, dial: None, held: None, backoff }
     }
 
@@ -418,7 +419,7 @@ mod tests {
 
     #[test]
     fn backoff_doubles_up_to_a_limit_and_is_random_below_it() {
-        let mut backoff = Backoff::new(false);
+        let mut backoff = DialDelay::new(false);
         assert_eq!(backoff.next(), Duration::ZERO, "the first dial has no delay");
         let mut bound = registry::BACKOFF_FIRST;
         for _ in 0..20 {
@@ -434,6 +435,6 @@ mod tests {
 
     #[test]
     fn the_higher_id_dials_later() {
-        assert!(Backoff::new(true).next() >= registry::HIGHER_ID_DELAY);
+        assert!(DialDelay::new(true).next() >= registry::HIGHER_ID_DELAY);
     }
 }

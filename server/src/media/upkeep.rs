@@ -5,6 +5,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use futures::{StreamExt as _, stream};
 use rove_core::media::{Scope, is_due_for_hashing, kept_from_uploads};
+use rove_protocol::backoff::Backoff;
 use rove_protocol::file::FileHash;
 use rove_protocol::ids::NodeId;
 use tokio::time::{Instant, sleep, timeout};
@@ -20,7 +21,7 @@ const JOBS_AT_ONCE: usize = 16;
 /// How often the node looks for new voters, for an emptied directory, and at the free space.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 /// The first and the longest time before an unfinished repair is repeated. The time doubles.
-const RETRY: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(600));
+const RETRY: Backoff<Duration> = Backoff::new(Duration::from_secs(1), Duration::from_secs(600));
 /// After a repair, the node rests as long as the repair took, but within these limits. So requests
 /// for a lost file cannot keep the node busy.
 const REST: (Duration, Duration) = (Duration::from_millis(200), Duration::from_secs(60));
@@ -73,13 +74,14 @@ impl Media {
         };
         loop {
             let jobs = self.0.changes.take_failed().await;
-            sleep(RETRY.0).await;
+            sleep(RETRY.first).await;
             stream::iter(jobs).for_each_concurrent(JOBS_AT_ONCE, work).await;
         }
     }
 
     async fn keep_repairing(&self) {
-        let (every, mut retry) = (self.config().repair_every(), RETRY.0);
+        let every = self.config().repair_every();
+        let mut retry = RETRY.first;
         let (mut left, mut repaired) = (Left::Unknown, Instant::now());
         loop {
             let began = Instant::now();
@@ -89,9 +91,10 @@ impl Media {
             let is_done = left == Left::Nothing;
             sleep(began.elapsed().clamp(REST.0, REST.1)).await;
             let wait = if is_done { every } else { retry.min(every) };
-            retry = if is_done { RETRY.0 } else { (retry * 2).min(RETRY.1) };
+            retry = if is_done { RETRY.first } else { RETRY.after(retry) };
             if timeout(wait, self.0.changes.repair_wanted.notified()).await.is_ok() {
-                (left, retry) = (Left::Unknown, RETRY.0);
+                left = Left::Unknown;
+                retry = RETRY.first;
             }
         }
     }

@@ -11,6 +11,8 @@
 //! A session that works and soon falls silent has probably met another change of the network. But
 //! some firewalls end each flow of UDP early, so many such sessions in a row delay the next try.
 
+use rove_protocol::backoff::Backoff;
+
 use crate::requests::reconnect::STABLE_MS;
 use crate::types::Carrier;
 
@@ -19,8 +21,10 @@ pub const HEAD_START_MS: u64 = 500;
 /// The default of the first interval between tries of QUIC. A try costs a few packets, but wakes
 /// the radio of a phone.
 pub const QUIC_RETRY_MS: u64 = 300_000;
-/// How often the interval doubles: to 80 minutes by default.
-const DOUBLINGS: u32 = 4;
+/// The longest interval, as a multiple of the first: 80 minutes by default.
+const MOST_GROWTH: u64 = 16;
+/// The delay of a try after too many short sessions. Each doubles it twice, up to 43 minutes.
+const AFTER_SHORT_MS: Backoff<u64> = Backoff::new(STABLE_MS, 256 * STABLE_MS);
 /// How many short sessions on QUIC in a row delay no try: a device at the edge of its Wi-Fi.
 const SHORT_SESSIONS: u32 = 3;
 /// Limit of remembered networks: more than a person uses in a week.
@@ -125,7 +129,8 @@ impl Udp {
 
     /// Schedules the try after the one that has ended now.
     pub(crate) fn tried(&mut self, now_ms: u64) {
-        let interval_ms = self.first_interval_ms.saturating_mul(1 << self.tries.min(DOUBLINGS));
+        let longest_ms = self.first_interval_ms.saturating_mul(MOST_GROWTH);
+        let interval_ms = Backoff::new(self.first_interval_ms, longest_ms).delay(self.tries);
         self.next_try_ms = now_ms.saturating_add(interval_ms);
         self.tries = self.tries.saturating_add(1);
     }
@@ -134,7 +139,7 @@ impl Udp {
     pub(crate) fn worked(&mut self, now_ms: u64) {
         if std::mem::take(&mut self.tries) > 0 {
             let excess = self.short.checked_sub(SHORT_SESSIONS);
-            self.next_try_ms = excess.map_or(0, |excess| now_ms + (STABLE_MS << (2 * excess.min(DOUBLINGS))));
+            self.next_try_ms = excess.map_or(0, |excess| now_ms + AFTER_SHORT_MS.delay(excess.saturating_mul(2)));
             self.short = self.short.saturating_add(1);
         }
     }

@@ -7,6 +7,8 @@
 //! and its bound doubles, so that clients do not all try at the same moment. If the node answers
 //! promptly after the wait, the backoff is reset.
 
+use rove_protocol::backoff::Backoff;
+
 use crate::connection::heartbeat::TRY_OTHERS_MS;
 
 /// Bound of the first wait: a node that was slow only once has recovered by then.
@@ -44,8 +46,8 @@ impl FailoverBackoff {
     /// Starts the next wait after an unnecessary attempt. `random` is any uniformly distributed
     /// number.
     pub fn tried_unnecessarily(&mut self, now_ms: u64, random: u64) {
-        let bound = FIRST_MS.checked_shl(self.unnecessary).unwrap_or(CAP_MS).min(CAP_MS);
-        self.unnecessary = (self.unnecessary + 1).min(16);
+        let bound = Backoff::new(FIRST_MS, CAP_MS).delay(self.unnecessary);
+        self.unnecessary = self.unnecessary.saturating_add(1);
         // At least half of the bound: the load must go down, not only be spread.
         self.not_before_ms = now_ms.saturating_add(bound / 2).saturating_add(random % (bound / 2 + 1));
     }

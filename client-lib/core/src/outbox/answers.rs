@@ -1,5 +1,6 @@
 //! Handles the server's answers: `Opened`, `Posted` and `Refused`.
 
+use rove_protocol::backoff::Backoff;
 use rove_protocol::ids::{PostNo, Seq};
 use rove_protocol::message::{Posted, Refused};
 use rove_protocol::registry::{ErrorCode, EventKind};
@@ -130,7 +131,7 @@ impl Outbox {
                     stream.refusals = (stream.refusals + u32::from(!follows)).clamp(1, 16);
                     stream.refusals
                 });
-                let bound = (RETRY_BASE_MS << refusals.min(10)).min(RETRY_CAP_MS);
+                let bound = Backoff::new(RETRY_BASE_MS, RETRY_CAP_MS).delay(refusals);
                 wait_ms = wait_ms.saturating_add(bound / 2 + random % (bound / 2));
             }
         }

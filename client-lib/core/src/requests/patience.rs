@@ -3,6 +3,8 @@
 //! A short time-out finds a dead node soon, and shuts out a slow link. So each time-out of the
 //! client has a base for good links, follows the measured round trip, and doubles when it expires.
 
+use rove_protocol::backoff::Backoff;
+
 /// Limit of a time-out that has grown. A WebSocket session needs about 20 s at a round trip of 3 s
 /// and 16 kbit/s, and more if other data fills the link.
 pub const MAX_PATIENCE_MS: u64 = 60_000;
@@ -38,7 +40,7 @@ impl Patience {
     /// Each round trip counts twice, for lost packets and full queues.
     pub fn allow_ms(self, base_ms: u64, round_trips: u64) -> u64 {
         let first_ms = base_ms.max(self.round_trip_ms.saturating_mul(2 * round_trips));
-        first_ms.saturating_mul(1 << self.time_outs.min(16)).min(MAX_PATIENCE_MS).max(base_ms)
+        Backoff::new(first_ms, MAX_PATIENCE_MS).delay(self.time_outs).max(base_ms)
     }
 }
 

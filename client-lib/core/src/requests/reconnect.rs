@@ -3,6 +3,8 @@
 //! It has full jitter: each wait is random between zero and a bound that doubles. So when a node
 //! dies, its thousands of clients do not reconnect in waves.
 
+use rove_protocol::backoff;
+
 /// Bound of the first wait: one round trip of a bad mobile network. A short failure is over before
 /// the user notices it.
 pub const BASE_MS: u64 = 250;
@@ -12,6 +14,7 @@ pub const CAP_MS: u64 = 30_000;
 /// server that accepts sessions and drops them must not be overloaded.
 pub const STABLE_MS: u64 = 10_000;
 
+/// Counts the failed attempts, and draws each wait below its bound.
 #[derive(Debug, Clone)]
 pub struct Backoff {
     cap_ms: u64,
@@ -33,7 +36,7 @@ impl Backoff {
 
     /// Returns the next wait, in milliseconds. `random` is any uniformly distributed number.
     pub fn next_ms(&mut self, random: u64) -> u64 {
-        let bound = BASE_MS.checked_shl(self.attempt).unwrap_or(u64::MAX).min(self.cap_ms).max(1);
+        let bound = backoff::Backoff::new(BASE_MS, self.cap_ms).delay(self.attempt).max(1);
         self.attempt = (self.attempt + 1).min(16);
         std::mem::take(&mut self.floor_ms).saturating_add(random % bound)
     }

@@ -1,5 +1,6 @@
 //! Decides what the leader of a partition sends to the webhook of a back end, and when.
 
+use rove_protocol::backoff::Backoff;
 use rove_protocol::ids::PartitionId;
 
 use super::gap::{Gap, Reader};
@@ -14,8 +15,7 @@ const EVENTS: usize = 256;
 /// Limit of the characters of a stored error.
 const ERROR: usize = 200;
 /// The pause after a failure doubles from 0.25 s to 30 s. A receiver that is back waits no longer.
-const FIRST_PAUSE_MS: u64 = 250;
-const LONGEST_PAUSE_MS: u64 = 30_000;
+const PAUSE_MS: Backoff<u64> = Backoff::new(250, 30_000);
 /// Calls that must succeed in a row before the size doubles again.
 const GROW_AFTER: u32 = 16;
 /// A receiver that refuses an event of this size has another problem than the size.
@@ -187,7 +187,7 @@ impl Pace {
         if answer == Answer::TooLarge && (events > 1 || self.truncates) {
             return 0;
         }
-        self.pause_ms = (self.pause_ms * 2).max(least_ms).clamp(FIRST_PAUSE_MS, LONGEST_PAUSE_MS);
+        self.pause_ms = PAUSE_MS.after(self.pause_ms).max(least_ms).min(PAUSE_MS.longest);
         self.pause_ms
     }
 }

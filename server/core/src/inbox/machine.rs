@@ -5,6 +5,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
+use rove_protocol::backoff::Backoff;
 use rove_protocol::ids::{AccountId, MessageId, PartitionId};
 use rove_protocol::message::{InboxLine, InboxOpen, InboxSynced};
 
@@ -17,12 +18,12 @@ pub const ENTRIES: usize = 32;
 const PUBLISHING_MS: u64 = 1;
 /// The first and the longest wait after a refused read. A full queue has some tens of milliseconds
 /// of work.
-const RETRY_MS: (u64, u64) = (10, 640);
+const RETRY_MS: Backoff<u64> = Backoff::new(10, 640);
 
 /// Returns the wait after reads were refused `refusals` times in a row. It differs between
 /// accounts, so that they do not return together.
 pub fn retry_ms(account: AccountId, refusals: u32) -> u64 {
-    let wait_ms = (RETRY_MS.0 << refusals.saturating_sub(1).min(16)).min(RETRY_MS.1);
+    let wait_ms = RETRY_MS.delay(refusals.saturating_sub(1));
     wait_ms + xxhash_rust::xxh3::xxh3_64(&account.0.to_le_bytes()) % wait_ms
 }
 

@@ -5,6 +5,7 @@
 
 use std::collections::{BTreeSet, VecDeque};
 
+use rove_protocol::backoff::Backoff;
 use rove_protocol::ids::NodeId;
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -13,8 +14,7 @@ use super::{Body, Part, Written};
 
 /// Ticks that a due result may be late on a LAN: 300 ms, about an election. The wait doubles with
 /// each source that does not answer, so that a slow network still works.
-const PATIENCE: u32 = 6;
-const MOST_PATIENCE: u32 = 48;
+const PATIENCE: Backoff<u32> = Backoff::new(6, 48);
 /// Ticks between two messages that keep an idle stream open.
 const KEEP_OPEN: u32 = 20;
 /// Ticks after which the replica tries the leader again: 10 s.
@@ -166,7 +166,7 @@ impl Follower {
         let is_due = group.committed > after;
         stream.ticks += 1;
         stream.late = if is_due && !is_full { stream.late + 1 } else { 0 };
-        if stream.late > (PATIENCE << self.failures.min(8)).min(MOST_PATIENCE) + group.extra_ticks {
+        if stream.late > PATIENCE.delay(self.failures) + group.extra_ticks {
             self.end(true);
         } else if !is_due && stream.ticks >= RETURN_AFTER && group.leader.is_some_and(|leader| leader != stream.source)
         {

@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
+use rove_protocol::backoff::Backoff;
 use tokio::time::Instant;
 
 /// The width of a new host: 4. It can grow quickly, and cannot occupy many places.
@@ -199,7 +200,7 @@ impl<T> Schedule<T> {
 /// `jitter`, from 0 to 1, adds up to a quarter, so that jobs that failed together are not retried
 /// together.
 pub(super) fn pause(first: Duration, attempts: u32, after: Option<Duration>, jitter: f64) -> Duration {
-    let doubled = first.saturating_mul(1 << attempts.saturating_sub(1).min(16)).min(LONGEST_PAUSE);
+    let doubled = Backoff::new(first, LONGEST_PAUSE).delay(attempts.saturating_sub(1));
     doubled.max(after.unwrap_or_default()).saturating_add(doubled.mul_f64(jitter / 4.0))
 }
 

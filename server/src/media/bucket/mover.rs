@@ -12,6 +12,7 @@ use std::time::Duration;
 
 use futures::{StreamExt as _, stream};
 use rove_core::media::{Eviction, Scope};
+use rove_protocol::backoff::Backoff;
 use rove_protocol::file::FileRef;
 use rove_protocol::ids::{ConversationId, PartitionId};
 use tokio::time::{Instant, timeout};
@@ -34,7 +35,7 @@ const FAILURES_IN_A_ROW: usize = 2 * AT_ONCE;
 /// How often the node looks at its leaderships and at the size of its files.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 /// The first and the longest pause after a failure. The pause doubles.
-const RETRY: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(30));
+const RETRY: Backoff<Duration> = Backoff::new(Duration::from_secs(1), Duration::from_secs(30));
 /// After a search of the disk, the next one waits 20 times as long as it took.
 const REST_FACTOR: u32 = 20;
 
@@ -93,7 +94,7 @@ impl Media {
                     Err(MoveError::Node(_)) => turn.at = Instant::now() + LOOK_EVERY,
                     Err(MoveError::Bucket(error)) => {
                         bucket.backlog.failed(&error);
-                        let pause = turn.pause.map_or(RETRY.0, |pause| (pause * 2).min(RETRY.1));
+                        let pause = RETRY.after(turn.pause.unwrap_or_default());
                         (turn.at, turn.pause) = (Instant::now() + pause, Some(pause));
                     }
                 }

@@ -6,6 +6,7 @@ use std::time::Duration;
 use rove_client::ids::{AccountId, ConversationId, Seq};
 use rove_client::registry::ErrorCode;
 use rove_client::{Client, Conversation, Error, Options, ServerAddress, SharedEndpoint, StoreLocation};
+use rove_protocol::backoff::Backoff;
 use tokio::task::JoinSet;
 
 use super::ReplayArgs;
@@ -15,9 +16,8 @@ use crate::cli::common::error::Failure;
 
 /// The accounts exist for one run on a test server, so this password protects nothing.
 const PASSWORD: &str = "replayed for testing";
-/// The first pause before a retry, if the server does not suggest one.
-const FIRST_WAIT: Duration = Duration::from_millis(200);
-const LAST_WAIT: Duration = Duration::from_secs(5);
+/// The pauses before a retry, if the server does not suggest a longer one.
+const RETRY: Backoff<Duration> = Backoff::new(Duration::from_millis(200), Duration::from_secs(5));
 /// Clients that close at the same time. Each one waits until its connection has ended.
 const LEAVING: usize = 64;
 /// Conversations that are opened at the same time.
@@ -258,7 +258,7 @@ async fn retry<T, F>(progress: &Progress, mut attempt: impl FnMut() -> F) -> Res
 where
     F: Future<Output = Result<T, Error>>,
 {
-    let mut wait = FIRST_WAIT;
+    let mut wait = RETRY.first;
     loop {
         let error = match attempt().await {
             Ok(value) => return Ok(value),
@@ -269,7 +269,7 @@ where
             () = tokio::time::sleep(wait.max(advice)) => {}
             () = progress.stalled() => return Err(error),
         }
-        wait = (wait * 2).min(LAST_WAIT);
+        wait = RETRY.after(wait);
     }
 }
 

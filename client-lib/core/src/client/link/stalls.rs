@@ -9,6 +9,8 @@
 //! - After the wait, the node must answer a new heartbeat, which shows that the link works.
 //! - The wait grows with each move that has not helped.
 
+use rove_protocol::backoff::Backoff;
+
 use super::connections::Connection;
 use super::time_outs::TimeOuts;
 use crate::client::io::{Io, Stall};
@@ -117,7 +119,7 @@ impl Stalls {
     /// to a quarter.
     fn wait_ms(&mut self, io: &mut Io) -> u64 {
         let usual_ms = STALL_MS.max(2 * io.progress.answer_ms(io.now_ms()));
-        let grown_ms = usual_ms.max((STALL_MS * 3 / 4) << self.moves.min(16));
+        let grown_ms = usual_ms.max(Backoff::new(STALL_MS * 3 / 4, MAX_PATIENCE_MS).delay(self.moves));
         let wait_ms = grown_ms.min(MAX_PATIENCE_MS);
         wait_ms + wait_ms * (*self.random.get_or_insert_with(|| io.random()) % 256) / 1_024
     }

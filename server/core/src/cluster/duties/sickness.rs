@@ -7,6 +7,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use rove_protocol::backoff::Backoff;
 use rove_protocol::ids::{NodeId, PartitionId};
 
 use super::{MISPLACED_MS, RESIGN_MS, Since, View, position};
@@ -14,10 +15,9 @@ use crate::cluster::health::{Health, Part, SLOW};
 
 /// The time without symptoms after which a node serves again. It doubles with each relapse, because
 /// a disk may be slow only under the load of clients.
-const FIRST_WAIT_MS: u64 = 5_000;
-const LONGEST_WAIT_MS: u64 = 160_000;
+const WAIT_MS: Backoff<u64> = Backoff::new(5_000, 160_000);
 /// Symptoms that return within this time are a relapse.
-const RELAPSE_WITHIN_MS: u64 = 2 * LONGEST_WAIT_MS;
+const RELAPSE_WITHIN_MS: u64 = 2 * WAIT_MS.longest;
 
 /// Another node is better off if its slowest part is this many times as fast. It stays so down to
 /// half of that, so that the verdict does not flap.
@@ -103,7 +103,7 @@ impl SicknessWatch {
         }
         if self.symptom.is_none() {
             let is_relapse = quiet_ms.is_some_and(|quiet_ms| quiet_ms < RELAPSE_WITHIN_MS);
-            self.wait_ms = if is_relapse { (2 * self.wait_ms).min(LONGEST_WAIT_MS) } else { FIRST_WAIT_MS };
+            self.wait_ms = if is_relapse { WAIT_MS.after(self.wait_ms) } else { WAIT_MS.first };
         }
         self.symptom = symptom;
         self.seen_ms = Some(now_ms);

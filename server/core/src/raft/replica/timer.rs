@@ -12,14 +12,15 @@
 //!   election has not begun for the others until then.
 
 use raft::{INVALID_ID, StateRole};
+use rove_protocol::backoff::Backoff;
 
 use super::Replica;
 use crate::raft::config::ELECTION_TICKS;
 
 /// Elections in a row that keep the usual timeout. Split votes are common, and need no more time.
 const USUAL_ELECTIONS: u32 = 2;
-/// How often the timeout doubles at most: from a quarter of a second to 8 s.
-const MOST_DOUBLINGS: u32 = 5;
+/// The longest timeout, as a multiple of the usual one: from a quarter of a second to 8 s.
+const MOST_GROWTH: u32 = 32;
 /// Timeouts for which a leader that has resigned starts no election. The others need at most two.
 const RESIGNED_TIMEOUTS: u64 = 3;
 
@@ -84,7 +85,8 @@ impl Replica {
             timer.elections = timer.elections.saturating_add(1);
         }
         let doublings = if is_candidate { timer.elections.saturating_sub(USUAL_ELECTIONS) } else { 0 };
-        let mut timeout = (ELECTION_TICKS + timer.extra_ticks) << doublings.min(MOST_DOUBLINGS);
+        let usual = ELECTION_TICKS + timer.extra_ticks;
+        let mut timeout = Backoff::new(usual, usual.saturating_mul(MOST_GROWTH)).delay(doublings);
         if is_candidate || raft.state == StateRole::Leader {
             timeout += timer.write_ticks;
         }

@@ -1,5 +1,6 @@
 //! The inbox stream. It brings one entry for each conversation that has changed.
 
+use rove_protocol::backoff::Backoff;
 use rove_protocol::ids::{MessageId, PartitionId};
 use rove_protocol::message::{InboxLine, InboxOpen, LineDetails, PartitionCursor};
 use rove_protocol::registry::ErrorCode;
@@ -13,7 +14,7 @@ use crate::storage::store::{AWAITS_LIST, Change, RESTORE};
 
 /// The shortest wait before an inbox is opened again that the server has closed. It doubles each
 /// time.
-const REOPEN_MS: u64 = 100;
+const REOPEN_MS: Backoff<u64> = Backoff::new(100, 3_200);
 /// Limit of attempts in a row: 6 to 13 s in all. After them another node may serve better.
 const REOPENS: u32 = 6;
 
@@ -111,7 +112,7 @@ impl Inbox {
             return false;
         }
         io.end_stream(stream, Action::Finish);
-        let wait_ms = REOPEN_MS << self.closures;
+        let wait_ms = REOPEN_MS.delay(self.closures);
         self.closures += 1;
         self.reopen_ms = Some(io.now_ms() + wait_ms + io.random() % wait_ms);
         // The new stream counts its versions from the beginning.

@@ -4,15 +4,15 @@
 
 use std::collections::VecDeque;
 
+use rove_protocol::backoff::Backoff;
 use rove_protocol::ids::ConversationId;
 
 use crate::client::conversations::table::Table;
 use crate::client::io::Io;
 
-/// The first wait for a confirmation. It is longer than a round trip of the slowest link.
-const WAIT_MS: u64 = 5_000;
-/// Each repeated `Mark` doubles the wait for the rest of the session, at most this often.
-const DOUBLINGS: u32 = 6;
+/// The waits for a confirmation. The first is longer than a round trip of the slowest link. Each
+/// repeated `Mark` doubles the wait for the rest of the session.
+const WAIT_MS: Backoff<u64> = Backoff::new(5_000, 320_000);
 
 #[derive(Debug, Default)]
 pub(super) struct Unconfirmed {
@@ -25,7 +25,7 @@ impl Unconfirmed {
     pub(super) fn stream_ended(&mut self, io: &mut Io, table: &Table, id: ConversationId) {
         self.waiting.retain(|(other, _)| *other != id);
         if table.get(id).is_some_and(|conv| !conv.is_settled()) {
-            let at_ms = io.now_ms() + (WAIT_MS << self.repetitions.min(DOUBLINGS));
+            let at_ms = io.now_ms() + WAIT_MS.delay(self.repetitions);
             self.waiting.push_back((id, at_ms));
             io.wake_at(at_ms);
         }
