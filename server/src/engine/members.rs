@@ -1,7 +1,7 @@
 //! Passes the member map from the directory to the Raft groups.
 //!
 //! 1. The directory on this node applies a new map, and [`Node::member_map`] reports it.
-//! 2. The keeper (`server/src/cluster/keeper.rs`) saves the map, and admits the nodes in it.
+//! 2. The keeper (`server/src/cluster/keeper/`) saves the map, and admits the nodes in it.
 //! 3. The keeper calls [`Node::follow`]. The Raft groups that this node leads then change their
 //!    members according to the map.
 

@@ -14,8 +14,12 @@
 //! 4. The transport then connects to the nodes in the map, and disconnects all others. The Raft
 //!    groups that this node leads change their members.
 //!
-//! The keeper also decides which peers are admitted. A node may be rejected because of its data
-//! directory, its configuration or its apply versions.
+//! `greeting` decides which peers are admitted, and `exclusion` keeps the reason why this node is
+//! not. `task` follows the directory, and does the periodic checks.
+
+mod exclusion;
+mod greeting;
+mod task;
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
@@ -29,22 +33,13 @@ use rove_core::cluster::membership::MemberMap;
 use rove_core::directory::invitations::Invitations;
 use rove_protocol::ids::NodeId;
 use tokio::sync::watch;
-use tokio::time::{Instant, MissedTickBehavior};
-use tokio_util::sync::CancellationToken;
 
-use super::Nodes;
+use self::exclusion::Exclusion;
 use super::addresses::Addresses;
 use super::record_writer::RecordWriter;
-use crate::cluster::Drainer;
 use crate::engine::Node;
-use crate::interconnect::{Interconnect, NotAllowed, PeerAddress, PeerStatus};
-use crate::media::Media;
+use crate::interconnect::{Interconnect, PeerAddress, PeerStatus};
 use crate::storage::formation::FormationFile;
-
-/// The interval between two checks whether a leaving node has left every Raft group.
-const CHECK_EVERY: Duration = Duration::from_millis(200);
-/// How long a report may still arrive from a process that has ended.
-const IN_FLIGHT: Duration = Duration::from_secs(1);
 
 /// The result of saving a formation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -65,10 +60,7 @@ pub struct MapKeeper {
     pub(super) invitations: Mutex<(Invitations, u64)>,
     /// How many times this node was rebuilt. `None` until it belongs to a cluster.
     pub(super) rebuild: watch::Sender<Option<u32>>,
-    /// The last logged reason why this node is not admitted to the cluster.
-    excluded: Mutex<Option<FormationError>>,
-    /// The reason why this node cannot take part in the cluster, however long it waits.
-    permanently_excluded: watch::Sender<Option<FormationError>>,
+    exclusion: Exclusion,
     /// The nodes that could confirm the data directory, while this node waits for one of them.
     pub(super) could_confirm: Mutex<Vec<NodeId>>,
     /// Set when the transport has started. It gets earlier changes then.
@@ -102,8 +94,7 @@ impl MapKeeper {
             records: RecordWriter::new(file),
             formation: Mutex::new(formation),
             rebuild,
-            excluded: Mutex::default(),
-            permanently_excluded: watch::Sender::default(),
+            exclusion: Exclusion::new(me),
             could_confirm: Mutex::default(),
             transport: OnceLock::new(),
             node: OnceLock::new(),
@@ -152,93 +143,6 @@ impl MapKeeper {
         self.transport.get().map(Interconnect::peers).unwrap_or_default()
     }
 
-    /// Admits a peer that connects, with its introduction.
-    ///
-    /// # Errors
-    /// As [`MapKeeper::hear`].
-    pub fn greet(&self, from: NodeId, introduction: &[u8]) -> Result<(), NotAllowed> {
-        let peer = self.admit(from, introduction, true)?;
-        self.formation.lock().connected(from);
-        let lacked = self.peers().iter().any(|known| known.node == from && known.address.is_empty());
-        let has_moved = self.addresses.lock().hear(from, peer.boot.store, &peer.address);
-        if has_moved || lacked {
-            self.act();
-        }
-        Ok(())
-    }
-
-    /// Handles a new introduction of a connected peer. Also used to check a peer again after a
-    /// change of the members.
-    ///
-    /// # Errors
-    /// The peer is not admitted. Both nodes log the reason.
-    pub fn hear(&self, from: NodeId, introduction: &[u8]) -> Result<(), NotAllowed> {
-        self.admit(from, introduction, false).map(drop)
-    }
-
-    fn admit(&self, from: NodeId, introduction: &[u8], connects: bool) -> Result<Introduction, NotAllowed> {
-        let peer: Introduction =
-            postcard::from_bytes(introduction).map_err(|error| format!("invalid introduction: {error}"))?;
-        let mut formation = self.formation.lock();
-        let mut next = formation.clone();
-        match next.hear(from, &peer) {
-            Ok(false) => *formation = next,
-            Ok(true) => {
-                let kept = self.keep(&mut formation, next).map_err(|error| error.to_string())?;
-                if kept == Kept::Later {
-                    // The old map decides about the peer. Its errors would be out of date.
-                    let mut next = formation.clone();
-                    next.hear(from, &Introduction { map: None, ..peer.clone() }).map_err(|_| {
-                        format!("node {} has a slow disk, and has not stored the new list of members yet", self.me)
-                    })?;
-                    self.keep(&mut formation, next).map_err(|error| error.to_string())?;
-                }
-                drop(formation);
-                if kept == Kept::NewMap {
-                    self.act();
-                }
-            }
-            Err(error) => {
-                // This keeps the rejected peer in memory, for the operator. There is nothing to
-                // save. On an older connection, the peer may have restarted with another disk
-                // since.
-                if connects {
-                    *formation = next;
-                }
-                let invited = self.is_invited(&formation, from);
-                let waits = formation.map().is_none() && !formation.may_found();
-                drop(formation);
-                if invited {
-                    let why = format!(
-                        "node {from} has joined with a token; the cluster adds it when it is ready for a change"
-                    );
-                    return Err(NotAllowed { invited, ..why.into() });
-                }
-                self.refused(&error);
-                if waits && peer.map.as_ref().is_some_and(|map| map.present(self.me).is_some()) {
-                    // The member can replace this node's data directory only after it has seen it.
-                    self.dial_too(from, &peer.address);
-                }
-                // Only a node whose own map still contains it as a member is notified that it was
-                // removed. Any other node waits to be added.
-                let was_member =
-                    peer.map.and_then(|map| Some(map.present(from)?.store == peer.boot.store)).unwrap_or(false);
-                let removed = was_member && error == FormationError::Removed { node: from };
-                return Err(NotAllowed { why: error.to_string(), removed, invited });
-            }
-        }
-        Ok(peer)
-    }
-
-    /// Dials the missing members at the addresses at which other nodes reach them.
-    fn find_missing(&self, nodes: &Nodes) {
-        for peer in self.transport().into_iter().flat_map(Interconnect::peers).filter(|peer| !peer.connected) {
-            if let Some(address) = nodes.notes().values().find_map(|notes| notes.addresses.get(&peer.node)) {
-                self.dial_too(peer.node, address);
-            }
-        }
-    }
-
     fn dial_too(&self, node: NodeId, address: &str) {
         let map = self.map();
         let is_new = self.addresses.lock().hint(map.as_ref(), node, address);
@@ -252,22 +156,6 @@ impl MapKeeper {
         self.formation.lock().note_old_copy(node);
     }
 
-    /// Finds the members that still report after a process with their number was rejected. They
-    /// have their disks. `since` has the time at which each rejection was noticed.
-    fn find_running(&self, nodes: &Nodes, since: &mut BTreeMap<NodeId, Instant>) {
-        let rejected = self.formation.lock().without_disk().clone();
-        since.retain(|node, _| rejected.contains(node));
-        if rejected.is_empty() {
-            return;
-        }
-        for seen in nodes.seen().into_iter().filter(|seen| rejected.contains(&seen.node)) {
-            if since.entry(seen.node).or_insert_with(Instant::now).elapsed() > seen.age.saturating_add(IN_FLIGHT) {
-                since.remove(&seen.node);
-                self.formation.lock().note_running(seen.node);
-            }
-        }
-    }
-
     /// See [`Formation::is_without_disk`].
     pub(super) fn is_without_disk(&self, node: NodeId) -> bool {
         self.formation.lock().is_without_disk(node)
@@ -278,12 +166,6 @@ impl MapKeeper {
         let formation = self.formation.lock();
         let nodes = formation.map().into_iter().flat_map(MemberMap::all_present).map(|(node, _)| node);
         nodes.filter(|node| *node != self.me).collect()
-    }
-
-    /// Handles the message of a member that this node was removed.
-    pub fn removed(&self, by: NodeId) {
-        tracing::debug!(%by, "this node was removed from the cluster");
-        self.refused(&FormationError::Removed { node: self.me });
     }
 
     /// Like [`MapKeeper::adopt`], but waits up to `patience` for a slow disk.
@@ -376,102 +258,21 @@ impl MapKeeper {
             let joins = before.is_none() && rebuild.is_some();
             if joins {
                 *before = rebuild;
-                *self.excluded.lock() = None;
+                self.exclusion.admitted();
             }
             joins
         });
         version
     }
 
-    /// Logs and keeps an error that concerns this node, because its operator has to act.
-    fn refused(&self, error: &FormationError) {
-        let concerns_this_node = match error {
-            FormationError::OtherStore { node, .. }
-            | FormationError::Replaced { node, .. }
-            | FormationError::OldCopy { node, .. }
-            | FormationError::CannotApply { node, .. }
-            | FormationError::NotMember { node }
-            | FormationError::Removed { node } => *node == self.me,
-            FormationError::OtherPartitions { .. }
-            | FormationError::OtherFounding { .. }
-            | FormationError::OtherMembers { .. } => true,
-        };
-        let mut excluded = self.excluded.lock();
-        if concerns_this_node && excluded.as_ref() != Some(error) {
-            tracing::error!("this node is not admitted to the cluster: {error}");
-            *excluded = Some(error.clone());
-        }
-        drop(excluded);
-        let permanent = match error {
-            FormationError::CannotApply { .. } => true,
-            // A node that does not belong to the cluster waits to be added.
-            FormationError::Removed { .. } => self.formation.lock().rebuild().is_some(),
-            _ => false,
-        };
-        if concerns_this_node && permanent {
-            self.permanently_excluded.send_replace(Some(error.clone()));
-        }
-    }
-
     /// Waits until it is certain that this node cannot take part in the cluster, and returns why.
     /// The process must then end.
     pub async fn permanently_excluded(&self) -> FormationError {
-        let mut excluded = self.permanently_excluded.subscribe();
-        // This cannot fail, because `self` has the sender.
-        let why = excluded.wait_for(Option::is_some).await.ok().and_then(|why| why.clone());
-        match why {
-            Some(why) => why,
-            None => std::future::pending().await,
-        }
+        self.exclusion.permanent().await
     }
 
     pub fn excluded(&self) -> Option<FormationError> {
-        self.excluded.lock().clone()
-    }
-
-    /// Runs until `stop` is cancelled. Adopts the maps of the directory, drains this node if it is
-    /// to leave, and ends the removal of nodes that have left every Raft group.
-    pub async fn watch(
-        self: Arc<Self>,
-        nodes: Arc<Nodes>,
-        media: Media,
-        drainer: Arc<Drainer>,
-        stop: CancellationToken,
-    ) {
-        let node = nodes.node();
-        let mut member_map = node.member_map();
-        member_map.mark_changed();
-        let mut saved_map = self.records.saved_map();
-        let mut left_at = None;
-        let mut rejected_since = BTreeMap::new();
-        let mut check = tokio::time::interval(CHECK_EVERY);
-        check.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        loop {
-            tokio::select! {
-                () = stop.cancelled() => return,
-                changed = member_map.changed() => {
-                    if changed.is_err() {
-                        return;
-                    }
-                    let map = member_map.borrow_and_update().clone();
-                    if let Some(map) = map {
-                        self.adopt(&map);
-                    }
-                }
-                Ok(()) = saved_map.changed() => {
-                    let map = saved_map.borrow_and_update().clone();
-                    if let Some(map) = map {
-                        self.adopt(&map);
-                    }
-                }
-                _ = check.tick() => {
-                    self.find_missing(&nodes);
-                    self.find_running(&nodes, &mut rejected_since);
-                    self.drain_if_leaving(&nodes, &drainer);
-                    self.end_leaving(&nodes, &media, &mut left_at).await;
-                }
-            }
-        }
+        self.exclusion.reason()
     }
 }
 
