@@ -14,14 +14,14 @@ use rove_core::cluster::membership::SPREAD_MEMBERS;
 
 use super::repository::LOST_AND_FOUND;
 use super::{BackupError, kill};
-use crate::config::portable::FILES;
+use crate::config::portable::packed_files;
 use crate::config::{Config, Source};
 
 const CONFIG: &str = "rove.toml";
 pub(crate) const UNFINISHED: &str = "rove.toml.restoring";
 /// Marks the data directory too, which another configuration may name.
 pub(crate) const HALF_DATA: &str = "restoring";
-/// The entries that each attempt writes again, besides [`FILES`] and the certificate of the node.
+/// The entries that each attempt writes again, besides the packed files and the node's certificate.
 const QUICK: [&str; 7] = ["ca", "ca.pem", "backup.key", "directory", "cluster.json", "time.json", super::memory::FILE];
 /// The entries that take long: the conversations, and the files.
 const STATE: &str = "state";
@@ -43,7 +43,7 @@ pub(super) struct Target {
 
 fn quick_names() -> impl Iterator<Item = String> {
     let nodes = (1..=SPREAD_MEMBERS).flat_map(|node| ["pem", "key"].map(|end| format!("node-{node}.{end}")));
-    let names = QUICK.into_iter().chain(FILES.map(|(_, name)| name)).map(str::to_owned).chain(nodes);
+    let names = QUICK.into_iter().chain(packed_files().map(|(_, name)| name)).map(str::to_owned).chain(nodes);
     names.flat_map(|name| [format!("{name}.new"), name])
 }
 

@@ -11,37 +11,8 @@ use rove_core::cluster::room::Disk;
 use rove_protocol::ids::NodeId;
 use serde::{Deserialize, Serialize};
 
-/// The keys whose effect must not depend on the node that a client reaches, or that leads. For a
-/// table, only its presence is compared.
-const SHARED: [&str; 27] = [
-    "accounts.sign_up",
-    "accounts.consent",
-    "accounts.rate_limits",
-    "accounts.access_token_minutes",
-    "accounts.refresh_token_days",
-    "accounts.erase_after_days",
-    "acme.directory",
-    "erase_within_s",
-    "keep_days",
-    "key_reset_needs_proof",
-    "notification_previews",
-    "media.max_file_mib",
-    "media.account_mib",
-    "media.bucket.url",
-    "oidc.issuer",
-    "oidc.handle",
-    "oidc.web_client_id",
-    "policy.create_conversations",
-    "policy.find_accounts",
-    "policy.edit_profile",
-    "policy.leave",
-    "policy.delete_account",
-    "policy.block_bots",
-    "policy.encryption",
-    "policy.signals",
-    "push",
-    "push.webhook.enabled",
-];
+use crate::config::settings::{self, SettingScope, TABLES, is_within};
+
 /// The beginning of a problem that the doctor takes for a fault.
 pub(crate) const FOREIGN_NODE: &str = "is dialled by a node with another authority";
 /// Limit of a value in characters. Nodes send their notes every second, and one packet should do.
@@ -55,7 +26,7 @@ pub struct Notes {
     pub not_ready: Option<String>,
     /// Each continues a sentence that begins with "node 3".
     pub problems: Vec<String>,
-    /// The values in force of the `SHARED` keys.
+    /// The values in force of the keys that all nodes should share.
     pub settings: BTreeMap<String, String>,
     /// What the node remembers of the backups. Sent after the other fields, because it is newer.
     #[serde(skip)]
@@ -81,10 +52,12 @@ pub struct Notes {
 pub(super) fn shared(settings: &BTreeMap<String, toml::Value>) -> BTreeMap<String, String> {
     let value = |key: &str| match settings.get(key) {
         Some(value) => value.to_string().chars().take(VALUE_CHARS).collect(),
-        None if settings.keys().any(|other| other.split('.').next() == Some(key)) => "set".to_owned(),
+        None if settings.keys().any(|other| is_within(other, key)) => "set".to_owned(),
         None => "not set".to_owned(),
     };
-    SHARED.into_iter().map(|key| (key.to_owned(), value(key))).collect()
+    let keys = settings::all().filter(|setting| setting.scope == SettingScope::Shared).map(|setting| setting.key);
+    let tables = TABLES.iter().filter(|table| table.is_presence_shared).map(|table| table.name);
+    keys.chain(tables).map(|key| (key.to_owned(), value(key))).collect()
 }
 
 /// Returns the problems of all nodes, and a warning for each setting in which they differ. A node

@@ -18,20 +18,13 @@ const NAMES: usize = 100;
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct AcmeSection {
-    /// The contact of the account at the authority. The node accepts the authority's terms of
-    /// service for you.
     pub email: String,
-    /// The URL of the authority's directory.
     #[serde(default = "lets_encrypt")]
     pub directory: String,
-    /// For a private authority: the roots, in PEM, with which the node checks the directory's
-    /// server. They replace those of the system.
     #[serde(default)]
     pub ca_file: Option<PathBuf>,
-    /// The TCP address at which the node answers challenges. The authority connects to port 80.
     #[serde(default = "port_80")]
     pub listen: SocketAddr,
-    /// Further names for the certificate. It always has the name in `advertise` of each node.
     #[serde(default)]
     pub names: Vec<String>,
 }

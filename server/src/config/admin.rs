@@ -15,12 +15,8 @@ const TOKEN: usize = 32;
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct AdminSection {
-    /// The TCP address of the interface, such as `127.0.0.1:7685`.
     pub listen: SocketAddr,
-    /// The file with the token that each request must name. It is read for each request, so a new
-    /// token needs no restart.
     pub token_file: PathBuf,
-    /// Serve `/metrics` at `listen_https` too, without the token.
     #[serde(default = "yes")]
     pub public_metrics: bool,
 }

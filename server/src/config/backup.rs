@@ -15,30 +15,17 @@ const COMMENT: &str = "# Backups; see docs/operating/backup.md. `rove-server bac
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct BackupSection {
-    /// A directory, or a bucket and a prefix in it: `s3://my-bucket/rove`, `gs://…` or `az://…`.
     pub url: String,
-    /// The file with the key that encrypts the backups.
     pub key_file: PathBuf,
-    /// The node that writes the backups. Other nodes ignore this table.
     pub node: u64,
-    /// A random value that `backup init` also writes beside the backups. A node with another value
-    /// does not write or delete there.
     pub owner: String,
-    /// Seconds from the beginning of one backup to the next.
     pub every_s: u64,
-    /// Seconds after which a backup is deleted. The newest backup is never deleted.
     pub keep_s: u64,
-    /// Also keeps the last backup of this many hours that have one, however old it is.
     pub keep_hourly: u64,
-    /// Also keeps the last backup of this many days that have one, in UTC.
     pub keep_daily: u64,
-    /// Also keeps the last backup of this many months that have one. Deleted texts stay as long.
     pub keep_monthly: u64,
-    /// Limit of the data that a backup reads, in MB a second.
     pub mb_per_s: u64,
-    /// For a bucket: a TOML file with the options that are secret.
     pub secrets_file: PathBuf,
-    /// For a bucket: options of the crate `object_store`, such as `endpoint` and `region`.
     pub options: BTreeMap<String, String>,
     /// The keys of the policy that neither the file nor the environment has. It is not a key.
     #[serde(skip)]

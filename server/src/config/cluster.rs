@@ -19,45 +19,24 @@ pub const DEFAULT_CLUSTER_PORT: u16 = super::DEFAULT_PORT + 1;
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ClusterSection {
-    /// The name of the cluster, as given to `rove-server pki ca --cluster`.
     pub name: String,
-    /// The address on which this node listens for the other nodes.
     #[serde(default = "any")]
     pub listen: SocketAddr,
-    /// The `host:port` at which the other nodes reach `listen`, if `peers` does not list this node.
-    /// Without it, the node takes the host from `listen` or `advertise`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub address: Option<String>,
-    /// The certificate of the cluster's authority, in PEM.
     pub ca: PathBuf,
-    /// The private key of the authority, in PEM. With it, the node signs and renews its own
-    /// certificate, and can invite other nodes. The node only reads this file.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ca_key: Option<PathBuf>,
-    /// The certificate that this node shows to the other nodes, in PEM. Required without `ca_key`;
-    /// otherwise `node.pem` in `data_dir`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub certificate: Option<PathBuf>,
-    /// The private key of that certificate, in PEM. Required without `ca_key`; otherwise `node.key`
-    /// in `data_dir`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub key: Option<PathBuf>,
-    /// Whether a node with an empty data directory forms a new cluster with `peers`, or alone. If
-    /// false, it waits until an existing cluster adds it.
     #[serde(default = "yes")]
     pub may_found: bool,
-    /// Entries of each log that are kept in memory for a node that lags, and at most 16 MiB of
-    /// each.
     #[serde(default = "keep_log")]
     pub keep_log: u64,
-    /// MiB of older entries, of all logs together, that stay on disk while an absent node needs
-    /// them. A node that needs more gets snapshots.
     #[serde(default = "keep_log_mib")]
     pub keep_log_mib: u64,
-    /// The nodes that form the cluster, or that a new node dials, including this one. Each entry
-    /// has `node`, the node's id, and `address`, the `host:port` at which the others reach it. The
-    /// cluster itself knows the addresses of nodes that were added later or have moved. A node
-    /// dials both addresses if they differ.
     #[serde(default)]
     pub peers: Vec<PeerEntry>,
     /// Whether the table comes from the file of `rove-server init`. It is not a key.

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 use toml::{Table, Value};
 
-use super::{Config, ConfigError, spelling};
+use super::{Config, ConfigError, settings, spelling};
 
 const PREFIX: &str = "ROVE_";
 /// Variables with this prefix that are not keys of the configuration. The command line, tests, the
@@ -89,11 +89,37 @@ pub(super) fn set(table: &mut Table, key: &str, value: Value) {
     }
 }
 
+/// Returns the value of a key, or a table.
+pub(super) fn get<'a>(table: &'a Table, key: &str) -> Option<&'a Value> {
+    match key.split_once('.') {
+        None => table.get(key),
+        Some((name, rest)) => get(table.get(name)?.as_table()?, rest),
+    }
+}
+
+/// Removes a key or a table, and returns it.
+pub(crate) fn remove_key(table: &mut Table, key: &str) -> Option<Value> {
+    match key.split_once('.') {
+        None => table.remove(key),
+        Some((name, rest)) => remove_key(table.get_mut(name)?.as_table_mut()?, rest),
+    }
+}
+
+/// Returns the value that a key or a table has when the table around it leaves it out.
+///
+/// # Errors
+/// The key is required.
+pub(super) fn default_of(key: &str) -> Result<Option<Value>, toml::de::Error> {
+    let mut others = table(&Config::with_every_key());
+    remove_key(&mut others, key);
+    Ok(remove_key(&mut table(&others.try_into()?), key))
+}
+
 /// Reads the variable of a key that has the type of `example`.
 fn parse(key: &str, text: &str, example: &Value) -> Result<Value, String> {
     let typed = match example {
         // It depends on the directory of the file whether a path is literal.
-        Value::String(_) if spelling::is_path(key, text) => return Ok(text.into()),
+        Value::String(_) if settings::kind(key).is_path(text) => return Ok(text.into()),
         Value::String(_) => None,
         _ => rove_input::trim(text).parse().ok(),
     };

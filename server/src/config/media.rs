@@ -14,7 +14,7 @@ const MAX_MIB: u64 = 1 << 30;
 /// The largest number of transfers. Each needs a connection or a stream, and some memory.
 const MAX_TRANSFERS: u64 = 65_536;
 
-/// Pictures and files. [`commented`](super::commented()) describes each key.
+/// Pictures and files.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct MediaSection {
@@ -46,12 +46,8 @@ pub struct MediaSection {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct BucketSection {
-    /// The bucket and a prefix in it: `s3://my-bucket/rove`, `gs://…` or `az://…`.
     pub url: String,
-    /// A TOML file with the options that are secret. The admin interface shows the configuration,
-    /// so it must have no secrets.
     pub secrets_file: PathBuf,
-    /// Options of the crate `object_store`, such as `endpoint` and `region`.
     pub options: BTreeMap<String, String>,
 }
 

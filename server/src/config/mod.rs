@@ -22,6 +22,7 @@ pub(crate) mod prepared;
 mod proxy;
 #[cfg(test)]
 mod reference;
+pub(crate) mod settings;
 mod spelling;
 mod web;
 mod web_push;
@@ -48,8 +49,8 @@ pub(crate) use backup::{BackupEdit, directory_of};
 pub use cluster::{ClusterSection, DEFAULT_CLUSTER_PORT, PeerEntry};
 pub use commented::commented;
 pub(crate) use edit::{change_file, set_value};
-pub(crate) use environment::secret_keys;
 pub use environment::{Environment, keys};
+pub(crate) use environment::{remove_key, secret_keys};
 pub use media::{BucketSection, MediaSection};
 pub(crate) use omissions::Written;
 pub use policy::PolicySection;
@@ -149,7 +150,7 @@ pub enum LogFormat {
     Json,
 }
 
-/// The configuration of a node. [`commented()`] describes each key. Relative paths are relative to
+/// The configuration of a node. Each key has a row in `settings`. Relative paths are relative to
 /// the file, or to the working directory if there is no file.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
@@ -204,8 +205,6 @@ pub struct Config {
     pub drain_s: u64,
     pub log_format: LogFormat,
     pub log_level: String,
-    /// Whether this is a copy from `restore --rehearsal`. The node then ignores the environment,
-    /// `[push]`, `[acme]`, `[oidc]`, `[backup]` and the buckets.
     pub rehearsal: bool,
     pub accounts: Accounts,
     pub policy: PolicySection,
@@ -598,6 +597,22 @@ pub(crate) mod tests {
 
     pub(crate) fn complete() -> Config {
         Config::with_every_key()
+    }
+
+    /// Returns a configuration with every key, in which all files and directories are `path`.
+    pub(crate) fn with_paths(path: &Path) -> Config {
+        let path = path.to_str().unwrap();
+        let mut table = environment::table(&complete());
+        for setting in settings::all().filter(|setting| setting.kind.is_path(path)) {
+            environment::set(&mut table, setting.key, path.into());
+        }
+        table.try_into().unwrap()
+    }
+
+    /// Returns the path of a file of the repository. The variable is read at run time, because
+    /// several clones may share a build directory.
+    pub(crate) fn repository_file(path: &str) -> PathBuf {
+        PathBuf::from(std::env::var_os("CARGO_MANIFEST_DIR").unwrap()).join("..").join(path)
     }
 
     fn from(path: &Path) -> Result<Config, ConfigError> {

@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 use toml::{Table, Value};
 
 use super::environment::flat;
+use super::settings::{self, OmissionRisk};
 use super::{Config, ConfigError, ProxyUrl, Source, keys, spelling};
 use crate::storage::notes::NoteFile;
 
@@ -21,67 +22,10 @@ const PUBLIC_METRICS: &str = "admin.public_metrics";
 /// must be known before the environment is read.
 const NOT_KEPT: [&str; 2] = [PROXY, "rehearsal"];
 
-/// The change from a written value to the default that is unsafe.
-#[derive(Debug, Clone, Copy)]
-enum Risk {
-    /// The default is the most open value, or leads elsewhere.
-    Change,
-    Rise,
-    Fall,
-    /// The key is a list of ports, in which 0 means all.
-    NewPort,
-}
-
-/// The keys whose defaults can be more open or more destructive than a written value. The `keep_…`
-/// keys of `[backup]` are not here, because the backups remember them.
-const RISKS: [(&str, Risk); 43] = [
-    ("listen_quic", Risk::Change),
-    ("listen_https", Risk::Change),
-    ("erase_within_s", Risk::Rise),
-    ("keep_days", Risk::Change),
-    ("disk_reserve", Risk::Fall),
-    ("max_connections", Risk::Rise),
-    ("max_connections_per_address", Risk::Rise),
-    ("notification_streams", Risk::Rise),
-    ("key_reset_needs_proof", Risk::Change),
-    ("web_chat", Risk::Change),
-    ("rehearsal", Risk::Change),
-    ("accounts.sign_up", Risk::Change),
-    ("accounts.hash_queue", Risk::Rise),
-    ("accounts.access_token_minutes", Risk::Rise),
-    ("accounts.refresh_token_days", Risk::Rise),
-    ("accounts.erase_after_days", Risk::Fall),
-    ("policy.create_conversations", Risk::Change),
-    ("policy.find_accounts", Risk::Change),
-    ("policy.edit_profile", Risk::Change),
-    ("policy.leave", Risk::Change),
-    ("policy.delete_account", Risk::Change),
-    ("policy.block_bots", Risk::Change),
-    ("policy.encryption", Risk::Change),
-    ("media.max_file_mib", Risk::Rise),
-    ("media.account_mib", Risk::Rise),
-    ("media.unposted_mib", Risk::Rise),
-    ("media.uploads_per_account", Risk::Rise),
-    ("media.downloads_per_account", Risk::Rise),
-    ("media.transfers", Risk::Rise),
-    ("media.keep_unposted_s", Risk::Fall),
-    ("media.keep_local_mib", Risk::Fall),
-    ("media.keep_local_s", Risk::Fall),
-    ("acme.directory", Risk::Change),
-    ("acme.ca_file", Risk::Change),
-    ("acme.listen", Risk::Change),
-    (PUBLIC_METRICS, Risk::Change),
-    ("oidc.handle", Risk::Change),
-    (PROXY, Risk::Change),
-    ("push.web.ports", Risk::NewPort),
-    ("push.webhook.ports", Risk::NewPort),
-    ("push.apns.url", Risk::Change),
-    ("push.fcm.url", Risk::Change),
-    ("cluster.listen", Risk::Change),
-];
-
-fn risk(key: &str) -> Option<Risk> {
-    RISKS.iter().find(|(known, _)| *known == key).map(|(_, risk)| *risk)
+/// Returns the risk of a key whose default can be more open or more destructive than a written
+/// value.
+fn risk(key: &str) -> Option<OmissionRisk> {
+    settings::find(key).map(|setting| setting.risk).filter(|risk| *risk != OmissionRisk::Harmless)
 }
 
 /// Returns whether it is unsafe that `key` had the value `old`, and has that in `now`.
@@ -93,9 +37,9 @@ fn is_unsafe(key: &str, old: &Value, now: &BTreeMap<String, Value>) -> bool {
         return now.keys().any(|other| other.starts_with(table));
     };
     match (risk, old, new) {
-        (Risk::Rise, Value::Integer(old), Value::Integer(new)) => new > old,
-        (Risk::Fall, Value::Integer(old), Value::Integer(new)) => new < old,
-        (Risk::NewPort, Value::Array(old), Value::Array(new)) => {
+        (OmissionRisk::Rise, Value::Integer(old), Value::Integer(new)) => new > old,
+        (OmissionRisk::Fall, Value::Integer(old), Value::Integer(new)) => new < old,
+        (OmissionRisk::NewPort, Value::Array(old), Value::Array(new)) => {
             !old.contains(&0.into()) && new.iter().any(|port| !old.contains(port))
         }
         _ => new != old,
@@ -107,8 +51,8 @@ fn is_unsafe(key: &str, old: &Value, now: &BTreeMap<String, Value>) -> bool {
 #[serde(default)]
 pub(crate) struct Written {
     has_settings: bool,
-    /// The values of [`RISKS`], and all numbers. Defaults are not here, so a release can change
-    /// them.
+    /// The values of the keys with a risk, and all numbers. Defaults are not here, so a release can
+    /// change them.
     values: BTreeMap<String, Value>,
     /// The keys of `values` that the file has lost, and that stay in force.
     kept: Vec<String>,
@@ -226,18 +170,9 @@ impl Source {
 #[cfg(test)]
 mod tests {
     use super::super::environment::{set, table};
-    use super::super::tests::{complete, every_key};
+    use super::super::tests::complete;
     use super::super::{Environment, PolicySection, SignUps, commented, for_app};
     use super::*;
-
-    /// The keys that are required, or whose defaults are closed or a matter of speed. A name with a
-    /// dot at its end means the rest of that table.
-    const HARMLESS: &str = "node_id data_dir advertise region tls_cert tls_key next_pins trusted_proxies \
-        forwarding_proxies quic_server_id partitions cache_mib flush_s pull_members pull_active notification_previews \
-        web_dir web_languages_dir web_origins heartbeat_s drain_s log_format log_level accounts.consent \
-        accounts.rate_limits accounts.hash_concurrency accounts.search_concurrency policy.signals media.dir \
-        media.write_mb_per_s media.repair_every_s media.hash_every_s media.bucket. media.old_bucket. acme.email \
-        acme.names admin.listen admin.token_file oidc. proxy. push. backup. cluster.";
 
     fn source() -> Source {
         Source { file: Some("/none/rove.toml".into()), ..Source::default() }
@@ -255,16 +190,6 @@ mod tests {
     fn reload(text: &str, earlier: &Written) -> Result<Config, ConfigError> {
         let (config, written) = source().parse_after(text, earlier, &[])?;
         written.check_complete(earlier).map(|()| config)
-    }
-
-    #[test]
-    fn every_key_is_judged() {
-        let all = every_key();
-        assert!(RISKS.iter().all(|(key, _)| all.contains(*key)));
-        for key in all.iter().filter(|key| risk(key).is_none()) {
-            let is_named = |name: &str| name == key || (name.ends_with('.') && key.starts_with(name));
-            assert!(HARMLESS.split(' ').any(is_named), "can the default of {key} open the server, or delete data?");
-        }
     }
 
     #[test]
@@ -314,12 +239,12 @@ mod tests {
     }
 
     /// Returns a value of `key` that is safer than its default.
-    fn safer(key: &str, risk: Risk, example: &Value) -> Value {
+    fn safer(key: &str, risk: OmissionRisk, example: &Value) -> Value {
         match (key, risk, example) {
-            (_, Risk::Rise, Value::Integer(number)) => (number - 1).into(),
+            (_, OmissionRisk::Rise, Value::Integer(number)) => (number - 1).into(),
             (_, _, Value::Integer(number)) => (number + 1).into(),
             (_, _, Value::Boolean(switch)) => (!switch).into(),
-            (_, Risk::NewPort, _) => vec![8_443].into(),
+            (_, OmissionRisk::NewPort, _) => vec![8_443].into(),
             ("accounts.sign_up", ..) => "invitation".into(),
             ("oidc.handle", ..) => "claim".into(),
             ("acme.ca_file", ..) => "/none/ca.pem".into(),
@@ -334,7 +259,7 @@ mod tests {
         let mut all = table(&Config { backup: None, ..complete() });
         set(&mut all, "cluster.peers", Value::Array(Vec::new()));
         let examples = keys(&complete());
-        for (key, risk) in RISKS {
+        for (key, risk) in settings::all().filter_map(|setting| Some((setting.key, risk(setting.key)?))) {
             let with = |value: Option<&Value>| {
                 let mut values = flat(all.clone());
                 values.remove(key);

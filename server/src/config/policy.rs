@@ -8,7 +8,7 @@ use toml::{Table, Value};
 
 use super::{ConfigError, Environment, WEB_PUSH_KEY, edit, wrong};
 
-/// The rights of users. [`commented()`](super::commented()) describes each key.
+/// The rights of users.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 #[expect(clippy::struct_excessive_bools, reason = "the switches are independent")]
@@ -58,7 +58,7 @@ impl PolicySection {
         table["policy"].clone().try_into().map_err(|error| wrong("policy", &table["policy"], error.message()))
     }
 
-    pub(super) fn table(self) -> Table {
+    fn table(self) -> Table {
         // Cannot fail: all fields are switches.
         Table::try_from(self).unwrap_or_default()
     }

@@ -10,47 +10,30 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use toml::{Table, Value};
 
-use super::{Config, PolicySection};
-use crate::engine::KEPT_LOG_MIB;
+use super::Config;
+use super::environment::{default_of, get, remove_key};
+use super::settings::{self, FirstRelease, SettingLine, SettingScope, TABLES};
 
-/// The keys that name files, and the names of these files in the new directory.
-pub(crate) const FILES: [(&str, &str); 16] = [
-    ("tls_cert", "cert.pem"),
-    ("tls_key", "key.pem"),
-    ("acme.ca_file", "acme-ca.pem"),
-    ("admin.token_file", "admin-token"),
-    ("oidc.ca", "oidc-ca.pem"),
-    ("oidc.web_secret_file", "oidc-web-secret"),
-    ("media.bucket.secrets_file", "bucket-secrets.toml"),
-    ("media.old_bucket.secrets_file", "old-bucket-secrets.toml"),
-    ("proxy.password_file", "proxy-password"),
-    ("push.key_file", "push.pem"),
-    ("push.web.ca_file", "push-web-ca.pem"),
-    ("push.apns.key_file", "push-apns.p8"),
-    ("push.apns.ca_file", "push-apns-ca.pem"),
-    ("push.fcm.service_account_file", "push-fcm.json"),
-    ("push.fcm.ca_file", "push-fcm-ca.pem"),
-    ("push.webhook.ca_file", "push-webhook-ca.pem"),
-];
-/// Keys that a written configuration has even with their default values: operators change them
-/// for each further node.
-const ALWAYS: [&str; 8] =
-    ["node_id", "data_dir", "listen_quic", "listen_https", "advertise", "tls_cert", "tls_key", "partitions"];
+/// The oldest release that reads a carried configuration: the first with backups and `join`.
+const OLDEST_READER: FirstRelease = FirstRelease::V0_1_0;
 const INTRODUCTION: &str = "# docs/reference/configuration.md describes all keys and their defaults.\n\n";
+
+/// Returns the keys whose files are carried, and the names of these files in the new directory.
+pub(crate) fn packed_files() -> impl Iterator<Item = (&'static str, &'static str)> {
+    settings::all().filter_map(|setting| match setting.scope {
+        SettingScope::Packed(name) => Some((setting.key, name)),
+        _ => None,
+    })
+}
 
 /// Returns the configuration in TOML, and the contents of its files.
 pub(crate) fn pack(config: &Config) -> Result<(String, BTreeMap<String, String>), String> {
     let mut table = Value::try_from(Config { backup: None, ..config.clone() }).map_err(|error| error.to_string())?;
     if let Value::Table(keys) = &mut table {
-        // An earlier release refuses a key that it does not know.
-        keys.retain(|key, value| key != "web_languages_dir" || value.as_str() != Some(""));
-        keys.retain(|key, _| key != "rehearsal" || config.rehearsal);
-        keys.retain(|key, _| key != "key_reset_needs_proof" || config.key_reset_needs_proof);
-        keys.retain(|key, _| key != "forwarding_proxies" || !config.forwarding_proxies.is_empty());
         drop_new_defaults(keys);
     }
     let mut files = BTreeMap::new();
-    for (key, name) in FILES {
+    for (key, name) in packed_files() {
         let Some(Value::String(path)) = key.split('.').try_fold(&mut table, |table, part| table.get_mut(part)) else {
             continue;
         };
@@ -63,38 +46,43 @@ pub(crate) fn pack(config: &Config) -> Result<(String, BTreeMap<String, String>)
     Ok((toml::to_string(&table).map_err(|error| error.to_string())?, files))
 }
 
-/// Leaves out the defaults of tables and their keys that release 0.1.0 would refuse.
-fn drop_new_defaults(table: &mut Table) {
-    table.retain(|key, value| key != "policy" || value.as_table() != Some(&PolicySection::default().table()));
-    if let Some(Value::Table(cluster)) = table.get_mut("cluster") {
-        cluster.retain(|key, value| key != "keep_log_mib" || value.as_integer() != KEPT_LOG_MIB.try_into().ok());
-    }
-    if let Some(Value::Table(oidc)) = table.get_mut("oidc") {
-        oidc.retain(|key, value| key != "handle" || value.as_str() != Some("app"));
-    }
-    if let Some(Value::Table(apns)) = table.get_mut("push").and_then(|push| push.get_mut("apns")) {
-        apns.retain(|key, value| key != "more_topics" || !value.as_array().is_some_and(Vec::is_empty));
+/// Leaves out the tables and keys that an earlier release would refuse, if they have their
+/// defaults.
+fn drop_new_defaults(values: &mut Table) {
+    let mut drop_default = |key: &str| {
+        if default_of(key).is_ok_and(|default| default.as_ref() == get(values, key)) {
+            remove_key(values, key);
+        }
+    };
+    for table in TABLES {
+        let since = table.settings().map(|setting| setting.since).min().unwrap_or(OLDEST_READER);
+        if since > OLDEST_READER {
+            drop_default(table.name);
+        }
+        // A release that knows a table knows its first keys.
+        for setting in table.settings().filter(|setting| setting.since > since.max(OLDEST_READER)) {
+            drop_default(setting.key);
+        }
     }
 }
 
 /// Returns the contents of the packed files, by their names.
 pub(crate) fn unpack(files: &BTreeMap<String, String>) -> Result<Vec<(&'static str, Vec<u8>)>, String> {
-    let packed = FILES.iter().filter_map(|(_, name)| Some((*name, files.get(*name)?)));
+    let packed = packed_files().filter_map(|(_, name)| Some((name, files.get(name)?)));
     packed.map(|(name, content)| Ok((name, STANDARD.decode(content).map_err(|error| error.to_string())?))).collect()
 }
 
 /// Returns the text of a configuration file, without most keys that have their default values.
 pub(crate) fn text(config: &Config) -> Result<String, String> {
-    fn drop_defaults(table: &mut Table, defaults: &Table) {
-        table.retain(|key, value| ALWAYS.contains(&key) || defaults.get(key) != Some(value));
-        for (key, value) in table {
-            if let (Value::Table(inner), Some(Value::Table(defaults))) = (value, defaults.get(key)) {
-                drop_defaults(inner, defaults);
-            }
+    let mut table = Table::try_from(config).map_err(|error| error.to_string())?;
+    let defaults = Table::try_from(Config::default()).map_err(|error| error.to_string())?;
+    let keys = settings::all().filter(|setting| matches!(setting.line, SettingLine::Comment | SettingLine::Hidden));
+    // The tables come first, because they equal their defaults only while they are whole.
+    for key in TABLES.iter().map(|table| table.name).chain(keys.map(|setting| setting.key)) {
+        if get(&table, key) == get(&defaults, key) {
+            remove_key(&mut table, key);
         }
     }
-    let mut table = Table::try_from(config).map_err(|error| error.to_string())?;
-    drop_defaults(&mut table, &Table::try_from(Config::default()).map_err(|error| error.to_string())?);
     drop_new_defaults(&mut table);
     Ok(format!("{INTRODUCTION}{}", toml::to_string(&table).map_err(|error| error.to_string())?))
 }
@@ -102,7 +90,9 @@ pub(crate) fn text(config: &Config) -> Result<String, String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::config::tests::every_key;
+    use crate::config::PolicySection;
+    use crate::config::environment::flat;
+    use crate::config::tests::{every_key, repository_file, with_paths};
 
     #[test]
     fn a_policy_is_carried_unless_it_is_the_default() {
@@ -114,11 +104,26 @@ mod tests {
     }
 
     #[test]
+    fn release_0_1_0_knows_every_packed_key_unless_a_newer_one_is_set() {
+        let mut values = Table::try_from(with_paths("".as_ref())).unwrap();
+        for newer in ["proxy", "oidc.name", "oidc.web_client_id", "oidc.web_secret_file", "push.apns.more_topics"] {
+            remove_key(&mut values, newer);
+        }
+        let config = Config { backup: None, ..values.try_into().unwrap() };
+        let packed: Table = pack(&config).unwrap().0.parse().unwrap();
+        let known = std::fs::read_to_string(repository_file("tests/interfaces/8ad7d252/settings.txt")).unwrap();
+        for key in flat(packed.clone()).keys().chain(packed.keys()) {
+            assert!(known.lines().any(|fact| fact.starts_with(&format!("{key}: "))), "{key}");
+        }
+        assert_eq!(packed.try_into::<Config>().unwrap(), config);
+    }
+
+    #[test]
     fn every_file_of_the_configuration_is_packed_or_replaced() {
         let is_file =
             |key: &String| ["_file", "_cert", "key", ".ca", "certificate"].iter().any(|end| key.ends_with(end));
         let is_replaced = |key: &String| key.starts_with("cluster.") || key.starts_with("backup.");
-        let mut packed = FILES.map(|(key, _)| key.to_owned());
+        let mut packed: Vec<_> = packed_files().map(|(key, _)| key.to_owned()).collect();
         packed.sort();
         assert_eq!(every_key().into_iter().filter(|key| is_file(key) && !is_replaced(key)).collect::<Vec<_>>(), packed);
     }

@@ -14,14 +14,9 @@ pub(super) const PASSWORD: &str = "ROVE_PROXY_PASSWORD";
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct ProxySection {
-    /// The proxy, as `http://HOST:PORT` or `http://USER@HOST:PORT`. If empty, the table is off.
     pub url: ProxyUrl,
-    /// A file with the password of that user. The variable `ROVE_PROXY_PASSWORD` overrides it.
     pub password_file: PathBuf,
-    /// Domains, addresses and networks that the node reaches directly.
     pub except: Vec<String>,
-    /// Domains of webhooks and push endpoints whose names the proxy resolves. The node does not
-    /// check their addresses.
     pub by_name: Vec<String>,
 }
 

@@ -1,7 +1,7 @@
 //! Rewrites values as people type them in the form that [`Config`] reads.
 //!
-//! The type of a key comes from a configuration with every key, and its unit from the end of its
-//! name. So a new key needs no code here. Other wrong values stay, and the parser reports them.
+//! The type of a key comes from a configuration with every key, and its unit from its row. So a new
+//! key needs no code here. Other wrong values stay, and the parser reports them.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -13,24 +13,20 @@ use ipnet::IpNet;
 use rove_input::{Invalid, count_of, trim, unquote};
 use toml::{Table, Value};
 
+use super::settings::{self, ValueKind};
 use super::{Config, ConfigError, keys, wrong};
 
 /// Every key, with a value of its type.
 static EXAMPLES: LazyLock<BTreeMap<String, Value>> = LazyLock::new(|| keys(&Config::with_every_key()));
 
-/// The keys whose values are words of a list.
-const CHOICES: [&str; 4] = ["log_format", "accounts.sign_up", "accounts.consent", "oidc.handle"];
-/// The ends of the keys that are durations, and their units in seconds.
-const TIMES: [(&str, u64); 3] = [("_s", 1), ("_minutes", 60), ("_days", 86_400)];
-
 /// Rewrites all values of a configuration whose file is in `dir`.
 pub(super) fn clean(table: &mut Table, dir: &Path) -> Result<(), ConfigError> {
-    let examples: &'static BTreeMap<_, _> = &EXAMPLES;
-    for key in examples.keys() {
-        let (first, rest) = key.split_once('.').unwrap_or((key.as_str(), ""));
+    for setting in settings::all() {
+        let key = setting.key;
+        let (first, rest) = key.split_once('.').unwrap_or((key, ""));
         let found = table.get_mut(first).and_then(|value| rest.split_terminator('.').try_fold(value, Value::get_mut));
         let Some(found) = found else { continue };
-        let cleaned = match found.as_str().filter(|text| is_path(key, text)) {
+        let cleaned = match found.as_str().filter(|text| setting.kind.is_path(text)) {
             Some("") => continue,
             Some(text) => rove_input::path_from(dir, Path::new(text)).map(|path| path.display().to_string().into()),
             None => value(key, found),
@@ -38,12 +34,6 @@ pub(super) fn clean(table: &mut Table, dir: &Path) -> Result<(), ConfigError> {
         *found = cleaned.map_err(|error| wrong(key, found, error))?;
     }
     Ok(())
-}
-
-pub(super) fn is_path(key: &str, text: &str) -> bool {
-    let name = key.rsplit(['.', '_']).next().unwrap_or(key);
-    ["dir", "file", "cert", "certificate", "key", "ca"].contains(&name)
-        || (key == "backup.url" && !text.contains("://"))
 }
 
 /// Rewrites one value that is not a path.
@@ -68,33 +58,33 @@ pub(super) fn value(key: &str, typed: &Value) -> Result<Value, Invalid> {
 
 fn number(key: &str, text: &str) -> Result<Option<i64>, Invalid> {
     let text = trim(text);
-    let time = TIMES.iter().find(|(end, _)| key.ends_with(end));
     let number = if let Ok(number) = text.parse() {
         number
     } else if !text.starts_with(|c: char| c.is_ascii_digit()) {
         return Ok(None);
-    } else if key.ends_with("mb_per_s") {
-        rove_input::size(text.trim_end_matches("/s"))?.div_ceil(1_000_000)
-    } else if key.ends_with("_mib") || key == "disk_reserve" {
-        rove_input::size(text)?.div_ceil(1 << 20)
-    } else if let Some((_, seconds)) = time {
-        count_of(Duration::from_secs(*seconds), text)?
     } else {
-        return Ok(None);
+        match settings::kind(key) {
+            ValueKind::MbPerSecond => rove_input::size(text.trim_end_matches("/s"))?.div_ceil(1_000_000),
+            ValueKind::Mib => rove_input::size(text)?.div_ceil(1 << 20),
+            ValueKind::Seconds => count_of(Duration::from_secs(1), text)?,
+            ValueKind::Minutes => count_of(Duration::from_secs(60), text)?,
+            ValueKind::Days => count_of(Duration::from_secs(86_400), text)?,
+            _ => return Ok(None),
+        }
     };
     Ok(i64::try_from(number).ok())
 }
 
 fn string(key: &str, text: &str) -> String {
     let text = trim(text);
-    match key {
-        "advertise" | "cluster.address" | "cluster.peers" => bare_authority(text).to_owned(),
-        "web_origins" => text.trim_end_matches('/').to_ascii_lowercase(),
-        "trusted_proxies" | "forwarding_proxies" => {
+    match settings::kind(key) {
+        ValueKind::HostAndPort => bare_authority(text).to_owned(),
+        ValueKind::Origin => text.trim_end_matches('/').to_ascii_lowercase(),
+        ValueKind::Network => {
             text.parse::<IpAddr>().map_or_else(|_| text.to_owned(), |one| IpNet::from(one.to_canonical()).to_string())
         }
-        "next_pins" => rove_text::bare_pin(text),
-        _ if CHOICES.contains(&key) => rove_input::folded(text),
+        ValueKind::Pin => rove_text::bare_pin(text),
+        ValueKind::Choice => rove_input::folded(text),
         _ => text.to_owned(),
     }
 }
@@ -102,7 +92,9 @@ fn string(key: &str, text: &str) -> String {
 /// Rewrites an item of the list `key`.
 fn item(key: &str, typed: &Value) -> Value {
     match typed {
-        Value::String(text) if key.ends_with("ports") => trim(text).parse().map_or(typed.clone(), Value::Integer),
+        Value::String(text) if settings::kind(key) == ValueKind::Port => {
+            trim(text).parse().map_or(typed.clone(), Value::Integer)
+        }
         Value::String(text) => string(key, text).into(),
         Value::Table(peer) => Value::Table(peer.iter().map(|(name, it)| (name.clone(), item(key, it))).collect()),
         _ => typed.clone(),
@@ -181,7 +173,7 @@ mod tests {
         let Some(home) = std::env::home_dir().filter(|home| home.is_absolute()) else { return };
         let others =
             ["data_dir", "web_dir", "media.dir", "cluster.ca", "cluster.ca_key", "backup.url", "backup.key_file"];
-        for key in portable::FILES.map(|(key, _)| key).into_iter().chain(others) {
+        for key in portable::packed_files().map(|(key, _)| key).chain(others) {
             let [mut typed, expected] = ["~/a".to_owned(), home.join("a").display().to_string()]
                 .map(|path| format!("{key} = {}", Value::from(path)).parse::<Table>().unwrap());
             clean(&mut typed, Path::new("/nowhere")).unwrap();

@@ -8,25 +8,10 @@ use std::path::{Path, PathBuf};
 use nix::unistd::{self, AccessFlags, Uid};
 
 use super::facts::{FileFacts, FileKind, User};
+use crate::config::settings::{self, ValueKind};
 use crate::config::{Config, keys};
 use crate::storage::private::NODE_FILES;
 use crate::user::{become_owner, owner};
-
-/// The ends of the keys that name a file, and what the file is.
-const FILE_KEYS: [(&str, FileKind); 12] = [
-    ("tls_cert", FileKind::Public),
-    (".certificate", FileKind::Public),
-    (".ca", FileKind::Public),
-    (".ca_file", FileKind::Public),
-    ("tls_key", FileKind::Secret),
-    (".key", FileKind::Secret),
-    (".ca_key", FileKind::Secret),
-    (".key_file", FileKind::Secret),
-    (".password_file", FileKind::Secret),
-    (".token_file", FileKind::Secret),
-    (".secrets_file", FileKind::Secret),
-    (".service_account_file", FileKind::Secret),
-];
 
 /// Returns the node's user. If this process is root, it becomes that user, because root may open
 /// every file. `running` is the user and the group of a running node.
@@ -47,9 +32,13 @@ pub(super) fn all(config: &Config, file: Option<&Path>) -> Vec<FileFacts> {
     let mut files: Vec<_> = file.map(|file| look("--config", file, FileKind::Public)).into_iter().collect();
     for (key, value) in keys(config) {
         let is_used = !key.starts_with("backup.") || config.own_backup().is_ok();
-        let kind = FILE_KEYS.iter().find(|(end, _)| is_used && key.ends_with(end));
-        if let (Some((_, kind)), Some(path)) = (kind, value.as_str().filter(|path| !path.is_empty())) {
-            let found = look(&key, Path::new(path), *kind);
+        let kind = match settings::kind(&key) {
+            ValueKind::PublicFile => FileKind::Public,
+            ValueKind::SecretFile => FileKind::Secret,
+            _ => continue,
+        };
+        if is_used && let Some(path) = value.as_str().filter(|path| !path.is_empty()) {
+            let found = look(&key, Path::new(path), kind);
             // The checks of the certificates know whether these files must exist.
             if found.error != Some(ErrorKind::NotFound) || !(key.starts_with("tls_") || key.starts_with("cluster.")) {
                 files.push(found);
@@ -98,4 +87,39 @@ fn of_another_owner(dir: &Path, owner: u32) -> Option<PathBuf> {
         let found = entry.metadata().ok().filter(|found| !found.is_symlink())?;
         if found.uid() == owner { of_another_owner(&entry.path(), owner) } else { Some(entry.path()) }
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use std::os::unix::fs::PermissionsExt as _;
+
+    use super::*;
+    use crate::config::tests::{every_key, with_paths};
+
+    #[test]
+    fn every_file_of_the_configuration_is_examined_and_only_certificates_are_public() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("file");
+        let config = with_paths(&path);
+        let missing = all(&config, None);
+        fs::write(&path, "secret").unwrap();
+        fs::set_permissions(&path, fs::Permissions::from_mode(0o644)).unwrap();
+        let readable = all(&config, None);
+        for key in every_key() {
+            let ends = |ends: &[&str]| ends.iter().any(|end| key.ends_with(end));
+            let kind = if ends(&["_cert", ".certificate", ".ca", ".ca_file"]) {
+                FileKind::Public
+            } else if ends(&["_file", "key"]) {
+                FileKind::Secret
+            } else {
+                continue;
+            };
+            let found = readable.iter().find(|file| file.key == key).expect(&key);
+            assert_eq!(found.kind, kind, "{key}");
+            assert_eq!(found.inode.map(|(_, mode)| mode), Some(0o644), "{key}");
+            let is_missed = missing.iter().any(|file| file.key == key && file.error == Some(ErrorKind::NotFound));
+            let has_own_check = key.starts_with("tls_") || key.starts_with("cluster.");
+            assert_eq!(is_missed, !has_own_check, "{key}");
+        }
+    }
 }

@@ -42,23 +42,14 @@ pub enum HandleSource {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct OidcSection {
-    /// The URL of the provider, exactly as in the claim `iss` of its tokens.
     pub issuer: String,
-    /// The ids of the apps at the provider.
     pub client_ids: Vec<String>,
-    /// Whether the first log-in of an identity creates an account, whatever `[accounts]` says.
     pub sign_up: bool,
-    /// With "claim", the token's `preferred_username` is the handle of a new account, so no user
-    /// can take that of another. With "app", the app may choose a different one.
     #[serde(default)]
     pub handle: HandleSource,
-    /// More certificate authorities, for a provider in a private network.
     pub ca: Option<PathBuf>,
-    /// The one of `client_ids` that the web chat uses. It switches single sign-on on there.
     pub web_client_id: Option<String>,
-    /// The file with the secret of that client, if the provider demands one.
     pub web_secret_file: Option<PathBuf>,
-    /// The name of the provider in the web chat. Without it, the chat shows the host of `issuer`.
     pub name: Option<String>,
 }
 

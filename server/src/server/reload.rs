@@ -20,6 +20,7 @@ use crate::acme::Acme;
 use crate::admin::{Reload, Reloaded, Settings};
 use crate::backup::Backups;
 use crate::cluster::Drainer;
+use crate::config::settings::{self, TakesEffect, is_at_once, is_within};
 use crate::config::{ClusterSection, Config, ConfigError, Source, Written, keys, secret_keys, set_value};
 use crate::edge::{EdgeLimits, Hub};
 use crate::expiry::Expiry;
@@ -30,64 +31,6 @@ use crate::tls::{self, Identity, Served, TlsError};
 
 /// How long a reload waits for the data directory. A slower disk makes the node sick.
 const REMEMBER_WITHIN: Duration = Duration::from_secs(3);
-
-/// The keys that take effect without a restart. `Reloader::apply` applies them.
-const AT_ONCE: [&str; 41] = [
-    "advertise",
-    "region",
-    "tls_cert",
-    "tls_key",
-    "next_pins",
-    "keep_days",
-    "disk_reserve",
-    "max_connections",
-    "max_connections_per_address",
-    "pull_members",
-    "pull_active",
-    "notification_streams",
-    "notification_previews",
-    "key_reset_needs_proof",
-    "drain_s",
-    "log_level",
-    "accounts.sign_up",
-    "accounts.rate_limits",
-    "accounts.consent",
-    "accounts.hash_concurrency",
-    "accounts.hash_queue",
-    "accounts.search_concurrency",
-    "accounts.access_token_minutes",
-    "accounts.refresh_token_days",
-    "accounts.erase_after_days",
-    "policy.create_conversations",
-    "policy.find_accounts",
-    "policy.edit_profile",
-    "policy.leave",
-    "policy.delete_account",
-    "policy.block_bots",
-    "policy.encryption",
-    "policy.signals",
-    "acme.email",
-    "acme.directory",
-    "acme.ca_file",
-    "acme.names",
-    "admin.public_metrics",
-    "cluster.ca",
-    "cluster.certificate",
-    "cluster.key",
-];
-
-/// Returns whether a key, or a table that was added or removed, takes effect without a restart.
-pub(crate) fn is_at_once(key: &str) -> bool {
-    // The first invitation changes may_found, which matters only at a start.
-    AT_ONCE.contains(&key) || key == "cluster.may_found" || matches!(key.split('.').next(), Some("backup" | "proxy"))
-}
-
-/// Returns whether the admin interface can change a key. The others name files and addresses, or
-/// need a restart.
-pub(crate) fn is_settable(key: &str) -> bool {
-    let fixed = ["advertise", "tls_", "next_pins", "acme.", "cluster."];
-    AT_ONCE.contains(&key) && !fixed.iter().any(|start| key.starts_with(start))
-}
 
 /// The warning after a reload that serves a new key whose pin was not in `next_pins`.
 const UNANNOUNCED: &str = "the certificate has another key whose pin was not in next_pins: clients that \
@@ -148,25 +91,15 @@ fn is_other_cluster(one: &Config, other: &Config) -> bool {
 
 /// Returns the keys in which two configurations differ.
 fn differences(one: &Config, other: &Config) -> BTreeSet<String> {
-    let (left, right) = (secret_keys(one), secret_keys(other));
+    let left = secret_keys(one);
+    let right = secret_keys(other);
     let different = left.keys().chain(right.keys()).filter(|key| left.get(*key) != right.get(*key));
     // A table that was added or removed counts as one change.
-    let tables = [
-        ("acme", one.acme.is_some() != other.acme.is_some()),
-        ("admin", one.admin.is_some() != other.admin.is_some()),
-        ("backup", one.backup.is_some() != other.backup.is_some()),
-        ("cluster", is_other_cluster(one, other)),
-        ("media.bucket", one.media.bucket.is_some() != other.media.bucket.is_some()),
-        ("media.old_bucket", one.media.old_bucket.is_some() != other.media.old_bucket.is_some()),
-        ("oidc", one.oidc.is_some() != other.oidc.is_some()),
-        ("proxy", one.proxy.is_some() != other.proxy.is_some()),
-        ("push", one.push.is_some() != other.push.is_some()),
-    ];
-    let named = |key: &String| {
-        let is_in = |table: &str| key.strip_prefix(table).is_some_and(|rest| rest.starts_with('.'));
-        let whole = tables.iter().find(|(name, whole)| *whole && is_in(name));
-        whole.map_or_else(|| key.clone(), |(name, _)| (*name).to_owned())
-    };
+    let has = |values: &Settings, table: &str| values.keys().any(|key| is_within(key, table));
+    let is_whole =
+        |table: &&str| has(&left, table) != has(&right, table) || (*table == "cluster" && is_other_cluster(one, other));
+    let named =
+        |key: &String| settings::optional_table(key).filter(is_whole).map_or_else(|| key.clone(), str::to_owned);
     different.map(named).collect()
 }
 
@@ -294,7 +227,7 @@ impl Reloader {
         settings
     }
 
-    /// Applies all keys of [`AT_ONCE`]. Cannot fail.
+    /// Applies all keys that need no restart. Cannot fail.
     fn apply(&self, config: &Config, identity: Identity) {
         let Changeable { served, api, edge, hub, drainer, disk_reserve, expiry, listening, .. } = &self.parts;
         let (old_pin, pin) = (served.current().pin(), identity.pin());
@@ -326,8 +259,9 @@ impl Reload for Reloader {
     }
 
     fn set(&self, key: &str, value: &toml::Value) -> Result<Reloaded, String> {
-        if !is_settable(key) {
-            let settable: Vec<_> = AT_ONCE.into_iter().filter(|key| is_settable(key)).collect();
+        let settable = settings::all().filter(|setting| setting.effect == TakesEffect::ReloadOrSet);
+        let settable: Vec<_> = settable.map(|setting| setting.key).collect();
+        if !settable.contains(&key) {
             return Err(format!("{key} cannot be set this way. These keys can: {}", settable.join(", ")));
         }
         if let ("log_level", Some(level)) = (key, value.as_str()) {
@@ -368,17 +302,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn keys_that_take_effect_at_once_exist() {
-        let known = crate::config::tests::every_key();
-        assert!(AT_ONCE.iter().all(|key| known.contains(*key)), "{known:?}");
-    }
-
-    #[test]
     fn the_operations_page_lists_every_key_in_the_right_column() {
-        // Read at run time: if several clones share a build directory, the path at compile time may
-        // be that of another clone.
-        let server = PathBuf::from(std::env::var_os("CARGO_MANIFEST_DIR").unwrap());
-        let page = std::fs::read_to_string(server.join("../docs/operating/install.md")).unwrap();
+        let page = std::fs::read_to_string(crate::config::tests::repository_file("docs/operating/install.md")).unwrap();
         let (_, table) = page.split_once("| takes effect with a reload | needs a restart |\n|---|---|\n").unwrap();
         let rows: Vec<Vec<&str>> =
             table.lines().take_while(|line| line.starts_with('|')).map(|row| row.split('|').collect()).collect();

@@ -1,4 +1,6 @@
 //! The section `[push]` of the server's configuration.
+//!
+//! `server/src/config/settings/push.rs` describes each key.
 
 mod check;
 
@@ -12,13 +14,9 @@ pub use check::{ConfigError, Gateways};
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Config {
-    /// The push key, in PEM. The same on every node.
     pub key_file: PathBuf,
-    /// Whether pushes contain the sender and the beginning of the text, on devices whose users want
-    /// that. WebPush encrypts them for the device. Apple, Google and webhooks can read them.
     #[serde(default)]
     pub preview: bool,
-    /// Non-public networks and hosts that users' URLs may lead to.
     #[serde(default)]
     pub allow: Vec<String>,
     pub web: Option<Web>,
@@ -31,12 +29,9 @@ pub struct Config {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Web {
-    /// The operator's contact for push services: a `mailto:` or `https:` URL.
     pub contact: String,
-    /// Ports that endpoints may have. 0 allows every port.
     #[serde(default = "https_port")]
     pub ports: Vec<u16>,
-    /// Additional trusted certificate authorities, in PEM.
     pub ca_file: Option<PathBuf>,
 }
 
@@ -44,27 +39,17 @@ pub struct Web {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Apns {
-    /// The key for APNs, as downloaded from Apple: `AuthKey_….p8`.
     pub key_file: PathBuf,
-    /// The key's id, 10 characters.
     pub key_id: String,
-    /// The team's id, 10 characters.
     pub team_id: String,
-    /// The app's bundle id.
     pub topic: String,
-    /// The bundle ids of further apps of the same team. These apps name their id when they
-    /// register.
     #[serde(default)]
     pub more_topics: Vec<String>,
-    /// Whether tokens of Apple's sandbox are accepted (apps started from Xcode).
     #[serde(default)]
     pub sandbox: bool,
-    /// The text of a notification until the app replaces it.
     #[serde(default = "placeholder")]
     pub placeholder: String,
-    /// A server that replaces Apple's, for tests.
     pub url: Option<String>,
-    /// Additional trusted certificate authorities, in PEM.
     pub ca_file: Option<PathBuf>,
 }
 
@@ -72,15 +57,10 @@ pub struct Apns {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Fcm {
-    /// The key file of a Google service account, in JSON.
     pub service_account_file: PathBuf,
-    /// Whether a new message replaces the previous one while the device is offline. FCM delays such
-    /// messages after a burst of 20, which a chat soon has.
     #[serde(default)]
     pub collapse: bool,
-    /// A server that replaces Google's, for tests.
     pub url: Option<String>,
-    /// Additional trusted certificate authorities, in PEM.
     pub ca_file: Option<PathBuf>,
 }
 
@@ -88,12 +68,9 @@ pub struct Fcm {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Webhook {
-    /// Whether users may register webhooks, and whether the node calls back ends.
     pub enabled: bool,
-    /// Ports that their URLs may have. 0 allows every port.
     #[serde(default = "https_port")]
     pub ports: Vec<u16>,
-    /// Additional trusted certificate authorities, in PEM.
     pub ca_file: Option<PathBuf>,
 }
 

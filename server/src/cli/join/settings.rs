@@ -2,29 +2,15 @@
 
 use std::net::{Ipv4Addr, SocketAddr};
 
-use toml::{Table, Value};
+use toml::Table;
 
 use super::super::site::Site;
 use crate::config::prepared::AUTHORITY;
-use crate::config::{ClusterSection, Config, PeerEntry};
+use crate::config::settings::{self, SettingScope, TABLES};
+use crate::config::{ClusterSection, Config, PeerEntry, remove_key};
 use crate::interconnect::pki;
 use crate::invitations::Welcome;
 use crate::sockets::bind_tcp;
-
-/// The keys that belong to one node. All other keys are copied.
-const OWN: [&str; 11] = [
-    "node_id",
-    "data_dir",
-    "listen_quic",
-    "listen_https",
-    "advertise",
-    "region",
-    "quic_server_id",
-    "web_dir",
-    "web_languages_dir",
-    "media.dir",
-    "backup",
-];
 
 /// The values that only the new node knows.
 pub(super) struct Own<'a> {
@@ -34,22 +20,34 @@ pub(super) struct Own<'a> {
     pub(super) address: String,
 }
 
+/// Removes the settings that belong to the other node. Returns a note for each that the operator
+/// may need here too.
+fn remove_own(values: &mut Table) -> Vec<String> {
+    for table in TABLES.iter().filter(|table| table.settings().all(|setting| setting.scope == SettingScope::Local)) {
+        remove_key(values, table.name);
+    }
+    let mut notes = Vec::new();
+    for setting in settings::all() {
+        let key = setting.key;
+        match setting.scope {
+            SettingScope::Assigned => _ = remove_key(values, key),
+            SettingScope::Local => {
+                if remove_key(values, key).is_some_and(|value| value.as_str() != Some("")) {
+                    notes.push(format!(
+                        "the other node has {key}, which is not copied; set it here if this node needs it"
+                    ));
+                }
+            }
+            SettingScope::Copied | SettingScope::Shared | SettingScope::Packed(_) | SettingScope::Authority => {}
+        }
+    }
+    notes
+}
+
 /// Returns the configuration, and notes about the settings that differ from the other node's.
 pub(super) fn joined(welcome: &Welcome, own: Own<'_>) -> Result<(Config, Vec<String>), toml::de::Error> {
     let mut table: Table = welcome.settings.parse()?;
-    let mut notes = Vec::new();
-    for key in OWN {
-        let removed = match key.split_once('.') {
-            Some((outer, key)) => {
-                table.get_mut(outer).and_then(Value::as_table_mut).and_then(|inner| inner.remove(key))
-            }
-            None => table.remove(key),
-        };
-        let was_set = removed.as_ref().and_then(Value::as_str).is_some_and(|value| !value.is_empty());
-        if was_set && ["region", "quic_server_id", "web_dir", "web_languages_dir", "media.dir"].contains(&key) {
-            notes.push(format!("the other node has {key}, which is not copied; set it here if this node needs it"));
-        }
-    }
+    let mut notes = remove_own(&mut table);
     if let Some(listen) = table.get_mut("acme").and_then(|acme| acme.get_mut("listen"))
         && let Some(theirs) = listen.as_str().and_then(|text| text.parse::<SocketAddr>().ok())
         && !theirs.ip().is_unspecified()
@@ -71,12 +69,30 @@ pub(super) fn joined(welcome: &Welcome, own: Own<'_>) -> Result<(Config, Vec<Str
     peers.insert(welcome.node, own.address);
     config.cluster = config.cluster.map(|theirs| ClusterSection {
         listen: own.cluster_listen,
+        ca: [AUTHORITY, pki::CA_CERTIFICATE].iter().collect(),
         ca_key: Some([AUTHORITY, pki::CA_KEY].iter().collect()),
         may_found: false,
-        keep_log: theirs.keep_log,
-        keep_log_mib: theirs.keep_log_mib,
         peers: peers.into_iter().map(|(node, address)| PeerEntry { node: node.0, address }).collect(),
-        ..ClusterSection::new(theirs.name, [AUTHORITY, pki::CA_CERTIFICATE].iter().collect())
+        ..theirs
     });
     Ok((config, notes))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::config::tests::complete;
+
+    #[test]
+    fn the_settings_of_the_other_node_alone_are_not_copied() {
+        let theirs = Config { node_id: 7, region: "north".to_owned(), keep_days: 30, ..complete() };
+        let mut values = Table::try_from(theirs).unwrap();
+        let notes = remove_own(&mut values);
+        assert_eq!(notes, ["the other node has region, which is not copied; set it here if this node needs it"]);
+        let cluster = Some(ClusterSection {
+            ca_key: Some("ca.key".into()),
+            ..ClusterSection::new("chat".to_owned(), "ca.pem".into())
+        });
+        assert_eq!(values.try_into::<Config>().unwrap(), Config { keep_days: 30, backup: None, cluster, ..complete() });
+    }
 }

@@ -1,0 +1,195 @@
+//! The settings of the proxy, of ACME, of the admin interface and of the cluster.
+
+use super::columns::FirstRelease::{First, Second, V0_1_0, V0_1_1};
+use super::columns::OmissionRisk::{Change, Harmless};
+use super::columns::SettingScope::{Assigned, Authority, Copied, Packed, Shared};
+use super::columns::TakesEffect::{Reload, ReloadOrSet, Restart};
+use super::columns::ValueKind::{HostAndPort, Mib, Plain, PublicFile, SecretFile};
+use super::columns::{InitTable, SettingTable, row, topic};
+
+const PROXY_EXAMPLE: &str = r#"
+A proxy for the calls of the node: push, webhooks, OpenID, ACME and buckets.
+  [proxy]
+  url = "http://rove@proxy.example:3128"
+  password_file = "proxy-password"
+  except = ["corp.example"]
+"#;
+
+pub(super) const PROXY: SettingTable = SettingTable {
+    name: "proxy",
+    purpose: "Sends the calls of the node through a [proxy](../operating/proxy.md).",
+    init: InitTable::Example(PROXY_EXAMPLE),
+    is_presence_shared: false,
+    topics: &[
+        topic(
+            "The proxy, as `http://HOST:PORT` or `http://USER@HOST:PORT`. If empty, the table is off.",
+            &[row("proxy.url", Plain, Copied, Reload, Change, V0_1_1)],
+        ),
+        topic(
+            "A file with the password of that user. The variable `ROVE_PROXY_PASSWORD` overrides it.",
+            &[row("proxy.password_file", SecretFile, Packed("proxy-password"), Reload, Harmless, V0_1_1)],
+        ),
+        topic(
+            "Domains, addresses and networks that the node reaches directly.",
+            &[row("proxy.except", Plain, Copied, Reload, Harmless, V0_1_1)],
+        ),
+        topic(
+            "Domains of webhooks and push endpoints whose names the proxy resolves. The node does not check
+             their addresses.",
+            &[row("proxy.by_name", Plain, Copied, Reload, Harmless, V0_1_1)],
+        ),
+    ],
+};
+
+const ACME_EXAMPLE: &str = r#"
+A certificate from Let's Encrypt or another ACME authority, for the key in tls_key and the name in
+advertise of every node. It renews itself. See docs/operating/certificates.md.
+  [acme]
+  email = "admin@chat.example"
+  listen = "[::]:80"
+"#;
+
+pub(super) const ACME: SettingTable = SettingTable {
+    name: "acme",
+    purpose: "Enables a [certificate that renews itself](../operating/certificates.md). Use the same table on
+              every node.",
+    init: InitTable::Example(ACME_EXAMPLE),
+    is_presence_shared: false,
+    topics: &[
+        topic(
+            "The contact of the account at the authority. The node accepts the authority's terms of service for
+             you.",
+            &[row("acme.email", Plain, Copied, Reload, Harmless, V0_1_0)],
+        ),
+        topic("The URL of the authority's directory.", &[row("acme.directory", Plain, Shared, Reload, Change, V0_1_0)]),
+        topic(
+            "For a private authority: the roots, in PEM, with which the node checks the directory's server.
+             They replace those of the system.",
+            &[row("acme.ca_file", PublicFile, Packed("acme-ca.pem"), Reload, Change, V0_1_0)],
+        ),
+        topic(
+            "The TCP address at which the node answers challenges. The authority connects to port 80.",
+            &[row("acme.listen", Plain, Copied, Restart, Change, V0_1_0)],
+        ),
+        topic(
+            "Further names for the certificate. It always has the name in `advertise` of each node.",
+            &[row("acme.names", Plain, Copied, Reload, Harmless, V0_1_0)],
+        ),
+    ],
+};
+
+const ADMIN_EXAMPLE: &str = r#"
+The admin interface for other machines, over HTTPS. Each request must name the token in
+token_file. /metrics is here too; public_metrics = false removes it from listen_https.
+  [admin]
+  listen = "127.0.0.1:7685"
+  token_file = "admin-token"
+  public_metrics = true
+"#;
+
+pub(super) const ADMIN: SettingTable = SettingTable {
+    name: "admin",
+    purpose: "The admin interface over HTTPS. Without this table, only `admin.sock` in the data directory has
+              it.",
+    init: InitTable::Example(ADMIN_EXAMPLE),
+    is_presence_shared: false,
+    topics: &[
+        topic(
+            "The TCP address of the interface, such as `127.0.0.1:7685`.",
+            &[row("admin.listen", Plain, Copied, Restart, Harmless, Second)],
+        ),
+        topic(
+            "The file with the token that each request must name. It is read for each request, so a new token
+             needs no restart.",
+            &[row("admin.token_file", SecretFile, Packed("admin-token"), Restart, Harmless, Second)],
+        ),
+        topic(
+            "Serve `/metrics` at `listen_https` too, without the token.",
+            &[row("admin.public_metrics", Plain, Copied, ReloadOrSet, Change, Second)],
+        ),
+    ],
+};
+
+const CLUSTER_EXAMPLE: &str = r#"
+The cluster. `rove-server init` has prepared one in rove.cluster.toml: add nodes with
+`rove-server cluster invite`. For a fixed list of nodes, write this section instead, and create
+its files with `rove-server pki`. It is the same on every node, except listen, certificate, key.
+  [cluster]
+  name = "chat"
+  listen = {cluster.listen}
+  ca = "ca.pem"
+  certificate = "node-1.pem"
+  key = "node-1.key"
+For a node that lags: log entries of each partition in memory, and MiB of older ones on disk. A
+node that needs more gets snapshots.
+  keep_log = {cluster.keep_log}
+  keep_log_mib = {cluster.keep_log_mib}
+All nodes, including this one:
+  [[cluster.peers]]
+  node = 1
+  address = "10.0.0.1:7684"
+"#;
+
+pub(super) const CLUSTER: SettingTable = SettingTable {
+    name: "cluster",
+    purpose: "Makes the node part of a [cluster](../operating/cluster.md). `rove-server join` writes this table.
+              `rove-server init` writes it to `rove.cluster.toml`, which the node reads unless its configuration
+              has `cluster.name`.",
+    init: InitTable::Example(CLUSTER_EXAMPLE),
+    is_presence_shared: false,
+    topics: &[
+        topic(
+            "The name of the cluster, as given to `rove-server pki ca --cluster`.",
+            &[row("cluster.name", Plain, Copied, Restart, Harmless, First)],
+        ),
+        topic(
+            "The address on which this node listens for the other nodes.",
+            &[row("cluster.listen", Plain, Assigned, Restart, Change, First)],
+        ),
+        topic(
+            "The `host:port` at which the other nodes reach `listen`, if `peers` does not list this node.
+             Without it, the node takes the host from `listen` or `advertise`.",
+            &[row("cluster.address", HostAndPort, Assigned, Restart, Harmless, V0_1_0)],
+        ),
+        topic(
+            "The certificate of the cluster's authority, in PEM.",
+            &[row("cluster.ca", PublicFile, Authority, Reload, Harmless, First)],
+        ),
+        topic(
+            "The private key of the authority, in PEM. With it, the node signs and renews its own certificate,
+             and can invite other nodes. The node only reads this file.",
+            &[row("cluster.ca_key", SecretFile, Authority, Restart, Harmless, V0_1_0)],
+        ),
+        topic(
+            "The certificate that this node shows to the other nodes, in PEM. Required without `ca_key`;
+             otherwise `node.pem` in `data_dir`.",
+            &[row("cluster.certificate", PublicFile, Assigned, Reload, Harmless, First)],
+        ),
+        topic(
+            "The private key of that certificate, in PEM. Required without `ca_key`; otherwise `node.key` in
+             `data_dir`.",
+            &[row("cluster.key", SecretFile, Assigned, Reload, Harmless, First)],
+        ),
+        topic(
+            "Whether a node with an empty data directory forms a new cluster with `peers`, or alone. If false,
+             it waits until an existing cluster adds it.",
+            &[row("cluster.may_found", Plain, Assigned, Reload, Harmless, V0_1_0)],
+        ),
+        topic(
+            "Entries of each log that are kept in memory for a node that lags, and at most 16 MiB of each.",
+            &[row("cluster.keep_log", Plain, Copied, Restart, Harmless, First)],
+        ),
+        topic(
+            "MiB of older entries, of all logs together, that stay on disk while an absent node needs them. A
+             node that needs more gets snapshots.",
+            &[row("cluster.keep_log_mib", Mib, Copied, Restart, Harmless, V0_1_1)],
+        ),
+        topic(
+            "The nodes that form the cluster, or that a new node dials, including this one. Each entry has
+             `node`, the node's id, and `address`, the `host:port` at which the others reach it. The cluster
+             itself knows the addresses of nodes that were added later or have moved. A node dials both
+             addresses if they differ.",
+            &[row("cluster.peers", HostAndPort, Assigned, Restart, Harmless, First)],
+        ),
+    ],
+};

@@ -1,0 +1,153 @@
+//! The settings of accounts, of their rights and of the log-in.
+
+use super::columns::FirstRelease::{First, Second, V0_1_0, V0_1_1};
+use super::columns::OmissionRisk::{Change, Fall, Harmless, Rise};
+use super::columns::SettingScope::{Copied, Packed, Shared};
+use super::columns::TakesEffect::{ReloadOrSet, Restart};
+use super::columns::ValueKind::{Choice, Days, Minutes, Plain, PublicFile, SecretFile};
+use super::columns::{InitTable, SettingTable, row, topic};
+
+pub(super) const ACCOUNTS: SettingTable = SettingTable {
+    name: "accounts",
+    purpose: "See [accounts.md](../operating/accounts.md).",
+    init: InitTable::Keys("Accounts. To change one of these keys, also remove the # before [accounts]."),
+    is_presence_shared: false,
+    topics: &[
+        topic(
+            r#"Who can create an account: "open" (everybody), "invitation" (see `rove-server admin invite`) or
+               "closed". Use the same value on every node."#,
+            &[row("accounts.sign_up", Choice, Shared, ReloadOrSet, Change, Second)],
+        ),
+        topic(
+            r#"Whether strangers must ask first: "ask", or "open" if everybody knows each other, as in a company.
+               With "ask", direct messages of strangers are requests, and groups send invitations. Use the same
+               value on every node."#,
+            &[row("accounts.consent", Choice, Shared, ReloadOrSet, Harmless, Second)],
+        ),
+        topic(
+            "Limits on how often an address or an account may sign up, log in, refresh, post and request. Turn
+             them off only for load tests.",
+            &[row("accounts.rate_limits", Plain, Shared, ReloadOrSet, Harmless, First)],
+        ),
+        topic(
+            "Password hashes in progress (each uses a core and 19 MiB; 0 means half of the cores), and how
+             many more may wait.",
+            &[
+                row("accounts.hash_concurrency", Plain, Copied, ReloadOrSet, Harmless, First),
+                row("accounts.hash_queue", Plain, Copied, ReloadOrSet, Rise, First),
+            ],
+        ),
+        topic(
+            "Searches of messages that scan at once. Each uses a core; 0 means a quarter of the cores, and at
+             least one.",
+            &[row("accounts.search_concurrency", Plain, Copied, ReloadOrSet, Harmless, V0_1_0)],
+        ),
+        topic(
+            "The life of tokens.",
+            &[
+                row("accounts.access_token_minutes", Minutes, Shared, ReloadOrSet, Rise, First),
+                row("accounts.refresh_token_days", Days, Shared, ReloadOrSet, Rise, First),
+            ],
+        ),
+        topic(
+            "Days until a deleted account and its messages are erased. Until then, the deletion can be undone.",
+            &[row("accounts.erase_after_days", Days, Shared, ReloadOrSet, Fall, Second)],
+        ),
+    ],
+};
+
+pub(super) const POLICY: SettingTable = SettingTable {
+    name: "policy",
+    purpose: "What [users may do](../backend/policy.md). Use the same values on every node.",
+    init: InitTable::Keys(
+        "What users may do; see docs/backend/policy.md. Use the same values on every node.
+         The keys count only if there is no # before [policy].",
+    ),
+    is_presence_shared: false,
+    topics: &[
+        topic(
+            "Users may start conversations, add members, and make and use join links.",
+            &[row("policy.create_conversations", Plain, Shared, ReloadOrSet, Change, V0_1_1)],
+        ),
+        topic(
+            "Users may look up every account. If false, they find only the members of their conversations.",
+            &[row("policy.find_accounts", Plain, Shared, ReloadOrSet, Change, V0_1_1)],
+        ),
+        topic(
+            "Users may change their name, their avatar and their status.",
+            &[row("policy.edit_profile", Plain, Shared, ReloadOrSet, Change, V0_1_1)],
+        ),
+        topic(
+            "Users may leave groups, and decline requests and invitations.",
+            &[row("policy.leave", Plain, Shared, ReloadOrSet, Change, V0_1_1)],
+        ),
+        topic(
+            "Users may delete their account.",
+            &[row("policy.delete_account", Plain, Shared, ReloadOrSet, Change, V0_1_1)],
+        ),
+        topic(
+            "Users may block bots, such as a back end.",
+            &[row("policy.block_bots", Plain, Shared, ReloadOrSet, Change, V0_1_1)],
+        ),
+        topic(
+            "Users may encrypt conversations end to end. A back end cannot read these.",
+            &[row("policy.encryption", Plain, Shared, ReloadOrSet, Change, V0_1_1)],
+        ),
+        topic(
+            "Clients may send signals, such as a live location. Signals are never stored, checked or encrypted.",
+            &[row("policy.signals", Plain, Shared, ReloadOrSet, Harmless, V0_1_1)],
+        ),
+    ],
+};
+
+const OIDC_EXAMPLE: &str = r#"
+Log-in with ID tokens of an OpenID provider. With sign_up = true, everybody who can log in at the
+provider gets an account, whatever [accounts] says.
+  [oidc]
+  issuer = "https://id.example"
+  client_ids = ["rove"]
+  web_client_id = "rove"
+  sign_up = true
+"#;
+
+pub(super) const OIDC: SettingTable = SettingTable {
+    name: "oidc",
+    purpose: "Enables log-in with ID tokens of an OpenID provider.",
+    init: InitTable::Example(OIDC_EXAMPLE),
+    is_presence_shared: false,
+    topics: &[
+        topic(
+            "The URL of the provider, exactly as in the claim `iss` of its tokens.",
+            &[row("oidc.issuer", Plain, Shared, Restart, Harmless, Second)],
+        ),
+        topic(
+            "The ids of the apps at the provider.",
+            &[row("oidc.client_ids", Plain, Copied, Restart, Harmless, Second)],
+        ),
+        topic(
+            "Whether the first log-in of an identity creates an account, whatever `[accounts]` says.",
+            &[row("oidc.sign_up", Plain, Copied, Restart, Harmless, Second)],
+        ),
+        topic(
+            r#"With "claim", the token's `preferred_username` is the handle of a new account, so no user can take
+               that of another. With "app", the app may choose a different one."#,
+            &[row("oidc.handle", Choice, Shared, Restart, Change, V0_1_1)],
+        ),
+        topic(
+            "More certificate authorities, for a provider in a private network.",
+            &[row("oidc.ca", PublicFile, Packed("oidc-ca.pem"), Restart, Harmless, Second)],
+        ),
+        topic(
+            "The one of `client_ids` that the web chat uses. It switches single sign-on on there.",
+            &[row("oidc.web_client_id", Plain, Shared, Restart, Harmless, V0_1_1)],
+        ),
+        topic(
+            "The file with the secret of that client, if the provider demands one.",
+            &[row("oidc.web_secret_file", SecretFile, Packed("oidc-web-secret"), Restart, Harmless, V0_1_1)],
+        ),
+        topic(
+            "The name of the provider in the web chat. Without it, the chat shows the host of `issuer`.",
+            &[row("oidc.name", Plain, Copied, Restart, Harmless, V0_1_1)],
+        ),
+    ],
+};
