@@ -8,8 +8,8 @@
 #   5. A fourth node is added and removed.
 # The exit code is 0 if all checks passed. On a terminal, the cluster then runs until Ctrl-C.
 #
-# This script runs the commands of the pages in docs/operating/. tests/e2e/operations_page.rs
-# compares the two.
+# This script runs the commands of the pages in docs/operating/.
+# tests/e2e/operating/operations_page.rs compares the two.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 . scripts/lib.sh

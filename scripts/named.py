@@ -14,7 +14,7 @@ from typing import NamedTuple
 
 ALL = ["--workspace", "--tests"]
 # These tests list the tests of all other programs.
-NEEDS_ALL = Path("tests/e2e/conformance.rs")
+NEEDS_ALL = Path("tests/e2e/wire/conformance.rs")
 
 
 class Program(NamedTuple):

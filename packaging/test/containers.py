@@ -7,7 +7,7 @@ Usage: containers.py BIN (one-node | three-nodes | chart)
 
 The commands, variables, volumes and ports come from `docker-compose config`, `helm template` and
 the settings of the image. Each container gets its own loopback address in place of its names, and
-a directory for each volume. tests/e2e/packaging.rs runs this script.
+a directory for each volume. tests/e2e/operating/packaging.rs runs this script.
 """
 
 import json

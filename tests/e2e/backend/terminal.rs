@@ -6,7 +6,7 @@ use rove_tests::{Server, until, within_patience};
 use serde_json::{Value, json};
 
 use super::App;
-use crate::actions::Rove;
+use crate::cli::actions::Rove;
 
 const POLICY: &str = "policy = { create_conversations = false, edit_profile = false, leave = false, \
     delete_account = false, block_bots = false, signals = true }\n";

@@ -9,7 +9,7 @@ use serde_json::json;
 use tokio::task::block_in_place;
 
 use super::world::{BackedUp, History, at, run, run_with, serve, tree};
-use crate::operation::Mounted;
+use crate::operating::operation::Mounted;
 
 const KILL: &str = "ROVE_KILL_BACKUP_AT";
 

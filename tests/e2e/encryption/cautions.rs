@@ -3,8 +3,8 @@
 use serde_json::Value;
 
 use super::*;
-use crate::actions::Rove;
-use crate::healing::{back_up, restore};
+use crate::cli::actions::Rove;
+use crate::messages::healing::{back_up, restore};
 
 fn keyed<const N: usize>(world: &World, handles: [&str; N]) -> [Rove; N] {
     handles.map(|handle| {

@@ -15,7 +15,7 @@ use rove_tests::raw::Credentials;
 
 use super::linking::{assert_fails, has_bytes, link, session_of};
 use super::*;
-use crate::actions::Rove;
+use crate::cli::actions::Rove;
 use crate::push::people::{Person, Session};
 
 fn key_of(code: &str) -> VaultKey {

@@ -6,7 +6,7 @@ use rove_tests::files::copy;
 use rove_tests::talk::wait_for_events;
 
 use super::*;
-use crate::healing::{back_up, restore};
+use crate::messages::healing::{back_up, restore};
 
 /// Logs in another device of an account, and resets the keys there.
 async fn reset_on_new_device(world: &World, handle: &str) -> Client {

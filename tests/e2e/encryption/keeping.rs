@@ -5,7 +5,7 @@ use rove_client::{EncryptionStatus, LossReason, Proof};
 use rove_tests::files::containing;
 
 use super::*;
-use crate::healing::{back_up, restore};
+use crate::messages::healing::{back_up, restore};
 
 impl World {
     pub(super) async fn revoke(&self, handle: &str, device: DeviceId) {

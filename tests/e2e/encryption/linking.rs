@@ -18,7 +18,7 @@ use rove_tests::server::binary;
 use serde_json::Value;
 
 use super::*;
-use crate::actions::Rove;
+use crate::cli::actions::Rove;
 use crate::push::people::{Person, Session};
 
 pub(super) async fn link(old: &Client, new: &Client) -> (String, HistorySummary) {

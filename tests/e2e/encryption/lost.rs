@@ -8,8 +8,8 @@ use rove_tests::answered;
 use rove_tests::raw::Credentials;
 
 use super::*;
-use crate::actions::Rove;
-use crate::healing::{back_up, restore};
+use crate::cli::actions::Rove;
+use crate::messages::healing::{back_up, restore};
 use crate::push::people::Person;
 
 /// Waits until these are the lost messages, oldest first.

@@ -15,7 +15,7 @@ use serde_json::Value;
 
 use super::pushes::keyed;
 use super::*;
-use crate::healing::{back_up, restore};
+use crate::messages::healing::{back_up, restore};
 use crate::push::people::{Person, Session};
 
 /// The number of entries that a log keeps for a lagging node.

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use super::keeping::rejected;
 use super::*;
-use crate::actions::Rove;
+use crate::cli::actions::Rove;
 
 async fn export(client: &Client) -> Vec<Value> {
     let (mut lines, mut after) = (Vec::new(), None);

@@ -9,7 +9,7 @@ use rove_protocol::message::{
 use rove_protocol::registry::{Method, VaultStage};
 
 use super::*;
-use crate::actions::Rove;
+use crate::cli::actions::Rove;
 use crate::push::people::{Person, Session};
 
 const STRICT: [(&str, &str); 1] = [("ROVE_KEY_RESET_NEEDS_PROOF", "true")];

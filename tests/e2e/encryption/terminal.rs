@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use super::*;
-use crate::actions::Rove;
+use crate::cli::actions::Rove;
 
 fn json(rove: &Rove, line: &str) -> Vec<Value> {
     rove.prints(&format!("{line} --json")).lines().map(|line| serde_json::from_str(line).unwrap()).collect()

@@ -1,4 +1,5 @@
-//! Who gets which file, with either kind of token. `crate::access` checks that refusals look alike.
+//! Who gets which file, with either kind of token. `crate::users::access` checks that refusals look
+//! alike.
 
 use std::time::Duration;
 

@@ -7,7 +7,7 @@ use rove_tests::Server;
 use rove_tests::files::write_picture;
 use serde_json::Value;
 
-use crate::actions::Rove;
+use crate::cli::actions::Rove;
 
 /// Signs up Alice and Bob, who have written to each other.
 fn alice_and_bob(server: &Server, dir: &Path) -> [Rove; 2] {

@@ -110,7 +110,7 @@ impl Scene {
     /// Waits until all nodes are ready, and none has a warning.
     pub(super) async fn recovers(&self) {
         self.all_become_ready().await;
-        crate::health::healthy(&self.cluster).await;
+        crate::nodes::health::healthy(&self.cluster).await;
     }
 }
 

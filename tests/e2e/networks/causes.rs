@@ -6,7 +6,7 @@ use rove_tests::Server;
 use tokio::net::TcpListener;
 
 use super::portals::{acceptor, serve_pages};
-use crate::actions::Rove;
+use crate::cli::actions::Rove;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn commands_that_work_offline_name_the_error_page() {

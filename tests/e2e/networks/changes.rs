@@ -10,7 +10,7 @@ use http::{Method, Version};
 use rove_tests::Server;
 use serde_json::Value;
 
-use crate::actions::Rove;
+use crate::cli::actions::Rove;
 use crate::files::Alone;
 
 /// Returns the contents of all files of a conversation, sorted.

@@ -20,7 +20,7 @@ use tokio::net::TcpListener;
 use tokio::process::Command;
 
 use super::portals::{acceptor, beside, serve_pages};
-use crate::actions::Rove;
+use crate::cli::actions::Rove;
 
 type Variables<'a> = &'a [(&'a str, &'a str)];
 

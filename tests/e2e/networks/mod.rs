@@ -1,5 +1,7 @@
-//! Slow links, portals and proxies.
+//! Slow links, roaming, firewalls, portals, proxies and load balancers.
 
+mod balancers;
+mod blocked_udp;
 mod causes;
 mod changes;
 mod client_proxy;
@@ -7,6 +9,7 @@ mod nginx;
 mod notices;
 mod outgoing;
 mod portals;
+mod roaming;
 mod slow;
 mod slow_http;
 mod transfers;

@@ -19,13 +19,13 @@ use tokio::io::AsyncWriteExt as _;
 use tokio::net::TcpListener;
 use tokio::task::{JoinSet, block_in_place};
 
-use crate::acme::pebble::{Pebble, verified};
 use crate::backend::App;
 use crate::backend::receiver::Receiver;
 use crate::backup::world::{BackedUp, History, at, run_with, serve};
-use crate::oidc::Provider;
+use crate::operating::acme::pebble::{Pebble, verified};
 use crate::push::people::Person;
 use crate::push::world::{config, status};
+use crate::users::oidc::Provider;
 
 const TEST: &str = "the server's outgoing proxy";
 

@@ -12,7 +12,7 @@ use rove_tests::slow::{Shape, SlowLink};
 use serde_json::Value;
 use tempfile::TempDir;
 
-use crate::actions::Rove;
+use crate::cli::actions::Rove;
 
 struct World {
     alice: Rove,

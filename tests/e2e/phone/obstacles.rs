@@ -12,7 +12,7 @@ use rove_tests::{PATIENCE, answered, skipped};
 use super::app::App;
 use super::{KeyChain, World, client, end, phone};
 use crate::files::library::content;
-use crate::operation::Mounted;
+use crate::operating::operation::Mounted;
 
 fn obstacle<T>(result: Result<T, Error>) -> Option<Obstacle> {
     result.err().expect("the call fails").obstacle()

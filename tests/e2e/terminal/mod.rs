@@ -19,7 +19,7 @@ use rove_tests::talk::{say, texts};
 use rove_tests::{Server, people, until, within_patience};
 use window::Window;
 
-use crate::chat::profile;
+use crate::messages::chat::profile;
 
 const UP: &str = "\x1b[A";
 const PAGE_DOWN: &str = "\x1b[6~";

@@ -9,8 +9,8 @@ use rove_tests::{Server, within_patience};
 use serde_json::Value;
 use tokio::process::Command;
 
-use crate::chat::profile;
-use crate::notifications::Printing;
+use crate::messages::chat::profile;
+use crate::messages::notifications::Printing;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_trace_shows_a_restart_of_the_server() {

@@ -11,7 +11,7 @@ use rove_tests::talk::{say, wait_for_events};
 use rove_tests::{Server, answered};
 use serde_json::{Value, json};
 
-use crate::actions::Rove;
+use crate::cli::actions::Rove;
 
 async fn texts(conversation: &Conversation) -> Vec<String> {
     let items = conversation.items(50).await.unwrap();

@@ -16,8 +16,8 @@ use serde_json::{Value, json};
 use tokio::process::Command;
 use tokio::task::block_in_place;
 
-use crate::chat::profile;
-use crate::notifications::Printing;
+use crate::messages::chat::profile;
+use crate::messages::notifications::Printing;
 use crate::push::people::Person;
 
 fn text(path: &Path) -> &str {

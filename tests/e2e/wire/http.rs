@@ -86,14 +86,14 @@ async fn a_node_that_waits_for_its_cluster_answers_health_checks() {
     cluster.kill_all();
     // With empty data directories, the nodes form a new cluster.
     for node in cluster.ids() {
-        crate::opening::erase(cluster.node_mut(node));
+        crate::nodes::opening::erase(cluster.node_mut(node));
     }
     let first = cluster.node(1).begin();
     let ask = |path: &str| tokio::task::block_in_place(|| curl_get(cluster.node(1), path));
     until("an answer of node 1", async || ask("/healthz").0 != 0).await;
     // SIGHUP does not end the node, and its status explains that it waits.
     first.hang_up();
-    crate::waiting::waits(cluster.node(1).dir(), "to form the cluster").await;
+    crate::nodes::waiting::waits(cluster.node(1).dir(), "to form the cluster").await;
     assert_eq!(ask("/healthz"), (200, "ok\n".to_owned()));
     assert_eq!(ask("/readyz"), (503, "starting\n".to_owned()));
     let (status, refused) = ask("/v1/discovery");

@@ -32,7 +32,7 @@ async fn a_waiting_node_names_the_nodes_that_it_waits_for() {
 
     cluster.kill_all();
     for node in cluster.ids() {
-        crate::opening::erase(cluster.node_mut(node));
+        crate::nodes::opening::erase(cluster.node_mut(node));
     }
     let (one, first) = (cluster.node(1), cluster.node(1).begin());
     waits(one.dir(), "waits for nodes 2, 3 to form the cluster").await;
@@ -72,7 +72,7 @@ async fn a_member_of_a_cluster_does_not_start_without_its_section() {
     std::fs::rename(dir.path().join("record"), &record).unwrap();
     std::fs::write(&config, whole).unwrap();
     block_in_place(|| cluster.node_mut(3).restart());
-    crate::health::healthy(&cluster).await;
+    crate::nodes::health::healthy(&cluster).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -82,5 +82,5 @@ async fn the_only_member_of_a_cluster_starts_without_its_section() {
     cluster.node_mut(1).kill();
     edit(cluster.node(1).dir(), |text| text.split("\n[cluster]\n").next().unwrap().to_owned());
     block_in_place(|| cluster.node_mut(1).restart());
-    crate::health::healthy(&cluster).await;
+    crate::nodes::health::healthy(&cluster).await;
 }

@@ -15,13 +15,13 @@ use rove_tests::{Cluster, http3};
 
 /// Commands of the page that scripts/cluster.sh does not run, and the tests that run them.
 const IN_TESTS: &[(&str, &str, &str)] = &[
-    ("cluster replace --address", "members.rs", "a_node_is_rebuilt_on_an_empty_disk_and_its_old_disk_is_refused"),
-    ("cluster add --address", "members.rs", "a_node_is_added_and_another_one_removed"),
-    ("admin account", "accounts.rs", "an_owner_changes_a_password_and_recovers_a_forgotten_one"),
-    ("admin set", "accounts.rs", "an_operator_closes_sign_up_with_one_command_and_for_good"),
-    ("admin account --search --state", "accounts.rs", "an_operator_lists_and_shows_accounts"),
-    ("admin report", "consent.rs", "a_block_survives_a_restart_and_a_report_reaches_the_operator"),
-    ("admin invite", "accounts.rs", "sign_up_can_need_an_invitation_or_be_closed"),
+    ("cluster replace --address", "nodes/members.rs", "a_node_is_rebuilt_on_an_empty_disk_and_its_old_disk_is_refused"),
+    ("cluster add --address", "nodes/members.rs", "a_node_is_added_and_another_one_removed"),
+    ("admin account", "users/accounts.rs", "an_owner_changes_a_password_and_recovers_a_forgotten_one"),
+    ("admin set", "users/accounts.rs", "an_operator_closes_sign_up_with_one_command_and_for_good"),
+    ("admin account --search --state", "users/accounts.rs", "an_operator_lists_and_shows_accounts"),
+    ("admin report", "users/consent.rs", "a_block_survives_a_restart_and_a_report_reaches_the_operator"),
+    ("admin invite", "users/accounts.rs", "sign_up_can_need_an_invitation_or_be_closed"),
     ("backup init", "backup/schedule.rs", "a_restored_node_writes_backups_only_after_it_takes_them_over"),
     ("backup run", "backup/schedule.rs", "a_restored_node_writes_backups_only_after_it_takes_them_over"),
     ("backup list", "backup/schedule.rs", "a_restored_node_writes_backups_only_after_it_takes_them_over"),
@@ -29,13 +29,13 @@ const IN_TESTS: &[(&str, &str, &str)] = &[
     ("backup run --alone", "backup/disaster.rs", "the_last_disk_of_a_cluster_becomes_a_new_cluster"),
     ("restore --dir --host --key", "backup/disaster.rs", "the_last_disk_of_a_cluster_becomes_a_new_cluster"),
     ("cluster accept-time", "backup/doubts.rs", "a_machine_that_was_off_for_a_year_comes_back"),
-    ("cluster wait", "wait.rs", "wait_outlasts_the_start_of_a_node_and_a_drain"),
-    ("cluster wait --nodes", "wait.rs", "wait_for_more_nodes_ends_when_the_new_one_votes"),
-    ("doctor", "doctor.rs", "doctor_finds_faults_in_the_settings_and_files_of_a_new_node"),
-    ("cluster invite --replace", "join.rs", "lost_nodes_are_replaced_and_the_first_founds_no_second_cluster"),
-    ("cluster trust", "old_disk.rs", "an_operator_can_trust_a_disk_that_no_other_node_confirms"),
+    ("cluster wait", "nodes/wait.rs", "wait_outlasts_the_start_of_a_node_and_a_drain"),
+    ("cluster wait --nodes", "nodes/wait.rs", "wait_for_more_nodes_ends_when_the_new_one_votes"),
+    ("doctor", "operating/doctor.rs", "doctor_finds_faults_in_the_settings_and_files_of_a_new_node"),
+    ("cluster invite --replace", "nodes/join.rs", "lost_nodes_are_replaced_and_the_first_founds_no_second_cluster"),
+    ("cluster trust", "nodes/old_disk.rs", "an_operator_can_trust_a_disk_that_no_other_node_confirms"),
 ];
-/// Commands that backup/rehearsal.rs and spread/backup.rs read from the page, and run.
+/// Commands that backup/rehearsal.rs and nodes/spread/backup.rs read from the page, and run.
 const FROM_PAGE: [&str; 4] = [
     "restore --dir --key --rehearsal",
     "media",
@@ -44,7 +44,7 @@ const FROM_PAGE: [&str; 4] = [
 ];
 /// `--force` appears only in the text of the page.
 const FORCED: (&str, &str, &str) =
-    ("cluster remove --force", "members.rs", "a_forced_removal_waits_for_a_majority_and_answers_in_json");
+    ("cluster remove --force", "nodes/members.rs", "a_forced_removal_waits_for_a_majority_and_answers_in_json");
 /// Flags that do not change the meaning of a command.
 const WHERE: [&str; 3] = ["--config", "--listen", "--ready-file"];
 /// The pages about nodes and clusters. Those about files, push and import have tests of their own.

@@ -12,8 +12,8 @@ use rove_tests::{Server, until, within_patience};
 use serde_json::{Value, json};
 use tokio::process::Command;
 
-use crate::actions::Rove;
-use crate::notifications::Printing;
+use crate::cli::actions::Rove;
+use crate::messages::notifications::Printing;
 
 /// Returns the values of these keys for the group "Crew", or null if the list does not have it.
 fn crew(device: &Rove, keys: &[&str]) -> Value {

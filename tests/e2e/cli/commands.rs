@@ -8,7 +8,7 @@ use rove_tests::server::binary;
 use rove_tests::{Server, sign_up};
 use serde_json::Value;
 
-use crate::actions::Rove;
+use crate::cli::actions::Rove;
 
 #[test]
 fn an_invitation_is_withdrawn_or_the_command_fails() {

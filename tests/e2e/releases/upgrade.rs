@@ -18,7 +18,7 @@ use rove_tests::talk::{say, texts, wait_for_events};
 use rove_tests::{Cluster, until, within_patience};
 use serde_json::{Value, json};
 
-use crate::old_release::{assert_equal_hashes, released_apply_version};
+use crate::releases::old_release::{assert_equal_hashes, released_apply_version};
 
 /// The newest apply version of the server, and that of `rove-server-next`.
 const OLD: u16 = ApplyVersions::THIS.highest;

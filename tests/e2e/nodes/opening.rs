@@ -12,8 +12,8 @@ use rove_tests::{Cluster, Server, alice_and_bob, until};
 use serde_json::Value;
 use tokio::task::block_in_place;
 
-use crate::healing::{back_up, restore};
-use crate::waiting::waits;
+use crate::messages::healing::{back_up, restore};
+use crate::nodes::waiting::waits;
 
 const NEWEST: u16 = ApplyVersions::THIS.highest;
 const OVERDUE: &str = "serves with the first apply version";

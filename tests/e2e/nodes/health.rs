@@ -13,7 +13,7 @@ use rove_tests::{Cluster, Server, sign_up, until, within_patience};
 use serde_json::{Value, json};
 use tokio::task::block_in_place;
 
-use crate::actions::Rove;
+use crate::cli::actions::Rove;
 use crate::files::Http;
 use crate::push::people::Person;
 

@@ -82,7 +82,7 @@ async fn an_operator_can_trust_a_disk_that_no_other_node_confirms() {
     // Node 1 is lost.
     let [two, three] = [2, 3].map(|node| cluster.node(node).begin());
     cluster.node(3).wait_for_log(WAITS).await;
-    crate::waiting::waits(cluster.node(3).dir(), "is not an old copy, from node 1").await;
+    crate::nodes::waiting::waits(cluster.node(3).dir(), "is not an old copy, from node 1").await;
     tokio::task::block_in_place(|| {
         let (code, out, error) = cluster.command(3, &["trust"]);
         assert_eq!(code, Some(0), "{out}{error}");

@@ -1,0 +1,5 @@
+//! Imports from other chat systems.
+
+mod chats;
+mod command;
+mod doubts;

@@ -1,0 +1,18 @@
+//! Clusters whose nodes join, leave, lag and fail.
+
+mod clock;
+mod cluster;
+mod drain;
+mod durability;
+pub(crate) mod health;
+mod join;
+mod members;
+mod old_disk;
+pub(crate) mod opening;
+mod returning;
+mod rolling;
+mod spread;
+mod stale;
+mod strangers;
+mod wait;
+pub(crate) mod waiting;

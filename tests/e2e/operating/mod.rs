@@ -1,0 +1,13 @@
+//! What an operator does with a node: packages, settings, certificates, logs and metrics.
+
+pub(crate) mod acme;
+mod dashboard;
+mod doctor;
+mod log_pipe;
+pub(crate) mod operation;
+mod operations_page;
+mod packaging;
+mod push_default;
+mod reload;
+mod secrets;
+mod version;

@@ -1,0 +1,9 @@
+//! Accounts, log-ins, profiles, and who may reach whom.
+
+mod access;
+mod accounts;
+mod consent;
+pub(crate) mod oidc;
+mod own_state;
+mod people;
+mod profiles;
