@@ -58,7 +58,6 @@ mod machine;
 mod meter;
 pub mod process;
 mod progress;
-mod random;
 mod report;
 #[cfg(feature = "sample")]
 pub mod sample;

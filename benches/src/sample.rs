@@ -3,13 +3,12 @@
 use std::sync::LazyLock;
 
 use bytes::Bytes;
+use rove_kit::random::Random;
 use rove_protocol::extension::Extensions;
 use rove_protocol::ids::{AccountId, DeviceId, MessageId, PostNo, Seq, ShardId, WriterId};
 use rove_protocol::message::{Event, Post};
 use rove_protocol::registry::{ContentType, EventKind};
 use rove_protocol::wire::List;
-
-use crate::random::Random;
 
 /// Bytes of text in a message. The other systems were measured with the same size.
 pub const TEXT: usize = 200;

@@ -12,7 +12,8 @@ use std::io;
 use std::iter::FusedIterator;
 use std::time::{Duration, Instant};
 
-use crate::random::Random;
+use rove_kit::random::Random;
+
 use crate::timer::Timer;
 
 /// The distribution of arrival times. The rate is the same for all.

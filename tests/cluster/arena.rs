@@ -29,9 +29,9 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 use crate::client::{Client, Phase, World, conversation_of, full_read};
+use crate::mesh::Mesh;
 use crate::nodes::{NODES, Nodes};
 use crate::recorder::{Counts, PARTITIONS, Recorder, Recovery};
-use crate::relay::Mesh;
 use crate::watch::Watch;
 use rove_tests::api::Api;
 use rove_tests::session::Session;
@@ -105,7 +105,7 @@ impl Arena {
     /// If `before` fails.
     pub(crate) async fn start(options: Options, before: Option<Before>) -> Result<Self, String> {
         let dir = tempfile::tempdir().expect("a directory");
-        let (mut nodes, mesh) = Nodes::prepare(dir.path(), options.seed).await;
+        let (mut nodes, mesh) = Nodes::prepare(dir.path(), options.seed);
         if let Some(before) = before {
             before(&mut nodes)?;
         }
@@ -201,7 +201,7 @@ impl Arena {
     /// Ends all faults, starts the nodes that do not run, and waits until every partition accepts
     /// posts.
     pub(crate) async fn heal(&mut self) -> Result<(), String> {
-        self.mesh.links.heal();
+        self.mesh.heal();
         for node in NODES {
             self.nodes.signal(node, nix::sys::signal::Signal::SIGCONT);
             if !self.nodes.runs(node) {

@@ -6,6 +6,7 @@ use bytes::Bytes;
 use http::Method;
 use rove_client::ids::{ConversationId, Seq};
 use rove_client::{Client, ConnectionState, Conversation, Options, ServerAddress, StoreLocation};
+use rove_kit::relay::Rule;
 use rove_tests::people::PASSWORD;
 use rove_tests::raw::Credentials;
 use rove_tests::talk::{say, texts, wait_for_events};
@@ -16,7 +17,6 @@ use tokio::time::Instant;
 use crate::arena::credentials;
 use crate::client::{World, full_read};
 use crate::nodes::{ASK_EVERY, NODES, Nodes};
-use crate::relay::Rule;
 use rove_tests::api::Api;
 
 async fn sign_up(nodes: &Nodes, node: u64, handle: &str) -> Client {
@@ -87,7 +87,7 @@ async fn direct(one: &Client, other: &Client) -> (Conversation, Conversation) {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_isolated_node_hands_over_its_clients() {
     let dir = tempfile::tempdir().expect("a directory");
-    let (mut nodes, mesh) = Nodes::prepare(dir.path(), 1).await;
+    let (mut nodes, mesh) = Nodes::prepare(dir.path(), 1);
     for node in NODES {
         nodes.start(node);
     }
@@ -103,7 +103,7 @@ async fn an_isolated_node_hands_over_its_clients() {
     connected(&alice, |node| node == 1).await;
 
     for other in [2, 3] {
-        mesh.links.set_both(1, other, Rule { cut: true, ..Rule::default() });
+        mesh.set_both(1, other, Rule::CUT);
     }
     // Alice posts nothing: without an answer, her client would reconnect before the node
     // asks it to.
@@ -120,7 +120,7 @@ async fn an_isolated_node_hands_over_its_clients() {
     assert!(shown.contains(&before) && !shown.contains(&during), "{shown:?}");
     assert!(nodes.log(1).contains("this node reaches no majority"), "{}", nodes.log(1));
 
-    mesh.links.heal();
+    mesh.heal();
     request_until(&nodes, 1, "/readyz", |status, _| status == 200).await;
     assert!(read_at(&nodes, 1, &witness, at_alice.id(), during).await.contains(&during));
     // The node accepts new sessions again, and they stay.

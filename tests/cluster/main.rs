@@ -1,6 +1,6 @@
 //! Tests with three real nodes, real clients and real faults.
 //!
-//! - [`nodes`] starts, stops and kills the processes. [`relay`] is the network between them.
+//! - [`nodes`] starts, stops and kills the processes. [`mesh`] is the network between them.
 //! - [`client`]s post and read through any node. Each of them uses one session after the other.
 //! - [`recorder`] records what the clients do. The checker of the simulation (`rove_sim::checker`)
 //!   examines this journal.
@@ -22,9 +22,9 @@ mod arena;
 mod client;
 mod faults;
 mod handover;
+mod mesh;
 mod nodes;
 mod recorder;
-mod relay;
 mod run;
 mod watch;
 

@@ -15,8 +15,8 @@ use rove_tests::ports::reserve;
 use rove_tests::server::{binary, other_release, run};
 use tokio::time::Instant;
 
+use crate::mesh::Mesh;
 use crate::recorder::PARTITIONS;
-use crate::relay::Mesh;
 
 pub(crate) const NODES: [u64; 3] = [1, 2, 3];
 /// How often the state of another process is checked.
@@ -64,14 +64,14 @@ fn text(path: &Path) -> String {
 impl Nodes {
     /// Creates configurations and certificates in `dir`, but starts no node. The nodes reach each
     /// other through the relays of the mesh.
-    pub(crate) async fn prepare(dir: &Path, seed: u64) -> (Self, Mesh) {
+    pub(crate) fn prepare(dir: &Path, seed: u64) -> (Self, Mesh) {
         // Each node has a port for clients, and one for the other nodes.
         let first = reserve(6);
         let port = |node: u64, offset: u16| {
             let node = u16::try_from(node).expect("a small number");
             SocketAddr::new(first.ip(), first.port() + 2 * (node - 1) + offset)
         };
-        let mesh = Mesh::start(&NODES.map(|node| (node, (port(node, 0), port(node, 1)))).into(), seed).await;
+        let mesh = Mesh::start(&NODES.map(|node| (node, (port(node, 0), port(node, 1)))).into(), seed);
         let ca = text(&dir.join("ca"));
         run(&["pki", "ca", "--cluster", "faults", "--out", &ca]);
         let mut homes = BTreeMap::new();

@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use rove_client::{ServerAddress, Trust};
+use rove_kit::relay::{AddressMapping, Relay, Route, TcpRoute};
 
 use crate::ports::{PORTS, reserve};
 use crate::{Cluster, PATIENCE, faults, voters};
@@ -272,6 +273,23 @@ impl Server {
     /// Returns the address for clients.
     pub fn address(&self) -> ServerAddress {
         ServerAddress::pinned(self.quic.ip().to_string(), self.quic.port(), vec![self.pin])
+    }
+
+    /// Starts a relay to this server for one client, with UDP and metered TCP.
+    pub fn relay(&self) -> Relay {
+        let route =
+            Route { mapping: AddressMapping::Shared, tcp: Some(TcpRoute::Metered(self.https)), ..Route::to(self.quic) };
+        Relay::start(route).expect("a port of the system's choice")
+    }
+
+    /// Starts a relay to this server that has no TCP.
+    pub fn udp_relay(&self, mapping: AddressMapping) -> Relay {
+        Relay::start(Route { mapping, ..Route::to(self.quic) }).expect("a port of the system's choice")
+    }
+
+    /// Returns the address for clients that connect through `relay`.
+    pub fn address_through(&self, relay: &Relay) -> ServerAddress {
+        ServerAddress { host: relay.address.ip().to_string(), port: relay.address.port(), ..self.address() }
     }
 
     /// Returns the directory with the configuration, the certificate, the data and the log.

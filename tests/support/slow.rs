@@ -1,39 +1,26 @@
 //! A slow link between clients and nodes: a relay for TCP and UDP on loopback.
 //!
 //! All connections share one rate and one queue in each direction. A full queue drops datagrams.
-//! TCP loses nothing, and its sender waits. A client's `connect` returns at once, so its first
-//! bytes pay the round trip of TCP's handshake.
 
-use std::collections::HashMap;
-use std::io;
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::SocketAddr;
 use std::path::Path;
-use std::sync::{Arc, Mutex};
+use std::sync::Mutex;
 use std::time::Duration;
 
 use rove_client::ServerAddress;
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
-use tokio::net::tcp::{ReadHalf, WriteHalf};
-use tokio::net::{TcpListener, TcpSocket, TcpStream, UdpSocket};
+use rove_kit::relay::{Link, PACKET, QueueLimit, Relay, Route, Rule, TcpRoute};
 use tokio::runtime::{Builder, Runtime};
-use tokio::sync::mpsc;
-use tokio::task::JoinSet;
-use tokio::time::{Instant, sleep, sleep_until};
 
 use crate::cluster::edit;
 use crate::ports::reserve;
 use crate::{Cluster, Server};
 
-/// The bytes of a packet with its headers, and of the headers with IPv4.
-const PACKET: usize = 1_500;
-const TCP_HEADERS: usize = 52;
+/// The bytes of the headers of a datagram, with IPv4.
 const UDP_HEADERS: usize = 28;
 /// The least size of a queue, in bytes: 4.5 s at 16 kbit/s. Faster links queue one round trip.
 const QUEUE: usize = 6 * PACKET;
-/// Packets of one connection that travel at once.
+/// Datagrams of one client that travel at once.
 const IN_FLIGHT: usize = 1_024;
-/// The relay's receive buffer for TCP. A large one would hide the link's rate from the sender.
-const RECEIVE_BUFFER: u32 = 4_096;
 
 #[derive(Debug, Clone, Copy)]
 pub struct Shape {
@@ -53,56 +40,19 @@ impl Shape {
         Self { udp: false, ..self }
     }
 
-    fn time_of(self, bytes: usize) -> Duration {
-        Duration::from_secs(8 * bytes as u64) / self.bits_per_second
-    }
-
-    fn queue(self) -> Duration {
-        self.time_of(QUEUE).max(self.round_trip)
+    fn rule(self) -> Rule {
+        let base = if self.udp { Rule::OPEN } else { Rule::CUT };
+        let rule = Rule { delay: self.round_trip / 2, rate: self.bits_per_second, udp_headers: UDP_HEADERS, ..base };
+        Rule { queue: QueueLimit::UntilBegun(rule.time_of(QUEUE).max(self.round_trip)), ..rule }
     }
 }
-
-#[derive(Debug, Clone, Copy)]
-enum Way {
-    Up,
-    Down,
-}
-
-#[derive(Debug)]
-struct State {
-    shape: Shape,
-    /// For each [`Way`]: when its queue is empty, and the bytes that it has taken.
-    empty_at: [Instant; 2],
-    carried: [usize; 2],
-    packets: u64,
-}
-
-impl State {
-    /// Queues a packet, and returns when it arrives.
-    fn send(&mut self, way: Way, bytes: usize) -> Instant {
-        self.carried[way as usize] += bytes;
-        self.packets += 1;
-        let empty_at = &mut self.empty_at[way as usize];
-        *empty_at = Instant::now().max(*empty_at) + self.shape.time_of(bytes);
-        *empty_at + self.shape.round_trip / 2
-    }
-
-    fn send_datagram(&mut self, way: Way, datagram: &[u8], to: &mpsc::Sender<Packet>) {
-        if self.shape.udp && self.empty_at[way as usize] < Instant::now() + self.shape.queue() {
-            _ = to.try_send((self.send(way, UDP_HEADERS + datagram.len()), datagram.to_vec()));
-        }
-    }
-}
-
-type Wire = Arc<Mutex<State>>;
-/// A payload, and when it arrives.
-type Packet = (Instant, Vec<u8>);
 
 /// The link. It has its own thread, so a test may block. Drop cuts all connections.
 #[derive(Debug)]
 pub struct SlowLink {
-    wire: Wire,
-    fronts: Vec<SocketAddr>,
+    up: Link,
+    down: Link,
+    relays: Vec<Relay>,
     runtime: Option<Runtime>,
 }
 
@@ -129,26 +79,34 @@ impl SlowLink {
 
     fn start<'a>(nodes: impl IntoIterator<Item = (SocketAddr, &'a Server)>, shape: Shape) -> Self {
         let runtime = Builder::new_multi_thread().worker_threads(1).enable_all().build().expect("a runtime");
-        let wire = Arc::new(Mutex::new(State { shape, empty_at: [Instant::now(); 2], carried: [0; 2], packets: 0 }));
-        let mut fronts = Vec::new();
-        for (front, node) in nodes {
-            let _inside = runtime.enter();
-            let (tcp, udp) = listen(front).expect("the port is reserved");
-            runtime.spawn(relay_tcp(tcp, node.https, wire.clone()));
-            runtime.spawn(relay_udp(Arc::new(udp), node.quic, wire.clone()));
-            fronts.push(front);
+        let handle = runtime.handle().clone();
+        let _inside = handle.enter();
+        let mut link = Self { up: Link::default(), down: Link::default(), relays: Vec::new(), runtime: Some(runtime) };
+        link.set(shape);
+        for (listen, node) in nodes {
+            let route = Route {
+                listen,
+                keeps_order: true,
+                in_flight: IN_FLIGHT,
+                tcp: Some(TcpRoute::Shaped(node.https)),
+                up: link.up.clone(),
+                down: link.down.clone(),
+                ..Route::to(node.quic)
+            };
+            link.relays.push(Relay::start(route).expect("the port is reserved"));
         }
-        Self { wire, fronts, runtime: Some(runtime) }
+        link
     }
 
     /// Changes the link for the packets that are sent from now on.
     pub fn set(&self, shape: Shape) {
-        self.wire.lock().unwrap().shape = shape;
+        self.up.set(shape.rule());
+        self.down.set(shape.rule());
     }
 
     /// Returns the link's TCP and UDP port for `node`, counted from 1.
     pub fn front(&self, node: usize) -> SocketAddr {
-        self.fronts[node - 1]
+        self.relays[node - 1].address
     }
 
     /// Returns the address that leads through the link to `first`, which is node 1.
@@ -160,12 +118,12 @@ impl SlowLink {
 
     /// Returns the bytes that the link has carried to the nodes, and to the clients.
     pub fn carried(&self) -> [usize; 2] {
-        self.wire.lock().unwrap().carried
+        [self.up.counts().bytes, self.down.counts().bytes]
     }
 
     /// Returns the packets that the link has carried, in both directions.
     pub fn packets(&self) -> u64 {
-        self.wire.lock().unwrap().packets
+        self.up.counts().passed + self.down.counts().passed
     }
 }
 
@@ -175,112 +133,4 @@ impl Drop for SlowLink {
             runtime.shutdown_background();
         }
     }
-}
-
-fn tcp_socket() -> io::Result<TcpSocket> {
-    let socket = TcpSocket::new_v4()?;
-    socket.set_recv_buffer_size(RECEIVE_BUFFER)?;
-    socket.set_nodelay(true)?;
-    Ok(socket)
-}
-
-fn listen(front: SocketAddr) -> io::Result<(TcpListener, UdpSocket)> {
-    let (tcp, udp) = (tcp_socket()?, std::net::UdpSocket::bind(front)?);
-    tcp.set_reuseaddr(true)?;
-    tcp.bind(front)?;
-    udp.set_nonblocking(true)?;
-    Ok((tcp.listen(128)?, UdpSocket::from_std(udp)?))
-}
-
-async fn relay_tcp(listener: TcpListener, node: SocketAddr, wire: Wire) {
-    let mut connections = JoinSet::new();
-    while let Ok((client, _)) = listener.accept().await {
-        connections.spawn(carry_connection(client, node, wire.clone()));
-    }
-}
-
-async fn carry_connection(mut client: TcpStream, node: SocketAddr, wire: Wire) -> io::Result<()> {
-    for way in [Way::Up, Way::Down] {
-        let arrival = wire.lock().unwrap().send(way, TCP_HEADERS);
-        sleep_until(arrival).await;
-    }
-    let mut node = tcp_socket()?.connect(node).await?;
-    let ((from_client, to_client), (from_node, to_node)) = (client.split(), node.split());
-    let (up, down) = tokio::join!(
-        carry_bytes(from_client, to_node, Way::Up, &wire),
-        carry_bytes(from_node, to_client, Way::Down, &wire)
-    );
-    up.and(down)
-}
-
-async fn carry_bytes(mut from: ReadHalf<'_>, mut to: WriteHalf<'_>, way: Way, wire: &Wire) -> io::Result<()> {
-    let (packets, mut travelling) = mpsc::channel::<Packet>(IN_FLIGHT);
-    let send = async move {
-        let mut buffer = vec![0; PACKET - TCP_HEADERS];
-        loop {
-            let length = from.read(&mut buffer).await.unwrap_or(0);
-            let shape = wire.lock().unwrap().shape;
-            let arrival = wire.lock().unwrap().send(way, TCP_HEADERS + length);
-            if packets.send((arrival, buffer[..length].to_vec())).await.is_err() || length == 0 {
-                return io::Result::Ok(());
-            }
-            // TCP's congestion control keeps the queue half full on average.
-            if let Some(wait) = (arrival - Instant::now()).checked_sub((shape.round_trip + shape.queue()) / 2) {
-                sleep(wait).await;
-            }
-        }
-    };
-    let deliver = async {
-        while let Some(bytes) = arrived(&mut travelling).await {
-            to.write_all(&bytes).await?;
-        }
-        to.shutdown().await
-    };
-    tokio::try_join!(send, deliver).map(drop)
-}
-
-async fn relay_udp(front: Arc<UdpSocket>, node: SocketAddr, wire: Wire) {
-    let (mut clients, mut flows, mut buffer) = (HashMap::new(), JoinSet::new(), vec![0; PACKET]);
-    while let Ok((length, client)) = front.recv_from(&mut buffer).await {
-        let up = clients.entry(client).or_insert_with(|| {
-            let (up, travelling) = mpsc::channel(IN_FLIGHT);
-            flows.spawn(carry_datagrams(travelling, front.clone(), client, node, wire.clone()));
-            up
-        });
-        wire.lock().unwrap().send_datagram(Way::Up, &buffer[..length], up);
-    }
-}
-
-async fn carry_datagrams(
-    mut up: mpsc::Receiver<Packet>,
-    front: Arc<UdpSocket>,
-    client: SocketAddr,
-    node: SocketAddr,
-    wire: Wire,
-) {
-    let back = UdpSocket::bind((Ipv4Addr::LOCALHOST, 0)).await.expect("a free port");
-    let (answers, mut down) = mpsc::channel(IN_FLIGHT);
-    let to_node = async {
-        while let Some(datagram) = arrived(&mut up).await {
-            _ = back.send_to(&datagram, node).await;
-        }
-    };
-    let from_node = async {
-        let mut buffer = vec![0; PACKET];
-        while let Ok((length, _)) = back.recv_from(&mut buffer).await {
-            wire.lock().unwrap().send_datagram(Way::Down, &buffer[..length], &answers);
-        }
-    };
-    let to_client = async {
-        while let Some(datagram) = arrived(&mut down).await {
-            _ = front.send_to(&datagram, client).await;
-        }
-    };
-    tokio::join!(to_node, from_node, to_client);
-}
-
-async fn arrived(travelling: &mut mpsc::Receiver<Packet>) -> Option<Vec<u8>> {
-    let (arrival, payload) = travelling.recv().await?;
-    sleep_until(arrival).await;
-    Some(payload)
 }

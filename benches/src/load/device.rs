@@ -13,6 +13,7 @@ use std::time::{Duration, Instant};
 
 use rove_client_core::heartbeat::{PROBE_MS, TRY_OTHERS_MS};
 use rove_client_core::reconnect::Backoff;
+use rove_kit::random::Random;
 use rove_protocol::ids::{ConversationId, Seq, WriterId};
 use rove_protocol::limits;
 use tokio::sync::watch;
@@ -25,7 +26,6 @@ use super::pace::Pace;
 use super::poster::{Known, Outcome, Poster};
 use super::session::{Conversation, Dialer, Session};
 use crate::Span;
-use crate::random::Random;
 
 /// Silence after which the only node is given up: the time of all probes that the client library
 /// sends.

@@ -35,7 +35,7 @@ pub use app::App;
 pub use device::Device;
 pub use error::LoadError;
 pub use pace::Pace;
-pub use path::{Path, PathConditions};
+pub use path::PathConditions;
 pub use poster::Poster;
 pub use provider::Provider;
 pub use server::Server;

@@ -5,23 +5,22 @@
 
 use std::time::Duration;
 
+use rove_kit::relay::{LinkCounts, Rule};
 use tokio::time::Instant;
 
 use super::snapshots::CATCHES_UP_WITHIN;
 use super::{Fired, Tally};
 use crate::arena::Arena;
 use crate::nodes::NODES;
-use crate::relay::{Counts, Rule};
 
 /// How long a fault lasts: several elections.
 const HOLDS: Duration = Duration::from_secs(3);
 /// The time without faults between two rounds.
 const CALM: Duration = Duration::from_secs(1);
-const CUT: Rule = Rule { cut: true, loss: 0, twice: 0, jitter_ms: 0, rate: 0, largest: 0 };
 
 /// The smallest path that QUIC supports. Datagrams have up to 1452 bytes until a node notices that
 /// larger ones are lost.
-pub(super) const NARROW: Rule = Rule { cut: false, loss: 0, twice: 0, jitter_ms: 0, rate: 0, largest: 1_200 };
+pub(super) const NARROW: Rule = Rule { largest: 1_200, ..Rule::OPEN };
 
 /// Applies the variants of a fault in turn until the time is over. Each round ends with a check
 /// that all partitions accept posts.
@@ -30,15 +29,15 @@ async fn repeat(
     until: Instant,
     variants: &[&'static str],
     mut set: impl FnMut(&mut Arena, u64),
-    met: impl Fn(Counts) -> u64,
+    met: impl Fn(LinkCounts) -> u64,
 ) -> Result<Fired, String> {
     let (mut fired, mut round) = (Tally::of(variants.iter().copied()), 0);
     while round == 0 || Instant::now() < until {
-        let before = met(arena.mesh.links.counts());
+        let before = met(arena.mesh.counts());
         set(arena, round);
         arena.pass(HOLDS).await;
-        fired.count(fired.turn(round), met(arena.mesh.links.counts()) > before);
-        arena.mesh.links.heal();
+        fired.count(fired.turn(round), met(arena.mesh.counts()) > before);
+        arena.mesh.heal();
         arena.accepts_everywhere().await.map_err(|error| format!("after the fault: {error}: {}", arena.state()))?;
         arena.pass(CALM).await;
         round += 1;
@@ -59,7 +58,7 @@ pub(super) fn others(node: u64) -> impl Iterator<Item = u64> {
 pub(super) async fn partition(arena: &mut Arena, until: Instant) -> Result<Fired, String> {
     let set = |arena: &mut Arena, round| {
         let node = victim(arena, round);
-        others(node).for_each(|other| arena.mesh.links.set_both(node, other, CUT));
+        others(node).for_each(|other| arena.mesh.set_both(node, other, Rule::CUT));
     };
     repeat(arena, until, &["cut"], set, |counts| counts.dropped).await
 }
@@ -71,9 +70,9 @@ pub(super) async fn one_way(arena: &mut Arena, until: Instant) -> Result<Fired, 
         let node = victim(arena, round);
         for (number, other) in others(node).enumerate() {
             match round % 3 {
-                0 => arena.mesh.links.set(node, other, CUT),
-                1 => arena.mesh.links.set(other, node, CUT),
-                _ if number == 0 => arena.mesh.links.set(node, other, CUT),
+                0 => arena.mesh.set(node, other, Rule::CUT),
+                1 => arena.mesh.set(other, node, Rule::CUT),
+                _ if number == 0 => arena.mesh.set(node, other, Rule::CUT),
                 _ => {}
             }
         }
@@ -87,7 +86,7 @@ pub(super) async fn bridge(arena: &mut Arena, until: Instant) -> Result<Fired, S
     let set = |arena: &mut Arena, round| {
         let bridge = victim(arena, round);
         let ends: Vec<u64> = others(bridge).collect();
-        arena.mesh.links.set_both(ends[0], ends[1], CUT);
+        arena.mesh.set_both(ends[0], ends[1], Rule::CUT);
     };
     repeat(arena, until, &["cut"], set, |counts| counts.dropped).await
 }
@@ -95,10 +94,10 @@ pub(super) async fn bridge(arena: &mut Arena, until: Instant) -> Result<Fired, S
 /// F25: 1, 10 and 30 % loss, duplicates, and up to 0.5 s of jitter, which reorders datagrams.
 pub(super) async fn noise(arena: &mut Arena, until: Instant) -> Result<Fired, String> {
     let set = |arena: &mut Arena, round: u64| {
-        let (loss, jitter_ms) = [(10, 500), (100, 20), (300, 5), (100, 100)][usize::try_from(round % 4).unwrap_or(0)];
-        let rule = Rule { loss, twice: 50, jitter_ms, ..Rule::default() };
+        let (loss, jitter_ms) = [(0.01, 500), (0.1, 20), (0.3, 5), (0.1, 100)][usize::try_from(round % 4).unwrap_or(0)];
+        let rule = Rule { loss, twice: 0.05, jitter_ms, ..Rule::OPEN };
         for node in NODES {
-            others(node).for_each(|other| arena.mesh.links.set(node, other, rule));
+            others(node).for_each(|other| arena.mesh.set(node, other, rule));
         }
     };
     let variants = ["1 %, 500 ms", "10 %, 20 ms", "30 %, 5 ms", "10 %, 100 ms"];
@@ -111,8 +110,8 @@ pub(super) async fn slow(arena: &mut Arena, until: Instant) -> Result<Fired, Str
     let set = |arena: &mut Arena, _| {
         let busiest = arena.watch.busiest();
         let follower = others(busiest).next().unwrap_or(1);
-        let rule = Rule { rate: 256_000, ..Rule::default() };
-        others(follower).for_each(|other| arena.mesh.links.set(other, follower, rule));
+        let rule = Rule { rate: 256_000, ..Rule::OPEN };
+        others(follower).for_each(|other| arena.mesh.set(other, follower, rule));
     };
     repeat(arena, until, &["slow"], set, |counts| counts.delayed).await
 }
@@ -123,11 +122,11 @@ pub(super) async fn black_hole(arena: &mut Arena, until: Instant) -> Result<Fire
     let (mut fired, mut round) = (Tally::of(["established connections", "new connections"]), 0);
     while round == 0 || Instant::now() < until {
         let (node, turn) = (victim(arena, round / 2), fired.turn(round));
-        let before = arena.mesh.links.counts().too_large;
+        let before = arena.mesh.counts().too_large;
         // Single posts are small. The backlog after a short interruption fills large datagrams.
-        others(node).for_each(|other| arena.mesh.links.set_both(node, other, CUT));
+        others(node).for_each(|other| arena.mesh.set_both(node, other, Rule::CUT));
         arena.pass(Duration::from_secs(1)).await;
-        others(node).for_each(|other| arena.mesh.links.set_both(node, other, NARROW));
+        others(node).for_each(|other| arena.mesh.set_both(node, other, NARROW));
         if turn == 1 {
             restart(arena, node).await?;
         }
@@ -135,8 +134,8 @@ pub(super) async fn black_hole(arena: &mut Arena, until: Instant) -> Result<Fire
         arena.accepts_everywhere().await.map_err(|error| format!("on narrow paths: {error}: {}", arena.state()))?;
         let what = format!("node {node} has caught up on narrow paths");
         arena.until(&what, CATCHES_UP_WITHIN, |arena| arena.watch.has_caught_up(node)).await?;
-        fired.count(turn, arena.mesh.links.counts().too_large > before);
-        arena.mesh.links.heal();
+        fired.count(turn, arena.mesh.counts().too_large > before);
+        arena.mesh.heal();
         // The old connections would not try large datagrams again for ten minutes.
         restart(arena, node).await?;
         arena.accepts_everywhere().await?;
@@ -158,11 +157,11 @@ pub(super) async fn flap(arena: &mut Arena, until: Instant) -> Result<Fired, Str
     let node = arena.watch.busiest();
     let other = others(node).next().unwrap_or(1);
     while fired == 0 || Instant::now() < until {
-        let before = arena.mesh.links.counts().dropped;
-        arena.mesh.links.set_both(node, other, CUT);
+        let before = arena.mesh.counts().dropped;
+        arena.mesh.set_both(node, other, Rule::CUT);
         arena.pass(Duration::from_secs(1)).await;
-        fired += u64::from(arena.mesh.links.counts().dropped > before);
-        arena.mesh.links.heal();
+        fired += u64::from(arena.mesh.counts().dropped > before);
+        arena.mesh.heal();
         arena.pass(Duration::from_secs(1)).await;
     }
     arena.accepts_everywhere().await.map_err(|error| format!("after the fault: {error}: {}", arena.state()))?;

@@ -18,8 +18,8 @@ use tokio::time::{Instant, timeout};
 use super::links::NARROW;
 use super::{Fired, Tally};
 use crate::arena::{Arena, group, send_until_success};
+use crate::mesh::CLIENT;
 use crate::nodes::NODES;
-use crate::relay::CLIENT;
 
 /// Several datagrams in each direction.
 const BODY_BYTES: usize = 8_000;
@@ -32,20 +32,20 @@ pub(super) async fn client_paths(arena: &mut Arena, until: Instant) -> Result<Fi
     let (mut fired, mut round) = (Tally::of(["an established connection", "a new connection"]), 0);
     while round == 0 || Instant::now() < until {
         let (node, turn) = (arena.rng.pick(&NODES).unwrap_or(1), fired.turn(round));
-        let before = arena.mesh.links.counts().too_large;
+        let before = arena.mesh.counts().too_large;
         if turn == 1 {
-            arena.mesh.links.set_both(CLIENT, node, NARROW);
+            arena.mesh.set_both(CLIENT, node, NARROW);
         }
         let (_session, mut stream) = open(arena, node, round).await?;
         for number in 1..=2 * POSTS {
             if number > POSTS {
-                arena.mesh.links.set_both(CLIENT, node, NARROW);
+                arena.mesh.set_both(CLIENT, node, NARROW);
             }
             let echoed = timeout(ARRIVES_WITHIN, echo(&mut stream, PostNo(number))).await;
             echoed.map_err(|_| format!("post {number} does not return on a narrow path to node {node}"))??;
         }
-        fired.count(turn, arena.mesh.links.counts().too_large > before);
-        arena.mesh.links.heal();
+        fired.count(turn, arena.mesh.counts().too_large > before);
+        arena.mesh.heal();
         arena.pass(Duration::from_secs(1)).await;
         round += 1;
     }

@@ -4,12 +4,12 @@
 use std::time::Duration;
 
 use nix::sys::signal::Signal;
+use rove_kit::relay::Rule;
 use tokio::time::Instant;
 
 use super::{Fired, Tally, links};
 use crate::arena::Arena;
 use crate::nodes::{NODES, Nodes};
-use crate::relay::Rule;
 
 /// How long the node is away. The clients post much more than the logs keep, and the other nodes
 /// flush their state.
@@ -19,9 +19,9 @@ const BEGINS_WITHIN: Duration = Duration::from_secs(20);
 /// Enough for the snapshots of all partitions and the new entries.
 pub(super) const CATCHES_UP_WITHIN: Duration = Duration::from_secs(60);
 /// At this rate, a few hundred kilobytes take about a second. So the transfer can be interrupted.
-const PACED: Rule = Rule { cut: false, loss: 0, twice: 0, jitter_ms: 0, rate: 4_000_000, largest: 0 };
+const PACED: Rule = Rule { rate: 4_000_000, ..Rule::OPEN };
 /// The rate of F26. The posts alone need more than this.
-const SLOW: Rule = Rule { cut: false, loss: 0, twice: 0, jitter_ms: 0, rate: 256_000, largest: 0 };
+const SLOW: Rule = Rule { rate: 256_000, ..Rule::OPEN };
 /// How long the link stays slow after a snapshot has started: many election time-outs.
 const HOLDS: Duration = Duration::from_secs(6);
 
@@ -61,7 +61,7 @@ pub(super) async fn killed_installs(arena: &mut Arena, until: Instant) -> Result
         let place = fired.turn(round);
         let words = moments[place];
         let (node, since) = keep_one_node_down(arena).await;
-        links::others(node).for_each(|other| arena.mesh.links.set(other, node, PACED));
+        links::others(node).for_each(|other| arena.mesh.set(other, node, PACED));
         arena.nodes.start(node);
         let what = format!("node {node} logs: {words}");
         let logged = arena.until(&what, BEGINS_WITHIN, |arena| log_contains(arena, node, since, words)).await;
@@ -70,7 +70,7 @@ pub(super) async fn killed_installs(arena: &mut Arena, until: Instant) -> Result
         let later = arena.rng.below(if words == BEGUN { 500 } else { 20 });
         arena.pass(Duration::from_millis(later)).await;
         arena.nodes.kill(node);
-        arena.mesh.links.heal();
+        arena.mesh.heal();
         arena.nodes.start(node);
         arena.nodes.serves(node).await?;
         let what = format!("node {node} catches up after it was killed at {words:?}");
@@ -113,7 +113,7 @@ pub(super) async fn slow(arena: &mut Arena, until: Instant) -> Result<Fired, Str
     let mut fired = 0;
     while fired == 0 || Instant::now() < until {
         let (node, since) = keep_one_node_down(arena).await;
-        links::others(node).for_each(|other| arena.mesh.links.set(other, node, SLOW));
+        links::others(node).for_each(|other| arena.mesh.set(other, node, SLOW));
         arena.nodes.start(node);
         let what = format!("node {node} logs: {BEGUN}");
         let logged = arena.until(&what, BEGINS_WITHIN, |arena| log_contains(arena, node, since, BEGUN)).await;
@@ -126,7 +126,7 @@ pub(super) async fn slow(arena: &mut Arena, until: Instant) -> Result<Fired, Str
                 arena.nodes.log_tail(node)
             ));
         }
-        arena.mesh.links.heal();
+        arena.mesh.heal();
         arena.nodes.serves(node).await?;
         let what = format!("node {node} catches up when its link is fast again");
         let caught_up = arena.until(&what, CATCHES_UP_WITHIN, |arena| arena.watch.has_caught_up(node)).await;

@@ -8,6 +8,7 @@ use rove_client::{Attachment, Client, Conversation, Options, PostOptions, StoreL
 use rove_tests::network::Network;
 use rove_tests::people::PASSWORD;
 use rove_tests::talk::say;
+use rove_tests::within_patience;
 use rove_tests::{Server, answered, sign_up};
 
 use super::library::{World, content, group, received, send};
@@ -21,25 +22,25 @@ async fn upload_with_interruptions(size: usize) {
     let mut world = World::start().await;
     let (data, path) = (content(size), world.dir.path().join("film"));
     std::fs::write(&path, &data).unwrap();
-    let (before, size) = (world.relay.passed(), size as u64);
-    world.relay.allow(size / 7);
+    let (before, size) = (world.relay.budget.passed(), size as u64);
+    world.relay.budget.allow(size / 7);
     let sent = world.alice.send_files(vec![Attachment::from_path(&path)], "", PostOptions::default());
     let item = sent.await.unwrap().item();
     for _ in 0..5 {
-        world.relay.stuck().await;
+        within_patience("the end of the allowed bytes", world.relay.budget.stuck()).await;
         say(&world.alice, "a text does not wait").await;
-        world.relay.allow(size / 7);
+        world.relay.budget.allow(size / 7);
         world.alice.client().network_changed(None).unwrap();
     }
-    world.relay.stuck().await;
+    within_patience("the end of the allowed bytes", world.relay.budget.stuck()).await;
     std::fs::remove_file(&path).unwrap();
-    world.restart(|world| world.relay.allow(u64::MAX)).await;
+    world.restart(|world| world.relay.budget.allow(u64::MAX)).await;
 
     let seq = answered("the post", async || {
         world.alice.items(1).await.unwrap().into_iter().find(|shown| shown.id == item)?.seq
     });
     let seq = seq.await;
-    let surplus = world.relay.passed() - before - size;
+    let surplus = world.relay.budget.passed() - before - size;
     eprintln!("{size} bytes took {surplus} more on the network");
     assert!(surplus < 6 * PIECE + size / 100, "{surplus} bytes were sent twice");
     received(&world.bob, seq).await;

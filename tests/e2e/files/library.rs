@@ -8,15 +8,14 @@ use rove_client::ids::Seq;
 use rove_client::registry::ErrorCode;
 use rove_client::{
     Attachment, Bytes, Client, Content, Conversation, Delivery, Error, FileKind, MediaDetails, Options, Outcome,
-    PostHandle, PostOptions, Preview, ServerAddress, StoreLocation, TimelineItem,
+    PostHandle, PostOptions, Preview, StoreLocation, TimelineItem,
 };
+use rove_kit::relay::Relay;
 use rove_tests::files::containing;
 use rove_tests::people::{PASSWORD, open};
 use rove_tests::talk::{say, wait_for_events};
 use rove_tests::{Server, answered, sign_up, until, within_patience};
 use tempfile::TempDir;
-
-use super::relay::Relay;
 
 const RED: [u8; 3] = [255, 0, 0];
 const BLUE: [u8; 3] = [0, 0, 255];
@@ -34,8 +33,8 @@ impl World {
     pub(super) async fn start() -> Self {
         let dir = tempfile::tempdir().unwrap();
         let server = tokio::task::block_in_place(|| Server::start(dir.path()));
-        let relay = Relay::start(&server).await;
-        let address = ServerAddress { port: relay.port, ..server.address() };
+        let relay = server.relay();
+        let address = server.address_through(&relay);
         let options = Options::new(StoreLocation::File(dir.path().join("alice.db")));
         let (alice, bob) = tokio::join!(Client::sign_up(&address, "alice", PASSWORD, options), sign_up(&server, "bob"));
         let (alice, bob) = group(&alice.unwrap(), &bob).await;
@@ -153,9 +152,9 @@ async fn a_forwarded_file_is_not_uploaded_and_outlives_the_original() {
     let seq = posted(send(alice, &data).await).await;
     let item = received(alice, seq).await.id;
 
-    let before = world.relay.passed();
+    let before = world.relay.budget.passed();
     let copy = posted(other.forward_files(alice, item).await.unwrap()).await;
-    assert!(world.relay.passed() - before < 100_000);
+    assert!(world.relay.budget.passed() - before < 100_000);
     until("the move of the file to the cache", async || world.files("cache").len() == 1).await;
     let deletion = posted(alice.delete(item).await.unwrap()).await;
     until("the eviction of the file", async || world.files("cache").is_empty()).await;
@@ -170,9 +169,9 @@ async fn a_forwarded_file_is_not_uploaded_and_outlives_the_original() {
 async fn a_text_overtakes_an_upload_which_can_be_read_and_cancelled() {
     let world = World::start().await;
     let (alice, data) = (&world.alice, content(2 << 20));
-    world.relay.allow(1 << 20);
+    world.relay.budget.allow(1 << 20);
     let handle = send(alice, &data).await;
-    world.relay.stuck().await;
+    within_patience("the end of the allowed bytes", world.relay.budget.stuck()).await;
     say(alice, "first").await;
     let progress = answered("progress", async || {
         alice.items(0).await.unwrap().last()?.upload.filter(|progress| progress.sent > 0)
@@ -191,13 +190,13 @@ async fn a_text_overtakes_an_upload_which_can_be_read_and_cancelled() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_restored_store_refuses_its_file_and_a_log_out_leaves_none() {
     let mut world = World::start().await;
-    world.relay.allow(100_000);
+    world.relay.budget.allow(100_000);
     let item = send(&world.alice, &content(1 << 20)).await.item();
-    world.relay.stuck().await;
+    within_patience("the end of the allowed bytes", world.relay.budget.stuck()).await;
     let restore = |world: &World| {
         let sealed = world.files("outgoing").pop().unwrap();
         std::fs::rename(&sealed, sealed.with_file_name("an-orphan")).unwrap();
-        world.relay.allow(u64::MAX);
+        world.relay.budget.allow(u64::MAX);
     };
     world.restart(restore).await;
     assert!(world.files("outgoing").is_empty());
@@ -221,30 +220,30 @@ async fn a_download_resumes_and_has_its_name_only_when_it_is_complete() {
     let downloads = tempfile::tempdir().unwrap();
     let to = downloads.path().join("saved");
 
-    let (before, done) = (world.relay.passed(), tokio::sync::watch::Sender::new(0));
-    world.relay.allow(2 << 20);
+    let (before, done) = (world.relay.budget.passed(), tokio::sync::watch::Sender::new(0));
+    world.relay.budget.allow(2 << 20);
     let change_network = async {
-        world.relay.stuck().await;
+        within_patience("the end of the allowed bytes", world.relay.budget.stuck()).await;
         done.subscribe().wait_for(|done| *done > 2_000_000).await.unwrap();
         assert!(!to.exists());
-        world.relay.allow(u64::MAX);
+        world.relay.budget.allow(u64::MAX);
         alice.client().network_changed(None).unwrap();
     };
     let save = alice.save_file(seq, 0, &to, |bytes, _| _ = done.send_replace(bytes));
     within_patience("the download", async { tokio::join!(save, change_network) }).await.0.unwrap();
     assert!(std::fs::read(&to).unwrap() == data);
-    assert!(world.relay.passed() - before < (5 << 20) + 500_000, "the download did not begin again");
+    assert!(world.relay.budget.passed() - before < (5 << 20) + 500_000, "the download did not begin again");
 
     // The cache has the file. After damage, the file is loaded again, and that can be cancelled.
-    world.relay.allow(0);
+    world.relay.budget.allow(0);
     assert_eq!(alice.read_file(seq, 0, 5_000_000..5_000_009).await.unwrap(), data[5_000_000..5_000_009]);
     std::fs::write(world.files("cache").pop().unwrap(), content(6 << 20)).unwrap();
     tokio::select! {
         saved = alice.save_file(seq, 0, downloads.path(), |_, _| {}) => panic!("{saved:?} without a network"),
-        () = world.relay.stuck() => {}
+        () = within_patience("the end of the allowed bytes", world.relay.budget.stuck()) => {}
     }
     until("the deletion of the partial file", async || listing(downloads.path()) == [to.clone()]).await;
-    world.relay.allow(u64::MAX);
+    world.relay.budget.allow(u64::MAX);
     assert_eq!(alice.read_file(seq, 0, 0..9).await.unwrap(), data[..9]);
 }
 

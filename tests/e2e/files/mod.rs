@@ -19,7 +19,6 @@ pub(crate) mod library;
 mod limits;
 mod memory;
 mod refusing_bucket;
-pub(crate) mod relay;
 mod terminal;
 mod transfers;
 

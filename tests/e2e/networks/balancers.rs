@@ -8,14 +8,13 @@
     reason = "a test fails if something that it needs is missing"
 )]
 
-mod relay;
-
 use std::net::SocketAddr;
 use std::path::Path;
 use std::process::Command;
 
 use quinn::{ConnectionError, Endpoint};
 use rove_client::{Carrier, Client, ConnectionState, Options, ServerAddress, StoreLocation};
+use rove_kit::relay::{Relay, Route};
 use rove_tests::cluster::edit;
 use rove_tests::daemons::{Daemon, find};
 use rove_tests::manual::{self, replaced};
@@ -132,16 +131,32 @@ async fn a_server_id_keeps_a_moving_client_at_its_node_and_resets_work() {
     let keys = block("# rove.toml of node 1, with a shared");
     let mut first = Server::start_with(dirs[0].path(), &keys);
     let second = Server::start_with(dirs[1].path(), "quic_server_id = '0xAB00000000000002'\n");
-    let socket = tokio::net::UdpSocket::bind("127.0.0.1:0").await.unwrap();
-    let (front, mut relay) = (socket.local_addr().unwrap(), JoinSet::new());
-    relay.spawn(relay::run(socket, [(1, first.quic), (0xab00_0000_0000_0002, second.quic)]));
-    let mut moving = Moving::connect(&first, front).await;
+    let relay = balance_by_server_id([(1, first.quic), (0xab00_0000_0000_0002, second.quic)]);
+    let mut moving = Moving::connect(&first, relay.address).await;
     moving.change_ports().await;
 
     first.kill();
     tokio::task::block_in_place(|| first.restart());
     moving.try_request().await;
     assert_eq!(within_patience("the reset", moving.connection.closed()).await, ConnectionError::Reset);
+}
+
+/// Starts a load balancer that routes by the server id in QUIC's connection ids. Packets without a
+/// known id go to the first node if they come from the first address, and else to the second node.
+fn balance_by_server_id(nodes: [(u64, SocketAddr); 2]) -> Relay {
+    let route = Route::steered(move |packet, sender| {
+        let named = nodes.iter().find(|(id, _)| Some(*id) == server_id(packet));
+        named.unwrap_or(&nodes[sender.min(1)]).1
+    });
+    Relay::start(route).unwrap()
+}
+
+/// Returns the server id in the destination connection id of a packet.
+fn server_id(packet: &[u8]) -> Option<u64> {
+    // A long header has a version and the length of the id before it.
+    let id = packet.get(if packet.first()? & 0x80 == 0 { 1.. } else { 6.. })?;
+    let (first, rest) = id.split_first()?;
+    (first >> 5 == 0).then_some(u64::from_be_bytes(*rest.first_chunk()?))
 }
 
 /// A client of HTTP/3 with one QUIC connection.

@@ -2,9 +2,8 @@
 
 #![allow(clippy::unwrap_used, reason = "a test fails loudly")]
 
-mod nat;
-
 use rove_client::{Client, Conversation, Options, ServerAddress, StoreLocation, TraceEvent};
+use rove_kit::relay::{AddressMapping, Rule};
 use rove_protocol::ids::{Seq, WriterId};
 use rove_protocol::message::Open;
 use rove_protocol::registry::ALPN;
@@ -15,7 +14,10 @@ use rove_tests::session::Session;
 use rove_tests::talk::{say, texts, wait_for_events};
 use rove_tests::{Server, answered, sign_up, skipped, until, within_patience};
 
-use self::nat::Nat;
+/// Returns whether a packet has a long header with a reserved version.
+fn is_knock(packet: &[u8]) -> bool {
+    packet[0] >= 0x80 && packet[1..5].iter().all(|byte| byte & 0x0f == 0x0a)
+}
 
 /// Bob posts, and Alice only listens.
 struct Talk {
@@ -90,8 +92,9 @@ async fn the_library_follows_the_route_to_another_link() {
 async fn the_session_goes_on_when_a_nat_forgets_its_mapping() {
     let dir = tempfile::tempdir().unwrap();
     let server = tokio::task::block_in_place(|| Server::start(dir.path()));
-    let nat = Nat::start(&server).await;
-    let (alice, bob) = (alice_at(nat.address()).await, sign_up(&server, "bob").await);
+    let nat = server.udp_relay(AddressMapping::PerClient);
+    let alice = alice_at(server.address_through(&nat)).await;
+    let bob = sign_up(&server, "bob").await;
     let mut talk = Talk::start(&alice, &bob).await;
     for _ in 0..3 {
         nat.forget();
@@ -105,18 +108,19 @@ async fn the_session_goes_on_when_a_nat_forgets_its_mapping() {
 async fn a_knock_finds_the_end_of_a_tunnel() {
     let dir = tempfile::tempdir().unwrap();
     let server = tokio::task::block_in_place(|| Server::start(dir.path()));
-    let nat = Nat::start(&server).await;
-    let (alice, bob) = (alice_at(nat.address()).await, sign_up(&server, "bob").await);
+    let nat = server.udp_relay(AddressMapping::PerClient);
+    let alice = alice_at(server.address_through(&nat)).await;
+    let bob = sign_up(&server, "bob").await;
     let mut talk = Talk::start(&alice, &bob).await;
-    nat.pass(|_| false);
+    nat.up.set(Rule::CUT);
     nat.forget();
     talk.say_five().await;
     until("the end of the session", async || count(&alice, |event| matches!(event, TraceEvent::Lost { .. })) > 0).await;
     // Otherwise a packet of an attempt may be the first one after the tunnel.
-    nat.pass(nat::is_knock);
+    nat.up.set(Rule { passes: is_knock, ..Rule::OPEN });
     let is_reachable = |event: &TraceEvent| matches!(event, TraceEvent::Reachable { .. });
     until("an answer to a knock", async || count(&alice, is_reachable) > 0).await;
-    nat.pass(|_| true);
+    nat.up.set(Rule::OPEN);
     talk.check().await;
     assert_eq!(alice.stats().reconnects, 1, "{:#?}", alice.trace());
 }
@@ -125,15 +129,15 @@ async fn a_knock_finds_the_end_of_a_tunnel() {
 async fn the_server_keeps_sending_while_an_event_is_unacknowledged() {
     let dir = tempfile::tempdir().unwrap();
     let server = tokio::task::block_in_place(|| Server::start(dir.path()));
-    let nat = Nat::start(&server).await;
+    let nat = server.udp_relay(AddressMapping::PerClient);
     let (alice, bob) = (credentials(&server, "alice").await, sign_up(&server, "bob").await);
     let id = bob.create_direct("alice").await.unwrap();
     let tls = rove_quic::client_tls(&server.address().trust, ALPN).unwrap();
-    let session = answered("a session", async || Session::welcomed(nat.at, &tls, &alice).await.ok()).await;
+    let session = answered("a session", async || Session::welcomed(nat.address, &tls, &alice).await.ok()).await;
     let mut stream = session.open(&Open::new(id, Seq(0), Seq(0), WriterId([1; 16]))).await.unwrap();
     stream.opened().await.unwrap();
 
-    nat.pass(|_| false);
+    nat.up.set(Rule::CUT);
     say(&bob.open_conversation(id).await.unwrap(), "is anybody there?").await;
     for _ in 0..2 {
         let datagram = within_patience("a datagram", session.connection.read_datagram()).await.unwrap();

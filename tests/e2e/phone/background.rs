@@ -6,6 +6,7 @@ use futures::StreamExt as _;
 use rove_client::{ConnectionState, Error};
 use rove_tests::people::PASSWORD;
 use rove_tests::talk::say;
+use rove_tests::within_patience;
 use rove_tests::{PATIENCE, sign_up, until};
 
 use super::app::App;
@@ -33,21 +34,21 @@ async fn a_job_finishes_the_upload_of_a_process_that_was_killed() {
     const SIZE: u64 = 12_000_000;
     let world = World::start().await;
     let mut app = App::start(&world).await;
-    let before = world.relay.passed();
-    world.relay.allow(SIZE * 3 / 4);
+    let before = world.relay.budget.passed();
+    world.relay.budget.allow(SIZE * 3 / 4);
     app.tell(&["show", &format!("file film {SIZE}"), "leave"]).await;
-    world.relay.stuck().await;
+    within_patience("the end of the allowed bytes", world.relay.budget.stuck()).await;
     until("the request for a job", async || world.has_job()).await;
     app.kill().await;
 
     let mut job = App::start(&world).await;
-    world.relay.allow(0);
+    world.relay.budget.allow(0);
     assert_eq!(job.ask("job 300").await, "1 posts, 1 files");
     job.check_asleep().await;
-    world.relay.allow(u64::MAX);
+    world.relay.budget.allow(u64::MAX);
     assert_eq!(job.ask("job 50000").await, NOTHING);
     job.check_asleep().await;
-    assert!(world.relay.passed() - before < SIZE * 3 / 2, "the upload has begun again");
+    assert!(world.relay.budget.passed() - before < SIZE * 3 / 2, "the upload has begun again");
 
     assert_eq!(world.received().await, ["film"]);
     let items = world.bob.items(10).await.unwrap();

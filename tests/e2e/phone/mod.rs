@@ -19,15 +19,12 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 
 use rove_client::ids::ConversationId;
-use rove_client::{
-    Client, Content, Conversation, Options, Phone, PhoneSystem, SecretStore, ServerAddress, StoreLocation, Unsent,
-};
+use rove_client::{Client, Content, Conversation, Options, Phone, PhoneSystem, SecretStore, StoreLocation, Unsent};
+use rove_kit::relay::Relay;
 use rove_tests::people::PASSWORD;
 use rove_tests::talk::{say, wait_for_events};
 use rove_tests::{Server, sign_up, until};
 use tempfile::TempDir;
-
-use crate::files::relay::Relay;
 
 /// The system's scheduler. A job is scheduled while this file exists, so it outlives the process.
 struct Scheduler(PathBuf);
@@ -94,8 +91,8 @@ impl World {
 
     async fn start_in(dir: TempDir, secrets: Option<&Arc<KeyChain>>) -> Self {
         let server = tokio::task::block_in_place(|| Server::start(dir.path()));
-        let relay = Relay::start(&server).await;
-        let address = ServerAddress { port: relay.port, ..server.address() };
+        let relay = server.relay();
+        let address = server.address_through(&relay);
         let phone = phone(dir.path(), secrets);
         phone.set_on_screen(true);
         assert!(phone.client().await.unwrap().is_none());

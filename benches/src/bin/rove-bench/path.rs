@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 use rove_benches::load::error::io;
 use rove_benches::load::poster::Known;
 use rove_benches::load::session::Handshake;
-use rove_benches::load::{Credentials, Dialer, LoadError, Pace, Path, PathConditions, Poster, Service, echo};
+use rove_benches::load::{Credentials, Dialer, LoadError, Pace, PathConditions, Poster, Service, echo};
 use rove_benches::{Histogram, Report, Schedule, Span, digits, sample};
 use rove_protocol::ids::{ConversationId, WriterId};
 use rove_protocol::limits;
@@ -80,8 +80,8 @@ async fn measure(service: &Service, accounts: &[Credentials], args: &Args) -> Re
         (PathConditions { round_trip, loss: 0.0 }, PathConditions { round_trip, loss: args.loss / 100.0 });
     let what = format!("{}, round trip {} ms", service.words(), args.rtt);
     let mut report = Report::new("path", what);
-    let path = Path::start(service.first().quic(), clear, args.seed).await?;
-    let dialer = Dialer::through(service.first(), path.address())?;
+    let path = clear.relay_to(service.first().quic(), args.seed)?;
+    let dialer = Dialer::through(service.first(), path.address)?;
     let mut phone = Phone::new(&dialer, accounts).await?;
     for (name, key, handshake) in [
         ("new device", "first_post_full", Handshake::Full),
@@ -203,8 +203,8 @@ async fn deliver(
     let (mut paths, mut from, mut to) = (Vec::new(), Vec::new(), Vec::new());
     for (number, node) in (0..).zip(service.nodes()) {
         for (dialers, side) in [(&mut from, 1), (&mut to, 2)] {
-            let path = Path::start(node.quic(), conditions, args.seed ^ (side << 32 | number)).await?;
-            dialers.push(Dialer::through(node, path.address())?);
+            let path = conditions.relay_to(node.quic(), args.seed ^ (side << 32 | number))?;
+            dialers.push(Dialer::through(node, path.address)?);
             paths.push(path);
         }
     }
@@ -221,8 +221,7 @@ async fn deliver(
 async fn bare(args: &Args, conditions: PathConditions) -> Result<Histogram, LoadError> {
     let (endpoint, pin) = echo::server()?;
     let address = endpoint.local_addr().map_err(io("reading the address of a socket"))?;
-    let path =
-        Path::start((std::net::Ipv4Addr::LOCALHOST, address.port()).into(), conditions, args.seed ^ 3 << 32).await?;
+    let path = conditions.relay_to((std::net::Ipv4Addr::LOCALHOST, address.port()).into(), args.seed ^ 3 << 32)?;
     // Ends with this function.
     let mut serving = JoinSet::new();
     serving.spawn(echo::serve(endpoint));
@@ -230,7 +229,7 @@ async fn bare(args: &Args, conditions: PathConditions) -> Result<Histogram, Load
     let span = args.span.span(start);
     let mut echoes = JoinSet::new();
     for part in 0..parts {
-        let dialer = echo::EchoDialer::new(path.address(), pin)?;
+        let dialer = echo::EchoDialer::new(path.address, pin)?;
         let plan = ArrivalArgs::default().share(start, rate, span.count_from(start, rate), part, parts)?;
         let pace = run::due(plan)?;
         echoes.spawn(async move { dialer.connect().await?.run(pace, span, limits::UNANSWERED_POSTS).await });

@@ -24,6 +24,7 @@ use rove_client_core::outbox::{Draft, Outcome};
 use rove_client_core::reconnect::CAP_MS;
 use rove_client_core::store::{AccountRow, Loaded};
 use rove_client_core::types::{Carrier, ConversationSummary};
+use rove_kit::random::Random;
 use rove_protocol::ids::{ConversationId, Seq, WriterId};
 use rove_protocol::message::{Body as _, Event as LogEvent};
 use rove_protocol::registry::EventKind;
@@ -32,7 +33,6 @@ use tokio::time::Sleep;
 use super::accounts::Credentials;
 use super::error::LoadError;
 use super::session::Dialer;
-use crate::random::Random;
 use network::Network;
 use store::Store;
 

@@ -3,23 +3,23 @@
 /// SplitMix64 (Steele, Lea, Flood 2014). It is fast, has one word of state, and is good enough for
 /// jitter and arrival times.
 #[derive(Debug, Clone)]
-pub(crate) struct Random(u64);
+pub struct Random(u64);
 
 impl Random {
     /// Returns the generator for one part of a run. Each part has its own sequence of numbers.
-    pub(crate) fn of(seed: u64, part: u64) -> Self {
+    pub fn of(seed: u64, part: u64) -> Self {
         // Hashes both values. Otherwise similar seeds would repeat each other's numbers.
         Self(Self(seed).number() ^ Self(!part).number())
     }
 
     /// Returns a number above 0 and up to 1.
-    pub(crate) fn share(&mut self) -> f64 {
+    #[allow(clippy::cast_precision_loss, reason = "both numbers fit")]
+    pub fn share(&mut self) -> f64 {
         // Uses 53 bits, the precision of an `f64`.
         ((self.number() >> 11) + 1) as f64 / (1_u64 << 53) as f64
     }
 
-    #[cfg(feature = "load")]
-    pub(crate) fn bytes<const N: usize>(&mut self) -> [u8; N] {
+    pub fn bytes<const N: usize>(&mut self) -> [u8; N] {
         let mut bytes = [0; N];
         for chunk in bytes.chunks_mut(8) {
             chunk.copy_from_slice(&self.number().to_le_bytes()[..chunk.len()]);
@@ -28,7 +28,7 @@ impl Random {
     }
 
     /// Returns the next number. All numbers are equally likely.
-    pub(crate) fn number(&mut self) -> u64 {
+    pub fn number(&mut self) -> u64 {
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
         let mut mixed = self.0;
         mixed = (mixed ^ (mixed >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
