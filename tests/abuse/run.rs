@@ -60,7 +60,8 @@ impl Arena {
     /// Starts a server, and signs up the people and an attacker, whose group has this many members.
     pub(crate) async fn start(network: &Network, members: usize) -> Self {
         let dir = tempfile::tempdir().expect("a directory");
-        let server = Arc::new(tokio::task::block_in_place(|| Server::start_at(dir.path(), network.here.into())));
+        let server =
+            Arc::new(tokio::task::block_in_place(|| Server::builder(dir.path()).at(network.here.into()).start()));
         let people = People::sign_up(&server).await;
         let target = Arc::new(target(&server, members).await);
         // Only the preparations need more than the limits allow.

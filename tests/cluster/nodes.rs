@@ -1,18 +1,17 @@
 //! Three real nodes: their configurations, certificates and processes.
 
 use std::collections::BTreeMap;
-use std::fmt::Write as _;
 use std::fs::{self, File};
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, ExitStatus, Stdio};
+use std::process::{Command, ExitStatus, Stdio};
 use std::time::Duration;
 
-use nix::sys::signal::{Signal, kill};
-use nix::unistd::Pid;
+use nix::sys::signal::Signal;
 use rove_client::{ServerAddress, Trust};
+use rove_kit::server::{FixedCluster, NodeSetup, ServerProcess, ServerProgram, edit_config};
 use rove_tests::ports::reserve;
-use rove_tests::server::{binary, other_release, run};
+use rove_tests::server::{other_release, this_release};
 use tokio::time::Instant;
 
 use crate::mesh::Mesh;
@@ -32,10 +31,10 @@ pub(crate) enum Binary {
 }
 
 impl Binary {
-    fn path(self) -> PathBuf {
+    fn program(self) -> ServerProgram {
         match self {
-            Self::This => binary("rove-server"),
-            Self::Next => other_release("next"),
+            Self::This => this_release(),
+            Self::Next => ServerProgram(other_release("next")),
         }
     }
 }
@@ -44,7 +43,7 @@ pub(crate) struct Home {
     pub(crate) dir: PathBuf,
     pub(crate) clients: SocketAddr,
     binary: Binary,
-    child: Option<Child>,
+    child: Option<ServerProcess>,
 }
 
 /// The nodes. Dropping them kills each process by its id.
@@ -55,10 +54,6 @@ pub(crate) struct Nodes {
     pub(crate) mounted: bool,
     /// The number of partitions for conversations.
     pub(crate) partitions: u16,
-}
-
-fn text(path: &Path) -> String {
-    path.to_str().expect("the path is UTF-8").to_owned()
 }
 
 impl Nodes {
@@ -72,25 +67,19 @@ impl Nodes {
             SocketAddr::new(first.ip(), first.port() + 2 * (node - 1) + offset)
         };
         let mesh = Mesh::start(&NODES.map(|node| (node, (port(node, 0), port(node, 1)))).into(), seed);
-        let ca = text(&dir.join("ca"));
-        run(&["pki", "ca", "--cluster", "faults", "--out", &ca]);
+        let cluster = FixedCluster { program: this_release(), dir, name: "faults" };
         let mut homes = BTreeMap::new();
         let mut trust = None;
         for node in NODES {
-            let home = dir.join(format!("node-{node}"));
-            fs::create_dir_all(&home).expect("a directory");
-            if node > 1 {
-                // Clients pin one key for the whole cluster.
-                for file in ["cert.pem", "key.pem"] {
-                    fs::copy(dir.join("node-1").join(file), home.join(file)).expect("node 1 has a certificate");
-                }
-            }
-            let output = run(&["init", "--listen", &port(node, 0).to_string(), "--dir", &text(&home)]);
+            let peers = NODES.map(|peer| if peer == node { port(node, 1) } else { mesh.front(node, peer) });
             // These clusters grow with fixed peers, so the first node must not begin with Web Push.
-            _ = fs::remove_file(home.join("web-push.pem"));
-            trust = trust.or_else(|| output.trim().parse::<ServerAddress>().ok().map(|address| address.trust));
-            run(&["pki", "node", "--ca", &ca, "--node", &node.to_string(), "--out", &text(&home)]);
-            configure(&home, node, port(node, 1), &mesh);
+            let setup = NodeSetup { web_push: false, ..NodeSetup::at(port(node, 0)) };
+            let address = cluster.prepare(node, &peers, setup).expect("the files of a node");
+            trust = trust.or_else(|| address.parse::<ServerAddress>().ok().map(|address| address.trust));
+            let home = cluster.home(node);
+            // Some file systems in these tests are small.
+            edit_config(&home, |text| text.replacen("# disk_reserve = 512", "disk_reserve = 128", 1))
+                .expect("the configuration can be changed");
             homes.insert(node, Home { dir: home, clients: port(node, 0), binary: Binary::This, child: None });
         }
         (Self { homes, trust: trust.expect("init prints the pin"), mounted: false, partitions: PARTITIONS }, mesh)
@@ -150,11 +139,10 @@ impl Nodes {
         let ready = home.dir.join("ready");
         let _ = fs::remove_file(&ready);
         let log = File::options().create(true).append(true).open(home.dir.join("log")).expect("a log file");
-        let mut command = Command::new(home.binary.path());
-        command.envs(variable);
-        command.arg("serve").arg("--config").arg(home.dir.join("rove.toml")).arg("--ready-file").arg(ready);
-        let child = command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(log).spawn();
-        home.child = Some(child.expect("rove-server starts"));
+        let mut command = home.binary.program().serve(&home.dir);
+        command.envs(variable).arg("--ready-file").arg(ready);
+        let (process, _) = ServerProcess::spawn(command, log).expect("rove-server starts");
+        home.child = Some(process);
     }
 
     /// Waits until the node serves.
@@ -178,7 +166,7 @@ impl Nodes {
     /// Returns the exit status if the node has ended by itself.
     pub(crate) fn ended(&mut self, node: u64) -> Option<ExitStatus> {
         let home = self.home_mut(node);
-        let status = home.child.as_mut()?.try_wait().ok()??;
+        let status = home.child.as_mut()?.status().ok()??;
         home.child = None;
         Some(status)
     }
@@ -200,20 +188,17 @@ impl Nodes {
     }
 
     pub(crate) fn pid(&self, node: u64) -> Option<u32> {
-        self.home(node).child.as_ref().map(Child::id)
+        self.home(node).child.as_ref().map(ServerProcess::pid)
     }
 
     /// Sends SIGKILL. Returns whether the node was running.
     pub(crate) fn kill(&mut self, node: u64) -> bool {
-        let Some(mut child) = self.home_mut(node).child.take() else { return false };
-        let killed = child.kill().is_ok();
-        let _ = child.wait();
-        killed
+        self.home_mut(node).child.take().is_some_and(|mut child| child.kill().is_ok())
     }
 
     /// Returns whether the signal was sent.
     pub(crate) fn signal(&self, node: u64, signal: Signal) -> bool {
-        self.pid(node).is_some_and(|pid| kill(Pid::from_raw(pid.cast_signed()), signal).is_ok())
+        self.home(node).child.as_ref().is_some_and(|child| child.signal(signal).is_ok())
     }
 }
 
@@ -228,26 +213,4 @@ impl Drop for Nodes {
             }
         }
     }
-}
-
-fn configure(home: &Path, node: u64, listen: SocketAddr, mesh: &Mesh) {
-    let path = home.join("rove.toml");
-    let mut config = fs::read_to_string(&path).expect("init wrote the configuration");
-    config = config.replace("\nnode_id = 1\n", &format!("\nnode_id = {node}\n"));
-    // Some file systems in these tests are small.
-    config = config.replacen("# disk_reserve = 512", "disk_reserve = 128", 1);
-    // Many accounts sign up from one address.
-    config.push_str("\n[accounts]\nrate_limits = false\nconsent = \"open\"\n");
-    write!(
-        config,
-        "[cluster]\nname = \"faults\"\nlisten = \"{listen}\"\nca = \"ca.pem\"\ncertificate = \"node-{node}.pem\"\nkey = \
-         \"node-{node}.key\"\n"
-    )
-    .expect("a string accepts all writes");
-    for peer in NODES {
-        let address = if peer == node { listen } else { mesh.front(node, peer) };
-        writeln!(config, "[[cluster.peers]]\nnode = {peer}\naddress = \"{address}\"")
-            .expect("a string accepts all writes");
-    }
-    fs::write(&path, config).expect("the configuration can be changed");
 }

@@ -1,15 +1,15 @@
 //! A cluster of real nodes on this machine. Each node has its own directory, certificate and
 //! process.
 
-use std::fmt::Write as _;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use rove_client::ServerAddress;
+use rove_kit::server::{FixedCluster, NodeSetup, edit_config};
 
 use crate::ports::reserve;
-use crate::server::{binary, configure, run};
+use crate::server::{ServerBuilder, allow_released_programs, binary, this_release};
 use crate::{PATIENCE, Server, Starting};
 
 /// The ports of a node: for clients, for other nodes, and one to move to.
@@ -32,33 +32,21 @@ fn ports(cluster: SocketAddr, node: u16) -> (SocketAddr, SocketAddr) {
     (SocketAddr::new(cluster.ip(), port), SocketAddr::new(cluster.ip(), port + 1))
 }
 
-fn text(path: &Path) -> String {
-    path.to_str().expect("the path is UTF-8").to_owned()
-}
-
 /// Creates the directory of node `node`. Its configuration lists the nodes 1 to `nodes`.
 fn prepare(dir: &Path, address: SocketAddr, node: u16, nodes: u16, keys: &str) {
-    let mut peers = String::new();
-    for node in 1..=nodes {
-        let (_, listen) = ports(address, node);
-        writeln!(peers, "[[cluster.peers]]\nnode = {node}\naddress = \"{listen}\"")
-            .expect("a string accepts all writes");
-    }
-    let home = dir.join(format!("node-{node}"));
-    std::fs::create_dir_all(&home).expect("a directory");
-    if node > 1 {
-        // Clients pin one key for the whole cluster.
-        for file in ["cert.pem", "key.pem"] {
-            std::fs::copy(dir.join("node-1").join(file), home.join(file)).expect("node 1 has a certificate");
-        }
-    }
-    run(&["pki", "node", "--ca", &text(&dir.join("ca")), "--node", &node.to_string(), "--out", &text(&home)]);
+    let cluster = FixedCluster { program: this_release(), dir, name: "test" };
+    let peers: Vec<_> = (1..=nodes).map(|peer| ports(address, peer).1).collect();
     let (clients, listen) = ports(address, node);
-    let section = format!(
-        "[cluster]\nname = \"test\"\nlisten = \"{listen}\"\nca = \"ca.pem\"\ncertificate = \"node-{node}.pem\"\n\
-         key = \"node-{node}.key\"\n{peers}"
-    );
-    configure(&home, node, (clients, listen), keys, &section);
+    // Tests that need push notifications configure them.
+    let setup = NodeSetup { cluster_listen: Some(listen), web_push: false, keys, ..NodeSetup::at(clients) };
+    cluster.prepare(node.into(), &peers, setup).expect("the files of a node");
+    allow_released_programs(&cluster.home(node.into()));
+}
+
+/// Starts nodes at the same time, because each waits for the others.
+fn start_all(nodes: impl Iterator<Item = ServerBuilder>) -> Vec<Server> {
+    let starting: Vec<_> = nodes.map(|node| node.in_cluster().begin()).collect();
+    starting.into_iter().map(Starting::listening).collect()
 }
 
 impl Cluster {
@@ -76,40 +64,25 @@ impl Cluster {
     /// Like [`Cluster::start_with`]. Calls `change` with the directory of each node before the
     /// nodes start.
     pub fn start_after(dir: &Path, nodes: u16, keys: &str, change: impl Fn(&Path)) -> Self {
-        Self::start_program(&binary("rove-server"), dir, nodes, keys, change)
+        Self::start_as(dir, nodes, keys, |node| node, change)
     }
 
-    /// Like [`Cluster::start_after`], with another server. A restart uses the usual one.
-    pub fn start_program(program: &Path, dir: &Path, nodes: u16, keys: &str, change: impl Fn(&Path)) -> Self {
-        Self::start_by(|| Command::new(program), dir, nodes, keys, change)
-    }
-
-    /// Like [`Cluster::start_after`], with environment variables. A restart does not have them.
-    pub fn start_with_variables(
+    /// Like [`Cluster::start_after`]. `describe` gives the first start of each node another program
+    /// or variables.
+    pub fn start_as(
         dir: &Path,
         nodes: u16,
         keys: &str,
-        variables: &[(&str, &str)],
+        describe: impl Fn(ServerBuilder) -> ServerBuilder,
         change: impl Fn(&Path),
     ) -> Self {
-        let command = || {
-            let mut command = Command::new(binary("rove-server"));
-            command.envs(variables.iter().copied());
-            command
-        };
-        Self::start_by(command, dir, nodes, keys, change)
-    }
-
-    fn start_by(command: impl Fn() -> Command, dir: &Path, nodes: u16, keys: &str, change: impl Fn(&Path)) -> Self {
         let address = reserve(NODES * NODE_PORTS);
-        run(&["pki", "ca", "--cluster", "test", "--out", &text(&dir.join("ca"))]);
+        let home = |node: u16| dir.join(format!("node-{node}"));
         for node in 1..=nodes {
             prepare(dir, address, node, nodes, keys);
-            change(&dir.join(format!("node-{node}")));
+            change(&home(node));
         }
-        let starting: Vec<_> =
-            (1..=nodes).map(|node| Starting::spawn_as(command(), dir.join(format!("node-{node}")), None)).collect();
-        let nodes = starting.into_iter().map(Starting::listening).collect();
+        let nodes = start_all((1..=nodes).map(|node| describe(Server::builder(&home(node)))));
         Self { dir: dir.to_owned(), address, nodes }
     }
 
@@ -118,9 +91,9 @@ impl Cluster {
     pub fn found(dir: &Path, keys: &str, tables: &str) -> Self {
         let (address, home) = (reserve(NODES * NODE_PORTS), dir.join("node-1"));
         let (clients, peers) = ports(address, 1);
-        run(&["init", "--listen", &clients.to_string(), "--cluster-listen", &peers.to_string(), "--dir", &text(&home)]);
-        edit(&home, |text| format!("{text}{keys}\n[accounts]\nrate_limits = false\nconsent = \"open\"\n{tables}"));
-        Self { dir: dir.to_owned(), address, nodes: vec![Starting::spawn(home, None).listening()] }
+        let setup = NodeSetup { cluster_listen: Some(peers), keys, tables, ..NodeSetup::at(clients) };
+        this_release().init(&home, setup).expect("a new configuration");
+        Self { dir: dir.to_owned(), address, nodes: vec![Server::builder(&home).in_cluster().start()] }
     }
 
     /// Returns the tokens that `cluster invite` prints on `node`.
@@ -193,7 +166,7 @@ impl Cluster {
     pub fn start_new_node_with(&mut self, keys: &str) -> Starting {
         let node = u16::try_from(self.nodes.len() + 1).expect("a small number");
         prepare(&self.dir, self.address, node, node, keys);
-        Starting::spawn(self.dir.join(format!("node-{node}")), None)
+        self.start_in(self.home(node.into()))
     }
 
     /// Like [`Cluster::start_new_node`], but the node listens at another address than its
@@ -239,8 +212,8 @@ impl Cluster {
     }
 
     /// Starts a node with the data in `dir`.
-    pub fn start_in(&self, dir: PathBuf) -> Starting {
-        Starting::spawn(dir, None)
+    pub fn start_in(&self, dir: impl AsRef<Path>) -> Starting {
+        Server::builder(dir.as_ref()).in_cluster().begin()
     }
 
     pub fn home(&self, node: u64) -> PathBuf {
@@ -277,19 +250,14 @@ impl Cluster {
 
     /// Starts all nodes again with the same data and ports. Returns when all of them serve.
     pub fn restart_all(&mut self) {
-        let starting: Vec<_> = self.nodes.iter().map(|node| Starting::spawn(node.dir().to_owned(), None)).collect();
-        self.nodes = starting.into_iter().map(Starting::listening).collect();
+        self.nodes = start_all(self.nodes.iter().map(|node| Server::builder(node.dir())));
     }
 
     /// Like [`Cluster::restart_all`], with wall clocks that are all fast by the same time.
     pub fn restart_all_with_clock_ahead(&mut self, ahead: std::time::Duration) {
-        let start = |node: &Server| {
-            let mut command = Command::new(binary("rove-server"));
-            command.env("ROVE_CLOCK_AHEAD_MS", ahead.as_millis().to_string());
-            Starting::spawn_as(command, node.dir().to_owned(), None)
-        };
-        let starting: Vec<_> = self.nodes.iter().map(start).collect();
-        self.nodes = starting.into_iter().map(Starting::listening).collect();
+        let ahead = ahead.as_millis().to_string();
+        let nodes = self.nodes.iter().map(|node| Server::builder(node.dir()).variable("ROVE_CLOCK_AHEAD_MS", &ahead));
+        self.nodes = start_all(nodes);
     }
 
     /// Runs `rove-server cluster …` against `node`. Returns the exit code, standard output and
@@ -341,11 +309,12 @@ fn nowhere(node: u64) -> String {
 /// # Panics
 /// If `change` changes nothing.
 pub fn edit(home: &Path, change: impl FnOnce(String) -> String) {
-    let config = home.join("rove.toml");
-    let before = std::fs::read_to_string(&config).expect("there is a configuration");
-    let after = change(before.clone());
-    assert!(before != after, "nothing was changed in\n{before}");
-    std::fs::write(&config, after).expect("the configuration can be changed");
+    let edited = edit_config(home, |before| {
+        let after = change(before.clone());
+        assert!(before != after, "nothing was changed in\n{before}");
+        after
+    });
+    edited.expect("the configuration can be changed");
 }
 
 fn index(node: u64) -> usize {

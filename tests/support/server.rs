@@ -1,34 +1,29 @@
 //! A real `rove-server` process, in its own directory and on its own ports.
 
-use std::io::{BufRead, BufReader};
-use std::net::{IpAddr, Ipv4Addr, SocketAddr};
-use std::path::{Path, PathBuf};
-use std::process::{Child, Command, ExitStatus, Stdio};
-use std::sync::{Arc, mpsc};
-use std::time::{Duration, Instant};
+mod builder;
 
-use nix::sys::signal::{Signal, kill};
-use nix::unistd::Pid;
+use std::net::SocketAddr;
+use std::path::{Path, PathBuf};
+use std::process::{Command, ExitStatus};
+use std::sync::Arc;
+use std::time::Duration;
+
+use nix::sys::signal::Signal;
 use rove_client::{ServerAddress, Trust};
 use rove_kit::relay::{AddressMapping, Relay, Route, TcpRoute};
+use rove_kit::server::{Announcement, ListeningLine, ServerProcess, ServerProgram};
 
-use crate::ports::{PORTS, reserve};
-use crate::{Cluster, PATIENCE, faults, voters};
+use crate::{Cluster, PATIENCE, voters};
+pub use builder::ServerBuilder;
+pub(crate) use builder::allow_released_programs;
 
-/// A process. Dropping it kills the process by its id.
+/// A server's process, and the nodes that run as long as it does.
 #[derive(Debug)]
-struct Process(Child, #[allow(dead_code, reason = "held to keep the nodes running")] Option<Arc<Cluster>>);
+struct Process(ServerProcess, #[allow(dead_code, reason = "held to keep the nodes running")] Option<Arc<Cluster>>);
 
 impl Process {
     fn send(&self, signal: Signal) {
-        kill(Pid::from_raw(self.0.id().cast_signed()), signal).expect("the process is ours");
-    }
-}
-
-impl Drop for Process {
-    fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
+        self.0.signal(signal).expect("the process is ours");
     }
 }
 
@@ -56,6 +51,11 @@ pub fn binary(name: &str) -> PathBuf {
     path
 }
 
+/// Returns the server from the same build as the running test.
+pub fn this_release() -> ServerProgram {
+    ServerProgram(binary("rove-server"))
+}
+
 /// Returns the path of a server that acts as the `previous`, the `next` or a `far` release.
 pub fn other_release(release: &str) -> PathBuf {
     let link = binary("examples/other-release").with_file_name("releases").join(format!("rove-server-{release}"));
@@ -71,46 +71,10 @@ pub fn other_release(release: &str) -> PathBuf {
 pub struct Starting {
     dir: PathBuf,
     child: Process,
-    lines: mpsc::Receiver<String>,
+    announcement: Announcement,
 }
 
 impl Starting {
-    /// Starts a server with the data in `dir`.
-    pub(crate) fn spawn(dir: PathBuf, ports: Option<(SocketAddr, SocketAddr)>) -> Self {
-        Self::spawn_as(Command::new(binary("rove-server")), dir, ports)
-    }
-
-    /// Starts a server with another program or environment.
-    pub(crate) fn spawn_as(mut command: Command, dir: PathBuf, ports: Option<(SocketAddr, SocketAddr)>) -> Self {
-        command.arg("serve");
-        let config = dir.join("rove.toml");
-        if config.exists() {
-            command.arg("--config").arg(config);
-        }
-        if let Some((quic, https)) = ports {
-            assert!(PORTS.contains(&quic.port()), "a server that restarts needs a port of `ports::reserve`");
-            command.arg("--listen-quic").arg(quic.to_string()).arg("--listen-https").arg(https.to_string());
-        }
-        Self::spawn_command(command, dir)
-    }
-
-    /// Runs a command that has all its arguments. The log goes to `dir`.
-    fn spawn_command(mut command: Command, dir: PathBuf) -> Self {
-        faults::apply(&dir, &mut command);
-        let log = faults::standard_error(&dir);
-        let mut child = command.stdout(Stdio::piped()).stderr(log).spawn().expect("rove-server starts");
-        let stdout = child.stdout.take().expect("stdout is piped");
-        let (sender, lines) = mpsc::channel();
-        std::thread::spawn(move || {
-            for line in BufReader::new(stdout).lines().map_while(Result::ok) {
-                if line.starts_with("listening ") && sender.send(line).is_err() {
-                    return;
-                }
-            }
-        });
-        Self { child: Process(child, voters::of(&dir)), dir, lines }
-    }
-
     /// Sends SIGHUP: the server reloads its configuration as soon as it serves.
     pub fn hang_up(&self) {
         self.child.send(Signal::SIGHUP);
@@ -135,52 +99,12 @@ impl Starting {
     /// # Panics
     /// If the server never listens.
     pub fn listening(self) -> Server {
-        let Self { dir, child, lines } = self;
-        let line = lines.recv_timeout(PATIENCE).unwrap_or_else(|_| {
+        let Self { dir, child, announcement } = self;
+        let Some(ListeningLine { quic, https: Some(https), pin }) = announcement.wait(PATIENCE) else {
             panic!("the server never listened:\n{}", std::fs::read_to_string(dir.join("log")).unwrap_or_default())
-        });
-        let field = |name: &str| {
-            line.split_whitespace()
-                .find_map(|word| word.strip_prefix(name)?.strip_prefix('='))
-                .unwrap_or_else(|| panic!("no {name} in {line:?}"))
         };
-        let address = format!("rove://{}?pin={}", field("quic"), field("pin"));
-        let Trust::Pins(pins) = address.parse::<ServerAddress>().expect("a rove:// address").trust else {
-            panic!("the address has no pin: {address}")
-        };
-        Server {
-            quic: field("quic").parse().expect("an address"),
-            https: field("https").parse().expect("an address"),
-            pin: pins[0],
-            dir,
-            child,
-        }
+        Server { dir, child, quic, https, pin }
     }
-}
-
-/// Creates a configuration and a certificate in `dir`. `keys` are lines of TOML outside of any
-/// table, and `tables` are added at the end.
-pub(crate) fn configure(dir: &Path, node: u16, (clients, peers): (SocketAddr, SocketAddr), keys: &str, tables: &str) {
-    let home = dir.to_str().expect("the path is UTF-8");
-    run(&["init", "--listen", &clients.to_string(), "--cluster-listen", &peers.to_string(), "--dir", home]);
-    // Tests that need push notifications configure them.
-    _ = std::fs::remove_file(dir.join("web-push.pem"));
-    let config = dir.join("rove.toml");
-    let mut text = std::fs::read_to_string(&config).expect("init wrote the configuration");
-    text = text.replace("\nnode_id = 1\n", &format!("\nnode_id = {node}\n"));
-    // Released programs reset keys without a password, and released servers lack the key.
-    text = text.replace("\nkey_reset_needs_proof = true\n", "\n");
-    text.push_str(keys);
-    // Tests sign up many accounts from one address, and most need no requests between strangers.
-    text.push_str("\n[accounts]\nrate_limits = false\nconsent = \"open\"\n");
-    text.push_str(tables);
-    std::fs::write(&config, text).expect("the configuration can be changed");
-}
-
-/// Configures a single server. Its port for clients is an argument of each start, so that a copy of
-/// the configuration can run beside it.
-fn configure_single(dir: &Path, address: IpAddr, keys: &str) {
-    configure(dir, 1, ((address, 0).into(), (address, reserve(1).port()).into()), keys, "");
 }
 
 /// Runs `rove-server` with these arguments to its end. Returns its output.
@@ -202,57 +126,17 @@ impl Server {
     /// Like [`Server::start`], with `keys` in the configuration: lines of TOML outside of any
     /// table.
     pub fn start_with(dir: &Path, keys: &str) -> Self {
-        if voters::are_wanted() { voters::start(dir, keys) } else { Self::start_with_variables(dir, keys, &[]) }
+        if voters::are_wanted() { voters::start(dir, keys) } else { Self::builder(dir).keys(keys).start() }
     }
 
-    /// Like [`Server::start`], on this address of the machine.
-    pub fn start_at(dir: &Path, address: IpAddr) -> Self {
-        configure_single(dir, address, "");
-        let clients = SocketAddr::new(address, reserve(1).port());
-        Self::spawn(dir.to_owned(), Some((clients, clients)))
+    /// Begins to describe a server in `dir`. It is a single node, also with `ROVE_THIN`.
+    pub fn builder(dir: &Path) -> ServerBuilder {
+        ServerBuilder::new(dir)
     }
 
-    /// Like [`Server::start_with`], with these environment variables.
-    pub fn start_with_variables(dir: &Path, keys: &str, variables: &[(&str, &str)]) -> Self {
-        Self::start_program(&binary("rove-server"), dir, keys, variables)
-    }
-
-    /// Like [`Server::start_with_variables`], with another server. A restart uses the usual one.
-    pub fn start_program(program: &Path, dir: &Path, keys: &str, variables: &[(&str, &str)]) -> Self {
-        configure_single(dir, Ipv4Addr::LOCALHOST.into(), keys);
-        Self::spawn_program(program, dir, variables)
-    }
-
-    /// Starts the server with the configuration that `dir` has, and these environment variables.
-    /// It gets a reserved port for clients.
-    pub fn start_configured(dir: &Path, variables: &[(&str, &str)]) -> Self {
-        Self::spawn_program(&binary("rove-server"), dir, variables)
-    }
-
-    fn spawn_program(program: &Path, dir: &Path, variables: &[(&str, &str)]) -> Self {
-        let mut command = Command::new(program);
-        command.envs(variables.iter().copied());
-        let clients = reserve(1);
-        Starting::spawn_as(command, dir.to_owned(), Some((clients, clients))).listening()
-    }
-
-    fn spawn(dir: PathBuf, ports: Option<(SocketAddr, SocketAddr)>) -> Self {
-        Starting::spawn(dir, ports).listening()
-    }
-
-    /// Starts the server without a configuration file. The environment variables contain its
-    /// settings.
-    pub fn start_in_environment(dir: &Path, variables: &[(&str, &str)]) -> Self {
-        let mut command = Command::new(binary("rove-server"));
-        command.envs(variables.iter().copied()).current_dir(dir);
-        Starting::spawn_as(command, dir.to_owned(), None).listening()
-    }
-
-    /// Starts `rove-server dev` with these flags, and with its data in `dir`. It cannot restart.
-    pub fn start_dev(dir: &Path, flags: &[&str]) -> Self {
-        let mut command = Command::new(binary("rove-server"));
-        command.args(["dev", "--listen", "127.0.0.1:0", "--data-dir"]).arg(dir.join("data")).args(flags);
-        Starting::spawn_command(command, dir.to_owned()).listening()
+    /// Describes the next start with the same data and ports, the usual program and no variables.
+    fn again(&self) -> ServerBuilder {
+        Self::builder(&self.dir).on_ports(self.quic, self.https)
     }
 
     /// Lets other nodes run as long as this one.
@@ -298,7 +182,7 @@ impl Server {
     }
 
     pub fn pid(&self) -> u32 {
-        self.child.0.id()
+        self.child.0.pid()
     }
 
     /// Returns the log of the server since its first start.
@@ -318,25 +202,22 @@ impl Server {
     /// Sends SIGKILL, and waits for the end of the process.
     pub fn kill(&mut self) {
         self.child.0.kill().expect("the process is ours");
-        self.child.0.wait().expect("the process is ours");
     }
 
     /// Starts the server again with the same data and ports, after [`Server::kill`] or
     /// [`Server::terminate`].
     pub fn restart(&mut self) {
-        let next = Self::spawn(self.dir.clone(), Some((self.quic, self.https)));
-        *self = next;
+        *self = self.again().start();
     }
 
     /// Like [`Server::restart`], but does not wait until the server listens.
     pub fn begin(&self) -> Starting {
-        Starting::spawn(self.dir.clone(), Some((self.quic, self.https)))
+        self.again().begin()
     }
 
     /// Like [`Server::begin`], with a server that has one more apply version (`rove-server-next`).
     pub fn begin_upgraded(&self) -> Starting {
-        let later = Command::new(other_release("next"));
-        Starting::spawn_as(later, self.dir.clone(), Some((self.quic, self.https)))
+        self.again().program(&other_release("next")).begin()
     }
 
     /// Like [`Server::restart`], with a wall clock that is ahead by the milliseconds in `file`.
@@ -356,16 +237,13 @@ impl Server {
 
     /// Like [`Server::begin`], with an environment variable.
     pub fn begin_with_variable(&self, name: &str, value: &str) -> Starting {
-        let mut command = Command::new(binary("rove-server"));
-        command.env(name, value);
-        Starting::spawn_as(command, self.dir.clone(), Some((self.quic, self.https)))
+        self.again().variable(name, value).begin()
     }
 
     /// Like [`Server::begin`], with a server that shares no version of the node-to-node protocol
     /// with this one (`rove-server-far`).
     pub fn begin_too_new(&self) -> Starting {
-        let newer = Command::new(other_release("far"));
-        Starting::spawn_as(newer, self.dir.clone(), Some((self.quic, self.https)))
+        self.again().program(&other_release("far")).begin()
     }
 
     /// Runs `rove-server admin …` against this server. Returns the exit code, standard output and
@@ -414,15 +292,8 @@ impl Server {
     }
 }
 
-fn end_of(child: &mut Child, dir: &Path) -> ExitStatus {
+fn end_of(child: &mut ServerProcess, dir: &Path) -> ExitStatus {
     let log = || std::fs::read_to_string(dir.join("log")).unwrap_or_default();
-    let deadline = Instant::now() + PATIENCE;
-    loop {
-        if let Some(status) = child.try_wait().expect("the process is ours") {
-            return status;
-        }
-        assert!(Instant::now() < deadline, "the server did not end within {PATIENCE:?}:\n{}", log());
-        // Another process cannot be awaited here, so its status is checked regularly.
-        std::thread::sleep(Duration::from_millis(10));
-    }
+    let status = child.ends_within(PATIENCE).expect("the process is ours");
+    status.unwrap_or_else(|| panic!("the server did not end within {PATIENCE:?}:\n{}", log()))
 }

@@ -1,14 +1,11 @@
-//! Configures, starts and stops a real `rove-server`.
+//! Starts and stops a real `rove-server`.
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
-use std::process::Stdio;
 use std::time::{Duration, Instant};
 
-use base64::Engine as _;
-use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use nix::sys::signal::{Signal, kill};
-use nix::unistd::Pid;
+use nix::sys::signal::Signal;
+use rove_kit::server::{ListeningLine, ServerProcess, ServerProgram};
 use rove_quic::Trust;
 use tokio::io::{AsyncBufReadExt as _, BufReader};
 use tokio::process::{Child, Command};
@@ -25,37 +22,13 @@ const STOP_TIMEOUT: Duration = Duration::from_secs(30);
 /// Time limit from listening to ready. The node replays its log, and connects to the leaders of all
 /// partitions.
 const READY_TIMEOUT: Duration = Duration::from_secs(300);
-/// Time limit for the end of a killed process. It takes time only if the process waits for the
-/// disk.
-const END_TIMEOUT: Duration = Duration::from_secs(5);
-/// Interval of checks whether a server is ready, or has ended. Measured times are tens of
-/// milliseconds at least.
+/// Interval of checks whether a server is ready. Measured times are tens of milliseconds at least.
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
-
-pub(super) const CONFIG: &str = "rove.toml";
-
-/// A server's process. Dropping it kills the process and waits for its end, so that it cannot write
-/// to its directory while the caller removes that.
-#[derive(Debug)]
-struct Process(Child);
-
-impl Drop for Process {
-    fn drop(&mut self) {
-        // Fails if the process has already ended.
-        let _ = self.0.start_kill();
-        let killed = Instant::now();
-        // Blocks, because the runtime may be ending.
-        while matches!(self.0.try_wait(), Ok(None)) && killed.elapsed() < END_TIMEOUT {
-            std::thread::sleep(POLL_INTERVAL);
-        }
-    }
-}
 
 /// A running server. Dropping it kills the process, and [`Server::stop`] ends it gracefully.
 #[derive(Debug)]
 pub struct Server {
-    process: Process,
-    pid: u32,
+    process: ServerProcess,
     started: Instant,
     quic: SocketAddr,
     trust: Trust,
@@ -69,19 +42,6 @@ pub fn beside_this_program() -> Result<PathBuf, LoadError> {
 }
 
 impl Server {
-    /// Creates a configuration and a certificate in `dir`, for a server that listens on `listen`.
-    /// `keys` are lines of TOML to add at the beginning, and `tables` at the end.
-    pub async fn configure(binary: &Path, dir: &Path, listen: &str, keys: &str, tables: &str) -> Result<(), LoadError> {
-        run(Command::new(binary).args(["init", "--listen", listen, "--dir"]).arg(dir)).await?;
-        let config = dir.join(CONFIG);
-        let text = std::fs::read_to_string(&config).map_err(io("reading the configuration"))?;
-        // The load signs up many accounts from one address. Hashing may use all cores.
-        let cores = std::thread::available_parallelism().map_or(1, std::num::NonZero::get);
-        let accounts = format!("[accounts]\nrate_limits = false\nconsent = \"open\"\nhash_concurrency = {cores}");
-        let text = format!("{keys}\n{text}\n{accounts}\n{tables}");
-        std::fs::write(&config, text).map_err(io("writing the configuration"))
-    }
-
     /// Starts the server that is configured in `dir`, and waits until it listens.
     ///
     /// # Errors
@@ -99,23 +59,15 @@ impl Server {
         let path = dir.join("log");
         let log = std::fs::File::create(&path).map_err(io("creating the server's log"))?;
         let started = Instant::now();
-        let child = Command::new(binary)
-            .arg("serve")
-            .arg("--config")
-            .arg(dir.join(CONFIG))
-            .envs(variables.iter().cloned())
-            .stdin(Stdio::null())
-            .stdout(Stdio::piped())
-            .stderr(log)
-            .spawn()
-            .map_err(io("starting rove-server"))?;
-        let mut process = Process(child);
-        let pid = process.0.id().ok_or(LoadError::Ended("the server"))?;
-        let Ok(Some((quic, pin))) = tokio::time::timeout(START_TIMEOUT, listening(&mut process.0)).await else {
+        let mut command = ServerProgram(binary.to_owned()).serve(dir);
+        command.envs(variables.iter().cloned());
+        let (process, announcement) = ServerProcess::spawn(command, log).map_err(io("starting rove-server"))?;
+        let announced = tokio::task::spawn_blocking(|| announcement.wait(START_TIMEOUT)).await;
+        let Ok(Some(ListeningLine { quic, pin, .. })) = announced else {
             let log = std::fs::read_to_string(path).unwrap_or_default();
             return Err(LoadError::Server(format!("does not listen; its log:\n{log}")));
         };
-        Ok(Self { process, pid, started, quic, trust: Trust::Pins(vec![pin]), log: path })
+        Ok(Self { process, started, quic, trust: Trust::Pins(vec![pin]), log: path })
     }
 
     /// Waits until `/readyz` reports that the server is ready. Returns the time since its start.
@@ -148,7 +100,8 @@ impl Server {
     }
 
     pub async fn kill(&mut self) -> Result<(), LoadError> {
-        self.process.0.kill().await.map_err(io("killing the server"))
+        self.process.start_kill().map_err(io("killing the server"))?;
+        self.process.ended().await.map(drop).map_err(io("waiting for the server"))
     }
 
     /// Returns the address for clients.
@@ -162,7 +115,7 @@ impl Server {
     }
 
     pub fn pid(&self) -> u32 {
-        self.pid
+        self.process.pid()
     }
 
     /// Stops the server gracefully, and waits for its end.
@@ -170,9 +123,9 @@ impl Server {
     /// # Errors
     /// Fails if the server does not end in time, or ends with an exit code other than 0.
     pub async fn stop(mut self) -> Result<(), LoadError> {
-        // Fails only if the process has ended, which `wait` reports.
-        let _ = kill(Pid::from_raw(self.pid.cast_signed()), Signal::SIGTERM);
-        let status = tokio::time::timeout(STOP_TIMEOUT, self.process.0.wait())
+        // Fails only if the process has ended, which `ended` reports.
+        let _ = self.process.signal(Signal::SIGTERM);
+        let status = tokio::time::timeout(STOP_TIMEOUT, self.process.ended())
             .await
             .map_err(|_| LoadError::Server(format!("still running {} s after SIGTERM", STOP_TIMEOUT.as_secs())))?
             .map_err(io("waiting for the server"))?;
@@ -196,14 +149,13 @@ pub(super) async fn run(command: &mut Command) -> Result<Vec<u8>, LoadError> {
     Err(LoadError::Server(String::from_utf8_lossy(&output.stderr).into_owned()))
 }
 
-/// Reads the line that a server prints when it listens. Returns its address and its pin.
+/// Reads the line that an echo server prints when it listens. Returns its address and its pin.
 pub async fn listening(child: &mut Child) -> Option<(SocketAddr, [u8; 32])> {
     let mut lines = BufReader::new(child.stdout.as_mut()?).lines();
     while let Ok(Some(line)) = lines.next_line().await {
-        let Some(fields) = line.strip_prefix("listening ") else { continue };
-        let field = |name: &str| fields.split_whitespace().find_map(|word| word.strip_prefix(name)?.strip_prefix('='));
-        let pin = URL_SAFE_NO_PAD.decode(field("pin")?).ok()?;
-        return Some((field("quic")?.parse().ok()?, pin.try_into().ok()?));
+        if let Some(ListeningLine { quic, pin, .. }) = ListeningLine::parse(&line) {
+            return Some((quic, pin));
+        }
     }
     None
 }

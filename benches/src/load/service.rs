@@ -1,17 +1,17 @@
 //! The servers of a measurement: one node, or several as a cluster. Each has its own directory on
 //! the same disk.
 
-use std::fmt::Write as _;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 
 use futures::future::try_join_all;
+use rove_kit::server::{CONFIG, FixedCluster, NodeSetup, ServerProgram, edit_config};
 use tempfile::TempDir;
 use tokio::process::Command;
 
 use super::error::{LoadError, io};
 use super::leaders;
-use super::server::{CONFIG, Server, run};
+use super::server::{Server, run};
 use crate::{Meter, process};
 
 /// Node `n` uses the ports from `FIRST_PORT + 10 n`. They are below 32768, where the system's
@@ -38,14 +38,7 @@ impl Service {
             .prefix("rove-bench-")
             .tempdir_in(parent)
             .map_err(io("creating the server's directory"))?;
-        let homes = if nodes == 1 {
-            // A fixed address, so that clients find the node after a restart.
-            Server::configure(binary, dir.path(), &address(1, 0).to_string(), keys, "").await?;
-            vec![dir.path().to_owned()]
-        } else {
-            configure_cluster(binary, dir.path(), nodes, keys).await?;
-            (1..=nodes).map(|node| dir.path().join(name(node))).collect()
-        };
+        let homes = configure(binary, dir.path(), nodes, keys).map_err(io("configuring the servers"))?;
         // A cluster starts for the first time only when all its nodes run.
         let nodes = try_join_all(homes.iter().map(|home| Server::start(binary, home))).await?;
         Ok(Self { nodes, binary: binary.to_owned(), homes, variables: Vec::new(), dir })
@@ -181,10 +174,6 @@ impl Service {
     }
 }
 
-fn name(node: u16) -> String {
-    format!("node-{node}")
-}
-
 /// Returns an address of a node. Port 0 is for clients, and port 1 for the other nodes.
 fn address(node: u16, port: u16) -> SocketAddr {
     SocketAddr::from((host(), FIRST_PORT + 10 * node + port))
@@ -200,38 +189,29 @@ fn host() -> Ipv4Addr {
     Ipv4Addr::new(127, a | 0x40, b, c)
 }
 
-/// Writes the configurations and certificates of a cluster. The certificate for clients is the same
-/// on every node, and each node has its own for its peers.
-async fn configure_cluster(binary: &Path, dir: &Path, nodes: u16, keys: &str) -> Result<(), LoadError> {
-    let ca = dir.join("ca");
-    run(Command::new(binary).args(["pki", "ca", "--cluster", "load", "--out"]).arg(&ca)).await?;
-    let mut peers = String::new();
-    for node in 1..=nodes {
-        // Writing to a `String` does not fail.
-        let _ = writeln!(peers, "[[cluster.peers]]\nnode = {node}\naddress = \"{}\"", address(node, 1));
-    }
-    for node in 1..=nodes {
-        let home = dir.join(name(node));
-        std::fs::create_dir(&home).map_err(io("creating a node's directory"))?;
-        for file in ["cert.pem", "key.pem"].into_iter().filter(|_| node > 1) {
-            std::fs::copy(dir.join(name(1)).join(file), home.join(file)).map_err(io("copying the certificate"))?;
+/// Writes the configurations and certificates of the nodes. Returns their directories.
+fn configure(binary: &Path, dir: &Path, nodes: u16, keys: &str) -> std::io::Result<Vec<PathBuf>> {
+    let program = ServerProgram(binary.to_owned());
+    // Hashing may use all cores.
+    let cores = std::thread::available_parallelism().map_or(1, std::num::NonZero::get);
+    let tables = format!("hash_concurrency = {cores}\n");
+    // A fixed address, so that clients find a node after a restart.
+    let setup = |node| NodeSetup { tables: &tables, ..NodeSetup::at(address(node, 0)) };
+    let mut homes = Vec::new();
+    if nodes == 1 {
+        program.init(dir, setup(1))?;
+        homes.push(dir.to_owned());
+    } else {
+        let cluster = FixedCluster { program, dir, name: "load" };
+        let peers: Vec<_> = (1..=nodes).map(|node| address(node, 1)).collect();
+        for node in 1..=nodes {
+            cluster.prepare(node.into(), &peers, setup(node))?;
+            homes.push(cluster.home(node.into()));
         }
-        run(Command::new(binary)
-            .args(["pki", "node", "--node", &node.to_string(), "--ca"])
-            .arg(&ca)
-            .arg("--out")
-            .arg(&home))
-        .await?;
-        let tables = format!(
-            "[cluster]\nname = \"load\"\nlisten = \"{}\"\nca = \"ca.pem\"\ncertificate = \"node-{node}.pem\"\n\
-             key = \"node-{node}.key\"\n{peers}",
-            address(node, 1)
-        );
-        Server::configure(binary, &home, &address(node, 0).to_string(), keys, &tables).await?;
-        let config = home.join(CONFIG);
-        let text = std::fs::read_to_string(&config).map_err(io("reading the configuration"))?;
-        let text = text.replace("\nnode_id = 1\n", &format!("\nnode_id = {node}\n"));
-        std::fs::write(&config, text).map_err(io("writing the configuration"))?;
     }
-    Ok(())
+    // At the beginning, the keys are outside of any table with the `init` of every release.
+    for home in &homes {
+        edit_config(home, |text| format!("{keys}\n{text}"))?;
+    }
+    Ok(homes)
 }

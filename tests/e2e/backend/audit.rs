@@ -122,7 +122,7 @@ async fn the_audit_log_outlives_a_node_and_a_time_without_a_quorum() {
 async fn a_request_is_recorded_before_the_upgrade_and_after_a_hang_up() {
     let dir = tempfile::tempdir().unwrap();
     let previous = other_release("previous");
-    let mut server = block_in_place(|| Server::start_program(&previous, dir.path(), "", &[]));
+    let mut server = block_in_place(|| Server::builder(dir.path()).program(&previous).start());
     // This request waits for the apply version. The interim response shows that it has begun.
     let mut socket = UnixStream::connect(dir.path().join("data/admin.sock")).unwrap();
     let head = "POST /v1/bots/rides/keys HTTP/1.1\r\nhost: localhost\r\ncontent-type: application/json\r\n";

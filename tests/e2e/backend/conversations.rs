@@ -34,7 +34,7 @@ pub(super) async fn listed(app: &App, server: &Server, query: &str, (list, field
 #[tokio::test(flavor = "multi_thread")]
 async fn a_conversation_is_created_changed_deleted_and_created_anew() {
     let dir = tempfile::tempdir().unwrap();
-    let server = Server::start_with_variables(dir.path(), "", &[("ROVE_ACCOUNTS_CONSENT", "ask")]);
+    let server = Server::builder(dir.path()).variable("ROVE_ACCOUNTS_CONSENT", "ask").start();
     let app = App::create(&server, "rides");
     let (ria, _) = (app.client(&server, "ria").await, app.token(&server, "dan").await);
     let call = async |line: &str, body| app.call(&server, line, body).await;

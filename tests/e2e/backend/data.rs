@@ -148,7 +148,7 @@ async fn a_device_knows_bots_user_ids_and_data_also_offline() {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_app_reads_the_policy_and_its_errors_name_it() {
     let dir = tempfile::tempdir().unwrap();
-    let server = Server::start_with_variables(dir.path(), "", &[("ROVE_POLICY_LEAVE", "false")]);
+    let server = Server::builder(dir.path()).variable("ROVE_POLICY_LEAVE", "false").start();
     let (alice, bob) = (sign_up(&server, "alice").await, sign_up(&server, "bob").await);
     let id = alice.create_group("Crew", &[bob.account()]).await.unwrap();
     for (removed, is_policy) in [(bob.account(), true), (alice.account(), false)] {

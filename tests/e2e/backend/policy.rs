@@ -216,7 +216,7 @@ fn look_ups(conversation: ConversationId, account: AccountId, handle: &str) -> V
 #[tokio::test(flavor = "multi_thread")]
 async fn a_stranger_looks_like_an_account_that_does_not_exist() {
     let dir = tempfile::tempdir().unwrap();
-    let server = Server::start_with_variables(dir.path(), "", &[("ROVE_POLICY_FIND_ACCOUNTS", "false")]);
+    let server = Server::builder(dir.path()).variable("ROVE_POLICY_FIND_ACCOUNTS", "false").start();
     let app = App::create(&server, "rides");
     let (mut ria, mut dov) = (User::new(&server, &app, "ria").await, User::new(&server, &app, "dov").await);
     let ride = app.must(&server, "PUT conversations/1", json!({ "members": { "ria": "member" } })).await;

@@ -51,7 +51,7 @@ async fn any_text_is_an_id_and_parallel_repeats_leave_one_user() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_user_logs_in_until_it_is_erased_and_its_id_can_return() {
     let dir = tempfile::tempdir().unwrap();
-    let server = Server::start_with_variables(dir.path(), "", &[("ROVE_ACCOUNTS_SIGN_UP", "closed")]);
+    let server = Server::builder(dir.path()).variable("ROVE_ACCOUNTS_SIGN_UP", "closed").start();
     let app = App::create(&server, "rides");
     let call = async |line| app.call(&server, line, Value::Null).await;
     let refusal =

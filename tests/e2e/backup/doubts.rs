@@ -140,7 +140,7 @@ async fn a_device_outvotes_the_wrong_clocks_of_all_nodes() {
 /// Starts a node for the first time, with a clock that is a year ahead.
 fn start_ahead(home: &std::path::Path) -> Server {
     fs::write(home.join("ahead"), (365 * DAY_MS).to_string()).unwrap();
-    block_in_place(|| Server::start_in_environment(home, &[("ROVE_CLOCK_AHEAD_MS", "@ahead")]))
+    block_in_place(|| Server::builder(home).in_environment().variable("ROVE_CLOCK_AHEAD_MS", "@ahead").start())
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -234,7 +234,7 @@ async fn a_copy_of_the_machine_writes_no_backups() {
     assert!(block_in_place(|| world.server.terminate()).success());
     copy(home, clone);
     block_in_place(|| world.server.restart());
-    let _clone = block_in_place(|| Server::start_configured(clone, &[]));
+    let _clone = block_in_place(|| Server::builder(clone).configured().start());
     at(clone, &["backup", "run"]).failed_with(&["still writes"]);
     at(home, &["backup", "run"]).succeeded();
     world.server.kill();

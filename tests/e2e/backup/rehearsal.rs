@@ -46,7 +46,10 @@ async fn the_rehearsal_of_the_manual_touches_nothing_of_production() {
     // The shell of the operator may have the variables of production.
     let (data, port) = (home.join("data").display().to_string(), server.quic.to_string());
     let copy = block_in_place(|| {
-        Server::start_in_environment(&trial, &[("ROVE_DATA_DIR", &data), ("ROVE_LISTEN_QUIC", &port)])
+        Server::builder(&trial)
+            .in_environment()
+            .variables(&[("ROVE_DATA_DIR", &data), ("ROVE_LISTEN_QUIC", &port)])
+            .start()
     });
     assert!(copy.quic.ip().is_loopback() && address.trust != server.address().trust);
     assert_eq!(tell_the_bot(&log_in(&address).await.unwrap(), "only a test").await, ["before", "only a test"]);

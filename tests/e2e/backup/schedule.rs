@@ -157,7 +157,7 @@ async fn commands_obey_the_variables_that_the_node_obeys() {
     let (home, key, disk) = (dir.path().join("node"), dir.path().join("secret.key"), dir.path().join("disk"));
     std::fs::write(&key, "A".repeat(43)).unwrap();
     let variables = [("ROVE_BACKUP_KEY_FILE", key.to_str().unwrap())];
-    let _server = block_in_place(|| Server::start_with_variables(&home, "partitions = 1\n", &variables));
+    let _server = block_in_place(|| Server::builder(&home).keys("partitions = 1\n").variables(&variables).start());
     at(&home, &["backup", "init", "../first"]).failed_with(&["backup.key_file", "variables"]);
     let init = ["backup", "init", "../backups", "--config", "rove.toml"];
     assert!(run_with(&home, &init, &[("ROVE_BACKUP_URL", "/other")]).error.contains("ROVE_BACKUP_URL = /other"));

@@ -91,7 +91,7 @@ pub(crate) fn intact(home: &Path) -> Value {
 
 /// Starts the node whose configuration is in `home`.
 pub(crate) fn serve(home: &Path) -> Server {
-    block_in_place(|| Server::start_in_environment(home, &[]))
+    block_in_place(|| Server::builder(home).in_environment().start())
 }
 
 /// Returns the contents of all files below `dir`.

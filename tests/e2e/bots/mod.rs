@@ -87,7 +87,7 @@ async fn leader(cluster: &Cluster) -> u64 {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_bot_needs_no_consent_and_posts_until_it_is_removed() {
     let dir = tempfile::tempdir().unwrap();
-    let server = Server::start_with_variables(dir.path(), "", &[("ROVE_ACCOUNTS_CONSENT", "ask")]);
+    let server = Server::builder(dir.path()).variable("ROVE_ACCOUNTS_CONSENT", "ask").start();
     let mut bot = Bot::create(&server, "ci");
     let alice = sign_up(&server, "alice").await;
     assert!(alice.profile(bot.account).await.unwrap().is_bot && !alice.profile(alice.account()).await.unwrap().is_bot);
@@ -136,7 +136,7 @@ async fn a_bot_needs_no_consent_and_posts_until_it_is_removed() {
 #[tokio::test(flavor = "multi_thread")]
 async fn posts_over_http_meet_the_limits_of_the_account() {
     let dir = tempfile::tempdir().unwrap();
-    let server = Server::start_with_variables(dir.path(), "", &[("ROVE_ACCOUNTS_RATE_LIMITS", "true")]);
+    let server = Server::builder(dir.path()).variable("ROVE_ACCOUNTS_RATE_LIMITS", "true").start();
     let bot = Bot::create(&server, "ci");
     let id = Person::sign_up(&server, "alice").await.connect(&server).await.group(1, "", &[bot.account]).await;
     let body = bytes::Bytes::from(json!({ "text": "x".repeat(16_000) }).to_string());

@@ -13,7 +13,7 @@ use crate::cli::actions::Rove;
 #[test]
 fn an_invitation_is_withdrawn_or_the_command_fails() {
     let dir = tempfile::tempdir().unwrap();
-    let server = Server::start_with_variables(dir.path(), "", &[("ROVE_ACCOUNTS_CONSENT", "ask")]);
+    let server = Server::builder(dir.path()).variable("ROVE_ACCOUNTS_CONSENT", "ask").start();
     let [nila, otto, tova] = ["nila", "otto", "tova"].map(|handle| Rove::sign_up(&server, dir.path(), handle));
     nila.prints("new-group Board otto tova");
     otto.prints("accept #Board");
@@ -150,7 +150,7 @@ fn output_has_no_control_characters_and_its_loss_is_a_failure() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_withdrawal_of_an_app_removes_no_member() {
     let dir = tempfile::tempdir().unwrap();
-    let server = Server::start_with_variables(dir.path(), "", &[("ROVE_ACCOUNTS_CONSENT", "ask")]);
+    let server = Server::builder(dir.path()).variable("ROVE_ACCOUNTS_CONSENT", "ask").start();
     let nila = Box::pin(sign_up(&server, "nila")).await;
     let (otto, tova) = (Box::pin(sign_up(&server, "otto")).await, Box::pin(sign_up(&server, "tova")).await);
     let id = nila.create_group("Board", &[otto.account(), tova.account()]).await.unwrap();

@@ -54,7 +54,7 @@ impl World {
         let dir = tempfile::tempdir().unwrap();
         let home = dir.path().join("node");
         std::fs::create_dir(&home).unwrap();
-        let server = block_in_place(|| Server::start_with_variables(&home, "", variables));
+        let server = block_in_place(|| Server::builder(&home).variables(variables).start());
         Self { server, dir }
     }
 

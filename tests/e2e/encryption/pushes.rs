@@ -41,7 +41,7 @@ impl World {
         let (dir, hook) = (tempfile::tempdir().unwrap(), Webhook::start(Http::Any).await);
         let push = config(dir.path(), "preview = true", &[hook.section(dir.path())]);
         let keys = format!("notification_previews = true\n{push}");
-        Self { server: Server::start_with_variables(dir.path(), &keys, variables), hook, dir }
+        Self { server: Server::builder(dir.path()).keys(&keys).variables(variables).start(), hook, dir }
     }
 
     fn store(&self, handle: &str) -> StoreLocation {

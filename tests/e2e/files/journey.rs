@@ -91,7 +91,7 @@ async fn the_latency_of_texts_during_an_upload_is_measured() {
     for (is_slow, bytes) in [(false, 400_000_000), (true, 4_000_000)] {
         let dir = tempfile::tempdir().unwrap();
         let address = if is_slow { network.here } else { std::net::Ipv4Addr::LOCALHOST };
-        let server = tokio::task::block_in_place(|| Server::start_at(dir.path(), address.into()));
+        let server = tokio::task::block_in_place(|| Server::builder(dir.path()).at(address.into()).start());
         let options = Options::new(StoreLocation::File(dir.path().join("alice.db")));
         let address = server.address();
         let alice = async move { Client::sign_up(&address, "alice", PASSWORD, options).await.unwrap() };

@@ -265,7 +265,7 @@ async fn output_of(mut command: Command) -> String {
 #[tokio::test]
 async fn a_bare_title_reaches_a_joined_group_if_no_account_has_the_name() {
     let dir = tempfile::tempdir().unwrap();
-    let server = Server::start_with_variables(dir.path(), "", &[("ROVE_ACCOUNTS_CONSENT", "ask")]);
+    let server = Server::builder(dir.path()).variable("ROVE_ACCOUNTS_CONSENT", "ask").start();
     let alice = profile(&server, dir.path(), "alice").await;
     let (bob, mallory) = tokio::join!(people::sign_up(&server, "bob"), people::sign_up(&server, "mallory"));
     let account = bob.find_accounts(&["alice"]).await.unwrap()[0].account;

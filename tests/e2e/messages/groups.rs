@@ -117,7 +117,7 @@ async fn a_link_works_until_it_is_used_up_ended_or_revoked() {
 #[tokio::test]
 async fn an_admin_approves_one_stranger_and_declines_another() {
     let dir = tempfile::tempdir().unwrap();
-    let server = Server::start_with_variables(dir.path(), "", &[("ROVE_ACCOUNTS_CONSENT", "ask")]);
+    let server = Server::builder(dir.path()).variable("ROVE_ACCOUNTS_CONSENT", "ask").start();
     let (bob, carla) = tokio::join!(sign_up(&server, "bob"), sign_up(&server, "carla"));
     let group = group_of_alice(&server, &[]).await;
     let (alice, id) = (group.client(), group.id());

@@ -85,7 +85,7 @@ async fn a_new_device_finds_old_messages_and_opens_their_place() {
 async fn the_preview_comes_first_and_the_device_goes_on_without_a_server() {
     let dir = tempfile::tempdir().unwrap();
     // Never one of several nodes: the client would turn to another.
-    let mut server = Server::start_with_variables(dir.path(), "", &[]);
+    let mut server = Server::builder(dir.path()).start();
     let alice = people::sign_up_with(&server, "alice", StoreLocation::File(dir.path().join("alice.db"))).await;
     let notes = alice.open_conversation(alice.notes().await.unwrap()).await.unwrap();
     let mut last = Seq(0);
@@ -128,7 +128,7 @@ async fn another_node_continues_a_search() {
 #[tokio::test]
 async fn a_flood_of_searches_is_limited_and_others_post_and_search() {
     let dir = tempfile::tempdir().unwrap();
-    let server = Server::start_with_variables(dir.path(), "", &[("ROVE_ACCOUNTS_SEARCH_CONCURRENCY", "1")]);
+    let server = Server::builder(dir.path()).variable("ROVE_ACCOUNTS_SEARCH_CONCURRENCY", "1").start();
     let (alice, _bob, id) = people::alice_and_bob(&server).await;
     let chat = alice.open_conversation(id).await.unwrap();
     let (_raw, mut control) = Raw::welcomed(&server, &people::credentials(&server, "carol").await).await;

@@ -47,7 +47,7 @@ impl World {
         };
         let network = filtered.await.inspect_err(|why| skipped("clients behind a firewall", why)).ok()?;
         let dir = tempfile::tempdir().unwrap();
-        let server = tokio::task::block_in_place(|| Server::start_at(dir.path(), network.here.into()));
+        let server = tokio::task::block_in_place(|| Server::builder(dir.path()).at(network.here.into()).start());
         let world = Self { network, bob: sign_up(&server, "bob").await, server, dir };
         world.set(firewall).await;
         Some(world)

@@ -105,7 +105,7 @@ async fn users_keep_their_addresses_behind_nginx_and_quic_passes_beside_it() {
     edit(home, |_| {
         ["[::]:443", "chat.example:443"].iter().fold(keys, |keys, old| replaced(&keys, old, &front.to_string()))
     });
-    let mut server = Server::start_in_environment(home, &[]);
+    let mut server = Server::builder(home).in_environment().start();
     let upstream = replaced(&block(PAGE, "# /etc/nginx/conf.d/rove-nodes.conf, for one"), "127.0.0.1:7683", &node);
     let Some(_nginx) = Nginx::start(home, &(upstream + &site(home, front)), &[front]).await else { return };
 

@@ -100,7 +100,7 @@ async fn calls_outlast_a_refusing_proxy_and_no_output_has_its_password() {
     let push = config(dir, "", &[web.section(dir), apns.section(dir), fcm.section(dir), hook.section(dir)]);
     let tables = format!("{oidc}{push}\n[proxy]\nurl = 'http://{USER}:{PASSWORD}@{}'\n", broken.address);
     let variables = [("ROVE_LOG", "info,rove_push=trace,hyper=trace"), ("ROVE_PUSH_ALLOW", "127.0.0.1, ::1")];
-    let server = Server::start_with_variables(dir, &tables, &variables);
+    let server = Server::builder(dir).keys(&tables).variables(&variables).start();
 
     assert!(!logs_in(&server, &provider).await);
     let app = App::create(&server, "rides");
@@ -150,7 +150,7 @@ async fn a_private_proxy_opens_no_private_address_to_webhooks() {
     let (own, port) = (proxy.address().port(), hook.server.port());
     let tables = hook.config(dir) + &table(dir, proxy.address()).replace("@127.0.0.1", "@localhost");
     let variables = [("ROVE_PUSH_ALLOW", "[]"), ("ROVE_PUSH_WEBHOOK_PORTS", "[0]")];
-    let server = Server::start_with_variables(dir, &tables, &variables);
+    let server = Server::builder(dir).keys(&tables).variables(&variables).start();
     let hosts = [format!("localhost:{own}"), format!("127.0.0.1:{own}"), format!("localhost:{port}")];
     let target =
         |host: String| json!({ "service": "webhook", "url": format!("https://{host}/"), "secret": hook.secret() });
@@ -179,7 +179,8 @@ async fn the_proxy_of_the_environment_serves_where_no_direct_path_does() {
     let only = format!("ConnectPort {}", provider.server.port());
     let Some(proxy) = Tinyproxy::start_at(TEST, reserve(1), &only).await else { return };
     let tables = oidc.replace("127.0.0.1", HIDDEN_ADDRESS) + &hook.config(dir);
-    let server = Server::start_with_variables(dir, &tables, &[("HTTPS_PROXY", &proxy.url()), ("NO_PROXY", "")]);
+    let server =
+        Server::builder(dir).keys(&tables).variables(&[("HTTPS_PROXY", &proxy.url()), ("NO_PROXY", "")]).start();
     push_to(&server, &[json!({ "service": "webhook", "url": hook.url(), "secret": hook.secret() })]).await;
     hook.calls.next().await;
 
@@ -236,7 +237,7 @@ async fn files_backups_and_a_restore_reach_s3_through_the_proxy() {
     let Some(s3) = S3::start(TEST, dir, &["files", "shelf"]).await else { return };
     let broken = Refusing::start(|_| 404).await;
     let keys = format!("partitions = 2\n[media.bucket]\n{}{}", s3.settings("files", 60), table(dir, broken.address));
-    let mut server = Server::start_with_variables(&home, &keys, &[("ROVE_LOG", "debug")]);
+    let mut server = Server::builder(&home).keys(&keys).variable("ROVE_LOG", "debug").start();
     let alice = Person::sign_up(&server, "alice").await;
     let history = History::write(&server, &alice, 1, 100_000).await;
     server.wait_for_log("(proxy.url) answers 404").await;

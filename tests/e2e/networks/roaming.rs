@@ -67,7 +67,7 @@ async fn the_library_follows_the_route_to_another_link() {
     };
     let Ok(network) = created.await.inspect_err(|why| skipped("a second link", why)) else { return };
     let dir = tempfile::tempdir().unwrap();
-    let server = tokio::task::block_in_place(|| Server::start_at(dir.path(), network.here.into()));
+    let server = tokio::task::block_in_place(|| Server::builder(dir.path()).at(network.here.into()).start());
     let alice = network.inside.spawn(alice_at(server.address())).await.unwrap();
     let bob = sign_up(&server, "bob").await;
     let mut talk = Talk::start(&alice, &bob).await;

@@ -85,7 +85,7 @@ async fn environment_variables_are_settings_and_wrong_ones_are_named() {
         ("ROVE_REGION", "north"),
         ("ROVE_REGOIN", "south"),
     ];
-    let server = Server::start_in_environment(dir.path(), &variables);
+    let server = Server::builder(dir.path()).in_environment().variables(&variables).start();
     let (_, discovery) = http3::get(&server, "/v1/discovery").await;
     assert_eq!(discovery["nodes"][0]["region"], "north");
     assert!(server.log().contains("ROVE_REGOIN"), "{}", server.log());

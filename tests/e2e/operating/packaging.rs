@@ -156,7 +156,7 @@ async fn a_stuck_thread_fails_the_liveness_checks_until_it_runs_again() {
     let socket = dir.path().join("notify");
     let systemd = Systemd::at(&socket);
     let variables = [("NOTIFY_SOCKET", socket.to_str().unwrap()), ("WATCHDOG_USEC", "8000000")];
-    let server = Server::start_with_variables(dir.path(), "", &variables);
+    let server = Server::builder(dir.path()).variables(&variables).start();
     let is_live = || {
         let mut command = Command::new(binary("rove-server"));
         command.args(["health", "--live", "--config"]).arg(server.dir().join("rove.toml"));

@@ -38,7 +38,7 @@ async fn a_server_sends_web_push_with_the_files_of_init() {
         ("HTTPS_PROXY", &proxy_url),
         ("NO_PROXY", ""),
     ];
-    let server = Server::start_configured(dir.path(), &variables);
+    let server = Server::builder(dir.path()).configured().variables(&variables).start();
     let (_, offer) = http3::get(&server, "/v1/push").await;
     assert_eq!(offer["services"], json!(["webpush"]));
     assert!(offer.to_string().contains(&PushKey::load(&key).unwrap().public_key()), "{offer}");
@@ -61,7 +61,7 @@ async fn a_server_starts_without_authorities_or_with_a_local_contact() {
     let dir = initialised();
     let variables =
         [("SSL_CERT_FILE", "/dev/null"), ("SSL_CERT_DIR", ""), ("ROVE_PUSH_WEB_CONTACT", "mailto:x@localhost")];
-    let server = Server::start_configured(dir.path(), &variables);
+    let server = Server::builder(dir.path()).configured().variables(&variables).start();
     for advice in ["install the package ca-certificates", "Safari gets no notifications"] {
         rove_tests::until(advice, async || server.log().contains(advice)).await;
     }

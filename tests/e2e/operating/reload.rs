@@ -221,7 +221,7 @@ fn closed_server(dir: &std::path::Path) -> (Server, String) {
     let peers = rove_tests::ports::reserve(1).to_string();
     let home = dir.to_str().unwrap();
     rove_tests::server::run(&["init", "--app", "--dir", home, "--listen", "127.0.0.1:0", "--cluster-listen", &peers]);
-    (Server::start_configured(dir, &[]), std::fs::read_to_string(dir.join("rove.toml")).unwrap())
+    (Server::builder(dir).configured().start(), std::fs::read_to_string(dir.join("rove.toml")).unwrap())
 }
 
 async fn sign_up_status(server: &Server) -> u16 {

@@ -28,7 +28,7 @@ fn secrets(answer: &Value, members: &[&str]) -> Vec<String> {
 #[tokio::test(flavor = "multi_thread")]
 async fn no_secret_and_no_message_is_in_the_log_at_the_highest_level() {
     let dir = tempfile::tempdir().unwrap();
-    let server = Server::start_with_variables(dir.path(), "", &[("ROVE_LOG_LEVEL", "trace")]);
+    let server = Server::builder(dir.path()).variable("ROVE_LOG_LEVEL", "trace").start();
     let mut hidden = vec![PASSWORD.to_owned(), NEW_PASSWORD.to_owned(), MESSAGE.to_owned()];
     let call = async |method: Method, path: &str, token: &str, body: Value| {
         let (status, answer) = http3::call(&server, method, path, token, Some(&body)).await;

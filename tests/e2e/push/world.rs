@@ -35,7 +35,7 @@ impl World {
         let dir = tempfile::tempdir().unwrap();
         let hook = Webhook::start(Http::Any).await;
         let config = config(dir.path(), keys, &[hook.section(dir.path())]);
-        let server = Server::start_with_variables(dir.path(), &config, variables);
+        let server = Server::builder(dir.path()).keys(&config).variables(variables).start();
         Self { hook, server, _dir: dir }
     }
 

@@ -89,9 +89,15 @@ pub(crate) async fn assert_equal_hashes(cluster: &Cluster) {
 #[ignore = "needs the programs of an earlier release; scripts/releases.sh runs it"]
 async fn an_upgrade_keeps_equal_hashes_and_an_old_client_all_texts() {
     let dir = tempfile::tempdir().unwrap();
-    let mut cluster = Cluster::start_program(&old("rove-server"), dir.path(), 3, "", |home| {
-        edit(home, |text| text.replace("consent = \"open\"\n", ""));
-    });
+    let mut cluster = Cluster::start_as(
+        dir.path(),
+        3,
+        "",
+        |node| node.program(&old("rove-server")),
+        |home| {
+            edit(home, |text| text.replace("consent = \"open\"\n", ""));
+        },
+    );
     let refusal = (released_apply_version(&cluster).await < WITH_SHARED_HISTORY).then_some(ErrorCode::Unsupported);
     let bob = |line: &str| {
         let mut command = Command::new(old("rove"));

@@ -195,7 +195,7 @@ async fn edits_and_reactions_keep_equal_hashes_during_an_upgrade() {
     let released = std::env::var_os("ROVE_OLD_PROGRAMS").map(|dir| Path::new(&dir).join("rove-server"));
     let is_released = released.is_some();
     let (dir, old) = (tempfile::tempdir().unwrap(), released.unwrap_or_else(|| other_release("previous")));
-    let mut cluster = Cluster::start_program(&old, dir.path(), 3, "", |_| {});
+    let mut cluster = Cluster::start_as(dir.path(), 3, "", |node| node.program(&old), |_| {});
     let has_new_rules = is_released && released_apply_version(&cluster).await >= WITH_JOURNAL;
     let (alice, bob) = tokio::join!(sign_up(cluster.node(1), "alice"), sign_up(cluster.node(2), "bob"));
     let id = within_patience("a group", alice.create_group("Lunch", &[bob.account()])).await.unwrap();

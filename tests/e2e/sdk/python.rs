@@ -125,7 +125,7 @@ fn a_program_that_is_killed_repeatedly_loses_and_duplicates_nothing() {
 fn run(test: &str, program: &str, arguments: &[&str]) {
     let dir = tempfile::tempdir().unwrap();
     let Some(python) = Python::install(test, dir.path()) else { return };
-    let server = Server::start_with_variables(dir.path(), "", &[("ROVE_POLICY_SIGNALS", "true")]);
+    let server = Server::builder(dir.path()).variable("ROVE_POLICY_SIGNALS", "true").start();
     write_picture(dir.path());
     let (address, path) = (server.address().to_string(), dir.path().to_str().unwrap());
     python.run(program, &[&[&address, path], arguments].concat());
@@ -211,6 +211,6 @@ fn each_loop_over_a_feed_starts_with_the_whole_list() {
 fn python_answers_requests_blocks_and_reports() {
     let dir = tempfile::tempdir().unwrap();
     let Some(python) = Python::install("python_answers_requests_blocks_and_reports", dir.path()) else { return };
-    let server = Server::start_with_variables(dir.path(), "", &[("ROVE_ACCOUNTS_CONSENT", "ask")]);
+    let server = Server::builder(dir.path()).variable("ROVE_ACCOUNTS_CONSENT", "ask").start();
     python.run("consent.py", &[&server.address().to_string(), dir.path().to_str().unwrap()]);
 }

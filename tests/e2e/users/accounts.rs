@@ -136,7 +136,7 @@ async fn an_operator_changes_the_quota_of_one_account() {
 #[tokio::test(flavor = "multi_thread")]
 async fn sign_up_can_need_an_invitation_or_be_closed() {
     let dir = tempfile::tempdir().unwrap();
-    let mut server = Server::start_with_variables(dir.path(), "", &[("ROVE_ACCOUNTS_SIGN_UP", "invitation")]);
+    let mut server = Server::builder(dir.path()).variable("ROVE_ACCOUNTS_SIGN_UP", "invitation").start();
     let enter = |server: &Server, handle: &'static str, invitation: Option<String>| {
         let (address, options) = (server.address(), Options::new(StoreLocation::Memory));
         let options = Options { invitation, ..options };

@@ -42,9 +42,8 @@ fn reports(server: &Server, arguments: &[&str]) -> Vec<Value> {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_block_survives_a_restart_and_a_report_reaches_the_operator() {
     let dir = tempfile::tempdir().unwrap();
-    let mut server = tokio::task::block_in_place(|| {
-        Server::start_with_variables(dir.path(), "", &[("ROVE_ACCOUNTS_CONSENT", "ask")])
-    });
+    let mut server =
+        tokio::task::block_in_place(|| Server::builder(dir.path()).variable("ROVE_ACCOUNTS_CONSENT", "ask").start());
     let (alice, mallory) = (Person::sign_up(&server, "alice").await, Person::sign_up(&server, "mallory").await);
     let (mut a, mut m) = (alice.connect(&server).await, mallory.connect(&server).await);
     let id = direct(&mut m, alice.account()).await;
@@ -84,8 +83,7 @@ async fn a_block_survives_a_restart_and_a_report_reaches_the_operator() {
 
 /// Starts a server that asks for consent, and signs up Mallory.
 async fn server_and_mallory(dir: &Path) -> (Server, Client) {
-    let server =
-        tokio::task::block_in_place(|| Server::start_with_variables(dir, "", &[("ROVE_ACCOUNTS_CONSENT", "ask")]));
+    let server = tokio::task::block_in_place(|| Server::builder(dir).variable("ROVE_ACCOUNTS_CONSENT", "ask").start());
     let mallory = sign_up(&server, "mallory").await;
     (server, mallory)
 }
@@ -106,7 +104,7 @@ async fn last_contents(conversation: &Conversation, count: usize) -> Vec<Content
 async fn a_development_server_makes_requests_only_with_its_flag() {
     for flags in [&["--consent"][..], &[]] {
         let dir = tempfile::tempdir().unwrap();
-        let server = tokio::task::block_in_place(|| Server::start_dev(dir.path(), flags));
+        let server = tokio::task::block_in_place(|| Server::builder(dir.path()).dev(flags).start());
         let (alice, mallory) = tokio::join!(sign_up(&server, "alice"), sign_up(&server, "mallory"));
         let theirs = chat(&mallory, "alice").await;
         say(&theirs, "hello").await;

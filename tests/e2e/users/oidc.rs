@@ -138,7 +138,7 @@ async fn the_signed_claim_can_decide_the_handle() {
     let dir = tempfile::tempdir().unwrap();
     let (provider, first) = Provider::start(dir.path(), true).await;
     drop(first);
-    let server = Server::start_configured(dir.path(), &[("ROVE_OIDC_HANDLE", "claim")]);
+    let server = Server::builder(dir.path()).configured().variable("ROVE_OIDC_HANDLE", "claim").start();
     for (claim, handle) in [("rider-2", json!("rider-2")), ("", json!(null)), ("driver-2", json!("driver-2"))] {
         let request = json!({ "id_token": provider.token(1, &format!("id {claim}"), claim), "handle": "driver-2" });
         let (_, answer) = http3::post(&server, "/v1/log-in/oidc", &request).await;

@@ -58,7 +58,9 @@ impl World {
         let (dir, hook) = (tempfile::tempdir().unwrap(), Webhook::start(Http::Any).await);
         let home = dir.path();
         let keys = format!("notification_previews = true\n{}", config(home, "preview = true", &[hook.section(home)]));
-        let server = block_in_place(|| Server::start_program(program, home, &keys, &[("ROVE_PUSH_AGAIN_MS", "50")]));
+        let server = block_in_place(|| {
+            Server::builder(home).program(program).keys(&keys).variable("ROVE_PUSH_AGAIN_MS", "50").start()
+        });
         admin(&server, &["bot", "create", "bot"]);
         let secret = admin(&server, &["bot", "webhook", "bot", &format!("{}/bot", hook.server.url())]);
         hook.expect_secret(&secret);

@@ -229,7 +229,9 @@ async fn one_network_gets_few_http_3_connections_without_a_session() {
         Err(why) => return skipped("connections from another network", &why),
     };
     let dir = tempfile::tempdir().unwrap();
-    let server = std::sync::Arc::new(tokio::task::block_in_place(|| Server::start_at(dir.path(), network.here.into())));
+    let server = std::sync::Arc::new(tokio::task::block_in_place(|| {
+        Server::builder(dir.path()).at(network.here.into()).start()
+    }));
     let attacked = server.clone();
     let attack = network.inside.spawn(async move {
         let mut open = Vec::new();

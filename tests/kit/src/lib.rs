@@ -3,3 +3,4 @@
 
 pub mod random;
 pub mod relay;
+pub mod server;

@@ -7,6 +7,7 @@ pub struct Random(u64);
 
 impl Random {
     /// Returns the generator for one part of a run. Each part has its own sequence of numbers.
+    #[inline]
     pub fn of(seed: u64, part: u64) -> Self {
         // Hashes both values. Otherwise similar seeds would repeat each other's numbers.
         Self(Self(seed).number() ^ Self(!part).number())
@@ -28,6 +29,7 @@ impl Random {
     }
 
     /// Returns the next number. All numbers are equally likely.
+    #[inline]
     pub fn number(&mut self) -> u64 {
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
         let mut mixed = self.0;

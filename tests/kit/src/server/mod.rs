@@ -1,0 +1,7 @@
+//! Prepares and starts real `rove-server` processes.
+
+mod process;
+mod setup;
+
+pub use process::{Announcement, ListeningLine, ServerProcess};
+pub use setup::{CONFIG, FixedCluster, NodeSetup, ServerProgram, edit_config};
