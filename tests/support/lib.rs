@@ -22,8 +22,10 @@ pub mod manual;
 pub mod network;
 pub mod nginx;
 pub mod people;
+pub mod person;
 pub mod ports;
 pub mod raw;
+mod rove;
 pub mod s3;
 pub mod server;
 pub mod session;
@@ -36,6 +38,7 @@ mod voters;
 
 pub use cluster::Cluster;
 pub use people::{alice_and_bob, sign_up};
+pub use rove::Rove;
 pub use server::{Server, Starting};
 pub use skips::skipped;
 

@@ -10,8 +10,8 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use bytes::Bytes;
 use http::Method;
 use rove_client::ServerAddress;
+use rove_tests::Rove;
 use rove_tests::people::PASSWORD;
-use rove_tests::server::binary;
 use serde_json::{Value, json};
 use tokio::process::Command;
 use tokio::time::{Instant, timeout};
@@ -73,8 +73,7 @@ impl Device {
 
     /// Runs a command of the client, which must end with this code. Returns its output.
     async fn run(&self, code: i32, arguments: &[&str]) -> Result<String, String> {
-        let mut command = Command::new(binary("rove"));
-        command.arg("--profile").arg(&self.profile).args(arguments);
+        let mut command = Command::from(Rove::at(&self.profile).with_arguments(arguments));
         command.env("LD_PRELOAD", &self.clock).env(AHEAD, self.ahead_s.to_string()).env("ROVE_PASSWORD", PASSWORD);
         command.stdin(Stdio::null()).kill_on_drop(true);
         let ended = timeout(ENDS_WITHIN, command.output()).await;

@@ -12,6 +12,7 @@ use rove_protocol::message::{AccountRef, Post};
 use rove_protocol::registry::{ContentType, ErrorCode};
 use rove_push_fakes::Fault;
 use rove_tests::people::{PASSWORD, sign_up};
+use rove_tests::person::Person;
 use rove_tests::raw::text_post;
 use rove_tests::talk::{say, wait_for_events};
 use rove_tests::{Server, answered, until, within_patience};
@@ -23,7 +24,6 @@ use super::receiver::{BANNED, Receiver};
 use crate::bots::admin;
 use crate::encryption::leaks::stores::raft_log;
 use crate::files::{File, Http, files_post};
-use crate::push::people::Person;
 
 const ALLOWED: &str = "goldfish";
 

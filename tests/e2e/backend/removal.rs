@@ -1,13 +1,13 @@
 //! Requests that come after a user or the bot itself was suspended, removed or erased.
 
 use rove_protocol::ids::Seq;
+use rove_tests::person::Person;
 use rove_tests::{Server, until};
 use serde_json::{Value, json};
 
 use super::App;
 use super::receiver::Receiver;
 use crate::bots::admin;
-use crate::push::people::Person;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_repeat_gets_its_first_response_whoever_was_removed_since() {

@@ -2,17 +2,16 @@
 
 use std::process::Stdio;
 
-use rove_tests::{Server, until, within_patience};
+use rove_tests::{Rove, Server, until, within_patience};
 use serde_json::{Value, json};
 
 use super::App;
-use crate::cli::actions::Rove;
 
 const POLICY: &str = "policy = { create_conversations = false, edit_profile = false, leave = false, \
     delete_account = false, block_bots = false, signals = true }\n";
 
 async fn device(server: &Server, app: &App, id: &str) -> Rove {
-    let (rove, file) = (Rove(server.dir().join(id)), server.dir().join("user-token"));
+    let (rove, file) = (Rove::at(server.dir().join(id)), server.dir().join("user-token"));
     std::fs::write(&file, app.token(server, id).await).unwrap();
     rove.prints(&format!("log-in --id-token-file {} --server {}", file.display(), server.address()));
     rove

@@ -9,6 +9,7 @@ use rove_protocol::message::Message as _;
 use rove_protocol::registry::{ErrorCode, StreamType};
 use rove_tests::cluster::edit;
 use rove_tests::people::{PASSWORD, logged_in};
+use rove_tests::person::Person;
 use rove_tests::raw::{Credentials, Raw};
 use rove_tests::s3::S3;
 use rove_tests::{Cluster, Server, http3, until};
@@ -17,7 +18,6 @@ use tokio::task::block_in_place;
 
 use super::world::{History, at, events, run, run_with, serve, tree};
 use crate::files::{File, Http};
-use crate::push::people::Person;
 
 /// A file of two pieces.
 const LARGE: usize = (4 << 20) + 1;

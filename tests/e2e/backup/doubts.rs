@@ -8,13 +8,13 @@ use rove_protocol::message::{ControlDown, DeviceTimes, Message as _};
 use rove_protocol::registry::StreamType;
 use rove_tests::files::copy;
 use rove_tests::http3::metric;
+use rove_tests::person::Person;
 use rove_tests::raw::Raw;
 use rove_tests::{Cluster, Server, until};
 use serde_json::json;
 use tokio::task::block_in_place;
 
 use super::world::{BackedUp, History, at, events, intact, is_healthy, warns};
-use crate::push::people::Person;
 
 const DAY_MS: i64 = 86_400_000;
 
@@ -116,7 +116,7 @@ async fn a_device_outvotes_the_wrong_clocks_of_all_nodes() {
     assert!(cluster.join(&cluster.invite(1, &["1"])[0], 2).output().unwrap().status.success());
     let starting = cluster.start_in(cluster.home(2));
     block_in_place(|| cluster.joined(starting));
-    let (home, alice) = (&cluster.home(1), crate::push::people::Person::sign_up(cluster.node(1), "alice").await);
+    let (home, alice) = (&cluster.home(1), Person::sign_up(cluster.node(1), "alice").await);
     at(home, &["cluster", "wait", "--nodes", "2"]).succeeded();
     let group = alice.connect(cluster.node(1)).await.group(1, "", &[]).await;
     cluster.kill_all();
@@ -147,7 +147,7 @@ fn start_ahead(home: &std::path::Path) -> Server {
 async fn a_node_that_joins_with_a_wrong_clock_takes_the_time_of_the_cluster() {
     let dir = tempfile::tempdir().unwrap();
     let cluster = block_in_place(|| Cluster::found(dir.path(), "partitions = 1\n", ""));
-    let (home, alice) = (&cluster.home(1), crate::push::people::Person::sign_up(cluster.node(1), "alice").await);
+    let (home, alice) = (&cluster.home(1), Person::sign_up(cluster.node(1), "alice").await);
     assert!(cluster.join(&cluster.invite(1, &["1"])[0], 2).output().unwrap().status.success());
     let _second = start_ahead(&cluster.home(2));
     warns(home, "other nodes disagree").await;

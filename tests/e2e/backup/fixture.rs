@@ -11,12 +11,12 @@ use base64::engine::general_purpose::STANDARD;
 use rove_protocol::ids::Seq;
 use rove_tests::files::copy;
 use rove_tests::people::logged_in;
+use rove_tests::person::Person;
 use rove_tests::raw::{Credentials, Raw};
 use serde_json::{Value, json};
 
 use super::world::{BackedUp, History, at, intact, run, serve};
 use crate::files::File;
-use crate::push::people::Person;
 
 async fn write(to: &Path) {
     let BackedUp { server, alice, history, home, backups, dir: _dir } = BackedUp::start().await;

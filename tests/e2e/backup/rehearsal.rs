@@ -6,13 +6,13 @@ use rove_protocol::registry::{ErrorCode, StreamType};
 use rove_push_fakes::{Http, Webhook};
 use rove_tests::http3::metric;
 use rove_tests::people::{PASSWORD, alice_and_bob, sign_up};
+use rove_tests::person::Person;
 use rove_tests::raw::Raw;
 use rove_tests::talk::{say, texts, wait_for_events};
 use rove_tests::{Cluster, Server, until, within_patience};
 use tokio::task::block_in_place;
 
 use super::world::{at, from_manual, is_healthy, run, serve, tree, warns};
-use crate::push::people::Person;
 use crate::push::world::config;
 
 async fn log_in(address: &ServerAddress) -> Result<Client, rove_client::Error> {

@@ -7,13 +7,13 @@ use std::process::Command;
 use rove_protocol::ids::{ConversationId, Seq, WriterId};
 use rove_protocol::message::{Body as _, ConversationDown, Event};
 use rove_tests::Server;
+use rove_tests::person::Person;
 use rove_tests::raw::{Credentials, Raw};
 use rove_tests::server::binary;
 use serde_json::Value;
 use tokio::task::block_in_place;
 
 use crate::files::{File, Http};
-use crate::push::people::Person;
 
 /// The result of `rove-server`. The code is `None` after a kill.
 #[derive(Debug)]

@@ -18,13 +18,12 @@ use rove_protocol::message::Event;
 use rove_protocol::registry::PostExtension;
 use rove_tests::api::Api;
 use rove_tests::people::sign_up;
+use rove_tests::person::Person;
 use rove_tests::talk::{say, texts, wait_for_events};
 use rove_tests::{Cluster, Server, answered, http3, until};
 use serde_json::{Value, json};
 use tokio::process::Command;
 use tokio::task::block_in_place;
-
-use crate::push::people::Person;
 
 /// Runs `rove-server admin bot …`, and returns its output.
 pub(crate) fn admin(server: &Server, arguments: &[&str]) -> String {

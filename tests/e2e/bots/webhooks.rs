@@ -7,6 +7,7 @@ use rove_core::push::bots::CALLS;
 use rove_protocol::ids::Seq;
 use rove_push_fakes::{Fault, Http, Webhook};
 use rove_tests::people::sign_up;
+use rove_tests::person::Person;
 use rove_tests::talk::say;
 use rove_tests::tools;
 use rove_tests::{Cluster, Server, until, within_patience};
@@ -16,7 +17,6 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::process::Command;
 
 use super::{Bot, admin, curl, event, leader};
-use crate::push::people::Person;
 use crate::push::world::{config, status};
 
 fn with_webhook(server: &Server, hook: &Webhook) -> Bot {

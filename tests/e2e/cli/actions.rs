@@ -2,61 +2,13 @@
 
 #![allow(clippy::unwrap_used, clippy::large_futures, reason = "a test fails if something that it needs is missing")]
 
-use std::path::{Path, PathBuf};
-use std::process::{Command, Output};
-
 use rove_client::ids::Seq;
 use rove_client::{Content, Conversation, TimelineItem};
 use rove_protocol::registry::PostExtension;
-use rove_tests::Server;
-use rove_tests::people::{PASSWORD, sign_up};
-use rove_tests::server::binary;
+use rove_tests::people::sign_up;
 use rove_tests::talk::{say, wait_for_events};
+use rove_tests::{Rove, Server};
 use serde_json::Value;
-
-/// The program with the profile of one account.
-pub(crate) struct Rove(pub(crate) PathBuf);
-
-impl Rove {
-    pub(crate) fn sign_up(server: &Server, dir: &Path, handle: &str) -> Self {
-        let rove = Self(dir.join(handle));
-        rove.prints(&format!("sign-up {handle} --server {}", server.address()));
-        rove
-    }
-
-    /// Logs in another device, with its profile at this path.
-    pub(crate) fn log_in(server: &Server, profile: &Path, handle: &str) -> Self {
-        let rove = Self(profile.to_owned());
-        rove.prints(&format!("log-in {handle} --server {}", server.address()));
-        rove
-    }
-
-    pub(crate) fn command(&self, line: &str) -> Command {
-        let mut command = Command::new(binary("rove"));
-        command.args(line.split(' ')).env("ROVE_PROFILE", &self.0).env("ROVE_PASSWORD", PASSWORD);
-        command
-    }
-
-    pub(crate) fn run(&self, line: &str, code: i32) -> Output {
-        let output = tokio::task::block_in_place(|| self.command(line).output()).unwrap();
-        assert_eq!(output.status.code(), Some(code), "{line}: {}", String::from_utf8_lossy(&output.stderr));
-        output
-    }
-
-    pub(crate) fn prints(&self, line: &str) -> String {
-        String::from_utf8(self.run(line, 0).stdout).unwrap()
-    }
-
-    pub(crate) fn posts(&self, line: &str) -> Seq {
-        let posted: Value = serde_json::from_str(&self.prints(&format!("{line} --json"))).unwrap();
-        Seq(posted["seq"].as_u64().unwrap())
-    }
-
-    pub(crate) fn fails(&self, line: &str, code: i32, reason: &str) {
-        let error = String::from_utf8(self.run(line, code).stderr).unwrap();
-        assert!(error.contains(reason), "{line}: {error}");
-    }
-}
 
 /// Returns the newest item after the event `seq` has arrived.
 async fn newest(conversation: &Conversation, seq: Seq) -> TimelineItem {
@@ -97,7 +49,7 @@ async fn an_empty_list_that_was_loaded_needs_no_server() {
     assert_eq!(alice.prints("list --wait 1"), "");
 
     // Releases before 0.1.2 have no such row for an empty account.
-    rusqlite::Connection::open(alice.0.join("rove.db")).unwrap().execute("DELETE FROM inbox", []).unwrap();
+    rusqlite::Connection::open(alice.profile.join("rove.db")).unwrap().execute("DELETE FROM inbox", []).unwrap();
     assert_eq!(alice.prints("list --wait 1 --archived --json"), "");
 }
 

@@ -5,10 +5,8 @@
 use std::process::{Command, Stdio};
 
 use rove_tests::server::binary;
-use rove_tests::{Server, sign_up};
+use rove_tests::{Rove, Server, sign_up};
 use serde_json::Value;
-
-use crate::cli::actions::Rove;
 
 #[test]
 fn an_invitation_is_withdrawn_or_the_command_fails() {

@@ -1,6 +1,6 @@
 //! The command line, as people and scripts use it.
 
-pub(crate) mod actions;
+mod actions;
 mod commands;
 mod spellings;
 mod trace;

@@ -4,10 +4,8 @@
 
 use std::fs::{self, File};
 use std::path::Path;
-use std::process::Command;
 
-use rove_tests::Server;
-use rove_tests::server::binary;
+use rove_tests::{Rove, Server};
 use serde_json::Value;
 
 fn utf_16(text: &str) -> Vec<u8> {
@@ -18,7 +16,7 @@ fn utf_16(text: &str) -> Vec<u8> {
 /// and all that it prints.
 fn rove(home: &Path, line: &str, input: &[u8]) -> (Option<i32>, String) {
     fs::write(home.join("input"), input).unwrap();
-    let mut command = Command::new(binary("rove"));
+    let mut command = Rove::bare();
     command.args(line.split('|')).env("HOME", home).env("TZ", "UTC").current_dir(home);
     let output = command.stdin(File::open(home.join("input")).unwrap()).output().unwrap();
     (output.status.code(), String::from_utf8([output.stdout, output.stderr].concat()).unwrap())

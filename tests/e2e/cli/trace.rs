@@ -4,10 +4,8 @@
 
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
-use rove_tests::server::binary;
-use rove_tests::{Server, within_patience};
+use rove_tests::{Rove, Server, within_patience};
 use serde_json::Value;
-use tokio::process::Command;
 
 use crate::messages::chat::profile;
 use crate::messages::notifications::Printing;
@@ -17,8 +15,7 @@ async fn the_trace_shows_a_restart_of_the_server() {
     let dir = tempfile::tempdir().unwrap();
     let mut server = Server::start(dir.path());
     let alice = profile(&server, dir.path(), "alice").await;
-    let mut command = Command::new(binary("rove"));
-    let mut printing = Printing::start(command.arg("--profile").arg(alice).args(["trace", "--json"]));
+    let mut printing = Printing::start(&mut Rove::at(alice).with_arguments(&["trace", "--json"]).into());
 
     let node = server.quic.to_string();
     let first = entry(&mut printing, "connected").await;

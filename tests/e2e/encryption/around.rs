@@ -9,12 +9,12 @@ use rove_client::{
 use rove_protocol::message::{Body as _, EventCopy, EventRef, ReportWith, Search, SearchPage};
 use rove_protocol::registry::{ContentType, Method};
 use rove_tests::people::logged_in;
+use rove_tests::person::Person;
 use rove_tests::talk::{say, wait_for_events};
 use rove_tests::{Server, http3, within_patience};
 use serde_json::{Value, json};
 
 use super::{World, encrypted_direct, open};
-use crate::push::people::Person;
 
 pub(super) async fn posted(post: Result<PostHandle, rove_client::Error>) -> Seq {
     match within_patience("the acknowledgement", post.unwrap().outcome()).await.unwrap() {

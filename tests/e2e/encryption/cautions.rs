@@ -1,9 +1,9 @@
 //! What the commands of `rove` say about plain messages, other keys and readers.
 
+use rove_tests::Rove;
 use serde_json::Value;
 
 use super::*;
-use crate::cli::actions::Rove;
 use crate::messages::healing::{back_up, restore};
 
 fn keyed<const N: usize>(world: &World, handles: [&str; N]) -> [Rove; N] {

@@ -11,12 +11,12 @@ use rove_client_core::encryption::{Mls as _, Secret};
 use rove_mls::OpenMls;
 use rove_protocol::message::{ArchivePart, Body, GetArchive, GetVault, MarkVault, PutArchive, PutVault, Vault};
 use rove_protocol::registry::{Method, VaultStage};
+use rove_tests::Rove;
+use rove_tests::person::{Person, Session};
 use rove_tests::raw::Credentials;
 
 use super::linking::{assert_fails, has_bytes, link, session_of};
 use super::*;
-use crate::cli::actions::Rove;
-use crate::push::people::{Person, Session};
 
 fn key_of(code: &str) -> VaultKey {
     Code::parse(code).unwrap().key(&OpenMls::new()).unwrap()

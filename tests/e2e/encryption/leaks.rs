@@ -16,9 +16,9 @@ use rove_client::ids::{ConversationId, Seq};
 use rove_client::{Client, Conversation, PushRegistration, PushTarget, StoreLocation};
 use rove_push_fakes::{Fcm, Http, WebPush, Webhook};
 use rove_tests::cluster::edit;
-use rove_tests::server::{binary, run};
+use rove_tests::server::run;
 use rove_tests::talk::{say, wait_for_events};
-use rove_tests::{Cluster, http3, people, until, within_patience};
+use rove_tests::{Cluster, Rove, http3, people, until, within_patience};
 use serde_json::Value;
 use tokio::io::{AsyncBufReadExt as _, BufReader};
 use tokio::task::block_in_place;
@@ -153,8 +153,8 @@ impl Services {
 
 /// Lets the terminal program read the encrypted group, and kills it among the messages.
 async fn kill_reader(profile: &Path, group: &mut Group) {
-    let mut tail = tokio::process::Command::new(binary("rove"));
-    tail.arg("--profile").arg(profile).args(["tail", "--after", "0", &group.at_alice.id().to_string()]);
+    let tail = Rove::at(profile).with_arguments(&["tail", "--after", "0", &group.at_alice.id().to_string()]);
+    let mut tail = tokio::process::Command::from(tail);
     let mut tail = tail.stdin(Stdio::null()).stdout(Stdio::piped()).kill_on_drop(true).spawn().unwrap();
     let mut lines = BufReader::new(tail.stdout.take().unwrap()).lines();
     let awaited = format!("{}text {}", group.mark, group.texts.len() + 2);

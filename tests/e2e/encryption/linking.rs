@@ -3,7 +3,7 @@
 use std::fmt::Debug;
 use std::io::{BufRead as _, BufReader};
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 use std::task::Poll;
 use std::time::Duration;
 
@@ -14,12 +14,11 @@ use rove_client::{
 use rove_client_core::archive::Code;
 use rove_protocol::message::{Body as _, GetArchive, GetVault, Vault};
 use rove_protocol::registry::Method;
-use rove_tests::server::binary;
+use rove_tests::Rove;
+use rove_tests::person::{Person, Session};
 use serde_json::Value;
 
 use super::*;
-use crate::cli::actions::Rove;
-use crate::push::people::{Person, Session};
 
 pub(super) async fn link(old: &Client, new: &Client) -> (String, HistorySummary) {
     let code = old.create_link_code().await.unwrap();
@@ -360,8 +359,7 @@ async fn the_terminal_links_a_device_and_recovers_the_history() {
     let [second, third] =
         ["second", "third"].map(|it| Rove::log_in(&world.server, &world.dir.path().join(it), "alice"));
 
-    let mut link = Command::new(binary("rove"));
-    link.args(["encryption", "link", "--json"]).env("ROVE_PROFILE", world.dir.path().join("alice"));
+    let mut link = Rove::at(world.dir.path().join("alice")).with_arguments(&["encryption", "link", "--json"]);
     let mut link = link.stdout(Stdio::piped()).spawn().unwrap();
     let mut printed = BufReader::new(link.stdout.take().unwrap()).lines();
     let mut next = || serde_json::from_str::<Value>(&block_in_place(|| printed.next()).unwrap().unwrap()).unwrap();

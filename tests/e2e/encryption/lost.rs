@@ -4,13 +4,12 @@ use rove_client::{Delivery, PostOptions, Proof, Wanted};
 use rove_client_core::archive::Code;
 use rove_protocol::message::{ArchivePart, Body as _, GetArchive, GetVault, PutArchive, PutVault, Vault};
 use rove_protocol::registry::Method;
-use rove_tests::answered;
+use rove_tests::person::Person;
 use rove_tests::raw::Credentials;
+use rove_tests::{Rove, answered};
 
 use super::*;
-use crate::cli::actions::Rove;
 use crate::messages::healing::{back_up, restore};
-use crate::push::people::Person;
 
 /// Waits until these are the lost messages, oldest first.
 async fn keeps(conversation: &Conversation, expected: &[&str]) {

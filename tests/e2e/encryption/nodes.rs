@@ -10,13 +10,13 @@ use rove_protocol::message::{
 use rove_protocol::registry::Method;
 use rove_tests::cluster::edit;
 use rove_tests::people::logged_in;
+use rove_tests::person::{Person, Session};
 use rove_tests::{Cluster, http3};
 use serde_json::Value;
 
 use super::pushes::keyed;
 use super::*;
 use crate::messages::healing::{back_up, restore};
-use crate::push::people::{Person, Session};
 
 /// The number of entries that a log keeps for a lagging node.
 const KEEP_LOG: usize = 10;

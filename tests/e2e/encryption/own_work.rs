@@ -2,12 +2,12 @@
 
 use rove_client::registry::{NotifyLevel, Role};
 use rove_client::{Attachment, Flag, LinkOptions, PostOptions, SettingChange, UnsentKind};
+use rove_tests::Rove;
 use rove_tests::talk::wait_for_events;
 use serde_json::{Value, json};
 
 use super::keeping::rejected;
 use super::*;
-use crate::cli::actions::Rove;
 
 async fn export(client: &Client) -> Vec<Value> {
     let (mut lines, mut after) = (Vec::new(), None);

@@ -14,13 +14,13 @@ use rove_client::{
 use rove_protocol::message::Body as _;
 use rove_push_fakes::{Http, Webhook};
 use rove_tests::people::{self, logged_in, sign_up_with};
+use rove_tests::person::Person;
 use rove_tests::talk::{say, wait_for_events};
 use rove_tests::{Server, http3, within_patience};
 use serde_json::{Value, json};
 
 use super::around::{posted, send_file};
 use super::{open, shows};
-use crate::push::people::Person;
 use crate::push::world::config;
 
 /// A server that sends previews to a webhook.

@@ -7,10 +7,10 @@ use rove_protocol::message::{
     AccountKeys, Body as _, GetKeys, GetVault, MarkVault, PutArchive, PutKeys, PutVault, PutVerifications,
 };
 use rove_protocol::registry::{Method, VaultStage};
+use rove_tests::Rove;
+use rove_tests::person::{Person, Session};
 
 use super::*;
-use crate::cli::actions::Rove;
-use crate::push::people::{Person, Session};
 
 const STRICT: [(&str, &str); 1] = [("ROVE_KEY_RESET_NEEDS_PROOF", "true")];
 

@@ -1,9 +1,9 @@
 //! The commands of `rove`. Each is a process of its own, so all state passes through the store.
 
+use rove_tests::Rove;
 use serde_json::Value;
 
 use super::*;
-use crate::cli::actions::Rove;
 
 fn json(rove: &Rove, line: &str) -> Vec<Value> {
     rove.prints(&format!("{line} --json")).lines().map(|line| serde_json::from_str(line).unwrap()).collect()

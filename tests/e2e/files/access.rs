@@ -12,10 +12,10 @@ use rove_protocol::message::{
     Block, Body, ChangeMembers, ChangeSettings, ConversationInfo, CreateDirect, Field, MemberChange,
 };
 use rove_protocol::registry::{ErrorCode, Method as Call, Role, Setting};
+use rove_tests::person::{Person, Session};
 use rove_tests::{Server, answered, http3, until};
 
 use super::{Alone, File, Http, files_post};
-use crate::push::people::{Person, Session};
 
 /// An account with both kinds of tokens, and a group of its own.
 struct Caller {

@@ -6,12 +6,12 @@ use std::time::{Duration, Instant};
 use rove_protocol::ids::{ConversationId, Seq};
 use rove_tests::cluster::edit;
 use rove_tests::http3::metric;
+use rove_tests::person::Person;
 use rove_tests::s3::S3;
 use rove_tests::{Cluster, Server, until};
 use tokio::task::block_in_place;
 
 use super::{File, Http};
-use crate::push::people::Person;
 
 const MIB: usize = 1 << 20;
 /// The disk keeps almost nothing.

@@ -8,12 +8,12 @@ use http::Method;
 use rove_protocol::ids::{ConversationId, Seq};
 use rove_protocol::registry::ErrorCode;
 use rove_tests::http3::metric;
+use rove_tests::person::Person;
 use rove_tests::{Cluster, Server, answered, until};
 use serde_json::Value;
 use tokio::task::{JoinSet, block_in_place};
 
 use super::{Alone, File, Http, files_post};
-use crate::push::people::Person;
 
 const MIB: usize = 1 << 20;
 

@@ -9,11 +9,11 @@ use rove_protocol::ids::{ConversationId, Seq};
 use rove_protocol::message::{Body, ChangeMembers, ChangeSettings, CreateGroup, EventRef, MemberChange, Post, Report};
 use rove_protocol::registry::{ErrorCode, EventKind, Method as Call, ReportReason, Role, Setting};
 use rove_tests::files::containing;
+use rove_tests::person::{Person, Session};
 use rove_tests::{Cluster, Server, answered, until};
 use serde_json::Value;
 
 use super::{File, Http, files_post};
-use crate::push::people::{Person, Session};
 
 /// A file and a key that a search of the disks can find. They are random, so compression leaves
 /// them as they are.

@@ -8,8 +8,7 @@ use rove_client::{Attachment, Client, Conversation, Options, PostOptions, StoreL
 use rove_tests::network::Network;
 use rove_tests::people::PASSWORD;
 use rove_tests::talk::say;
-use rove_tests::within_patience;
-use rove_tests::{Server, answered, sign_up};
+use rove_tests::{Server, answered, sign_up, within_patience};
 
 use super::library::{World, content, group, received, send};
 

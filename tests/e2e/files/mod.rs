@@ -33,11 +33,11 @@ use rove_protocol::file::{Attachments, FileHash, FileInfo, FileRef};
 use rove_protocol::ids::{ConversationId, Seq};
 use rove_protocol::message::{Body as _, Post};
 use rove_protocol::registry::ContentType;
+use rove_tests::person::{Person, Session};
 use rove_tests::raw::text_post;
 use rove_tests::{Server, until, within_patience};
 use tokio::task::JoinSet;
 
-use crate::push::people::{Person, Session};
 pub(crate) use client::{Answer, Http};
 
 /// One node that accepts files, and Alice in a group of her own.

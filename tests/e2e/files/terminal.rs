@@ -3,11 +3,9 @@
 use std::fs;
 use std::path::Path;
 
-use rove_tests::Server;
 use rove_tests::files::write_picture;
+use rove_tests::{Rove, Server};
 use serde_json::Value;
-
-use crate::cli::actions::Rove;
 
 /// Signs up Alice and Bob, who have written to each other.
 fn alice_and_bob(server: &Server, dir: &Path) -> [Rove; 2] {

@@ -8,12 +8,12 @@ use rove_client::ids::{ConversationId, Seq};
 use rove_client::{Client, ConnectionState, Conversation, Options, StoreLocation};
 use rove_core::cluster::placement::ShardMap;
 use rove_tests::people::{PASSWORD, sign_up};
+use rove_tests::person::Person;
 use rove_tests::talk::{say, texts, wait_for_events};
 use rove_tests::{Server, within_patience};
 use tokio::task::JoinSet;
 
 use super::scene::Scene;
-use crate::push::people::Person;
 
 /// The pause between two posts of the talker in one group.
 const TALK_EVERY: Duration = Duration::from_millis(250);

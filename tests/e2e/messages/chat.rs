@@ -17,9 +17,8 @@ use rove_client::ids::{AccountId, ConversationId, Seq};
 use rove_client::registry::Role;
 use rove_client::{Client, Content, Conversation, Options, Outcome, StoreLocation, Wanted};
 use rove_tests::people::{self, alice_and_bob};
-use rove_tests::server::binary;
 use rove_tests::talk::{say, texts, wait_for_events};
-use rove_tests::{Server, until, within_patience};
+use rove_tests::{Rove, Server, until, within_patience};
 
 async fn both_open(alice: &Client, bob: &Client, id: ConversationId) -> (Conversation, Conversation) {
     let (a, b) = tokio::join!(alice.open_conversation(id), bob.open_conversation(id));
@@ -210,9 +209,8 @@ pub(crate) async fn profile(server: &Server, dir: &Path, handle: &str) -> PathBu
 }
 
 fn rove(profile: &Path, arguments: &[&str]) -> Command {
-    let mut command = Command::new(binary("rove"));
-    command.arg("--profile").arg(profile).args(arguments).stdin(Stdio::null());
-    command.stdout(Stdio::piped()).stderr(Stdio::piped());
+    let mut command = Rove::at(profile).with_arguments(arguments);
+    command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
     command
 }
 

@@ -6,13 +6,10 @@ use std::path::Path;
 
 use rove_client::{Client, Conversation, Options, SettingChange, StoreLocation};
 use rove_tests::people::{PASSWORD, sign_up};
-use rove_tests::server::binary;
 use rove_tests::talk::{say, wait_for_events};
-use rove_tests::{Server, until, within_patience};
+use rove_tests::{Rove, Server, until, within_patience};
 use serde_json::{Value, json};
-use tokio::process::Command;
 
-use crate::cli::actions::Rove;
 use crate::messages::notifications::Printing;
 
 /// Returns the values of these keys for the group "Crew", or null if the list does not have it.
@@ -29,9 +26,8 @@ fn counts(device: &Rove) -> Value {
 
 /// Starts `rove notifications` on a device of its own.
 fn notifications(server: &Server, dir: &Path, handle: &str) -> Printing {
-    let profile = dir.join("notifications");
-    Rove::log_in(server, &profile, handle);
-    Printing::start(Command::new(binary("rove")).args(["notifications", "--json"]).env("ROVE_PROFILE", profile))
+    let rove = Rove::log_in(server, &dir.join("notifications"), handle);
+    Printing::start(&mut rove.with_arguments(&["notifications", "--json"]).into())
 }
 
 async fn notice(printing: &mut Printing, unread: u64, mentions: u64) {

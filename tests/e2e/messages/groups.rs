@@ -10,9 +10,7 @@ use rove_client::{
 };
 use rove_tests::people::{PASSWORD, open, sign_up, sign_up_with};
 use rove_tests::talk::{say, texts, wait_for_events};
-use rove_tests::{Server, until, within_patience};
-
-use crate::cli::actions::Rove;
+use rove_tests::{Rove, Server, until, within_patience};
 
 /// Signs up Alice, who creates a group with a topic. Its head is then 2.
 async fn group_of_alice(server: &Server, members: &[&Client]) -> Conversation {

@@ -9,16 +9,16 @@ use rove_client::{Client, Conversation, Delivery, Outcome, StoreLocation, Timeli
 use rove_protocol::message::{Body as _, NewTokens, Tokens};
 use rove_protocol::registry::{ErrorCode, Method as RpcMethod};
 use rove_tests::people::{PASSWORD, open, sign_up};
-use rove_tests::server::{binary, run};
+use rove_tests::person::Person;
+use rove_tests::server::run;
 use rove_tests::talk::{say, texts, wait_for_events};
-use rove_tests::{Server, answered, http3, within_patience};
+use rove_tests::{Rove, Server, answered, http3, within_patience};
 use serde_json::{Value, json};
 use tokio::process::Command;
 use tokio::task::block_in_place;
 
 use crate::messages::chat::profile;
 use crate::messages::notifications::Printing;
-use crate::push::people::Person;
 
 fn text(path: &Path) -> &str {
     path.to_str().expect("the path is UTF-8")
@@ -80,8 +80,8 @@ struct Profile(PathBuf);
 
 impl Profile {
     fn command(&self, arguments: &[&str]) -> Command {
-        let mut command = Command::new(binary("rove"));
-        command.arg("--profile").arg(&self.0).args(arguments).kill_on_drop(true);
+        let mut command = Command::from(Rove::at(&self.0).with_arguments(arguments));
+        command.kill_on_drop(true);
         command
     }
 

@@ -8,10 +8,8 @@ use rove_client::{Attachment, Bytes, Content, Conversation, History, LinkOptions
 use rove_protocol::limits;
 use rove_tests::people::sign_up;
 use rove_tests::talk::{say, wait_for_events};
-use rove_tests::{Server, answered};
+use rove_tests::{Rove, Server, answered};
 use serde_json::{Value, json};
-
-use crate::cli::actions::Rove;
 
 async fn texts(conversation: &Conversation) -> Vec<String> {
     let items = conversation.items(50).await.unwrap();

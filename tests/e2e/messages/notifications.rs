@@ -16,9 +16,8 @@ use rove_client::{Client, Error, Notice, Notifications, Options, StoreLocation};
 use rove_protocol::ids::{AccountId, DeviceId};
 use rove_tests::people::PASSWORD;
 use rove_tests::raw::{Credentials, Raw};
-use rove_tests::server::binary;
 use rove_tests::talk::say;
-use rove_tests::{Cluster, Server, http3, people, within_patience};
+use rove_tests::{Cluster, Rove, Server, http3, people, within_patience};
 use serde_json::{Value, json};
 use tokio::io::{AsyncBufReadExt as _, BufReader, Lines};
 use tokio::process::{Child, ChildStdout, Command};
@@ -160,8 +159,8 @@ async fn the_command_prints_notifications_until_the_device_is_logged_out() {
     let id = bob.create_direct("alice").await.unwrap();
     let conversation = bob.open_conversation(id).await.unwrap();
 
-    let mut command = Command::new(binary("rove"));
-    command.arg("--profile").arg(&profile).args(["notifications", "--json"]).stderr(Stdio::piped());
+    let mut command = Command::from(Rove::at(&profile).with_arguments(&["notifications", "--json"]));
+    command.stderr(Stdio::piped());
     let mut printing = Printing::start(&mut command);
     let seq = say(&conversation, "lunch?").await;
     let notice = printing.head(seq.0).await;

@@ -11,16 +11,16 @@
 use std::fmt::Write as _;
 use std::io::{BufRead as _, BufReader, Read as _};
 use std::path::{Path, PathBuf};
-use std::process::{Child, ChildStderr, Command, Stdio};
+use std::process::{Child, ChildStderr, Stdio};
 
-use rove_tests::server::{binary, run};
-use rove_tests::{Server, http3};
+use rove_tests::server::run;
+use rove_tests::{Rove, Server, http3};
 use serde_json::Value;
 
 /// Starts `rove replay` of `files` against `server`, faster than the original by `speed`. The
 /// report is printed to standard output.
 fn replay(server: &Server, files: &[PathBuf], speed: &str) -> Child {
-    Command::new(binary("rove"))
+    Rove::bare()
         .arg("replay")
         .args(files)
         .args(["--json", "--speed", speed, "--server", &server.address().to_string()])

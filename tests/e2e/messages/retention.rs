@@ -19,6 +19,7 @@ use rove_protocol::registry::EventKind;
 use rove_tests::cluster::edit;
 use rove_tests::files::containing;
 use rove_tests::people::{PASSWORD, logged_in};
+use rove_tests::person::Person;
 use rove_tests::raw::text_post;
 use rove_tests::talk::wait_for_events;
 use rove_tests::{Cluster, Server, http3, until};
@@ -26,7 +27,6 @@ use serde_json::{Value, json};
 use tokio::task::block_in_place;
 
 use crate::files::{File, Http};
-use crate::push::people::Person;
 
 const DAY: Duration = Duration::from_secs(86_400);
 /// The texts of [`talk`], and its file, have about this size each.

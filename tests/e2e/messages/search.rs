@@ -8,7 +8,6 @@
 )]
 
 use std::path::Path;
-use std::process::Command;
 
 use rove_client::ids::{RequestId, Seq};
 use rove_client::registry::{ErrorCode, Method};
@@ -16,9 +15,8 @@ use rove_client::{Client, Found, Options, Partial, SearchQuery, SearchResults, S
 use rove_protocol::message::{Body as _, ControlDown, Message as _, Request, Search};
 use rove_tests::people::{self, PASSWORD};
 use rove_tests::raw::Raw;
-use rove_tests::server::binary;
 use rove_tests::talk::{say, wait_for_events};
-use rove_tests::{Cluster, Server, answered, http3, within_patience};
+use rove_tests::{Cluster, Rove, Server, answered, http3, within_patience};
 
 async fn new_device(server: &Server, handle: &str, store: StoreLocation) -> Client {
     let client = Client::log_in(&server.address(), handle, PASSWORD, Options::new(store)).await.unwrap();
@@ -169,8 +167,8 @@ async fn rove_search(profile: &Path, arguments: &[&str]) -> (Option<i32>, Vec<St
 }
 
 async fn run_once(profile: &Path, arguments: &[&str]) -> (Option<i32>, Vec<String>, String) {
-    let mut command = Command::new(binary("rove"));
-    command.arg("--profile").arg(profile).args(["search", "--json"]).args(arguments);
+    let mut command = Rove::at(profile).with_arguments(&["search", "--json"]);
+    command.args(arguments);
     let output = within_patience("rove search", tokio::task::spawn_blocking(move || command.output())).await;
     let output = output.unwrap().unwrap();
     let describe = |line: &str| {

@@ -2,11 +2,10 @@
 
 #![allow(clippy::unwrap_used, reason = "a test fails loudly")]
 
-use rove_tests::Server;
+use rove_tests::{Rove, Server};
 use tokio::net::TcpListener;
 
 use super::portals::{acceptor, serve_pages};
-use crate::cli::actions::Rove;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn commands_that_work_offline_name_the_error_page() {

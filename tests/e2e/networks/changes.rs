@@ -7,10 +7,9 @@ use std::fs;
 use bytes::Bytes;
 use futures::StreamExt as _;
 use http::{Method, Version};
-use rove_tests::Server;
+use rove_tests::{Rove, Server};
 use serde_json::Value;
 
-use crate::cli::actions::Rove;
 use crate::files::Alone;
 
 /// Returns the contents of all files of a conversation, sorted.
@@ -60,7 +59,7 @@ async fn a_repeat_replaces_a_changed_file_or_names_the_earlier_message() {
     assert!(send("other/offer", "3", "Monday", 0).contains("continuing"));
     assert_eq!(posted(&alice, "#Plans"), ["2", "3", "4", "5", "6"]);
     for folder in ["unfinished", "rove.db.files/outgoing"] {
-        assert_eq!(alice.0.join(folder).read_dir().unwrap().count(), 0, "{folder}");
+        assert_eq!(alice.profile.join(folder).read_dir().unwrap().count(), 0, "{folder}");
     }
 }
 

@@ -13,14 +13,13 @@ use rove_tests::certificates::renew_for_clients;
 use rove_tests::ports::reserve;
 use rove_tests::slow::{Shape, SlowLink};
 use rove_tests::tinyproxy::{HIDDEN_ADDRESS, PASSWORD, Tinyproxy, USER};
-use rove_tests::{Server, within_patience};
+use rove_tests::{Rove, Server, within_patience};
 use serde_json::Value;
 use tokio::io::{AsyncBufReadExt as _, BufReader};
 use tokio::net::TcpListener;
 use tokio::process::Command;
 
 use super::portals::{acceptor, beside, serve_pages};
-use crate::cli::actions::Rove;
 
 type Variables<'a> = &'a [(&'a str, &'a str)];
 
@@ -63,7 +62,7 @@ async fn a_client_works_through_a_proxy_and_shows_its_password_nowhere() {
     let hidden = ServerAddress { host: HIDDEN_ADDRESS.to_owned(), ..server.address() };
     server.kill();
     server.restart_with_variable("ROVE_ADVERTISE", &hidden.nodes()[0]);
-    let (alice, file) = (Rove(dir.path().join("alice")), dir.path().join("plan"));
+    let (alice, file) = (Rove::at(dir.path().join("alice")), dir.path().join("plan"));
     let url = format!("{USER}:%{:x}{}@{}", PASSWORD.as_bytes()[0], &PASSWORD[1..], proxy.address());
     let logged = [("https_proxy", url.as_str()), ("ROVE_LOG", "trace")];
 
@@ -77,7 +76,7 @@ async fn a_client_works_through_a_proxy_and_shows_its_password_nowhere() {
     }
     fs::write(&file, "plan".repeat(50_000)).unwrap();
     let sent = run(&alice, &logged, &format!("send #Plans --json --file {}", file.display()), 0).await;
-    fs::remove_dir_all(alice.0.join("rove.db.files")).unwrap();
+    fs::remove_dir_all(alice.profile.join("rove.db.files")).unwrap();
     let download = format!("download #Plans {} --stdout", serde_json::from_str::<Value>(&sent).unwrap()["seq"]);
     assert_eq!(run(&alice, &logged, &download, 0).await.len(), 200_000);
     shows(&alice, &logged[..1], "notifications", "#Plans").await;
@@ -85,7 +84,7 @@ async fn a_client_works_through_a_proxy_and_shows_its_password_nowhere() {
     shows(&alice, &[], &format!("trace --proxy {}", proxy.address()), "HTTP status 407").await;
     shows(&alice, &[], &format!("trace --proxy other:{PASSWORD}@{}", proxy.address()), "name and password").await;
     assert!(run(&alice, &[], &format!("list --proxy socks5://{url}"), 2).await.contains("SOCKS"));
-    for entry in alice.0.read_dir().unwrap() {
+    for entry in alice.profile.read_dir().unwrap() {
         without_password(&fs::read(entry.unwrap().path()).unwrap_or_default());
     }
 }
@@ -97,7 +96,7 @@ async fn a_direct_path_keeps_working_whatever_the_variables_name() {
     let (server, link) = SlowLink::server(dir.path(), "", Shape::FAST.without_udp());
     let works = async |index: usize, url: &str, exceptions: &str| {
         let (rove, variables) =
-            (Rove(dir.path().join(format!("user{index}"))), [("HTTPS_PROXY", url), ("no_proxy", exceptions)]);
+            (Rove::at(dir.path().join(format!("user{index}"))), [("HTTPS_PROXY", url), ("no_proxy", exceptions)]);
         run(&rove, &variables, &format!("sign-up user{index} --server {}", link.address(&server)), 0).await;
         run(&rove, &variables, "new-group Plans", 0).await;
     };

@@ -9,6 +9,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD_NO_PAD;
 use rove_push_fakes::{Apns, Fcm, Http, WebPush};
 use rove_tests::cluster::edit;
+use rove_tests::person::Person;
 use rove_tests::ports::reserve;
 use rove_tests::s3::S3;
 use rove_tests::talk::say;
@@ -23,7 +24,6 @@ use crate::backend::App;
 use crate::backend::receiver::Receiver;
 use crate::backup::world::{BackedUp, History, at, run_with, serve};
 use crate::operating::acme::pebble::{Pebble, verified};
-use crate::push::people::Person;
 use crate::push::world::{config, status};
 use crate::users::oidc::Provider;
 

@@ -7,12 +7,10 @@ use std::process::{Child, Stdio};
 use std::time::{Duration, Instant};
 
 use rove_protocol::limits::BODY;
-use rove_tests::Cluster;
 use rove_tests::slow::{Shape, SlowLink};
+use rove_tests::{Cluster, Rove};
 use serde_json::Value;
 use tempfile::TempDir;
-
-use crate::cli::actions::Rove;
 
 struct World {
     alice: Rove,
@@ -50,7 +48,7 @@ impl World {
         let (dir, fast) = (tempfile::tempdir().unwrap(), Shape { udp: slow.udp, ..Shape::FAST });
         let (cluster, link) = SlowLink::cluster(dir.path(), 3, fast);
         let [alice, bob] = ["alice", "bob"].map(|handle| {
-            let rove = Rove(dir.path().join(handle));
+            let rove = Rove::at(dir.path().join(handle));
             rove.prints(&format!("sign-up {handle} --server {}", link.address(cluster.node(1))));
             rove
         });
@@ -82,7 +80,7 @@ impl World {
 
     /// Runs `sign-up` or `log-in` with a new profile.
     fn enter(&self, profile: &str, line: &str) -> Rove {
-        let rove = Rove(self.dir.path().join(profile));
+        let rove = Rove::at(self.dir.path().join(profile));
         self.slowly(&rove, &format!("{line} --server {}", self.link.address(self.cluster.node(1))));
         rove
     }

@@ -8,14 +8,13 @@ use rove_client::ConnectionState;
 use rove_tests::cluster::{command, edit};
 use rove_tests::files::write_picture;
 use rove_tests::http3::metric;
+use rove_tests::person::Person;
 use rove_tests::talk::say;
-use rove_tests::{Cluster, Server, sign_up, until, within_patience};
+use rove_tests::{Cluster, Rove, Server, sign_up, until, within_patience};
 use serde_json::{Value, json};
 use tokio::task::block_in_place;
 
-use crate::cli::actions::Rove;
 use crate::files::Http;
-use crate::push::people::Person;
 
 /// The largest `disk_reserve`.
 const MOST_MIB: u64 = 1 << 20;

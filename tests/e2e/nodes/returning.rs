@@ -7,12 +7,12 @@ use std::fs;
 use rove_tests::cluster::edit;
 use rove_tests::files::containing;
 use rove_tests::http3::metric;
+use rove_tests::person::Person;
 use rove_tests::ports::reserve;
 use rove_tests::{Cluster, until};
 use tokio::task::block_in_place;
 
 use crate::backup::world::{at, events, is_healthy};
-use crate::push::people::Person;
 
 /// Gives a node another address, in its own files only.
 fn move_node(cluster: &Cluster, node: u64, from: &str, to: &str) {

@@ -6,12 +6,11 @@ use std::os::unix::fs::PermissionsExt as _;
 
 use rove_push::PushKey;
 use rove_push_fakes::{Http, WebPush};
+use rove_tests::person::Person;
 use rove_tests::server::run;
 use rove_tests::{Server, http3};
 use serde_json::json;
 use tempfile::TempDir;
-
-use crate::push::people::Person;
 
 fn initialised() -> TempDir {
     let dir = tempfile::tempdir().unwrap();

@@ -6,8 +6,7 @@ use futures::StreamExt as _;
 use rove_client::{ConnectionState, Error};
 use rove_tests::people::PASSWORD;
 use rove_tests::talk::say;
-use rove_tests::within_patience;
-use rove_tests::{PATIENCE, sign_up, until};
+use rove_tests::{PATIENCE, sign_up, until, within_patience};
 
 use super::app::App;
 use super::{World, client, phone};

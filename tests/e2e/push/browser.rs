@@ -5,10 +5,10 @@ use std::path::Path;
 use std::process::{Child, Command, Stdio};
 
 use rove_push_fakes::BrowserPush;
+use rove_tests::person::{Person, notification};
 use rove_tests::{Server, http3};
 use serde_json::{Value, json};
 
-use super::people::{Person, notification};
 use super::world::config;
 
 const PAGE: &str = r#"<!doctype html><title>Push</title><script type="module">

@@ -6,10 +6,10 @@ use http::Method;
 use rove_client::{NotificationAccess, NotificationSource, PushRegistration, PushTarget, read_notification};
 use rove_tests::http3;
 use rove_tests::people::alice_and_bob;
+use rove_tests::person::notification;
 use rove_tests::talk::{say, texts, wait_for_events};
 use serde_json::{Value, json};
 
-use super::people::notification;
 use super::world::World;
 
 #[tokio::test(flavor = "multi_thread")]

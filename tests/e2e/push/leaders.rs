@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use rove_protocol::ids::{ConversationId, Seq};
 use rove_protocol::limits::CONVERSATION_STREAMS;
 use rove_push_fakes::{Fault, Http, WebPush, Webhook};
+use rove_tests::person::{Person, Session, notification};
 use rove_tests::{Cluster, Server, answered, until};
 use serde_json::{Value, json};
 
-use super::people::{Person, Session, notification};
 use super::world::{config, status};
 
 /// More pushes than a node sends to one host at once. The first ones occupy all slots, and later

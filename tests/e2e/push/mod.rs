@@ -10,7 +10,6 @@
 mod browser;
 mod extension;
 mod leaders;
-pub(crate) mod people;
 pub(crate) mod world;
 
 use std::collections::BTreeMap;
@@ -22,11 +21,11 @@ use http::Method;
 use rove_protocol::message::{Body as _, PushRegistered, RegisterPush};
 use rove_protocol::registry::{ErrorCode, Method as RpcMethod, NotifyLevel, PushService};
 use rove_push_fakes::{Apns, Fault, Fcm, Http, WebPush, Webhook};
+use rove_tests::person::{Person, is_read, notification};
 use rove_tests::server::binary;
 use rove_tests::{Server, http3, until};
 use serde_json::{Value, json};
 
-use people::{Person, is_read, notification};
 use world::{World, config, status};
 
 /// Returns the time in milliseconds between the acceptance of the message and the sending of its

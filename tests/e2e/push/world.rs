@@ -3,11 +3,10 @@
 use std::path::Path;
 
 use rove_push_fakes::{Http, Webhook, WebhookCall};
+use rove_tests::person::Person;
 use rove_tests::{Server, until};
 use serde_json::{Value, json};
 use tempfile::TempDir;
-
-use super::people::Person;
 
 /// Writes a push key to `dir`. Returns the `[push]` section with these keys and the sections of the
 /// services, which may be on loopback.

@@ -9,7 +9,6 @@
 )]
 
 use std::path::PathBuf;
-use std::process::Command;
 
 use rove_client::ids::Seq;
 use rove_client::registry::ErrorCode;
@@ -17,9 +16,9 @@ use rove_client::{Conversation, History, PostOptions, SettingChange};
 use rove_core::apply_version::WITH_SHARED_HISTORY;
 use rove_tests::cluster::edit;
 use rove_tests::http3::Metrics;
-use rove_tests::people::{PASSWORD, sign_up};
+use rove_tests::people::sign_up;
 use rove_tests::talk::{say, wait_for_events};
-use rove_tests::{Cluster, answered, within_patience};
+use rove_tests::{Cluster, Rove, answered, within_patience};
 use serde_json::Value;
 use tokio::task::block_in_place;
 
@@ -99,19 +98,13 @@ async fn an_upgrade_keeps_equal_hashes_and_an_old_client_all_texts() {
         },
     );
     let refusal = (released_apply_version(&cluster).await < WITH_SHARED_HISTORY).then_some(ErrorCode::Unsupported);
-    let bob = |line: &str| {
-        let mut command = Command::new(old("rove"));
-        command.args(line.split(' ')).env("ROVE_PROFILE", dir.path().join("bob")).env("ROVE_PASSWORD", PASSWORD);
-        let output = block_in_place(|| command.output()).unwrap();
-        assert!(output.status.success(), "{line}: {}", String::from_utf8_lossy(&output.stderr));
-        String::from_utf8(output.stdout).unwrap()
-    };
-    bob(&format!("sign-up bob --server {}", cluster.address(2)));
+    let bob = Rove { program: old("rove"), profile: dir.path().join("bob") };
+    bob.prints(&format!("sign-up bob --server {}", cluster.address(2)));
     let alice = sign_up(cluster.node(1), "alice").await;
     let member = alice.find_accounts(&["bob"]).await.unwrap()[0].account;
     // With a direct conversation that both want, bob needs no invitation to the group.
     alice.open_conversation(alice.create_direct("bob").await.unwrap()).await.unwrap();
-    bob("send alice hello");
+    bob.prints("send alice hello");
     let id = within_patience("a group", alice.create_group("Lunch", &[member])).await.unwrap();
     let group = alice.open_conversation(id).await.unwrap();
 
@@ -122,7 +115,7 @@ async fn an_upgrade_keeps_equal_hashes_and_an_old_client_all_texts() {
         let results =
             [group.set_history(History::All).await, alice.create_group_with("", &[], History::All).await.map(drop)];
         assert_eq!(results.map(|result| result.err().map(|error| error.code())), [refusal; 2]);
-        bob("send #Lunch still here");
+        bob.prints("send #Lunch still here");
         assert!(block_in_place(|| cluster.node_mut(node).terminate()).success());
         block_in_place(|| cluster.node_mut(node).restart());
     }
@@ -133,12 +126,14 @@ async fn an_upgrade_keeps_equal_hashes_and_an_old_client_all_texts() {
         [SettingChange::Topic("food".to_owned()), SettingChange::Pin(pinned), SettingChange::Keep(Some(3_600))];
     group.change_settings(&changes).await.unwrap();
     texts.extend(use_everything(&group, 4).await);
-    bob("send #Lunch still here");
+    bob.prints("send #Lunch still here");
     assert_equal_hashes(&cluster).await;
 
     let head = say(&group, "the end").await;
     // Only JSON has a line for each event.
-    for shown in [bob(&format!("tail #Lunch --after 0 --count {head} --json")), bob("history #Lunch --limit 200")] {
+    for shown in
+        [bob.prints(&format!("tail #Lunch --after 0 --count {head} --json")), bob.prints("history #Lunch --limit 200")]
+    {
         assert!(texts.iter().all(|text| shown.matches(text).count() == 1), "{shown}");
         assert_eq!(shown.matches("still here").count(), 4, "{shown}");
         // Since 0.1.1, the edited message has the new text too.

@@ -15,11 +15,10 @@ use rove_protocol::ids::{AccountId, ConversationId, Seq};
 use rove_protocol::message::{Block, Body as _, ConversationInfo, CreateDirect, EventRef, Report};
 use rove_protocol::registry::{ErrorCode, Method, ReportReason};
 use rove_tests::people::{PASSWORD, open, sign_up, sign_up_with};
+use rove_tests::person::{Person, Session};
 use rove_tests::talk::{say, wait_for_events};
-use rove_tests::{Server, answered, until, within_patience};
+use rove_tests::{Rove, Server, answered, until, within_patience};
 use serde_json::Value;
-
-use crate::push::people::{Person, Session};
 
 /// Asks for a direct conversation.
 async fn direct(session: &mut Session, peer: AccountId) -> ConversationId {
@@ -179,31 +178,24 @@ async fn an_invited_account_joins_and_hides_a_blocked_member() {
 async fn the_terminal_answers_blocks_and_reports() {
     let dir = tempfile::tempdir().unwrap();
     let (server, mallory) = server_and_mallory(dir.path()).await;
-    let rove = |line: &str| {
-        let mut command = std::process::Command::new(rove_tests::server::binary("rove"));
-        command.args(line.split(' ')).env("ROVE_PROFILE", dir.path().join("alice")).env("ROVE_PASSWORD", PASSWORD);
-        let output = tokio::task::block_in_place(|| command.output()).unwrap();
-        assert!(output.status.success(), "{line}: {}", String::from_utf8_lossy(&output.stderr));
-        String::from_utf8(output.stdout).unwrap()
-    };
-    rove(&format!("sign-up alice --server {}", server.address()));
+    let rove = Rove::sign_up(&server, dir.path(), "alice");
     say(&chat(&mallory, "alice").await, "buy my coins").await;
     let alice = mallory.find_accounts(&["alice"]).await.unwrap()[0].account;
     let group = mallory.create_group("Coins", &[alice]).await.unwrap();
-    let requests = rove("requests");
+    let requests = rove.prints("requests");
     assert!(requests.contains("buy my coins") && requests.contains("invited by mallory"), "{requests}");
-    assert_eq!(rove("list"), "");
-    rove("accept #Coins");
-    rove("decline mallory");
-    assert_eq!((rove("requests").as_str(), rove("requests --declined").lines().count()), ("", 1));
-    rove("block mallory");
-    assert_eq!(rove("blocked"), "mallory\n");
-    rove("report mallory spam");
+    assert_eq!(rove.prints("list"), "");
+    rove.prints("accept #Coins");
+    rove.prints("decline mallory");
+    assert_eq!((rove.prints("requests").as_str(), rove.prints("requests --declined").lines().count()), ("", 1));
+    rove.prints("block mallory");
+    assert_eq!(rove.prints("blocked"), "mallory\n");
+    rove.prints("report mallory spam");
     assert_eq!(reports(&server, &[])[0]["messages"][0]["text"], "buy my coins");
     say(&mallory.open_conversation(group).await.unwrap(), "cheap").await;
-    assert!(!rove("history #Coins").contains("cheap"));
-    rove("unblock mallory");
-    assert!(rove("history #Coins").contains("cheap"));
-    rove("privacy --presence nobody");
-    assert_eq!(rove("privacy --activity off"), "presence: nobody\nactivity: off\n");
+    assert!(!rove.prints("history #Coins").contains("cheap"));
+    rove.prints("unblock mallory");
+    assert!(rove.prints("history #Coins").contains("cheap"));
+    rove.prints("privacy --presence nobody");
+    assert_eq!(rove.prints("privacy --activity off"), "presence: nobody\nactivity: off\n");
 }

@@ -5,9 +5,8 @@
 use rove_client::Conversation;
 use rove_client::ids::{AccountId, Seq};
 use rove_tests::people::{PASSWORD, sign_up};
-use rove_tests::server::binary;
 use rove_tests::talk::say;
-use rove_tests::{Cluster, Server, within_patience};
+use rove_tests::{Cluster, Rove, Server, within_patience};
 
 /// Waits until a device of the account has stored a message that it has not read.
 async fn wait_for_delivery(conversation: &Conversation, account: AccountId, seq: Seq) {
@@ -49,14 +48,11 @@ async fn a_delivery_crosses_nodes_without_an_open_conversation() {
 async fn the_command_people_finds_members_by_name() {
     let dir = tempfile::tempdir().unwrap();
     let server = Server::start(dir.path());
+    let eve = Rove::sign_up(&server, dir.path(), "eve");
     let rove = |line: &str| {
-        let mut command = std::process::Command::new(binary("rove"));
-        command.args(line.split(' ')).env("ROVE_PROFILE", dir.path().join("eve")).env("ROVE_PASSWORD", PASSWORD);
-        let output = tokio::task::block_in_place(|| command.output()).unwrap();
-        assert!(output.status.success(), "{line}: {}", String::from_utf8_lossy(&output.stderr));
+        let output = eve.run(line, 0);
         (String::from_utf8(output.stdout).unwrap(), String::from_utf8(output.stderr).unwrap())
     };
-    rove(&format!("sign-up eve --server {}", server.address()));
     let (ben, _stranger) = (sign_up(&server, "ben").await, sign_up(&server, "okapi").await);
     ben.set_name("Ben Okafor").await.unwrap();
     rove("new-group Lunch ben");

@@ -3,12 +3,12 @@
 use std::path::Path;
 
 use rove_tests::Cluster;
+use rove_tests::person::Person;
 use serde_json::{Value, json};
 use tokio::task::block_in_place;
 
 use super::{Archive, done, healthy, only_voters_are_whole, whole};
 use crate::backup::world::{History, Ran, at, from_manual, serve, tree};
-use crate::push::people::Person;
 
 /// Runs the `restore` of the manual that has `words`, with `instead` in their place. The node gets
 /// the directory and the ports of node `place`.

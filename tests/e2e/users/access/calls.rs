@@ -19,10 +19,10 @@ use rove_protocol::registry::{
 };
 use rove_protocol::transport::{Connection as _, SendStream as _};
 use rove_protocol::wire::put_varint;
+use rove_tests::person::Session;
 use rove_tests::raw::{Credentials, Raw, RawStream, text_post};
 
 use super::cast::{Cast, SECRET, Which, Who};
-use crate::push::people::Session;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Call {

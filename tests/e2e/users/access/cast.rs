@@ -6,10 +6,9 @@ use http::Method;
 use rove_protocol::ids::{AccountId, ConversationId, DeviceId};
 use rove_protocol::message::{Body as _, ChangeMembers, ConversationInfo, GetConversation, MemberChange};
 use rove_protocol::registry::{ErrorCode, Method as RpcMethod, Role};
+use rove_tests::person::Person;
 use rove_tests::{Cluster, http3, until};
 use serde_json::json;
-
-use crate::push::people::Person;
 
 /// Posted after the former member has left.
 pub(super) const SECRET: &str = "for members only";

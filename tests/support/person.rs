@@ -12,31 +12,32 @@ use rove_protocol::message::{
 };
 use rove_protocol::registry::{ClientState, ErrorCode, EventKind, Method as RpcMethod, NotifyLevel, Preference, Role};
 use rove_protocol::transport::{Connection as _, SendStream as _};
-use rove_tests::people::signed_up;
-use rove_tests::raw::{Credentials, Raw, RawStream, text_post};
-use rove_tests::{Server, answered, http3, until, within_patience};
 use serde_json::{Value, json};
 
+use crate::people::signed_up;
+use crate::raw::{Credentials, Raw, RawStream, text_post};
+use crate::{Server, answered, http3, until, within_patience};
+
 /// An account with one device that is not connected.
-pub(crate) struct Person {
-    pub(crate) credentials: Credentials,
+pub struct Person {
+    pub credentials: Credentials,
     /// For the HTTP API.
-    pub(crate) token: String,
+    pub token: String,
 }
 
 impl Person {
-    pub(crate) async fn sign_up(server: &Server, handle: &str) -> Self {
+    pub async fn sign_up(server: &Server, handle: &str) -> Self {
         let (credentials, token) = signed_up(server, handle).await;
         Self { credentials, token }
     }
 
-    pub(crate) fn account(&self) -> AccountId {
+    pub fn account(&self) -> AccountId {
         self.credentials.account
     }
 
     /// Registers the device for push notifications, and returns its reader token. Retries while the
     /// node is unavailable, as during a change of leaders.
-    pub(crate) async fn register(&self, server: &Server, registration: &Value) -> String {
+    pub async fn register(&self, server: &Server, registration: &Value) -> String {
         answered("a registration", async || {
             match http3::call(server, Method::PUT, "/v1/push", &self.token, Some(registration)).await {
                 (200, answer) => Some(answer["reader_token"].as_str().expect("a token").to_owned()),
@@ -48,7 +49,7 @@ impl Person {
     }
 
     /// Connects the device, with the app in the foreground.
-    pub(crate) async fn connect(&self, server: &Server) -> Session {
+    pub async fn connect(&self, server: &Server) -> Session {
         // Each session has a new writer, so its post numbers start at 1.
         static SESSIONS: AtomicU64 = AtomicU64::new(1);
         let (raw, control) = Raw::welcomed(server, &self.credentials).await;
@@ -65,19 +66,19 @@ impl Person {
     }
 }
 
-pub(crate) struct Session {
-    pub(crate) raw: Raw,
+pub struct Session {
+    pub raw: Raw,
     control: RawStream,
     writer: WriterId,
     requests: u64,
     /// The open streams, with the number of posts on each.
     open: BTreeMap<ConversationId, (RawStream, u64)>,
     /// The last message that this session has posted.
-    pub(crate) last_message: MessageId,
+    pub last_message: MessageId,
 }
 
 impl Session {
-    pub(crate) async fn request(&mut self, method: RpcMethod, body: Vec<u8>) -> Response {
+    pub async fn request(&mut self, method: RpcMethod, body: Vec<u8>) -> Response {
         self.requests += 1;
         let id = RequestId(self.requests);
         self.control.write(Request { id, method, body: body.into() }.to_frame()).await;
@@ -91,7 +92,7 @@ impl Session {
     }
 
     /// Creates a group. `number` distinguishes the groups of one creator.
-    pub(crate) async fn group(&mut self, number: u16, title: &str, members: &[AccountId]) -> ConversationId {
+    pub async fn group(&mut self, number: u16, title: &str, members: &[AccountId]) -> ConversationId {
         let mut nonce = [0; 16];
         nonce[..2].copy_from_slice(&number.to_be_bytes());
         let members = members.iter().map(|account| MemberChange { account: *account, role: Role::Member }).collect();
@@ -101,7 +102,7 @@ impl Session {
         ConversationInfo::decode_body(response.body).expect("a conversation").conversation
     }
 
-    pub(crate) async fn remove(&mut self, conversation: ConversationId, account: AccountId) {
+    pub async fn remove(&mut self, conversation: ConversationId, account: AccountId) {
         let changes = vec![MemberChange { account, role: Role::None }].into();
         let response =
             self.request(RpcMethod::ChangeMembers, ChangeMembers { conversation, changes }.encode_body()).await;
@@ -109,7 +110,7 @@ impl Session {
     }
 
     /// Selects the messages of a conversation that cause notifications.
-    pub(crate) async fn choose(&mut self, conversation: ConversationId, level: NotifyLevel) {
+    pub async fn choose(&mut self, conversation: ConversationId, level: NotifyLevel) {
         let value = Notify { level, until_ms: 0 }.encode_body().into();
         let preferences = vec![Field { id: Preference::Notify.0, value }].into();
         let response =
@@ -118,14 +119,14 @@ impl Session {
     }
 
     /// Moves the app to the background. The server knows this when the function returns.
-    pub(crate) async fn leave_for_another_app(&mut self) {
+    pub async fn leave_for_another_app(&mut self) {
         self.control.write(Suspend { state: ClientState::Background }.to_frame()).await;
         // The server handles the frames of the control stream in order.
         self.request(RpcMethod(u32::MAX), Vec::new()).await;
     }
 
     /// Finishes or resets the control stream, and waits until the server closes the connection.
-    pub(crate) async fn end_control_stream(mut self, abort: bool) {
+    pub async fn end_control_stream(mut self, abort: bool) {
         if abort {
             self.control.send.reset(ErrorCode::None);
         } else {
@@ -134,7 +135,7 @@ impl Session {
         within_patience("the end of the connection", self.raw.connection.closed()).await;
     }
 
-    pub(crate) async fn heartbeat(&self) {
+    pub async fn heartbeat(&self) {
         let heartbeat = Heartbeat { number: 1, inbox_version: 0, presence_version: 0 };
         self.raw.connection.send_datagram(heartbeat.to_frame().into());
         let is_answer = |frame| matches!(DatagramDown::decode(frame), Ok(Some(DatagramDown::HeartbeatAck(_))));
@@ -158,16 +159,16 @@ impl Session {
     }
 
     /// Posts a message that mentions these accounts, and waits until it is accepted.
-    pub(crate) async fn say(&mut self, id: ConversationId, text: &str, mentions: &[AccountId]) -> Seq {
+    pub async fn say(&mut self, id: ConversationId, text: &str, mentions: &[AccountId]) -> Seq {
         let mentions = mentions.iter().map(|account| AccountRef { account: *account }).collect();
         self.post(id, Post { mentions, ..text_post(1, text) }).await
     }
 
-    pub(crate) async fn delete(&mut self, id: ConversationId, seq: Seq) {
+    pub async fn delete(&mut self, id: ConversationId, seq: Seq) {
         self.post(id, Post { kind: EventKind::Deletion, refers_to: seq, ..text_post(1, "") }).await;
     }
 
-    pub(crate) async fn edit(&mut self, id: ConversationId, seq: Seq, text: &str) {
+    pub async fn edit(&mut self, id: ConversationId, seq: Seq, text: &str) {
         self.post(id, Post { kind: EventKind::Edit, refers_to: seq, ..text_post(1, text) }).await;
     }
 
@@ -177,7 +178,7 @@ impl Session {
 
     /// Sends a post with the next number until it is decided. Returns its seq, or the reason for
     /// its refusal.
-    pub(crate) async fn try_post(&mut self, id: ConversationId, post: Post) -> Result<Seq, ErrorCode> {
+    pub async fn try_post(&mut self, id: ConversationId, post: Post) -> Result<Seq, ErrorCode> {
         let (stream, posts) = self.conversation(id).await;
         *posts += 1;
         let frame = Post { post_no: PostNo(*posts), ..post }.to_frame();
@@ -195,26 +196,26 @@ impl Session {
     }
 
     /// Closes the stream of a conversation. The number of streams in a session is limited.
-    pub(crate) fn close(&mut self, id: ConversationId) {
+    pub fn close(&mut self, id: ConversationId) {
         self.open.remove(&id);
     }
 
     /// Marks a conversation as read up to `seq`. There is no answer; use [`is_read`] to wait.
-    pub(crate) async fn read(&mut self, id: ConversationId, seq: Seq) {
+    pub async fn read(&mut self, id: ConversationId, seq: Seq) {
         let (stream, _) = self.conversation(id).await;
         stream.write(Mark { delivered: seq, read: seq }.to_frame()).await;
     }
 }
 
 /// Returns the details of a notification, which a device reads with its reader token.
-pub(crate) async fn notification(server: &Server, reader: &str, content: &Value) -> (u16, Value) {
+pub async fn notification(server: &Server, reader: &str, content: &Value) -> (u16, Value) {
     let text = |name: &str| content[name].as_str().unwrap_or_default();
     let path = format!("/v1/notification?conversation={}&push={}", text("conversation"), text("push"));
     http3::call(server, Method::GET, &path, reader, None).await
 }
 
 /// Waits until the server has applied the read position of a conversation.
-pub(crate) async fn is_read(server: &Server, reader: &str, id: ConversationId) {
+pub async fn is_read(server: &Server, reader: &str, id: ConversationId) {
     let content = json!({ "conversation": id.to_string() });
     let unread = async || notification(server, reader, &content).await.1["messages"].clone();
     until("the conversation being read", async || unread().await == json!([])).await;
