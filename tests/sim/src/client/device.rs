@@ -1,16 +1,13 @@
-//! The device of a simulated client: its disk, and its connections to nodes.
+//! The device of a simulated client: its faults, and what it records in the journal.
 
 mod calls;
 mod inbox;
 mod streams;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::sync::Arc;
 
 use rove_client_core::api::Shell as _;
-use rove_client_core::client::{
-    Action, CallId, Client as Core, Command, ConnectionId, Conversation, Event, Note, Query, Rows as Read,
-};
+use rove_client_core::client::{Action, CallId, Client as Core, Command, Conversation, Event, Note, Query};
 use rove_client_core::outbox::{self, Outcome};
 use rove_client_core::store::Change;
 use rove_core::command::Actor;
@@ -19,7 +16,7 @@ use rove_protocol::registry::ErrorCode;
 
 use super::{ClientAction, ClientContext, digest};
 use crate::bugs::Bug;
-use crate::device::{Disk, Links, Process, Rows, options};
+use crate::device::{DeviceRequest, Disk, Handset, Process, Rows, options};
 use crate::journal::{ClientId, Message, PostEnd, Record};
 use crate::node::FOUNDERS;
 use crate::wire::{SessionId, address};
@@ -43,13 +40,11 @@ pub(crate) struct Device {
     pub(super) lacks_group: bool,
     /// Whether the client is handling the end of a stream of an account that has left.
     is_shut_out: bool,
+    handset: Handset,
+    /// The process of the handset, which is never switched off in this world.
     process: Process,
     calls: Vec<Call>,
-    disk: Disk,
     copies: VecDeque<Rows>,
-    /// A transaction that the disk has not completed yet.
-    under_way: Option<Arc<Vec<Change>>>,
-    links: Links,
     sessions: BTreeMap<SessionId, Session>,
     stream: Option<GroupStream>,
     listing: Listing,
@@ -70,7 +65,8 @@ pub(crate) struct Device {
 
 impl Device {
     pub(super) fn new(id: ClientId, actor: Actor, group: Option<ConversationId>) -> Self {
-        let disk = Disk::new(actor, writer(id, 0));
+        let mut handset = Handset::new(actor, writer(id, 0));
+        let process = handset.start(core(&handset.disk, group, id.0), id.0);
         Self {
             id,
             actor,
@@ -78,12 +74,10 @@ impl Device {
             heard_us: 0,
             lacks_group: false,
             is_shut_out: false,
-            process: Process::new(core(&disk, group, id.0), id.0),
+            handset,
+            process,
             calls: Vec::new(),
-            disk,
             copies: VecDeque::new(),
-            under_way: None,
-            links: Links::default(),
             sessions: BTreeMap::new(),
             stream: None,
             listing: Listing::default(),
@@ -120,28 +114,26 @@ impl Device {
             }
             self.advance(None, context);
         }
-        if let Some(changes) = self.under_way.take() {
+        if let Some(changes) = self.handset.under_way.take() {
             self.write(&changes, context);
             self.notify_core(Event::Stored(Ok(())), context);
         }
         self.notify_core(Event::Woke, context);
         // A copy without queued posts has nothing to repeat.
-        if context.copies_stores && context.rng.chance(200) && !self.disk.written.outbox.is_empty() {
+        if context.copies_stores && context.rng.chance(200) && !self.handset.disk.written.outbox.is_empty() {
             self.copies.truncate(COPIES - 1);
-            self.copies.push_front(self.disk.written.clone());
+            self.copies.push_front(self.handset.disk.written.clone());
         }
     }
 
     /// Kills the program, sometimes with a power failure, and starts it again with the data on the
     /// disk.
     pub(super) fn restart(&mut self, context: &mut ClientContext<'_>) {
-        if let Some(changes) = self.under_way.take()
-            && context.rng.chance(500)
-        {
+        if let Some(changes) = self.handset.interrupt_write(context.rng) {
             self.write(&changes, context);
         }
         if context.rng.chance(500) {
-            self.disk.power_failure();
+            self.handset.disk.power_failure();
         }
         self.start_again(false, context);
     }
@@ -155,17 +147,17 @@ impl Device {
         let at = usize::try_from(context.rng.below(self.copies.len() as u64)).unwrap_or(0);
         let Some(mut rows) = self.copies.get(at).cloned() else { return false };
         if context.bug == Some(Bug::TornCopy) {
-            rows.conversations.clone_from(&self.disk.written.conversations);
-            rows.events.clone_from(&self.disk.written.events);
+            rows.conversations.clone_from(&self.handset.disk.written.conversations);
+            rows.events.clone_from(&self.handset.disk.written.events);
         }
         if context.rng.chance(500) {
             rows.writer = writer(self.id, context.name());
         }
-        self.disk.replace(rows);
-        (self.under_way, self.was_restored) = (None, true);
+        self.handset.disk.replace(rows);
+        self.was_restored = true;
         self.sent.clear();
         // The copy may still contain posts that were cancelled later.
-        for row in self.disk.written.outbox.values() {
+        for row in self.handset.disk.written.outbox.values() {
             self.cancelled_posts.remove(&digest(&row.item.draft.body));
         }
         self.start_again(true, context);
@@ -174,21 +166,25 @@ impl Device {
 
     /// Kills the program, and starts it again with an empty store.
     pub(super) fn set_up_anew(&mut self, context: &mut ClientContext<'_>) {
-        (self.disk, self.under_way) = (Disk::new(self.actor, writer(self.id, context.name())), None);
+        self.handset.disk = Disk::new(self.actor, writer(self.id, context.name()));
         self.start_again(true, context);
     }
 
     fn start_again(&mut self, restored: bool, context: &mut ClientContext<'_>) {
-        for (connection, _) in self.links.all() {
-            self.forget(connection, context);
+        for session in self.handset.kill() {
+            self.hang_up(session, context);
         }
         self.numbers.clear();
         self.kill_calls(context);
         let first = context.rng.below(FOUNDERS.len() as u64);
-        self.process = Process::new(core(&self.disk, self.group, first), context.rng.any());
+        self.process = self.handset.start(core(&self.handset.disk, self.group, first), context.rng.any());
         (self.has_started, self.stream, self.listing) = (false, None, Listing::default());
         if let Some(group) = self.group {
-            context.record(Record::Restarted { client: self.id, after: self.disk.written.cursor(group), restored });
+            context.record(Record::Restarted {
+                client: self.id,
+                after: self.handset.disk.written.cursor(group),
+                restored,
+            });
         }
     }
 
@@ -206,16 +202,16 @@ impl Device {
                 }
                 _ => {}
             }
-            self.disk.apply(change);
+            self.handset.disk.apply(change);
         }
         if is_synced {
-            self.disk.sync();
+            self.handset.disk.sync();
         }
     }
 
     /// Returns whether a stored post of the group has no outcome that the device could know.
     fn is_unposted(&self, local: outbox::LocalId) -> bool {
-        let row = self.disk.written.outbox.get(&local).filter(|row| Some(row.conversation) == self.group);
+        let row = self.handset.disk.written.outbox.get(&local).filter(|row| Some(row.conversation) == self.group);
         row.filter(|row| row.item.void.is_none() && row.refused.is_none()).is_some_and(|row| {
             let is_posted =
                 row.item.number.is_some_and(|number| self.acknowledged.contains(&(row.item.writer, number)));
@@ -223,33 +219,22 @@ impl Device {
         })
     }
 
-    fn read(&self, id: ConversationId, query: Query, bug: Option<Bug>) -> Read {
-        let query = match query {
-            Query::After(after, limit @ 2..) if bug == Some(Bug::ReadSkipsEvent) => Query::After(after.next(), limit),
-            query => query,
-        };
-        self.disk.written.read(id, query)
-    }
-
     /// Cuts the connection, as a fault of the network.
     pub(super) fn cut(&mut self, context: &mut ClientContext<'_>) {
-        if let Some(&(_, session)) = self.links.all().first() {
+        if let Some(&(_, session)) = self.handset.links().all().first() {
             self.lost(session, context);
         }
     }
 
     pub(crate) fn lost(&mut self, session: SessionId, context: &mut ClientContext<'_>) {
-        let Some(connection) = self.links.connection_of(session) else { return };
-        self.forget(connection, context);
+        let Some(connection) = self.handset.cut_session(session) else { return };
+        self.hang_up(session, context);
         self.notify_core(Event::ConnectionLost { connection, code: ErrorCode::Unavailable, by_peer: false }, context);
     }
 
-    /// Removes a connection and its streams.
-    fn forget(&mut self, connection: ConnectionId, context: &mut ClientContext<'_>) {
-        if let Some(session) = self.links.disconnect(connection) {
-            self.sessions.remove(&session);
-            context.actions.push(ClientAction::Disconnect(session));
-        }
+    fn hang_up(&mut self, session: SessionId, context: &mut ClientContext<'_>) {
+        self.sessions.remove(&session);
+        context.actions.push(ClientAction::Disconnect(session));
     }
 
     fn notify_core(&mut self, event: Event, context: &mut ClientContext<'_>) {
@@ -260,16 +245,15 @@ impl Device {
     fn advance(&mut self, event: Option<Event>, context: &mut ClientContext<'_>) {
         self.process.set_time(context.now_us);
         let (process, mut events) = (self.process.clone(), VecDeque::from_iter(event));
-        let next_action = || process.core().borrow_mut().poll_action();
         loop {
-            if let Some(action) = next_action() {
+            if let Some(action) = process.next_action() {
                 self.carry_out(action, &mut events, context);
             } else if let Some(event) = events.pop_front() {
                 process.handle(event);
             } else {
                 self.record_up_to_date(context);
                 self.poll_calls(context);
-                let Some(action) = next_action() else { return };
+                let Some(action) = process.next_action() else { return };
                 self.carry_out(action, &mut events, context);
             }
         }
@@ -277,53 +261,49 @@ impl Device {
 
     fn carry_out(&mut self, action: Action, events: &mut VecDeque<Event>, context: &mut ClientContext<'_>) {
         context.log.add(context.now_us, self.id.0, &action);
-        match self.links.carry_out(self.actor, &action) {
-            Ok(Some((session, message))) => self.send(session, message, context),
+        self.observe(&action, context);
+        match self.handset.carry_out(planted(action, context.bug), events) {
+            Ok(Some(request)) => self.serve(request, events, context),
             Ok(None) => {}
             Err(error) => self.wrong(&format!("sent an invalid frame: {error}"), context),
         }
-        match action {
-            Action::Connect { connection, node: target, .. } => {
-                let node = context.nodes.iter().find(|node| address(**node) == target).copied();
-                match node {
-                    Some(node) => {
-                        let session = context.name();
-                        self.links.connect(connection, session);
-                        self.sessions.insert(session, Session { node, control: None, early: Vec::new() });
-                        context.actions.push(ClientAction::Connect(session, node));
-                        events.push_back(Event::Connected { connection, early: None });
-                    }
-                    None => events.push_back(Event::ConnectionLost {
-                        connection,
-                        code: ErrorCode::Unavailable,
-                        by_peer: false,
-                    }),
-                }
+    }
+
+    fn serve(&mut self, request: DeviceRequest, events: &mut VecDeque<Event>, context: &mut ClientContext<'_>) {
+        match request {
+            DeviceRequest::Dial { connection, node: target } => {
+                let Some(node) = context.nodes.iter().find(|node| address(**node) == target).copied() else {
+                    self.handset.dialled(connection, None, events);
+                    return;
+                };
+                let session = context.name();
+                self.handset.dialled(connection, Some(session), events);
+                self.sessions.insert(session, Session { node, control: None, early: Vec::new() });
+                context.actions.push(ClientAction::Connect(session, node));
+                events.push_back(Event::Connected { connection, early: None });
             }
-            Action::Disconnect { connection, code } => {
-                // `Unavailable`: the node has closed the inbox too often.
-                if ![ErrorCode::None, ErrorCode::Timeout, ErrorCode::GoingAway, ErrorCode::Unavailable].contains(&code)
-                {
-                    self.wrong(&format!("closed a connection with an unexpected code: {code}"), context);
-                }
-                self.forget(connection, context);
-            }
-            Action::Transmit { stream, .. } => events.push_back(Event::Sent { stream }),
-            Action::Write(changes) if context.rng.chance(300) => self.under_way = Some(changes),
-            Action::Write(changes) => {
+            DeviceRequest::HangUp(session) => self.hang_up(session, context),
+            DeviceRequest::Send(session, message) => self.send(session, message, context),
+            DeviceRequest::Write(changes) if context.rng.chance(300) => self.handset.under_way = Some(changes),
+            DeviceRequest::Write(changes) => {
                 self.write(&changes, context);
                 events.push_back(Event::Stored(Ok(())));
             }
-            Action::Read { call, conversation, query } => {
-                events.push_back(Event::Read { call, rows: Ok(self.read(conversation, query, context.bug)) });
+            DeviceRequest::StrayAnswer(call) => {
+                self.wrong(&format!("answered {call:?}, for which no call waits"), context);
             }
-            Action::Done { call, result } => {
-                let is_awaited = self.process.answer(call, result);
-                if !is_awaited {
-                    self.wrong(&format!("answered {call:?}, for which no call waits"), context);
-                }
+        }
+    }
+
+    /// Records what an action tells the checker.
+    fn observe(&mut self, action: &Action, context: &mut ClientContext<'_>) {
+        // `Unavailable`: the node has closed the inbox too often.
+        let usual = [ErrorCode::None, ErrorCode::Timeout, ErrorCode::GoingAway, ErrorCode::Unavailable];
+        match action {
+            Action::Disconnect { code, .. } if !usual.contains(code) => {
+                self.wrong(&format!("closed a connection with an unexpected code: {code}"), context);
             }
-            Action::Ended { call, outcome } => self.ended(call, outcome.map_err(|error| error.code()), context),
+            Action::Ended { call, outcome: Ok(outcome) } => self.ended(*call, outcome, context),
             Action::Note(Note::WriterMinted(_)) if !self.was_restored => {
                 self.wrong("found posts on the server that it never sent, under its own writer id", context);
             }
@@ -335,12 +315,11 @@ impl Device {
         context.record(Record::Wrong { what: format!("client {} {what}", self.id.0) });
     }
 
-    fn ended(&mut self, call: CallId, outcome: Result<Outcome, ErrorCode>, context: &mut ClientContext<'_>) {
-        let end = match outcome {
-            Ok(Outcome::Posted { seq, .. }) => PostEnd::Posted(seq),
-            Ok(Outcome::Refused(ErrorCode::Revoked)) => PostEnd::Revoked,
-            Ok(Outcome::Refused(_)) => PostEnd::Refused,
-            Err(_) => return,
+    fn ended(&mut self, call: CallId, outcome: &Outcome, context: &mut ClientContext<'_>) {
+        let end = match *outcome {
+            Outcome::Posted { seq, .. } => PostEnd::Posted(seq),
+            Outcome::Refused(ErrorCode::Revoked) => PostEnd::Revoked,
+            Outcome::Refused(_) => PostEnd::Refused,
         };
         let Some(digest) = self.process.take_post(call) else { return };
         // No node has rejected this post. A copy in flight may follow the return of the account.
@@ -353,6 +332,16 @@ impl Device {
             context.record(Record::PostEnded { client: self.id, conversation, writer, post_no, end });
         }
     }
+}
+
+/// Returns an action as a device with a planted bug carries it out.
+fn planted(mut action: Action, bug: Option<Bug>) -> Action {
+    if bug == Some(Bug::ReadSkipsEvent)
+        && let Action::Read { query: Query::After(after, 2..), .. } = &mut action
+    {
+        *after = after.next();
+    }
+    action
 }
 
 /// Returns a writer of a client. `name` makes it unique.

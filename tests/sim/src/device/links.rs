@@ -16,12 +16,12 @@ pub(crate) struct Links {
 }
 
 impl Links {
-    pub(crate) fn connect(&mut self, connection: ConnectionId, session: SessionId) {
+    pub(super) fn connect(&mut self, connection: ConnectionId, session: SessionId) {
         self.sessions.insert(connection, session);
     }
 
     /// Removes a connection and its streams.
-    pub(crate) fn disconnect(&mut self, connection: ConnectionId) -> Option<SessionId> {
+    pub(super) fn disconnect(&mut self, connection: ConnectionId) -> Option<SessionId> {
         let session = self.sessions.remove(&connection)?;
         self.streams.retain(|_, (of, _)| *of != session);
         Some(session)
@@ -42,7 +42,7 @@ impl Links {
     }
 
     /// Carries out an action about a stream or a datagram. Returns the message for the node.
-    pub(crate) fn carry_out(
+    pub(super) fn carry_out(
         &mut self,
         actor: Actor,
         action: &Action,

@@ -1,6 +1,7 @@
-//! The parts of a device that the worlds share: its store, connections, process and settings.
+//! The device that all worlds share: its store, connections, process and settings.
 
 mod disk;
+mod handset;
 mod links;
 mod process;
 
@@ -12,7 +13,7 @@ use rove_protocol::limits;
 
 use crate::wire::address;
 pub(crate) use disk::{Disk, Rows};
-pub(crate) use links::Links;
+pub(crate) use handset::{DeviceRequest, Handset};
 pub(crate) use process::Process;
 
 /// Limit of queued posts. It is higher than the limit of unanswered posts, so that runs reach that

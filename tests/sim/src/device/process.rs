@@ -9,7 +9,7 @@ use std::rc::{Rc, Weak};
 use std::task::{Context, Poll};
 
 use rove_client_core::api::Shell;
-use rove_client_core::client::{Answer, CallId, Client as Core, Command, Event, Now};
+use rove_client_core::client::{Action, Answer, CallId, Client as Core, Command, Event, Now};
 use rove_client_core::error::Error;
 use rove_client_core::feed::Change;
 
@@ -35,7 +35,7 @@ struct State {
 }
 
 impl Process {
-    pub(crate) fn new(core: Core, seed: u64) -> Self {
+    pub(super) fn new(core: Core, seed: u64) -> Self {
         Self(Rc::new(State {
             core: RefCell::new(core),
             clock_ms: Cell::new(0),
@@ -58,7 +58,25 @@ impl Process {
     /// Gives an event to the core. The device carries out the actions afterwards.
     pub(crate) fn handle(&self, event: Event) {
         let clock_ms = self.0.clock_ms.get();
-        self.0.core.borrow_mut().handle(event, Now { clock_ms, wall_ms: EPOCH_MS + clock_ms, random: self.bytes() });
+        self.handle_at(event, Now { clock_ms, wall_ms: EPOCH_MS + clock_ms, random: self.bytes() });
+    }
+
+    /// Like [`Process::handle`], with the clocks and the random bytes of the world.
+    pub(crate) fn handle_at(&self, event: Event, now: Now) {
+        self.0.core.borrow_mut().handle(event, now);
+    }
+
+    pub(crate) fn next_action(&self) -> Option<Action> {
+        self.0.core.borrow_mut().poll_action()
+    }
+
+    /// Numbers a command. Returns the event for the core, and the future of its answer.
+    pub(crate) fn command(&self, command: Command) -> (Event, Pending) {
+        self.0.last_call.update(|last| last + 1);
+        let call = CallId(self.0.last_call.get());
+        let slot = Rc::default();
+        self.0.answers.borrow_mut().insert(call, Rc::downgrade(&slot));
+        (Event::Command { call, command }, Pending(slot))
     }
 
     fn bytes<const N: usize>(&self) -> [u8; N] {
@@ -95,7 +113,7 @@ impl Process {
 
     /// Hands an answer to its call, unless that was dropped. Returns false for a command that the
     /// core never got, or has answered before.
-    pub(crate) fn answer(&self, call: CallId, result: Result<Answer, Error>) -> bool {
+    pub(super) fn answer(&self, call: CallId, result: Result<Answer, Error>) -> bool {
         let Some(slot) = self.0.answers.borrow_mut().remove(&call) else { return false };
         if let Some(slot) = slot.upgrade() {
             slot.set(Some(result));
@@ -109,11 +127,9 @@ impl Shell for Process {
     type Sleep = Sleep;
 
     fn call(&self, command: Command) -> Pending {
-        self.0.last_call.update(|last| last + 1);
-        let (call, slot) = (CallId(self.0.last_call.get()), Rc::default());
-        self.0.answers.borrow_mut().insert(call, Rc::downgrade(&slot));
-        self.handle(Event::Command { call, command });
-        Pending(slot)
+        let (event, pending) = self.command(command);
+        self.handle(event);
+        pending
     }
 
     fn look<T>(&self, look: impl FnOnce(&Core) -> T) -> T {

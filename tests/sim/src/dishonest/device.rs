@@ -1,7 +1,8 @@
-//! A device: the client core, and the shell that connects it with a disk and the server.
+//! The devices of this world: their apps, their clocks, and their link to the server.
 //!
 //! The disk answers at once. So after each event, the store has all that the core knows.
 
+use std::collections::VecDeque;
 use std::pin::Pin;
 use std::sync::mpsc::{self, Receiver};
 use std::task::{Context, Poll, Waker};
@@ -23,7 +24,7 @@ use super::mls::{Operation, Watched};
 use super::screen::Screen;
 use super::world::{Connection, Event, World};
 use super::{Broken, Bug, Checked};
-use crate::device::{Disk, Links, Process, options};
+use crate::device::{DeviceRequest, Handset, Process, options};
 use crate::node::EPOCH_MS;
 
 /// More items than a log of a run has.
@@ -32,23 +33,19 @@ pub(super) const FEED: FeedId = FeedId(1);
 /// A user gives up a call after this time. No answer of the server takes so long.
 const PATIENCE_MS: u64 = 5_000;
 
-/// One run of a device's program.
-pub(super) struct Program {
-    pub(super) process: Process,
+/// What the judge follows during one run of a device's program.
+pub(super) struct WatchedApp {
     pub(super) operations: Receiver<Operation>,
     /// The conversation that the app has open, with the items of its feed.
     pub(super) feed: Option<(ConversationId, Vec<TimelineItem>)>,
-    pub(super) links: Links,
-    /// The time of the timer that is set.
-    pub(super) wake_ms: u64,
 }
 
 pub(super) struct Device {
     /// The id of the device is its index plus 1.
     pub(super) actor: Actor,
-    pub(super) disk: Disk,
+    pub(super) handset: Handset,
     /// `None` while the device is switched off.
-    pub(super) program: Option<Program>,
+    pub(super) app: Option<WatchedApp>,
     pub(super) screen: Screen,
 }
 
@@ -76,7 +73,12 @@ impl World {
         let at = self.devices.len();
         let actor = Actor { account, device: DeviceId(at as u64 + 1) };
         let screen = Screen { me: account, asks: self.rng.chance(700), ..Screen::default() };
-        self.devices.push(Device { actor, disk: Disk::new(actor, WriterId(self.rng.bytes())), program: None, screen });
+        self.devices.push(Device {
+            actor,
+            handset: Handset::new(actor, WriterId(self.rng.bytes())),
+            app: None,
+            screen,
+        });
         self.note(at, format_args!("belongs to account {account}"));
         self.start(at)?;
         Ok(at)
@@ -85,7 +87,7 @@ impl World {
     /// Starts the program of a device, unless it runs.
     pub(super) fn start(&mut self, at: usize) -> Checked {
         let (device, bug) = (&mut self.devices[at], self.options.bug);
-        if device.program.is_some() {
+        if device.handset.is_on() {
             return Ok(());
         }
         // Few packages make a run cheap. The times are the real ones.
@@ -93,9 +95,10 @@ impl World {
         (rules.packages, rules.few_packages, rules.short_log) = (1, 0, 10);
         let (judge, operations) = mpsc::channel();
         let mls = Box::new(Watched { real: OpenMls::new(), bug, judge });
-        let core = Client::with_encryption(options(&[NodeId(1)], 0, 6), device.disk.written.load(), mls, rules)?;
-        let process = Process::new(core, self.rng.any());
-        device.program = Some(Program { process, operations, feed: None, links: Links::default(), wake_ms: u64::MAX });
+        let core =
+            Client::with_encryption(options(&[NodeId(1)], 0, 6), device.handset.disk.written.load(), mls, rules)?;
+        device.handset.start(core, self.rng.any());
+        device.app = Some(WatchedApp { operations, feed: None });
         if device.screen.asks && bug != Some(Bug::NeverAsks) {
             self.command(at, Command::Keys(KeysCommand::AskAboutReaders(true)))?;
         }
@@ -104,18 +107,19 @@ impl World {
     }
 
     pub(super) fn kill(&mut self, at: usize) {
-        let Some(program) = self.devices[at].program.take() else { return };
+        if self.devices[at].app.take().is_none() {
+            return;
+        }
         self.note(at, "stops");
-        for (_, session) in program.links.all() {
+        for session in self.devices[at].handset.kill() {
             self.server.hang_up(session);
         }
     }
 
     /// Ends the connections of a device, which notices it.
     pub(super) fn cut(&mut self, at: usize) -> Checked {
-        let Some(program) = &mut self.devices[at].program else { return Ok(()) };
-        program.wake_ms = u64::MAX;
-        for (connection, session) in std::mem::take(&mut program.links).all() {
+        self.devices[at].handset.clear_timer();
+        for (connection, session) in self.devices[at].handset.cut() {
             self.server.hang_up(session);
             self.handle(at, ClientEvent::ConnectionLost { connection, code: ErrorCode::Timeout, by_peer: false })?;
         }
@@ -124,14 +128,14 @@ impl World {
 
     /// Opens a conversation in the app, and scrolls to its beginning.
     pub(super) fn open(&mut self, at: usize, id: ConversationId) -> Checked {
-        if let Some((old, _)) = self.devices[at].program.as_mut().and_then(|program| program.feed.take()) {
+        if let Some((old, _)) = self.devices[at].app.as_mut().and_then(|app| app.feed.take()) {
             self.command(at, Command::CloseFeed(FEED))?;
             self.command(at, Command::Release(old))?;
         }
         self.command(at, Command::Open(id))?;
         self.command(at, Command::OpenFeed(FEED, Shows::Timeline(id)))?;
-        if let Some(program) = &mut self.devices[at].program {
-            program.feed = Some((id, Vec::new()));
+        if let Some(app) = &mut self.devices[at].app {
+            app.feed = Some((id, Vec::new()));
         }
         self.command(at, Command::More(FEED, End::Older, ITEMS))
     }
@@ -144,7 +148,7 @@ impl World {
 
     /// Returns the process of a running device, with the present time.
     pub(super) fn process(&self, at: usize) -> Option<Process> {
-        let process = self.devices[at].program.as_ref()?.process.clone();
+        let process = self.devices[at].handset.process()?.clone();
         process.set_time(self.clock_ms() * 1_000);
         Some(process)
     }
@@ -192,10 +196,8 @@ impl World {
             self.judge(at)?;
         }
         let clock_ms = self.clock_ms();
-        let Some(program) = &mut self.devices[at].program else { return Ok(()) };
-        if let Some(due_ms) = program.process.look(Client::next_wake_ms).filter(|due_ms| *due_ms < program.wake_ms) {
-            program.wake_ms = due_ms;
-            self.queue.after(due_ms.saturating_sub(clock_ms).clamp(1, 1 << 40) * 1_000, Event::Wake(at, due_ms));
+        if let Some((due_ms, delay_ms)) = self.devices[at].handset.set_timer(clock_ms) {
+            self.queue.after(delay_ms * 1_000, Event::Wake(at, due_ms));
         }
         Ok(())
     }
@@ -204,7 +206,7 @@ impl World {
     pub(super) fn carry_out_all(&mut self, at: usize) -> Checked<bool> {
         let Some(process) = self.process(at) else { return Ok(false) };
         let mut has_news = false;
-        for action in std::iter::from_fn(|| process.core().borrow_mut().poll_action()) {
+        while let Some(action) = process.next_action() {
             self.count_action()?;
             self.log.add(self.queue.now_us(), at as u64 + 1, &action);
             has_news |= matches!(action, Action::Write(_) | Action::Updated(_));
@@ -214,44 +216,37 @@ impl World {
     }
 
     fn carry_out(&mut self, at: usize, process: &Process, action: Action) -> Checked {
-        let Device { actor, disk, program: Some(program), screen } = &mut self.devices[at] else { return Ok(()) };
-        let message = program.links.carry_out(*actor, &action)?;
-        match action {
-            Action::Connect { connection, .. } => {
+        let Device { actor, handset, screen, .. } = &mut self.devices[at];
+        match &action {
+            // A lie that breaks the rules of a stream would test nothing else.
+            Action::Disconnect { code, .. } if ![ErrorCode::None, ErrorCode::Timeout].contains(code) => {
+                return Err(Broken("sound", format!("d{} closes a connection with the code {code}", actor.device)));
+            }
+            Action::Transmit { bytes, .. } => check_bytes(bytes, actor.device)?,
+            _ => {}
+        }
+        let mut events = VecDeque::new();
+        match handset.carry_out(action, &mut events)? {
+            Some(DeviceRequest::Dial { connection, .. }) => {
                 let session = self.connections.len() as u64;
                 self.connections.insert(session, Connection { device: at, ..Connection::default() });
                 self.server.connect(session, *actor);
-                program.links.connect(connection, session);
-                process.handle(ClientEvent::Connected { connection, early: None });
+                handset.dialled(connection, Some(session), &mut events);
+                events.push_back(ClientEvent::Connected { connection, early: None });
             }
-            Action::Disconnect { connection, code } => {
-                // A lie that breaks the rules of a stream would test nothing else.
-                if ![ErrorCode::None, ErrorCode::Timeout].contains(&code) {
-                    return Err(Broken("sound", format!("d{} closes a connection with the code {code}", actor.device)));
-                }
-                if let Some(session) = program.links.disconnect(connection) {
-                    self.server.hang_up(session);
-                }
-            }
-            Action::Transmit { stream, bytes } => {
-                check_bytes(&bytes, actor.device)?;
-                process.handle(ClientEvent::Sent { stream });
-            }
-            Action::Write(changes) => {
+            Some(DeviceRequest::HangUp(session)) => self.server.hang_up(session),
+            Some(DeviceRequest::Send(session, message)) => self.send_up(session, message),
+            Some(DeviceRequest::Write(changes)) => {
                 for change in changes.iter().filter(|change| !is_skipped(change, self.options.bug)) {
                     screen.stored(change);
-                    disk.apply(change);
+                    handset.disk.apply(change);
                 }
-                process.handle(ClientEvent::Stored(Ok(())));
+                events.push_back(ClientEvent::Stored(Ok(())));
             }
-            Action::Read { call, conversation, query } => {
-                process.handle(ClientEvent::Read { call, rows: Ok(disk.written.read(conversation, query)) });
-            }
-            Action::Done { call, result } => _ = process.answer(call, result),
-            _ => {}
+            Some(DeviceRequest::StrayAnswer(_)) | None => {}
         }
-        if let Some((session, message)) = message {
-            self.send_up(session, message);
+        for event in events {
+            process.handle(event);
         }
         Ok(())
     }

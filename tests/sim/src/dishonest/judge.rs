@@ -41,9 +41,9 @@ pub(super) fn broken(invariant: &'static str, (at, id): (usize, ConversationId),
 impl World {
     /// Looks at a device after an event.
     pub(super) fn judge(&mut self, at: usize) -> Checked {
-        let Some(program) = &self.devices[at].program else { return Ok(()) };
+        let Some(app) = &self.devices[at].app else { return Ok(()) };
         let (mut seals, now_ms) = (Vec::new(), self.now_ms());
-        for operation in program.operations.try_iter().collect::<Vec<_>>() {
+        for operation in app.operations.try_iter().collect::<Vec<_>>() {
             let screen = &mut self.devices[at].screen;
             match operation {
                 Operation::Tree(id, tree) => screen.new_tree(id, tree),
@@ -113,9 +113,10 @@ impl World {
     }
 
     fn judge_feed(&mut self, at: usize) -> Checked {
-        let Some(program) = &mut self.devices[at].program else { return Ok(()) };
-        let Some((id, items)) = &mut program.feed else { return Ok(()) };
-        let changes = program.process.core().borrow_mut().timeline_changes(FEED);
+        let Some(process) = self.devices[at].handset.process().cloned() else { return Ok(()) };
+        let Some(app) = &mut self.devices[at].app else { return Ok(()) };
+        let Some((id, items)) = &mut app.feed else { return Ok(()) };
+        let changes = process.core().borrow_mut().timeline_changes(FEED);
         if changes.is_empty() {
             return Ok(());
         }
@@ -152,7 +153,7 @@ impl World {
         }
         let (Some(text), Some(seq), None) = (item.text(), item.seq, item.local) else { return Ok(false) };
         let is_forged = self.server.forged.contains_key(text);
-        let protection = match self.devices[at].disk.written.event(id, seq) {
+        let protection = match self.devices[at].handset.disk.written.event(id, seq) {
             _ if self.options.bug == Some(Bug::MarksIgnored) => Protection::Encrypted,
             // A program that reads the events must not be deceived either.
             Some(event) if is_forged && event.body == text && Protection::of(&event) == Protection::Encrypted => {

@@ -44,7 +44,7 @@ impl World {
             if !self.texts[&text].disappears {
                 continue;
             }
-            let rows = &device.disk.written;
+            let rows = &device.handset.disk.written;
             let lasts = rows.conversations.values().map(|row| &row.last_event);
             let mut stored = rows.events.values().map(|(_, event)| event).chain(lasts);
             // The rows of keys have the messages that a restore has lost.

@@ -61,7 +61,7 @@ fn needed<T>(result: Option<T>) -> Checked<T> {
 
 impl World {
     pub(super) fn running(&self) -> Vec<usize> {
-        (0..self.devices.len()).filter(|at| self.devices[*at].program.is_some()).collect()
+        (0..self.devices.len()).filter(|at| self.devices[*at].handset.is_on()).collect()
     }
 
     /// Returns the devices of the accounts of a conversation.
@@ -134,7 +134,7 @@ impl World {
         self.kill(away);
         (0..self.rng.between(1, 2)).try_for_each(|_| self.say(writer, id).map(drop))?;
         self.run_for(300)?;
-        self.server.reorder(id, self.devices[away].actor.device, self.devices[away].disk.written.cursor(id));
+        self.server.reorder(id, self.devices[away].actor.device, self.devices[away].handset.disk.written.cursor(id));
         self.start(away)
     }
 

@@ -129,8 +129,7 @@ impl World {
             match self.queue.advance() {
                 None | Some(Event::Stop) => return Ok(()),
                 Some(Event::Wake(at, due_ms)) => {
-                    if let Some(program) = self.devices[at].program.as_mut().filter(|one| one.wake_ms == due_ms) {
-                        program.wake_ms = u64::MAX;
+                    if self.devices[at].handset.end_timer(due_ms) {
                         self.handle(at, ClientEvent::Woke)?;
                     }
                 }
@@ -173,7 +172,7 @@ impl World {
 
     fn deliver(&mut self, session: SessionId, message: ToClient) -> Checked {
         let at = self.connections[&session].device;
-        match (self.devices[at].program.as_ref().and_then(|program| program.links.connection_of(session)), message) {
+        match (self.devices[at].handset.links().connection_of(session), message) {
             (Some(_), ToClient::Frames(stream, bytes)) => self.handle(at, ClientEvent::Received { stream, bytes }),
             (Some(connection), ToClient::Datagram(bytes)) => {
                 self.handle(at, ClientEvent::Datagram { connection, bytes })

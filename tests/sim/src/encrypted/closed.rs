@@ -40,7 +40,7 @@ impl World {
     }
 
     pub(super) fn steal_keys(&self, at: usize) -> Checked {
-        let mut rows = self.devices[at].disk.written.key_rows();
+        let mut rows = self.devices[at].handset.disk.written.key_rows();
         rows.retain(|(key, _)| key.first() < Some(&FIRST_CORE_KEY));
         // A Welcome replaces the stolen group, so the first pass takes none.
         for joins in [false, true] {
@@ -56,7 +56,7 @@ impl World {
     fn replay(&self, at: usize, thief: &mut OpenMls, (id, log): (ConversationId, &[Entry]), joins: bool) -> Checked {
         let device = &self.devices[at];
         let has_read = |entry: &Entry| {
-            let stored = device.disk.written.event(id, entry.event.seq);
+            let stored = device.handset.disk.written.event(id, entry.event.seq);
             stored.is_some_and(|own| own.message_id == entry.event.message_id && own.content_type == ContentType::Text)
         };
         let (mut has_group, mut is_last_resort) = (!joins, false);

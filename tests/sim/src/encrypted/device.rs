@@ -1,57 +1,46 @@
-//! A device: the client core, and the shell that connects it with a disk and the nodes.
+//! The devices of this world: their keys, the delays and faults of their disks, and their checks.
 
 use std::collections::VecDeque;
-use std::sync::Arc;
 
-use rove_client_core::client::{Action, CallId, Client, Command, Event as ClientEvent, Note, Now, Options};
+use rove_client_core::client::{Action, Client, Command, Conversation, Event as ClientEvent, Note, Now, Options};
 use rove_client_core::encryption::{EncryptionStatus, Rules};
 use rove_client_core::error::Error;
 use rove_client_core::outbox;
 use rove_client_core::store::Change;
 use rove_core::command::Actor;
-use rove_protocol::ids::{AccountId, WriterId};
+use rove_protocol::ids::{AccountId, ConversationId, WriterId};
 use rove_protocol::registry::ErrorCode;
 
 use super::mls::Wrapped;
 use super::world::{Event, HOSTILE, World};
 use super::{Broken, Bug, Case, Checked, Fault, POSTS_PER_EPOCH};
-use crate::device::{Disk, Links, Rows, options};
-
-/// One run of a device's program.
-pub(super) struct Program {
-    pub(super) core: Client,
-    /// The transaction that the disk has not completed yet.
-    under_way: Option<Arc<Vec<Change>>>,
-    links: Links,
-    /// The time of the timer that is set.
-    wake_ms: u64,
-    last_call: u64,
-}
+use crate::device::{DeviceRequest, Handset, Rows, options};
 
 pub(super) struct Device {
     pub(super) actor: Actor,
-    pub(super) disk: Disk,
+    pub(super) handset: Handset,
     /// A backup of the store.
     pub(super) copy: Option<Rows>,
-    /// `None` while the device is switched off.
-    pub(super) program: Option<Program>,
-    /// Counts the runs of the program.
-    run: u64,
     /// True if the device never starts again.
     pub(super) is_lost: bool,
 }
 
 impl Device {
-    pub(super) fn core(&self) -> Option<&Client> {
-        self.program.as_ref().map(|program| &program.core)
+    /// Reads a conversation, if the program runs and has it.
+    pub(super) fn conversation<T>(&self, id: ConversationId, look: impl FnOnce(&Conversation) -> T) -> Option<T> {
+        self.handset.look(|core| core.conversation(id).map(look))?
+    }
+
+    pub(super) fn knows(&self, id: ConversationId) -> bool {
+        self.conversation(id, |_| ()).is_some()
     }
 
     pub(super) fn is_running(&self) -> bool {
-        self.program.is_some() && !self.is_lost
+        self.handset.is_on() && !self.is_lost
     }
 
     pub(super) fn has_keys(&self) -> bool {
-        self.is_running() && self.core().is_some_and(|core| core.encryption_status() == EncryptionStatus::On)
+        self.is_running() && self.handset.look(Client::encryption_status) == Some(EncryptionStatus::On)
     }
 
     pub(super) fn is_honest(&self) -> bool {
@@ -87,8 +76,8 @@ impl World {
     pub(super) fn log_in(&mut self, account: AccountId) -> Checked<usize> {
         let at = self.devices.len();
         let actor = self.sign_in(account, at)?;
-        let disk = Disk::new(actor, WriterId(self.rng.bytes()));
-        self.devices.push(Device { actor, disk, copy: None, program: None, run: 0, is_lost: false });
+        let handset = Handset::new(actor, WriterId(self.rng.bytes()));
+        self.devices.push(Device { actor, handset, copy: None, is_lost: false });
         self.note(format_args!("d{at} is device {} of account {}", actor.device.0, account.0));
         self.note_leaves()?;
         self.start(at)?;
@@ -98,17 +87,17 @@ impl World {
     /// Starts the program of a device, unless it runs. Its app opens some conversations.
     pub(super) fn start(&mut self, at: usize) -> Checked {
         let (device, bug) = (&mut self.devices[at], self.options.bug);
-        if device.program.is_some() {
+        if device.handset.is_on() {
             return Ok(());
         }
         let options =
             Options { outbox_posts: 100, max_backoff_ms: 500, ..options(self.cluster.plan.founders, at as u64, 8) };
         let mls = Box::new(Wrapped::new(device.actor.device, !device.is_honest(), bug, self.shared.clone()));
-        let core = Client::with_encryption(options, device.disk.written.load(), mls, rules(device.is_honest(), bug))?;
-        device.program =
-            Some(Program { core, under_way: None, links: Links::default(), wake_ms: u64::MAX, last_call: 0 });
-        device.run += 1;
-        let mut shown: Vec<_> = device.disk.written.conversations.keys().copied().collect();
+        let core =
+            Client::with_encryption(options, device.handset.disk.written.load(), mls, rules(device.is_honest(), bug))?;
+        // The seed is unused: `handle` draws the random bytes from the world.
+        device.handset.start(core, 0);
+        let mut shown: Vec<_> = device.handset.disk.written.conversations.keys().copied().collect();
         shown.retain(|_| self.rng.chance(400));
         self.note(format_args!("d{at} starts"));
         self.command(at, Command::Start)?;
@@ -117,18 +106,19 @@ impl World {
 
     /// Kills the program of a device. The disk may still complete its transaction.
     pub(super) fn kill(&mut self, at: usize) -> Checked {
-        let Some(program) = self.devices[at].program.take() else { return Ok(()) };
+        if !self.devices[at].handset.is_on() {
+            return Ok(());
+        }
         self.note(format_args!("d{at} stops"));
-        for (_, session) in program.links.all() {
+        for session in self.devices[at].handset.kill() {
             self.end_session(session);
         }
-        program.under_way.filter(|_| self.rng.chance(500)).map_or(Ok(()), |changes| self.write(at, &changes))
+        self.devices[at].handset.interrupt_write(&mut self.rng).map_or(Ok(()), |changes| self.write(at, &changes))
     }
 
     /// Ends the connections of a device, which notices it.
     pub(super) fn cut(&mut self, at: usize, code: ErrorCode) -> Checked {
-        let Some(program) = &mut self.devices[at].program else { return Ok(()) };
-        for (connection, session) in std::mem::take(&mut program.links).all() {
+        for (connection, session) in self.devices[at].handset.cut() {
             self.note(format_args!("d{at} loses its connection"));
             self.end_session(session);
             self.handle(at, ClientEvent::ConnectionLost { connection, code, by_peer: code != ErrorCode::Timeout })?;
@@ -137,27 +127,23 @@ impl World {
     }
 
     pub(super) fn command(&mut self, at: usize, command: Command) -> Checked {
-        let Some(program) = &mut self.devices[at].program else { return Ok(()) };
-        program.last_call += 1;
-        let call = CallId(program.last_call);
-        self.handle(at, ClientEvent::Command { call, command })
+        let Some(process) = self.devices[at].handset.process() else { return Ok(()) };
+        let (event, _) = process.command(command);
+        self.handle(at, event)
     }
 
     /// Ends the timer that was set for `due_ms`, unless another one has replaced it.
     pub(super) fn wake(&mut self, at: usize, due_ms: u64) -> Checked {
-        let is_set = self.devices[at].program.as_ref().is_some_and(|program| program.wake_ms == due_ms);
-        if is_set { self.wake_now(at) } else { Ok(()) }
+        if self.devices[at].handset.end_timer(due_ms) { self.handle(at, ClientEvent::Woke) } else { Ok(()) }
     }
 
     pub(super) fn wake_now(&mut self, at: usize) -> Checked {
-        if let Some(program) = &mut self.devices[at].program {
-            program.wake_ms = u64::MAX;
-        }
+        self.devices[at].handset.clear_timer();
         self.handle(at, ClientEvent::Woke)
     }
 
     pub(super) fn stored(&mut self, at: usize, run: u64) -> Checked {
-        if self.devices[at].run != run || self.devices[at].program.is_none() {
+        if self.devices[at].handset.runs() != run || !self.devices[at].handset.is_on() {
             return Ok(());
         }
         for fault in [Fault::Kill, Fault::PowerFailure] {
@@ -165,7 +151,7 @@ impl World {
                 return self.crash(at, fault);
             }
         }
-        let Some(changes) = self.devices[at].program.as_mut().and_then(|program| program.under_way.take()) else {
+        let Some(changes) = self.devices[at].handset.under_way.take() else {
             return Ok(());
         };
         if self.strikes(Fault::FailedWrite, 15) {
@@ -180,7 +166,7 @@ impl World {
             match change {
                 Change::Outbox { change: outbox::Change::Put(item), .. } => self.post_stored(at, item)?,
                 Change::Outbox { change: outbox::Change::Refused(local, code), .. } => {
-                    let stored = self.devices[at].disk.written.outbox.get(local).and_then(|row| row.item.tag);
+                    let stored = self.devices[at].handset.disk.written.outbox.get(local).and_then(|row| row.item.tag);
                     let put = changes.iter().find_map(|change| match change {
                         Change::Outbox { change: outbox::Change::Put(item), .. } if item.local == *local => item.tag,
                         _ => None,
@@ -196,7 +182,7 @@ impl World {
         }
         let wrong: Option<Vec<_>> =
             self.options.bug.map(|bug| changes.iter().map(|one| planted(one.clone(), bug)).collect());
-        self.devices[at].disk.write(wrong.as_deref().unwrap_or(changes));
+        self.devices[at].handset.disk.write(wrong.as_deref().unwrap_or(changes));
         Ok(())
     }
 
@@ -206,70 +192,52 @@ impl World {
         self.shared.get().now_ms = now_ms;
         while let Some(event) = events.pop_front() {
             let now = Now { clock_ms: now_ms, wall_ms: now_ms, random: self.rng.bytes() };
-            let Some(program) = &mut self.devices[at].program else { return Ok(()) };
-            program.core.handle(event, now);
-            let actions: Vec<Action> = std::iter::from_fn(|| program.core.poll_action()).collect();
-            for action in actions {
+            let Some(process) = self.devices[at].handset.process().cloned() else { return Ok(()) };
+            process.handle_at(event, now);
+            while let Some(action) = process.next_action() {
                 self.log.add(self.queue.now_us(), at as u64, &action);
-                self.carry_out(at, action, &mut events)?;
+                self.check_action(at, &action)?;
+                if let Some(request) = self.devices[at].handset.carry_out(action, &mut events)? {
+                    self.serve_device(at, request, &mut events);
+                }
             }
         }
-        let Some(program) = &mut self.devices[at].program else { return Ok(()) };
-        if let Some(due_ms) = program.core.next_wake_ms().filter(|due_ms| *due_ms < program.wake_ms) {
-            program.wake_ms = due_ms;
-            self.after(due_ms.saturating_sub(now_ms).clamp(1, 1 << 40), Event::Wake(at, due_ms));
+        if let Some((due_ms, delay_ms)) = self.devices[at].handset.set_timer(now_ms) {
+            self.after(delay_ms, Event::Wake(at, due_ms));
         }
         Ok(())
     }
 
-    fn carry_out(&mut self, at: usize, action: Action, events: &mut VecDeque<ClientEvent>) -> Checked {
-        let Device { actor, disk, program: Some(program), run, .. } = &mut self.devices[at] else { return Ok(()) };
-        let message = program.links.carry_out(*actor, &action)?;
+    fn check_action(&mut self, at: usize, action: &Action) -> Checked {
+        let usual = [ErrorCode::None, ErrorCode::Timeout, ErrorCode::Revoked, ErrorCode::Unauthenticated];
         match action {
-            Action::Connect { connection, node: target, .. } => {
-                if let (Some(session), Some(program)) =
-                    (self.connect(at, connection, &target), &mut self.devices[at].program)
-                {
-                    program.links.connect(connection, session);
-                } else {
-                    events.push_back(ClientEvent::ConnectionLost {
-                        connection,
-                        code: ErrorCode::Unavailable,
-                        by_peer: false,
-                    });
-                }
+            Action::Disconnect { code, .. } if !usual.contains(code) => {
+                return Err(Broken("sound", format!("d{at} has closed a connection with the code {code}")));
             }
-            Action::Disconnect { connection, code } => {
-                if ![ErrorCode::None, ErrorCode::Timeout, ErrorCode::Revoked, ErrorCode::Unauthenticated]
-                    .contains(&code)
-                {
-                    return Err(Broken("sound", format!("d{at} has closed a connection with the code {code}")));
-                }
-                if let Some(session) = program.links.disconnect(connection) {
-                    self.end_session(session);
-                }
-            }
-            Action::Transmit { stream, bytes } => {
-                super::closed::check_bytes(&bytes, || format!("d{at} sends"))?;
-                events.push_back(ClientEvent::Sent { stream });
-            }
-            Action::Write(changes) => {
-                program.under_way = Some(changes);
-                let (run, most_ms) = (*run, if self.rng.chance(30) { 400 } else { 8 });
-                let delay_ms = self.rng.below(most_ms);
-                self.after(delay_ms, Event::Stored(at, run));
-            }
-            Action::Read { call, conversation, query } => {
-                events.push_back(ClientEvent::Read { call, rows: Ok(disk.written.read(conversation, query)) });
-            }
+            Action::Transmit { bytes, .. } => super::closed::check_bytes(bytes, || format!("d{at} sends"))?,
             Action::Note(Note::WriterMinted(_)) => self.note(format_args!("d{at} takes a new writer")),
             Action::Done { result: Err(error), .. } => self.note(format_args!("d{at} tells its app: {error}")),
             _ => {}
         }
-        if let Some((session, message)) = message {
-            self.send_up(session, message);
-        }
         Ok(())
+    }
+
+    fn serve_device(&mut self, at: usize, request: DeviceRequest, events: &mut VecDeque<ClientEvent>) {
+        match request {
+            DeviceRequest::Dial { connection, node } => {
+                let session = self.connect(at, connection, &node);
+                self.devices[at].handset.dialled(connection, session, events);
+            }
+            DeviceRequest::HangUp(session) => self.end_session(session),
+            DeviceRequest::Send(session, message) => self.send_up(session, message),
+            DeviceRequest::Write(changes) => {
+                self.devices[at].handset.under_way = Some(changes);
+                let most_ms = if self.rng.chance(30) { 400 } else { 8 };
+                let delay_ms = self.rng.below(most_ms);
+                self.after(delay_ms, Event::Stored(at, self.devices[at].handset.runs()));
+            }
+            DeviceRequest::StrayAnswer(_) => {}
+        }
     }
 }
 

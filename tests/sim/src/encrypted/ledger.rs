@@ -357,13 +357,15 @@ impl World {
         let since_ms = self.now_ms() - limits::LEAF_MS;
         for (at, device) in self.devices.iter().enumerate() {
             if self.ledger.registered_ms.get(&at).is_some_and(|time_ms| *time_ms <= since_ms) {
-                self.ledger.release(at, &device.disk.written);
+                self.ledger.release(at, &device.handset.disk.written);
             }
             for (id, log) in &self.ledger.logs {
                 let Some(view) = self.truth.view(*id, device.actor.account)? else { continue };
                 let mut old = log.iter().filter(|entry| entry.record.is_some() && entry.event.time_ms <= since_ms);
                 let is_hidden = |seq| view.member.was_present(seq) && !view.member.may_see(seq);
-                if old.any(|entry| entry.event.seq > device.disk.written.cursor(*id) && is_hidden(entry.event.seq)) {
+                if old.any(|entry| {
+                    entry.event.seq > device.handset.disk.written.cursor(*id) && is_hidden(entry.event.seq)
+                }) {
                     self.ledger.excuses.insert((at, Some(*id)));
                 }
             }

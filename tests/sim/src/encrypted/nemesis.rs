@@ -86,7 +86,7 @@ impl World {
         self.kill(at)?;
         self.steal_keys(at)?;
         let writer = WriterId(self.rng.bytes());
-        let disk = &mut self.devices[at].disk;
+        let disk = &mut self.devices[at].handset.disk;
         if fault != Fault::Kill {
             disk.power_failure();
         }
@@ -171,7 +171,7 @@ impl World {
     fn restore_store(&mut self, at: usize, fault: Fault) -> Checked {
         let Some(at) = self.any_device(|device| !device.is_lost && device.copy.is_some()) else {
             self.note(format_args!("the store of d{at} is copied"));
-            self.devices[at].copy = Some(self.devices[at].disk.written.clone());
+            self.devices[at].copy = Some(self.devices[at].handset.disk.written.clone());
             return Ok(());
         };
         self.check_readable(false)?;
@@ -182,7 +182,7 @@ impl World {
             rows.writer = WriterId(self.rng.bytes());
         }
         self.ledger.store_restored(at, &rows);
-        self.devices[at].disk.replace(rows);
+        self.devices[at].handset.disk.replace(rows);
         self.start(at)
     }
 

@@ -66,7 +66,7 @@ impl World {
     /// Handles a post that the core takes back, because its first write has failed, or because the
     /// message that it changes is gone.
     pub(super) fn post_cancelled(&mut self, at: usize, local: LocalId, changes: &[Change]) {
-        let rows = &self.devices[at].disk.written;
+        let rows = &self.devices[at].handset.disk.written;
         if let Some(OutboxRow { conversation, item, .. }) = rows.outbox.get(&local)
             && item.draft.kind.adds_text()
             && rows
@@ -105,7 +105,8 @@ impl World {
         self.expire()?;
         let restored_ms = self.truth.directory.restore()?.map_or(0, |row| row.restored_ms);
         for at in self.devices_that(|device| device.is_honest() && !device.is_lost) {
-            let (rows, is_complete) = (&self.devices[at].disk.written, is_calm && self.devices[at].is_running());
+            let (rows, is_complete) =
+                (&self.devices[at].handset.disk.written, is_calm && self.devices[at].is_running());
             // A store that does not know of a restore has other logs.
             if !is_complete && rows.inbox.get(&RESTORE).map_or(0, |time| time.0) != restored_ms {
                 continue;
@@ -130,7 +131,7 @@ impl World {
     fn is_opened(&self, at: usize, id: ConversationId, entry: &Entry) -> Checked<bool> {
         let (event, name) = (&entry.event, || format!("event {} of {}", entry.event.seq, self.ledger.name(id)));
         let Some(post) = self.ledger.post_of(event).filter(|post| !post.text.is_empty()) else { return Ok(false) };
-        let stored = self.devices[at].disk.written.event(id, event.seq);
+        let stored = self.devices[at].handset.disk.written.event(id, event.seq);
         if let Some(stored) = stored.as_ref().filter(|stored| stored.content_type == ContentType::Text) {
             let text = if entry.was_edited && stored.body.is_empty() { "" } else { &post.text };
             let sent = (event.message_id, event.kind, event.author, event.refers_to, text.as_bytes());

@@ -48,10 +48,11 @@ impl World {
     pub(super) fn link(&mut self, at: usize) -> Checked {
         let account = self.devices[at].actor.account;
         let identity = self.identity(account)?;
-        let cores = self.devices.iter().filter(|one| one.is_running() && one.actor.account == account);
-        let shared = cores.filter_map(Device::core).find_map(|core| {
+        let keys = |core: &Client| {
             core.shared_keys().filter(|shared| core.mls().map(|mls| mls.public_key(&shared.identity)) == identity)
-        });
+        };
+        let mut siblings = self.devices.iter().filter(|one| one.is_running() && one.actor.account == account);
+        let shared = siblings.find_map(|one| one.handset.look(keys).flatten());
         let (command, how) = match shared {
             Some(shared) => (KeysCommand::Adopt(shared), "adopts"),
             None if identity.is_none() => (KeysCommand::Enable, "creates"),
@@ -65,8 +66,8 @@ impl World {
     /// waits for its user.
     pub(super) fn tend(&mut self) -> Checked<bool> {
         for at in self.devices_that(Device::is_running) {
-            let Some(core) = self.devices[at].core() else { continue };
-            let (status, changed) = (core.encryption_status(), core.changed_identities());
+            let state = self.devices[at].handset.look(|core| (core.encryption_status(), core.changed_identities()));
+            let Some((status, changed)) = state else { continue };
             if ![EncryptionStatus::On, EncryptionStatus::Registering].contains(&status) {
                 self.link(at)?;
                 return Ok(true);
@@ -90,9 +91,10 @@ impl World {
         at: usize,
         is_wanted: impl Fn(&Conversation) -> bool,
     ) -> Option<ConversationId> {
-        let all = self.devices[at].core()?.conversations();
-        let ids: Vec<_> =
-            all.filter(|conv| conv.row.role != Role::None && is_wanted(conv)).map(|conv| conv.row.id).collect();
+        let ids: Vec<_> = self.devices[at].handset.look(|core| {
+            let all = core.conversations();
+            all.filter(|conv| conv.row.role != Role::None && is_wanted(conv)).map(|conv| conv.row.id).collect()
+        })?;
         self.rng.pick(&ids)
     }
 
@@ -110,8 +112,7 @@ impl World {
             (39..42, Some(id)) => self.change_early(at, id),
             // Several members post at the same moment.
             (42..56, Some(id)) => {
-                let knows = |device: &Device| device.core().is_some_and(|core| core.conversation(id).is_some());
-                for at in self.devices_that(|device| device.is_running() && knows(device)) {
+                for at in self.devices_that(|device| device.is_running() && device.knows(id)) {
                     if self.rng.chance(500) {
                         self.say(at, id, None)?;
                     }
@@ -140,7 +141,7 @@ impl World {
         let id = ConversationId::direct(me, peer);
         self.ask(at, Method::CreateDirect, &CreateDirect { peer })?;
         self.run_for(200)?;
-        if self.devices[at].core().is_some_and(|core| core.conversation(id).is_some()) && self.rng.chance(600) {
+        if self.devices[at].knows(id) && self.rng.chance(600) {
             self.say(at, id, None)?;
             self.run_for_up_to(400)?;
         }
@@ -161,8 +162,9 @@ impl World {
 
     /// Accepts requests and invitations, and ends blocks.
     pub(super) fn answer_requests(&mut self, at: usize) -> Checked {
-        let all = self.devices[at].core().into_iter().flat_map(Client::conversations);
-        for (conversation, standing) in all.map(|conv| (conv.row.id, conv.row.standing)).collect::<Vec<_>>() {
+        let standings =
+            |core: &Client| core.conversations().map(|conv| (conv.row.id, conv.row.standing)).collect::<Vec<_>>();
+        for (conversation, standing) in self.devices[at].handset.look(standings).unwrap_or_default() {
             match standing {
                 Standing::Request(_) => {
                     self.ask(
@@ -183,8 +185,7 @@ impl World {
         let Some(id) = self.any_conversation(at, |conv| conv.row.kind == ConversationKind::Direct) else {
             return Ok(());
         };
-        let Some(account) = self.devices[at].core().and_then(|core| core.conversation(id)).map(|conv| conv.row.peer)
-        else {
+        let Some(account) = self.devices[at].conversation(id, |conv| conv.row.peer) else {
             return Ok(());
         };
         self.fire(Fault::Block);
@@ -223,8 +224,7 @@ impl World {
     /// Notes a new post in the ledger. Returns its tag, and its text if it `has_text`.
     fn compose(&mut self, at: usize, id: ConversationId, has_text: bool) -> (PostTag, String) {
         let (tag, number) = (PostTag(self.rng.bytes()), self.ledger.posts.len());
-        let conv = self.devices[at].core().and_then(|core| core.conversation(id));
-        let is_encrypted = conv.is_some_and(Conversation::is_encrypted);
+        let is_encrypted = self.devices[at].conversation(id, Conversation::is_encrypted) == Some(true);
         let text = match (has_text, is_encrypted) {
             (false, _) => String::new(),
             (true, true) => format!("{SECRET}{number}"),
@@ -250,7 +250,7 @@ impl World {
 
     /// Posts a message, which may disappear after some seconds.
     pub(super) fn say(&mut self, at: usize, id: ConversationId, expires_s: Option<u64>) -> Checked {
-        if self.devices[at].core().is_none_or(|core| core.conversation(id).is_none()) {
+        if !self.devices[at].knows(id) {
             return Ok(());
         }
         let (tag, text) = self.compose(at, id, true);
@@ -261,9 +261,10 @@ impl World {
 
     /// Reacts to a message on the device, or edits or deletes an own one.
     fn change_message(&mut self, at: usize, id: ConversationId) -> Checked {
-        let Device { actor, disk, .. } = &self.devices[at];
+        let Device { actor, handset, .. } = &self.devices[at];
+        let disk = &handset.disk;
         // An app reads after the writes, so it never sees events that the core has already removed.
-        let epoch = self.devices[at].core().and_then(|core| core.conversation(id)).map(|conv| conv.row.held.epoch);
+        let epoch = self.devices[at].conversation(id, |conv| conv.row.held.epoch);
         let is_current = disk.written.conversations.get(&id).map(|row| row.held.epoch) == epoch;
         let events = (1..=disk.written.cursor(id).0).filter_map(|seq| disk.written.event(id, Seq(seq)));
         let messages: Vec<_> = events
@@ -286,10 +287,13 @@ impl World {
         self.say(at, id, None)?;
         for _ in 0..200 {
             self.run_for(1)?;
-            let Some(conv) = self.devices[at].core().and_then(|core| core.conversation(id)) else { break };
-            let posts = conv.outbox.pending();
-            let mut messages = posts.iter().filter(|post| post.draft.kind == EventKind::Message);
-            let Some((seq, target)) = messages.find_map(|post| post.seq.zip(post.tag)) else { continue };
+            let acknowledged = self.devices[at].conversation(id, |conv| {
+                let posts = conv.outbox.pending();
+                let mut messages = posts.iter().filter(|post| post.draft.kind == EventKind::Message);
+                messages.find_map(|post| post.seq.zip(post.tag))
+            });
+            let Some(acknowledged) = acknowledged else { break };
+            let Some((seq, target)) = acknowledged else { continue };
             let (tag, text) = self.compose(at, id, true);
             self.ledger.posts.entry(tag).and_modify(|post| post.target = Some(target));
             self.count(Case::EarlyChange);
@@ -307,7 +311,7 @@ impl World {
     pub(super) fn post_everywhere(&mut self) -> Checked {
         for id in self.ledger.conversations.clone() {
             let is_in = |conv: &Conversation| conv.row.role != Role::None && conv.row.standing == Standing::Normal;
-            let takes_part = |device: &Device| device.core().and_then(|core| core.conversation(id)).is_some_and(is_in);
+            let takes_part = |device: &Device| device.conversation(id, is_in) == Some(true);
             if let Some(at) = self.any_device(|device| device.is_running() && device.is_honest() && takes_part(device))
             {
                 self.say(at, id, None)?;

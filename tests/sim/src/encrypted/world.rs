@@ -147,7 +147,7 @@ impl World {
             }
         }
         for device in &mut self.devices {
-            device.disk.sync();
+            device.handset.disk.sync();
         }
         self.check_readable(true)?;
         self.check_closed()?;

@@ -71,11 +71,11 @@ impl Device {
         self.notify_core(Input::Received { stream, bytes }, context);
         if is_synced && context.bug == Some(Bug::CursorBeforeLastMessage) {
             let cursors: Vec<_> = self.listing.newest.iter().map(|(of, id)| Change::Inbox(*of, *id)).collect();
-            if let Some(changes) = &mut self.under_way {
+            if let Some(changes) = &mut self.handset.under_way {
                 Arc::make_mut(changes).extend(cursors);
             } else {
-                self.disk.write(&cursors);
-                self.disk.sync();
+                self.handset.disk.write(&cursors);
+                self.handset.disk.sync();
             }
         }
         if !is_synced || !context.cuts_inbox {

@@ -38,7 +38,7 @@ pub(super) struct GroupStream {
 
 impl Device {
     fn open_stream(&self) -> Option<GroupStream> {
-        self.stream.filter(|open| self.links.kind(open.stream).is_some())
+        self.stream.filter(|open| self.handset.links().kind(open.stream).is_some())
     }
 
     /// Returns the session that has a stream of the device's group.
@@ -90,7 +90,7 @@ impl Device {
             }
             (ConversationUp::Post(post), Some(open)) => self.record_post(open, &post, context),
             (ConversationUp::Mark(mark), Some(open))
-                if mark.delivered > self.disk.written.cursor(open.conversation) =>
+                if mark.delivered > self.handset.disk.written.cursor(open.conversation) =>
             {
                 let seq = mark.delivered;
                 self.wrong(&format!("reported seq {seq} as delivered, but does not have it on its disk"), context);
@@ -101,7 +101,7 @@ impl Device {
 
     fn record_post(&mut self, open: GroupStream, post: &Post, context: &mut ClientContext<'_>) {
         let (GroupStream { conversation, writer, .. }, post_no, digest) = (open, post.post_no, digest(&post.body));
-        if !self.disk.has_synced(conversation, writer, post_no) {
+        if !self.handset.disk.has_synced(conversation, writer, post_no) {
             self.wrong(&format!("sent post {post_no} before its number was synced"), context);
         }
         if self.sent.insert((writer, post_no)) {
@@ -111,7 +111,8 @@ impl Device {
     }
 
     pub(crate) fn receive(&mut self, id: SessionId, message: ToClient, context: &mut ClientContext<'_>) {
-        let (Some(session), Some(connection)) = (self.sessions.get_mut(&id), self.links.connection_of(id)) else {
+        let (Some(session), Some(connection)) = (self.sessions.get_mut(&id), self.handset.links().connection_of(id))
+        else {
             return;
         };
         match message {
@@ -120,7 +121,7 @@ impl Device {
                 context.record(Record::ReadEnded { call, head });
             }
             ToClient::Datagram(bytes) => self.notify_core(Event::Datagram { connection, bytes }, context),
-            ToClient::Frames(stream, bytes) if self.links.kind(stream) == Some(StreamType::Control) => {
+            ToClient::Frames(stream, bytes) if self.handset.links().kind(stream) == Some(StreamType::Control) => {
                 session.control = Some(stream);
                 let early = std::mem::take(&mut session.early);
                 self.notify_core(Event::Received { stream, bytes }, context);
@@ -148,7 +149,7 @@ impl Device {
         let mut bytes = Vec::with_capacity(frame.body.len() + 8);
         put_frame(frame.frame_type, &frame.body, &mut bytes);
         let bytes = Bytes::from(bytes);
-        match (self.links.kind(stream), self.stream.filter(|open| open.stream == stream)) {
+        match (self.handset.links().kind(stream), self.stream.filter(|open| open.stream == stream)) {
             (None, _) => {}
             (Some(StreamType::Inbox), _) => {
                 self.receive_inbox((session, stream), InboxDown::decode(frame)?, bytes, context);
