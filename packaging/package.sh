@@ -29,6 +29,7 @@ done
 
 cd "$(dirname "$0")/.."
 . scripts/lib.sh
+. tests/kit/server.sh
 
 need dpkg-deb:dpkg dpkg-shlibdeps:dpkg-dev objcopy:binutils xz:xz-utils curl:curl update-ca-certificates:ca-certificates
 if [ -z "$programs" ]; then
@@ -85,16 +86,11 @@ strip_programs() {
 
 # Asks the stripped server itself, because it may have been built before the page.
 check_web_chat() {
-    local address script
-    env -i "$tree/bin/rove-server" dev --data-dir "$work/trial" --listen 127.0.0.1:0 --ready-file "$work/ready" \
-        >"$work/log" 2>&1 &
-    server=$!
-    until [ -e "$work/ready" ]; do
-        kill -0 "$server" 2>/dev/null || fail "the server does not start: $(cat "$work/log")"
-        sleep 0.1
-    done
-    address=$(sed 's/.* https=\([^ ]*\).*/\1/' "$work/ready")
-    get() { curl --disable --silent --fail --insecure --noproxy '*' "https://$address/$1"; }
+    local https script
+    spawn_server "$work/ready" "$work/log" env -i "$tree/bin/rove-server" dev --data-dir "$work/trial" --listen 127.0.0.1:0
+    server=$spawned
+    await_server "$work/ready" || fail "the server does not start: $(cat "$work/log")"
+    get() { curl --disable --silent --fail --insecure --noproxy '*' "https://$https/$1"; }
     if ! script=$(get "" | grep -om 1 'assets/[^"]*\.js') || ! get "${script%%$'\n'*}" >/dev/null; then
         fail "$programs/rove-server has no web chat. Run \`make web\`, and build the server again"
     fi

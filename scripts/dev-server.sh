@@ -1,6 +1,8 @@
 # Functions for scripts that run Python against a temporary server. Source scripts/lib.sh first.
 # shellcheck shell=bash
 
+. tests/kit/server.sh
+
 # `pinned_python FOLDER` installs FOLDER/requirements.txt into the cache. Sets $venv to the
 # directory with its programs.
 pinned_python() {
@@ -24,7 +26,7 @@ pinned_python() {
 # $server_settings may have variables for the server.
 # shellcheck disable=SC2154
 start_server() {
-    local bin=${ROVE_BIN:-} line
+    local bin=${ROVE_BIN:-} https
     if [ -z "$bin" ]; then
         prepare_server --demo
         build_programs
@@ -34,18 +36,13 @@ start_server() {
     unset "${!ROVE_@}" http_proxy https_proxy all_proxy HTTP_PROXY HTTPS_PROXY ALL_PROXY
     scratch=$(mktemp -d "${TMPDIR:-/tmp}/rove-dev.XXXXXX")
     export ROVE_DATA_DIR=$scratch/data
-    env ${server_settings[@]+"${server_settings[@]}"} \
-        rove-server dev --data-dir "$ROVE_DATA_DIR" --listen 127.0.0.1:0 --ready-file "$scratch/ready" "$@" \
-        </dev/null >"$scratch/log" 2>&1 &
-    server=$!
+    spawn_server "$scratch/ready" "$scratch/log" env ${server_settings[@]+"${server_settings[@]}"} \
+        rove-server dev --data-dir "$ROVE_DATA_DIR" --listen 127.0.0.1:0 "$@"
+    server=$spawned
     trap stop_server EXIT
-    until [ -e "$scratch/ready" ]; do
-        kill -0 "$server" 2>/dev/null || return 1
-        sleep 0.05
-    done
-    line=$(<"$scratch/ready") && line=${line#* https=}
+    await_server "$scratch/ready" || return
     # shellcheck disable=SC2034
-    url=http://${line%% *} address="rove://${line%% *}?${line##* }"
+    url=http://$https
 }
 
 stop_server() {
@@ -73,9 +70,10 @@ start_cluster() {
         else
             rove-server cluster invite --config "$scratch/1/rove.toml" | rove-server join "${options[@]}"
         fi >>"$scratch/log" 2>&1
-        env ROVE_ACCOUNTS_RATE_LIMITS=false ${server_settings[@]+"${server_settings[@]}"} \
-            rove-server serve --config "$scratch/$node/rove.toml" --ready-file "$scratch/ready" </dev/null >>"$scratch/log" 2>&1 &
-        server+=" $!" address+=",$host:${ports}0$node"
+        spawn_server "$scratch/ready" "$scratch/log" \
+            env ROVE_ACCOUNTS_RATE_LIMITS=false ${server_settings[@]+"${server_settings[@]}"} \
+            rove-server serve --config "$scratch/$node/rove.toml"
+        server+=" $spawned" address+=",$host:${ports}0$node"
         rove-server cluster wait --nodes "$node" --timeout 2m --config "$scratch/1/rove.toml" >>"$scratch/log" 2>&1
     done
     # shellcheck disable=SC2034

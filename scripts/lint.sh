@@ -86,7 +86,7 @@ run_mypy() {
             if [[ $(dirname "$file") == "$folder" || ($folder == */rove_check && $file == "$folder"/*) ]] && ! is_test "$file"; then files+=("$file"); fi
         done
         # The failover benchmark imports modules of the roaming benchmark.
-        imports=$([ "$folder" != benches/failover ] || echo benches/roaming)
+        imports=tests/kit$([ "$folder" != benches/failover ] || echo :benches/roaming)
         [ ${#files[@]} -eq 0 ] || MYPYPATH=$imports "$(python)" -m mypy --strict --follow-imports silent --no-error-summary \
             --cache-dir "$cache/mypy" "${files[@]}" || status=1
     done < <(for file in "${python_files[@]}"; do dirname "$file"; done | sort -u)

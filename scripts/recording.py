@@ -13,7 +13,6 @@ import html
 import os
 import pathlib
 import pty
-import re
 import select
 import struct
 import subprocess
@@ -23,6 +22,9 @@ import termios
 import time
 
 import pyte
+
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "tests/kit"))
+from server_process import ServerProcess
 
 COLUMNS, ROWS = 84, 20
 # The size of one character of a 14 px monospace font, in pixels.
@@ -36,21 +38,13 @@ COLOURS = {"default": "#d8dee9", "black": "#4c566a", "red": "#e06c75", "green": 
 
 
 class Chat:
-    """A server with accounts, and the chat of one of them on a terminal."""
+    """Accounts on a server, and the chat of one of them on a terminal."""
 
-    def __init__(self, programs, folder):
+    def __init__(self, programs, folder, address):
         self.programs, self.folder = programs, pathlib.Path(folder)
         self.environment = {**os.environ, "ROVE_PASSWORD": "correct horse battery", "TERM": "xterm-256color",
                             "LC_ALL": "C.UTF-8", "TZ": "UTC"}
-        log = self.folder / "log"
-        with log.open("w") as output:
-            command = [programs / "rove-server", "dev", "--temporary", "--listen", "127.0.0.1:0"]
-            self.server = subprocess.Popen(command, stdout=output, stderr=subprocess.STDOUT)
-        while not (address := re.search(r"rove://[^\s\"'`]+", log.read_text())):
-            if self.server.poll() is not None:
-                sys.exit(f"the server did not start:\n{log.read_text()}")
-            time.sleep(0.05)
-        self.address = address.group()
+        self.address = address
         self.screen = pyte.Screen(COLUMNS, ROWS)
         self.stream = pyte.Stream(self.screen)
         self.decoder = codecs.getincrementaldecoder("utf-8")("replace")
@@ -192,12 +186,9 @@ def play(chat):
 def main():
     programs, output = pathlib.Path(sys.argv[1]).absolute(), pathlib.Path(sys.argv[2])
     with tempfile.TemporaryDirectory() as folder:
-        chat = Chat(programs, folder)
-        try:
+        with ServerProcess.dev(programs / "rove-server", pathlib.Path(folder)) as server:
+            chat = Chat(programs, folder, server.listening().address)
             play(chat)
-        finally:
-            chat.server.terminate()
-            chat.server.wait()
         output.write_text(svg(chat.frames), encoding="utf-8")
     print(f"{output}: {len(chat.frames)} frames, {output.stat().st_size // 1000} kB")
 

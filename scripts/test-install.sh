@@ -16,6 +16,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 . scripts/lib.sh
+. tests/kit/server.sh
 
 debug="" locked="" parts=()
 for argument; do
@@ -52,12 +53,10 @@ wait_for() {
 # Starts rove-server with these arguments until the part ends. Sets $address and $https.
 serve() {
     [ -x "$bin/rove-server" ] || { echo "run the part 'programs' first, or set ROVE_BIN" >&2 && return 1; }
-    "$bin/rove-server" "$@" --ready-file ready >/dev/null 2>server.log &
+    spawn_server ready server.log "$bin/rove-server" "$@"
     # shellcheck disable=SC2064
-    trap "kill $!; wait" EXIT
-    wait_for "the server" test -s ready || { cat server.log >&2 && return 1; }
-    https=$(sed 's/.* https=\([^ ]*\).*/\1/' ready)
-    address="rove://$https?pin=$(sed 's/.* pin=//' ready)"
+    trap "kill $spawned; wait" EXIT
+    await_server ready || { cat server.log >&2 && return 1; }
 }
 
 as() { "$bin/rove" --profile "$1" "${@:2}"; }

@@ -18,6 +18,9 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
+sys.path.append(str(Path(__file__).resolve().parents[2] / "tests/kit"))
+from server_process import ServerProcess
+
 MOST_RATIO = 11
 MOST_MIB = 200
 PEOPLE = 200
@@ -79,26 +82,19 @@ def usage(pid: int) -> tuple[float, float]:
 
 
 def measure(program: Path, export: Path, messages: int, folder: Path) -> Cost:
-    ready, data = folder / "ready", folder / "data"
-    serve = [str(program), "dev", "--listen", "127.0.0.1:0", "--data-dir", str(data), "--ready-file", str(ready)]
-    with (folder / "log").open("w") as log, subprocess.Popen(serve, stdout=log, stderr=log) as server:
-        try:
-            while not ready.exists():
-                if server.poll() is not None:
-                    sys.exit((folder / "log").read_text())
-                time.sleep(0.05)
-            started, (before_s, _) = time.monotonic(), usage(server.pid)
-            arguments = [str(program), "admin", "import", "slack", str(export), "--source", "bench", "--json"]
-            with (folder / "summary").open("w") as out:
-                command = subprocess.Popen(arguments, stdout=out, env=os.environ | {"ROVE_DATA_DIR": str(data)})
-            _, command.returncode, used = os.wait4(command.pid, 0)
-            if command.returncode or json.loads((folder / "summary").read_text())["messages"] != messages:
-                sys.exit("the import has not added all messages")
-            after_s, server_mib = usage(server.pid)
-            command_s, wall_s = used.ru_utime + used.ru_stime, time.monotonic() - started
-            return Cost(command_s, after_s - before_s, wall_s, used.ru_maxrss / 1024, server_mib)
-        finally:
-            server.kill()
+    data = folder / "data"
+    with ServerProcess.dev(program, folder) as server:
+        server.listening()
+        started, (before_s, _) = time.monotonic(), usage(server.process.pid)
+        arguments = [str(program), "admin", "import", "slack", str(export), "--source", "bench", "--json"]
+        with (folder / "summary").open("w") as out:
+            command = subprocess.Popen(arguments, stdout=out, env=os.environ | {"ROVE_DATA_DIR": str(data)})
+        _, command.returncode, used = os.wait4(command.pid, 0)
+        if command.returncode or json.loads((folder / "summary").read_text())["messages"] != messages:
+            sys.exit("the import has not added all messages")
+        after_s, server_mib = usage(server.process.pid)
+        command_s, wall_s = used.ru_utime + used.ru_stime, time.monotonic() - started
+        return Cost(command_s, after_s - before_s, wall_s, used.ru_maxrss / 1024, server_mib)
 
 
 def main() -> None:

@@ -13,8 +13,10 @@ import statistics
 import subprocess
 import sys
 import tempfile
-import time
 from pathlib import Path
+
+sys.path.append(str(Path(__file__).resolve().parents[2] / "tests/kit"))
+from server_process import ServerProcess
 
 SIZES = (1_000, 10_000)
 RUNS = 15
@@ -23,20 +25,10 @@ UNREAD = [0] * 16 + [3] * 3 + [100]
 
 
 def seed(programs: Path, folder: Path) -> Path:
-    ready, store = folder / "ready", folder / "seed.db"
-    serve = [str(programs / "rove-server"), "dev", "--temporary", "--listen=127.0.0.1:0", f"--ready-file={ready}"]
-    with subprocess.Popen(serve, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as server:
-        try:
-            while not (ready.exists() and ready.read_text().endswith("\n")):
-                if server.poll() is not None:
-                    sys.exit("the server did not start")
-                time.sleep(0.05)
-            fields = dict(field.split("=", 1) for field in ready.read_text().split() if "=" in field)
-            address = f"rove://{fields['quic']}?pin={fields['pin']}"
-            kinds = [str(unread) for unread in sorted(set(UNREAD))]
-            subprocess.run([programs / "rove-start", "seed", address, store, *kinds], check=True)
-        finally:
-            server.terminate()
+    store = folder / "seed.db"
+    kinds = [str(unread) for unread in sorted(set(UNREAD))]
+    with ServerProcess.dev(programs / "rove-server", folder) as server:
+        subprocess.run([programs / "rove-start", "seed", server.listening().address, store, *kinds], check=True)
     return store
 
 

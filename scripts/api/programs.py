@@ -4,6 +4,7 @@ import http.client
 import json
 import ssl
 import subprocess
+import sys
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
@@ -12,6 +13,9 @@ from pathlib import Path
 from typing import Any, TypeVar
 
 from ports import HOST, free_port
+
+sys.path.append(str(Path(__file__).resolve().parents[2] / "tests/kit"))
+from server_process import ServerProcess
 
 T = TypeVar("T")
 
@@ -139,17 +143,15 @@ class Node:
 
     @contextmanager
     def running(self) -> Iterator[None]:
-        with self.programs.background(f"{self.name}/out", "rove-server", "serve", "--config", self.config) as process:
-            self.process = process
+        command = [str(self.programs.bin / "rove-server"), "serve", "--config", self.config]
+        folder = self.programs.folder
+        with ServerProcess(command, folder / self.name / "out", cwd=folder, env={}) as server:
+            self.server = server
+            self.process = server.process
             yield
 
     def wait_until_ready(self) -> None:
-        def announcement() -> list[str]:
-            if self.process.poll() is not None:
-                raise RuntimeError(f"{self.name} has stopped: {self.programs.lines(f'{self.name}/out.log')[-3:]}")
-            return self.programs.lines(f"{self.name}/out")
-
-        fields = dict(field.split("=", 1) for field in until(self.name, announcement)[0].split()[1:])
-        self.port = int(fields["https"].rpartition(":")[2])
-        self.address = f"rove://{fields['quic']}?pin={fields['pin']}"
+        listening = self.server.listening()
+        self.port = listening.https_port
+        self.address = listening.address
         until(f"{self.name} to be ready", lambda: request(self.port, "GET", "/readyz").status == 200)

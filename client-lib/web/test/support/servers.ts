@@ -98,9 +98,8 @@ export class Server {
   }
 }
 
-/** Starts `rove-server dev` on a free port. */
-export function startServer(scope: Scope, options: ServerOptions = {}): Promise<Server> {
-  const dir = temporaryDirectory();
+/** Starts `rove-server dev` on a free port, with its data in `dir`. */
+export function startServer(scope: Scope, options: ServerOptions = {}, dir = temporaryDirectory()): Promise<Server> {
   const command = (place: string) => ["dev", "--data-dir", join(dir, "data"), "--listen", place];
   return new Server(scope, dir, command, options).start();
 }
