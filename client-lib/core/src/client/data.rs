@@ -40,7 +40,7 @@ impl Client {
         // The post may have entered the log since the app got its item.
         let seq = item.seq.or_else(|| self.posted_seq(id, item.id).ok())?;
         let is_whole = |event: &&Event| event.seq == seq && !event.extensions.has(PostExtension::Replaced);
-        match self.conversations.feeds.newest_event(id, seq).iter().chain(&conv.last).find(is_whole) {
+        match self.conversations.feeds.newest_event(id, seq).iter().chain(conv.shown_last()).find(is_whole) {
             Some(event) => event.extensions.data(),
             None => self.io.loaded_data.get(id, seq),
         }

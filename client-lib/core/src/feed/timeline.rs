@@ -374,6 +374,10 @@ impl Timeline {
         if event.kind == EventKind::Deletion {
             self.uncount_reply(event.refers_to);
         }
+        // A later event has erased this edit. The line keeps its text until that event arrives.
+        if event.kind == EventKind::Edit && event.content_type == ContentType::Erased {
+            return;
+        }
         let is_known = |seq: &Seq| self.lines.contains_key(seq);
         let target = Some(event.refers_to).filter(is_known).or_else(|| self.targets.get(&event.refers_to).copied());
         let Some((at, line)) = target.and_then(|at| Some((at, self.lines.get_mut(&at)?))) else { return };

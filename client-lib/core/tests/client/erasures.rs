@@ -20,7 +20,7 @@ use super::shell::{Shell, Up, event, opened};
 use super::{ROOM, hello};
 
 /// Sends an entry with this event at the head. Another device has read everything.
-fn tell(shell: &mut Shell, id: ConversationId, head: &Event, journal: Option<(u64, u64)>) {
+pub(super) fn tell(shell: &mut Shell, id: ConversationId, head: &Event, journal: Option<(u64, u64)>) {
     let mut line = InboxLine { read: head.seq, ..line(id, 3, Standing::Normal, head) };
     if let Some((newest, unannounced)) = journal {
         let value = JournalHead::new(MessageId(newest), MessageId(unannounced)).encode_body();
@@ -39,7 +39,7 @@ fn asked(shell: &mut Shell) -> Option<(RequestId, Vec<JournalCursor>)> {
 }
 
 /// Answers that the first message of each conversation is erased. Returns their number.
-fn answer(shell: &mut Shell, until: u64, kind: ErasureKind) -> usize {
+pub(super) fn answer(shell: &mut Shell, until: u64, kind: ErasureKind) -> usize {
     let Some((id, cursors)) = asked(shell) else { return 0 };
     let erasures = vec![message::Erasure::new(kind, Seq(1), Seq(2))];
     let page = |one: &JournalCursor| JournalPage::new(one.conversation, MessageId(until), erasures.clone().into());
@@ -49,7 +49,7 @@ fn answer(shell: &mut Shell, until: u64, kind: ErasureKind) -> usize {
 }
 
 /// Completes all writes, and returns their erasures.
-fn erased(shell: &mut Shell) -> Vec<Erasure> {
+pub(super) fn erased(shell: &mut Shell) -> Vec<Erasure> {
     let mut all = Vec::new();
     while !shell.writes.is_empty() {
         for change in shell.writes.remove(0).iter() {

@@ -38,6 +38,7 @@ mod pauses;
 mod profiles;
 mod read_back;
 mod reading;
+mod replacements;
 mod resolving;
 mod restored;
 mod roaming;

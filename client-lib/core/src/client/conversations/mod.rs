@@ -61,6 +61,7 @@ pub(super) struct Conversations {
     counting: features::counting::Counting,
     deliveries: features::deliveries::Deliveries,
     erasures: features::erasures::Erasures,
+    replacements: features::replacements::Replacements,
     last_messages: features::last_messages::LastMessages,
     shortcut: features::shortcut::Shortcut,
 }
@@ -77,7 +78,7 @@ impl Conversations {
     }
 
     /// Returns the features that react to changes, and what they work with.
-    fn features(&mut self) -> (&mut Base, [&mut dyn Feature; 16]) {
+    fn features(&mut self) -> (&mut Base, [&mut dyn Feature; 17]) {
         (
             &mut self.base,
             [
@@ -95,6 +96,7 @@ impl Conversations {
                 &mut self.counting,
                 &mut self.deliveries,
                 &mut self.erasures,
+                &mut self.replacements,
                 &mut self.last_messages,
                 &mut self.shortcut,
             ],

@@ -16,6 +16,7 @@ impl Conversations {
     pub(crate) fn advance(&mut self, io: &mut Io, nodes: Option<&Nodes>, token: &str) {
         self.base.exchange.advance_inbox(io);
         self.base.exchange.subscriptions.repeat_marks(io, &mut self.base.table);
+        self.replacements.advance(io, &mut self.base);
         expiry::advance(io, &mut self.base, &mut self.feeds);
         self.react(io);
         while let Some(line) = self.healing.advance(io, &mut self.base) {

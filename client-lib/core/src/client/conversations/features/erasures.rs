@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use rove_protocol::ids::{ConversationId, MessageId, Seq};
 use rove_protocol::limits;
-use rove_protocol::message::{self, Body as _, GetErasures, JournalCursor, JournalPage, Response};
+use rove_protocol::message::{self, Body as _, Fetch, GetErasures, JournalCursor, JournalPage, Response};
 use rove_protocol::registry::{ErasureKind, ErrorCode, Method};
 
 use super::Feature;
@@ -79,6 +79,8 @@ impl Erasures {
             && let Some(id) = self.edited.pop_first()
         {
             if let Some(fetch) = base.exchange.rest(&base.table, id) {
+                // An edit after the known head may have replaced the missing one by now.
+                let fetch = Fetch { limit: limits::PAGE_EVENTS, ..fetch };
                 base.exchange.fetches.fetch(FetchTicket::Edits, fetch);
                 self.is_fetching = true;
             }
@@ -154,6 +156,9 @@ impl Erasures {
                 self.edited.insert(id);
             }
             erasing::without_event(&mut base.table, io, id, erasure);
+        }
+        if base.table.get(id).is_some_and(|conv| conv.outdated_last().is_some()) {
+            self.edited.insert(id);
         }
         match self.due.get_mut(&id) {
             // The text may be on its way.

@@ -184,6 +184,19 @@ impl Feature for LastMessages {
             self.want(io, base, id, &listing.named);
             self.closed.extend(closed_last(base, id).map(|_| id));
         }
+        let is_awaited = match changed {
+            Changed::Listed(_) => true,
+            // A device that lacks at most a page fetches all of it, with the edit.
+            Changed::Replacing { .. } => base.exchange.rest(&base.table, id).is_none(),
+            _ => false,
+        };
+        // The list shows the old text only for a moment, so its edit cannot wait.
+        if is_awaited
+            && let Some(wanted) = self.wanted.iter_mut().find(|one| one.conversation == id)
+            && base.table.get(id).is_some_and(|conv| conv.outdated_last().is_some())
+        {
+            wanted.at_ms = io.now_ms();
+        }
     }
 
     fn link_event(&mut self, _: &mut Io, _: &mut Base, event: &LinkEvent) {

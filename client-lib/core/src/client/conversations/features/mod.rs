@@ -23,6 +23,7 @@
 //! | `last_messages` | last messages that inbox entries name and do not contain |
 //! | `shortcut` | events that went to the old address of the session |
 //! | `erasures` | texts that were erased without an event for this device |
+//! | `replacements` | old texts that stay on the screen until their edits arrive |
 //! | `expiry` | disappearing messages |
 //! | `typing` | who is typing |
 
@@ -43,6 +44,7 @@ pub(crate) mod pages;
 pub(crate) mod posts;
 pub(crate) mod preferences;
 pub(crate) mod reading;
+pub(crate) mod replacements;
 pub(crate) mod resolving;
 pub(crate) mod shortcut;
 pub(crate) mod typing;

@@ -17,6 +17,8 @@ pub(crate) enum Changed {
     Unavailable(UnavailableRange),
     /// Texts were erased without an event.
     Erased(Erasure),
+    /// The store has lost a text for an edit that is on its way. [`Changed::Erased`] follows.
+    Replacing { message: Seq, edit: Seq },
     /// The device may have texts that the server's journal names.
     Journal,
     /// An inbox entry and its events were taken.

@@ -48,7 +48,7 @@ pub struct Conversation {
     pub(super) retried: BTreeMap<LocalId, LocalId>,
 }
 
-/// What is on its way between a conversation and the server or the disk. No list shows it.
+/// What is on its way between a conversation and the server or the disk.
 #[derive(Debug, Default)]
 pub(crate) struct Transit {
     /// Whether the stream brings no events, because the group is large (D14).
@@ -78,6 +78,8 @@ pub(crate) struct Transit {
     pub(crate) early_timer_s: Option<u64>,
     /// The last erasures below the range. A page that is on its way may still have their texts.
     pub(super) erased_below: Vec<Erasure>,
+    /// An edit that is on its way, and the last event as it was before. It is never stored.
+    pub(crate) replaced_last: Option<(Seq, Box<Event>)>,
 }
 
 impl Conversation {
@@ -120,6 +122,28 @@ impl Conversation {
             _ => erasure.apply(last).or(self.last.take()),
         };
         self.row.last_event = self.last.as_ref().map(|last| last.encode_body().into()).unwrap_or_default();
+    }
+
+    /// Like [`Conversation::erase_last`], but the list shows the text until `edit` arrives.
+    pub(super) fn replace_last(&mut self, erasure: &Erasure, edit: Seq) {
+        let old = self.last.clone();
+        self.erase_last(erasure);
+        if old != self.last {
+            self.transit.replaced_last = old.map(|old| (edit, Box::new(old)));
+        }
+    }
+
+    /// Returns the last event with its old text, while the list waits for the new one.
+    pub(crate) fn outdated_last(&self) -> Option<&Event> {
+        let (_, old) = self.transit.replaced_last.as_ref()?;
+        let last = self.last.as_ref()?;
+        let is_same = last.seq == old.seq && last.kind == old.kind && last.content_type != ContentType::Erased;
+        (is_same && last.extensions.has(PostExtension::Replaced)).then_some(old)
+    }
+
+    /// Returns the event that the list shows.
+    pub(crate) fn shown_last(&self) -> Option<&Event> {
+        self.outdated_last().or(self.last.as_ref())
     }
 
     /// Returns false if the account has left, or blocks the other one.

@@ -98,8 +98,26 @@ pub(crate) fn without_event(table: &mut Table, io: &mut Io, id: ConversationId, 
     {
         *unheld = 0;
     }
-    conv.erase_last(&erasure);
     in_store(conv, io, erasure.clone());
+    let held = conv.row.held;
+    let replacing = match erasure {
+        Erasure::Edited { message, before, is_visible: true } if held.cursor < before.max(held.head) => {
+            conv.replace_last(&erasure, before);
+            Some(Changed::Replacing { message, edit: before })
+        }
+        _ => {
+            conv.erase_last(&erasure);
+            conv.transit.replaced_last.take_if(|(_, old)| erasure.apply(old).is_some());
+            None
+        }
+    };
     lost::change(table, io, id, |lost| lost.follow(&erasure));
-    table.record(id, Changed::Erased(erasure));
+    table.record(id, replacing.unwrap_or(Changed::Erased(erasure)));
+}
+
+/// Ends [`Changed::Replacing`]: the list and the feeds lose the old text too.
+pub(crate) fn replaced(table: &mut Table, id: ConversationId, message: Seq, edit: Seq) {
+    let Some(conv) = table.all.edit_known(id) else { return };
+    conv.transit.replaced_last.take_if(|(awaited, _)| *awaited == edit);
+    table.record(id, Changed::Erased(Erasure::Edited { message, before: edit, is_visible: true }));
 }
