@@ -10,6 +10,7 @@ pub(crate) use rove_client_core::consent::{Report, Standing};
 pub(crate) use rove_client_core::drafts::{DraftSubject, RefusedEdit, SavedDraft};
 pub(crate) use rove_client_core::encryption::{EncryptionNotice, EncryptionStatus, KeyWarning, Readers, SafetyNumber};
 pub(crate) use rove_client_core::error::{Error, Outage, OutageCause};
+pub(crate) use rove_client_core::feed::FeedState;
 pub(crate) use rove_client_core::feed::timeline::{End, LINES};
 pub(crate) use rove_client_core::files::{Attachment, Progress};
 pub(crate) use rove_client_core::format::{Span, SpanKind, spans};
@@ -19,7 +20,10 @@ pub(crate) use rove_client_core::outbox::Cancel;
 pub(crate) use rove_client_core::people::{FoundPeople, FoundPerson, PeopleOptions};
 pub(crate) use rove_client_core::preference::Flag;
 pub(crate) use rove_client_core::push::{PushRegistration, PushTarget};
-pub(crate) use rove_client_core::search::{Found, Part, Partial, SearchQuery, SearchResults, TypedSearch, Wanted};
+pub(crate) use rove_client_core::receipts::Tick;
+pub(crate) use rove_client_core::search::{
+    Found, Part, Partial, SearchDate, SearchQuery, SearchResults, TypedSearch, Wanted,
+};
 pub(crate) use rove_client_core::settings::{History, SettingChange};
 pub(crate) use rove_client_core::threads::FollowedThread;
 pub(crate) use rove_client_core::timeline::{Content, Delivery, ItemId, Protection, Replies, TimelineItem};

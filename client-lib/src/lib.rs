@@ -78,16 +78,17 @@ pub use rove_client_core::encryption::{
     EncryptionNotice, EncryptionStatus, KeyWarning, Protection, Readers, SafetyNumber,
 };
 pub use rove_client_core::error::{Error, ErrorKind, Obstacle, Outage, OutageCause, describe, describe_wait};
-pub use rove_client_core::feed::Change;
+pub use rove_client_core::feed::{Change, FeedState};
 pub use rove_client_core::files::{AvatarId, Format, Progress, clean_name};
-pub use rove_client_core::format::{Span, SpanKind, Style, spans};
+pub use rove_client_core::format::{Span, SpanKind, Style, has_marks, spans};
 pub use rove_client_core::join::{GroupLink, GroupPreview, Joined, LinkOptions};
 pub use rove_client_core::loss::{Loss, LossReason, UnsentItem, UnsentKind};
 pub use rove_client_core::outbox::{Cancel, Outcome};
 pub use rove_client_core::people::{FoundPeople, FoundPerson, PeopleOptions};
 pub use rove_client_core::preference::Flag;
 pub use rove_client_core::push::{PushRegistration, PushTarget};
-pub use rove_client_core::search::{Found, Part, Partial, SearchQuery, SearchResults, TypedSearch, Wanted};
+pub use rove_client_core::receipts::Tick;
+pub use rove_client_core::search::{Found, Part, Partial, SearchDate, SearchQuery, SearchResults, TypedSearch, Wanted};
 pub use rove_client_core::settings::{History, SettingChange, describe_seconds};
 pub use rove_client_core::threads::FollowedThread;
 pub use rove_client_core::timeline::{Content, Delivery, ItemId, LocalId, Replies, TimelineItem};

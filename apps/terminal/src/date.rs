@@ -20,6 +20,20 @@ pub fn parse(text: &str, zone: &TimeZone, now_ms: u64) -> Result<u64, String> {
 mod tests {
     use super::*;
 
+    /// The commands read more forms than a search field of the SDKs, such as several words.
+    #[test]
+    fn a_date_of_the_sdks_means_the_same_here() {
+        let words = "2025-01-31 2025/1/31 31.01.2025 1/31/2025 31-Jan-2025 20250131 2025 2025-01 24-dec 1-mar \
+                     yesterday mon now 3d 2w 90m 1h30m 1mo 1y 10:30 9pm 2025-01-31T18:00+02:00 @1738339200 99999d \
+                     01/02/2025 2025-02-30 soon";
+        for now_ms in (19_700..20_500).step_by(5).map(|day| day * 86_400_000 + 3_600_000) {
+            for word in words.split(' ') {
+                let of_sdks = rove_client::SearchDate::parse(word, now_ms, now_ms).map(|date| date.time_ms);
+                assert_eq!(parse(word, &TimeZone::UTC, now_ms).ok(), of_sdks, "{word} at {now_ms}");
+            }
+        }
+    }
+
     #[test]
     fn a_date_without_offset_is_in_the_local_time_zone() {
         const HOUR: u64 = 3_600_000;

@@ -1,6 +1,5 @@
 // An account with more conversations than the first page of the list has.
 
-import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -10,7 +9,6 @@ import { Client } from "rove-client";
 import { program } from "../../../client-lib/web/test/support/basics.ts";
 import { first } from "../../../client-lib/web/test/support/feeds.ts";
 import { PASSWORD, type Server, launch, startCluster } from "../../../client-lib/web/test/support/index.ts";
-import { parseDate } from "../src/list/dates.ts";
 import { inspect } from "./looks.ts";
 import { steps } from "./steps.ts";
 import { Tab, env } from "./tab.ts";
@@ -38,27 +36,6 @@ async function importChannels(server: Server, names: string[]): Promise<void> {
   const args = ["admin", "import", "slack", dir, "--source", "old", "--same", "alice,bob"];
   await promisify(execFile)(program("rove-server"), args, { env: { ROVE_CONFIG: join(server.dir, "rove.toml") } });
 }
-
-test("the dates of a search are read as in the terminal", () => {
-  // A Tuesday.
-  const now = new Date("2026-03-31T12:00");
-  const cases = {
-    "2025-01-31T00:00": "2025-01-31 2025/1/31 31.01.2025 1/31/2025 31-Jan-2025 20250131 ２０２５年1月31日",
-    "2025-01-01T00:00": "2025 2025-01 january-2025",
-    "2025-12-24T00:00": "24-dec dec-24",
-    "2026-03-30T00:00": "Yesterday mon",
-    "2026-03-31T10:30": "90m 1h30m 10:30 10:30am 2026-03-31T10:30",
-    "2026-02-28T12:00": "1mo",
-    "2025-01-31T16:00Z": "2025-01-31T16:00:00Z 2025-01-31T18:00+02:00 @1738339200",
-    "1970-01-01T00:00Z": "99999d 1960",
-  };
-  for (const [moment, words] of Object.entries(cases)) {
-    for (const word of words.split(" ")) assert.equal(parseDate(word, now), Date.parse(moment), word);
-  }
-  for (const word of "soon 3 3x - 2025-02-30 2025-13 2025-foo 01/02/2025 31.01.25 25:00 9:00+99:99".split(" ")) {
-    assert.equal(parseDate(word, now), undefined, word);
-  }
-});
 
 test("chromium: nothing depends on the first page of the list", async (t) => {
   const step = steps(t);

@@ -133,7 +133,7 @@ async function talk({ step, alice, bob }: World, direct: Conversation): Promise<
     await alice.send("Hi Bob, **good** to hear from you");
     await alice.sees("good", ".text strong");
     await direct.markRead((await itemOf(direct, "Hi Bob, **good** to hear from you")).id);
-    await alice.element("[data-receipt=Read]");
+    await alice.element("[data-receipt=read]");
     await alice.act("Hi Bob", "Seen by");
     await alice.sees("@bob", "li");
     await alice.click("Close");

@@ -11,6 +11,26 @@ pub(crate) mod total;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::messages::timeline::ItemId;
+
+/// What an app knows of a feed besides its items. A new state always comes with a [`Change`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct FeedState {
+    /// True if the list contains the newest item.
+    pub is_newest: bool,
+    /// True if a timeline does not reach the beginning of its conversation or thread.
+    pub has_older: bool,
+    /// The message at which a timeline of unread messages has opened. It stays when it is read.
+    pub first_unread: Option<ItemId>,
+}
+
+impl Default for FeedState {
+    fn default() -> Self {
+        Self { is_newest: true, has_older: false, first_unread: None }
+    }
+}
+
 /// A change of a list. Changes have to be applied in order.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Change<T> {

@@ -12,7 +12,7 @@ use std::sync::Arc;
 
 use futures::FutureExt as _;
 use parking_lot::Mutex;
-use rove_client::{Change, Client, Feed};
+use rove_client::{Change, Client, Feed, FeedState};
 use tokio_util::sync::CancellationToken;
 
 use crate::error::RoveError;
@@ -40,50 +40,50 @@ struct Given<T> {
     changes: Vec<Change<T>>,
     /// The list after all changes.
     items: Vec<T>,
-    is_newest: bool,
+    state: FeedState,
     /// The newest set has changed since a call received it. So two loops with its number may have
     /// different lists.
     amended: bool,
 }
 
-/// The number of the changes, the changes, and whether the list contains the newest item.
-type Numbered<T> = (i64, Vec<Change<T>>, bool);
+/// The number of the changes, the changes, and the state after them.
+type Numbered<T> = (i64, Vec<Change<T>>, FeedState);
 
 impl<T: Clone> Given<T> {
     fn new() -> Self {
-        Self { number: 0, changes: Vec::new(), items: Vec::new(), is_newest: true, amended: false }
+        Self { number: 0, changes: Vec::new(), items: Vec::new(), state: FeedState::default(), amended: false }
     }
 
-    fn apply(&mut self, changes: Vec<Change<T>>, is_newest: bool) {
+    fn apply(&mut self, changes: Vec<Change<T>>, state: FeedState) {
         for change in changes {
             change.apply(&mut self.items);
         }
-        self.is_newest = is_newest;
+        self.state = state;
     }
 
-    fn add(&mut self, changes: Vec<Change<T>>, is_newest: bool) {
-        self.apply(changes.clone(), is_newest);
+    fn add(&mut self, changes: Vec<Change<T>>, state: FeedState) {
+        self.apply(changes.clone(), state);
         self.number += 1;
         self.changes = if std::mem::take(&mut self.amended) { self.whole() } else { changes };
     }
 
     /// Adds changes for a call that has received nothing. It may repeat a cancelled call, so the
     /// newest set keeps its number.
-    fn add_for_first_call(&mut self, changes: Vec<Change<T>>, is_newest: bool) {
+    fn add_for_first_call(&mut self, changes: Vec<Change<T>>, state: FeedState) {
         if self.number == 0 {
-            return self.add(changes, is_newest);
+            return self.add(changes, state);
         }
-        self.apply(changes, is_newest);
+        self.apply(changes, state);
         (self.changes, self.amended) = (self.whole(), true);
     }
 
     /// Returns the changes after the set `received`. `None` if there are none.
     fn lacking(&mut self, received: i64) -> Option<Numbered<T>> {
         if self.amended && self.number == received {
-            self.add(Vec::new(), self.is_newest);
+            self.add(Vec::new(), self.state);
         }
         let changes = || if self.number == received.saturating_add(1) { self.changes.clone() } else { self.whole() };
-        (self.number != received).then(|| (self.number, changes(), self.is_newest))
+        (self.number != received).then(|| (self.number, changes(), self.state))
     }
 
     fn whole(&self) -> Vec<Change<T>> {
@@ -120,7 +120,7 @@ impl<T: Clone + Send + 'static> Open<T> {
             }
             let Ok(mut feed) = self.feed.get() else { return Ok(None) };
             match feed.next().await.map_err(RoveError::from) {
-                Ok(changes) => self.given.lock().add(changes, feed.is_newest()),
+                Ok(changes) => self.given.lock().add(changes, feed.state()),
                 // The state of the connection shows the reason.
                 Err(RoveError::Closed { .. } | RoveError::LoggedOut { .. }) => return Ok(None),
                 Err(error) => return Err(error),
@@ -135,7 +135,7 @@ impl<T: Clone + Send + 'static> Open<T> {
         if let (Ok(_waiting), Ok(mut feed)) = (self.waiting.try_lock(), self.feed.get())
             && let Some(Ok(changes)) = feed.next().now_or_never()
         {
-            self.given.lock().add_for_first_call(changes, feed.is_newest());
+            self.given.lock().add_for_first_call(changes, feed.state());
         }
     }
 
@@ -183,6 +183,12 @@ macro_rules! feed {
             /// Whether the list contains the newest item. If it does, new items appear
             /// automatically.
             pub is_newest: bool,
+            /// True if this is a timeline in which `older` can load more.
+            #[uniffi(default = false)]
+            pub has_older: bool,
+            /// The id of the message at which `unread_timeline` has opened. It stays once read.
+            #[uniffi(default = None)]
+            pub first_unread: Option<String>,
         }
 
         $(#[doc = $doc])+
@@ -212,10 +218,12 @@ macro_rules! feed {
             pub async fn next(&self, received: i64) -> Result<Option<$changes>, RoveError> {
                 let next = self.open.clone().next(received).await?;
                 let Ok(client) = self.open.client.get() else { return Ok(None) };
-                Ok(next.map(|(number, changes, is_newest)| $changes {
+                Ok(next.map(|(number, changes, state)| $changes {
                     number,
                     changes: changes.into_iter().map(|change| $change::new(change, &client, self.place)).collect(),
-                    is_newest,
+                    is_newest: state.is_newest,
+                    has_older: state.has_older,
+                    first_unread: state.first_unread.map(|id| id.to_string()),
                 }))
             }
 
@@ -300,10 +308,10 @@ mod tests {
                 };
                 single &= step == 0;
                 if *received == 0 && !pending.is_empty() {
-                    given.add_for_first_call(std::mem::take(&mut pending), true);
+                    given.add_for_first_call(std::mem::take(&mut pending), FeedState::default());
                 }
                 if given.lacking(*received).is_none() && !pending.is_empty() {
-                    given.add(std::mem::take(&mut pending), true);
+                    given.add(std::mem::take(&mut pending), FeedState::default());
                 }
                 match given.lacking(*received) {
                     None => assert_eq!(*list, items),

@@ -5,10 +5,12 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use rove_client_core::client::{Client as Core, Command, ConversationQuery, FeedId, Shows};
-use rove_client_core::feed::Change;
 use rove_client_core::feed::timeline::End;
+use rove_client_core::feed::{Change, FeedState};
+use rove_client_core::receipts::Tick;
 use rove_client_core::timeline::TimelineItem;
 use rove_client_core::types::{ConnectionState, ConversationSummary, Person, Version};
+use rove_protocol::ids::{ConversationId, Seq};
 use rove_protocol::registry::ErrorCode;
 use tokio::sync::watch;
 
@@ -40,14 +42,13 @@ pub struct Feed<T> {
     open: Arc<Open>,
     version: watch::Receiver<Version>,
     take: fn(&mut Core, FeedId) -> Vec<Change<T>>,
-    /// True if the app's copy of the list contains the newest item.
-    is_newest: bool,
+    state: FeedState,
 }
 
 impl<T> Clone for Feed<T> {
     fn clone(&self) -> Self {
         let (open, version) = (self.open.clone(), self.version.clone());
-        Self { open, version, take: self.take, is_newest: self.is_newest }
+        Self { open, version, take: self.take, state: self.state }
     }
 }
 
@@ -96,7 +97,7 @@ impl<T> Feed<T> {
             open: Arc::new(Open { client: client.clone(), id, _conversation: conversation }),
             version,
             take,
-            is_newest: true,
+            state: FeedState::default(),
         }
     }
 
@@ -116,8 +117,9 @@ impl<T> Feed<T> {
             self.version.borrow_and_update();
             let changes = {
                 let mut core = inner.client_now();
-                self.is_newest = core.is_newest(self.open.id);
-                (self.take)(&mut core, self.open.id)
+                let changes = (self.take)(&mut core, self.open.id);
+                self.state = core.feed_state(self.open.id);
+                changes
             };
             if !changes.is_empty() {
                 return Ok(changes);
@@ -139,12 +141,31 @@ impl<T> Feed<T> {
     /// If the user has scrolled far back in a timeline, a new timeline is the quickest way to the
     /// newest message.
     pub fn is_newest(&self) -> bool {
-        self.is_newest
+        self.state.is_newest
+    }
+
+    /// Returns the state of the list after the last changes: whether a timeline has older items,
+    /// and its first unread message.
+    pub fn state(&self) -> FeedState {
+        self.state
     }
 
     fn more(&self, end: End, items: usize) -> impl Future<Output = Result<bool, Error>> + Send + use<T> {
         let open = self.open.clone();
         async move { open.client.api().more(open.id, end, items).await }
+    }
+}
+
+impl Client {
+    /// Returns the tick of an own message that is not refused. Only a message in an open timeline
+    /// gets beyond [`Tick::Stored`]. That feed sends the item again when its tick changes.
+    pub fn tick(&self, conversation: ConversationId, item: &TimelineItem) -> Option<Tick> {
+        self.inner.client_now().tick(conversation, item)
+    }
+
+    /// Returns the seq from which a conversation, or the thread of this root, has unread messages.
+    pub fn unread_from(&self, conversation: ConversationId, thread: Option<Seq>) -> Option<Seq> {
+        self.inner.client_listing(conversation).unread_from(conversation, thread)
     }
 }
 

@@ -19,6 +19,8 @@ export interface Calls {
   "searchHistory": { args: T.HistorySearchOptions & { text: string }; result: T.SearchResults };
   "searchDiscloses": { args: { conversation?: string }; result: boolean };
   "parseSearch": { args: { line: string }; result: T.TypedSearch };
+  "parseSearchDate": { args: { word: string; nowMs: number; localNowMs: number }; result: T.SearchDate | undefined };
+  "hasMarks": { args: { text: string }; result: boolean };
   "findAuthor": { args: { name: string; local?: boolean }; result: string | undefined };
   "findAccounts": { args: { handles: readonly string[] }; result: T.Account[] };
   "findPeople": { args: T.PeopleOptions & { text: string }; result: T.FoundPeople };
@@ -208,6 +210,8 @@ export interface Posting {
 export interface Changes {
   readonly changes: readonly Splice[];
   readonly isNewest: boolean;
+  readonly hasOlder: boolean;
+  readonly firstUnread?: string;
 }
 
 /** Replaces `remove` items from the index `at`. Without `remove`, it replaces all items. */

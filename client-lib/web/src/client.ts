@@ -528,9 +528,25 @@ export class Client {
   }
 
   /**
+   * Reads a date of a search, such as "2025-01-31", "yesterday", "9:30" or "3d". A word with two
+   * meanings is no date. `localNowMs` is `nowMs` plus the present offset of the time zone.
+   */
+  async parseSearchDate(word: string, nowMs: number, localNowMs: number): Promise<T.SearchDate | undefined> {
+    return this.#caller.call("parseSearchDate", { word, nowMs, localNowMs });
+  }
+
+  /**
+   * Returns whether formatting could change a text. After the user has pasted such a text, send the
+   * message without `formatted`.
+   */
+  async hasMarks(text: string): Promise<boolean> {
+    return this.#caller.call("hasMarks", { text });
+  }
+
+  /**
    * Returns the id of the account with this handle, or else of the only one with this word in its
    * name. If `local` is set, or there is no connection within 3 s, only the accounts that this
-   * device knows are searched.
+   * device knows are searched. "me" is this account, unless another one has that name.
    */
   async findAuthor(name: string, local = false): Promise<string | undefined> {
     return this.#caller.call("findAuthor", { name, local });

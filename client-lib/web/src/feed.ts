@@ -31,6 +31,8 @@ export class Feed<T> implements AsyncIterable<readonly T[]> {
   readonly #siblings: Set<Feed<unknown>> | undefined;
   #items: readonly T[] = [];
   #isNewest = true;
+  #hasOlder = false;
+  #firstUnread: string | undefined;
   #isClosed = false;
 
   /** @internal */
@@ -49,6 +51,16 @@ export class Feed<T> implements AsyncIterable<readonly T[]> {
   /** True if `items` contains the newest item. New items then appear by themselves. */
   get isNewest(): boolean {
     return this.#isNewest;
+  }
+
+  /** True if this is a timeline in which `older` can load more. */
+  get hasOlder(): boolean {
+    return this.#hasOlder;
+  }
+
+  /** The id of the message at which `unreadTimeline` has opened. It stays when it is read. */
+  get firstUnread(): string | undefined {
+    return this.#firstUnread;
   }
 
   /**
@@ -107,11 +119,14 @@ export class Feed<T> implements AsyncIterable<readonly T[]> {
     return { ...this.#shows, items, position: this.#isNewest ? undefined : middle.position };
   }
 
-  #apply({ changes, isNewest }: Changes): void {
+  #apply({ changes, isNewest, hasOlder, firstUnread }: Changes): void {
     const items = [...this.#items];
     for (const { at, remove = items.length, insert } of changes) items.splice(at, remove, ...(insert as T[]));
     this.#items = items;
     this.#isNewest = isNewest;
+    this.#hasOlder = hasOlder;
+    // A new engine opens the feed again, when the message may be read.
+    this.#firstUnread ??= firstUnread;
   }
 }
 

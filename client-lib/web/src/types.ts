@@ -466,6 +466,8 @@ export interface ConversationSummary {
   readonly drafts: readonly SavedDraft[];
   /** The own edits that the server has refused, oldest first. */
   readonly refusedEdits: readonly RefusedEdit[];
+  /** The position from which messages are unread, if any are. */
+  readonly unreadFrom?: number;
 }
 
 /** The content of a composer. Mentions are part of the text, as `@handle`. */
@@ -526,10 +528,18 @@ export interface TypedSearch {
   readonly here: boolean;
   /** True after `has:file`. */
   readonly files: boolean;
-  /** The value of `since:`. The app reads the date, because only the app has the time zone. */
+  /** The value of `since:`, for `Client.parseSearchDate`. */
   readonly since?: string;
   /** The value of `before:`. */
   readonly before?: string;
+}
+
+/** The moment that the value of `since:` or `before:` names. */
+export interface SearchDate {
+  /** In milliseconds of the Unix epoch, unless it `isLocal`. 0 for all times before 1970. */
+  readonly timeMs: number;
+  /** True if `timeMs`, read as UTC, is a date and a time in the user's time zone. */
+  readonly isLocal: boolean;
 }
 
 /** Data that a member has sent to those who are online, such as a position. */
@@ -774,7 +784,21 @@ export interface TimelineItem {
   readonly isFromBot: boolean;
   /** The `userId` of the author's profile, once the device has loaded it. */
   readonly authorUserId?: string;
+  /**
+   * How far an own message has come, unless it is refused. Only a message in an open timeline gets
+   * beyond `stored`.
+   */
+  readonly tick?: Tick;
 }
+
+/**
+ * How far an own message has come. Members who joined after the message do not count.
+ * - `sending`: The server has not confirmed the message yet.
+ * - `delivered`: All other members have received the message.
+ * - `read`: All other members have read the message.
+ * - `stored`: The server has stored the message.
+ */
+export type Tick = "sending" | "delivered" | "read" | "stored";
 
 /** An item of an encrypted conversation that is no readable message. */
 export interface EncryptionNotice {

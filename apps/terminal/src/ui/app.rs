@@ -115,7 +115,6 @@ enum Done {
     Decided(Result<String, rove_client::Error>),
     Older(ConversationId, Result<bool, rove_client::Error>),
     Newer(ConversationId, Result<bool, rove_client::Error>),
-    Others(ConversationId, Result<u32, rove_client::Error>),
     Members(Result<Vec<(AccountInfo, Role)>, rove_client::Error>),
     Handles(ConversationId, Result<Vec<(AccountInfo, Role)>, rove_client::Error>),
     People(ConversationId, Result<rove_client::FoundPeople, rove_client::Error>),
@@ -405,8 +404,6 @@ impl App {
             Done::Decided(result) => {
                 self.state.notice = Some(result.unwrap_or_else(|error| explain::error(&error)));
                 self.refresh_rows();
-                // An invited account could not count the members.
-                self.count_members();
             }
             // The user writes in another place by now.
             Done::Made(visit, Ok(_)) if visit != self.visit => {
@@ -457,15 +454,7 @@ impl App {
                     }
                 }
             }
-            Done::Others(id, Ok(count)) => {
-                if let Some(open) = self.open.as_mut().filter(|open| open.conversation.id() == id) {
-                    open.others = usize::try_from(count).ok().map(|count| count.saturating_sub(1));
-                    self.refresh_pane();
-                }
-            }
-            // Without the number of members, no message is marked as received or read by all.
-            Done::Others(_, Err(_))
-            | Done::Outsiders(..)
+            Done::Outsiders(..)
             | Done::LinkCreated(_)
             | Done::Loaded(..)
             | Done::Following(..)

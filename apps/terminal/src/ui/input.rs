@@ -40,8 +40,7 @@ impl Input {
     /// Inserts text that the user has not typed. If it has marks, the whole input becomes literal,
     /// because formatting would damage a password or a program.
     pub fn paste(&mut self, text: &str) {
-        self.is_literal |= ["**", "__", "~~", "`"].iter().any(|mark| text.contains(mark))
-            || text.lines().any(|line| line.starts_with('>'));
+        self.is_literal |= rove_client::has_marks(text);
         self.insert(text);
     }
 

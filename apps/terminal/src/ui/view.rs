@@ -7,8 +7,8 @@ use rove_client::registry::{
     ConversationKind, ErrorCode, EventKind, NotifyLevel, PresenceStatus, Role, UnavailableReason,
 };
 use rove_client::{
-    AccountInfo, Client, ConnectionState, Content, ConversationSummary, Delivery, Outage, Person, PresenceInfo,
-    PresenceMap, SettingChange, Standing, TimelineItem,
+    AccountInfo, Client, ConnectionState, Content, ConversationSummary, Delivery, Outage, PresenceInfo, PresenceMap,
+    SettingChange, Standing, Tick, TimelineItem,
 };
 
 use super::rich;
@@ -178,29 +178,16 @@ pub fn peer_presence(summary: &ConversationSummary, online: &PresenceMap) -> Opt
     summary.peer.as_ref().and_then(|peer| online.get(&peer.account)).map(presence)
 }
 
-/// Returns the progress of an own message. `others` is the number of other members, if it is known.
-pub fn mark(item: &TimelineItem, receipts: &[Person], others: Option<usize>) -> Mark {
-    if !item.mine || !matches!(item.content, Content::Text(_) | Content::Deleted) {
-        return Mark::None;
-    }
-    match item.delivery {
-        Delivery::Queued => Mark::Queued,
-        Delivery::Sent => Mark::Sent,
-        Delivery::Refused(code) => Mark::Failed(rove_client::describe(code)),
-        Delivery::Posted => {
-            let Some(seq) = item.seq else { return Mark::Posted };
-            // The message is marked as received or read only if this is true for all other members.
-            if others.is_none_or(|others| others == 0 || receipts.len() < others) {
-                return Mark::Posted;
-            }
-            if receipts.iter().all(|receipt| receipt.read >= seq) {
-                Mark::Read
-            } else if receipts.iter().all(|receipt| receipt.delivered.max(receipt.read) >= seq) {
-                Mark::Delivered
-            } else {
-                Mark::Posted
-            }
-        }
+/// Returns the sign for the progress of an own message.
+fn mark(delivery: Delivery, tick: Option<Tick>) -> Mark {
+    match (delivery, tick) {
+        (Delivery::Refused(code), _) => Mark::Failed(rove_client::describe(code)),
+        (_, None) => Mark::None,
+        (Delivery::Queued, _) => Mark::Queued,
+        (Delivery::Sent, _) => Mark::Sent,
+        (_, Some(Tick::Read)) => Mark::Read,
+        (_, Some(Tick::Delivered)) => Mark::Delivered,
+        _ => Mark::Posted,
     }
 }
 
@@ -210,8 +197,7 @@ pub fn items(
     timeline: &[TimelineItem],
     me: AccountId,
     names: &mut Names,
-    receipts: &[Person],
-    others: Option<usize>,
+    tick: &dyn Fn(&TimelineItem) -> Option<Tick>,
     forbidden: &str,
     caution: &dyn Fn(&TimelineItem) -> Option<Caution>,
 ) -> Vec<Item> {
@@ -236,7 +222,7 @@ pub fn items(
             is_warning: item.notice().is_some_and(|notice| notice.is_warning()),
             mark: match item.delivery {
                 Delivery::Refused(ErrorCode::Forbidden) => Mark::Failed(forbidden.to_owned()),
-                _ => mark(item, receipts, others),
+                delivery => mark(delivery, tick(item)),
             },
             reply_to: (item.refers_to > Seq(0)).then(|| {
                 let quoted = texts.get(&item.refers_to).copied();
@@ -426,38 +412,22 @@ mod tests {
         }
     }
 
-    fn receipt(account: u64, delivered: u64, read: u64) -> Person {
-        Person { account: AccountId(account), delivered: Seq(delivered), read: Seq(read), is_typing: false }
-    }
-
-    #[test]
-    fn a_mark_is_true_for_all_other_members() {
-        let item = own(Delivery::Posted, Some(5));
-        assert_eq!(mark(&item, &[], Some(1)), Mark::Posted);
-        assert_eq!(mark(&item, &[receipt(2, 5, 4)], Some(1)), Mark::Delivered);
-        assert_eq!(mark(&item, &[receipt(2, 5, 5)], Some(1)), Mark::Read);
-        assert_eq!(mark(&item, &[receipt(2, 5, 5)], Some(2)), Mark::Posted, "the third member has received nothing");
-        assert_eq!(mark(&item, &[receipt(2, 5, 5), receipt(3, 5, 0)], Some(2)), Mark::Delivered);
-        assert_eq!(mark(&item, &[receipt(2, 5, 5)], None), Mark::Posted);
-        assert_eq!(mark(&item, &[receipt(2, 0, 5)], Some(1)), Mark::Read, "read implies delivered");
-    }
-
     #[test]
     fn pending_and_rejected_posts_have_their_own_marks() {
-        assert_eq!(mark(&own(Delivery::Queued, None), &[], Some(1)), Mark::Queued);
-        assert_eq!(mark(&own(Delivery::Sent, None), &[], Some(1)), Mark::Sent);
-        let refused = own(Delivery::Refused(ErrorCode::Forbidden), None);
-        assert_eq!(mark(&refused, &[], Some(1)), Mark::Failed("not a member, or no permission".into()));
+        assert_eq!(mark(Delivery::Queued, Some(Tick::Sending)), Mark::Queued);
+        assert_eq!(mark(Delivery::Sent, Some(Tick::Sending)), Mark::Sent);
+        let refused = Delivery::Refused(ErrorCode::Forbidden);
+        assert_eq!(mark(refused, None), Mark::Failed("not a member, or no permission".into()));
         let mut names = Names::default();
         let cancelled = own(Delivery::Refused(ErrorCode::Cancelled), None);
-        assert_eq!(items(&[cancelled], AccountId(1), &mut names, &[], Some(1), "", &|_| None), []);
+        assert_eq!(items(&[cancelled], AccountId(1), &mut names, &|_| None, "", &|_| None), []);
     }
 
     #[test]
     fn consecutive_messages_of_blocked_accounts_are_folded() {
         let blocked = |seq| TimelineItem { content: Content::Blocked, ..own(Delivery::Posted, Some(seq)) };
         let timeline = [blocked(1), blocked(2), own(Delivery::Posted, Some(3)), blocked(4)];
-        let items = items(&timeline, AccountId(1), &mut Names::default(), &[], None, "", &|_| None);
+        let items = items(&timeline, AccountId(1), &mut Names::default(), &|_| None, "", &|_| None);
         assert_eq!((items.len(), &items[0].body), (3, &Body::Notice("2 messages of blocked accounts".into())));
     }
 

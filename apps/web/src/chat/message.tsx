@@ -152,10 +152,10 @@ function Tools({ item, pane, openMenu }: { item: TimelineItem; pane: Pane; openM
 }
 
 const RECEIPTS = {
-  Sending: { name: "clock", label: t("Sending") },
-  Sent: { name: "check", label: t("Sent") },
-  Delivered: { name: "checks", label: t("Delivered") },
-  Read: { name: "checks", label: t("receipt|Read") },
+  sending: { name: "clock", label: t("Sending") },
+  stored: { name: "check", label: t("Sent") },
+  delivered: { name: "checks", label: t("Delivered") },
+  read: { name: "checks", label: t("receipt|Read") },
 } as const;
 
 /** The time and the small signs of a message. */
@@ -163,14 +163,9 @@ function Facts({ item }: { item: TimelineItem }) {
   const chat = useChat();
   const { position = 0, timeMs, expiresMs, upload } = item;
   const isPinned = useComputed(() => chat.summary.value.settings.pins.includes(position)).value;
-  const receipt = useComputed(() => {
-    if (!position) return "Sending";
-    if (chat.readByAll.value >= position) return "Read";
-    return chat.deliveredToAll.value >= position ? "Delivered" : "Sent";
-  });
-  const showsReceipt = item.isMine && item.kind === "message" && item.delivery !== "refused";
+  const tick = item.kind === "message" ? item.tick : undefined;
   return (
-    <span class="facts" data-receipt={showsReceipt ? receipt.value : undefined}>
+    <span class="facts" data-receipt={tick}>
       {isPinned && <Icon name="pin" label={t("Pinned")} />}
       {!!expiresMs && <Icon name="clock" label={t("Disappears {time}", { time: formatFull(expiresMs) })} />}
       {item.isAutomatic && <span>{t("automatic")}</span>}
@@ -180,7 +175,7 @@ function Facts({ item }: { item: TimelineItem }) {
       ) : (
         <time title={formatFull(timeMs)}>{formatTime(timeMs)}</time>
       )}
-      {showsReceipt && <Icon {...RECEIPTS[receipt.value]} />}
+      {tick && <Icon {...RECEIPTS[tick]} />}
     </span>
   );
 }

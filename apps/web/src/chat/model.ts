@@ -28,9 +28,6 @@ export class Chat {
     return can.post && !peer?.isDeleted && (standing === "normal" || (standing === "request" && !this.isGroup));
   });
   readonly isAdmin = computed(() => this.isGroup && ["admin", "owner"].includes(this.summary.value.role));
-  /** The positions up to which all other members have received and read. */
-  readonly deliveredToAll = computed(() => this.#lowest("delivered"));
-  readonly readByAll = computed(() => this.#lowest("read"));
 
   readonly #stop: () => void;
 
@@ -48,12 +45,6 @@ export class Chat {
       () => `${connection.value.status} ${this.summary.value.standing} ${this.summary.value.role}`,
     );
     this.#stop = version.subscribe(() => this.reloadMembers());
-  }
-
-  #lowest(mark: "delivered" | "read"): number {
-    const people = this.people.value;
-    const others = this.isGroup ? this.memberCount.value - 1 : 1;
-    return others > 0 && people.length >= others ? Math.min(...people.map((person) => person[mark])) : 0;
   }
 
   reloadMembers(): void {

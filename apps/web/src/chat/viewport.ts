@@ -52,10 +52,10 @@ export class Viewport {
   readonly sight = signal<Sight>();
   /** The position from which messages are unread, if any are. */
   readonly unread = computed(() => {
-    const { read, unread, unreadMentions } = this.chat.summary.value;
+    const { unreadFrom, unreadMentions } = this.chat.summary.value;
     const { root } = this.pane;
     if (root) return unreadMentions.find(({ thread }) => thread === root)?.position;
-    return unread ? read + 1 : undefined;
+    return unreadFrom;
   });
   /** The position of the line "New". It stays while the messages below it are read. */
   readonly line = signal<number>();
@@ -231,7 +231,7 @@ export class Viewport {
 
   #load(feed: Feed<TimelineItem>, edge: "older" | "newer", count?: number): void {
     const item = feed.items.at(edge === "older" ? 0 : -1);
-    if (!item || (edge === "older" && item.kind === "created") || this.#requested[edge] === item.id) return;
+    if (!item || (edge === "older" && !feed.hasOlder) || this.#requested[edge] === item.id) return;
     this.#requested[edge] = item.id;
     // Without a connection it fails, and the next scrolling tries again.
     feed[edge](count).catch(() => (this.#requested[edge] = undefined));

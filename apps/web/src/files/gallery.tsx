@@ -35,7 +35,6 @@ const TABS = {
 export function Gallery() {
   const chat = useChat();
   const [tab, setTab] = useState<keyof typeof TABS>("pictures");
-  const [isComplete, setComplete] = useState(false);
   const { items, feed } = useFeed(() => chat.conversation.timeline(PAGE), []);
   const found = useSignal<readonly TimelineItem[]>([]);
   useLayoutEffect(() => {
@@ -54,7 +53,7 @@ export function Gallery() {
   const shown = found.value
     .flatMap((item) => item.files.filter(TABS[tab].has).map((file) => ({ item, file })))
     .reverse();
-  const hasOlder = !!items?.length && !isComplete && items[0]!.kind !== "created";
+  const hasOlder = !!feed?.hasOlder;
   function entry(item: TimelineItem, file: FileInfo) {
     if (isVisual(file)) return <Tile file={file} onOpen={() => showViewer(chat, found, file)} />;
     return isLink(file) ? <LinkCard file={file} /> : <Card item={item} file={file} />;
@@ -78,11 +77,7 @@ export function Gallery() {
       </ul>
       {items && shown.length === 0 && <Empty icon="picture" title={hasOlder ? TABS[tab].noRecent : TABS[tab].none} />}
       {hasOlder && (
-        <LineButton
-          icon="down"
-          label={t("Look in older messages")}
-          onClick={() => attempt(feed!.older(PAGE).then(setComplete))}
-        />
+        <LineButton icon="down" label={t("Look in older messages")} onClick={() => attempt(feed!.older(PAGE))} />
       )}
     </div>
   );

@@ -7,7 +7,6 @@ import { useLoad } from "../state/hooks.ts";
 import { route } from "../state/route.ts";
 import { client, connection } from "../state/session.ts";
 import { t } from "../ui/language.ts";
-import { parseDate } from "./dates.ts";
 
 /** 200 ms: a pause in typing, so that not every letter of a name asks the server. */
 const PAUSE_MS = 200;
@@ -24,12 +23,24 @@ interface Typed {
   problem?: string;
 }
 
+/** Returns the moment that a word names in the time zone of the browser. */
+async function readDate(word?: string): Promise<number | undefined> {
+  if (!word) return undefined;
+  const now = new Date();
+  const date = await client.parseSearchDate(word, +now, +now - now.getTimezoneOffset() * 60_000);
+  if (!date?.isLocal) return date?.timeMs;
+  // Without its "Z", the text is a local time.
+  return Math.max(0, Date.parse(new Date(date.timeMs).toISOString().slice(0, -1)));
+}
+
 async function read(line: string, open?: string): Promise<Typed> {
   const typed = await client.parseSearch(line).catch(ignore);
   if (!typed)
     return { text: line, problem: t("Write filters like these: {examples}", { examples: FILTERS.join(" ") }) };
   const { text, author, here, files, since, before } = typed;
-  const word = [since, before].find((it) => it && parseDate(it) === undefined);
+  const fromMs = await readDate(since);
+  const untilMs = await readDate(before);
+  const word = (fromMs === undefined && since) || (untilMs === undefined && before);
   if (word) {
     return {
       text,
@@ -40,8 +51,8 @@ async function read(line: string, open?: string): Promise<Typed> {
   const options = {
     ...(here && { conversation: open }),
     ...(files && { files }),
-    ...(since && { fromMs: parseDate(since) }),
-    ...(before && { untilMs: parseDate(before) }),
+    ...(since && { fromMs }),
+    ...(before && { untilMs }),
   };
   return { text, author, options };
 }
@@ -58,10 +69,6 @@ export function useTyped(line: string, scope?: string): Typed | undefined {
   return value && value.line === line ? value.typed : undefined;
 }
 
-async function findAuthor(name: string, isLocal: boolean): Promise<string | undefined> {
-  return (await client.findAuthor(name, isLocal)) ?? (name.toLowerCase() === "me" ? client.account : undefined);
-}
-
 /** Returns the account that `from:` names, or nothing while the client looks for it. */
 export function useAuthor(name: string | undefined, isLocal: boolean): { id?: string; problem?: string } | undefined {
   const [answer, setAnswer] = useState<{ key: string; id?: string; problem?: string }>();
@@ -71,7 +78,7 @@ export function useAuthor(name: string | undefined, isLocal: boolean): { id?: st
     let isOver = false;
     const problem = t("Nobody with the username {name} was found.", { name });
     const find = () =>
-      findAuthor(name, isLocal).then(
+      client.findAuthor(name, isLocal).then(
         (id) => isOver || setAnswer(id ? { key, id } : { key, problem }),
         (error) => isOver || setAnswer({ key, problem: describe(error) }),
       );

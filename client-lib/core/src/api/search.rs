@@ -119,6 +119,7 @@ impl<S: Shell> Api<S> {
     }
 
     /// Returns the account with this handle, or else the only one with this word in its name.
+    /// Otherwise `me` is this account.
     pub async fn find_author(&self, name: &str, local: bool) -> Result<Option<AccountId>, Error> {
         let name = bare_handle(name);
         let key = handle_key(name);
@@ -143,7 +144,10 @@ impl<S: Shell> Api<S> {
                 Err(error) => return Err(error),
             }
         }
-        Ok(self.0.look(|core| by_handle(core).or_else(|| only_one_named(name, core.names().values()))))
+        Ok(self.0.look(|core| {
+            let named = by_handle(core).or_else(|| only_one_named(name, core.names().values()));
+            named.or((key == handle_key("me")).then_some(core.account().account))
+        }))
     }
 
     /// Returns the server's share of a step. It gets no words that are meant for an encrypted

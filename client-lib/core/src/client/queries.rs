@@ -7,7 +7,7 @@ use rove_protocol::ids::{AccountId, ConversationId, Seq};
 use rove_protocol::message::{FileLimits, Status};
 use rove_protocol::registry::ErrorCode;
 
-use super::conversations::features::{linking, pages, posts};
+use super::conversations::features::{linking, pages, posts, reading};
 use super::conversations::{Table, mentions, view, witness};
 use super::{Client, ConnectionId, Conversation, FeedId, Filter, TraceEntry};
 use crate::accounts::presence::PresenceTable;
@@ -17,8 +17,9 @@ use crate::encryption::{
     EncryptionStatus, KeyWarning, Keyring, Mls, Protection, PublicKey, Readers, SafetyNumber, Shared, safety_number,
 };
 use crate::error::{Error, Outage};
-use crate::feed::Change;
+use crate::feed::{Change, FeedState};
 use crate::files::describe_limit;
+use crate::messages::receipts::Tick;
 use crate::messages::search::{Found, Wanted};
 use crate::messages::timeline::{ItemId, TimelineItem};
 use crate::requests::http::{HttpRequest, Route};
@@ -156,9 +157,20 @@ impl Client {
         self.conversations.feeds.list_changes(&self.conversations.base, feed, wall_ms)
     }
 
-    /// Returns whether a feed contains the newest item. Then new items are added automatically.
-    pub fn is_newest(&self, feed: FeedId) -> bool {
-        self.conversations.feeds.is_newest(feed)
+    /// Returns the state of a feed after the changes that were taken last.
+    pub fn feed_state(&self, feed: FeedId) -> FeedState {
+        self.conversations.feeds.state(feed)
+    }
+
+    /// Returns the tick of an own message. Only a message in an open timeline gets beyond
+    /// [`Tick::Stored`].
+    pub fn tick(&self, id: ConversationId, item: &TimelineItem) -> Option<Tick> {
+        Tick::of(item, |seq| self.conversations.feeds.tick(id, seq))
+    }
+
+    /// Returns the seq from which a timeline or a thread has unread messages, if it has any.
+    pub fn unread_from(&self, id: ConversationId, thread: Option<Seq>) -> Option<Seq> {
+        reading::first_unread(&self.conversations.base, self.table().get(id)?, thread)
     }
 
     pub fn timeline_changes(&mut self, feed: FeedId) -> Vec<Change<TimelineItem>> {

@@ -12,6 +12,7 @@
 mod erasing;
 mod line;
 mod reading;
+mod ticks;
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
@@ -20,8 +21,9 @@ use rove_protocol::ids::{AccountId, PostTag, Seq};
 use rove_protocol::message::Event;
 use rove_protocol::registry::{ContentType, EventKind, UnavailableReason};
 
-use super::{Change, Feed};
+use super::{Change, Feed, FeedState};
 use crate::messages::erasure::Erasure;
+use crate::messages::receipts::TickBorders;
 use crate::messages::timeline::{
     ItemId, Source, TimelineItem, UnavailableRange, fold, is_item, is_line, newest, thread_of,
 };
@@ -82,8 +84,11 @@ pub struct Timeline {
     is_jump: bool,
     /// Where the user reads, if the app reports that. New events do not push this place out.
     place: Option<Seq>,
-    /// The result of [`Timeline::follows`] when the app last got changes.
-    has_followed: bool,
+    /// No message before this seq was unread when the timeline opened at its unread ones.
+    unread_from: Option<Seq>,
+    /// The state when the app last got changes.
+    state: FeedState,
+    ticks: TickBorders,
     /// No line or reply expires before this time.
     next_expiry_ms: u64,
     lines: BTreeMap<Seq, Line>,
@@ -114,7 +119,9 @@ impl Timeline {
             thread: None,
             is_jump: false,
             place: None,
-            has_followed: false,
+            unread_from: None,
+            state: FeedState::default(),
+            ticks: TickBorders::default(),
             next_expiry_ms: u64::MAX,
             lines: BTreeMap::new(),
             tags: BTreeMap::new(),
@@ -488,14 +495,6 @@ impl Timeline {
             }
         }
         self.mark_outbox(&posts, &changing);
-        // An app learns only with a change whether it has the newest item.
-        if self.has_followed != self.follows()
-            && !self.feed.has_changes()
-            && let Some(line) = self.lines.values().next_back()
-        {
-            self.feed.mark(line.id);
-        }
-        self.has_followed = self.follows();
         let (me, lines, tags) = (self.me, &self.lines, &self.tags);
         Some(self.feed.changes(|id| {
             let at = match id {

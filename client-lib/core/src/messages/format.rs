@@ -62,6 +62,13 @@ pub fn spans(text: &str, formatted: bool) -> Vec<Span> {
     })
 }
 
+/// Returns whether formatting could change a text. Send a message with such a pasted text without
+/// formatting, which would damage a password or a program.
+pub fn has_marks(text: &str) -> bool {
+    // A mark without a partner counts too, if a second paste of this kind would complete the pair.
+    [text, &[text, " ", text].concat()].iter().any(|text| spans(text, true) != spans(text, false))
+}
+
 /// Returns the end and the kind of a mention, or `None` if it is text.
 type Resolve<'a> = &'a mut dyn FnMut(Mention<'_>) -> Option<(usize, SpanKind)>;
 
@@ -279,6 +286,16 @@ mod tests {
         for unit in ["*", "`", "**a ", "_a ", "*_~", "```a\n", "@", "http://. "] {
             let text = unit.repeat(limits::BODY / unit.len());
             assert_eq!(spans(&text, true), [Span { text, kind: SpanKind::Text, style: Style::default() }]);
+        }
+    }
+
+    #[test]
+    fn a_pasted_text_has_marks_if_formatting_could_change_it() {
+        for text in ["ls *cache*", "_build_", "~a~", "__init__", "- name: web", "a\n> b", "```\na\n```", "pass`word"] {
+            assert!(has_marks(text), "{text}");
+        }
+        for text in ["", "snake_case_name", "2*3*4", "ls *.rs ~/src", "a - b", "@bob", "https://example.org/a_b_"] {
+            assert!(!has_marks(text), "{text}");
         }
     }
 

@@ -5,8 +5,74 @@ use std::collections::BTreeMap;
 
 use rove_protocol::ids::{AccountId, Seq};
 use rove_protocol::message::Event;
+use rove_protocol::registry::{EventKind, Role};
 
-use crate::messages::timeline::{Content, event_content};
+use crate::messages::timeline::{Content, Delivery, TimelineItem, event_content};
+
+/// Limit of the remembered changes of members: the largest group with receipts, replaced once.
+const MEMBER_CHANGES: usize = 200;
+
+/// How far an own message has come. Members who joined after the message do not count.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
+pub enum Tick {
+    /// The server has not confirmed the message yet.
+    Sending,
+    /// The server has stored the message.
+    Stored,
+    /// All other members have received the message.
+    Delivered,
+    /// All other members have read the message.
+    Read,
+}
+
+impl Tick {
+    /// Returns the tick of an own message that is not refused. `posted` knows those in the log.
+    pub(crate) fn of(item: &TimelineItem, posted: impl FnOnce(Seq) -> Option<Self>) -> Option<Self> {
+        if !item.mine || !matches!(item.content, Content::Text(_) | Content::Deleted) {
+            return None;
+        }
+        match item.delivery {
+            Delivery::Queued | Delivery::Sent => Some(Self::Sending),
+            Delivery::Posted => Some(item.seq.and_then(posted).unwrap_or(Self::Stored)),
+            Delivery::Refused(_) => None,
+        }
+    }
+}
+
+/// The seqs at which the ticks of a conversation change.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) struct TickBorders {
+    /// Up to here, none of the other members had joined.
+    alone: Seq,
+    delivered: Seq,
+    read: Seq,
+}
+
+impl TickBorders {
+    /// Returns a seq up to which both give the same ticks.
+    pub(crate) fn same_until(self, other: Self) -> Seq {
+        if self.alone == other.alone { self.read.min(other.read) } else { Seq(0) }
+    }
+
+    pub(crate) fn tick(self, message: Seq) -> Tick {
+        if message <= self.alone || message > self.delivered {
+            Tick::Stored
+        } else if message > self.read {
+            Tick::Delivered
+        } else {
+            Tick::Read
+        }
+    }
+}
+
+/// The last known event with which an account joined or left.
+#[derive(Debug, Clone, Copy)]
+struct MembershipChange {
+    account: AccountId,
+    seq: Seq,
+    has_joined: bool,
+}
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Positions {
@@ -16,13 +82,17 @@ pub struct Positions {
 }
 
 #[derive(Debug, Clone, Default)]
-pub struct Receipts(BTreeMap<AccountId, Positions>);
+pub struct Receipts {
+    positions: BTreeMap<AccountId, Positions>,
+    /// The newest one first.
+    changes: Vec<MembershipChange>,
+}
 
 impl Receipts {
     /// Merges a receipt. Returns whether anything has changed. A position that was read was also
     /// delivered.
     pub fn update(&mut self, account: AccountId, delivered: Seq, read: Seq) -> bool {
-        let marks = self.0.entry(account).or_default();
+        let marks = self.positions.entry(account).or_default();
         let new = Positions { delivered: marks.delivered.max(delivered).max(read), read: marks.read.max(read) };
         let changed = new != *marks;
         *marks = new;
@@ -34,13 +104,58 @@ impl Receipts {
         self.iter().filter(|(_, marks)| marks.read >= message).map(|(account, _)| account).collect()
     }
 
+    /// Notes who joins or leaves with an event. Events may come in any order.
+    pub(crate) fn note_members(&mut self, event: &Event) {
+        for (account, role) in changed_members(event) {
+            if self.change_of(account).is_none_or(|known| known.seq < event.seq) {
+                self.changes.retain(|change| change.account != account);
+                let at = self.changes.partition_point(|change| change.seq > event.seq);
+                self.changes.insert(at, MembershipChange { account, seq: event.seq, has_joined: role != Role::None });
+                self.changes.truncate(MEMBER_CHANGES);
+            }
+        }
+    }
+
+    fn change_of(&self, account: AccountId) -> Option<&MembershipChange> {
+        self.changes.iter().find(|change| change.account == account)
+    }
+
+    /// Returns how far all other members have come. `members` is their number, with `me`.
+    pub(crate) fn borders(&self, me: AccountId, members: u32) -> TickBorders {
+        let end = Seq(u64::MAX);
+        let mut borders = TickBorders { alone: end, delivered: end, read: end };
+        let mut known = 1;
+        let earlier = self.positions.keys().filter(|account| self.change_of(**account).is_none());
+        let later = self.changes.iter().filter(|change| change.has_joined).map(|change| (change.account, change.seq));
+        for (account, joined) in earlier.map(|account| (*account, Seq(0))).chain(later) {
+            if account != me {
+                let positions = self.positions.get(&account).copied().unwrap_or_default();
+                borders.alone = borders.alone.min(joined);
+                borders.delivered = borders.delivered.min(positions.delivered.max(joined));
+                borders.read = borders.read.min(positions.read.max(joined));
+                known += 1;
+            }
+        }
+        if known < members { TickBorders::default() } else { borders }
+    }
+
     pub fn clear(&mut self) {
-        self.0.clear();
+        *self = Self::default();
     }
 
     pub fn iter(&self) -> impl Iterator<Item = (AccountId, Positions)> + '_ {
-        self.0.iter().map(|(account, marks)| (*account, *marks))
+        self.positions.iter().map(|(account, marks)| (*account, *marks))
     }
+}
+
+/// Returns the accounts that join or leave with an event.
+fn changed_members(event: &Event) -> Vec<(AccountId, Role)> {
+    if event.kind == EventKind::MembersChanged
+        && let Content::MembersChanged(changes) = event_content(event)
+    {
+        return changes;
+    }
+    Vec::new()
 }
 
 /// Removes the author of a message from its readers, and the accounts that joined or left later.
@@ -50,7 +165,8 @@ impl Receipts {
 pub fn exclude(readers: &mut Vec<AccountId>, message: Seq, event: &Event) {
     if event.seq == message {
         readers.retain(|reader| *reader != event.author);
-    } else if let Content::MembersChanged(changes) = event_content(event) {
+    } else {
+        let changes = changed_members(event);
         readers.retain(|reader| changes.iter().all(|(account, _)| account != reader));
     }
 }

@@ -3,6 +3,7 @@
 //! A [`Query`] decides whether a text matches. Native apps have an index that finds candidates for
 //! it, and browsers read all messages. Both must pass `tests/search/cases.rs`.
 
+mod date;
 pub(crate) mod steps;
 mod typed;
 
@@ -10,6 +11,7 @@ use rove_protocol::ids::{AccountId, ConversationId, MessageId, Seq};
 use rove_protocol::message::Event;
 pub use rove_text::Query;
 
+pub use self::date::SearchDate;
 pub use self::steps::{Filters, Partial, SearchQuery, SearchResults};
 pub use self::typed::TypedSearch;
 use crate::messages::timeline::{Source, TimelineItem, fold};

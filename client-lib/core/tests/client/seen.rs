@@ -3,6 +3,7 @@
 use proptest::prelude::*;
 use rove_client_core::client::{Answer, Command, Shows};
 use rove_client_core::consent::Standing;
+use rove_client_core::feed::FeedState;
 use rove_client_core::feed::timeline::{End, LINES};
 use rove_protocol::extension::Extensions;
 use rove_protocol::ids::{AccountId, PostNo, Seq};
@@ -47,6 +48,11 @@ fn open(world: &mut World, thread: Option<Seq>, items: usize, may_fetch: bool) {
 
 fn shown(world: &mut World) -> Vec<u64> {
     world.look().iter().map(|item| item.seq.unwrap().0).collect()
+}
+
+fn state(world: &mut World) -> FeedState {
+    world.look();
+    world.shell.client.feed_state(TIMELINE)
 }
 
 fn see(world: &mut World, thread: Option<Seq>, first: u64, last: u64) -> Answer {
@@ -122,8 +128,8 @@ fn a_burst_does_not_push_unseen_messages_out_of_a_full_timeline() {
     }
     world.look();
     world.say(event(LINES as u64 + 1, 1));
-    assert!(!world.shell.client.is_newest(TIMELINE));
     assert_eq!(world.shell.client.timeline_changes(TIMELINE).len(), 1, "the app must learn of it");
+    assert!(!state(&mut world).is_newest);
     assert_eq!(shown(&mut world)[..4], [1, 2, 3, 4]);
 }
 
@@ -136,9 +142,35 @@ fn a_long_thread_opens_at_its_unread_reply_and_is_marked_near_its_end() {
     let mut world = device(log, 0, 49);
     open(&mut world, root, 20, true);
     assert_eq!(shown(&mut world), (41..=60).collect::<Vec<_>>());
+    assert_eq!(state(&mut world).first_unread, Some(Seq(50).into()));
     assert_eq!(see(&mut world, root, 45, 60), Answer::Seen(true, None));
     world.more(End::Newer, 200);
     assert_eq!(see(&mut world, root, 190, 200), Answer::Seen(false, None));
     assert_eq!(see(&mut world, root, 61, 150), Answer::Seen(true, None));
     assert_eq!(see(&mut world, root, 151, 190), Answer::Seen(true, Some(Seq(190))));
+}
+
+#[test]
+fn the_first_unread_message_is_of_another_account_and_stays_when_it_is_read() {
+    for floor in [0, 20] {
+        let mut log = messages(30);
+        log[5] = Event { author: AccountId(1), post_no: PostNo(0), ..event(6, 1) };
+        let mut world = device(log, floor, 5);
+        open(&mut world, None, 4, true);
+        assert_eq!(state(&mut world).first_unread, Some(Seq(7).into()));
+        see(&mut world, None, 6, 9);
+        assert_eq!((read(&world), state(&mut world).first_unread), (9, Some(Seq(7).into())));
+    }
+}
+
+#[test]
+fn a_full_timeline_has_older_items_again_when_it_drops_its_first_one() {
+    let mut world = World::new(messages(LINES as u64), 0);
+    world.open(Shows::Timeline(ROOM));
+    world.more(End::Older, 10);
+    assert!(state(&mut world).has_older);
+    world.more(End::Older, LINES);
+    assert!(!state(&mut world).has_older);
+    world.say(event(LINES as u64 + 1, 1));
+    assert!(state(&mut world).has_older);
 }

@@ -34,9 +34,6 @@ class TimelineModel(private val client: Client, conversation: String, scope: Cor
     private var loadingOlder: Job? = null
     private var loadingNewer: Job? = null
 
-    /** Whether [loadOlder] has found nothing older. The first messages may have expired. */
-    private var isAtStart = false
-
     /** The id of the item that [markRead] has marked last. */
     private var read: String? = null
 
@@ -102,10 +99,7 @@ class TimelineModel(private val client: Client, conversation: String, scope: Cor
     /** Adds older items. Call it whenever the top of the list is on the screen. */
     fun loadOlder() {
         if (!hasOlder.value || !mutableIsLoadingOlder.compareAndSet(expect = false, update = true)) return
-        loadingOlder = load {
-            isAtStart = feed?.older(PAGE) ?: false
-            updateHasOlder()
-        }
+        loadingOlder = load { feed?.older(PAGE) }
         loadingOlder?.invokeOnCompletion { mutableIsLoadingOlder.value = false }
     }
 
@@ -186,37 +180,26 @@ class TimelineModel(private val client: Client, conversation: String, scope: Cor
 
     private suspend fun followItems(conversation: Conversation, start: Start) {
         mutableFirstUnread.value = null
-        isAtStart = false
         val opened = if (start.isAtUnread) conversation.unreadTimeline(items = PAGE) else conversation.timeline(PAGE)
-        val read = conversation.summary()?.takeIf { start.isAtUnread && it.unread > 0 }?.read
+        var first: String? = null
         feed = opened
         try {
-            opened.items { mutableHasNewer.value = !it.isNewest }.collect { all ->
+            val lists = opened.items { changes ->
+                mutableHasOlder.value = changes.hasOlder
+                mutableHasNewer.value = !changes.isNewest
+                first = changes.firstUnread
+            }
+            lists.collect { all ->
                 showSummary(conversation)
-                showItems(all)
-                if (read != null && firstUnread.value == null) {
-                    mutableFirstUnread.value = all.find { !it.isMine && (it.position ?: 0) > read }?.id
-                }
+                mutableItems.value = all
+                // The app scrolls to this item, so the list must have it first.
+                mutableFirstUnread.value = first
             }
         } finally {
             feed = null
             listOfNotNull(loadingOlder, loadingNewer).forEach { it.cancel() }
             opened.close()
         }
-    }
-
-    private fun showItems(new: List<TimelineItem>) {
-        // `Client.useCode` replaces notices with the history, and the list begins anew.
-        val first = items.value.firstOrNull()?.id
-        if (items.value.any { it.notice != null } && new.none { it.id == first }) isAtStart = false
-        updateHasOlder(new)
-        mutableItems.value = new
-    }
-
-    private fun updateHasOlder(shown: List<TimelineItem> = items.value) {
-        // A full list drops its oldest items when newer ones arrive.
-        if (shown.size >= MAX_ITEMS) isAtStart = false
-        mutableHasOlder.value = !isAtStart && shown.isNotEmpty() && shown.first().kind != ItemKind.CREATED
     }
 
     private suspend fun followTyping(conversation: Conversation) = conversation.people().use { people ->

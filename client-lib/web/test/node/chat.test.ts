@@ -35,6 +35,25 @@ test("two clients and the terminal chat in a group", { timeout }, async (t) => {
   assert.equal(alice.state.carrier, "websocket");
 });
 
+test("a screen gets its ticks, its first unread message and its syntax from the client", { timeout }, async (t) => {
+  const server = await startServer(t);
+  const alice = await closedAfter(t, Client.signUp(server.address, "alice", PASSWORD));
+  const bob = await closedAfter(t, Client.signUp(server.address, "bob", PASSWORD));
+  const group = await alice.createGroup("Crew", [bob.account]);
+  await (await group.send("one")).posted();
+  await first(bob.conversations(), (list) => list[0]?.unread === 1);
+  const atBob = await bob.conversation(group.id);
+  const feed = atBob.unreadTimeline();
+  await first(feed, (items) => items.at(-1)?.text === "one" && items[0]?.kind === "created");
+  assert.deepEqual([feed.firstUnread, feed.hasOlder], [feed.items.at(-1)!.id, false]);
+  await atBob.markRead(feed.firstUnread!);
+  await first(group.timeline(), (items) => items.at(-1)?.tick === "read");
+
+  assert.equal(await alice.findAuthor("me"), alice.account);
+  assert.deepEqual(await alice.parseSearchDate("31.01.2025", 0, 0), { timeMs: Date.UTC(2025, 0, 31), isLocal: true });
+  assert.deepEqual([await alice.hasMarks("ls *cache*"), await alice.hasMarks("2*3*4")], [true, false]);
+});
+
 test("a server with another key or an unknown issuer is refused", { timeout }, async (t) => {
   const server = await startServer(t);
   const addresses = [

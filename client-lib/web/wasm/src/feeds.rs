@@ -9,8 +9,8 @@ use std::rc::Rc;
 
 use rove_client_core::client::{Command, ConversationQuery, FeedId, Shows};
 use rove_client_core::error::Error;
-use rove_client_core::feed::Change;
 use rove_client_core::feed::timeline::{End, LINES};
+use rove_client_core::feed::{Change, FeedState};
 use rove_client_core::types::PresenceInfo;
 use rove_protocol::limits;
 
@@ -78,15 +78,18 @@ fn merge(client: &Rc<Client>, has_come_on_screen: bool) {
 }
 
 impl Call<'_> {
-    /// Waits for the changes of a feed. Also returns whether it has the newest item.
-    pub(crate) async fn next(&self, handle: u64) -> Result<(Vec<Splice>, bool)> {
+    /// Waits for the changes of a feed. Also returns its state after them.
+    pub(crate) async fn next(&self, handle: u64) -> Result<(Vec<Splice>, FeedState)> {
         let (client, held) = (self.client, self.feed(handle).await?);
         let next = || match self.find(handle) {
             Some(_) => Some(changes(client, &held)).filter(|changes| !changes.is_empty()).map(Ok),
             None => Some(Err(Failure::closed())),
         };
         let changes = client.watch(next).await?;
-        Ok((changes, if let Kind::Feed(feed, _) = held.kind { client.core().is_newest(feed) } else { true }))
+        Ok((
+            changes,
+            if let Kind::Feed(feed, _) = held.kind { client.core().feed_state(feed) } else { FeedState::default() },
+        ))
     }
 
     /// Loads more items, and returns whether the feed has reached this end.

@@ -36,6 +36,10 @@ impl Timeline {
         Ok(())
     }
 
+    pub(super) fn is_at_start(&self) -> bool {
+        !self.items.is_empty() && self.feed.as_ref().is_some_and(|feed| !feed.state().has_older)
+    }
+
     pub(super) fn is_newest(&self) -> bool {
         self.feed.as_ref().is_none_or(Feed::is_newest)
     }
@@ -75,7 +79,10 @@ impl App {
             Ok(Loaded::Items(feed, target)) => self.replace_items(feed, target),
             Ok(Loaded::Unread(feed)) => {
                 self.replace_items(feed, None);
-                let after = self.open.as_ref().and_then(|open| unread_after(&open.conversation, self.state.root()));
+                let after = self
+                    .open
+                    .as_ref()
+                    .and_then(|open| unread_after(&self.client, &open.conversation, self.state.root()));
                 if let Some(pane) = &mut self.state.pane {
                     (pane.read_before, pane.unseen_after, pane.has_skipped) = (after, after, false);
                 }
@@ -112,7 +119,7 @@ impl App {
         self.leave_thread();
         let Some(open) = &mut self.open else { return };
         (open.behind, open.seeks_unread) = (std::mem::take(&mut open.shown), false);
-        self.state.enter_thread(root, unread_after(&open.conversation, Some(root)));
+        self.state.enter_thread(root, unread_after(&self.client, &open.conversation, Some(root)));
         if target.is_some() {
             self.load(|open| async move { Ok(Loaded::Items(open.thread(root).await?, target)) });
         } else {

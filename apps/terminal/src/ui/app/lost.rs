@@ -85,7 +85,7 @@ impl App {
             let text = format!("{} ({MARK}{more}): {}", marked_author(&open.conversation, one), view::words(one));
             let at = items.iter().position(|item| item.local.is_some() || item.time_ms > one.time_ms);
             let shown =
-                view::items(std::slice::from_ref(one), self.state.me, &mut self.names, &[], None, "", &|_| None).pop();
+                view::items(std::slice::from_ref(one), self.state.me, &mut self.names, &|_| None, "", &|_| None).pop();
             if let Some(item) = shown {
                 let item = Item { body: Body::Notice(text), mark: Mark::None, files: Vec::new(), ..item };
                 items.insert(at.unwrap_or(items.len()), item);

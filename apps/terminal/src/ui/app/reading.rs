@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use futures::FutureExt as _;
-use rove_client::Conversation;
 use rove_client::ids::Seq;
+use rove_client::{Client, Conversation};
 use tokio::time::Instant;
 
 use super::jumps::Loaded;
@@ -43,13 +43,11 @@ impl Reading {
 }
 
 /// Returns the seq after which the unread messages of a timeline or thread begin.
-pub(super) fn unread_after(conversation: &Conversation, root: Option<Seq>) -> Option<Seq> {
-    let summary = conversation.summary()?;
-    let Some(root) = root else {
-        return Some(if summary.unread > 0 { conversation.read() } else { conversation.cursor() });
-    };
-    let first = summary.unread_mentions.iter().find(|mention| mention.thread == root)?;
-    Some(Seq(first.seq.0.saturating_sub(1)))
+pub(super) fn unread_after(client: &Client, conversation: &Conversation, root: Option<Seq>) -> Option<Seq> {
+    match client.unread_from(conversation.id(), root) {
+        Some(first) => Some(Seq(first.0.saturating_sub(1))),
+        None => root.is_none().then(|| conversation.cursor()),
+    }
 }
 
 impl App {

@@ -33,8 +33,6 @@ pub(super) struct Open {
     pub(super) loads_subject: bool,
     people: Feed<Person>,
     persons: Vec<Person>,
-    /// The number of other members. `None` until it is loaded.
-    pub(super) others: Option<usize>,
     /// The number of lost messages when the timeline was drawn.
     pub(super) lost: usize,
     /// Whether the handles of the members were requested since the members changed.
@@ -78,7 +76,7 @@ impl App {
         }
         let group = summary.is_none_or(view::is_group);
         let shown = Timeline::new(conversation.unread_timeline(None, PAGE).await?);
-        let unseen_after = unread_after(&conversation, None);
+        let unseen_after = unread_after(&self.client, &conversation, None);
         let pane = Pane { group, unseen_after, read_before: (read > Seq(0)).then_some(read), ..Pane::new(id) };
         self.visit += 1;
         self.state.show(pane);
@@ -86,7 +84,6 @@ impl App {
         for draft in saved.values() {
             self.state.set_draft(draft.clone());
         }
-        let others = if group { None } else { Some(1) };
         self.open = Some(Open {
             shown,
             behind: Timeline::default(),
@@ -96,13 +93,11 @@ impl App {
             people: conversation.people(),
             persons: Vec::new(),
             conversation,
-            others,
             lost: 0,
             has_handles: false,
             searches: super::mentions::Searches::default(),
             members_changed: None,
         });
-        self.count_members();
         self.refresh_rows();
         Ok(())
     }
@@ -136,16 +131,6 @@ impl App {
         }
     }
 
-    /// Loads the number of members, if a group is open.
-    pub(super) fn count_members(&mut self) {
-        if let Some(pane) = self.state.pane.as_ref().filter(|pane| pane.group) {
-            let (client, id) = (self.client.clone(), pane.id);
-            self.jobs.spawn(async move {
-                Done::Others(id, client.details(id, AccountId(0)).await.map(|details| details.member_count))
-            });
-        }
-    }
-
     /// Returns the options for a message in the open conversation, or in its open thread.
     pub(super) fn post_options(&self, reply_to: Option<Seq>, formatted: bool) -> PostOptions {
         let (reply_to, thread) = (reply_to.map(Into::into), self.state.root());
@@ -172,7 +157,7 @@ impl App {
         }
     }
 
-    /// Loads the number and the handles of the members again after a change.
+    /// Loads the handles of the members again after a change.
     fn follow_members(&mut self) {
         let Some(open) = &mut self.open else { return };
         let change = open
@@ -183,7 +168,6 @@ impl App {
         let seq = change.and_then(|item| item.seq);
         if seq > open.members_changed {
             (open.members_changed, open.has_handles) = (seq, false);
-            self.count_members();
         }
     }
 
@@ -201,21 +185,19 @@ impl App {
             &open.shown.items,
             self.state.me,
             &mut self.names,
-            &open.persons,
-            open.others,
+            &|item| self.client.tick(open.conversation.id(), item),
             &forbidden,
             &caution,
         );
         let typing = open.persons.iter().filter(|person| person.is_typing);
         let typing: Vec<String> = typing.map(|person| self.names.get(person.account)).collect();
-        let first = open.shown.items.iter().find_map(|item| item.seq);
         if let Some(pane) = &mut self.state.pane {
             pane.typing = typing;
-            pane.older = match (first, pane.older) {
-                (Some(first), _) if first == pane.thread.map_or(Seq(1), |thread| thread.root) => MoreItems::Nothing,
+            pane.older = match pane.older {
+                _ if open.shown.is_at_start() => MoreItems::Nothing,
                 // The first items were unloaded.
-                (_, MoreItems::Nothing) => MoreItems::More,
-                (_, older) => older,
+                MoreItems::Nothing => MoreItems::More,
+                older => older,
             };
         }
         let is_newest = open.shown.is_newest();

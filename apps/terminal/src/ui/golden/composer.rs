@@ -90,6 +90,10 @@ fn typed_marks_format_and_pasted_marks_do_not() {
     assert_eq!(keys(&mut state, "next\n"), Some(send("next")));
     press(&mut formatted, KeyCode::Char('f'), KeyModifiers::CONTROL);
     assert_eq!(keys(&mut formatted, "\n"), Some(send("__init__")));
+    for pasted in ["ls *cache* _build_", "- name: web"] {
+        state.paste(pasted);
+        assert!(matches!(keys(&mut state, "\n"), Some(Action::Send { formatted: false, .. })), "{pasted}");
+    }
 }
 
 #[test]

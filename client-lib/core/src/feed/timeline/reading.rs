@@ -1,16 +1,47 @@
 //! The place of the user in a timeline, and the messages around it.
 
-use rove_protocol::ids::Seq;
+use rove_protocol::ids::{AccountId, Seq};
 use rove_protocol::message::Event;
 use rove_protocol::registry::{ContentType, EventKind};
 
-use super::Timeline;
+use super::{NOTHING, Timeline};
+use crate::feed::FeedState;
 
 impl Timeline {
     /// Like [`Timeline::at`], for a timeline without pages. Only a jump can begin outside of the
     /// store. A page that is on its way is dropped.
     pub(crate) fn begin_at(&mut self, seq: Seq, is_jump: bool) {
-        *self = Self { is_jump, place: self.place, restarts: self.restarts + 1, ..Self::at(self.me, seq) };
+        *self = Self {
+            is_jump,
+            place: self.place,
+            unread_from: self.unread_from,
+            restarts: self.restarts + 1,
+            ..Self::at(self.me, seq)
+        };
+    }
+
+    pub(crate) fn set_unread_from(&mut self, seq: Option<Seq>) {
+        self.unread_from = seq;
+    }
+
+    pub(crate) fn state(&self) -> FeedState {
+        self.state
+    }
+
+    /// Brings the state up to date, and returns whether it has changed. The device has the events
+    /// after `floor`, which is `None` if the log is gone.
+    pub(crate) fn update_state(&mut self, floor: Option<Seq>, hides: &dyn Fn(AccountId) -> bool) -> bool {
+        let has_older = match (self.range, floor) {
+            (Some(NOTHING), Some(floor)) => floor > Seq(0),
+            (Some((from, _)), Some(_)) => from > self.thread.unwrap_or(Seq(1)),
+            _ => false,
+        };
+        let first_unread = self.state.first_unread.or_else(|| {
+            let first = self.messages_from(self.unread_from?).find(|event| !hides(event.author))?;
+            Some(self.lines.get(&first.seq)?.id)
+        });
+        let state = FeedState { is_newest: self.follows(), has_older, first_unread };
+        std::mem::replace(&mut self.state, state) != state
     }
 
     pub(crate) fn set_place(&mut self, seq: Seq) {

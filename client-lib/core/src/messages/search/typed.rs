@@ -14,7 +14,7 @@ pub struct TypedSearch {
     pub here: bool,
     /// True after `has:file`.
     pub files: bool,
-    /// The value of `since:`. The app reads the date, because only the app has the time zone.
+    /// The value of `since:`, for `SearchDate::parse`.
     pub since: Option<String>,
     /// The value of `before:`.
     pub before: Option<String>,

@@ -16,8 +16,9 @@ use crate::client::io::Io;
 use crate::feed::list::List;
 use crate::feed::timeline::{Loading, Timeline};
 use crate::feed::total::{Share, Total};
-use crate::feed::{Change, Feed};
+use crate::feed::{Change, Feed, FeedState};
 pub use crate::ids::FeedId;
+use crate::messages::receipts::Tick;
 use crate::messages::timeline::{TimelineItem, thread_of};
 use crate::types::{ConversationSummary, Person, TotalUnread};
 
@@ -218,7 +219,23 @@ impl Feeds {
                 list.update(conv.row.id, selection.has(&base.table, conv).then(|| conv.rank()));
             }
         }
+        self.update_ticks(&base.table);
         self.end_typing(io, base);
+    }
+
+    fn update_ticks(&mut self, table: &Table) {
+        for (id, timeline) in self.timelines.values_mut() {
+            // A missing event may tell that a reader has only just joined.
+            if let Some(conv) = table.updated().find(|conv| conv.row.id == *id && conv.row.held.is_up_to_date()) {
+                let borders = conv.members_with_receipts().map(|all| conv.receipts.borders(table.me().account, all));
+                timeline.set_ticks(borders.unwrap_or_default());
+            }
+        }
+    }
+
+    /// Returns the tick of a posted message that an open timeline has.
+    pub(crate) fn tick(&self, id: ConversationId, message: Seq) -> Option<Tick> {
+        self.timelines.values().filter(|(of, _)| *of == id).filter_map(|(_, timeline)| timeline.tick(message)).max()
     }
 
     fn end_typing(&mut self, io: &mut Io, base: &mut Base) {
@@ -239,15 +256,21 @@ impl Feeds {
         list.changes(|id| base.table.get(id).map(|conv| view::summary(&base.table, conv, wall_ms)))
     }
 
-    pub(crate) fn is_newest(&self, feed: FeedId) -> bool {
-        self.timelines.get(&feed).is_none_or(|(_, timeline)| timeline.follows())
+    pub(crate) fn state(&self, feed: FeedId) -> FeedState {
+        self.timelines.get(&feed).map(|(_, timeline)| timeline.state()).unwrap_or_default()
     }
 
     pub(crate) fn timeline_changes(&mut self, base: &Base, feed: FeedId) -> Vec<Change<TimelineItem>> {
         let Some((id, timeline)) = self.timelines.get_mut(&feed) else { return Vec::new() };
-        let pending = base.table.get(*id).map(|conv| conv.outbox.pending()).unwrap_or_default();
-        let changes = timeline.changes(&pending).unwrap_or_default();
         let id = *id;
+        let conv = base.table.get(id);
+        let pending = conv.map(|conv| conv.outbox.pending()).unwrap_or_default();
+        let Some(mut changes) = timeline.changes(&pending) else { return Vec::new() };
+        let floor = conv.filter(|conv| !conv.is_dropped()).map(|conv| conv.row.held.floor);
+        // An app learns of a new state only with a change.
+        if timeline.update_state(floor, &|author| base.table.hides(id, author)) && changes.is_empty() {
+            changes.push(Change::Splice { at: 0, remove: 0, insert: Vec::new() });
+        }
         changes.into_iter().map(|change| change.map(|item| view::shown(&base.table, id, item))).collect()
     }
 

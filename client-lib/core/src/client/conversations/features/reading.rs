@@ -20,7 +20,7 @@ use crate::ids::FeedId;
 const LATER_REPLIES: usize = 24;
 
 /// Returns a seq before which nothing is unread, or `None` if nothing is unread at all.
-fn first_unread(base: &Base, conv: &Conversation, thread: Option<Seq>) -> Option<Seq> {
+pub(crate) fn first_unread(base: &Base, conv: &Conversation, thread: Option<Seq>) -> Option<Seq> {
     let (row, held) = (&conv.row, conv.row.held);
     if let Some(root) = thread {
         return row.server_count.threads.iter().find(|one| one.thread == root).map(|one| one.seq);
@@ -47,6 +47,7 @@ pub(crate) fn find_unread(
     {
         let (held, first) = (conv.row.held, first_unread(base, conv, timeline.thread()));
         timeline.set_place(first.unwrap_or(held.head));
+        timeline.set_unread_from(first);
         // After a failed jump, another device may have read everything.
         let first = first.or(timeline.range().map(|_| held.cursor));
         // The range of a conversation without events may still move.

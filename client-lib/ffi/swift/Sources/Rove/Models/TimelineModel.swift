@@ -14,7 +14,7 @@ public final class TimelineModel: ScreenModel {
     public private(set) var readers: Readers?
     /// The names of the members who are typing.
     public private(set) var typing: [String] = []
-    /// False once `loadOlder` has reached the start of the conversation.
+    /// False while the list reaches the start of the conversation.
     public private(set) var hasOlder = true
     public private(set) var isLoadingOlder = false
     /// True if the list lacks the newest items, after `showUnread` or because it holds 1,000.
@@ -99,7 +99,7 @@ public final class TimelineModel: ScreenModel {
         isLoadingOlder = true
         act {
             defer { self.isLoadingOlder = false }
-            try await self.extend(feed) { try await !feed.older(items: Self.page) }
+            try await self.extend(feed) { try await feed.older(items: Self.page) }
         }
     }
 
@@ -107,18 +107,14 @@ public final class TimelineModel: ScreenModel {
     public func loadNewer() {
         guard let feed, hasNewer else { return }
         act {
-            try await self.extend(feed) {
-                try await feed.newer(items: Self.page)
-                return true
-            }
+            try await self.extend(feed) { try await feed.newer(items: Self.page) }
         }
     }
 
-    /// Runs `load`, which returns `hasOlder`. Its outcome does not count once the feed is replaced.
+    /// Runs `load`. Its error does not count once the feed is replaced.
     private func extend(_ feed: TimelineFeed, by load: @MainActor () async throws -> Bool) async throws {
         do {
-            let hasOlder = try await load()
-            if self.feed === feed { self.hasOlder = hasOlder }
+            _ = try await load()
         } catch {
             if self.feed === feed { throw error }
         }
@@ -182,9 +178,7 @@ public final class TimelineModel: ScreenModel {
         firstUnread = nil
         let feed = try await start.isAtUnread ? chat.unreadTimeline(items: count) : chat.timeline(items: count)
         guard start == self.start else { return feed.close() }
-        let read = try chat.summary().flatMap { start.isAtUnread && $0.unread > 0 ? $0.read : nil }
         self.feed = feed
-        hasOlder = true
         defer {
             feed.close()
             if self.feed === feed { self.feed = nil }
@@ -193,11 +187,11 @@ public final class TimelineModel: ScreenModel {
         var list: [TimelineItem] = []
         while let next = try await feed.next(received: received) {
             next.apply(to: &list)
-            // `Client.useCode` replaces notices with the history, and the list begins anew.
-            let first = items.first?.id
-            if items.contains(where: { $0.notice != nil }), !list.contains(where: { $0.id == first }) { hasOlder = true }
-            (items, hasNewer, received) = (list, !next.isNewest, next.number)
-            if let read, firstUnread == nil { firstUnread = list.first { !$0.isMine && $0.position ?? 0 > read }?.id }
+            received = next.number
+            items = list
+            hasOlder = next.hasOlder
+            hasNewer = !next.isNewest
+            firstUnread = next.firstUnread
             // A message on the screen may be decrypted later.
             if hasUnseen { markSeen() }
             showSummary(of: chat)

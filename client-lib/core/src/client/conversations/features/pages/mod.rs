@@ -201,6 +201,12 @@ impl Pages {
             base.table.profiles_mut().request_names(io, event);
             base.table.remember(id, event);
         }
+        if base.table.get(id).is_some() {
+            let receipts = &mut base.table.edit(id).receipts;
+            for event in &page.events {
+                receipts.note_members(event);
+            }
+        }
         base.table.profiles_mut().request_edited_names(io, &page.references);
         let Some((_, timeline)) = feeds.timeline(feed) else {
             return io.done(call, Ok(Answer::End(true)));
