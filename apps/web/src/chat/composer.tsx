@@ -26,9 +26,6 @@ const STYLES = [
   { icon: "code", label: t("Code"), mark: "`", key: undefined },
 ] as const;
 
-/** What formatting could change in a pasted text: marks, lists and the names of emoji. */
-const MARKS = /\*\*|__|~~|`|^> |^[ \t]*[-*] |(?<![\w/=-])([*_~:])\S.*\1/m;
-
 export function Composer({ pane }: { pane: Pane }) {
   const chat = useChat();
   const editor = useMemo(() => new Editor(chat, pane), []);
@@ -131,7 +128,7 @@ function Input({ editor, field, onRecord }: InputProps) {
   function onPaste(event: ClipboardEvent) {
     const files = isEdit ? [] : pastedFiles(event.clipboardData);
     if (files.length > 0) (event.preventDefault(), tray.add(files));
-    else if (!isEdit && MARKS.test(event.clipboardData?.getData("text") ?? "")) draft.change({ isVerbatim: true });
+    else editor.paste(event.clipboardData?.getData("text") ?? "");
   }
 
   // The second half of a double click on "Send" must not switch on the microphone.

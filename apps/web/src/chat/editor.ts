@@ -3,6 +3,7 @@
 import type { Post, SavedDraft } from "rove-client";
 import { emoji } from "../emoji/popup.tsx";
 import { loadExtras } from "../later.tsx";
+import { client } from "../state/session.ts";
 import { attempt, ignore } from "../state/errors.ts";
 import { type Draft, NO_EDIT, NO_MESSAGE, type Sending, draftOf } from "./draft.ts";
 import type { Chat, Pane } from "./model.ts";
@@ -13,6 +14,9 @@ const EMOJI_MS = 2_000;
 /** Matches the name of an emoji, or its beginning. */
 export const EMOJI_NAME = /(?<![a-z\d:]):[\w+-]/i;
 
+/** Matches a whole name. The page replaces such names, and the client knows nothing of them. */
+const WHOLE_EMOJI_NAME = /(?<![a-z\d:]):[\w+-]+:/i;
+
 /** The wait for the list of emoji. Later messages wait too, so they keep their order. */
 let naming: Promise<unknown> | undefined;
 
@@ -20,6 +24,8 @@ export class Editor {
   readonly draft: Draft;
   /** The id of the last message from this field. */
   lastSent?: string;
+  /** The pasted texts that the client is examining. */
+  readonly #pastes = new Set<Promise<void>>();
 
   constructor(
     readonly chat: Chat,
@@ -57,6 +63,17 @@ export class Editor {
     this.chat.conversation.setTyping(!!text);
   }
 
+  /** Switches formatting off if it could change a pasted text. */
+  paste(text: string): void {
+    if (this.isEdit) return;
+    const hasMarks = client.hasMarks(text).catch(() => true);
+    const examined: Promise<void> = hasMarks.then((has) => {
+      this.#pastes.delete(examined);
+      if (has || WHOLE_EMOJI_NAME.test(text)) this.draft.change({ isVerbatim: true });
+    });
+    this.#pastes.add(examined);
+  }
+
   /** Drops the edit, or else the quote. */
   cancel(): void {
     this.draft.change(this.isEdit ? NO_EDIT : { reply: undefined });
@@ -78,6 +95,7 @@ export class Editor {
 
   /** Sends the new message, also while an edit has the field. */
   sendMessage(): void {
+    if (this.#pastes.size > 0) return void Promise.all(this.#pastes).then(() => this.sendMessage());
     const { chat, draft, pane } = this;
     const { conversation } = chat;
     const content = { ...draft.content.value, ...NO_EDIT };
