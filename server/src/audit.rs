@@ -16,7 +16,6 @@ use axum::extract::{ConnectInfo, FromRequestParts as _, MatchedPath, RawPathPara
 use http::StatusCode;
 use http::request::Parts;
 use parking_lot::Mutex;
-use rove_core::apply_version::WITH_BACKENDS;
 use rove_core::audit_queue::AuditQueue;
 pub(crate) use rove_core::command::audit::AuditKind;
 use rove_core::command::audit::AuditRecord;
@@ -105,13 +104,9 @@ impl Audit {
     async fn flush_kind(&self, kind: AuditKind) -> bool {
         let mut left = self.queue.lock().waiting(kind);
         while left > 0 {
-            if self.node.apply_version() < WITH_BACKENDS {
-                return false;
-            }
             let Some(batch) = self.queue.lock().batch(kind) else { break };
             let command = ConversationCommand::Audit { batch: batch.clone() };
-            let Ok(outcome) = self.node.propose_conversation(PARTITION, &command) else { return false };
-            if outcome.await != Ok(ConversationOutcome::Done) {
+            if self.node.run_in(PARTITION, &command).await != Ok(ConversationOutcome::Done) {
                 return false;
             }
             self.queue.lock().applied(&batch);

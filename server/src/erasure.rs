@@ -3,11 +3,9 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use rove_core::apply_version::{FIRST, WITH_ENCRYPTION};
+use rove_core::apply_version::FIRST;
 use rove_core::cluster::placement::DIRECTORY;
-use rove_core::command::{
-    Actor, ConversationCommand, ConversationOutcome, Gate, GroupChange, VaultChange, privacy_home,
-};
+use rove_core::command::{Actor, ConversationCommand, ConversationOutcome, Gate, GroupChange, VaultChange};
 use rove_core::conversation::{ReadError, erasure_step, expired_vaults, read, unfinished_deletions};
 use rove_core::directory::{DirectoryCommand, DirectoryError, DirectoryOutcome};
 use rove_protocol::ids::{AccountId, ConversationId, DeviceId, PartitionId, Seq};
@@ -28,8 +26,6 @@ const GROUPS_AT_ONCE: usize = 16;
 enum Interrupted {
     #[error(transparent)]
     Call(#[from] CallError),
-    #[error(transparent)]
-    Propose(#[from] ProposeError),
     #[error(transparent)]
     Directory(#[from] DirectoryError),
     #[error(transparent)]
@@ -75,11 +71,8 @@ async fn expire_messages(node: &Node) {
 async fn expire_some(node: &Node, partition: PartitionId, now_ms: u64) -> Result<usize, Interrupted> {
     let due = node.read(move |state| read::expired(state, partition, now_ms, EXPIRED_AT_ONCE)).await??;
     let count = due.len();
-    if count > 0
-        && node.propose_conversation(partition, &ConversationCommand::Expire { due })?.await
-            != Ok(ConversationOutcome::Done)
-    {
-        return Err(Interrupted::NotApplied);
+    if count > 0 {
+        applied(&node.run_in(partition, &ConversationCommand::Expire { due }).await?)?;
     }
     Ok(count)
 }
@@ -93,8 +86,11 @@ async fn expire_vaults(node: &Node, partition: PartitionId, now_ms: u64) -> Resu
 
 async fn change_vaults(node: &Node, account: AccountId, change: VaultChange) -> Result<(), Interrupted> {
     let command = ConversationCommand::Vault { actor: Actor { account, device: DeviceId(0) }, change };
-    let outcome = node.propose_conversation(node.partition_of(privacy_home(account)), &command)?.await;
-    if outcome == Ok(ConversationOutcome::Done) { Ok(()) } else { Err(Interrupted::NotApplied) }
+    applied(&node.run(&command).await?)
+}
+
+fn applied(outcome: &ConversationOutcome) -> Result<(), Interrupted> {
+    if *outcome == ConversationOutcome::Done { Ok(()) } else { Err(Interrupted::NotApplied) }
 }
 
 async fn erase_groups(node: &Node) {
@@ -117,9 +113,7 @@ async fn continue_deletions(node: &Node, partition: PartitionId) -> Result<usize
     let ids = node.read(move |state| unfinished_deletions(state, partition, GROUPS_AT_ONCE)).await??;
     for conversation in ids.iter().copied() {
         let command = ConversationCommand::Group { conversation, change: GroupChange::Erase };
-        if node.propose_conversation(partition, &command)?.await != Ok(ConversationOutcome::Done) {
-            return Err(Interrupted::NotApplied);
-        }
+        applied(&node.run(&command).await?)?;
     }
     Ok(ids.len())
 }
@@ -138,7 +132,7 @@ async fn erase_due(node: &Node) -> Result<(), Interrupted> {
     while node.leader(DIRECTORY) == Some(node.id()) {
         let now_ms = node.clock().earliest_ms();
         let Some(account) = node.read_directory(move |rows| rows.due_erasure(now_ms)).await?? else { break };
-        let outcome = node.propose_directory(&DirectoryCommand::EraseAccount { account }).await?;
+        let outcome = node.run(&DirectoryCommand::EraseAccount { account }).await?;
         if !matches!(outcome, DirectoryOutcome::Gated { .. }) {
             // The owner has just logged in.
             break;
@@ -148,10 +142,12 @@ async fn erase_due(node: &Node) -> Result<(), Interrupted> {
                 erase_in(node, conversation, account).await?;
             }
         }
-        if node.apply_version() >= WITH_ENCRYPTION {
-            change_vaults(node, account, VaultChange::Erase).await?;
+        match change_vaults(node, account, VaultChange::Erase).await {
+            // The apply version has no vaults.
+            Err(Interrupted::Call(CallError::NotProposed(ProposeError::TooEarly(_)))) => {}
+            erased => erased?,
         }
-        node.propose_directory(&DirectoryCommand::ErasureDone { account }).await?;
+        node.run(&DirectoryCommand::ErasureDone { account }).await?;
         tracing::info!(%account, "an account was erased");
     }
     Ok(())
@@ -179,10 +175,8 @@ async fn erase_in(node: &Node, conversation: ConversationId, account: AccountId)
     let mut next = Some(Seq(1));
     while let Some(from) = next {
         let step = node.read(move |state| erasure_step(state, partition, conversation, account, from)).await??;
-        if let Some(command) = &step.command
-            && node.propose_conversation(partition, command)?.await != Ok(ConversationOutcome::Done)
-        {
-            return Err(Interrupted::NotApplied);
+        if let Some(command) = &step.command {
+            applied(&node.run_in(partition, command).await?)?;
         }
         next = step.next;
     }
@@ -197,7 +191,7 @@ async fn advance_logs(node: &Node, every: Duration) {
         for partition in node.led() {
             // A partition that refuses is busy or gets a new leader, so its log advances anyway.
             if partition == DIRECTORY {
-                _ = node.propose_directory(&DirectoryCommand::RaiseApplyVersion { version: FIRST, members: 0 }).await;
+                _ = node.run(&DirectoryCommand::RaiseApplyVersion { version: FIRST, members: 0 }).await;
             } else {
                 let gate = ConversationCommand::Gate { number: 0, gate: Gate::ApplyVersion(FIRST) };
                 _ = node.propose_conversation(partition, &gate);

@@ -189,6 +189,20 @@ impl CannotApply {
     }
 }
 
+/// A command or a request needs an apply version that is not in force yet.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("some nodes of this cluster are not upgraded yet; try again later")]
+pub struct TooEarly {
+    pub needed: u16,
+    pub in_force: u16,
+}
+
+impl TooEarly {
+    pub const fn check(needed: u16, in_force: u16) -> Result<(), Self> {
+        if needed <= in_force { Ok(()) } else { Err(Self { needed, in_force }) }
+    }
+}
+
 /// Returns the version to raise to: the highest that all `members` support, if it is above
 /// `in_force`. A member is `None` while its versions are unknown; then nothing is raised.
 pub fn raised(in_force: u16, members: impl IntoIterator<Item = Option<ApplyVersions>>) -> Option<u16> {

@@ -15,6 +15,7 @@ pub mod import;
 mod outcome;
 mod parts;
 mod vault;
+mod versions;
 
 use bytes::Bytes;
 use rove_protocol::ids::{AccountId, ConversationId, DeviceId, MessageId, NodeId, Seq, WriterId};
@@ -32,11 +33,7 @@ pub use self::outcome::{ConversationOutcome, Effect, PostedOutcome, RefusedOutco
 pub use self::parts::CommitParts;
 pub use self::vault::VaultChange;
 #[cfg(doc)]
-use crate::apply_version::WITH_MESSAGE_COUNTS;
-use crate::apply_version::{
-    FIRST, WITH_BACKENDS, WITH_CONSENT, WITH_ENCRYPTION, WITH_FILES, WITH_RETENTION, WITH_SETTINGS,
-    WITH_SHARED_HISTORY, WITH_THREADS, WITH_VERIFICATIONS,
-};
+use crate::apply_version::{WITH_ENCRYPTION, WITH_SHARED_HISTORY};
 use crate::versioned::RowField;
 use crate::versioned::{self, VersionedError};
 
@@ -175,8 +172,7 @@ pub enum ConversationCommand {
         number: u64,
         gate: Gate,
     },
-    /// Sets preferences of a member. The outcome is [`ConversationOutcome::Done`]. Proposed only
-    /// from apply version [`WITH_MESSAGE_COUNTS`] on.
+    /// Sets preferences of a member. The outcome is [`ConversationOutcome::Done`].
     SetPreferences {
         conversation: ConversationId,
         account: AccountId,
@@ -184,11 +180,10 @@ pub enum ConversationCommand {
         preferences: Vec<RowField>,
     },
     /// Records that a push service has nothing left to send up to a message id. The outcome is
-    /// [`ConversationOutcome::Done`]. Proposed only from apply version [`WITH_MESSAGE_COUNTS`] on.
+    /// [`ConversationOutcome::Done`].
     PushSettled { service: u16, up_to: MessageId },
     /// Like `CreateDirect`, `CreateGroup` or `ChangeMembers`, but asks these accounts before they
-    /// take part, and also accounts that have left the group by themselves. This command and the
-    /// following ones are proposed only from apply version [`WITH_CONSENT`] on.
+    /// take part, and also accounts that have left the group by themselves.
     Ask { strangers: Vec<AccountId>, command: Box<Self> },
     /// Answers a request for a direct conversation or an invitation to a group. The outcome is
     /// [`ConversationOutcome::Done`].
@@ -379,38 +374,6 @@ impl ConversationCommand {
                 | Self::Expire { .. }
                 | Self::Purge { .. }
         ) || matches!(self, Self::Vault { change, .. } if !change.adds())
-    }
-
-    /// Returns the lowest apply version that applies the command. Lower ones answer `Unavailable`.
-    pub fn first_version(&self) -> u16 {
-        match self {
-            Self::Ask { .. }
-            | Self::Answer { .. }
-            | Self::Block { .. }
-            | Self::Report { .. }
-            | Self::CloseReport { .. }
-            | Self::SetPrivacy { .. }
-            | Self::RaiseFence { .. }
-            | Self::EraseEvents { .. }
-            | Self::EraseMember { .. } => WITH_CONSENT,
-            Self::ChangeSettings { .. } | Self::Join { .. } => WITH_SETTINGS,
-            Self::MarkThread { .. } | Self::Expire { .. } => WITH_THREADS,
-            Self::Import { import, .. } => import.first_version(),
-            Self::WithFiles { command, .. } => command.first_version().max(WITH_FILES),
-            Self::Limited { .. } | Self::Purge { .. } => WITH_RETENTION,
-            Self::WithHistory { .. } => WITH_SHARED_HISTORY,
-            Self::Vault { change: VaultChange::Verifications { .. }, .. } => WITH_VERIFICATIONS,
-            Self::Encrypted { .. } | Self::Commit { .. } | Self::Vault { .. } | Self::ReportWith { .. } => {
-                WITH_ENCRYPTION
-            }
-            Self::App { .. }
-            | Self::OfBackend { .. }
-            | Self::Checked { .. }
-            | Self::EventTable { .. }
-            | Self::Group { .. }
-            | Self::Audit { .. } => WITH_BACKENDS,
-            _ => FIRST,
-        }
     }
 
     /// Returns the conversation that the command is about, which determines the partition. `None`

@@ -18,6 +18,7 @@
 //! - [`fanout`] decides which sessions receive an event, [`presence`] which accounts are online,
 //!   and [`push`] which members get a push notification.
 //! - [`streams`] decides what the conversation streams and the fetch streams of a session send.
+//! - [`request`] turns the requests of a session into commands.
 //! - [`marks`] gathers read positions and receipts.
 //! - [`inbox`] decides when a session gets an entry for its list of conversations, and reads it.
 //! - [`policy`] decides what users may do, and which accounts they find.
@@ -44,6 +45,7 @@ pub mod policy;
 pub mod presence;
 pub mod push;
 pub mod raft;
+pub mod request;
 pub mod store;
 pub mod streams;
 pub mod thin;

@@ -1,7 +1,8 @@
 //! Checks that a released apply version gains no command, and that none of its commands changes.
 //!
 //! `testdata/commands.txt` has a line for each struct and variant in the log entries of the last
-//! release. At a release, raise [`RELEASED`] and add the lines that the test then prints.
+//! release. At a release, raise [`RELEASED`], add the lines that the test then prints, and extend
+//! [`VARIANTS`].
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -28,6 +29,10 @@ struct Tracer {
 }
 
 impl Tracer {
+    fn has_seen_all(&self) -> bool {
+        !self.enums.is_empty() && self.enums.iter().all(|((_, variants), visits)| *visits >= variants.len())
+    }
+
     /// Visits a value with `left` parts. `name` makes its type from those of the parts.
     fn parts<T>(
         &mut self,
@@ -197,7 +202,7 @@ impl<'de> de::VariantAccess<'de> for Variant<'_> {
 #[test]
 fn a_released_apply_version_gains_and_changes_no_command() {
     let mut tracer = Tracer::default();
-    while tracer.enums.is_empty() || tracer.enums.iter().any(|((_, variants), visits)| *visits < variants.len()) {
+    while !tracer.has_seen_all() {
         <(Batch, ConversationCommand, DirectoryCommand)>::deserialize(&mut tracer).unwrap();
     }
     let released: BTreeSet<_> = include_str!("../testdata/commands.txt").lines().collect();
@@ -208,4 +213,45 @@ fn a_released_apply_version_gains_and_changes_no_command() {
         new.is_empty() || ApplyVersions::THIS.check(RELEASED + 1).is_ok(),
         "apply version {RELEASED} is released, and its nodes cannot decode these; add a version:\n{new}"
     );
+}
+
+/// The apply version of each release, and the numbers of variants that its nodes can decode: of
+/// `ConversationCommand`, and of `DirectoryCommand`.
+const VARIANTS: [(u16, usize, usize); 4] = [(1, 6, 10), (8, 24, 29), (9, 31, 32), (10, 37, 36)];
+
+/// Returns the command of a variant whose fields are all zero or empty.
+fn sample<C, E>(variant: u8, decode: fn(&[u8]) -> Result<C, E>) -> Option<C> {
+    (0..512).find_map(|zeros| decode(&[vec![1, variant], vec![0; zeros]].concat()).ok())
+}
+
+#[test]
+fn a_release_gets_exactly_the_variants_that_it_can_decode() {
+    let of_conversations: Vec<_> = (0..128).map_while(|variant| sample(variant, ConversationCommand::decode)).collect();
+    let of_directory: Vec<_> = (0..128).map_while(|variant| sample(variant, DirectoryCommand::decode)).collect();
+    for (version, conversations, directory) in VARIANTS {
+        assert!(of_conversations.len() >= conversations && of_directory.len() >= directory);
+        for (index, command) in of_conversations.iter().enumerate() {
+            assert_eq!(command.needs_version() <= version, index < conversations, "version {version}: {command:?}");
+        }
+        for (index, command) in of_directory.iter().enumerate() {
+            assert_eq!(command.needs_version() <= version, index < directory, "version {version}: {command:?}");
+        }
+    }
+}
+
+/// This also finds a new variant deep inside an old command.
+#[test]
+fn a_command_with_a_new_part_needs_a_new_version() {
+    let released: BTreeSet<_> = include_str!("../testdata/commands.txt").lines().collect();
+    let check = |needed: u16, tracer: &mut Tracer| {
+        let parts = std::mem::take(&mut tracer.lines);
+        let is_released = parts.iter().all(|part| released.contains(part.as_str()));
+        assert_eq!(needed <= RELEASED, is_released, "version {needed}: {parts:#?}");
+        assert_eq!(ApplyVersions::THIS.check(needed), Ok(()));
+    };
+    let mut tracer = Tracer::default();
+    while !tracer.has_seen_all() {
+        check(ConversationCommand::deserialize(&mut tracer).unwrap().needs_version(), &mut tracer);
+        check(DirectoryCommand::deserialize(&mut tracer).unwrap().needs_version(), &mut tracer);
+    }
 }

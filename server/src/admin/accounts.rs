@@ -1,23 +1,22 @@
 //! Accounts and invitations, as operators manage them.
 
 use std::fmt;
-use std::time::Duration;
 
 use axum::extract::rejection::QueryRejection;
 use axum::extract::{self, Path, Query};
 use axum::response::{IntoResponse, Response};
 use axum::{Json, Router};
 use http::StatusCode;
-use rove_core::apply_version::{WITH_CODES, WITH_DELETION, WITH_QUOTAS};
 use rove_core::directory::backends::HookKind;
 use rove_core::directory::{
     AccountFilter, AccountRow, AccountState, CodePurpose, DAY_MS, DeviceRow, DirectoryCommand, DirectoryError,
-    DirectoryOutcome, DirectoryRead, HandleLookup, NewCode,
+    DirectoryRead, HandleLookup, NewCode,
 };
 use rove_protocol::ids::AccountId;
 use rove_protocol::registry::PresenceStatus;
 use serde::{Deserialize, Serialize};
 
+use super::log::propose;
 use super::server::failure;
 use super::size::Size;
 use crate::engine::{CallError, Node};
@@ -27,9 +26,6 @@ use crate::routing::{get, post};
 
 /// How long an owner has to use a code for a new password: time to meet or call the operator.
 const RESET_MS: u64 = 24 * 60 * 60 * 1_000;
-/// How long a request waits for the newest apply version. A new cluster has it a moment after its
-/// start.
-const RISE: Duration = Duration::from_secs(5);
 /// The most invitations in one request.
 const INVITATIONS: u32 = 100;
 /// The longest life of an invitation, in days.
@@ -339,7 +335,6 @@ async fn delete(
     Json(Delete { now }): Json<Delete>,
 ) -> Result<Json<Deleted>, Response> {
     let account = find(&api, &handle).await?.id;
-    needs(api.node(), WITH_DELETION).await?;
     must_have_no_check(&api, account, &handle).await?;
     let erase_at_ms = if now { api.node().clock().earliest_ms() } else { api.erase_at_ms() };
     propose(api.node(), &DirectoryCommand::DeleteAccount { account, owner: None, erase_at_ms }).await?;
@@ -365,7 +360,6 @@ async fn set_quota(
     Json(SetQuota { quota }): Json<SetQuota>,
 ) -> Result<StatusCode, Response> {
     let account = find(&api, &handle).await?.id;
-    needs(api.node(), WITH_QUOTAS).await?;
     propose(api.node(), &DirectoryCommand::SetQuota { account, quota }).await
 }
 
@@ -389,16 +383,6 @@ async fn invite(extract::State(api): extract::State<Api>, Json(invite): Json<Inv
     add_codes(api.node(), invite.count, CodePurpose::Invitation, AccountId(0), lifetime_ms).await
 }
 
-/// Refuses a request while nodes of an earlier release cannot apply its command.
-pub(super) async fn needs(node: &Node, version: u16) -> Result<(), Response> {
-    let mut versions = node.apply_version_changes();
-    let raised = tokio::time::timeout(RISE, versions.wait_for(|in_force| *in_force >= version)).await;
-    if raised.is_ok_and(|raised| raised.is_ok()) {
-        return Ok(());
-    }
-    Err(failure(StatusCode::CONFLICT, "this needs the new release on every node; upgrade all nodes first"))
-}
-
 async fn add_codes(
     node: &Node,
     count: u32,
@@ -406,20 +390,9 @@ async fn add_codes(
     account: AccountId,
     lifetime_ms: u64,
 ) -> Result<Json<Codes>, Response> {
-    needs(node, WITH_CODES).await?;
     let texts = (0..count).map(|_| codes::draw()).collect::<Result<Vec<_>, _>>();
     let texts = texts.map_err(IntoResponse::into_response)?;
     let new = |text: &String| Some(NewCode { code: codes::digest_of(text)?, purpose, account, lifetime_ms });
     propose(node, &DirectoryCommand::AddCodes { codes: texts.iter().filter_map(new).collect() }).await?;
     Ok(Json(Codes { codes: texts }))
-}
-
-pub(super) async fn propose(node: &Node, command: &DirectoryCommand) -> Result<StatusCode, Response> {
-    match node.propose_directory(command).await {
-        Ok(DirectoryOutcome::Gated { .. } | DirectoryOutcome::Done | DirectoryOutcome::SignedIn { .. }) => {
-            Ok(StatusCode::NO_CONTENT)
-        }
-        Ok(outcome) => Err(failure(StatusCode::CONFLICT, format!("the directory refused: {outcome:?}"))),
-        Err(error) => Err(failure(StatusCode::SERVICE_UNAVAILABLE, error.to_string())),
-    }
 }

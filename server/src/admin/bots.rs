@@ -6,7 +6,6 @@ use axum::extract::{Path, State};
 use axum::response::{IntoResponse, Response};
 use axum::{Json, Router};
 use http::StatusCode;
-use rove_core::apply_version::WITH_BOTS;
 use rove_core::command::Actor;
 use rove_core::directory::{AccountFilter, AccountRow, DirectoryCommand, Handle, HandleLookup, PushOptions};
 use rove_protocol::ids::AccountId;
@@ -15,7 +14,8 @@ use rove_protocol::message::{Body as _, SetProfile};
 use rove_push::{Service, Target};
 use serde::{Deserialize, Serialize};
 
-use super::accounts::{self, Account, Deleted, needs, propose, read};
+use super::accounts::{self, Account, Deleted, read};
+use super::log::propose;
 use super::server::{Admin, failure};
 use crate::http::{Api, ApiError};
 use crate::push::Registration;
@@ -129,7 +129,6 @@ pub(super) async fn create_bot(api: &Api, handle: &str, name: String) -> Result<
     if profile.check().is_err() || !profile.is_printable() {
         return Err(invalid(format!("the name may have {} bytes, and no control characters", limits::TITLE)));
     }
-    needs(api.node(), WITH_BOTS).await?;
     // The log cannot see an older account that has this handle under another key.
     let key = handle.key().to_owned();
     if read(api, move |rows| Ok(rows.account_by_handle(&key)?.is_some() || lookup.find(rows)?.is_some())).await? {

@@ -8,7 +8,6 @@ use axum::extract::{Path, Query, State};
 use axum::response::Response;
 use axum::{Json, Router};
 use http::StatusCode;
-use rove_core::apply_version::WITH_BACKENDS;
 use rove_core::command::{ConversationCommand, ConversationOutcome, GroupChange};
 use rove_core::conversation::{ConversationRow, MemberRow, read};
 use rove_protocol::ids::{AccountId, ConversationId, PartitionId};
@@ -16,7 +15,8 @@ use rove_protocol::limits;
 use rove_protocol::registry::{ConversationKind, ErrorCode, Role};
 use serde::{Deserialize, Serialize};
 
-use super::accounts::{self, needs, time};
+use super::accounts::{self, time};
+use super::log;
 use super::pages::{invalid, page_size, read_state, unavailable};
 use super::server::failure;
 use crate::engine::Node;
@@ -237,17 +237,13 @@ async fn handles(api: &Api, accounts: Vec<AccountId>) -> Result<BTreeMap<Account
 }
 
 async fn change(node: &Node, conversation: ConversationId, change: GroupChange) -> Result<(), Response> {
-    needs(node, WITH_BACKENDS).await?;
     let command = ConversationCommand::Group { conversation, change };
-    let outcome = node.propose_conversation(node.partition_of(conversation), &command);
-    let why = match outcome.map_err(|error| unavailable(&error))?.await {
-        Ok(ConversationOutcome::Done) => return Ok(()),
-        Ok(ConversationOutcome::Failed(ErrorCode::NotFound)) => "the group is deleted",
-        Ok(ConversationOutcome::Failed(ErrorCode::Revoked)) => "owner: the account is suspended or deleted",
-        Ok(ConversationOutcome::Failed(ErrorCode::TooManyMembers)) => {
-            "owner: the group is full; name one of its members"
-        }
-        Ok(ConversationOutcome::Failed(ErrorCode::Forbidden)) => {
+    let why = match log::run_in(node, node.partition_of(conversation), &command).await? {
+        ConversationOutcome::Done => return Ok(()),
+        ConversationOutcome::Failed(ErrorCode::NotFound) => "the group is deleted",
+        ConversationOutcome::Failed(ErrorCode::Revoked) => "owner: the account is suspended or deleted",
+        ConversationOutcome::Failed(ErrorCode::TooManyMembers) => "owner: the group is full; name one of its members",
+        ConversationOutcome::Failed(ErrorCode::Forbidden) => {
             "owner: the group is encrypted, so only members add accounts; name one of its members"
         }
         _ => return Err(unavailable(&"the outcome is unknown; repeat the command, on any node")),

@@ -6,14 +6,14 @@ use axum::extract::{Path, State};
 use axum::response::{IntoResponse as _, Response};
 use axum::{Json, Router};
 use http::StatusCode;
-use rove_core::apply_version::WITH_BACKENDS;
 use rove_core::directory::DirectoryCommand;
 use rove_core::directory::backends::{BackendChange, HOOKS, HookKind, HookRow};
 use rove_push::{CallError, Target};
 use serde::{Deserialize, Serialize};
 
-use super::accounts::{needs, propose, read};
+use super::accounts::read;
 use super::bots::{WebhookSecret, find, invalid};
+use super::log::propose;
 use super::server::{Admin, failure};
 use crate::http::{Api, ApiError};
 use crate::routing::{delete, get, put};
@@ -134,7 +134,6 @@ async fn set(
     if new_secret && secret.is_some() {
         return Err(invalid("give either secret or new_secret"));
     }
-    needs(api.node(), WITH_BACKENDS).await?;
     let backend = find(&api, &handle).await?;
     let rows = all(&api).await?;
     let old = rows.iter().map(|(_, row)| row).find(|row| (row.backend, row.kind) == (backend, kind));
@@ -165,7 +164,6 @@ async fn remove(
     Path((handle, kind)): Path<(String, String)>,
 ) -> Result<StatusCode, Response> {
     let change = BackendChange::RemoveHook { kind: kind_of(&kind).ok_or_else(unknown_kind)? };
-    needs(api.node(), WITH_BACKENDS).await?;
     let backend = find(&api, &handle).await?;
     propose(api.node(), &DirectoryCommand::Backend { backend, change }).await
 }

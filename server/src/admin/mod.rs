@@ -16,6 +16,7 @@ pub(crate) mod import;
 pub(crate) mod keys;
 pub(crate) mod lag;
 pub mod links;
+mod log;
 pub(crate) mod pages;
 pub(crate) mod purge;
 pub mod push;

@@ -17,8 +17,8 @@ use rove_protocol::ids::{ConversationId, PartitionId, Seq};
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
-use super::accounts::needs;
 use super::import::{Attempt, retried};
+use super::log::needs;
 use super::server::failure;
 use crate::engine::Node;
 use crate::routing::get;
@@ -105,8 +105,8 @@ async fn work(node: &Node, Purge { before_ms, from }: Purge, mode: Mode) -> Resu
 }
 
 async fn erase(node: &Node, partition: PartitionId, command: &ConversationCommand) -> Attempt<()> {
-    match node.propose_conversation(partition, command)?.await {
-        Ok(ConversationOutcome::Done) => Ok(()),
+    match node.run_in(partition, command).await? {
+        ConversationOutcome::Done => Ok(()),
         _ => Err(format!("partition {partition} is not available").into()),
     }
 }
@@ -132,7 +132,7 @@ mod tests {
     async fn run(node: &Node, command: ConversationCommand) -> ConversationOutcome {
         let partition = node.partition_of(command.conversation().unwrap());
         let attempt = || async {
-            match node.propose_conversation(partition, &command)?.await? {
+            match node.run_in(partition, &command).await? {
                 ConversationOutcome::Failed(code) => Err(code.to_string().into()),
                 outcome => Ok(outcome),
             }
@@ -171,7 +171,7 @@ mod tests {
         let (node, _runner) = Node::start(NodeConfig::new(dir.path(), NodeId(1)), Sinks::none()).unwrap();
         assert!(node.ready().await);
         let raise = async |version| {
-            node.propose_directory(&DirectoryCommand::RaiseApplyVersion { version, members: 0 }).await.unwrap();
+            node.run(&DirectoryCommand::RaiseApplyVersion { version, members: 0 }).await.unwrap();
             node.apply_version_changes().wait_for(|in_force| *in_force == version).await.unwrap();
         };
         raise(WITH_RETENTION - 1).await;

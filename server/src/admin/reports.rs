@@ -18,6 +18,7 @@ use rove_protocol::registry::{ErrorCode, EventKind};
 use serde::{Deserialize, Serialize};
 
 use super::accounts::time;
+use super::log;
 use super::pages::unavailable;
 use super::server::failure;
 use crate::http::Api;
@@ -173,10 +174,9 @@ async fn list(
 async fn close(extract::State(api): extract::State<Api>, Path(number): Path<u64>) -> Result<StatusCode, Response> {
     let report = MessageId(number);
     let partition = api.node().shards().partition_of(report.shard());
-    let answer = api.node().propose_conversation(partition, &ConversationCommand::CloseReport { report });
-    match answer.map_err(|error| unavailable(&error))?.await {
-        Ok(ConversationOutcome::Done) => Ok(StatusCode::NO_CONTENT),
-        Ok(ConversationOutcome::Failed(ErrorCode::NotFound)) => {
+    match log::run_in(api.node(), partition, &ConversationCommand::CloseReport { report }).await? {
+        ConversationOutcome::Done => Ok(StatusCode::NO_CONTENT),
+        ConversationOutcome::Failed(ErrorCode::NotFound) => {
             Err(failure(StatusCode::NOT_FOUND, format!("there is no report with the number {number}")))
         }
         _ => Err(failure(StatusCode::SERVICE_UNAVAILABLE, "the report could not be closed now; try again")),

@@ -4,7 +4,6 @@ use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-use rove_core::apply_version::WITH_BACKENDS;
 use rove_core::cluster::placement::DIRECTORY;
 use rove_core::command::{ConversationCommand, ConversationOutcome};
 use rove_core::conversation::event_table::{Listed, trim_step};
@@ -99,14 +98,14 @@ pub(super) async fn propose(
     partition: PartitionId,
     command: &ConversationCommand,
 ) -> Result<(), CallError> {
-    let outcome = node.propose_conversation(partition, command)?.await;
-    if outcome == Ok(ConversationOutcome::Done) { Ok(()) } else { Err(CallError::Unknown) }
+    let outcome = node.run_in(partition, command).await?;
+    if outcome == ConversationOutcome::Done { Ok(()) } else { Err(CallError::Unknown) }
 }
 
 pub(super) async fn trim(node: &Node) {
     loop {
         tokio::time::sleep(TRIM_EVERY).await;
-        let mut partitions: VecDeque<_> = led(node).filter(|_| node.apply_version() >= WITH_BACKENDS).collect();
+        let mut partitions: VecDeque<_> = led(node).collect();
         while let Some(partition) = partitions.pop_front() {
             match trim_some(node, partition).await {
                 Ok(has_trimmed) => partitions.extend(has_trimmed.then_some(partition)),

@@ -186,7 +186,7 @@ impl MapKeeper {
 
     pub(super) async fn propose(&self, node: &Node, map: MemberMap) -> Result<(), ChangeRefused> {
         let command = DirectoryCommand::ChangeMembers { map: map.clone() };
-        match node.propose_directory(&command).await.map_err(ChangeRefused::Directory)? {
+        match node.run(&command).await.map_err(ChangeRefused::Directory)? {
             DirectoryOutcome::Done => {
                 // This node will also get the map from the directory, but the caller must see it
                 // now.

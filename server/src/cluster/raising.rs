@@ -60,7 +60,7 @@ fn wanted(node: &Node, keeper: Option<&MapKeeper>) -> Option<(u16, u64)> {
 async fn propose(node: &Node, version: u16, members: u64) {
     // The command has no effect if the version is in force already, or if the members have changed.
     // Then the next check decides again.
-    if let Err(error) = node.propose_directory(&DirectoryCommand::RaiseApplyVersion { version, members }).await {
+    if let Err(error) = node.run(&DirectoryCommand::RaiseApplyVersion { version, members }).await {
         tracing::debug!(%error, "raising the apply version has to wait");
     }
 }

@@ -8,7 +8,7 @@ use rove_core::store::StateRead;
 use rove_protocol::ids::{AccountId, ConversationId, PartitionId};
 use rove_protocol::registry::{Audience, ConversationKind, ErrorCode};
 
-use super::control;
+use super::requests::control;
 use super::session::Session;
 
 /// Limit of look-ups in one check: about 0.1 s. Accounts not found by then look offline.

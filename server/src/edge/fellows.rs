@@ -12,8 +12,8 @@ use rove_core::push::look::People as _;
 use rove_protocol::ids::{AccountId, PartitionId};
 use rove_protocol::registry::ErrorCode;
 
-use super::control::{self, ANSWER_WITHIN};
 use super::hub::Hub;
+use super::requests::control::{self, ANSWER_WITHIN};
 use crate::engine::{CallError, Node};
 
 /// Rows that one step reads, mostly keys of scans: a few milliseconds. They count as one request.

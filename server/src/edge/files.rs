@@ -11,11 +11,10 @@ use rove_core::command::FileCheck;
 use rove_core::conversation::read;
 use rove_protocol::file::{FileRef, GroupPicture, segments};
 use rove_protocol::ids::{AccountId, ConversationId};
-use rove_protocol::message::{Body as _, Field, FileLimits};
-use rove_protocol::registry::{ErrorCode, Setting};
-use rove_protocol::wire::List;
+use rove_protocol::message::FileLimits;
+use rove_protocol::registry::ErrorCode;
 
-use super::control::ANSWER_WITHIN;
+use super::requests::control::ANSWER_WITHIN;
 use super::session::Session;
 use crate::media::{Media, Scope};
 
@@ -55,12 +54,6 @@ impl Uploads for Media {
         let file_mib = config.max_file_mib.min(config.unposted_mib).min(config.account_mib);
         FileLimits::new(file_mib << 20, config.unposted_mib << 20)
     }
-}
-
-/// Returns the picture that a group has after these changes, if they set one.
-pub(super) fn of_settings(changes: &List<Field>) -> Option<FileRef> {
-    let field = changes.iter().filter(|field| field.id == Setting::Picture.0).last()?;
-    GroupPicture::decode_body(field.value.clone()).ok().map(|picture| picture.file)
 }
 
 pub(super) async fn check(

@@ -13,8 +13,8 @@ use rove_protocol::registry::ErrorCode;
 use rove_protocol::session::server::Inbox as Machine;
 use rove_protocol::transport::ReadError;
 
-use super::control;
 use super::frames::{Duplex, Outgoing};
+use super::requests::control;
 use super::session::Session;
 use super::stall;
 use crate::engine::CallError;

@@ -27,36 +27,26 @@
 //! all have ended.
 
 mod carriers;
-mod control;
 mod conversation;
 mod datagrams;
-mod deliveries;
 mod early;
 mod entitlement;
 mod entry;
 mod fellows;
 mod fetch;
 mod files;
-mod find_people;
 mod frames;
-mod groups;
 mod hub;
 mod identity;
 mod inbox;
 mod inflow;
-mod keys;
 mod notifications;
-mod people;
-mod policy;
-mod profiles;
-mod search;
+mod requests;
 mod server_id;
 mod session;
 mod stall;
 mod stats;
-mod tokens;
 mod usage;
-mod vaults;
 mod view;
 
 use std::net::{IpAddr, SocketAddr};
@@ -88,6 +78,7 @@ use crate::limits::{Limit, Place, Places, Share, overtime};
 use crate::metrics::Counted;
 use crate::push::Push;
 use hub::{Group, HubState, PeopleRows};
+use requests::search;
 
 pub use crate::limits::Refusals;
 pub(crate) use carriers::Admitted;

@@ -41,9 +41,10 @@ use super::entry::{Entry, Failed, authenticate, check_restore, control_stream_er
 use super::frames::{Duplex, Incoming, Outgoing};
 use super::hub::{Link, Subscriber};
 use super::inflow::{Inflow, may_be_slow};
+use super::requests::control;
 use super::stall::Writes;
 use super::stats::StreamKind;
-use super::{Shared, control, conversation, fetch, inbox};
+use super::{Shared, conversation, fetch, inbox};
 use crate::cluster::{Turn, Wave};
 use crate::engine::Node;
 use crate::limits::overtime;

@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use rove_core::apply_version::WITH_QUOTAS;
 use rove_core::directory::{DAY_MS, DirectoryCommand};
 
 use super::Shared;
@@ -29,10 +28,10 @@ pub(super) async fn watch(shared: Arc<Shared>) {
 
 async fn exchange(node: &Node, limits: &AccountLimits) {
     let posted = limits.take_posted();
-    if !posted.is_empty() && node.apply_version() >= WITH_QUOTAS {
+    if !posted.is_empty() {
         // A report that fails is not repeated, because its outcome may be unknown. Then the
         // accounts may post a little more.
-        if let Err(error) = node.propose_directory(&DirectoryCommand::CountPosted { posted }).await {
+        if let Err(error) = node.run(&DirectoryCommand::CountPosted { posted }).await {
             tracing::debug!(%error, "the posted bytes were not reported");
         }
     }

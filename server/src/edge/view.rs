@@ -3,13 +3,14 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use rove_core::command::ConversationOutcome;
 use rove_core::conversation::ReadError;
 pub(super) use rove_core::conversation::View;
 use rove_core::streams::{BEHIND_WAIT_MS, CONFIRM_EVERY_MS, Confirmation, EventRange, Events, Lookup};
 use rove_protocol::ids::{ConversationId, PartitionId, PostNo, Seq};
 use rove_protocol::registry::ErrorCode;
 
-use super::control;
+use super::requests::control;
 use super::session::Session;
 use crate::engine::CallError;
 use crate::storage::state::StateDb;
@@ -53,7 +54,7 @@ pub(super) async fn confirmed(session: Arc<Session>, confirmation: Confirmation)
     let (node, id) = (&session.node, confirmation.conversation);
     if let Some(command) = confirmation.command() {
         while session.edge.hub.limits().call(session.account(), 1, node.now_ms()).is_err()
-            || control::propose(&session, id, &command).await.is_err()
+            || control::run(&session, &command).await != Ok(ConversationOutcome::Done)
         {
             tokio::time::sleep(CONFIRM_EVERY).await;
         }

@@ -22,18 +22,18 @@ use rove_protocol::ids::PartitionId;
 use tokio::sync::mpsc::{Receiver, Sender};
 use tokio::sync::oneshot;
 
-use super::admission::Admission;
-use super::directory_writer::{DirectoryRound, DirectoryWork};
 use super::error::FatalError;
 use super::handle::{Phase, Shared};
 use super::handover::HandoverRequest;
 use super::linearizable::ReadRequest;
-use super::log_reader::LogRead;
 use super::peers::Peers;
+use super::proposals::admission::Admission;
 use super::read_pool::Fetcher;
 use super::snapshots::{SnapshotEvent, SnapshotJobs, Staged};
-use super::state_writer::StateRound;
 use super::stats::{PartitionStats, Role};
+use super::workers::directory_writer::{DirectoryRound, DirectoryWork};
+use super::workers::log_reader::LogRead;
+use super::workers::state_writer::StateRound;
 
 /// Returns the capacity of the channel for reports, for this many writers of the state: the reports
 /// of all rounds, and a few of flushes.

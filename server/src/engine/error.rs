@@ -6,7 +6,7 @@
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
-use rove_core::apply_version::CannotApply;
+use rove_core::apply_version::{CannotApply, TooEarly};
 use rove_core::raft::ReplicaError;
 use rove_protocol::ids::{NodeId, PartitionId};
 use rove_protocol::registry::ErrorCode;
@@ -31,17 +31,21 @@ pub enum ProposeError {
     Stopping,
     #[error("there is no partition {0}")]
     UnknownPartition(PartitionId),
+    #[error("the command names no partition")]
+    NoPartition,
     #[error("the command has {size} bytes; the limit is {limit}")]
     TooLarge { size: usize, limit: usize },
+    #[error(transparent)]
+    TooEarly(#[from] TooEarly),
 }
 
 impl ProposeError {
     pub const fn code(self) -> ErrorCode {
         match self {
             Self::Busy | Self::DiskLow => ErrorCode::Busy,
-            Self::NoLeader => ErrorCode::Unavailable,
+            Self::NoLeader | Self::TooEarly(_) => ErrorCode::Unavailable,
             Self::Stopping => ErrorCode::GoingAway,
-            Self::UnknownPartition(_) => ErrorCode::Internal,
+            Self::UnknownPartition(_) | Self::NoPartition => ErrorCode::Internal,
             Self::TooLarge { .. } => ErrorCode::BodyTooLarge,
         }
     }
@@ -58,8 +62,8 @@ pub enum CallError {
     /// A linearizable read has got no answer from a leader.
     #[error("this node reaches no leader of partition {0}")]
     Unconfirmed(PartitionId),
-    /// The command was accepted, but its outcome is unknown, because the leader has changed or the
-    /// node is stopping. The command may or may not take effect.
+    /// The command was accepted, but its outcome is unknown, because the leader has changed, the
+    /// node is stopping, or the time limit has passed. The command may or may not take effect.
     #[error("the outcome of the command is unknown")]
     Unknown,
 }

@@ -2,7 +2,6 @@
 //!
 //! A replica may lag, so every denial is confirmed by a linearizable read (D11).
 
-use rove_core::apply_version::WITH_FILES;
 use rove_core::command::Actor;
 use rove_core::conversation::{ReadError, read};
 use rove_core::directory::{DirectoryCommand, DirectoryOutcome};
@@ -69,11 +68,7 @@ impl Node {
 
     /// Sets or removes an avatar. A majority of the directory's voters must have the file.
     pub async fn set_avatar(&self, actor: Actor, avatar: Option<FileRef>) -> Result<(), ErrorCode> {
-        // Older nodes cannot decode this command.
-        if self.apply_version() < WITH_FILES {
-            return Err(ErrorCode::Unavailable);
-        }
-        match self.propose_directory(&DirectoryCommand::SetAvatar { actor, avatar }).await.map_err(CallError::code)? {
+        match self.run(&DirectoryCommand::SetAvatar { actor, avatar }).await.map_err(CallError::code)? {
             DirectoryOutcome::Failed(code) => Err(code),
             _ => Ok(()),
         }

@@ -4,40 +4,37 @@ use std::fs::File;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, Ordering};
 
-use bytes::Bytes;
 use parking_lot::Mutex;
 use rove_core::apply_version::ApplyVersions;
 use rove_core::cluster::formation::StoreId;
 use rove_core::cluster::membership::MemberMap;
-use rove_core::cluster::placement::{DIRECTORY, ShardMap};
-use rove_core::command::{ConversationCommand, ConversationOutcome, Envelope};
+use rove_core::cluster::placement::ShardMap;
+use rove_core::directory::DirectoryRead;
 use rove_core::directory::backends::HookRow;
-use rove_core::directory::{DirectoryCommand, DirectoryOutcome, DirectoryRead};
 use rove_core::inbox::SharedRows;
 use rove_core::node::Event;
 use rove_protocol::ids::{AccountId, ConversationId, NodeId, PartitionId};
 use tokio::sync::mpsc::Sender;
-use tokio::sync::mpsc::error::TrySendError;
-use tokio::sync::{Notify, oneshot, watch};
+use tokio::sync::{Notify, watch};
 
-use super::admission::Admission;
 use super::clock::Clock;
 use super::config::NodeConfig;
 use super::crash_points::CrashPoints;
-use super::error::{CallError, FatalError, ProposeError, StartError};
+use super::error::{CallError, FatalError, StartError};
 use super::handover::HandoverRequest;
 use super::linearizable::ReadRequest;
 use super::listeners::Listeners;
 use super::members::SharedMembers;
 use super::peers::{NoPeers, inbox};
+use super::proposals::admission::Admission;
+use super::proposals::retention::Retention;
+use super::proposals::tickets::TicketTable;
 use super::read_pool::{ReadPool, Reader};
 use super::replica_runtime::ReplicaRuntime;
-use super::retention::Retention;
 use super::sinks::Sinks;
 use super::start::Opened;
 use super::stats::{NodeStats, PartitionStats};
 use super::supervisor::Supervisor;
-use super::tickets::{TicketTable, Waiter};
 use super::turns::Turns;
 use super::vitals::SharedVitals;
 use crate::limits::Refusals;
@@ -46,10 +43,6 @@ use crate::storage::quarantine::Quarantine;
 use crate::storage::runs::RunRecord;
 use crate::storage::state::{StateDb, StateSnapshot};
 use crate::storage::stores::Stores;
-
-/// The largest encoded command, in bytes. It is a commit of an encrypted conversation, which still
-/// fits into one entry. All other commands are below 64 KiB.
-pub(super) const MAX_COMMAND: usize = rove_protocol::limits::COMMIT + 1_024;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
@@ -214,41 +207,6 @@ impl Node {
 
     pub fn partition_of(&self, conversation: ConversationId) -> PartitionId {
         self.0.shared.shards.of_conversation(conversation)
-    }
-
-    /// Queues a command for a partition. Commands keep the order of the calls.
-    ///
-    /// The receiver resolves when the command is applied. It fails if the outcome is unknown,
-    /// because the leader has changed or the node has stopped. The caller then repeats the command
-    /// with the same post number.
-    pub fn propose_conversation(
-        &self,
-        partition: PartitionId,
-        command: &ConversationCommand,
-    ) -> Result<oneshot::Receiver<ConversationOutcome>, ProposeError> {
-        if partition == DIRECTORY {
-            return Err(ProposeError::UnknownPartition(partition));
-        }
-        let limited = self.limited(command);
-        let command = limited.as_ref().unwrap_or(command);
-        let (sender, receiver) = oneshot::channel();
-        self.propose(partition, command.encode().into(), Waiter::Conversation(sender), command.may_use_reserve())?;
-        Ok(receiver)
-    }
-
-    /// Runs a command of the directory and returns its outcome. A revocation or suspension returns
-    /// after every partition has applied its gate (D9).
-    pub async fn propose_directory(&self, command: &DirectoryCommand) -> Result<DirectoryOutcome, CallError> {
-        self.queue_directory(command)?.await.map_err(|_| CallError::Unknown)
-    }
-
-    pub(super) fn queue_directory(
-        &self,
-        command: &DirectoryCommand,
-    ) -> Result<oneshot::Receiver<DirectoryOutcome>, ProposeError> {
-        let (sender, receiver) = oneshot::channel();
-        self.propose(DIRECTORY, command.encode().into(), Waiter::Directory(sender), command.may_use_reserve())?;
-        Ok(receiver)
     }
 
     /// Returns a handle whose reads count for an account, so that they cannot crowd out others.
@@ -417,54 +375,6 @@ impl Node {
 
     pub fn stats(&self) -> &NodeStats {
         &self.0.shared.stats
-    }
-
-    fn propose(
-        &self,
-        partition: PartitionId,
-        command: Bytes,
-        waiter: Waiter,
-        may_use_reserve: bool,
-    ) -> Result<(), ProposeError> {
-        let shared = &self.0.shared;
-        let refused = |error: ProposeError| {
-            let counter = match error {
-                ProposeError::NoLeader => &shared.stats.commands_refused_no_leader,
-                ProposeError::DiskLow => &shared.stats.commands_refused_disk,
-                _ => &shared.stats.commands_refused_busy,
-            };
-            counter.inc();
-            error
-        };
-        if shared.phase() == Phase::Stopping {
-            return Err(ProposeError::Stopping);
-        }
-        if !may_use_reserve && self.is_disk_low() {
-            return Err(refused(ProposeError::DiskLow));
-        }
-        let size = command.len();
-        if size > MAX_COMMAND {
-            return Err(ProposeError::TooLarge { size, limit: MAX_COMMAND });
-        }
-        let admission =
-            shared.admissions.get(usize::from(partition.0)).ok_or(ProposeError::UnknownPartition(partition))?;
-        admission.enter(size, shared.queue_commands, shared.queue_bytes).map_err(refused)?;
-        let Some(origin) = shared.tickets.issue(waiter) else {
-            admission.leave(1, size);
-            return Err(refused(ProposeError::Busy));
-        };
-        let proposal = Event::Propose { partition, envelope: Envelope { origin, command } };
-        if let Err(error) = self.0.proposals.try_send(proposal) {
-            admission.leave(1, size);
-            shared.tickets.take(origin);
-            return Err(match error {
-                TrySendError::Full(_) => refused(ProposeError::Busy),
-                TrySendError::Closed(_) => ProposeError::Stopping,
-            });
-        }
-        self.0.turns.command_queued();
-        shared.stats.commands_queued.inc();
-        Ok(())
     }
 }
 

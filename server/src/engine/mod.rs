@@ -35,46 +35,35 @@
 //! - **A thread that fails or panics stops the node.** [`NodeRunner::failed`] resolves and the
 //!   process ends. Every acknowledged command is in the log.
 
-mod admission;
 mod clock;
 mod config;
 mod crash_points;
-mod directory_checker;
-mod directory_writer;
-mod disk;
 mod driver;
 mod error;
 mod files;
-mod flusher;
 mod handle;
 mod handover;
 mod history;
 pub(crate) mod layout;
 mod linearizable;
 mod listeners;
-mod log_reader;
-mod log_writer;
-mod machine;
 mod members;
 mod peers;
+mod proposals;
 mod raft_logger;
 mod read_pool;
 mod replica_runtime;
-mod retention;
-mod scrubber;
 mod sinks;
 mod snapshots;
 mod start;
-mod state_writer;
 pub mod stats;
 mod stores;
 mod supervisor;
 #[cfg(test)]
 mod tests;
-mod tickets;
 mod turns;
 mod vitals;
-mod watermark_writer;
+mod workers;
 
 pub use clock::Clock;
 pub use config::{DEFAULT_PARTITIONS, EraseWithin, KEPT_FOR_PEERS, KEPT_LOG_MIB, MAX_PARTITIONS, NodeConfig};
@@ -82,6 +71,7 @@ pub use error::{CallError, FatalError, ProposeError, StartError};
 pub use handle::{Node, NodeRunner};
 pub use handover::MoveError;
 pub use peers::{NoPeers, PeerInbox, PeerMail, Peers, inbox};
+pub use proposals::LogCommand;
 pub use replica_runtime::ReplicaRuntime;
 pub use sinks::{DirectorySink, EffectSink, NoSink, Sinks};
 pub use start::Opened;

@@ -11,7 +11,7 @@ use rove_protocol::ids::PartitionId;
 
 use super::config::NodeConfig;
 use super::error::StartError;
-use super::machine::{Applier, SqlDirectory};
+use super::workers::machine::{Applier, SqlDirectory};
 use crate::storage::damaged::{Store, StoreFiles};
 use crate::storage::directory::{DirectoryDb, DirectoryFiles, DirectoryReader};
 use crate::storage::raft_log::RaftLog;

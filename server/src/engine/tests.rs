@@ -2,6 +2,7 @@
 
 mod cluster;
 mod threads;
+mod versions;
 
 use std::path::Path;
 use std::sync::{Arc, OnceLock};
@@ -19,6 +20,7 @@ use rove_protocol::message::{Body as _, Post};
 use rove_protocol::registry::{ContentType, ErrorCode, EventKind};
 use tokio::sync::{mpsc, oneshot, watch};
 
+use super::workers::log_writer;
 use super::*;
 use crate::storage::raft_log::RaftLog;
 use crate::storage::watermark::{Synced, SyncedLogs, Watermark};
@@ -390,7 +392,7 @@ fn sign_up(handle: &str) -> DirectoryCommand {
 
 /// Creates an account with one device.
 async fn signed_up(node: &Node, handle: &str) -> Actor {
-    match node.propose_directory(&sign_up(handle)).await.unwrap() {
+    match node.run(&sign_up(handle)).await.unwrap() {
         DirectoryOutcome::SignedIn { account, device } => Actor { account, device },
         other => panic!("not signed in: {other:?}"),
     }
@@ -427,7 +429,7 @@ async fn a_revocation_is_stored_and_counted_before_sessions_end() {
         let actor = signed_up(&node, handle).await;
         let device = actor.device;
         assert_eq!(node.revocations(), revoked - 1, "only revocations are counted");
-        node.propose_directory(&DirectoryCommand::RevokeDevice { actor, device }).await.unwrap();
+        node.run(&DirectoryCommand::RevokeDevice { actor, device }).await.unwrap();
         assert_eq!(registering.seen.lock().last(), Some(&(revoked, false)));
     }
     runner.stop().await.unwrap();
@@ -449,7 +451,7 @@ async fn a_revocation_returns_when_every_partition_refuses_the_device() {
     for id in &ids {
         seq(post(&node, *id, actor, 1, 1)).await;
     }
-    let outcome = node.propose_directory(&DirectoryCommand::RevokeDevice { actor, device }).await.unwrap();
+    let outcome = node.run(&DirectoryCommand::RevokeDevice { actor, device }).await.unwrap();
     assert!(matches!(outcome, DirectoryOutcome::Gated { .. }), "{outcome:?}");
     assert_eq!(*revoked.0.lock(), [device]);
     for id in &ids {
@@ -466,11 +468,11 @@ async fn a_revocation_returns_when_every_partition_refuses_the_device() {
 async fn accounts_survive_a_crash() {
     let dir = tempfile::tempdir().unwrap();
     let (node, runner) = start(dir.path()).await;
-    node.propose_directory(&sign_up("alice")).await.unwrap();
+    node.run(&sign_up("alice")).await.unwrap();
     tokio::task::spawn_blocking(move || drop(runner)).await.unwrap();
     drop(node);
     let (node, _runner) = start(dir.path()).await;
-    let outcome = node.propose_directory(&sign_up("alice")).await.unwrap();
+    let outcome = node.run(&sign_up("alice")).await.unwrap();
     assert_eq!(outcome, DirectoryOutcome::Failed(ErrorCode::NameTaken));
     let found = node.read_directory(|directory| directory.account_by_handle("alice").unwrap().is_some()).await;
     assert_eq!(found, Ok(true));

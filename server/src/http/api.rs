@@ -8,13 +8,12 @@ use http::request::Parts;
 use parking_lot::RwLock;
 use rove_core::directory::DAY_MS;
 use rove_protocol::ids::AccountId;
-use rove_protocol::registry::ErrorCode;
 
+use super::auth::password::Passwords;
+use super::auth::rate_limit::RateLimits;
 use super::error::ApiError;
 use super::files::FileService;
 use super::metrics::Metrics;
-use super::password::Passwords;
-use super::rate_limit::RateLimits;
 use super::web::Web;
 use crate::audit::Audit;
 use crate::backend::check::Checks;
@@ -140,14 +139,6 @@ impl Api {
         self.0.hub.set_rate_limits(config.rate_limits);
         self.0.passwords.set_limits(config.hashes);
         *self.0.config.write() = config;
-    }
-
-    /// Refuses a request while older nodes cannot decode its command.
-    pub(super) fn needs(&self, apply_version: u16) -> Result<(), ApiError> {
-        if self.node().apply_version() >= apply_version {
-            return Ok(());
-        }
-        Err(ApiError::new(ErrorCode::Unavailable, "the servers are being upgraded; try again later"))
     }
 
     /// Returns when an account that is deleted now is to be erased.

@@ -8,7 +8,7 @@ use rove_protocol::registry::ErrorCode;
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use crate::engine::CallError;
+use crate::engine::{CallError, ProposeError};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ApiError {
@@ -118,6 +118,7 @@ impl From<CallError> for ApiError {
         let message = match error {
             CallError::Unknown => "the outcome is unknown; repeat with the same idempotency key",
             CallError::Unconfirmed(_) => "too few nodes of the cluster answer to read this now; try again later",
+            CallError::NotProposed(ProposeError::TooEarly(_)) => "the servers are being upgraded; try again later",
             _ => "this server cannot process the request now; try again",
         };
         Self::new(error.code(), message)

@@ -26,8 +26,8 @@ use serde_json::json;
 
 use self::line::handles;
 pub(super) use self::line::{ExportLine, ExportedMember};
-use super::accounts::read as read_directory;
 use super::api::Api;
+use super::auth::accounts::read as read_directory;
 use super::error::{ApiError, ErrorBody};
 use super::extract::{Bearer, Parameters};
 use crate::limits::table::EXPORT_CALLS;

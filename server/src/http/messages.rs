@@ -28,7 +28,6 @@ use utoipa::ToSchema;
 use super::api::Api;
 use super::error::{ApiError, ErrorBody};
 use super::extract::{IdempotencyKey, authorise};
-use crate::engine::{CallError, Node};
 
 /// A message to post.
 #[derive(Default, Deserialize, ToSchema)]
@@ -113,7 +112,7 @@ pub(super) async fn post_message(
 ) -> Result<(StatusCode, Json<MessagePosted>), ApiError> {
     let (head, body) = request.into_parts();
     let actor = authorise(&api, &head.headers).await?.actor;
-    api.needs(WITH_BOTS)?;
+    api.node().require(WITH_BOTS).await?;
     let conversation = id.ok().and_then(|Path(id)| id.parse::<ConversationId>().ok()).ok_or_else(|| {
         ApiError::invalid("the conversation must be 32 hexadecimal digits, as `rove list --json` shows them")
     })?;
@@ -128,16 +127,8 @@ pub(super) async fn post_message(
     let writer = key.map_or_else(|| WriterId(rand::random()), |key| writer_of(actor.device, &key));
     let command = ConversationCommand::Post { conversation, actor, writer, post: post.into() };
     let command = api.checks().checked(command).await.map_err(refused)?;
-    let posted = accepted(propose(node, conversation, &command).await?, refused)?;
+    let posted = accepted(node.run(&command).await?, refused)?;
     Ok((StatusCode::CREATED, Json(MessagePosted { seq: posted.seq.0, time_ms: posted.time_ms })))
-}
-
-pub(super) async fn propose(
-    node: &Node,
-    id: ConversationId,
-    command: &ConversationCommand,
-) -> Result<ConversationOutcome, CallError> {
-    node.propose_conversation(node.partition_of(id), command)?.await.map_err(|_| CallError::Unknown)
 }
 
 /// Returns the outcome of an accepted post. `refused` explains a refusal.

@@ -17,38 +17,27 @@
 //! limits and validation come before the hash, which is expensive. The proposal to the log comes
 //! last.
 
-mod accounts;
 mod api;
 mod app;
+mod auth;
 pub(crate) mod codes;
-mod deletion;
-mod devices;
 mod error;
 mod export;
 mod extract;
-mod failed_log_ins;
 mod files;
 mod flow;
 mod h3;
-mod identities;
-mod key_reset;
-mod linking;
 mod messages;
 mod metrics;
-mod networks;
 mod notifications;
 pub mod openapi;
 mod operation;
-mod password;
-mod passwords;
 mod policy;
 #[cfg(target_os = "linux")]
 mod prompt;
 mod proxied;
 mod push;
-mod rate_limit;
 mod request;
-mod sign_on;
 mod slot;
 mod starting;
 mod tcp;
@@ -72,6 +61,7 @@ use crate::limits::Limit;
 use crate::routing::{delete, get, post, put};
 use api::Peer;
 pub use api::{Api, ApiConfig};
+use auth::{accounts, deletion, devices, failed_log_ins, identities, key_reset, linking, passwords, sign_on};
 pub use error::ApiError;
 pub use h3::h3_server;
 pub use proxied::TrustedProxies;

@@ -7,11 +7,9 @@ use http::header;
 use utoipa::openapi::security::{HttpAuthScheme, HttpBuilder, SecurityScheme};
 use utoipa::{Modify, OpenApi};
 
+use super::auth::{accounts, deletion, devices, identities, key_reset, linking, passwords, sign_on};
 use super::error::{ApiError, ErrorBody, ErrorDetail};
-use super::{
-    accounts, deletion, devices, export, files, identities, key_reset, linking, messages, notifications, operation,
-    passwords, push, sign_on, web,
-};
+use super::{export, files, messages, notifications, operation, push, web};
 
 #[derive(OpenApi)]
 #[openapi(

@@ -300,8 +300,7 @@ async fn a_refresh_succeeds_while_the_apply_version_is_raised() {
     assert_eq!(lost.secret("refresh_token").len(), 43, "an older node can read the token");
     // The refresh has usually read the old version when the raise, which is earlier, is applied.
     let raise = DirectoryCommand::RaiseApplyVersion { version: server.node.applies().highest, members: 0 };
-    let (raised, second) =
-        tokio::join!(server.node.propose_directory(&raise), server.refresh(first.secret("refresh_token")));
+    let (raised, second) = tokio::join!(server.node.run(&raise), server.refresh(first.secret("refresh_token")));
     raised.unwrap();
     let third = server.refresh(second.secret("refresh_token")).await;
     assert_eq!(third.secret("refresh_token").len(), 96);
@@ -475,7 +474,7 @@ async fn the_openapi_document_matches_the_routes() {
 async fn guessing_does_not_lock_out_a_network_that_only_the_directory_knows() {
     let server = Server::limited(true).await;
     let raise = DirectoryCommand::RaiseApplyVersion { version: server.node.applies().highest, members: 0 };
-    server.node.propose_directory(&raise).await.unwrap();
+    server.node.run(&raise).await.unwrap();
     // A sign-up records its network only in the directory, as a log-in at another node does.
     server.sign_up("alice").await;
     for network in 0..=255 {

@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use ring::rand::{SecureRandom as _, SystemRandom};
-use rove_core::apply_version::WITH_INVITATIONS;
 use rove_core::cluster::membership::{MemberMap, SPREAD_MEMBERS};
 use rove_core::directory::invitations::{ClaimError, Invitations, InviteError};
 use rove_core::directory::{Digest, DirectoryCommand, DirectoryOutcome};
@@ -20,6 +19,7 @@ use super::{Answer, Request, Secret, Token, VERSION, Welcome};
 use crate::cluster::change::ChangeRefused;
 use crate::cluster::{MapKeeper, Nodes};
 use crate::config::{Source, Written, portable};
+use crate::engine::{CallError, ProposeError};
 use crate::interconnect::{self, Interconnect, Signer};
 
 /// How long a request waits for the directory. An election takes less than a second, and a new node
@@ -119,6 +119,7 @@ impl Inviter {
             self.wait_until_down(replaced).await?;
         }
         let mut expires_ms = 0;
+        let mut refusal = InviteRefused::Directory;
         let created = async {
             loop {
                 if let Some((invitations, map)) = self.read().await {
@@ -130,16 +131,17 @@ impl Inviter {
                     expires_ms = now_ms + 1_000 * invite.valid_s;
                     let next = invitations.invite(&digests, replaces, expires_ms, &map, now_ms)?;
                     self.open().await?;
-                    if self.propose(next).await {
-                        return Ok::<_, InviteRefused>(());
-                    }
+                    refusal = match self.propose(next).await {
+                        Ok(true) => return Ok::<_, InviteRefused>(()),
+                        Err(CallError::NotProposed(ProposeError::TooEarly(_))) => InviteRefused::Old,
+                        _ => InviteRefused::Directory,
+                    };
                 }
                 sleep(PAUSE).await;
             }
         };
-        timeout_at(Instant::now() + DECIDED_WITHIN, created).await.map_err(|_| {
-            if node.apply_version() < WITH_INVITATIONS { InviteRefused::Old } else { InviteRefused::Directory }
-        })??;
+        let decided = timeout_at(Instant::now() + DECIDED_WITHIN, created).await;
+        decided.map_err(|_| refusal)??;
         let peers = self.keeper.peers().into_iter().filter(|peer| Some(peer.node) != replaces);
         let addresses: Vec<_> = peers.map(|peer| peer.address).filter(|address| !address.is_empty()).collect();
         let token = |secret| Token { authority, secret, expires_ms, addresses: addresses.clone() }.to_string();
@@ -197,11 +199,10 @@ impl Inviter {
         Some((invitations.ok()?, map.ok()?.or_else(|| self.keeper.map())?))
     }
 
-    /// Returns whether the directory is known to have accepted the list.
-    async fn propose(&self, invitations: Invitations) -> bool {
-        let (node, command) = (self.nodes.node(), DirectoryCommand::ChangeInvitations { invitations });
-        node.apply_version() >= WITH_INVITATIONS
-            && matches!(node.propose_directory(&command).await, Ok(DirectoryOutcome::Done))
+    /// Returns whether the directory has accepted the list.
+    async fn propose(&self, invitations: Invitations) -> Result<bool, CallError> {
+        let command = DirectoryCommand::ChangeInvitations { invitations };
+        Ok(self.nodes.node().run(&command).await? == DirectoryOutcome::Done)
     }
 
     /// Answers the request of a joining machine.
@@ -257,7 +258,7 @@ impl Inviter {
             Err(error) => return Some(Answer::Unavailable(format!("the node cannot read its own files: {error}"))),
         };
         match next {
-            Some(next) => self.propose(next).await.then_some(Answer::Welcome(welcome)),
+            Some(next) => self.propose(next).await.ok()?.then_some(Answer::Welcome(welcome)),
             None => Some(Answer::Welcome(welcome)),
         }
     }

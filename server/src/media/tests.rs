@@ -67,7 +67,7 @@ async fn start(dir: &Path) -> (Media, ConversationId, impl Sized + use<>) {
     let config = Config { data_dir: dir.to_owned(), ..Config::default() };
     let media = Media::new(node.clone(), None, changes, &config, Arc::default(), Buckets::default());
     let group = ConversationId::group(ALICE.account, [1; 16]);
-    node.propose_directory(&DirectoryCommand::RaiseApplyVersion { version: WITH_FILES, members: 0 }).await.unwrap();
+    node.run(&DirectoryCommand::RaiseApplyVersion { version: WITH_FILES, members: 0 }).await.unwrap();
     let row = || read::partition(node.state(), node.partition_of(group)).unwrap();
     until("the apply version", || row().is_some_and(|row| row.apply_version == WITH_FILES)).await;
     let (title, members) = (String::new(), Vec::new());

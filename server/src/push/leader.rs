@@ -254,7 +254,7 @@ impl Leader {
                 self.tasks.spawn(async move {
                     // If this fails, the service reports the registration again with the next push.
                     let drop = DirectoryCommand::DropPush { device, digest: Some(digest) };
-                    let _ = node.propose_directory(&drop).await;
+                    let _ = node.run(&drop).await;
                     Done::Command
                 });
             }

@@ -2,7 +2,6 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use rove_core::apply_version::WITH_MESSAGE_COUNTS;
 use rove_core::command::Actor;
 use rove_core::directory::{Digest, DirectoryCommand, DirectoryOutcome, PushOptions, PushTargetRow, QuietHours};
 use rove_protocol::message::RegisterPush;
@@ -82,7 +81,6 @@ impl Push {
     pub async fn register(&self, actor: Actor, registration: &Registration) -> Result<String, RegisterError> {
         let Registration { target, options } = registration;
         self.sender.accepts(target).map_err(|why| RegisterError::new(ErrorCode::Unsupported, why))?;
-        self.check_apply_version()?;
         let (device, digest, service) = (actor.device, Digest::of(&target.to_bytes()), target.service() as u16);
         let known = self.node.read_directory(move |directory| directory.push_target(device)).await?;
         let known = known.ok().flatten().filter(|row| row.digest == digest);
@@ -104,27 +102,15 @@ impl Push {
     }
 
     pub async fn unregister(&self, actor: Actor) -> Result<(), RegisterError> {
-        self.check_apply_version()?;
         self.change(&DirectoryCommand::DropPush { device: actor.device, digest: None }).await
     }
 
     async fn change(&self, command: &DirectoryCommand) -> Result<(), RegisterError> {
-        match self.node.propose_directory(command).await? {
+        match self.node.run(command).await? {
             DirectoryOutcome::Failed(code) => {
                 Err(RegisterError::new(code, "the device was revoked, or its account suspended"))
             }
             _ => Ok(()),
         }
-    }
-
-    /// Rejects the request while the cluster has nodes that cannot read the commands.
-    fn check_apply_version(&self) -> Result<(), RegisterError> {
-        if self.node.apply_version() >= WITH_MESSAGE_COUNTS {
-            return Ok(());
-        }
-        Err(RegisterError::new(
-            ErrorCode::Unavailable,
-            "some nodes of this cluster are not upgraded yet; try again later",
-        ))
     }
 }

@@ -170,7 +170,7 @@ async fn a_newer_session_closes_the_older_and_a_revoked_device_is_cut_off() {
     assert_eq!(older.closed().await, ErrorCode::Replaced);
     let actor = rove_core::command::Actor { account: alice.account, device: alice.device };
     let revoke = DirectoryCommand::RevokeDevice { actor, device: alice.device };
-    soon("a revocation", world.node.propose_directory(&revoke)).await.unwrap();
+    soon("a revocation", world.node.run(&revoke)).await.unwrap();
     assert_eq!(newer.closed().await, ErrorCode::Revoked);
     let connection = world.dial().await;
     let mut control = Stream::open(&connection, StreamType::Control).await;

@@ -353,7 +353,7 @@ async fn a_device_revoked_before_the_handshake_ends_gets_no_session() {
     // The directory notifies only registered sessions, and this one is not registered yet.
     let actor = Actor { account: alice.account, device: alice.device };
     let revoke = DirectoryCommand::RevokeDevice { actor, device: alice.device };
-    soon("a revocation", world.node.propose_directory(&revoke)).await.unwrap();
+    soon("a revocation", world.node.run(&revoke)).await.unwrap();
     assert_eq!(older.closed().await, ErrorCode::Revoked);
     relay.everything();
     let closed = soon("the close", connection.closed()).await;

@@ -75,7 +75,7 @@ impl World {
         let version = ApplyVersions::THIS.highest;
         let mut changes = self.node.apply_version_changes();
         let raise = DirectoryCommand::RaiseApplyVersion { version, members: 0 };
-        soon("the apply version", self.node.propose_directory(&raise)).await.unwrap();
+        soon("the apply version", self.node.run(&raise)).await.unwrap();
         soon("the apply version", changes.wait_for(|now| *now == version)).await.unwrap();
         // The partitions follow the directory.
         let applies = |partition| read::partition(self.node.state(), partition).unwrap().map(|row| row.apply_version);
@@ -139,7 +139,7 @@ impl World {
             device: NewDevice { name: String::new(), credentials },
             idempotency: None,
         };
-        match soon("a sign-up", self.node.propose_directory(&command)).await.unwrap() {
+        match soon("a sign-up", self.node.run(&command)).await.unwrap() {
             DirectoryOutcome::SignedIn { account, device } => User { account, device, secret },
             other => panic!("{other:?}"),
         }

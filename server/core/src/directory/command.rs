@@ -14,7 +14,11 @@ use super::handle::Handle;
 use super::keys::NewKeys;
 use super::refresh::{Presented, Seal};
 use super::rows::{CodePurpose, Digest, LinkRow, PushTargetRow, StatusRow};
-use crate::apply_version::WITH_FAMILY_ROWS;
+use crate::apply_version::{
+    FIRST, WITH_BACKENDS, WITH_BOTS, WITH_CODES, WITH_DELETION, WITH_ENCRYPTION, WITH_FAMILY_ROWS, WITH_FILES,
+    WITH_GUARDED_SECRETS, WITH_IMPORT, WITH_INVITATIONS, WITH_LINKED_IDENTITIES, WITH_LINKS, WITH_MESSAGE_COUNTS,
+    WITH_PROFILES, WITH_QUOTAS, WITH_SPREAD,
+};
 use crate::cluster::membership::MemberMap;
 use crate::command::{Actor, CommandError, Origin};
 use crate::directory::invitations::Invitations;
@@ -56,6 +60,16 @@ pub struct NewCode {
     pub account: AccountId,
     /// Starts at the entry's time.
     pub lifetime_ms: u64,
+}
+
+impl NewCode {
+    fn needs_version(&self) -> u16 {
+        match self.purpose {
+            CodePurpose::Recovery | CodePurpose::Reset | CodePurpose::Invitation => WITH_CODES,
+            CodePurpose::LogIn => WITH_BACKENDS,
+            CodePurpose::Identity => WITH_LINKED_IDENTITIES,
+        }
+    }
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -134,18 +148,16 @@ pub enum DirectoryCommand {
         members: u64,
     },
     /// Sets the push target of a device. The outcome is [`DirectoryOutcome::Done`] or
-    /// [`ErrorCode::Revoked`]. Proposed only from apply version 2 on.
+    /// [`ErrorCode::Revoked`].
     RegisterPush { target: PushTargetRow },
-    /// Removes the push target of a device. The outcome is [`DirectoryOutcome::Done`]. Proposed
-    /// only from apply version 2 on.
+    /// Removes the push target of a device. The outcome is [`DirectoryOutcome::Done`].
     DropPush {
         device: DeviceId,
         /// If given, the target is removed only if its address still has this digest.
         digest: Option<Digest>,
     },
     /// Like [`DirectoryCommand::SignUp`], with an invitation, which is used up. The outcome is
-    /// [`ErrorCode::Forbidden`] if the invitation is not valid. This command and the following ones
-    /// are proposed only from apply version 4 on.
+    /// [`ErrorCode::Forbidden`] if the invitation is not valid.
     SignUpInvited {
         invitation: Digest,
         handle: Handle,
@@ -172,8 +184,7 @@ pub enum DirectoryCommand {
     /// Adds codes that an operator has created. The outcome is [`DirectoryOutcome::Done`].
     AddCodes { codes: Vec<NewCode> },
     /// Adds what accounts have posted through one node since its last report, in bytes. The outcome
-    /// is [`DirectoryOutcome::Done`]. This command and the next ones are proposed only from apply
-    /// version 5 on.
+    /// is [`DirectoryOutcome::Done`].
     CountPosted {
         /// At most [`REPORTED_ACCOUNTS`](super::REPORTED_ACCOUNTS).
         posted: Vec<(AccountId, u64)>,
@@ -213,24 +224,22 @@ pub enum DirectoryCommand {
     /// Stores a link. The outcome is [`DirectoryOutcome::Done`].
     Link(LinkRow),
     /// Changes the parts of a profile that are given. An empty text removes a part. The outcome is
-    /// [`DirectoryOutcome::Done`] or [`ErrorCode::Revoked`]. Proposed only from apply version 6 on.
+    /// [`DirectoryOutcome::Done`] or [`ErrorCode::Revoked`].
     SetProfile { actor: Actor, name: Option<String>, status: Option<StatusRow> },
     /// Creates a bot with its only device. The outcome is [`DirectoryOutcome::SignedIn`] or
-    /// [`ErrorCode::NameTaken`]. This command and the next are proposed from apply version 7 on.
+    /// [`ErrorCode::NameTaken`].
     CreateBot { handle: Handle, name: String, token: Digest },
     /// Replaces the token of a bot. The outcome is [`DirectoryOutcome::SignedIn`], or
     /// [`ErrorCode::NotFound`] if the account is not a bot.
     SetBotToken { account: AccountId, token: Digest },
     /// Creates an account without a password for a person of another chat system, unless the link
-    /// exists. The outcome is [`DirectoryOutcome::Done`] or [`ErrorCode::NameTaken`]. Proposed only
-    /// from apply version 7 on.
+    /// exists. The outcome is [`DirectoryOutcome::Done`] or [`ErrorCode::NameTaken`].
     ImportAccount { link: Digest, handle: Handle, name: String },
     /// Sets or removes the avatar of an account. The proposer has stored the file on a majority.
-    /// The outcome is [`DirectoryOutcome::Done`] or [`ErrorCode::Revoked`]. Proposed only from
-    /// apply version 8 on.
+    /// The outcome is [`DirectoryOutcome::Done`] or [`ErrorCode::Revoked`].
     SetAvatar { actor: Actor, avatar: Option<FileRef> },
     /// Replaces the invitations for new nodes. The outcomes are those of
-    /// [`DirectoryCommand::ChangeMembers`]. Proposed only from apply version 9 on.
+    /// [`DirectoryCommand::ChangeMembers`].
     ChangeInvitations { invitations: Invitations },
     /// Registers the leaf of a device, and replaces its key packages. The outcome is
     /// [`DirectoryOutcome::Gated`] until all partitions know the account's leaves, and
@@ -239,8 +248,7 @@ pub enum DirectoryCommand {
     /// Takes a key package of each of the `devices` that belongs to one of the `members`. The
     /// outcome is [`DirectoryOutcome::Claimed`].
     ClaimKeys { actor: Actor, members: Vec<AccountId>, devices: Vec<DeviceId> },
-    /// Changes the keys, users or hooks of a back end. This command and the next are proposed only
-    /// from apply version 10 on.
+    /// Changes the keys, users or hooks of a back end.
     Backend { backend: AccountId, change: BackendChange },
     /// Adds a device with a one-time code from a back end. The outcomes are those of
     /// [`DirectoryCommand::AddDevice`].
@@ -252,16 +260,14 @@ pub enum DirectoryCommand {
     },
     /// Replaces or removes the linked identity of an account after its password was verified. The
     /// outcomes are those of [`DirectoryCommand::SetRecoveryCodes`], and [`ErrorCode::NameTaken`]
-    /// if another account has the identity. Proposed only from apply version 10 on.
+    /// if another account has the identity.
     SetIdentity { actor: Actor, verified: String, identity: Option<Digest> },
     /// Exchanges a refresh token for an access token and a sealed refresh token. The outcome is
     /// [`DirectoryOutcome::Exchanged`], [`ErrorCode::Unauthenticated`] or [`ErrorCode::Revoked`].
-    /// Proposed only from apply version 10 on.
     ExchangeRefresh { presented: Presented, access: NewToken, refresh: NewToken },
     /// Replaces the credentials of a device after [`DirectoryOutcome::Repeated`], if the device
     /// still has the secret `previous`. The outcome is [`DirectoryOutcome::SignedIn`],
-    /// [`DirectoryOutcome::Overtaken`] or [`ErrorCode::Revoked`]. Proposed only from apply version
-    /// 11 on.
+    /// [`DirectoryOutcome::Overtaken`] or [`ErrorCode::Revoked`].
     ReplaceSecrets { account: AccountId, device: DeviceId, previous: Digest, credentials: Credentials },
 }
 
@@ -272,6 +278,43 @@ impl DirectoryCommand {
             Self::RotateRefresh { presented: presented.token, access, refresh }
         } else {
             Self::ExchangeRefresh { presented, access, refresh }
+        }
+    }
+
+    /// Returns the apply version that must be in force before the command enters the log. A node
+    /// without this version cannot decode the command, and would halt the directory.
+    pub fn needs_version(&self) -> u16 {
+        match self {
+            Self::ChangeMembers { map } if map.spread => WITH_SPREAD,
+            Self::SignUp { .. }
+            | Self::AddDevice { .. }
+            | Self::Reissue { .. }
+            | Self::RotateRefresh { .. }
+            | Self::RevokeDevice { .. }
+            | Self::SuspendAccount { .. }
+            | Self::RestoreAccount { .. }
+            | Self::GateDone { .. }
+            | Self::ChangeMembers { .. }
+            | Self::RaiseApplyVersion { .. } => FIRST,
+            Self::RegisterPush { .. } | Self::DropPush { .. } => WITH_MESSAGE_COUNTS,
+            Self::SignUpInvited { .. }
+            | Self::ChangePassword { .. }
+            | Self::ResetPassword { .. }
+            | Self::SetRecoveryCodes { .. } => WITH_CODES,
+            Self::AddCodes { codes } => codes.iter().map(NewCode::needs_version).fold(WITH_CODES, u16::max),
+            Self::CountPosted { .. } | Self::SetQuota { .. } => WITH_QUOTAS,
+            Self::DeleteAccount { .. } | Self::EraseAccount { .. } | Self::ErasureDone { .. } => WITH_DELETION,
+            Self::LogInIdentity { .. } | Self::Link(_) => WITH_LINKS,
+            Self::SetProfile { .. } => WITH_PROFILES,
+            Self::CreateBot { .. } | Self::SetBotToken { .. } => WITH_BOTS,
+            Self::ImportAccount { .. } => WITH_IMPORT,
+            Self::SetAvatar { .. } => WITH_FILES,
+            Self::ChangeInvitations { .. } => WITH_INVITATIONS,
+            Self::PutKeys { .. } | Self::ClaimKeys { .. } => WITH_ENCRYPTION,
+            Self::Backend { .. } | Self::LogInCode { .. } => WITH_BACKENDS,
+            Self::SetIdentity { .. } => WITH_LINKED_IDENTITIES,
+            Self::ExchangeRefresh { .. } => WITH_FAMILY_ROWS,
+            Self::ReplaceSecrets { .. } => WITH_GUARDED_SECRETS,
         }
     }
 

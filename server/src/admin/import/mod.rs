@@ -20,7 +20,7 @@ use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
 pub(crate) use self::parts::{Added, FileLimit, Wanted};
-use super::accounts::needs;
+use super::log::needs;
 use super::server::failure;
 use crate::engine::Node;
 use crate::media::Media;
@@ -129,7 +129,7 @@ async fn add_person(State(node): State<Node>, Json(person): Json<Person>) -> Res
         None => DirectoryCommand::ImportAccount { link, handle: handle.clone(), name: person.name },
     };
     let add = || async {
-        node.propose_directory(&command).await?;
+        node.run(&command).await?;
         find(&node, link, handle.clone()).await
     };
     retried(add).await.map(Json)

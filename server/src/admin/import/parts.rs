@@ -17,7 +17,7 @@ use rove_protocol::registry::ErrorCode;
 use serde::{Deserialize, Serialize};
 
 use super::{Attempt, invalid, retried};
-use crate::admin::accounts::needs;
+use crate::admin::log::needs;
 use crate::admin::server::failure;
 use crate::engine::Node;
 use crate::media::{Media, MediaError, Scope, Upload};
@@ -157,12 +157,10 @@ impl Importer {
         if is_shared {
             command = ConversationCommand::WithHistory { command: Box::new(command) };
         }
-        match self.node.propose_conversation(partition, &command)?.await {
-            Ok(ConversationOutcome::Imported(imported)) => Ok(Some(imported)),
-            Ok(ConversationOutcome::Failed(ErrorCode::NameTaken)) => Ok(None),
-            Ok(ConversationOutcome::Failed(ErrorCode::FileMissing)) => {
-                Err("too few nodes have an uploaded file".into())
-            }
+        match self.node.run_in(partition, &command).await? {
+            ConversationOutcome::Imported(imported) => Ok(Some(imported)),
+            ConversationOutcome::Failed(ErrorCode::NameTaken) => Ok(None),
+            ConversationOutcome::Failed(ErrorCode::FileMissing) => Err("too few nodes have an uploaded file".into()),
             _ => Err(format!("partition {partition} is not available").into()),
         }
     }

@@ -12,7 +12,7 @@ use rove_protocol::registry::ErrorCode;
 use tokio::sync::Notify;
 
 use super::doubts::Doubts;
-use crate::edge::profiles::ChangedProfiles;
+use crate::edge::requests::profiles::ChangedProfiles;
 
 pub(crate) trait Link: Send + Sync {
     fn close(&self, code: ErrorCode, reason: &str);

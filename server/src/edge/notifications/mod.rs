@@ -30,8 +30,8 @@ use rove_protocol::registry::ErrorCode;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
-use super::control;
 use super::hub::{Full, Hub, Link, Subscriber};
+use super::requests::control;
 use crate::engine::{CallError, Node};
 use crate::metrics::Counted;
 

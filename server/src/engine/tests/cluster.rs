@@ -347,21 +347,21 @@ async fn a_replica_is_built_while_the_log_behind_it_outgrows_the_memory() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_directory_snapshot_reports_devices_revoked_meanwhile() {
     let mut world = World::new().await;
-    let signed_in = world.node(1).propose_directory(&sign_up("alice")).await.unwrap();
+    let signed_in = world.node(1).run(&sign_up("alice")).await.unwrap();
     let DirectoryOutcome::SignedIn { account, device } = signed_in else { panic!("{signed_in:?}") };
-    let signed_in = world.node(1).propose_directory(&sign_up("bob")).await.unwrap();
+    let signed_in = world.node(1).run(&sign_up("bob")).await.unwrap();
     let DirectoryOutcome::SignedIn { device: bobs, .. } = signed_in else { panic!("{signed_in:?}") };
     world.agree().await;
     world.kill(NodeId(3)).await;
     let revoke = DirectoryCommand::RevokeDevice { actor: Actor { account, device }, device };
-    world.node(1).propose_directory(&revoke).await.unwrap();
+    world.node(1).run(&revoke).await.unwrap();
     let mut number = 0;
     while {
         let stats = world.node(1).partition_stats()[0];
         stats.last - stats.log_entries < 60
     } {
         number += 1;
-        world.node(1).propose_directory(&sign_up(&format!("account{number}"))).await.unwrap();
+        world.node(1).run(&sign_up(&format!("account{number}"))).await.unwrap();
     }
     assert!(world.revoked.0.lock().is_empty(), "the node is offline");
     *world.net.cut_after.lock() = Some(0);
@@ -377,14 +377,14 @@ async fn a_directory_snapshot_reports_devices_revoked_meanwhile() {
     world.kill(NodeId(3)).await;
     world.start(NodeId(3));
     assert!(world.node(3).ready().await);
-    world.node(3).propose_directory(&sign_up("carol")).await.unwrap();
+    world.node(3).run(&sign_up("carol")).await.unwrap();
     world.agree().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_new_leader_completes_the_gate_of_a_dead_leader() {
     let mut world = World::new().await;
-    let signed_in = world.node(1).propose_directory(&sign_up("alice")).await.unwrap();
+    let signed_in = world.node(1).run(&sign_up("alice")).await.unwrap();
     let DirectoryOutcome::SignedIn { account, device } = signed_in else { panic!("{signed_in:?}") };
     let actor = Actor { account, device };
     let mut ids = Vec::new();
@@ -399,7 +399,7 @@ async fn a_new_leader_completes_the_gate_of_a_dead_leader() {
     world.net.muted.lock().insert(PartitionId(1));
     let node = world.node(other).clone();
     let revoke = DirectoryCommand::RevokeDevice { actor, device };
-    let revoking = tokio::spawn(async move { node.propose_directory(&revoke).await });
+    let revoking = tokio::spawn(async move { node.run(&revoke).await });
     let pending = async {
         while world.node(other).read_directory(|rows| rows.outbox(1).unwrap().is_empty()).await.unwrap() {
             tokio::task::yield_now().await;
@@ -424,7 +424,7 @@ async fn a_node_with_an_empty_disk_is_rebuilt_from_snapshots() {
     let mut world = World::new().await;
     let id = create(world.node(1), ALICE, BOB).await;
     posted(world.node(1), id, ALICE, 1, 1).await;
-    world.node(1).propose_directory(&sign_up("alice")).await.unwrap();
+    world.node(1).run(&sign_up("alice")).await.unwrap();
     world.agree().await;
     world.kill(NodeId(3)).await;
     std::fs::remove_dir_all(world.path(NodeId(3))).unwrap();
@@ -446,6 +446,27 @@ async fn a_node_with_an_empty_disk_is_rebuilt_from_snapshots() {
     assert!(installed >= 3, "{installed} snapshots for the directory and two partitions");
     posted(world.node(3), id, ALICE, 1, 2).await;
     world.agree().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_that_has_missed_the_raise_calls_no_command_too_early() {
+    let mut world = World::new().await;
+    world.kill(NodeId(3)).await;
+    let run = async |node: &Node, command: &DirectoryCommand| {
+        while let Err(error) = node.run(command).await {
+            assert!(!matches!(error, CallError::NotProposed(ProposeError::TooEarly(_))));
+            tokio::task::yield_now().await;
+        }
+    };
+    let raise = DirectoryCommand::RaiseApplyVersion { version: ApplyVersions::THIS.highest, members: 0 };
+    tokio::time::timeout(PATIENCE, run(world.node(1), &raise)).await.expect("the version is not raised");
+    world.net.muted.lock().insert(DIRECTORY);
+    world.start(NodeId(3));
+    let command = DirectoryCommand::CountPosted { posted: Vec::new() };
+    let cut_off = world.node(3).run_within(Duration::from_millis(100), &command).await;
+    assert!(matches!(cut_off, Err(CallError::Unknown | CallError::Unconfirmed(_))), "{cut_off:?}");
+    world.net.muted.lock().clear();
+    tokio::time::timeout(PATIENCE, run(world.node(3), &command)).await.expect("the node does not catch up");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -631,7 +652,7 @@ async fn a_damaged_directory_is_replaced_by_a_copy_while_the_node_votes() {
     let mut world = World::new().await;
     let mut last = AccountId(0);
     for number in 0..200 {
-        let signed_in = world.node(1).propose_directory(&sign_up(&format!("person-{number}"))).await.unwrap();
+        let signed_in = world.node(1).run(&sign_up(&format!("person-{number}"))).await.unwrap();
         let DirectoryOutcome::SignedIn { account, .. } = signed_in else { panic!("{signed_in:?}") };
         last = account;
     }
@@ -655,7 +676,7 @@ async fn a_damaged_directory_is_replaced_by_a_copy_while_the_node_votes() {
     // Nodes 1 and 3 are a majority only if node 3 votes.
     world.kill(NodeId(2)).await;
     world.start(NodeId(3));
-    assert!(matches!(world.node(1).propose_directory(&sign_up("late")).await, Ok(DirectoryOutcome::SignedIn { .. })));
+    assert!(matches!(world.node(1).run(&sign_up("late")).await, Ok(DirectoryOutcome::SignedIn { .. })));
     assert!(world.node(3).ready().await);
     world.start(NodeId(2));
     world.agree().await;

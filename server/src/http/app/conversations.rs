@@ -22,7 +22,7 @@ use super::input::{Object, Segments, check_id, page_size};
 use super::members::MemberRole;
 use super::place::{IdPath, KeyPath, Place, no_conversation, parse_id};
 use super::users::no_user;
-use crate::http::accounts::short;
+use crate::http::auth::accounts::short;
 use crate::http::error::{ApiError, ErrorBody};
 use crate::http::extract::Parameters;
 use crate::http::messages::data;

@@ -16,9 +16,10 @@ use rove_protocol::registry::ErrorCode;
 use crate::audit::{AuditKind, Trace};
 use crate::engine::Node;
 use crate::http::api::{Api, Peer};
+use crate::http::auth::accounts;
 use crate::http::error::ApiError;
 use crate::http::extract::{active, bearer};
-use crate::http::{accounts, admitted, admitted_within, request};
+use crate::http::{admitted, admitted_within, request};
 use crate::secrets::{KEY_PREFIX, digest_of};
 
 /// Limit of a body, in bytes. It holds an avatar, or a message with every character escaped.

@@ -24,7 +24,7 @@ use super::place::{IdPath, KeyPath, Place};
 use super::users::unavailable;
 use crate::http::error::{ApiError, ErrorBody};
 use crate::http::extract::IdempotencyKey;
-use crate::http::messages::{NewMessage, accepted, propose, refused};
+use crate::http::messages::{NewMessage, accepted, refused};
 
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Path)]
@@ -129,7 +129,7 @@ async fn append(
     let (actor, post) = (Actor { account, ..backend.actor }, post.encode_body().into());
     let command = ConversationCommand::Post { conversation, actor, writer, post }.allowed();
     let is_user = account != backend.account();
-    accepted(propose(backend.api.node(), conversation, &command).await?, |code| match code {
+    accepted(backend.api.node().run(&command).await?, |code| match code {
         ErrorCode::NotFound | ErrorCode::Forbidden if is_user => ApiError::new(
             ErrorCode::Forbidden,
             "as: the user may not post here; give it a role with that right, then use a new Idempotency-Key",

@@ -13,7 +13,6 @@ use super::Backend;
 use super::input::check_id;
 use crate::backend::json::People;
 use crate::http::error::ApiError;
-use crate::http::messages::propose;
 use crate::storage::state::StateDb;
 
 #[derive(Deserialize, IntoParams)]
@@ -107,7 +106,8 @@ impl Backend {
         command: ConversationCommand,
         missing: ApiError,
     ) -> Result<ConversationOutcome, ApiError> {
-        let outcome = propose(self.api.node(), id, &command).await?;
+        let node = self.api.node();
+        let outcome = node.run_in(node.partition_of(id), &command).await?;
         let ConversationOutcome::Failed(code) = outcome else { return Ok(outcome) };
         Err(match code {
             ErrorCode::NotFound => missing,

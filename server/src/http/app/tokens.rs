@@ -13,8 +13,8 @@ use utoipa::ToSchema;
 use super::Backend;
 use super::input::Object;
 use super::users::{UserPath, unavailable};
-use crate::http::accounts::read;
 use crate::http::api::Api;
+use crate::http::auth::accounts::read;
 use crate::http::error::{ApiError, ErrorBody};
 use crate::secrets::{Secret, digest_of};
 

@@ -15,7 +15,7 @@ use utoipa::{IntoParams, ToSchema};
 
 use super::Backend;
 use super::input::{Object, Segments, check_id, page_size};
-use crate::http::accounts::{short, unexpected};
+use crate::http::auth::accounts::{short, unexpected};
 use crate::http::error::{ApiError, ErrorBody};
 use crate::http::extract::Parameters;
 use crate::http::files::avatars;
@@ -151,7 +151,7 @@ impl Backend {
 
     /// Proposes a command about the user `id`.
     pub(super) async fn propose(&self, id: &str, command: DirectoryCommand) -> Result<DirectoryOutcome, ApiError> {
-        match self.api.node().propose_directory(&command).await? {
+        match self.api.node().run(&command).await? {
             DirectoryOutcome::Failed(ErrorCode::NotFound) => Err(no_user("id", id)),
             DirectoryOutcome::Failed(ErrorCode::Revoked) => {
                 Err(unavailable("id: the user is deleted; restore it, or wait until it is erased"))

@@ -56,7 +56,7 @@ async fn store(api: &Api, from: IpAddr, head: &Parts, body: &mut PacedBody) -> R
         check_head(&head.uri, &head.headers)?;
         let access = Access::of(api, &head.headers).await?;
         fits(content_length(&head.headers).unwrap_or(0))?;
-        may_change(&access)?;
+        may_change(&access).await?;
         Incoming::enter(access, head, from, None).await
     });
     let mut incoming = entered.await?;
@@ -92,9 +92,9 @@ fn fits(bytes: u64) -> Result<(), ApiError> {
 }
 
 /// Checks and counts a change of the profile.
-fn may_change(Access { api, actor, .. }: &Access) -> Result<(), ApiError> {
+async fn may_change(Access { api, actor, .. }: &Access) -> Result<(), ApiError> {
     policy::check(api, Action::EditProfile)?;
-    api.needs(WITH_FILES)?;
+    api.node().require(WITH_FILES).await?;
     Ok(api.hub().limits().profile(actor.account, api.node().now_ms())?)
 }
 
@@ -105,7 +105,7 @@ fn may_change(Access { api, actor, .. }: &Access) -> Result<(), ApiError> {
         (status = 403, description = "The policy forbids it", body = ErrorBody),
         (status = 503, body = ErrorBody)))]
 pub(in crate::http) async fn remove(access: Access) -> Result<StatusCode, ApiError> {
-    may_change(&access)?;
+    may_change(&access).await?;
     access.api.node().set_avatar(access.actor, None).await.map_err(|code| refused(code, MISSING))?;
     Ok(StatusCode::NO_CONTENT)
 }

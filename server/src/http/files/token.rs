@@ -8,7 +8,6 @@ use axum::Json;
 use axum::extract::{FromRequestParts, State};
 use http::HeaderMap;
 use http::request::Parts;
-use rove_core::apply_version::WITH_LINKS;
 use rove_core::command::Actor;
 use rove_core::directory::{AccountState, DAY_MS, Digest, DirectoryCommand, DirectoryError, LinkRow};
 use rove_protocol::ids::DeviceId;
@@ -17,8 +16,8 @@ use serde::Serialize;
 use utoipa::ToSchema;
 
 use crate::engine::Node;
-use crate::http::accounts::read;
 use crate::http::api::Api;
+use crate::http::auth::accounts::read;
 use crate::http::error::{ApiError, ErrorBody};
 use crate::http::extract::{Bearer, active, bearer, person};
 use crate::secrets::{Secret, digest_of};
@@ -50,12 +49,11 @@ pub(in crate::http) async fn create(
     State(api): State<Api>,
     Bearer(actor): Bearer,
 ) -> Result<Json<TransferToken>, ApiError> {
-    api.needs(WITH_LINKS)?;
     let (secret, now_ms) = (Secret::draw()?, api.node().now_ms());
     api.hub().limits().transfer_token(actor.account, now_ms)?;
     let key = key(actor.device, secret.digest());
     let link = LinkRow { key, account: actor.account, expires_ms: now_ms + LIFETIME_MS };
-    api.node().propose_directory(&DirectoryCommand::Link(link)).await?;
+    api.node().run(&DirectoryCommand::Link(link)).await?;
     Ok(Json(TransferToken { token: format!("{}.{}", actor.device.0, secret.text()), expires_in: LIFETIME_MS / 1_000 }))
 }
 

@@ -12,10 +12,10 @@ impl Server {
     /// Creates a one-time code, as an operator does.
     async fn code(&self, purpose: CodePurpose, account: AccountId, lifetime_ms: u64) -> String {
         let raise = DirectoryCommand::RaiseApplyVersion { version: self.node.applies().highest, members: 0 };
-        self.node.propose_directory(&raise).await.unwrap();
+        self.node.run(&raise).await.unwrap();
         let text = codes::draw().unwrap();
         let codes = vec![NewCode { code: codes::digest_of(&text).unwrap(), purpose, account, lifetime_ms }];
-        self.node.propose_directory(&DirectoryCommand::AddCodes { codes }).await.unwrap();
+        self.node.run(&DirectoryCommand::AddCodes { codes }).await.unwrap();
         text
     }
 
@@ -81,7 +81,7 @@ async fn a_reset_that_cannot_succeed_costs_no_hash_and_counts_as_failed() {
     let (alice, bob) = (id(server.sign_up("alice").await), id(server.sign_up("bob").await));
     let expired = server.code(CodePurpose::Reset, alice, 0).await;
     let suspended = server.code(CodePurpose::Reset, bob, DAY_MS).await;
-    server.node.propose_directory(&DirectoryCommand::SuspendAccount { account: bob }).await.unwrap();
+    server.node.run(&DirectoryCommand::SuspendAccount { account: bob }).await.unwrap();
     server.stop_hashing();
     for (host, code, refusal) in [(1, expired, (401, "Unauthenticated")), (2, suspended, (403, "Revoked"))] {
         let body = json!({ "code": code, "new_password": PASSWORD });

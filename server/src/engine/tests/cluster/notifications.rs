@@ -75,7 +75,7 @@ async fn world() -> World {
     }
     // From this version on, a resumed stream includes changed read positions.
     let raise = DirectoryCommand::RaiseApplyVersion { version: ApplyVersions::THIS.highest, members: 0 };
-    assert!(matches!(world.node(1).propose_directory(&raise).await, Ok(DirectoryOutcome::Gated { .. })));
+    assert!(matches!(world.node(1).run(&raise).await, Ok(DirectoryOutcome::Gated { .. })));
     world
 }
 

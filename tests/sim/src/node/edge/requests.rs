@@ -3,16 +3,16 @@
 
 use bytes::Bytes;
 use rove_core::cluster::placement::DIRECTORY;
-use rove_core::command::{Actor, ConversationCommand as Command, ConversationOutcome, VaultChange, privacy_home};
+use rove_core::command::{Actor, ConversationCommand as Command, ConversationOutcome, privacy_home};
 use rove_core::conversation::{read, verifications};
 use rove_core::directory::{
     DirectoryCommand, DirectoryOutcome, DirectoryRead as _, account_keys, claimed_keys, roster_page,
 };
+use rove_core::request::{CommandDraft, DraftFacts};
 use rove_core::streams::{Lookup, Refusal};
-use rove_core::versioned::RowField;
 use rove_protocol::ids::{AccountId, ConversationId, PartitionId, RequestId, Seq, SessionId};
-use rove_protocol::message::{self as wire, Body, ControlUp, MemberChange, Message as _};
-use rove_protocol::registry::{ErrorCode, MINOR, Method, RequestAnswer, Role};
+use rove_protocol::message::{self as wire, Body, ControlUp, Message as _};
+use rove_protocol::registry::{ErrorCode, MINOR, Method};
 use rove_protocol::wire::List;
 
 use super::{Context, Key, Running, Served, Then, send};
@@ -52,16 +52,13 @@ impl Running {
                 Some(ControlUp::Hello(_)) => send(key, self.welcome(key, sent.actor, context)?, context),
                 Some(ControlUp::Request(wire::Request { id, method, body })) => {
                     let call = Call { key, id, actor: sent.actor, method };
-                    match command_of(call, body.clone(), sent.adds_strangers)? {
-                        Some(create @ Command::CreateGroup { .. }) if context.plan.faults.has(Fault::Check) => {
-                            self.change(
-                                call,
-                                &Command::OfBackend { backend: BACKEND, command: Box::new(create) },
-                                context,
-                            )?;
+                    match CommandDraft::decode(sent.actor, method, &body) {
+                        Ok(Some(draft)) => {
+                            let facts = facts_for(&draft, sent.adds_strangers, context);
+                            self.change(call, &draft.finish(facts), context)?;
                         }
-                        Some(command) => self.change(call, &command, context)?,
-                        None => self.request(call, body, context)?,
+                        Ok(None) => self.request(call, body, context)?,
+                        Err(code) => return Err(format!("a client has sent an invalid {method}: {code}").into()),
                     }
                 }
                 _ => {}
@@ -162,11 +159,6 @@ impl Running {
                     call.answer(Ok(verifications(&node.store, partition, actor.account)?), context)
                 });
             }
-            Method::PutVerifications => {
-                let wire::PutVerifications { replaces, sealed, .. } = Body::decode_body(body)?;
-                let change = VaultChange::Verifications { replaces, sealed };
-                self.change(call, &Command::Vault { actor, change }, context)?;
-            }
             _ => call.respond(Err(ErrorCode::Unsupported), context)?,
         }
         Ok(())
@@ -230,49 +222,17 @@ impl Running {
     }
 }
 
-/// Returns the command of a request that only changes a conversation.
-fn command_of(Call { actor, method, .. }: Call, body: Bytes, adds_strangers: bool) -> Served<Option<Command>> {
-    let pairs = |changes: &List<MemberChange>| changes.iter().map(|change| (change.account, change.role)).collect();
-    let ask = |strangers, command| {
-        if adds_strangers { Command::Ask { strangers, command: Box::new(command) } } else { command }
-    };
-    Ok(Some(match method {
-        Method::CreateDirect => {
-            let peer = wire::CreateDirect::decode_body(body)?.peer;
-            ask(vec![peer], Command::CreateDirect { actor, peer })
+/// Returns the facts that a server would look up. The plan and the client's world choose them.
+fn facts_for(draft: &CommandDraft, adds_strangers: bool, context: &Context<'_>) -> DraftFacts {
+    let mut facts = DraftFacts::default();
+    match draft.command() {
+        Command::CreateDirect { .. } | Command::ChangeMembers { .. } if adds_strangers => {
+            facts.strangers = Some(draft.newcomers());
         }
-        Method::CreateGroup => {
-            let wire::CreateGroup { nonce, title, members } = Body::decode_body(body)?;
-            Command::CreateGroup { actor, nonce, title, members: pairs(&members) }
+        Command::CreateGroup { .. } if !draft.encrypts() && context.plan.faults.has(Fault::Check) => {
+            facts.backend = Some(BACKEND);
         }
-        // The simulated apps need this method only for encryption.
-        Method::CreateGroupWith => {
-            let wire::CreateGroupWith { nonce, title, members, .. } = Body::decode_body(body)?;
-            let create = Command::CreateGroup { actor, nonce, title, members: pairs(&members) };
-            Command::Encrypted { command: Box::new(create) }
-        }
-        Method::ChangeMembers => {
-            let wire::ChangeMembers { conversation, changes } = Body::decode_body(body)?;
-            let coming = changes.iter().filter(|one| one.role != Role::None).map(|one| one.account).collect();
-            ask(coming, Command::ChangeMembers { actor, conversation, changes: pairs(&changes) })
-        }
-        Method::ChangeSettings => {
-            let wire::ChangeSettings { conversation, changes } = Body::decode_body(body)?;
-            Command::ChangeSettings { actor, conversation, changes: changes.iter().map(RowField::from).collect() }
-        }
-        Method::SetPreferences => {
-            let set = wire::SetPreferences::decode_body(body)?;
-            let preferences = set.preferences.iter().map(RowField::from).collect();
-            Command::SetPreferences { conversation: set.conversation, account: actor.account, preferences }
-        }
-        Method::AnswerRequest => {
-            let wire::AnswerRequest { conversation, answer } = Body::decode_body(body)?;
-            Command::Answer { actor, conversation, accept: answer == RequestAnswer::Accept }
-        }
-        Method::Block => {
-            let wire::Block { account, blocked } = Body::decode_body(body)?;
-            Command::Block { actor, peer: account, blocked }
-        }
-        _ => return Ok(None),
-    }))
+        _ => {}
+    }
+    facts
 }

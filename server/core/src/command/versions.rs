@@ -1,0 +1,77 @@
+//! The apply version that each command of a conversation needs.
+
+use super::{ConversationCommand, Gate, VaultChange};
+use crate::apply_version::{
+    FIRST, WITH_BACKENDS, WITH_CONSENT, WITH_DELETION, WITH_ENCRYPTION, WITH_FENCES, WITH_FILES, WITH_MESSAGE_COUNTS,
+    WITH_RETENTION, WITH_SETTINGS, WITH_SHARED_HISTORY, WITH_THREADS, WITH_VERIFICATIONS,
+};
+
+impl ConversationCommand {
+    /// Returns the apply version that must be in force before the command enters the log. A node
+    /// without this version cannot decode the command, and would halt the partition.
+    pub fn needs_version(&self) -> u16 {
+        match self {
+            Self::Post { .. }
+            | Self::CreateDirect { .. }
+            | Self::CreateGroup { .. }
+            | Self::ChangeMembers { .. }
+            | Self::MarkRead { .. } => FIRST,
+            Self::Gate { gate, .. } => match gate {
+                Gate::DeviceRevoked(_)
+                | Gate::AccountSuspended(_)
+                | Gate::AccountRestored(_)
+                | Gate::ApplyVersion(_) => FIRST,
+                Gate::Leaves { .. } => WITH_ENCRYPTION,
+                Gate::Check { .. } => WITH_BACKENDS,
+            },
+            Self::SetPreferences { .. } | Self::PushSettled { .. } => WITH_MESSAGE_COUNTS,
+            Self::Answer { .. }
+            | Self::Block { .. }
+            | Self::Report { .. }
+            | Self::CloseReport { .. }
+            | Self::SetPrivacy { .. } => WITH_CONSENT,
+            Self::FencedPost { .. } | Self::RaiseFence { .. } => WITH_FENCES,
+            Self::EraseEvents { .. } | Self::EraseMember { .. } => WITH_DELETION,
+            Self::ChangeSettings { .. } | Self::Join { .. } => WITH_SETTINGS,
+            Self::MarkThread { .. } | Self::Expire { .. } => WITH_THREADS,
+            Self::Import { import, .. } => import.first_version(),
+            Self::Purge { .. } => WITH_RETENTION,
+            Self::Commit { .. } | Self::ReportWith { .. } => WITH_ENCRYPTION,
+            Self::Vault { change, .. } => match change {
+                VaultChange::Put { .. }
+                | VaultChange::Mark { .. }
+                | VaultChange::Part { .. }
+                | VaultChange::Expire
+                | VaultChange::Erase => WITH_ENCRYPTION,
+                VaultChange::Verifications { .. } => WITH_VERIFICATIONS,
+            },
+            Self::EventTable { .. } | Self::Group { .. } | Self::Audit { .. } | Self::App { .. } => WITH_BACKENDS,
+            Self::Ask { command, .. } => command.needs_version().max(WITH_CONSENT),
+            Self::WithFiles { command, .. } => command.needs_version().max(WITH_FILES),
+            Self::Limited { command, .. } => command.needs_version().max(WITH_RETENTION),
+            Self::WithHistory { command } => command.needs_version().max(WITH_SHARED_HISTORY),
+            Self::Encrypted { command } => command.needs_version().max(WITH_ENCRYPTION),
+            Self::Checked { command, .. } | Self::OfBackend { command, .. } => {
+                command.needs_version().max(WITH_BACKENDS)
+            }
+        }
+    }
+
+    /// Returns the lowest apply version that applies the command. Lower ones answer `Unavailable`.
+    pub(crate) fn first_version(&self) -> u16 {
+        match self {
+            // Released versions do not check these commands, or not what they wrap. That is part
+            // of their state hashes.
+            Self::Gate { .. } | Self::SetPreferences { .. } | Self::PushSettled { .. } | Self::FencedPost { .. } => {
+                FIRST
+            }
+            Self::Ask { .. } => WITH_CONSENT,
+            Self::WithFiles { command, .. } => command.first_version().max(WITH_FILES),
+            Self::Limited { .. } => WITH_RETENTION,
+            Self::WithHistory { .. } => WITH_SHARED_HISTORY,
+            Self::Encrypted { .. } => WITH_ENCRYPTION,
+            Self::Checked { .. } | Self::OfBackend { .. } => WITH_BACKENDS,
+            _ => self.needs_version(),
+        }
+    }
+}

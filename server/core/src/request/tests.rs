@@ -1,0 +1,59 @@
+use rove_protocol::ids::{ConversationId, DeviceId};
+
+use super::*;
+
+const ALICE: Actor = Actor { account: AccountId(1), device: DeviceId(1) };
+const BOB: AccountId = AccountId(2);
+const GROUP: ConversationId = ConversationId([1; 16]);
+
+fn draft(method: Method, body: &impl Body) -> Result<CommandDraft, ErrorCode> {
+    CommandDraft::decode(ALICE, method, &body.encode_body().into()).map(Option::unwrap)
+}
+
+fn group(shares_history: bool, is_encrypted: bool) -> Result<CommandDraft, ErrorCode> {
+    let members = vec![MemberChange { account: BOB, role: Role::Member }].into();
+    let create = wire::CreateGroupWith::new([1; 16], "Team".to_owned(), members, shares_history, is_encrypted);
+    draft(Method::CreateGroupWith, &create)
+}
+
+fn switch_on(setting: Setting) -> Result<CommandDraft, ErrorCode> {
+    draft(
+        Method::ChangeSettings,
+        &wire::ChangeSettings { conversation: GROUP, changes: vec![setting.to(&true)].into() },
+    )
+}
+
+#[test]
+fn facts_wrap_a_command_in_the_order_of_apply() {
+    let draft = group(false, true).unwrap();
+    let backend = AccountId(9);
+    let asked = Command::Ask { strangers: vec![BOB], command: Box::new(draft.command().clone()) };
+    let encrypted = Command::Encrypted { command: Box::new(asked) };
+    let facts = DraftFacts { strangers: Some(draft.newcomers()), backend: Some(backend), files: None };
+    assert_eq!(draft.finish(facts), Command::OfBackend { backend, command: Box::new(encrypted) });
+}
+
+#[test]
+fn an_early_request_gets_its_released_code() {
+    for (draft, code) in [
+        (draft(Method::Block, &wire::Block { account: BOB, blocked: true }), ErrorCode::Unavailable),
+        (draft(Method::Join, &wire::Join { conversation: GROUP, secret: [1; 16] }), ErrorCode::Unavailable),
+        (group(true, false), ErrorCode::Unsupported),
+        (group(false, true), ErrorCode::Unsupported),
+        (switch_on(Setting::History), ErrorCode::Unsupported),
+        (switch_on(Setting::Encrypted), ErrorCode::Unsupported),
+    ] {
+        let draft = draft.unwrap();
+        let needed = draft.needs_version();
+        assert_eq!(TooEarly::check(needed, FIRST).map_err(early_code), Err(code), "{draft:?}");
+        assert_eq!(draft.finish(DraftFacts::default()).needs_version(), needed);
+    }
+}
+
+#[test]
+fn an_invalid_request_becomes_no_command() {
+    assert_eq!(group(true, true).unwrap_err(), ErrorCode::InvalidArgument);
+    let answer = wire::AnswerRequest { conversation: GROUP, answer: RequestAnswer(99) };
+    assert_eq!(draft(Method::AnswerRequest, &answer).unwrap_err(), ErrorCode::InvalidArgument);
+    assert_eq!(CommandDraft::decode(ALICE, Method::Join, &Bytes::new()).unwrap_err(), ErrorCode::Malformed);
+}

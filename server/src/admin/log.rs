@@ -1,0 +1,57 @@
+//! Runs the commands of operators, and turns the errors of the log into responses.
+
+use std::time::Duration;
+
+use axum::response::Response;
+use http::StatusCode;
+use rove_core::apply_version::TooEarly;
+use rove_core::command::{ConversationCommand, ConversationOutcome};
+use rove_core::directory::{DirectoryCommand, DirectoryOutcome};
+use rove_protocol::ids::PartitionId;
+
+use super::server::failure;
+use crate::engine::{CallError, Node, ProposeError};
+
+/// How long a request waits for the newest apply version. A new cluster has it a moment after its
+/// start.
+const RISE: Duration = Duration::from_secs(5);
+
+/// Runs a command of the directory whose outcome has no data for the operator.
+pub(super) async fn propose(node: &Node, command: &DirectoryCommand) -> Result<StatusCode, Response> {
+    needs(node, command.needs_version()).await?;
+    match node.run(command).await.map_err(failed)? {
+        DirectoryOutcome::Gated { .. } | DirectoryOutcome::Done | DirectoryOutcome::SignedIn { .. } => {
+            Ok(StatusCode::NO_CONTENT)
+        }
+        outcome => Err(failure(StatusCode::CONFLICT, format!("the directory refused: {outcome:?}"))),
+    }
+}
+
+pub(super) async fn run_in(
+    node: &Node,
+    partition: PartitionId,
+    command: &ConversationCommand,
+) -> Result<ConversationOutcome, Response> {
+    needs(node, command.needs_version()).await?;
+    node.run_in(partition, command).await.map_err(failed)
+}
+
+/// Waits a moment for an apply version, and refuses the request if it does not come.
+pub(super) async fn needs(node: &Node, version: u16) -> Result<(), Response> {
+    let mut versions = node.apply_version_changes();
+    let check = |in_force| TooEarly::check(version, in_force);
+    _ = tokio::time::timeout(RISE, versions.wait_for(|in_force| check(*in_force).is_ok())).await;
+    check(node.apply_version()).map_err(|early| failed(ProposeError::from(early).into()))
+}
+
+fn failed(error: CallError) -> Response {
+    match error {
+        CallError::NotProposed(ProposeError::TooEarly(_)) => {
+            failure(StatusCode::CONFLICT, "this needs the new release on every node; upgrade all nodes first")
+        }
+        CallError::Unknown => {
+            failure(StatusCode::SERVICE_UNAVAILABLE, format!("{error}; repeat the command, on any node"))
+        }
+        _ => failure(StatusCode::SERVICE_UNAVAILABLE, error.to_string()),
+    }
+}

@@ -1,0 +1,14 @@
+//! The requests on the control stream of a session. [`control`] passes each one to its subject.
+
+mod changes;
+pub(super) mod control;
+mod deliveries;
+mod find_people;
+mod groups;
+mod keys;
+mod people;
+mod policy;
+pub(super) mod profiles;
+pub(super) mod search;
+mod tokens;
+mod vaults;

@@ -1,0 +1,61 @@
+//! Reads the facts that [`rove_core::policy`] needs for a request, and finds a user's back end.
+
+use rove_core::conversation::{ReadError, Standing, View, read};
+use rove_core::policy::Action;
+use rove_protocol::ids::{AccountId, ConversationId, Seq};
+use rove_protocol::registry::{ErrorCode, Role};
+
+use super::control;
+use crate::edge::session::Session;
+use crate::engine::CallError;
+
+/// Refuses a direct conversation unless it exists: clients also open one with `CreateDirect`.
+pub(super) async fn check_direct(session: &Session, id: ConversationId) -> Result<(), ErrorCode> {
+    let Err(refusal) = session.check(Action::CreateConversation) else { return Ok(()) };
+    // A block creates the rows of a conversation, but no event.
+    view(session, id).await?.filter(|view| view.row.head > Seq(0)).map(drop).ok_or(refusal)
+}
+
+/// Refuses to leave, and to add accounts. Changes of roles and removals of others pass.
+pub(super) async fn check_members(
+    session: &Session,
+    id: ConversationId,
+    changes: &[(AccountId, Role)],
+) -> Result<(), ErrorCode> {
+    if changes.contains(&(session.account(), Role::None)) {
+        session.check(Action::Leave)?;
+    }
+    let Err(refusal) = session.check(Action::AddMember) else { return Ok(()) };
+    let mut named: Vec<AccountId> = changes.iter().filter(|(_, role)| *role != Role::None).map(|one| one.0).collect();
+    if named.is_empty() {
+        return Ok(());
+    }
+    // Otherwise the answer would tell an outsider who is a member.
+    named.push(session.account());
+    let partition = session.node.partition_of(id);
+    session.node.catch_up(partition).await.map_err(CallError::code)?;
+    let are_members = session.node.read(move |state| {
+        named.into_iter().try_fold(true, |all, account| -> Result<_, ReadError> {
+            Ok(all && read::member(state, partition, id, account)?.is_some_and(|row| row.is_member()))
+        })
+    });
+    if control::state(are_members.await)? { Ok(()) } else { Err(refusal) }
+}
+
+/// Refuses to decline a request or an invitation. Withdrawing the own request to join passes.
+pub(super) async fn check_decline(session: &Session, id: ConversationId) -> Result<(), ErrorCode> {
+    let Err(refusal) = session.check(Action::Decline) else { return Ok(()) };
+    view(session, id).await?.filter(|view| view.member.standing == Standing::Asked).map(drop).ok_or(refusal)
+}
+
+async fn view(session: &Session, id: ConversationId) -> Result<Option<View>, ErrorCode> {
+    let (account, partition) = (session.account(), session.node.partition_of(id));
+    session.node.catch_up(partition).await.map_err(CallError::code)?;
+    control::state(session.node.read(move |state| View::read(state, partition, id, account)).await)
+}
+
+/// Returns the back end of which `account` is a user.
+pub(super) async fn backend_of(session: &Session, account: AccountId) -> Result<Option<AccountId>, ErrorCode> {
+    let user = session.node.read_directory(move |rows| rows.app_user_of(account));
+    Ok(control::directory(user.await)?.map(|user| user.backend))
+}

@@ -1,0 +1,45 @@
+//! Applies `keep_days` to all commands that add messages, wherever they come from.
+//!
+//! The limit travels in the log beside the post, for two reasons. Apply must not read a setting of
+//! its node (D8). And the bytes of a post must not change: they identify a repeat, which may reach
+//! a node with another limit.
+
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+
+use rove_core::apply_version::WITH_RETENTION;
+use rove_core::command::ConversationCommand;
+
+use crate::engine::handle::Node;
+
+const DAY_S: u64 = 24 * 3_600;
+
+#[derive(Default)]
+pub(in crate::engine) struct Retention {
+    /// 0 means for ever.
+    keep_s: AtomicU64,
+    has_warned: AtomicBool,
+}
+
+impl Node {
+    /// Limits the life of the messages that this node proposes from now on. 0 means no limit.
+    pub fn set_keep_days(&self, days: u64) {
+        self.0.shared.retention.keep_s.store(days.saturating_mul(DAY_S), Ordering::Relaxed);
+    }
+
+    /// Returns the command with the limit, or `None` if no limit applies to it.
+    pub(in crate::engine) fn limited(&self, command: &ConversationCommand) -> Option<ConversationCommand> {
+        let Retention { keep_s, has_warned } = &self.0.shared.retention;
+        let keep_s = Some(keep_s.load(Ordering::Relaxed)).filter(|keep_s| *keep_s > 0)?;
+        let limited = command.limited(keep_s + self.clock().margin_ms() / 1_000)?;
+        if self.apply_version() >= WITH_RETENTION {
+            return Some(limited);
+        }
+        if !has_warned.swap(true, Ordering::Relaxed) {
+            tracing::warn!(
+                "keep_days has no effect until every node runs the new release: upgrade all nodes, \
+                 and erase the messages of this time with `rove-server admin purge`"
+            );
+        }
+        None
+    }
+}

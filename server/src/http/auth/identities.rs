@@ -1,0 +1,178 @@
+//! The endpoint to log in with an ID token of an OpenID provider, or with a token of a back end.
+
+use std::net::IpAddr;
+
+use axum::Json;
+use axum::extract::State;
+use rove_core::apply_version::WITH_LINKS;
+use rove_core::command::Actor;
+use rove_core::directory::identities::account_of;
+use rove_core::directory::{AccountRow, DirectoryCommand, DirectoryOutcome, Handle, NewDevice};
+use rove_protocol::registry::ErrorCode;
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use super::accounts::{SignedIn, idempotency, name_taken, owner, propose_log_in, read, short, signed_in};
+use super::passwords;
+use crate::http::api::{Api, Peer};
+use crate::http::app::tokens;
+use crate::http::error::{ApiError, ErrorBody};
+use crate::http::extract::{Body, IdempotencyKey};
+use crate::oidc::{Identity, Issuer, TokenError};
+use crate::secrets::DeviceSecrets;
+
+/// A log-in with an ID token.
+#[derive(Deserialize, ToSchema)]
+pub(in crate::http) struct LogInOidc {
+    /// An ID token of the server's OpenID provider, at most 10 minutes old, or a token from the
+    /// app's back end.
+    id_token: String,
+    /// The handle for a new account. Without it, the token's `preferred_username` is used.
+    /// A server can be set to use only that claim.
+    handle: Option<String>,
+    /// The name of this device in the list of devices, at most 256 bytes.
+    #[serde(default)]
+    device_name: String,
+}
+
+/// A device that has signed in, and the handle of its account.
+#[derive(Serialize, ToSchema)]
+pub(in crate::http) struct SignedInAs {
+    #[serde(flatten)]
+    signed_in: SignedIn,
+    /// The handle of the account.
+    handle: String,
+}
+
+/// Signs in a new device with an ID token. The first log-in of an identity creates its account.
+#[utoipa::path(post, path = "/v1/log-in/oidc", tag = "accounts", request_body = LogInOidc,
+    params(("Idempotency-Key" = Option<String>, Header,
+        description = "New for each log-in. Within a day, a repeat with it gets the same device",
+        min_length = 1, max_length = 128, pattern = "^[!-~]+$")),
+    responses((status = 200, body = SignedInAs), (status = 400, body = ErrorBody),
+        (status = 401, description = "The token is not valid", body = ErrorBody), (status = 403, body = ErrorBody),
+        (status = 404, description = "The server has no OpenID provider", body = ErrorBody),
+        (status = 409, description = "The handle for the new account is taken", body = ErrorBody),
+        (status = 429, body = ErrorBody), (status = 503, body = ErrorBody)))]
+pub(in crate::http) async fn log_in_oidc(
+    State(api): State<Api>,
+    Peer(from): Peer,
+    IdempotencyKey(key): IdempotencyKey,
+    Body(request): Body<LogInOidc>,
+) -> Result<Json<SignedInAs>, ApiError> {
+    api.node().require(WITH_LINKS).await?;
+    short("device_name", &request.device_name)?;
+    let token = rove_text::trim(&request.id_token);
+    if tokens::is_token(token) {
+        return log_in_user(&api, from, token, request.device_name, key).await.map(Json);
+    }
+    let (identity, account) = verified(&api, from, &request.id_token, ErrorCode::Unauthenticated).await?;
+    let new = match account {
+        Some(account) => {
+            api.0.limits.log_in(from, account.id, api.node().now_ms())?;
+            None
+        }
+        None => Some(new_account(&api, from, &identity, request.handle.as_deref()).await?),
+    };
+    let secrets = DeviceSecrets::draw()?;
+    let command = DirectoryCommand::LogInIdentity {
+        identity: identity.key,
+        new,
+        device: NewDevice { name: request.device_name, credentials: secrets.credentials(api.lifetimes()) },
+        idempotency: idempotency("log-in/oidc", &identity.subject, key),
+    };
+    let signed_in = signed_in(&api, propose_log_in(&api, &command, &secrets).await?, &secrets)?;
+    let account = signed_in.account;
+    let handle = read(&api, move |directory| directory.account(account)).await?.map(|row| row.handle);
+    Ok(Json(SignedInAs { signed_in, handle: handle.unwrap_or_default() }))
+}
+
+/// Signs in a new device with a token of a back end.
+async fn log_in_user(
+    api: &Api,
+    from: IpAddr,
+    token: &str,
+    name: String,
+    key: Option<String>,
+) -> Result<SignedInAs, ApiError> {
+    let idempotency = idempotency("log-in/token", token, key);
+    let (code, account) = tokens::verified(api, from, token, idempotency, ErrorCode::Unauthenticated).await?;
+    api.0.limits.log_in(from, account.id, api.node().now_ms())?;
+    let secrets = DeviceSecrets::draw()?;
+    let device = NewDevice { name, credentials: secrets.credentials(api.lifetimes()) };
+    match propose_log_in(api, &DirectoryCommand::LogInCode { code, device, idempotency }, &secrets).await? {
+        DirectoryOutcome::Failed(code @ ErrorCode::Unauthenticated) => Err(tokens::invalid(code)),
+        outcome => Ok(SignedInAs { signed_in: signed_in(api, outcome, &secrets)?, handle: account.handle }),
+    }
+}
+
+fn issuer(api: &Api) -> Result<&Issuer, ApiError> {
+    let missing = || ApiError::new(ErrorCode::NotFound, "this server has no OpenID provider; use a password");
+    api.0.issuer.as_ref().ok_or_else(missing)
+}
+
+/// Checks that the owner of the account makes a request. Returns the hash of its password.
+pub(super) async fn proven(
+    api: &Api,
+    actor: Actor,
+    from: Peer,
+    password: Option<String>,
+    id_token: Option<String>,
+) -> Result<String, ApiError> {
+    match (password, id_token) {
+        (Some(password), None) => passwords::verified(api, actor, from, password).await,
+        (None, Some(token)) => {
+            let token = rove_text::trim(&token);
+            let account = if tokens::is_token(token) {
+                tokens::verified(api, from.0, token, None, ErrorCode::Forbidden).await.map(|found| Some(found.1))
+            } else {
+                verified(api, from.0, token, ErrorCode::Forbidden).await.map(|found| found.1)
+            };
+            let account = account.map_err(|error| error.with_suspect(None))?;
+            let other = || {
+                ApiError::new(ErrorCode::Forbidden, "the ID token does not belong to this account").with_suspect(None)
+            };
+            Ok(account.filter(|account| account.id == actor.account).ok_or_else(other)?.password_hash)
+        }
+        _ => Err(ApiError::invalid("give either password or id_token")),
+    }
+}
+
+/// Checks an ID token. Returns its identity with its account, or `refusal` if it is not valid.
+pub(super) async fn verified(
+    api: &Api,
+    from: IpAddr,
+    token: &str,
+    refusal: ErrorCode,
+) -> Result<(Identity, Option<AccountRow>), ApiError> {
+    let now_ms = api.node().now_ms();
+    api.0.limits.refresh(from, now_ms)?;
+    let identity = issuer(api)?.verify(rove_text::trim(token), now_ms).await.map_err(|error| {
+        let code = if error == TokenError::NoKeys { ErrorCode::Unavailable } else { refusal };
+        ApiError::new(code, error.to_string())
+    })?;
+    api.node().catch_up_directory().await?;
+    let key = identity.key;
+    let account = read(api, move |rows| account_of(rows, &key)?.map_or(Ok(None), |id| rows.account(id))).await?;
+    Ok((identity, account))
+}
+
+/// Returns the handle and the display name of a new account. An identity never gets an existing
+/// account by its name, because users can choose their names at many providers.
+async fn new_account(
+    api: &Api,
+    from: IpAddr,
+    identity: &Identity,
+    wish: Option<&str>,
+) -> Result<(Handle, String), ApiError> {
+    if !issuer(api)?.config().sign_up {
+        return Err(ApiError::new(ErrorCode::Forbidden, "this identity has no account, and sign-up is closed"));
+    }
+    let handle = issuer(api)?.handle(identity, wish).map_err(ApiError::invalid)?;
+    api.0.limits.sign_up(from, api.node().now_ms())?;
+    // The log decides about a handle with the same key: the account may be this identity's own.
+    if owner(api, &handle).await?.is_some_and(|owner| owner.handle_key != handle.key()) {
+        return Err(name_taken());
+    }
+    Ok((handle, short("name", &identity.name).map(|()| identity.name.clone()).unwrap_or_default()))
+}

@@ -1,0 +1,14 @@
+//! Access to accounts: sign-up, log-in, devices, passwords, identities, and the limits of attempts.
+
+pub(super) mod accounts;
+pub(super) mod deletion;
+pub(super) mod devices;
+pub(super) mod failed_log_ins;
+pub(super) mod identities;
+pub(super) mod key_reset;
+pub(super) mod linking;
+mod networks;
+pub(super) mod password;
+pub(super) mod passwords;
+pub(super) mod rate_limit;
+pub(super) mod sign_on;
