@@ -49,6 +49,7 @@ mod connection;
 mod conversation;
 pub mod encryption;
 pub mod error;
+mod event_facts;
 pub mod feed;
 pub mod files;
 pub mod first_page;

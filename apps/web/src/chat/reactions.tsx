@@ -29,7 +29,11 @@ export function toggleReaction(
 export function Reactions({ item }: { item: TimelineItem }) {
   const chat = useChat();
   const byText = new Map<string, string[]>();
-  for (const { text, account } of item.reactions) byText.set(text, [...(byText.get(text) ?? []), account]);
+  for (const { text, account } of item.reactions) {
+    const accounts = byText.get(text);
+    if (accounts) accounts.push(account);
+    else byText.set(text, [account]);
+  }
   return (
     <div class="reactions">
       {[...byText].map(([text, accounts]) => (

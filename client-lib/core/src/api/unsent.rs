@@ -1,6 +1,7 @@
 //! The posts and drafts that only this device has, for composers, a log-out and the export.
 
 use rove_protocol::ids::{ConversationId, Seq};
+use rove_protocol::kinds::EventRelation;
 use rove_protocol::registry::EventKind;
 
 use super::account::CONNECT_MS;
@@ -46,11 +47,11 @@ pub(super) fn typed(conv: &Conversation) -> String {
 
 /// Describes a post, or else the drafts of the conversation.
 fn item(core: &Client, conv: &Conversation, post: Option<&Pending<'_>>) -> UnsentItem {
-    let kind = post.map_or(UnsentKind::Draft, |post| match post.draft.kind {
-        EventKind::Edit => UnsentKind::Edit,
-        EventKind::Deletion => UnsentKind::Deletion,
-        EventKind::Reaction => UnsentKind::Reaction,
-        _ => UnsentKind::Message,
+    let kind = post.map_or(UnsentKind::Draft, |post| match post.draft.kind.relation() {
+        EventRelation::Item => UnsentKind::Message,
+        EventRelation::Replaces => UnsentKind::Edit,
+        EventRelation::Erases => UnsentKind::Deletion,
+        EventRelation::Annotates => UnsentKind::Reaction,
     });
     let text = post.map_or_else(|| typed(conv), |post| post.draft.caption());
     let files = post.and_then(|post| attachments(&post.draft.body, &post.draft.extensions));

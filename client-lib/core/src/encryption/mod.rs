@@ -51,14 +51,15 @@ pub use self::notice::EncryptionNotice;
 pub(crate) use self::own::{Check, Wish};
 pub(crate) use self::pins::safety_number;
 pub use self::pins::{Pin, SafetyNumber};
-pub(crate) use self::plaintext::{TARGET, closed, is_meant_for, needs_target, unopened, unreadable, unverified};
+pub(crate) use self::plaintext::{closed, is_meant_for, needs_target, unopened, unreadable};
 pub use self::protection::Protection;
-pub(crate) use self::protection::{is_plain_text, received};
+pub(crate) use self::protection::is_plain_text;
 pub use self::readers::Readers;
 pub(crate) use self::reading::{Committed, Reading};
 pub(crate) use self::sending::{Draw, Plan};
 pub use self::warning::{KeyWarning, RecoveryNews};
 use crate::error::Error;
+use crate::event_facts::received;
 
 /// Whether this build has the feature `encryption`.
 pub const IS_BUILT: bool = cfg!(feature = "encryption");

@@ -7,6 +7,7 @@
 use bytes::Bytes;
 use rove_protocol::extension::Extensions;
 use rove_protocol::ids::{AccountId, MessageId, PostNo, PostTag, Seq, WriterId};
+use rove_protocol::kinds::FIRST_DEVICE_EXTENSION;
 use rove_protocol::limits;
 use rove_protocol::message::{Body as _, Event, Plaintext, Post};
 use rove_protocol::registry::{ContentType, EventKind, PostExtension};
@@ -14,11 +15,8 @@ use rove_protocol::wire::List;
 
 use super::EncryptionNotice;
 use super::group::Origin;
-use super::protection::{Protection, UNVERIFIED};
-
-/// An extension of stored events that is never sent: the tag of the message that an edit or a
-/// reaction is meant for.
-pub(crate) const TARGET: PostExtension = PostExtension(u32::MAX - 3);
+use super::protection::Protection;
+use crate::event_facts::{sealed_target, with_sealed_target};
 
 /// How far an event may be ahead of all clocks. 10 min: far more than the clocks of nodes differ.
 const AHEAD_MS: u64 = 600_000;
@@ -33,8 +31,7 @@ pub(crate) fn needs_target(kind: EventKind) -> bool {
 pub(crate) fn is_meant_for(change: &Event, message: &Event) -> bool {
     let is_plain = |event| Protection::of(event) == Protection::Plain;
     let is_forged = change.kind.is_encrypted() && is_plain(change) && !is_plain(message);
-    !is_forged
-        && change.extensions.get(TARGET.0).is_none_or(|tag| message.extensions.get(PostExtension::Tag.0) == Some(tag))
+    !is_forged && sealed_target(change).is_none_or(|tag| message.extensions.tag() == Some(tag))
 }
 
 pub(super) fn encode(post: &Post, target: Option<PostTag>) -> Vec<u8> {
@@ -49,32 +46,29 @@ pub(super) fn decode(plaintext: Bytes) -> Option<(Post, Option<PostTag>)> {
 /// Returns the event with the content of its post. `None` if the two do not belong together, or if
 /// a server would refuse the post.
 pub(super) fn opened(event: &Event, post: Post, target: Option<PostTag>) -> Option<Event> {
-    let not_of_members = [ContentType::System, ContentType::Mls, ContentType::Erased, ContentType::Notice];
-    let (inner, outer) = (post.extensions, &event.extensions);
+    let row = post.kind.row();
+    let mut inner = post.extensions;
+    let outer = &event.extensions;
     let is_valid = post.kind == event.kind
         && inner.tag() == outer.tag()
-        && !not_of_members.contains(&post.content_type)
-        && post.body.len() <= if post.kind == EventKind::Reaction { limits::REACTION } else { limits::BODY }
+        && row.allows_type(post.content_type)
+        && row.fits(&post.body, &post.mentions, &inner)
         // The expiry, the target and the mark need room. The highest ids are those of the store.
         && inner.iter().count() + 3 <= limits::EXTENSIONS
-        && inner.iter().all(|extension| extension.id < UNVERIFIED.0);
+        && inner.iter().all(|extension| extension.id < FIRST_DEVICE_EXTENSION);
     if !is_valid {
         return None;
     }
+    inner.retain(&|id| row.allows_in_post(PostExtension(id)));
     let everyone = inner.has(PostExtension::Everyone) && outer.has(PostExtension::Everyone);
     let thread = inner.thread().and(outer.thread());
     let expiry = [inner.expires_s(), outer.expires_s()].into_iter().flatten().min();
     let mut extensions = inner.with_flag(PostExtension::Everyone, everyone).with_thread(thread).with_expiry(expiry);
     if let Some(target) = target.filter(|_| needs_target(post.kind)) {
-        extensions = extensions.with(TARGET.0, Bytes::copy_from_slice(&target.0));
+        extensions = with_sealed_target(extensions, target);
     }
     let Post { refers_to, content_type, mentions, body, .. } = post;
     Some(Event { refers_to, content_type, mentions, body, extensions, ..event.clone() })
-}
-
-/// Marks an opened event whose author has other keys than the verified ones.
-pub(crate) fn unverified(event: Event) -> Event {
-    Event { extensions: event.extensions.with_flag(UNVERIFIED, true), ..event }
 }
 
 /// Starts the timer of a disappearing message now, if the server has dated it in the future.

@@ -1,11 +1,9 @@
 //! Whether a message was encrypted. The device decides that, and never the server.
 
-use bytes::Bytes;
 use rove_protocol::message::Event;
-use rove_protocol::registry::{ContentType, PostExtension};
+use rove_protocol::registry::ContentType;
 
-/// An extension of stored events that is never sent: it marks [`Protection::Unverified`].
-pub(super) const UNVERIFIED: PostExtension = PostExtension(u32::MAX - 15);
+use crate::event_facts::is_unverified;
 
 /// How a message has reached this device.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -26,7 +24,7 @@ impl Protection {
     pub fn of(event: &Event) -> Self {
         if event.crypto_epoch == 0 || !has_content(event) {
             Self::Plain
-        } else if event.extensions.has(UNVERIFIED) {
+        } else if is_unverified(event) {
             Self::Unverified
         } else {
             Self::Encrypted
@@ -48,15 +46,4 @@ fn has_content(event: &Event) -> bool {
 /// Returns whether an event has content that was not encrypted.
 pub(crate) fn is_plain_text(event: &Event) -> bool {
     event.crypto_epoch == 0 && has_content(event)
-}
-
-/// Removes from a received event what only the device may say: that it was opened, or is a notice.
-pub(crate) fn received(mut event: Event) -> Event {
-    if event.content_type != ContentType::Mls || !event.kind.is_encrypted() {
-        event.crypto_epoch = 0;
-    }
-    if event.content_type == ContentType::Notice {
-        (event.content_type, event.body) = (ContentType::None, Bytes::new());
-    }
-    event
 }

@@ -9,6 +9,7 @@ use rove_protocol::registry::{ContentType, EventKind};
 use super::group::Origin;
 use super::plaintext;
 use super::{EncryptionNotice, Keyring, MlsError};
+use crate::event_facts::unverified;
 
 /// Limit of the remembered tags of a conversation: a post is repeated within its writer's window.
 const TAGS: usize = 128;
@@ -101,7 +102,7 @@ impl Keyring {
             let notice = plaintext::noted(event, self.take_notice(id, event.seq));
             return Err(Box::new(Event { crypto_epoch: 0, ..notice }));
         }
-        Ok(if self.is_doubted(id, event.author) { plaintext::unverified(opened) } else { opened })
+        Ok(if self.is_doubted(id, event.author) { unverified(opened) } else { opened })
     }
 
     /// Returns the event with the notice about the commits that a range hides, if there are news.

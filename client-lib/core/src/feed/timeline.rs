@@ -35,9 +35,9 @@ use line::{Line, Origin};
 pub const LINES: usize = 1_000;
 /// The maximum size of all lines, in bytes.
 const BYTES: usize = 2 << 20;
-/// The maximum size of the changes of one line, in bytes. Beyond it, the oldest reactions are not
-/// shown.
-const CHANGES: usize = 64 << 10;
+/// Limit of the changes of all lines: 50 messages with 5,000 reactions each, in about 30 MB. Beyond
+/// it, whole lines are dropped, so that all counts stay right.
+const CHANGES: usize = 250_000;
 
 /// An empty range at the end of the log.
 const NOTHING: (Seq, Seq) = (Seq(u64::MAX), Seq(u64::MAX));
@@ -251,8 +251,16 @@ impl Timeline {
                 kept.insert(origin.first(), erased.map_or(origin, Origin::Event));
             }
         }
+        let before = std::mem::take(&mut self.lines);
         self.restart();
         kept.into_values().take_while(|origin| origin.first() <= last).for_each(|origin| self.add(origin));
+        for (at, old) in before {
+            if let Some(line) = self.lines.get_mut(&at) {
+                line.reactions = old.reactions;
+                line.reactions.truncate(last);
+                self.targets.extend(line.reactions.seqs().map(|seq| (seq, at)));
+            }
+        }
     }
 
     pub(crate) fn lines(&self) -> usize {
@@ -330,7 +338,10 @@ impl Timeline {
     pub fn account_changed(&mut self, account: AccountId) {
         let names = |event: &Event| event.author == account || event.mentions.iter().any(|one| one.account == account);
         for line in self.lines.values() {
-            if line.origin.event().is_some_and(names) || line.references.values().any(names) {
+            if line.origin.event().is_some_and(names)
+                || line.references.values().any(names)
+                || line.reactions.has(account)
+            {
                 self.feed.mark(line.id);
             }
         }
@@ -446,7 +457,8 @@ impl Timeline {
 
     /// Drops the surplus lines at one end, by default far from the user.
     fn trim(&mut self, end: Option<End>) {
-        while self.lines.len() > LINES || (self.bytes > BYTES && self.lines.len() > 1) {
+        while self.lines.len() > LINES || ((self.bytes > BYTES || self.targets.len() > CHANGES) && self.lines.len() > 1)
+        {
             let end = end.unwrap_or_else(|| self.far_end());
             let line = if end == End::Older { self.lines.pop_first() } else { self.lines.pop_last() };
             let (Some((at, line)), Some((from, to))) = (line, &mut self.range) else { return };
@@ -467,8 +479,8 @@ impl Timeline {
 
     fn removed(&mut self, line: &Line) {
         self.bytes -= line.origin.size() + line.bytes;
-        for reference in line.references.keys() {
-            self.targets.remove(reference);
+        for change in line.references.keys().copied().chain(line.reactions.seqs()) {
+            self.targets.remove(&change);
         }
         if let ItemId::Post(tag) = line.id {
             self.tags.remove(&tag);

@@ -2,10 +2,12 @@
 
 use bytes::Bytes;
 use rove_protocol::ids::{AccountId, Seq};
+use rove_protocol::kinds::EventRelation;
 use rove_protocol::message::{self, Body as _, Event};
 use rove_protocol::registry::{ContentType, ErasureKind, EventKind};
 
-use crate::encryption::{Protection, TARGET, is_meant_for};
+use crate::encryption::{Protection, is_meant_for};
+use crate::event_facts::sealed_target;
 use crate::messages::timeline::{edited_text, is_understood};
 use crate::messages::unread::erases_author;
 
@@ -34,13 +36,14 @@ impl Erasure {
     /// Returns what an event of the log erases.
     pub(crate) fn of(event: &Event) -> Option<Self> {
         let (message, counts) = (event.refers_to, event.content_type != ContentType::Erased && is_understood(event));
-        match event.kind {
-            EventKind::Deletion => Some(Self::Deleted(message)),
-            EventKind::Edit if counts => Some(Self::Edit(Box::new(event.clone()))),
-            EventKind::Reaction if counts && event.body.is_empty() => {
+        match event.kind.relation() {
+            EventRelation::Erases => Some(Self::Deleted(message)),
+            EventRelation::Replaces if counts => Some(Self::Edit(Box::new(event.clone()))),
+            EventRelation::Annotates if counts && event.body.is_empty() => {
                 Some(Self::Unreacted { message, before: event.seq, author: event.author })
             }
-            _ => erases_author(event).then_some(Self::Author(event.author)),
+            EventRelation::Replaces | EventRelation::Annotates => None,
+            EventRelation::Item => erases_author(event).then_some(Self::Author(event.author)),
         }
     }
 
@@ -75,10 +78,27 @@ impl Erasure {
         }
     }
 
+    /// Returns whether the annotation at `seq`, by an account and to a message, loses its text.
+    pub(crate) fn removes_annotation(&self, seq: Seq, by: AccountId, to: Seq) -> bool {
+        match *self {
+            Self::Deleted(_) | Self::Purged { .. } => self.removes(to) || self.removes(seq),
+            Self::Author(author) => author == by,
+            Self::Unreacted { message, before, author } => message == to && author == by && seq < before,
+            Self::Edit(_) | Self::Edited { .. } => false,
+        }
+    }
+
     /// Returns what remains of an event, or `None` if it stays as it is.
     pub fn apply(&self, event: &Event) -> Option<Event> {
         let is_message = event.kind == EventKind::Message;
-        let of = if event.kind.adds_text() { event.refers_to } else { event.seq };
+        let of = match event.kind.relation() {
+            EventRelation::Item => event.seq,
+            EventRelation::Replaces => event.refers_to,
+            EventRelation::Annotates if self.removes_annotation(event.seq, event.author, event.refers_to) => {
+                return event.without_text();
+            }
+            EventRelation::Annotates | EventRelation::Erases => return None,
+        };
         let rest = match *self {
             Self::Purged { hides: true, .. } if is_message && self.removes(of) => {
                 let stub = event.erased().unwrap_or_else(|| event.clone());
@@ -90,9 +110,6 @@ impl Erasure {
             Self::Edit(ref edit) => after_edit(edit, event),
             Self::Edited { is_visible, .. } if is_message => event.replaced(&|_| is_visible),
             Self::Edited { before, .. } if event.seq < before => event.erased(),
-            Self::Unreacted { before, author, .. } if event.kind == EventKind::Reaction => {
-                event.without_text().filter(|_| event.seq < before && event.author == author)
-            }
             _ => None,
         };
         rest.filter(|rest| rest != event)
@@ -112,22 +129,22 @@ fn after_edit(edit: &Event, event: &Event) -> Option<Event> {
     let text = is_live.then(|| edited_text(edit.content_type, &edit.body)).flatten()?;
     let is_comparable = || {
         !Protection::of(event).is_encrypted()
-            || (Protection::of(edit).is_encrypted() && edit.extensions.get(TARGET.0) == event.extensions.get(TARGET.0))
+            || (Protection::of(edit).is_encrypted() && sealed_target(edit) == sealed_target(event))
     };
-    match event.kind {
-        EventKind::Message if is_meant_for(edit, event) => {
+    match event.kind.relation() {
+        EventRelation::Item if event.kind.is_posted() && is_meant_for(edit, event) => {
             event.replaced(&|link| text.is_empty() || text.contains(link))
         }
-        EventKind::Edit if event.seq == edit.seq => event.without_previews(),
-        EventKind::Edit if event.seq < edit.seq && is_comparable() => event.erased(),
-        _ => None,
+        EventRelation::Replaces if event.seq == edit.seq => event.without_previews(),
+        EventRelation::Replaces if event.seq < edit.seq && is_comparable() => event.erased(),
+        EventRelation::Item | EventRelation::Replaces | EventRelation::Erases | EventRelation::Annotates => None,
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::encryption::unverified;
+    use crate::event_facts::unverified;
     use crate::messages::timeline::tests::event;
 
     #[test]

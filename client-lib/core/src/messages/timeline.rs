@@ -5,6 +5,7 @@
 
 mod notices;
 mod pages;
+mod reactions;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -14,6 +15,7 @@ use bytes::Bytes;
 use rove_protocol::extension::Extensions;
 use rove_protocol::file;
 use rove_protocol::ids::{AccountId, MessageId, PostTag, Seq};
+use rove_protocol::kinds::EventRelation;
 use rove_protocol::limits;
 use rove_protocol::message::{Body, Created, Event, MemberChange, MembersChanged, SettingsChanged};
 use rove_protocol::registry::{ContentType, EventKind, FileKind, PostExtension, Role, UnavailableReason};
@@ -28,10 +30,7 @@ use crate::messages::format::Span;
 pub use crate::outbox::{Delivery, LocalId};
 use crate::outbox::{Draft, Pending};
 use crate::small;
-
-/// Limit of the reactions of an item. Each new one is compared with the others, and a member can
-/// send any number. 1,000 are more than a feed keeps.
-pub const REACTIONS: usize = 1_000;
+pub(crate) use reactions::MessageReactions;
 
 /// The content of a timeline item.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -148,7 +147,7 @@ pub struct TimelineItem {
     pub edited: bool,
     /// True for a forwarded message.
     pub forwarded: bool,
-    /// The newest ones up to [`REACTIONS`], in the order of the log. All spellings of an emoji
+    /// Those of all accounts, in the order of the log: up to 32 of each. All spellings of an emoji
     /// have one text, its fully-qualified form.
     pub reactions: Vec<(AccountId, String)>,
     /// Always [`Delivery::Posted`] for events of other accounts.
@@ -248,6 +247,11 @@ impl TimelineItem {
     /// Returns whether an edit by `author` that was just applied replaces the mentions.
     fn takes_mentions(&self, kind: EventKind, author: AccountId, extensions: &Extensions) -> bool {
         kind == EventKind::Edit && self.edited && author == self.author && extensions.has(PostExtension::Mentions)
+    }
+
+    /// Returns whether no later event changes the item. The server cannot take back a notice.
+    fn is_final(&self) -> bool {
+        matches!(self.content, Content::Deleted | Content::Other { kind: EventKind::Commit, .. })
     }
 
     /// Replaces the content of a message that is deleted or hidden, and removes its details.
@@ -368,34 +372,7 @@ pub fn fold(source: &Source<'_>) -> Vec<TimelineItem> {
         }
         lines.insert(event.seq, line);
     }
-    let mut changes: BTreeMap<Seq, &Event> = BTreeMap::new();
-    for event in source.events.iter().chain(source.references).filter(|event| !is_in_timeline(event)) {
-        changes.insert(event.seq, event);
-    }
-    let deletions = changes.values().filter(|event| event.kind == EventKind::Deletion);
-    let deleted: BTreeSet<Seq> = small::tree(deletions.map(|event| event.refers_to));
-    // A deleted reaction is not shown, and an edit without a text was replaced by a later one.
-    let counts = |event: &&Event| event.content_type != ContentType::Erased && !deleted.contains(&event.seq);
-    for event in changes.into_values().filter(counts) {
-        if let Some(root) = thread_of(event).and_then(|root| lines.get_mut(&root)) {
-            let replies = root.replies.get_or_insert_default();
-            (replies.count, replies.last_ms) = (replies.count + 1, event.time_ms);
-        }
-        let Some(target) = lines.get_mut(&event.refers_to) else { continue };
-        let message = source.events.binary_search_by_key(&event.refers_to, |message| message.seq);
-        if message.is_ok_and(|at| !is_meant_for(event, &source.events[at])) {
-            continue;
-        }
-        if is_understood(event) || event.kind == EventKind::Deletion {
-            apply(target, event.kind, event.author, event.content_type, &event.body);
-        } else if event.kind == EventKind::Edit && may_edit(target, event.author) {
-            (target.content, target.edited) = (not_understood(event), true);
-            target.files.clear();
-        }
-        if target.takes_mentions(event.kind, event.author, &event.extensions) {
-            target.mention(source.me, event.mentions.iter().map(|one| one.account).collect(), &event.extensions);
-        }
-    }
+    apply_changes(&mut lines, source);
     // Nothing reminds the user of messages that were sent during a block.
     for range in source.unavailable.iter().filter(|range| range.reason != UnavailableReason::Hidden) {
         let content = Content::Unavailable { to: range.to, reason: range.reason };
@@ -429,7 +406,63 @@ pub fn fold(source: &Source<'_>) -> Vec<TimelineItem> {
     lines.into_values().chain(tail).collect()
 }
 
-/// Applies an edit, deletion or reaction of the outbox.
+/// Applies the events that belong to the items.
+fn apply_changes(lines: &mut BTreeMap<Seq, TimelineItem>, source: &Source<'_>) {
+    let mut changes: BTreeMap<Seq, &Event> = BTreeMap::new();
+    for event in source.events.iter().chain(source.references).filter(|event| !is_in_timeline(event)) {
+        changes.insert(event.seq, event);
+    }
+    let deletions = changes.values().filter(|event| event.kind.relation() == EventRelation::Erases);
+    let deleted: BTreeSet<Seq> = small::tree(deletions.map(|event| event.refers_to));
+    let mut reactions: Vec<_> = source.events.iter().map(|_| MessageReactions::default()).collect();
+    for event in changes.into_values() {
+        // An edit without a text was replaced by a later one.
+        let is_live = event.content_type != ContentType::Erased && !deleted.contains(&event.seq);
+        let message = source.events.binary_search_by_key(&event.refers_to, |message| message.seq);
+        match event.kind.relation() {
+            EventRelation::Item => {
+                if is_live && let Some(root) = thread_of(event).and_then(|root| lines.get_mut(&root)) {
+                    let replies = root.replies.get_or_insert_default();
+                    replies.count += 1;
+                    replies.last_ms = event.time_ms;
+                }
+            }
+            EventRelation::Replaces | EventRelation::Erases => {
+                let counts = is_live && message.is_ok_and(|at| is_meant_for(event, &source.events[at]));
+                if counts && let Some(target) = lines.get_mut(&event.refers_to) {
+                    apply_event(target, event, source.me);
+                }
+            }
+            EventRelation::Annotates => {
+                if let Ok(at) = message {
+                    reactions[at].add(event, &source.events[at]);
+                }
+            }
+        }
+    }
+    for (message, reactions) in source.events.iter().zip(&mut reactions) {
+        if let Some(item) = lines.get_mut(&message.seq) {
+            reactions.erase(&|seq, _| deleted.contains(&seq));
+            reactions.show(item, source.me, source.pending);
+        }
+    }
+}
+
+/// Applies an edit or a deletion of the log.
+fn apply_event(target: &mut TimelineItem, event: &Event, me: AccountId) {
+    if is_understood(event) || event.kind.relation() == EventRelation::Erases {
+        apply(target, event.kind, event.author, event.content_type, &event.body);
+    } else if may_edit(target, event.author) {
+        target.content = not_understood(event);
+        target.edited = true;
+        target.files.clear();
+    }
+    if target.takes_mentions(event.kind, event.author, &event.extensions) {
+        target.mention(me, event.mentions.iter().map(|one| one.account).collect(), &event.extensions);
+    }
+}
+
+/// Applies an edit or a deletion of the outbox.
 fn apply_own(target: &mut TimelineItem, draft: &Draft, me: AccountId) {
     apply(target, draft.kind, me, draft.content_type, &draft.body);
     if target.takes_mentions(draft.kind, me, &draft.extensions) {
@@ -557,34 +590,23 @@ pub(crate) fn edit_event(message: &mut Event, edit: &Event) {
     }
 }
 
-/// Applies an edit, deletion or reaction to an item. A deletion is final.
+/// Applies an edit or a deletion to an item.
 fn apply(target: &mut TimelineItem, kind: EventKind, author: AccountId, content_type: ContentType, body: &Bytes) {
-    // The server cannot take back a notice about keys.
-    if matches!(target.content, Content::Deleted | Content::Other { kind: EventKind::Commit, .. }) {
+    if target.is_final() {
         return;
     }
-    match kind {
-        EventKind::Edit if may_edit(target, author) => {
-            if let Some(text) = edited_text(content_type, body) {
+    match kind.relation() {
+        EventRelation::Replaces => {
+            if may_edit(target, author)
+                && let Some(text) = edited_text(content_type, body)
+            {
                 target.content = Content::Text(text);
                 target.edited = true;
             }
         }
         // The server has checked that the author or an admin deletes it.
-        EventKind::Deletion => target.clear(Content::Deleted),
-        // Older servers accept longer ones.
-        EventKind::Reaction if body.len() <= limits::REACTION => {
-            if let Ok(text) = std::str::from_utf8(body).map(rove_text::emoji) {
-                // An empty reaction removes all reactions of its author.
-                if text.is_empty() {
-                    target.reactions.retain(|(account, _)| *account != author);
-                } else if !target.reactions.contains(&(author, text.clone())) {
-                    target.reactions.push((author, text));
-                    target.reactions.drain(..target.reactions.len().saturating_sub(REACTIONS));
-                }
-            }
-        }
-        _ => {}
+        EventRelation::Erases => target.clear(Content::Deleted),
+        EventRelation::Item | EventRelation::Annotates => {}
     }
 }
 

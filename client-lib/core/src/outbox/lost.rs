@@ -9,7 +9,7 @@ use rove_protocol::message::{Event, KnownEvent};
 use rove_protocol::registry::{ContentType, ErrorCode, EventKind, PostExtension};
 
 use super::{Change, Delivery, Draft, Effects, Item, Kept, LocalId, Outbox, Outcome, PostState};
-use crate::encryption::TARGET;
+use crate::event_facts::without_facts;
 
 const LOST: Outcome = Outcome::Refused(ErrorCode::LogReplaced);
 
@@ -25,10 +25,8 @@ impl Draft {
             mentions: event.mentions.iter().map(|mention| mention.account).collect(),
             body: event.body,
             forwarded: event.extensions.is_forwarded(),
-            extensions: event
-                .extensions
+            extensions: without_facts(event.extensions)
                 .with_flag(PostExtension::Tag, false)
-                .with_flag(TARGET, false)
                 .with_flag(PostExtension::Replaced, false)
                 .with_flag(PostExtension::Forwarded, false),
         }

@@ -11,11 +11,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use bytes::Bytes;
 use rove_protocol::error::DecodeError;
 use rove_protocol::ids::{AccountId, ConversationId, MessageId, PostTag, Seq};
+use rove_protocol::kinds::EventRelation;
 use rove_protocol::message::{Body as _, Event};
 use rove_protocol::registry::{ContentType, ErrorCode, EventKind};
 use rove_protocol::wire::{Reader, Wire};
 
-use crate::encryption::{RowChange, TARGET, unverified};
+use crate::encryption::RowChange;
+use crate::event_facts::{sealed_target, unverified};
 use crate::messages::erasure::Erasure;
 use crate::messages::timeline::{self, Delivery, ItemId, Protection, TimelineItem};
 use crate::messages::unread::erases_author;
@@ -100,7 +102,7 @@ pub(crate) fn of_row((name, value): &(Bytes, Bytes)) -> Option<(ConversationId, 
 
 /// Returns the key of a message, or of the message of an edit.
 fn key(event: &Event) -> Key {
-    let target = event.extensions.get(TARGET.0).and_then(PostTag::from_bytes);
+    let target = sealed_target(event);
     let untagged = PostTag(u128::from(event.message_id.0).to_be_bytes());
     (event.author, target.or(event.extensions.tag()).unwrap_or(untagged))
 }
@@ -259,13 +261,16 @@ impl Lost {
 
     /// Handles an event of the log. It may erase a message, or bring it back.
     pub(crate) fn event(&mut self, event: &Event) {
-        let (key, is_open) = (key(event), is_only_copy(event));
-        if event.kind == EventKind::Deletion {
-            self.erase(event.refers_to);
-        } else if erases_author(event) {
-            self.erase_author(event.author);
-        } else if let Some(known) = self.messages.get(&key).filter(|_| event.kind != EventKind::Reaction) {
-            let is_edit = event.kind == EventKind::Edit;
+        let is_edit = match event.kind.relation() {
+            EventRelation::Item if erases_author(event) => return self.erase_author(event.author),
+            EventRelation::Item => false,
+            EventRelation::Replaces => true,
+            EventRelation::Erases => return self.erase(event.refers_to),
+            EventRelation::Annotates => return,
+        };
+        let key = key(event);
+        let is_open = is_only_copy(event);
+        if let Some(known) = self.messages.get(&key) {
             let is_back = is_open && known.edit <= if is_edit { event.message_id } else { MessageId(0) };
             let place = if is_edit { known.place } else { event.seq };
             // An edit of a message that the device cannot open is not in the timeline.

@@ -9,9 +9,10 @@ use rove_client_core::feed::timeline::End;
 use rove_client_core::outbox::Draft;
 use rove_client_core::store::{Change, ConversationRow, Loaded};
 use rove_client_core::sync::Held;
-use rove_client_core::timeline::{REACTIONS, Source, TimelineItem, fold, is_in_timeline, target};
+use rove_client_core::timeline::{Source, TimelineItem, fold, is_in_timeline, target};
 use rove_protocol::extension::Extensions;
 use rove_protocol::ids::{AccountId, Seq};
+use rove_protocol::limits::ACCOUNT_REACTIONS;
 use rove_protocol::message::{Closed, Event, FetchUp, Page, Welcome};
 use rove_protocol::registry::{ErrorCode, EventKind, MINOR, StreamType};
 
@@ -268,9 +269,9 @@ fn a_queued_reply_is_only_in_its_thread_also_after_an_edit() {
 }
 
 #[test]
-fn a_flooded_message_has_only_its_newest_reactions() {
-    let flood = (2..).take(REACTIONS + 1).map(|seq| about(seq, EventKind::Reaction, Seq(1)));
+fn an_account_has_only_its_newest_reactions() {
+    let flood = (2..).take(ACCOUNT_REACTIONS + 1).map(|seq| about(seq, EventKind::Reaction, Seq(1)));
     let mut world = World::new(std::iter::once(event(1, 1)).chain(flood).collect(), 0);
     let Ok(Answer::Timeline(found)) = world.run(Command::Message(ROOM, Seq(1))) else { panic!("no answer") };
-    assert_eq!((found[0].reactions.len(), found[0].reactions[0].1.as_str()), (REACTIONS, "3"));
+    assert_eq!((found[0].reactions.len(), found[0].reactions[0].1.as_str()), (ACCOUNT_REACTIONS, "3"));
 }

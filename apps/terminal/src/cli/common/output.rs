@@ -34,7 +34,7 @@ pub fn print_line(line: &str) -> Result<(), Failure> {
 pub fn has_line(StoredEvent { event, .. }: &StoredEvent) -> bool {
     match event.kind {
         EventKind::Void => false,
-        EventKind::Reaction if event.body.len() > rove_protocol::limits::REACTION => false,
+        EventKind::Reaction if !event.kind.row().fits(&event.body, &event.mentions, &event.extensions) => false,
         EventKind::Edit | EventKind::Reaction => event.content_type != ContentType::Erased,
         _ => !event.changes_only_data(),
     }

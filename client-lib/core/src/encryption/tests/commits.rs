@@ -116,3 +116,19 @@ fn an_inner_post_that_a_server_would_refuse_is_unreadable() {
         assert_eq!(bob.shows(&event), FORGED, "{:?}", post.content_type);
     }
 }
+
+#[test]
+fn an_inner_post_carries_only_what_its_kind_allows() {
+    use rove_protocol::registry::PostExtension;
+    let (mut alice, mut bob) = pair();
+    let mut opened = |seq: u8, kind, id: u32, bytes| {
+        let post = text(seq, "+");
+        let post = Post { kind, extensions: post.extensions.with(id, vec![0; bytes].into()), ..post };
+        let event = bob.read(&alice.seal(seq.into(), &post, None));
+        (event.body == "+").then(|| event.extensions.get(id).is_some())
+    };
+    assert_eq!(opened(3, EventKind::Message, PostExtension::Replaced.0, 0), Some(false));
+    assert_eq!(opened(4, EventKind::Reaction, 0x7000, 9), Some(true));
+    assert_eq!(opened(5, EventKind::Reaction, 0x7000, limits::REACTION_EXTRAS), None);
+    assert_eq!(opened(6, EventKind::Edit, u32::MAX - 3, 16), None);
+}

@@ -3,12 +3,13 @@
 use std::collections::BTreeMap;
 
 use rove_protocol::ids::{AccountId, Seq};
+use rove_protocol::kinds::EventRelation;
 use rove_protocol::message::Event;
-use rove_protocol::registry::{EventKind, UnavailableReason};
+use rove_protocol::registry::UnavailableReason;
 
-use super::{CHANGES, LINES};
+use super::LINES;
 use crate::messages::erasure::Erasure;
-use crate::messages::timeline::{ItemId, Replies, Source, TimelineItem, UnavailableRange, fold};
+use crate::messages::timeline::{ItemId, MessageReactions, Replies, Source, TimelineItem, UnavailableRange, fold};
 use crate::outbox::Pending;
 
 #[derive(Debug, Clone)]
@@ -21,9 +22,11 @@ pub(super) enum Origin {
 pub(super) struct Line {
     pub(super) id: ItemId,
     pub(super) origin: Origin,
-    /// The newest edit, the deletion and the reactions.
+    /// The newest edit and the deletion.
     pub(super) references: BTreeMap<Seq, Event>,
+    /// The size of `references`.
     pub(super) bytes: usize,
+    pub(super) reactions: MessageReactions,
     /// The newest replies in the thread of this line, at most [`LINES`].
     replies: BTreeMap<Seq, Reply>,
     /// True if the line only stands for the missing root of its replies.
@@ -38,7 +41,15 @@ struct Reply {
 
 impl Line {
     pub(super) fn new(id: ItemId, origin: Origin) -> Self {
-        Self { id, origin, references: BTreeMap::new(), bytes: 0, replies: BTreeMap::new(), is_stand_in: false }
+        Self {
+            id,
+            origin,
+            references: BTreeMap::new(),
+            bytes: 0,
+            reactions: MessageReactions::default(),
+            replies: BTreeMap::new(),
+            is_stand_in: false,
+        }
     }
 
     /// Creates a line for a root that the account cannot see, so that the app can open its thread.
@@ -91,6 +102,8 @@ impl Line {
         let before = self.replies.len();
         self.replies.retain(|seq, _| !erasure.removes(*seq));
         let mut has_changed = self.replies.len() < before;
+        let message = self.origin.first();
+        has_changed |= self.reactions.erase(&|seq, author| erasure.removes_annotation(seq, author, message));
         let own = if let Origin::Event(event) = &mut self.origin { Some(event) } else { None };
         for event in own.into_iter().chain(self.references.values_mut()) {
             if let Some(rest) = erasure.apply(event) {
@@ -101,45 +114,33 @@ impl Line {
         has_changed
     }
 
-    /// Applies a change to this line. Returns the changes that are dropped: those without an
-    /// effect, and the oldest reactions if there are too many. A member may change one message any
-    /// number of times.
+    /// Applies a change to this line. Returns the seqs of the changes that it no longer keeps: a
+    /// member may change one message any number of times.
     pub(super) fn change(&mut self, event: Event) -> Vec<Seq> {
-        let mut dropped = Vec::new();
-        if event.kind == EventKind::Edit {
-            let is_valid = matches!(&self.origin, Origin::Event(line) if (line.seq, line.author) == (event.refers_to, event.author));
-            let before = self.references.values().find(|other| other.kind == EventKind::Edit).map(|edit| edit.seq);
-            if before == Some(event.seq) {
-                return dropped;
-            }
-            if !is_valid || before > Some(event.seq) {
-                return vec![event.seq];
-            }
-            dropped.extend(before);
+        let Some(message) = self.origin.event() else { return vec![event.seq] };
+        let is_direct = event.refers_to == message.seq;
+        let before = self.references.values().find(|other| other.kind == event.kind).map(|other| other.seq);
+        if before == Some(event.seq) {
+            return Vec::new();
         }
-        if event.kind == EventKind::Deletion && event.refers_to != self.origin.first() {
-            // A deleted reaction is not shown.
-            dropped.extend([event.refers_to, event.seq]);
-        }
-        let is_deletion = |other: &Event| other.kind == EventKind::Deletion && other.seq != event.seq;
-        if event.kind == EventKind::Deletion && self.references.values().any(is_deletion) {
+        let is_kept = match event.kind.relation() {
+            EventRelation::Item => false,
+            EventRelation::Replaces => is_direct && event.author == message.author && before < Some(event.seq),
+            EventRelation::Erases => {
+                self.reactions.erase(&|seq, _| is_direct || seq == event.refers_to);
+                is_direct && before.is_none()
+            }
+            EventRelation::Annotates => return self.reactions.add(&event, message),
+        };
+        if !is_kept {
             return vec![event.seq];
         }
-        self.bytes += size(&event);
-        let before = self.references.insert(event.seq, event);
-        self.bytes -= before.as_ref().map_or(0, size);
-        let mut surplus = self.bytes.saturating_sub(CHANGES);
-        for reaction in self.references.values().filter(|other| other.kind == EventKind::Reaction) {
-            if surplus == 0 {
-                break;
-            }
-            surplus = surplus.saturating_sub(size(reaction));
-            dropped.push(reaction.seq);
+        if let Some(before) = before {
+            self.references.remove(&before);
         }
-        for seq in &dropped {
-            self.bytes -= self.references.remove(seq).as_ref().map_or(0, size);
-        }
-        dropped
+        self.references.insert(event.seq, event);
+        self.bytes = self.references.values().map(size).sum();
+        Vec::from_iter(before)
     }
 
     pub(super) fn item(&self, me: AccountId, pending: &[Pending<'_>]) -> Option<TimelineItem> {
@@ -151,7 +152,9 @@ impl Line {
         };
         let last = self.replies.values().next_back();
         let replies = last.map(|last| Replies { count: self.replies.len(), last_ms: last.time_ms, unread: false });
-        Some(TimelineItem { id: self.id, replies, ..items.pop()? })
+        let mut item = TimelineItem { id: self.id, replies, ..items.pop()? };
+        self.reactions.show(&mut item, me, pending);
+        Some(item)
     }
 }
 

@@ -1,5 +1,6 @@
 use proptest::prelude::*;
 use rove_protocol::extension::Extensions;
+use rove_protocol::limits::ACCOUNT_REACTIONS;
 use rove_protocol::registry::{ErrorCode, EventKind, UnavailableReason};
 
 use super::*;
@@ -174,7 +175,8 @@ fn many_changes_of_one_message_do_not_remove_others() {
     world.look(&[]);
     assert_eq!((world.app.len(), world.app[1].text()), (5, Some("text 20000")));
     assert_eq!((world.app[2].reactions.len(), &world.app[3].content), (0, &Content::Deleted));
-    assert!(world.timeline.bytes < 2 * CHANGES && world.timeline.targets.len() < 20);
+    assert!(world.timeline.bytes < 8_000);
+    assert_eq!(world.timeline.targets.len(), 2 * ACCOUNT_REACTIONS + 2, "and one edit, and one deletion");
 }
 
 #[test]
@@ -285,6 +287,118 @@ proptest! {
                 }
                 Step::Queue(..) | Step::Newer(_) => {}
             }
+        }
+    }
+}
+
+fn reaction(seq: u64, author: u64, text: &str) -> Event {
+    log_event(seq, AccountId(author), EventKind::Reaction, 1, text)
+}
+
+#[test]
+fn rove_6_8_18_five_thousand_reactions_are_counted_and_survive_a_flood() {
+    // An opened event keeps its epoch.
+    for crypto_epoch in [0, 1] {
+        let message = |seq| Event { crypto_epoch, ..event(seq, BOB, EventKind::Message, 0, None) };
+        let mut live = World::new(vec![message(1), message(2)]);
+        live.load(1, u64::MAX, End::Older);
+        let votes = (3..5_003).map(|seq| reaction(seq, seq, "👍"));
+        let flood = (5_003..7_000).map(|seq| reaction(seq, BOB.0, &seq.to_string()));
+        votes.chain(flood).for_each(|event| live.say(Event { crypto_epoch, ..event }));
+        let mut loaded = World::new(live.log.clone());
+        loaded.load(1, 2, End::Older);
+        for mut world in [live, loaded] {
+            world.look(&[]);
+            let votes = world.app[0].reactions.iter().filter(|(_, text)| text == "👍").count();
+            assert_eq!((world.app.len(), votes, world.app[0].reactions.len()), (2, 5_000, 5_000 + ACCOUNT_REACTIONS));
+            assert_eq!(world.app, world.expected(&[]));
+        }
+    }
+}
+
+#[test]
+fn too_many_reactions_drop_whole_lines() {
+    let messages = CHANGES as u64 / 5_000 + 1;
+    let mut world = World::new((1..=messages).map(|seq| event(seq, BOB, EventKind::Message, 0, None)).collect());
+    world.load(1, u64::MAX, End::Older);
+    for seq in 5_000..5_000 * (messages + 1) {
+        world.timeline.event(&Event { refers_to: Seq(seq / 5_000), ..reaction(seq, seq % 5_000, "+") });
+    }
+    world.look(&[]);
+    assert_eq!((world.app[0].seq, world.timeline.targets.len()), (Some(Seq(2)), CHANGES));
+    assert!(world.app.iter().all(|item| item.reactions.len() == 5_000));
+}
+
+#[test]
+fn a_truncated_log_keeps_its_earlier_reactions() {
+    let mut world = World::new(vec![event(1, BOB, EventKind::Message, 0, None)]);
+    world.log.extend((2..5).map(|seq| reaction(seq, seq, "+")));
+    world.load(1, u64::MAX, End::Older);
+    world.timeline.truncate(Seq(3));
+    world.say(event(4, BOB, EventKind::Deletion, 2, None));
+    world.look(&[]);
+    assert_eq!(world.app[0].reactions, [(AccountId(3), "+".to_owned())]);
+}
+
+/// Returns the reactions that the specification gives a log without erased texts.
+fn specified_reactions(log: &[Event]) -> Vec<(AccountId, String)> {
+    let all = log.iter().filter(|event| event.kind == EventKind::Reaction);
+    let mut shown = Vec::new();
+    for one in all.clone().filter(|one| !one.body.is_empty() && one.extensions.is_empty()) {
+        let later: Vec<_> = all.clone().filter(|other| other.author == one.author && other.seq > one.seq).collect();
+        let is_removed =
+            later.iter().any(|other| other.body.is_empty()) || log.iter().any(|other| other.refers_to == one.seq);
+        let reaction = (one.author, String::from_utf8(one.body.to_vec()).unwrap());
+        if later.len() < ACCOUNT_REACTIONS && !is_removed && !shown.contains(&reaction) {
+            shown.push(reaction);
+        }
+    }
+    shown
+}
+
+proptest! {
+    #[test]
+    fn rove_6_8_18_feeds_and_pages_have_the_specified_reactions(
+        steps in prop::collection::vec((1u64..8, 0u8..60, any::<prop::sample::Index>()), 1..160),
+    ) {
+        let mut live = World::new(vec![event(1, BOB, EventKind::Message, 0, None)]);
+        live.load(1, u64::MAX, End::Older);
+        live.say(reaction(2, 1, "first"));
+        let mut stored = World::new(live.log.clone());
+        // This device misses the deletions and removals, and learns of them as erasures.
+        let mut told = World::new(live.log.clone());
+        told.load(1, u64::MAX, End::Older);
+        for (seq, (author, choice, index)) in (3..).zip(steps) {
+            // The third account floods.
+            let author = author.min(3);
+            let earlier: Vec<_> = live.log.iter().filter(|one| one.kind == EventKind::Reaction).collect();
+            let padding = Extensions::default().with(0x7000, vec![0; 300].into());
+            let next = match choice {
+                0 => reaction(seq, author, ""),
+                1..3 => Event { extensions: padding, ..reaction(seq, author, "padded") },
+                3..12 => event(seq, BOB, EventKind::Deletion, index.get(&earlier).seq.0, None),
+                _ => reaction(seq, author, &choice.to_string()),
+            };
+            if let Some(erasure) = Erasure::of(&next) {
+                stored.log = stored.log.into_iter().map(|old| erasure.apply(&old).unwrap_or(old)).collect();
+                told.timeline.erase(&erasure);
+            } else {
+                told.timeline.event(&next);
+            }
+            stored.log.push(next.clone());
+            live.say(next);
+            // Events arrive again after a page.
+            live.timeline.event(index.get(&live.log));
+        }
+        stored.load(1, 1, End::Older);
+        let specified = specified_reactions(&live.log);
+        for world in [&live, &stored] {
+            prop_assert_eq!(&world.expected(&[])[0].reactions, &specified);
+        }
+        for mut world in [live, stored, told] {
+            world.look(&[]);
+            prop_assert_eq!(&world.app[0].reactions, &specified);
+            prop_assert!(world.timeline.targets.len() <= 3 * ACCOUNT_REACTIONS);
         }
     }
 }

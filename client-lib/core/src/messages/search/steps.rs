@@ -11,6 +11,7 @@ use rove_text::{Query, cut_chars};
 
 use super::{Found, Part, excerpt};
 use crate::error::Error;
+use crate::event_facts::received;
 use crate::messages::timeline::{TimelineItem, line};
 
 /// The length of an excerpt without a match, in characters: about three lines on a phone.
@@ -138,7 +139,8 @@ impl Filters {
 
 /// Returns a hit of the server as a match. `None` if this version cannot show the message.
 pub(crate) fn found(hit: &SearchHit, me: AccountId, query: &Query) -> Option<Found> {
-    let item = TimelineItem { edited: hit.edited, ..line(&Event::decode_body(hit.event.clone()).ok()?, me) };
+    let event = received(Event::decode_body(hit.event.clone()).ok()?);
+    let item = TimelineItem { edited: hit.edited, ..line(&event, me) };
     matched(hit.conversation, item, query)
 }
 

@@ -2,6 +2,7 @@ use rove_protocol::ids::{DeviceId, PostNo, WriterId};
 use rove_protocol::registry::ErrorCode;
 
 use super::*;
+use crate::event_facts::received;
 use crate::outbox::Draft;
 
 const ME: AccountId = AccountId(1);
@@ -176,4 +177,59 @@ fn own_and_deleted_messages_do_not_mention_me() {
     let events = [all(1, BOB), all(2, ME), all(3, BOB), event(4, BOB, EventKind::Deletion, 3, "")];
     let items = fold(&Source { me: ME, events: &events, references: &[], unavailable: &[], pending: &[] });
     assert_eq!(items.iter().map(|item| item.mentions_me).collect::<Vec<_>>(), [true, false, false]);
+}
+
+#[test]
+fn queued_reactions_follow_those_of_the_log() {
+    let mut events = vec![event(1, BOB, EventKind::Message, 0, "hi")];
+    events.extend([event(2, ME, EventKind::Reaction, 1, "old"), event(3, BOB, EventKind::Reaction, 1, "his")]);
+    let drafts = ["", "new", "refused"].map(|text| Draft::text(EventKind::Reaction, Seq(1), text));
+    let mut pending = drafts.each_ref().map(|draft| Pending {
+        local: LocalId(1),
+        tag: None,
+        draft,
+        created_ms: 7,
+        delivery: Delivery::Queued,
+        seq: None,
+    });
+    pending[2].delivery = Delivery::Refused(ErrorCode::Forbidden);
+    let items = fold(&Source { me: ME, events: &events, references: &[], unavailable: &[], pending: &pending });
+    assert_eq!(items[0].reactions, [(BOB, "his".to_owned()), (ME, "new".to_owned())]);
+}
+
+#[test]
+fn invented_accounts_do_not_push_out_a_reaction() {
+    let events = [event(1, BOB, EventKind::Message, 0, "hi")];
+    let flood = (2..).take(reactions::ACCOUNTS + 1).map(|seq| event(seq, AccountId(seq), EventKind::Reaction, 1, "+"));
+    let references: Vec<_> = flood.collect();
+    let items = fold(&Source { me: ME, events: &events, references: &references, unavailable: &[], pending: &[] });
+    assert_eq!((items[0].reactions.len(), items[0].reactions[0].0), (reactions::ACCOUNTS, BOB));
+}
+
+#[test]
+fn rove_6_1_6_a_received_event_keeps_unknown_extensions_and_those_of_its_kind() {
+    let stays = |kind, id| {
+        let extensions = Extensions::default().with_flag(id, true);
+        received(Event { extensions, ..event(2, BOB, kind, 1, "x") }).extensions.has(id)
+    };
+    let unknown = EventKind(900);
+    for kind in [EventKind::Message, EventKind::Edit, EventKind::Reaction, EventKind::MembersChanged, unknown] {
+        assert!((u32::MAX - 15..=u32::MAX).all(|id| !stays(kind, PostExtension(id))), "{kind}");
+        assert!([2, 900, 901, u32::MAX - 16].into_iter().all(|id| stays(kind, PostExtension(id))), "{kind}");
+        assert_eq!(stays(kind, PostExtension::Replaced), [EventKind::Message, unknown].contains(&kind));
+        assert_eq!(stays(kind, PostExtension::AccountErased), [EventKind::MembersChanged, unknown].contains(&kind));
+    }
+}
+
+#[test]
+fn an_edit_that_the_server_has_applied_is_not_hidden_from_the_reader() {
+    let events = [event(1, BOB, EventKind::Message, 0, "a threat")];
+    let extensions = Extensions::default().with(u32::MAX - 3, vec![0; 16].into());
+    let stored = Event { extensions, ..event(2, BOB, EventKind::Edit, 1, "a kind word") };
+    let posing = received(Event { content_type: ContentType::System, crypto_epoch: 1, ..stored.clone() });
+    for edit in [stored, posing] {
+        assert_eq!(newest(&events[0], [&edit].into_iter()).body, "a kind word");
+        let items = fold(&Source { me: ME, events: &events, references: &[edit], unavailable: &[], pending: &[] });
+        assert_eq!(items[0].text(), Some("a kind word"));
+    }
 }

@@ -26,7 +26,7 @@ fn message(number: u8, text: &'static str) -> Event {
 
 fn edit(number: u8, of: u8, text: &'static str) -> Event {
     let event = message(number, text);
-    let extensions = event.extensions.clone().with(TARGET.0, vec![of; 16].into());
+    let extensions = event.extensions.clone().with(u32::MAX - 3, vec![of; 16].into());
     Event { kind: EventKind::Edit, refers_to: Seq(of.into()), extensions, ..event }
 }
 

@@ -4,6 +4,7 @@
 use bytes::Bytes;
 use rove_protocol::extension::Extensions;
 use rove_protocol::ids::{ConversationId, PostTag, Seq};
+use rove_protocol::kinds::EventRelation;
 use rove_protocol::limits;
 use rove_protocol::message::Event;
 use rove_protocol::registry::{ContentType, EventKind, PostExtension};
@@ -195,7 +196,7 @@ impl Posts {
         let Some(at) = self.edits.iter().position(|(origin, _)| origin.call == call) else { return false };
         let (origin, draft) = self.edits.swap_remove(at);
         let origin = Origin { expects_keys, ..origin };
-        if IS_BUILT && draft.kind == EventKind::Reaction {
+        if IS_BUILT && draft.kind.relation() == EventRelation::Annotates {
             delete_reactions(io, base, origin, message, draft);
         } else {
             post_edit(io, base, origin, message.conversation, draft, message.newest().as_ref());
@@ -219,8 +220,9 @@ fn try_post(io: &mut Io, base: &mut Base, origin: Origin, id: ConversationId, dr
     if let Some(code) = base.exchange.closed() {
         return Err(Error::Closed(code));
     }
-    if draft.kind == EventKind::Reaction {
-        view::check_reaction(&base.table, id, &draft.body)?;
+    match draft.kind.relation() {
+        EventRelation::Annotates => view::check_reaction(&base.table, id, draft.kind.row(), &draft.body)?,
+        EventRelation::Item | EventRelation::Replaces | EventRelation::Erases => {}
     }
     check_size(base, id, &draft)?;
     if !base.table.get(id).is_some_and(|conv| conv.outbox.is_retraction(&draft)) {
@@ -286,7 +288,7 @@ pub(crate) fn mark_read(io: &mut Io, base: &mut Base, call: CallId, id: Conversa
 /// a sealed reaction is empty, and would demand the right to react.
 fn delete_reactions(io: &mut Io, base: &mut Base, origin: Origin, message: &LoadedMessage, empty: Draft) {
     let (id, me, mut effects) = (message.conversation, base.table.me().account, Effects::default());
-    let mut deletions = message.reactions_of(me).map(|seq| Draft::text(EventKind::Deletion, seq, ""));
+    let mut deletions = message.annotations(empty.kind, me).map(|seq| Draft::text(EventKind::Deletion, seq, ""));
     let last = deletions.next().unwrap_or(empty);
     for deletion in deletions {
         let ids = (base.table.next_local(), PostTag(io.random_bytes()));

@@ -20,6 +20,7 @@ use crate::client::conversations::exchange::{
 };
 use crate::client::conversations::table::{Table, mentions};
 use crate::client::io::{Io, LinkEvent};
+use crate::event_facts::received;
 use crate::files;
 use crate::messages::mention;
 use crate::messages::timeline::thread_of;
@@ -154,7 +155,7 @@ impl Resolving {
             self.0.insert(id, Step::Resting(io.now_ms() + overload_ms(io, 0)));
             return;
         }
-        let target = page.ok().and_then(|page| page.events.into_iter().find(|event| event.seq == seq));
+        let target = page.ok().and_then(|page| page.events.into_iter().find(|event| event.seq == seq)).map(received);
         let is_plain = base.table.outbox(id).privacy() == Privacy::Plain;
         for (Item { local, mut draft, .. }, mut open) in base.table.outbox(id).to_resolve() {
             if !std::mem::take(&mut open.lacks_target) || draft.refers_to != seq {

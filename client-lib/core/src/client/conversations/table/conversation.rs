@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use rove_protocol::ids::{AccountId, MessageId, PartitionId, Seq};
+use rove_protocol::kinds::EventRelation;
 use rove_protocol::limits;
 use rove_protocol::message::{Body as _, Event, KnownEvent};
-use rove_protocol::registry::{ContentType, ConversationKind, EventKind, PostExtension, Role};
-use rove_protocol::wire::Wire as _;
+use rove_protocol::registry::{ContentType, ConversationKind, EventKind, Role};
 
 use super::backdated;
 use super::marks::Marks;
@@ -15,6 +15,7 @@ use crate::client::{CallId, ConnectionId};
 use crate::conversation::consent::Standing;
 use crate::conversation::preference::Flag;
 use crate::encryption::is_meant_for;
+use crate::event_facts::{set_shown_edit, shown_edit};
 use crate::messages::erasure::Erasure;
 use crate::messages::receipts::Receipts;
 use crate::messages::timeline::{self, LocalId, is_line};
@@ -22,9 +23,6 @@ use crate::messages::typist::Typist;
 use crate::messages::unread::{self, Unread};
 use crate::outbox::{Outbox, Privacy};
 use crate::storage::store::ConversationRow;
-
-/// An extension of the last event that is never sent: the seq of the edit whose text it has.
-const EDIT: PostExtension = PostExtension(u32::MAX - 11);
 
 #[derive(Debug)]
 pub struct Conversation {
@@ -86,24 +84,23 @@ impl Conversation {
     /// Applies an edit or a deletion to the last event, if it refers to that.
     pub(crate) fn change_last(&mut self, change: &Event) {
         let Some(last) = self.last.as_mut().filter(|last| last.seq == change.refers_to) else { return };
-        match change.kind {
-            EventKind::Edit if !timeline::is_understood(change) => return,
-            EventKind::Edit if change.author != last.author || !is_meant_for(change, last) => return,
-            EventKind::Edit if last.kind != EventKind::Deletion && change.content_type != ContentType::Erased => {
+        match change.kind.relation() {
+            EventRelation::Replaces if !timeline::is_understood(change) => return,
+            EventRelation::Replaces if change.author != last.author || !is_meant_for(change, last) => return,
+            EventRelation::Replaces
+                if last.kind != EventKind::Deletion && change.content_type != ContentType::Erased =>
+            {
                 if let Some(rest) = Erasure::of(change).and_then(|erasure| erasure.apply(last)) {
                     *last = rest;
                 }
                 timeline::edit_event(last, change);
-                last.extensions = last.extensions.clone().with_flag(EDIT, false);
-                if last.extensions.iter().count() < limits::EXTENSIONS {
-                    last.extensions = last.extensions.clone().with(EDIT.0, change.seq.to_bytes());
-                }
+                set_shown_edit(last, change.seq);
             }
-            EventKind::Deletion if last.kind != EventKind::Commit => {
+            EventRelation::Erases if last.kind != EventKind::Commit => {
                 (last.kind, last.body) = (EventKind::Deletion, Bytes::new());
                 last.extensions = last.extensions.clone().with_data(None);
             }
-            _ => return,
+            EventRelation::Item | EventRelation::Replaces | EventRelation::Erases | EventRelation::Annotates => return,
         }
         self.row.last_event = last.encode_body().into();
     }
@@ -111,7 +108,7 @@ impl Conversation {
     /// Removes the text of the last event, unless it is newer than the erasure.
     pub(super) fn erase_last(&mut self, erasure: &Erasure) {
         let Some(last) = &self.last else { return };
-        let edit = last.extensions.get(EDIT.0).and_then(Seq::from_bytes);
+        let edit = shown_edit(last);
         self.last = match *erasure {
             Erasure::Edited { before, is_visible, .. }
                 if edit >= Some(before) || (is_visible && before <= self.row.held.cursor) =>

@@ -4,9 +4,9 @@
 
 use bytes::Bytes;
 use rove_protocol::ids::{ConversationId, Seq};
+use rove_protocol::kinds::KindRow;
 use rove_protocol::limits;
 use rove_protocol::message::{Body as _, Event, Right, Settings};
-use rove_protocol::reaction::is_wordless;
 use rove_protocol::registry::{ConversationKind, ErrorCode, EventKind, NotifyLevel, Role, Setting};
 
 use super::conversation::Conversation;
@@ -174,16 +174,16 @@ pub(crate) fn check_consent(table: &Table, id: ConversationId) -> Result<(), Err
 
 /// Returns an error for a reaction that is too long. In an encrypted group, the server cannot check
 /// that words need the right to post.
-pub(crate) fn check_reaction(table: &Table, id: ConversationId, body: &[u8]) -> Result<(), Error> {
-    if body.len() > limits::REACTION {
-        return Err(Error::TooLong { what: "the reaction", limit: limits::REACTION });
+pub(crate) fn check_reaction(table: &Table, id: ConversationId, kind: &KindRow, body: &[u8]) -> Result<(), Error> {
+    if body.len() > kind.body_bytes {
+        return Err(Error::TooLong { what: "the reaction", limit: kind.body_bytes });
     }
     let Some(Conversation { row, .. }) = table.get(id).filter(|conv| IS_BUILT && conv.is_encrypted()) else {
         return Ok(());
     };
     if row.role.may_post()
         && !row.settings.allows(Right::Post, row.role, row.kind, row.member_count)
-        && !is_wordless(body)
+        && kind.needs_right_for_words(body)
     {
         let message = "you cannot post in this group: react with an emoji".to_owned();
         return Err(Error::Server { code: ErrorCode::Forbidden, message, retry_after_ms: 0 });

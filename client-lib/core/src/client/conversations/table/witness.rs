@@ -10,7 +10,8 @@ use rove_protocol::message::Event;
 use rove_protocol::registry::{ConversationKind, EventKind};
 
 use super::{Conversation, Table, view};
-use crate::encryption::{IS_BUILT, Protection, is_plain_text, received, unopened};
+use crate::encryption::{IS_BUILT, Protection, is_plain_text, unopened};
+use crate::event_facts::received;
 use crate::messages::timeline::TimelineItem;
 use crate::storage::record::{SeenProtection, UnverifiedRun};
 

@@ -15,9 +15,8 @@ use super::streams::keyring_for;
 use crate::client::conversations::base::Base;
 use crate::client::conversations::table::{Conversation, witness};
 use crate::client::io::Io;
-use crate::encryption::{
-    Committed, EncryptionNotice, Keyring, Protection, Reading, is_plain_text, received, unreadable,
-};
+use crate::encryption::{Committed, EncryptionNotice, Keyring, Protection, Reading, is_plain_text, unreadable};
+use crate::event_facts::received;
 use crate::messages::timeline;
 
 impl Encryption {

@@ -87,12 +87,12 @@ impl LoadedMessage {
         self.event.as_ref().map(|event| timeline::newest(event, self.references.iter()))
     }
 
-    /// Returns the seqs of an account's reactions to the message that have their texts.
-    pub(crate) fn reactions_of(&self, author: AccountId) -> impl Iterator<Item = Seq> {
-        let wanted = (EventKind::Reaction, author, self.event.as_ref().map(|message| message.seq));
+    /// Returns the seqs of an account's events of a kind that add a text to the message.
+    pub(crate) fn annotations(&self, kind: EventKind, author: AccountId) -> impl Iterator<Item = Seq> {
+        let wanted = (kind, author, self.event.as_ref().map(|message| message.seq));
         let is_wanted =
             move |one: &&Event| (one.kind, one.author, Some(one.refers_to)) == wanted && !one.body.is_empty();
-        self.references.iter().filter(is_wanted).map(|reaction| reaction.seq)
+        self.references.iter().filter(is_wanted).map(|annotation| annotation.seq)
     }
 
     /// Answers a command with the message's item.

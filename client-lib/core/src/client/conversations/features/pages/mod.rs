@@ -15,9 +15,10 @@ mod older;
 mod reads;
 
 use rove_protocol::ids::{ConversationId, Seq};
+use rove_protocol::kinds::EventRelation;
 use rove_protocol::limits;
 use rove_protocol::message::{Event, Fetch};
-use rove_protocol::registry::{Anchor, ErrorCode, EventKind};
+use rove_protocol::registry::{Anchor, ErrorCode};
 
 use super::Feature;
 use super::feeds::Feeds;
@@ -195,8 +196,10 @@ impl Pages {
         let More { feed, loading, wanted } = more;
         let thread = feeds.timeline(feed).and_then(|(_, timeline)| timeline.thread());
         let replies = page.references.iter().filter(|event| thread.is_some() && timeline::thread_of(event) == thread);
-        let reactions =
-            page.references.iter().filter(|event| event.kind == EventKind::Reaction && event.seq <= page.to);
+        let reactions = page
+            .references
+            .iter()
+            .filter(|event| event.kind.relation() == EventRelation::Annotates && event.seq <= page.to);
         for event in page.events.iter().chain(replies).chain(reactions) {
             base.table.profiles_mut().request_names(io, event);
             base.table.remember(id, event);

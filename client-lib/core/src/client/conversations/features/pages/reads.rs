@@ -6,8 +6,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use rove_protocol::ids::{ConversationId, Seq};
+use rove_protocol::kinds::EventRelation;
 use rove_protocol::message::Event;
-use rove_protocol::registry::EventKind;
 
 use super::loaded::{Arrived, FeedPage, LoadedMessage, More, Wanted};
 use crate::client::conversations::base::Base;
@@ -163,7 +163,11 @@ impl Lines {
         references.retain(|event| is_wanted(event) && !is_in_timeline(event) && !has_expired(event, now_ms));
         // Newer reactions may have been deleted, and the replies of a thread may have changed.
         let may_change = |event: &&Event| {
-            let is_shown = event.kind == EventKind::Reaction || (self.is_single && event.kind == EventKind::Message);
+            let is_shown = match event.kind.relation() {
+                EventRelation::Item => self.is_single && event.kind.is_posted(),
+                EventRelation::Annotates => true,
+                EventRelation::Replaces | EventRelation::Erases => false,
+            };
             is_shown && event.seq > self.to.max(timeline::target(event))
         };
         self.targets = small::tree(references.iter().filter(may_change).map(|event| event.seq));

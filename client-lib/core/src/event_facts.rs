@@ -1,0 +1,80 @@
+//! What only the device knows about an event, and the gate that keeps others from claiming it.
+//!
+//! Stores, archives and the released `Protection::of` take an [`Event`], so these facts are
+//! extensions of it. Only this module has their ids. They lie in a range that no kind of event
+//! carries, and [`received`] removes that whole range.
+
+use bytes::Bytes;
+use rove_protocol::extension::Extensions;
+use rove_protocol::ids::{PostTag, Seq};
+use rove_protocol::kinds::FIRST_DEVICE_EXTENSION;
+use rove_protocol::limits;
+use rove_protocol::message::Event;
+use rove_protocol::registry::{ContentType, PostExtension};
+use rove_protocol::wire::Wire as _;
+
+const UNVERIFIED: PostExtension = PostExtension(FIRST_DEVICE_EXTENSION);
+const SHOWN_EDIT: PostExtension = PostExtension(FIRST_DEVICE_EXTENSION + 4);
+const TARGET: PostExtension = PostExtension(FIRST_DEVICE_EXTENSION + 12);
+
+/// Removes from an event of the server what its kind does not carry (ROVE-6.1-6). That includes
+/// all that only the device may say: the facts of this module, that it was opened, or is a notice.
+pub(crate) fn received(mut event: Event) -> Event {
+    let row = event.kind.row();
+    event.extensions.retain(&|id| row.allows_in_event(PostExtension(id)));
+    if event.content_type != ContentType::Mls || !event.kind.is_encrypted() {
+        event.crypto_epoch = 0;
+    }
+    match event.content_type {
+        ContentType::Notice => {
+            event.content_type = ContentType::None;
+            event.body = Bytes::new();
+        }
+        ContentType::Mls | ContentType::Erased => {}
+        other if !event.kind.is_posted() || row.allows_type(other) => {}
+        // An older server has accepted it, and shows this text to moderators (ROVE-6.11-9).
+        _ if event.kind.adds_text() => event.content_type = ContentType::Text,
+        _ => event.content_type = ContentType::None,
+    }
+    event
+}
+
+/// Returns the extensions of a stored event without the device's facts.
+pub(crate) fn without_facts(mut extensions: Extensions) -> Extensions {
+    extensions.retain(&|id| id < FIRST_DEVICE_EXTENSION);
+    extensions
+}
+
+/// Returns the tag of the message that an opened edit or reaction is meant for.
+pub(crate) fn sealed_target(event: &Event) -> Option<PostTag> {
+    // Earlier releases have stored plain events with all their extensions.
+    if event.crypto_epoch == 0 {
+        return None;
+    }
+    PostTag::from_bytes(event.extensions.get(TARGET.0)?)
+}
+
+pub(crate) fn with_sealed_target(extensions: Extensions, target: PostTag) -> Extensions {
+    extensions.with(TARGET.0, target.to_bytes())
+}
+
+/// Marks an opened event whose author has other keys than the verified ones.
+pub(crate) fn unverified(event: Event) -> Event {
+    Event { extensions: event.extensions.with_flag(UNVERIFIED, true), ..event }
+}
+
+pub(crate) fn is_unverified(opened: &Event) -> bool {
+    opened.extensions.has(UNVERIFIED)
+}
+
+/// Returns the seq of the edit whose text the last event of a conversation has.
+pub(crate) fn shown_edit(last: &Event) -> Option<Seq> {
+    Seq::from_bytes(last.extensions.get(SHOWN_EDIT.0)?)
+}
+
+/// Sets [`shown_edit`], if the event has room for it.
+pub(crate) fn set_shown_edit(last: &mut Event, edit: Seq) {
+    if last.extensions.has(SHOWN_EDIT) || last.extensions.iter().count() < limits::EXTENSIONS {
+        last.extensions = std::mem::take(&mut last.extensions).with(SHOWN_EDIT.0, edit.to_bytes());
+    }
+}
