@@ -115,3 +115,28 @@ fn rove_6_8_17_a_reaction_has_no_room_for_padding() {
         assert_rejected_from(WITH_KIND_ROWS, &post, ErrorCode::BodyTooLarge);
     }
 }
+
+/// An unknown number passes. So a number that is assigned later needs a new apply version, in which
+/// alone the rows apply to it: older nodes still let it pass.
+#[test]
+fn a_newly_assigned_number_does_not_change_apply_version_11() {
+    let expected: [(EventKind, &[u32], &[u32]); 4] = [
+        (EventKind::Message, &[16, 18, 20, 22, 26], &[2, 3, 4, 6]),
+        (EventKind::Edit, &[4, 10, 16, 18, 22, 26], &[2, 3, 4, 6]),
+        (EventKind::Deletion, &[4, 8, 10, 14, 16, 18, 20, 22, 24, 26], &[2, 3, 4, 5, 6]),
+        (EventKind::Reaction, &[4, 8, 10, 14, 16, 18, 20, 22, 24, 26], &[2, 3, 4, 5, 6]),
+    ];
+    let passes = |post: Post| {
+        let mut fitted = post.clone();
+        content::fit_to_kind(&mut fitted, false, WITH_KIND_ROWS).is_ok() && fitted == post
+    };
+    for (kind, removed_extensions, refused_types) in expected {
+        for id in 0..=255 {
+            let extensions = Extensions::default().with_flag(PostExtension(id), true);
+            let stays = id == 3 || (id % 2 == 0 && !removed_extensions.contains(&id));
+            assert_eq!(passes(Post { extensions, ..about(2, kind, 2) }), stays, "{kind}: extension {id}");
+            let typed = Post { content_type: ContentType(id), ..about(2, kind, 2) };
+            assert_eq!(passes(typed), !refused_types.contains(&id), "{kind}: type {id}");
+        }
+    }
+}
