@@ -10,11 +10,11 @@ use rove_protocol::limits;
 use rove_protocol::message::{Event, Field, Right};
 use rove_protocol::registry::{ContentType, ConversationKind, ErrorCode, EventKind, Role, Setting};
 
-use super::erase::decoded;
+use super::erasure::erase::decoded;
 use super::machine::{Applier, End, advance, failed};
-use super::members::{is_account, system_event};
+use super::membership::members::{is_account, system_event};
+use super::membership::settings::Values;
 use super::rows::{MembershipRow, Row as _};
-use super::settings::Values;
 use super::{ConversationRow, MemberRow, ReadError, keys};
 use crate::command::app::{AppChange, AppGroup};
 use crate::command::{Actor, ConversationOutcome};

@@ -14,7 +14,7 @@ use rove_protocol::ids::{AccountId, ConversationId};
 use rove_protocol::message::{Body as _, Event, Post, Settings};
 use rove_protocol::registry::{ContentType, ErrorCode, EventKind, Setting};
 
-use super::erase::decoded;
+use super::erasure::erase::decoded;
 use super::machine::Applier;
 use super::rows::{FileRow, FreedRow, Row, UsedRow};
 use super::{ReadError, keys};

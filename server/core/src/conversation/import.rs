@@ -18,7 +18,7 @@ use rove_protocol::message::{AccountRef, Body as _, Post, Right};
 use rove_protocol::registry::{ContentType, ConversationKind, ErrorCode, EventKind, PostExtension, Role};
 
 use super::machine::{Applier, End, failed};
-use super::members::{Change, is_account};
+use super::membership::members::{Change, is_account};
 use super::rows::{ImportRow, Recorded, Row as _};
 use super::{Consent, ConversationRow, Mention, ReadError, keys};
 use crate::command::import::{Import, Imported, ImportedPost, MOST_BYTES, Readers, STEP_BYTES, Step, Target};

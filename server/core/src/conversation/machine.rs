@@ -12,13 +12,13 @@ use rove_protocol::message::Event;
 use rove_protocol::registry::ErrorCode;
 use xxhash_rust::xxh3::Xxh3;
 
-use super::cache::Cache;
-use super::encryption::Rosters;
-use super::gates::Gates;
+use super::encryption::rosters::Rosters;
 use super::keys::{self, GateSubject};
 use super::rows::event::EventRow;
 use super::rows::event_table::EventPointerRow;
 use super::rows::{GateRow, Row};
+use super::state::cache::Cache;
+use super::state::gates::Gates;
 use super::{ApplyError, ConversationRow, PartitionRow, ReadError, read};
 use crate::apply_version::{self, ApplyVersions};
 use crate::command::{Actor, BatchRef, ConversationCommand, ConversationOutcome, Effect, Gate, PostCheck};

@@ -11,45 +11,24 @@
 //! The edge reads the state through [`read`].
 
 mod app;
-pub mod audit;
-mod cache;
-pub mod check;
-mod commits;
-mod consent;
 pub mod content;
-mod deletion;
-mod edits;
 mod encryption;
-mod erase;
-mod erase_account;
-pub mod event_table;
+mod erasure;
 mod files;
-mod gates;
 mod import;
-mod journal;
 mod keys;
-mod links;
 mod machine;
-mod marks;
-mod members;
-mod messages;
-mod post;
-mod purge;
-mod reactions;
+mod membership;
+mod posts;
 pub mod read;
-mod reports;
+mod records;
 mod rows;
 pub mod search;
 mod services;
-mod settings;
-mod shared_history;
-mod take_over;
+mod state;
 #[cfg(test)]
 pub(crate) mod tests;
-mod threads;
 mod unread;
-mod vaults;
-mod verifications;
 mod view;
 
 use crate::apply_version::CannotApply;
@@ -57,21 +36,24 @@ use crate::command::CommandError;
 use crate::store::StoreError;
 use crate::versioned::VersionedError;
 
-pub use deletion::{blank, unfinished_deletions};
-pub use erase_account::{ErasureStep, erasure_step};
+pub use erasure::erase_account::{ErasureStep, erasure_step};
+pub use erasure::purge::{PurgeCount, PurgeStep, purge_step};
 pub(crate) use keys::is_member as is_member_key;
 pub use keys::{
     conversation_of_head_row, conversation_of_head_rows, history, partition as partition_key, partition_range,
 };
 pub use machine::PartitionMachine;
-pub use purge::{PurgeCount, PurgeStep, purge_step};
+pub use membership::deletion::{blank, unfinished_deletions};
+pub use posts::check;
+pub use records::audit;
+pub use records::vaults::{archive_part, expired_vaults, vault};
+pub use records::verifications::verifications;
 pub use rows::{
     Consent, ConversationRow, Departure, EARLIER_STAYS, FileRow, MemberRow, Mention, PartitionRow, PrivacyRow,
     ReportRow, Standing,
 };
 pub use services::{SERVICES, Services};
-pub use vaults::{archive_part, expired_vaults, vault};
-pub use verifications::verifications;
+pub use state::event_table;
 pub use view::View;
 
 /// The state cannot be read.

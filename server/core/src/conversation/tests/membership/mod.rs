@@ -1,0 +1,6 @@
+//! Tests of members and settings.
+
+mod consent;
+mod groups;
+mod newcomers;
+mod settings;
