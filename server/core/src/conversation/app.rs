@@ -1,4 +1,4 @@
-//! Applies the commands of a back end, and keeps the index of its conversations.
+//! Applies the commands of a back end.
 //!
 //! A group with a key is an ordinary group that the back end owns. Its members get no invitations.
 //! No command here reads the other conversations of the back end.
@@ -10,12 +10,11 @@ use rove_protocol::limits;
 use rove_protocol::message::{Event, Field, Right};
 use rove_protocol::registry::{ContentType, ConversationKind, ErrorCode, EventKind, Role, Setting};
 
-use super::erasure::erase::decoded;
-use super::machine::{Applier, End, advance, failed};
-use super::membership::members::{is_account, system_event};
-use super::membership::settings::Values;
-use super::rows::{MembershipRow, Row as _};
-use super::{ConversationRow, MemberRow, ReadError, keys};
+use super::encryption::RosterNumbers;
+use super::membership::{Membership, SettingValues, is_account};
+use super::posts::Messages;
+use super::state::{End, Transaction, advance, decoded, failed, system_event};
+use super::{ConversationRow, MemberRow, ReadError};
 use crate::command::app::{AppChange, AppGroup};
 use crate::command::{Actor, ConversationOutcome};
 use crate::store::StateRead;
@@ -36,7 +35,7 @@ fn plan(
     backend: AccountId,
     group: &AppGroup,
     apply: u16,
-) -> Result<(Values, Vec<Field>), ErrorCode> {
+) -> Result<(SettingValues, Vec<Field>), ErrorCode> {
     if group.members.len() > limits::MEMBERS_PER_REQUEST || group.settings.len() > limits::SETTINGS {
         return Err(ErrorCode::LimitExceeded);
     }
@@ -45,7 +44,7 @@ fn plan(
     {
         return Err(ErrorCode::InvalidArgument);
     }
-    let (mut values, mut made) = (Values { title: row.title.clone(), settings: row.settings() }, Vec::new());
+    let (mut values, mut made) = (SettingValues { title: row.title.clone(), settings: row.settings() }, Vec::new());
     for field in group.settings.iter().map(Field::from) {
         if !SETTINGS.into_iter().chain(Right::ALL.map(Right::setting)).any(|setting| setting.0 == field.id) {
             return Err(ErrorCode::InvalidArgument);
@@ -57,17 +56,33 @@ fn plan(
     Ok((values, made))
 }
 
-impl<S: StateRead> Applier<'_, S> {
-    pub(super) fn change_for_app(&mut self, actor: Actor, change: AppChange) -> Result<ConversationOutcome, ReadError> {
-        if self.is_actor_blocked(actor)? {
+/// Turns the request of a back end into changes of members, settings and messages.
+pub(crate) struct AppGroups<'t, 'a, S> {
+    tx: &'t mut Transaction<'a, S>,
+    rosters: &'t mut RosterNumbers,
+    /// The back end of the user whose command may create a conversation.
+    creates_for: Option<AccountId>,
+}
+
+impl<'t, 'a, S: StateRead> AppGroups<'t, 'a, S> {
+    pub(crate) fn new(
+        tx: &'t mut Transaction<'a, S>,
+        rosters: &'t mut RosterNumbers,
+        creates_for: Option<AccountId>,
+    ) -> Self {
+        Self { tx, rosters, creates_for }
+    }
+
+    pub(crate) fn change_for_app(&mut self, actor: Actor, change: AppChange) -> Result<ConversationOutcome, ReadError> {
+        if self.tx.is_actor_blocked(actor)? {
             return Ok(failed(ErrorCode::Revoked));
         }
         let mut id = change.conversation(actor.account);
         if matches!(change, AppChange::Put(_)) {
-            let first = self.rows.conversations.get(self.store, self.rows.partition, id)?;
+            let first = self.tx.find_conversation(id)?;
             id = first.and_then(ConversationRow::successor).unwrap_or(id);
         }
-        let row = self.rows.conversations.get(self.store, self.rows.partition, id)?.cloned();
+        let row = self.tx.find_conversation(id)?.cloned();
         let is_taken = row.is_some();
         match (change, row.filter(|row| row.backend() == Some(actor.account) && !row.is_deleted())) {
             (AppChange::Put(group), Some(row)) => self.update_for_app(actor, id, &row, *group),
@@ -87,7 +102,7 @@ impl<S: StateRead> Applier<'_, S> {
         group: AppGroup,
     ) -> Result<ConversationOutcome, ReadError> {
         let mut row = ConversationRow::empty(ConversationKind::Group, [AccountId(0); 2]);
-        let Values { title, settings } = match plan(&row, backend, &group, self.row.apply_version) {
+        let SettingValues { title, settings } = match plan(&row, backend, &group, self.tx.version()) {
             Ok((values, _)) => values,
             Err(code) => return Ok(failed(code)),
         };
@@ -96,7 +111,7 @@ impl<S: StateRead> Applier<'_, S> {
         row.share_history(settings.shares_history(), Seq(1));
         row.set_backend(backend, Some(&group.key));
         let others = group.members.into_iter().filter(|(_, role)| *role != Role::None);
-        self.create(id, backend, row, std::iter::once((backend, Role::Owner)).chain(others).collect())?;
+        self.membership().create(id, backend, row, std::iter::once((backend, Role::Owner)).chain(others).collect())?;
         Ok(ConversationOutcome::Conversation(id))
     }
 
@@ -109,16 +124,16 @@ impl<S: StateRead> Applier<'_, S> {
         row: &ConversationRow,
         group: AppGroup,
     ) -> Result<ConversationOutcome, ReadError> {
-        let (values, made) = match plan(row, actor.account, &group, self.row.apply_version) {
+        let (values, made) = match plan(row, actor.account, &group, self.tx.version()) {
             Ok(planned) => planned,
             Err(code) => return Ok(failed(code)),
         };
-        if self.find_member(id, actor.account)?.is_none_or(|own| own.role != Role::Owner) {
+        if self.tx.find_member(id, actor.account)?.is_none_or(|own| own.role != Role::Owner) {
             return Ok(failed(ErrorCode::Forbidden));
         }
         let mut count = i64::from(row.member_count);
         for (account, role) in &group.members {
-            let is_member = self.find_member(id, *account)?.is_some_and(MemberRow::is_member);
+            let is_member = self.tx.find_member(id, *account)?.is_some_and(MemberRow::is_member);
             count += i64::from(*role != Role::None) - i64::from(is_member);
         }
         if count > i64::from(limits::MEMBERS) {
@@ -127,13 +142,13 @@ impl<S: StateRead> Applier<'_, S> {
         // After these checks, an owner of a plain group is refused no change of its members.
         let (leaving, staying): (Vec<_>, Vec<_>) = group.members.into_iter().partition(|(_, role)| *role == Role::None);
         if !leaving.is_empty() {
-            self.change_members(actor, id, leaving, None)?;
+            self.membership().change_members(actor, id, leaving, None)?;
         }
         if !made.is_empty() {
-            self.commit_settings(actor.account, id, values, made)?;
+            self.membership().commit_settings(actor.account, id, values, made)?;
         }
         if !staying.is_empty() {
-            self.change_members(actor, id, staying, None)?;
+            self.membership().change_members(actor, id, staying, None)?;
         }
         Ok(ConversationOutcome::Done)
     }
@@ -145,7 +160,7 @@ impl<S: StateRead> Applier<'_, S> {
         end: End,
         seq: Seq,
     ) -> Result<ConversationOutcome, ReadError> {
-        let target = self.find_event(id, seq)?.as_ref().map(decoded).transpose()?;
+        let target = self.tx.find_event(id, seq)?.as_ref().map(decoded).transpose()?;
         let Some(message) = target.filter(|event| event.kind == EventKind::Message) else {
             return Ok(failed(ErrorCode::NotFound));
         };
@@ -154,30 +169,15 @@ impl<S: StateRead> Applier<'_, S> {
         }
         let event = system_event(EventKind::Deletion, actor.account, Vec::new());
         let event = Event { device: actor.device, refers_to: seq, content_type: ContentType::None, ..event };
-        let (draft, time_ms) = (self.draft(id, end, event), self.row.last_time_ms);
-        self.change_conversation(id, |row| advance(row, &draft, time_ms, true))?;
-        self.append(id, draft)?;
-        self.refer(id, EventKind::Deletion, seq, end.head.next())?;
+        let draft = self.tx.draft(id, end, event);
+        let time_ms = self.tx.time_ms();
+        self.tx.change_conversation(id, |row| advance(row, &draft, time_ms, true))?;
+        self.tx.append(id, draft)?;
+        Messages::new(self.tx).refer(id, EventKind::Deletion, seq, end.head.next())?;
         Ok(ConversationOutcome::Done)
     }
 
-    /// Adds a new conversation to the index of its back end, if it has one.
-    pub(super) fn enlist(&mut self, id: ConversationId, row: &mut ConversationRow) {
-        if let Some(backend) = self.creates_for {
-            row.set_backend(backend, None);
-        }
-        if let Some(backend) = row.backend() {
-            let apply = self.row.apply_version;
-            self.hash.row(&id.0, &row.encode(apply));
-            self.append_row(keys::of_backend(self.rows.partition, backend, id), MembershipRow.encode(apply));
-        }
-    }
-
-    /// Removes a deleted conversation from the index of its back end, if it has one.
-    pub(super) fn unlist(&mut self, id: ConversationId) -> Result<(), ReadError> {
-        if let Some(backend) = self.conversation(id)?.backend() {
-            self.delete_row(keys::of_backend(self.rows.partition, backend, id));
-        }
-        Ok(())
+    fn membership(&mut self) -> Membership<'_, 'a, S> {
+        Membership::new(self.tx, self.rosters, self.creates_for)
     }
 }

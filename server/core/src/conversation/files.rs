@@ -14,9 +14,8 @@ use rove_protocol::ids::{AccountId, ConversationId};
 use rove_protocol::message::{Body as _, Event, Post, Settings};
 use rove_protocol::registry::{ContentType, ErrorCode, EventKind, Setting};
 
-use super::erasure::erase::decoded;
-use super::machine::Applier;
-use super::rows::{FileRow, FreedRow, Row, UsedRow};
+use super::rows::{FileRow, FreedRow, Row as _, UsedRow};
+use super::state::{Transaction, decoded};
 use super::{ReadError, keys};
 use crate::apply_version::WITH_FILES;
 use crate::command::{Effect, FileCheck};
@@ -35,10 +34,19 @@ pub(super) fn total_size(files: &[FileRef]) -> u64 {
     files.iter().fold(0, |sum, file| sum.saturating_add(file.size))
 }
 
-impl<S: StateRead> Applier<'_, S> {
+/// Owns the rows of files, and the bytes that each account uses.
+pub(crate) struct Files<'t, 'a, S> {
+    tx: &'t mut Transaction<'a, S>,
+}
+
+impl<'t, 'a, S: StateRead> Files<'t, 'a, S> {
+    pub(crate) fn new(tx: &'t mut Transaction<'a, S>) -> Self {
+        Self { tx }
+    }
+
     /// Returns the reason to reject a post for its files, or `None`. The post has passed all other
     /// checks. Only [`ErrorCode::Unavailable`] is temporary.
-    pub(super) fn file_refusal(
+    pub(crate) fn file_refusal(
         &mut self,
         id: ConversationId,
         author: AccountId,
@@ -47,12 +55,12 @@ impl<S: StateRead> Applier<'_, S> {
     ) -> Result<Option<ErrorCode>, ReadError> {
         const INVALID: Option<ErrorCode> = Some(ErrorCode::InvalidArgument);
         let Ok(files) = post.extensions.files() else { return Ok(INVALID) };
-        if post.kind == EventKind::Edit && self.row.apply_version >= WITH_FILES {
-            let message = decoded(&self.event(id, post.refers_to)?)?;
+        if post.kind == EventKind::Edit && self.tx.version() >= WITH_FILES {
+            let message = decoded(&self.tx.event(id, post.refers_to)?)?;
             // Device and server may differ about the previews that an edit has removed.
             let is_valid = message.content_type == ContentType::Erased
                 || files_of(&message) == files
-                || (self.has_journal() && self.is_edited(id, message.seq)?);
+                || (self.tx.has_journal() && self.tx.last_edit(id, message.seq)?.is_some());
             return Ok(if is_valid { None } else { INVALID });
         }
         if files.is_empty() {
@@ -62,14 +70,14 @@ impl<S: StateRead> Applier<'_, S> {
         if post.kind != EventKind::Message || hashes.len() < files.len() {
             return Ok(INVALID);
         }
-        if self.conversation(id)?.asker() == Some(author) {
+        if self.tx.conversation(id)?.asker() == Some(author) {
             return Ok(Some(ErrorCode::Forbidden));
         }
         self.absence(id, &files, check)
     }
 
     /// Returns an error unless the voters still have the files.
-    pub(super) fn absence(
+    pub(crate) fn absence(
         &self,
         id: ConversationId,
         files: &[FileRef],
@@ -82,13 +90,13 @@ impl<S: StateRead> Applier<'_, S> {
         if !check.stored || rows.iter().zip(files).any(has_other_size) {
             return Ok(Some(ErrorCode::FileMissing));
         }
-        let freed: Option<FreedRow> = self.uncached(&keys::freed(self.rows.partition, id))?;
+        let freed: Option<FreedRow> = self.tx.uncached(&keys::freed(self.tx.partition(), id))?;
         let may_be_freed = rows.contains(&None) && freed.is_some_and(|freed| freed.index > check.applied);
         Ok(may_be_freed.then_some(ErrorCode::Unavailable))
     }
 
     /// Holds the files of a new message, and counts them for its author.
-    pub(super) fn attach(
+    pub(crate) fn attach(
         &mut self,
         id: ConversationId,
         author: AccountId,
@@ -97,13 +105,13 @@ impl<S: StateRead> Applier<'_, S> {
         if !files.is_empty() {
             self.hold(id, &files)?;
             self.change_used(author, total_size(&files), u64::saturating_add)?;
-            self.effects.push(Effect::FilesAttached { conversation: id, account: author, files });
+            self.tx.emit(Effect::FilesAttached { conversation: id, account: author, files });
         }
         Ok(())
     }
 
     /// Releases the files of a message that loses its text.
-    pub(super) fn detach(&mut self, id: ConversationId, event: &Event) -> Result<(), ReadError> {
+    pub(crate) fn detach(&mut self, id: ConversationId, event: &Event) -> Result<(), ReadError> {
         let files = files_of(event);
         if event.kind != EventKind::Message || files.is_empty() {
             return Ok(());
@@ -114,15 +122,16 @@ impl<S: StateRead> Applier<'_, S> {
 
     /// Holds the picture of new settings, and releases the present one. Returns the reason to
     /// reject the change instead, or `None`.
-    pub(super) fn replace_picture(
+    pub(crate) fn replace_picture(
         &mut self,
         id: ConversationId,
         author: AccountId,
         settings: &Settings,
         check: Option<FileCheck>,
     ) -> Result<Option<ErrorCode>, ReadError> {
-        let (old, new) = (picture_of(&self.conversation(id)?.settings()), picture_of(settings));
-        if self.row.apply_version < WITH_FILES || old == new {
+        let old = picture_of(&self.tx.conversation(id)?.settings());
+        let new = picture_of(settings);
+        if self.tx.version() < WITH_FILES || old == new {
             return Ok(None);
         }
         if let Some(code) = new.map(|new| self.absence(id, &[new], check)).transpose()?.flatten() {
@@ -132,24 +141,24 @@ impl<S: StateRead> Applier<'_, S> {
         if let Some(file) = new {
             self.hold(id, &[file])?;
             self.change_file(id, &file, |row| row.is_picture = true)?;
-            self.effects.push(Effect::FilesAttached { conversation: id, account: author, files: vec![file] });
+            self.tx.emit(Effect::FilesAttached { conversation: id, account: author, files: vec![file] });
         }
         Ok(None)
     }
 
     /// Removes the picture of a group whose last member has left. Only members could download it.
-    pub(super) fn remove_picture(&mut self, id: ConversationId) -> Result<(), ReadError> {
-        let mut settings = self.conversation(id)?.settings();
-        if self.row.apply_version < WITH_FILES || settings.get(Setting::Picture).is_none() {
+    pub(crate) fn remove_picture(&mut self, id: ConversationId) -> Result<(), ReadError> {
+        let mut settings = self.tx.conversation(id)?.settings();
+        if self.tx.version() < WITH_FILES || settings.get(Setting::Picture).is_none() {
             return Ok(());
         }
         self.release_picture(id)?;
         settings.set(Setting::Picture.to_default());
-        self.change_conversation(id, |row| row.store_settings(&settings))
+        self.tx.change_conversation(id, |row| row.store_settings(&settings))
     }
 
     fn release_picture(&mut self, id: ConversationId) -> Result<(), ReadError> {
-        let Some(file) = picture_of(&self.conversation(id)?.settings()) else { return Ok(()) };
+        let Some(file) = picture_of(&self.tx.conversation(id)?.settings()) else { return Ok(()) };
         if self.file(id, &file)?.is_some_and(|row| row.is_picture) {
             self.change_file(id, &file, |row| row.is_picture = false)?;
             self.release(id, &[file])?;
@@ -158,8 +167,8 @@ impl<S: StateRead> Applier<'_, S> {
     }
 
     /// Adds a holder to each file.
-    pub(super) fn hold(&mut self, id: ConversationId, files: &[FileRef]) -> Result<(), ReadError> {
-        let time_ms = self.row.last_time_ms;
+    pub(crate) fn hold(&mut self, id: ConversationId, files: &[FileRef]) -> Result<(), ReadError> {
+        let time_ms = self.tx.time_ms();
         for file in files {
             self.change_file(id, file, |row| (row.holders, row.time_ms) = (row.holders + 1, time_ms))?;
         }
@@ -167,22 +176,22 @@ impl<S: StateRead> Applier<'_, S> {
     }
 
     /// Removes a holder from each file, and frees those without one.
-    pub(super) fn release(&mut self, id: ConversationId, files: &[FileRef]) -> Result<(), ReadError> {
+    pub(crate) fn release(&mut self, id: ConversationId, files: &[FileRef]) -> Result<(), ReadError> {
         let mut freed = Vec::new();
         for file in files {
             let row = self.change_file(id, file, |row| row.holders = row.holders.saturating_sub(1))?;
             freed.extend((row.holders == 0).then_some(file.sha256));
         }
         if !freed.is_empty() {
-            let row = FreedRow { index: self.row.applied + 1 };
-            self.append_row(keys::freed(self.rows.partition, id), row.encode(self.row.apply_version));
-            self.effects.push(Effect::FilesFreed { conversation: id, files: freed });
+            let row = FreedRow { index: self.tx.index() };
+            self.tx.append_row(keys::freed(self.tx.partition(), id), row.encode(self.tx.version()));
+            self.tx.emit(Effect::FilesFreed { conversation: id, files: freed });
         }
         Ok(())
     }
 
     fn file(&self, id: ConversationId, file: &FileRef) -> Result<Option<FileRow>, ReadError> {
-        self.uncached(&keys::file(self.rows.partition, id, file.sha256))
+        self.tx.uncached(&keys::file(self.tx.partition(), id, file.sha256))
     }
 
     /// Changes the row of a file and returns it. A row without holders is removed.
@@ -194,12 +203,12 @@ impl<S: StateRead> Applier<'_, S> {
     ) -> Result<FileRow, ReadError> {
         let mut row = self.file(id, file)?.unwrap_or(FileRow { size: file.size, ..FileRow::default() });
         change(&mut row);
-        self.set_row(keys::file(self.rows.partition, id, file.sha256), (row.holders > 0).then_some(&row));
+        self.tx.set_row(keys::file(self.tx.partition(), id, file.sha256), (row.holders > 0).then_some(&row));
         Ok(row)
     }
 
     /// Adds `by` to the bytes that an account uses, or subtracts it.
-    pub(super) fn change_used(
+    pub(crate) fn change_used(
         &mut self,
         account: AccountId,
         by: u64,
@@ -209,20 +218,9 @@ impl<S: StateRead> Applier<'_, S> {
         if by == 0 {
             return Ok(());
         }
-        let key = keys::used(self.rows.partition, account);
-        let bytes = change(self.uncached::<UsedRow>(&key)?.unwrap_or_default().bytes, by);
-        self.set_row(key, (bytes > 0).then_some(&UsedRow { bytes }));
+        let key = keys::used(self.tx.partition(), account);
+        let bytes = change(self.tx.uncached::<UsedRow>(&key)?.unwrap_or_default().bytes, by);
+        self.tx.set_row(key, (bytes > 0).then_some(&UsedRow { bytes }));
         Ok(())
-    }
-
-    pub(super) fn uncached<R: Row>(&self, key: &[u8]) -> Result<Option<R>, ReadError> {
-        self.appended_row(key)?.map(|row| R::decode(&row)).transpose()
-    }
-
-    fn set_row(&mut self, key: Vec<u8>, row: Option<&impl Row>) {
-        match row {
-            Some(row) => self.append_row(key, row.encode(self.row.apply_version)),
-            None => self.delete_row(key),
-        }
     }
 }

@@ -17,9 +17,12 @@ use rove_protocol::limits;
 use rove_protocol::message::{AccountRef, Body as _, Post, Right};
 use rove_protocol::registry::{ContentType, ConversationKind, ErrorCode, EventKind, PostExtension, Role};
 
-use super::machine::{Applier, End, failed};
-use super::membership::members::{Change, is_account};
+use super::encryption::RosterNumbers;
+use super::files::Files;
+use super::membership::{Membership, is_account};
+use super::posts::{PostTerms, Posts, Writers};
 use super::rows::{ImportRow, Recorded, Row as _};
+use super::state::{End, RoleChange, Transaction, failed};
 use super::{Consent, ConversationRow, Mention, ReadError, keys};
 use crate::command::import::{Import, Imported, ImportedPost, MOST_BYTES, Readers, STEP_BYTES, Step, Target};
 use crate::command::{Actor, ConversationOutcome, FileCheck};
@@ -80,8 +83,28 @@ struct Reader {
     mentions: Vec<Mention>,
 }
 
-impl<S: StateRead> Applier<'_, S> {
-    pub(super) fn import(
+/// Turns an import into changes of members and posts. Owns the keys of imports.
+pub(crate) struct Importer<'t, 'a, S> {
+    tx: &'t mut Transaction<'a, S>,
+    writers: &'t mut Writers,
+    rosters: &'t mut RosterNumbers,
+    terms: PostTerms,
+    /// The back end of the user whose command may create a conversation.
+    creates_for: Option<AccountId>,
+}
+
+impl<'t, 'a, S: StateRead> Importer<'t, 'a, S> {
+    pub(crate) fn new(
+        tx: &'t mut Transaction<'a, S>,
+        writers: &'t mut Writers,
+        rosters: &'t mut RosterNumbers,
+        terms: PostTerms,
+        creates_for: Option<AccountId>,
+    ) -> Self {
+        Self { tx, writers, rosters, terms, creates_for }
+    }
+
+    pub(crate) fn import(
         &mut self,
         import: Import,
         readers: &Readers,
@@ -93,25 +116,25 @@ impl<S: StateRead> Applier<'_, S> {
         let (id, files) = (import.conversation(), import.files().collect::<Vec<_>>());
         // A message cannot be inserted later, so the steps after it must not be applied without it.
         if !files.is_empty()
-            && let Some(code) = self.absence(id, &files, check)?
+            && let Some(code) = Files::new(self.tx).absence(id, &files, check)?
         {
             return Ok(failed(code));
         }
-        let marker = keys::import(self.rows.partition, id);
+        let marker = keys::import(self.tx.partition(), id);
         let own = ImportRow { key: import.key };
-        if self.rows.conversations.get(self.store, self.rows.partition, id)?.is_none() {
-            self.append_row(marker, own.encode(self.row.apply_version));
+        if self.tx.find_conversation(id)?.is_none() {
+            self.tx.append_row(marker, own.encode(self.tx.version()));
             self.backdated(id, import.time_ms, |this| this.create_imported(id, &import))?;
-        } else if self.appended_row(&marker)?.map(|row| ImportRow::decode(&row)).transpose()? == Some(own) {
+        } else if self.tx.appended_row(&marker)?.map(|row| ImportRow::decode(&row)).transpose()? == Some(own) {
             self.backdated(id, import.time_ms, |this| this.add_imported(id, &import))?;
-        } else if self.conversation(id)?.consent.blocks() != Consent::NONE {
+        } else if self.tx.conversation(id)?.consent.blocks() != Consent::NONE {
             // After `NameTaken`, the two accounts would get a group, in which the block is void.
             let refused = import.steps.iter().map(|step| u32::from(step.post().is_some())).sum();
             return Ok(ConversationOutcome::Imported(Imported { refused, ..Imported::default() }));
         } else {
             return Ok(failed(ErrorCode::NameTaken));
         }
-        let before = End::of(self.conversation(id)?);
+        let before = End::of(self.tx.conversation(id)?);
         let readers = self.readers(id, readers, before)?;
         let mut imported = Imported::default();
         for step in import.steps {
@@ -124,9 +147,9 @@ impl<S: StateRead> Applier<'_, S> {
                 Step::Leave(account) => self.remove_imported(id, account)?,
             }
         }
-        let end = End::of(self.conversation(id)?);
+        let end = End::of(self.tx.conversation(id)?);
         for Reader { account, has_read_all, mentions } in readers.into_iter().filter(|_| end.head > before.head) {
-            self.own_change(id, account, |member| {
+            self.tx.own_change(id, account, |member| {
                 member.mentions = mentions;
                 if has_read_all {
                     (member.read, member.seen) = (member.left.unwrap_or(end.head), end.messages);
@@ -144,16 +167,11 @@ impl<S: StateRead> Applier<'_, S> {
         time_ms: u64,
         change: impl FnOnce(&mut Self) -> Result<T, ReadError>,
     ) -> Result<T, ReadError> {
-        let row = self.rows.conversations.get(self.store, self.rows.partition, id)?;
+        let row = self.tx.find_conversation(id)?;
         let earliest_ms = row.map_or(0, |row| row.last_event_time_ms);
-        let (now_ms, last_hi, before_next) = (self.row.last_time_ms, self.row.last_hi, self.mint(id).1 - 1);
-        (self.row.last_time_ms, self.row.last_hi) = (time_ms.max(earliest_ms).min(now_ms), before_next);
+        let saved = self.tx.set_clock_back(id, time_ms.max(earliest_ms));
         let result = change(self);
-        self.row.last_time_ms = now_ms;
-        if self.row.last_hi == before_next {
-            // The change has used no message id.
-            self.row.last_hi = last_hi;
-        }
+        self.tx.restore_clock(saved);
         result
     }
 
@@ -171,18 +189,18 @@ impl<S: StateRead> Applier<'_, S> {
                 (ConversationRow { title: title.clone(), ..empty }, members.into_iter().collect())
             }
         };
-        self.create(id, creator, row, members)
+        self.membership().create(id, creator, row, members)
     }
 
     fn add_imported(&mut self, id: ConversationId, import: &Import) -> Result<(), ReadError> {
-        let row = self.conversation(id)?;
+        let row = self.tx.conversation(id)?;
         let (end, mut members, mut owners) = (End::of(row), row.member_count, row.owner_count);
         let mut changes = Vec::new();
         for (account, new) in import.members.iter().copied().collect::<BTreeMap<_, _>>() {
-            let is_new = self.find_member(id, account)?.is_none();
+            let is_new = self.tx.find_member(id, account)?.is_none();
             // A group that all members have left stays empty.
             if is_new && (1..limits::MEMBERS).contains(&members) {
-                changes.push(Change { account, old: Role::None, new });
+                changes.push(RoleChange { account, old: Role::None, new });
                 members += 1;
                 owners += u32::from(new == Role::Owner);
             }
@@ -190,26 +208,28 @@ impl<S: StateRead> Applier<'_, S> {
         if changes.is_empty() {
             return Ok(());
         }
-        self.commit_changes(import.creator, id, end, &changes, (members, owners), Extensions::default())
+        self.membership().commit_changes(import.creator, id, end, &changes, (members, owners), Extensions::default())
     }
 
     fn remove_imported(&mut self, id: ConversationId, account: AccountId) -> Result<(), ReadError> {
-        let member = self.find_member(id, account)?;
+        let member = self.tx.find_member(id, account)?;
         // A repeat must not remove an account that the members have added again, or have promoted.
         let is_as_imported = member.is_some_and(|member| member.role == Role::Member && member.earlier.is_empty());
-        let row = self.conversation(id)?;
+        let row = self.tx.conversation(id)?;
         if !is_as_imported || row.kind == ConversationKind::Direct {
             return Ok(());
         }
         let (end, counts) = (End::of(row), (row.member_count.saturating_sub(1), row.owner_count));
-        let leave = [Change { account, old: Role::Member, new: Role::None }];
-        self.backdated(id, 0, |this| this.commit_changes(account, id, end, &leave, counts, Extensions::default()))
+        let leave = [RoleChange { account, old: Role::Member, new: Role::None }];
+        self.backdated(id, 0, |this| {
+            this.membership().commit_changes(account, id, end, &leave, counts, Extensions::default())
+        })
     }
 
     fn readers(&mut self, id: ConversationId, members: &Readers, end: End) -> Result<Vec<Reader>, ReadError> {
         let mut readers = Vec::new();
         for account in members.accounts() {
-            let member = self.find_member(id, account)?;
+            let member = self.tx.find_member(id, account)?;
             readers.extend(member.filter(|member| member.is_member()).map(|member| Reader {
                 account,
                 has_read_all: member.seen >= end.messages,
@@ -230,31 +250,31 @@ impl<S: StateRead> Applier<'_, S> {
         let ImportedPost { writer, author, time_ms, .. } = post;
         let is_message = post.kind == EventKind::Message;
         let parent = post.parent.map(|parent| self.imported_seq(id, parent)).transpose()?.flatten();
-        let member = self.find_member(id, author)?;
+        let member = self.tx.find_member(id, author)?;
         let role = member.map_or(Role::None, |member| member.role);
         // A reply without a visible root becomes an ordinary message.
         let parent = parent.filter(|seq| member.is_some_and(|member| member.may_see(*seq)));
         // `post` would record a refusal, and a later run would get it again.
-        let row = self.conversation(id)?;
+        let row = self.tx.conversation(id)?;
         let may_post = row.allows(Right::Post, role) && !row.lacks_consent(author, post.kind) && !row.is_encrypted();
-        let age_ms = self.row.last_time_ms.saturating_sub(time_ms);
+        let age_ms = self.tx.time_ms().saturating_sub(time_ms);
         if self.imported_seq(id, writer)?.is_some() {
             imported.repeated += 1;
-        } else if is_message && self.keep_s.is_some_and(|keep_s| age_ms / 1_000 >= keep_s) {
+        } else if is_message && self.terms.keep_s.is_some_and(|keep_s| age_ms / 1_000 >= keep_s) {
             imported.expired += 1;
         } else if !may_post {
             imported.refused += 1;
         } else if !is_message && parent.is_none() {
             imported.orphaned += 1;
-        } else if time_ms > self.row.last_time_ms {
+        } else if time_ms > self.tx.time_ms() {
             imported.future += 1;
-        } else if is_message && !append_late && time_ms < self.conversation(id)?.last_event_time_ms {
+        } else if is_message && !append_late && time_ms < self.tx.conversation(id)?.last_event_time_ms {
             imported.late += 1;
         } else {
             let actor = Actor { account: author, device: DeviceId(0) };
             let check = attached.as_ref().map(|attached| attached.check);
             let bytes = post_of(post, parent, attached).encode_body().into();
-            match self.backdated(id, time_ms, |this| this.post(id, actor, writer, &bytes, u64::MAX, check))? {
+            match self.backdated(id, time_ms, |this| this.posts().post(id, actor, writer, &bytes, u64::MAX, check))? {
                 ConversationOutcome::Posted(_) if is_message => imported.messages += 1,
                 ConversationOutcome::Posted(_) => imported.reactions += 1,
                 _ => imported.refused += 1,
@@ -265,11 +285,19 @@ impl<S: StateRead> Applier<'_, S> {
 
     /// Returns the seq of an imported post.
     fn imported_seq(&mut self, id: ConversationId, writer: WriterId) -> Result<Option<Seq>, ReadError> {
-        let row = self.rows.writers.get(self.store, self.rows.partition, (id, writer))?;
+        let row = self.writers.get(self.tx, (id, writer))?;
         Ok(row.filter(|row| row.device == DeviceId(0)).and_then(|row| match row.open.first()?.recorded {
             Recorded::Posted(seq) => Some(seq),
             Recorded::Refused(_) => None,
         }))
+    }
+
+    fn membership(&mut self) -> Membership<'_, 'a, S> {
+        Membership::new(self.tx, self.rosters, self.creates_for)
+    }
+
+    fn posts(&mut self) -> Posts<'_, 'a, S> {
+        Posts::new(self.tx, self.writers, self.rosters, self.terms)
     }
 }
 

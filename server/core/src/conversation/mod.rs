@@ -4,10 +4,21 @@
 //! reads only the rows of its partition, the entry and the entry's time (D8). So every replica gets
 //! the same rows, and the state hash proves it.
 //!
-//! The commands are implemented in `post` (posts), `members` (conversations and their members),
-//! `marks` (read positions, mentions, preferences), `consent` (requests, invitations, blocks),
-//! `settings`, `links`, `messages` (`@everyone`, expiry), `edits` (their mentions), `threads`,
-//! `shared_history`, `encryption`, `commits`, `files`, `reports` and `purge`.
+//! The machine passes each command to a part. Only one part names the keys of a table, and a part
+//! calls only those below it. `scripts/layers.py` checks both rules.
+//!
+//! | part | subject |
+//! |---|---|
+//! | `app`, `import` | the commands of back ends, and history from other systems |
+//! | `posts` | the numbers, checks and effects of posts |
+//! | `membership` | conversations, members, consent, links and settings |
+//! | `erasure` | deleted, replaced, expired and purged texts, and their journal |
+//! | `records` | vaults, reports, the audit log |
+//! | `unread` | read positions, mentions and threads |
+//! | `encryption` | rosters and commits |
+//! | `files` | the holders of files |
+//! | `state` | the clock, the hash, gates, events, and the rows of conversations and members |
+//!
 //! The edge reads the state through [`read`].
 
 mod app;
@@ -36,18 +47,15 @@ use crate::command::CommandError;
 use crate::store::StoreError;
 use crate::versioned::VersionedError;
 
-pub use erasure::erase_account::{ErasureStep, erasure_step};
-pub use erasure::purge::{PurgeCount, PurgeStep, purge_step};
+pub use erasure::{ErasureStep, PurgeCount, PurgeStep, blank, erasure_step, purge_step};
 pub(crate) use keys::is_member as is_member_key;
 pub use keys::{
     conversation_of_head_row, conversation_of_head_rows, history, partition as partition_key, partition_range,
 };
 pub use machine::PartitionMachine;
-pub use membership::deletion::{blank, unfinished_deletions};
+pub use membership::unfinished_deletions;
 pub use posts::check;
-pub use records::audit;
-pub use records::vaults::{archive_part, expired_vaults, vault};
-pub use records::verifications::verifications;
+pub use records::{archive_part, audit, expired_vaults, vault, verifications};
 pub use rows::{
     Consent, ConversationRow, Departure, EARLIER_STAYS, FileRow, MemberRow, Mention, PartitionRow, PrivacyRow,
     ReportRow, Standing,

@@ -1,4 +1,9 @@
 //! Encrypted conversations: their rosters and commits.
 
-pub(super) mod commits;
-pub(super) mod rosters;
+mod commits;
+mod rosters;
+
+pub(super) use self::commits::Commits;
+#[cfg(test)]
+pub(super) use self::commits::{KEPT_MS, REQUEST_COMMITS};
+pub(super) use self::rosters::{RosterNumbers, Rosters};

@@ -10,15 +10,14 @@
 
 use std::collections::BTreeMap;
 
-use rove_protocol::ids::{AccountId, ConversationId, MessageId, ShardId};
+use rove_protocol::ids::{AccountId, ConversationId, ShardId};
 use rove_protocol::limits;
 use rove_protocol::message::Post;
 use rove_protocol::registry::{ContentType, ErrorCode, Role};
 
 use crate::command::ConversationOutcome;
-use crate::conversation::machine::Applier;
-use crate::conversation::membership::members::Change;
 use crate::conversation::rows::{Encryption, LeavesRow, RosterRow, Row as _};
+use crate::conversation::state::{RoleChange, Transaction};
 use crate::conversation::{ReadError, keys};
 use crate::store::StateRead;
 
@@ -28,7 +27,7 @@ const REMEMBERED: usize = 4_096;
 /// The roster numbers of busy conversations, each with its members. So a post reads no stamps. The
 /// results of entries do not depend on it.
 #[derive(Debug, Default)]
-pub(in crate::conversation) struct Rosters(BTreeMap<ConversationId, (u64, Vec<AccountId>)>);
+pub(crate) struct RosterNumbers(BTreeMap<ConversationId, (u64, Vec<AccountId>)>);
 
 impl RosterRow {
     /// Returns the roster number. `leaves_of` reads the row of a member.
@@ -43,7 +42,17 @@ impl RosterRow {
     }
 }
 
-impl<S: StateRead> Applier<'_, S> {
+/// Owns the rosters of conversations, and the stamps of accounts.
+pub(crate) struct Rosters<'t, 'a, S> {
+    tx: &'t mut Transaction<'a, S>,
+    numbers: &'t mut RosterNumbers,
+}
+
+impl<'t, 'a, S: StateRead> Rosters<'t, 'a, S> {
+    pub(crate) fn new(tx: &'t mut Transaction<'a, S>, numbers: &'t mut RosterNumbers) -> Self {
+        Self { tx, numbers }
+    }
+
     /// Applies a gate about the leaves of an account.
     pub(crate) fn stamp_leaves(
         &mut self,
@@ -52,17 +61,16 @@ impl<S: StateRead> Applier<'_, S> {
         has_any: bool,
     ) -> Result<ConversationOutcome, ReadError> {
         if number > self.leaves(account)?.map_or(0, |row| row.number) {
-            let (stamp, hi) = MessageId::mint(self.row.last_hi, self.row.last_time_ms, ShardId(0));
-            self.row.last_hi = hi;
-            let row = LeavesRow { number, stamp, has_any }.encode(self.row.apply_version);
-            self.append_row(keys::leaves(self.rows.partition, account), row);
-            self.rows.rosters.0.retain(|_, (_, members)| members.binary_search(&account).is_err());
+            let stamp = self.tx.next_id(ShardId(0));
+            let row = LeavesRow { number, stamp, has_any }.encode(self.tx.version());
+            self.tx.append_row(keys::leaves(self.tx.partition(), account), row);
+            self.numbers.0.retain(|_, (_, members)| members.binary_search(&account).is_err());
         }
         Ok(ConversationOutcome::Done)
     }
 
     fn leaves(&self, account: AccountId) -> Result<Option<LeavesRow>, ReadError> {
-        self.uncached(&keys::leaves(self.rows.partition, account))
+        self.tx.uncached(&keys::leaves(self.tx.partition(), account))
     }
 
     /// Returns the reason why `accounts` cannot enter an encrypted conversation, which would then
@@ -83,27 +91,27 @@ impl<S: StateRead> Applier<'_, S> {
         Ok(None)
     }
 
-    /// Like [`Applier::entry_refusal`], for an existing conversation that may be unencrypted.
+    /// Like [`Self::entry_refusal`], for an existing conversation that may be unencrypted.
     pub(crate) fn join_refusal(
         &mut self,
         id: ConversationId,
         members: u32,
         accounts: impl IntoIterator<Item = AccountId>,
     ) -> Result<Option<ErrorCode>, ReadError> {
-        if self.conversation(id)?.is_encrypted() { self.entry_refusal(members, accounts) } else { Ok(None) }
+        if self.tx.conversation(id)?.is_encrypted() { self.entry_refusal(members, accounts) } else { Ok(None) }
     }
 
     /// Encrypts a conversation with these members, from its last event on.
     pub(crate) fn encrypt(&mut self, id: ConversationId, mut accounts: Vec<AccountId>) -> Result<(), ReadError> {
         accounts.sort_unstable();
-        self.change_conversation(id, |row| row.set_encryption(Encryption::default()))?;
+        self.tx.change_conversation(id, |row| row.set_encryption(Encryption::default()))?;
         self.put_roster(id, accounts)
     }
 
     /// Updates the roster of an encrypted conversation for the changes of its last event.
-    pub(crate) fn change_roster(&mut self, id: ConversationId, changes: &[Change]) -> Result<(), ReadError> {
-        let moves = |change: &&Change| (change.old == Role::None) != (change.new == Role::None);
-        if !self.conversation(id)?.is_encrypted() || !changes.iter().any(|change| moves(&change)) {
+    pub(crate) fn change_roster(&mut self, id: ConversationId, changes: &[RoleChange]) -> Result<(), ReadError> {
+        let moves = |change: &&RoleChange| (change.old == Role::None) != (change.new == Role::None);
+        if !self.tx.conversation(id)?.is_encrypted() || !changes.iter().any(|change| moves(&change)) {
             return Ok(());
         }
         let mut accounts = self.roster(id)?.accounts;
@@ -116,23 +124,23 @@ impl<S: StateRead> Applier<'_, S> {
     }
 
     fn put_roster(&mut self, id: ConversationId, accounts: Vec<AccountId>) -> Result<(), ReadError> {
-        let row = RosterRow { changed: self.conversation(id)?.last_message_id, accounts };
-        self.append_row(keys::roster(self.rows.partition, id), row.encode(self.row.apply_version));
-        self.rows.rosters.0.remove(&id);
+        let row = RosterRow { changed: self.tx.conversation(id)?.last_message_id, accounts };
+        self.tx.append_row(keys::roster(self.tx.partition(), id), row.encode(self.tx.version()));
+        self.numbers.0.remove(&id);
         Ok(())
     }
 
     fn roster(&self, id: ConversationId) -> Result<RosterRow, ReadError> {
-        self.uncached(&keys::roster(self.rows.partition, id))?.ok_or(ReadError::Inconsistent("a roster is missing"))
+        self.tx.uncached(&keys::roster(self.tx.partition(), id))?.ok_or(ReadError::Inconsistent("a roster is missing"))
     }
 
-    pub(crate) fn roster_number(&mut self, id: ConversationId) -> Result<u64, ReadError> {
-        if let Some((number, _)) = self.rows.rosters.0.get(&id) {
+    pub(super) fn roster_number(&mut self, id: ConversationId) -> Result<u64, ReadError> {
+        if let Some((number, _)) = self.numbers.0.get(&id) {
             return Ok(*number);
         }
         let roster = self.roster(id)?;
         let number = roster.number(|account| self.leaves(account))?;
-        let remembered = &mut self.rows.rosters.0;
+        let remembered = &mut self.numbers.0;
         if remembered.len() >= REMEMBERED {
             remembered.pop_first();
         }

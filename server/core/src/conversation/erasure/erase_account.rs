@@ -1,27 +1,24 @@
-//! Erases a deleted account in a conversation.
+//! Erases the texts of a deleted account in a conversation.
 //!
 //! There is no index of events by author. So [`erasure_step`] searches the log outside of apply,
 //! and returns commands of a limited size. Each of them can be repeated.
 
-use bytes::Bytes;
-use rove_protocol::extension::Extensions;
 use rove_protocol::ids::{AccountId, ConversationId, PartitionId, Seq};
 use rove_protocol::message::{Body as _, Event};
-use rove_protocol::registry::{ErrorCode, PostExtension, Role};
+use rove_protocol::registry::Role;
 
-use super::erase::decoded;
+use super::Eraser;
 use crate::apply_version::{WITH_FILES, WITH_JOURNAL};
 use crate::command::{ConversationCommand, ConversationOutcome};
-use crate::conversation::machine::{Applier, End, failed};
-use crate::conversation::membership::members::Change;
 use crate::conversation::rows::Erased;
+use crate::conversation::state::decoded;
 use crate::conversation::{EARLIER_STAYS, MemberRow, ReadError, read};
 use crate::store::StateRead;
 
 /// Limits of the events that one step reads. Erasing all of them delays posts by a few
 /// milliseconds.
-pub(in crate::conversation) const STEP_EVENTS: u64 = 512;
-pub(in crate::conversation) const STEP_BYTES: usize = 1 << 20;
+pub(crate) const STEP_EVENTS: u64 = 512;
+pub(crate) const STEP_BYTES: usize = 1 << 20;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ErasureStep {
@@ -84,22 +81,22 @@ fn heir(
     Ok(others.min_by_key(|(_, row)| (std::cmp::Reverse(row.role), row.joined)).map(|(heir, _)| heir))
 }
 
-impl<S: StateRead> Applier<'_, S> {
+impl<S: StateRead> Eraser<'_, '_, S> {
     pub(crate) fn erase_events(
         &mut self,
         id: ConversationId,
         account: AccountId,
         seqs: &[Seq],
     ) -> Result<ConversationOutcome, ReadError> {
-        let head = self.rows.conversations.get(self.store, self.rows.partition, id)?.map_or(Seq(0), |row| row.head);
+        let head = self.tx.find_conversation(id)?.map_or(Seq(0), |row| row.head);
         let mut erased = Vec::new();
         for seq in seqs.iter().copied().filter(|seq| (Seq(1)..=head).contains(seq)) {
-            let event = decoded(&self.event(id, seq)?)?;
+            let event = decoded(&self.tx.event(id, seq)?)?;
             if event.author == account {
                 erased.extend(event.without_text().map(|_| Erased::Deleted(seq)));
                 self.erase_reactions(id, seq, None)?;
                 self.retract(id, seq)?;
-                if self.row.apply_version < WITH_FILES {
+                if self.tx.version() < WITH_FILES {
                     self.erase_one(id, seq)?;
                 } else {
                     // The last edit has the keys too, and may belong to a later step.
@@ -109,35 +106,5 @@ impl<S: StateRead> Applier<'_, S> {
         }
         self.record(id, None, erased)?;
         Ok(ConversationOutcome::Done)
-    }
-
-    pub(crate) fn erase_member(
-        &mut self,
-        id: ConversationId,
-        account: AccountId,
-        heir: Option<AccountId>,
-    ) -> Result<ConversationOutcome, ReadError> {
-        self.end_asking(id, account)?;
-        let partition = self.rows.partition;
-        let member = self.rows.members.get(self.store, partition, (id, account))?;
-        // An account that was only invited, or is erased already, has left at seq 0.
-        let Some(old) = member.filter(|member| member.left != Some(Seq(0))).map(|member| member.role) else {
-            return Ok(ConversationOutcome::Done);
-        };
-        let row = self.rows.conversations.get(self.store, partition, id)?;
-        let row = row.ok_or(ReadError::Inconsistent("a conversation's row is missing"))?;
-        let (end, members) = (End::of(row), row.member_count.saturating_sub(u32::from(old != Role::None)));
-        let mut owners = row.owner_count.saturating_sub(u32::from(old == Role::Owner));
-        let mut changes = vec![Change { account, old, new: Role::None }];
-        if old == Role::Owner && owners == 0 && members > 0 {
-            let heir = heir.filter(|heir| *heir != account).unwrap_or_default();
-            let row = self.rows.members.get(self.store, partition, (id, heir))?.filter(|row| row.is_member());
-            let Some(row) = row else { return Ok(failed(ErrorCode::Unavailable)) };
-            changes.push(Change { account: heir, old: row.role, new: Role::Owner });
-            owners = 1;
-        }
-        let erased = Extensions::default().with(PostExtension::AccountErased.0, Bytes::new());
-        self.commit_changes(account, id, end, &changes, (members, owners), erased)?;
-        self.own_change(id, account, |member| *member = MemberRow::outside())
     }
 }

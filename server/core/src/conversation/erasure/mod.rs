@@ -1,7 +1,30 @@
 //! Removes texts from the log, and tells devices to erase their copies.
 
-pub(super) mod erase;
-pub(super) mod erase_account;
-pub(super) mod journal;
-pub(super) mod purge;
-pub(super) mod reactions;
+mod deleted_group;
+mod erase;
+mod erase_account;
+mod expiry;
+mod journal;
+mod purge;
+mod reactions;
+mod stubs;
+
+use super::state::Transaction;
+use crate::store::StateRead;
+
+pub use self::deleted_group::blank;
+pub use self::erase_account::{ErasureStep, erasure_step};
+#[cfg(test)]
+pub(super) use self::erase_account::{STEP_BYTES, STEP_EVENTS};
+pub use self::purge::{PurgeCount, PurgeStep, purge_step};
+
+/// Removes texts, with their files, mentions and pins. Owns the journal.
+pub(crate) struct Eraser<'t, 'a, S> {
+    tx: &'t mut Transaction<'a, S>,
+}
+
+impl<'t, 'a, S: StateRead> Eraser<'t, 'a, S> {
+    pub(crate) fn new(tx: &'t mut Transaction<'a, S>) -> Self {
+        Self { tx }
+    }
+}

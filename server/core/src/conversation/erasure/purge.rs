@@ -13,19 +13,19 @@ use rove_protocol::message::Event;
 use rove_protocol::registry::{ContentType, ErrorCode, EventKind};
 use serde::{Deserialize, Serialize};
 
-use super::erase::decoded;
+use super::Eraser;
 use super::erase_account::{STEP_BYTES, STEP_EVENTS};
 use crate::command::{ConversationCommand, ConversationOutcome, Effect};
 use crate::conversation::files::{files_of, total_size};
-use crate::conversation::machine::{Applier, failed};
 use crate::conversation::rows::Erased;
 use crate::conversation::rows::event::EventRow;
+use crate::conversation::state::{decoded, failed};
 use crate::conversation::{ReadError, keys, read};
 use crate::store::StateRead;
 
 /// The expiry of a purged message: the shortest one. Clients hide an expired message, and would
 /// otherwise show a line "deleted" for each.
-pub(in crate::conversation) const EXPIRED_S: u64 = 1;
+pub(super) const EXPIRED_S: u64 = 1;
 
 /// What a search has found.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -127,20 +127,20 @@ fn is_due(
     }
 }
 
-impl<S: StateRead> Applier<'_, S> {
+impl<S: StateRead> Eraser<'_, '_, S> {
     pub(crate) fn purge(
         &mut self,
         before_ms: u64,
         events: &[(ConversationId, Seq)],
     ) -> Result<ConversationOutcome, ReadError> {
-        if before_ms > self.row.last_time_ms {
+        if before_ms > self.tx.time_ms() {
             return Ok(failed(ErrorCode::Unavailable));
         }
         let mut changed = BTreeMap::<_, Vec<Seq>>::new();
         for (id, seq) in events.iter().copied() {
-            let Some(row) = self.find_event(id, seq)? else { continue };
+            let Some(row) = self.tx.find_event(id, seq)? else { continue };
             let event = decoded(&row)?;
-            if !is_due(&event, before_ms, |target| Ok(self.find_event(id, target)?.map(|row| row.body())))? {
+            if !is_due(&event, before_ms, |target| Ok(self.tx.find_event(id, target)?.map(|row| row.body())))? {
                 continue;
             }
             changed.entry(id).or_default().extend((event.kind == EventKind::Message).then_some(seq));
@@ -151,11 +151,13 @@ impl<S: StateRead> Applier<'_, S> {
                 EventRelation::Erases => {}
             }
         }
-        self.effects.extend((!changed.is_empty()).then_some(Effect::Purged));
+        if !changed.is_empty() {
+            self.tx.emit(Effect::Purged);
+        }
         for (id, messages) in changed {
-            match messages.first().zip(messages.last()).filter(|_| self.has_journal()) {
+            match messages.first().zip(messages.last()).filter(|_| self.tx.has_journal()) {
                 Some((first, last)) => self.record(id, None, vec![Erased::Purged(*first, *last)])?,
-                None => self.shared_change(id, |_| {})?,
+                None => self.tx.shared_change(id, |_| {})?,
             }
         }
         Ok(ConversationOutcome::Done)
@@ -164,10 +166,10 @@ impl<S: StateRead> Applier<'_, S> {
     fn purge_message(&mut self, id: ConversationId, seq: Seq) -> Result<(), ReadError> {
         self.retract(id, seq)?;
         self.erase_with_edit(id, seq)?;
-        let row = self.event(id, seq)?;
+        let row = self.tx.event(id, seq)?;
         let mut stub = decoded(&row)?;
         stub.extensions = stub.extensions.with_expiry(Some(EXPIRED_S));
-        self.replace_event(id, &row, &stub);
+        self.tx.replace_event(id, &row, &stub);
         Ok(())
     }
 }

@@ -1,18 +1,48 @@
-//! Unwraps a command, and calls the module that applies it.
+//! Unwraps a command, and calls the part that applies it.
 
 use rove_protocol::ids::AccountId;
 use rove_protocol::registry::ErrorCode;
 
-use super::{Applier, failed};
+use crate::apply_version::ApplyVersions;
 use crate::command::{ConversationCommand, ConversationOutcome, Effect, FileCheck, Gate, Origin};
 use crate::conversation::ApplyError;
+use crate::conversation::app::AppGroups;
+use crate::conversation::encryption::{Commits, RosterNumbers, Rosters};
+use crate::conversation::erasure::Eraser;
+use crate::conversation::import::Importer;
+use crate::conversation::membership::Membership;
+use crate::conversation::posts::{PostTerms, Posts, Writers};
+use crate::conversation::records::Records;
+use crate::conversation::state::{Transaction, failed};
+use crate::conversation::unread::Unread;
 use crate::store::StateRead;
 
-impl<S: StateRead> Applier<'_, S> {
+/// Applies the commands of one entry. It lends each part only what that part needs.
+pub(super) struct Applier<'t, 'a, S> {
+    tx: &'t mut Transaction<'a, S>,
+    writers: &'t mut Writers,
+    rosters: &'t mut RosterNumbers,
+    versions: ApplyVersions,
+    /// The terms of the present command.
+    terms: PostTerms,
+    /// The back end of the user whose present command may create a conversation.
+    creates_for: Option<AccountId>,
+}
+
+impl<'t, 'a, S: StateRead> Applier<'t, 'a, S> {
+    pub(super) fn new(
+        tx: &'t mut Transaction<'a, S>,
+        writers: &'t mut Writers,
+        rosters: &'t mut RosterNumbers,
+        versions: ApplyVersions,
+    ) -> Self {
+        Self { tx, writers, rosters, versions, terms: PostTerms::default(), creates_for: None }
+    }
+
     pub(super) fn command(&mut self, origin: Origin, command: ConversationCommand) -> Result<(), ApplyError> {
         // The gate that raises the version reaches each partition a little later than the
         // directory.
-        if self.row.apply_version < command.first_version() {
+        if self.tx.version() < command.first_version() {
             self.answer_to(origin, failed(ErrorCode::Unavailable));
             return Ok(());
         }
@@ -20,19 +50,21 @@ impl<S: StateRead> Applier<'_, S> {
             ConversationCommand::Limited { keep_s, command } => (Some(keep_s), *command),
             command => (None, command),
         };
-        self.keep_s = keep_s;
+        self.terms.keep_s = keep_s;
         let (checked, command) = match command {
             ConversationCommand::Checked { check, command } => (Some(check), *command),
             command => (None, command),
         };
-        self.checked = checked;
+        self.terms.checked = checked;
         let (creates_for, command) = match command {
             ConversationCommand::OfBackend { backend, command } => (Some(backend), *command),
             command => (None, command),
         };
         self.creates_for = creates_for;
         let (shared, encrypts, command) = match command {
-            ConversationCommand::WithHistory { command } => (self.yet_to_create(&command)?, false, *command),
+            ConversationCommand::WithHistory { command } => {
+                (self.membership().yet_to_create(&command)?, false, *command)
+            }
             ConversationCommand::Encrypted { command } => (None, true, *command),
             command => (None, false, command),
         };
@@ -45,7 +77,7 @@ impl<S: StateRead> Applier<'_, S> {
             command => (None, command),
         };
         let outcome = self.outcome(command, strangers.as_deref(), check, encrypts)?;
-        shared.map(|id| self.share_from_creation(id)).transpose()?;
+        shared.map(|id| self.membership().share_from_creation(id)).transpose()?;
         self.answer_to(origin, outcome);
         Ok(())
     }
@@ -57,84 +89,103 @@ impl<S: StateRead> Applier<'_, S> {
         check: Option<FileCheck>,
         encrypts: bool,
     ) -> Result<ConversationOutcome, ApplyError> {
-        if let Some(outcome) = self.outcome_if_deleted(&command)? {
+        use ConversationCommand as Command;
+        if let Some(outcome) = self.membership().outcome_if_deleted(&command)? {
             return Ok(outcome);
         }
         Ok(match command {
-            ConversationCommand::Post { conversation, actor, writer, post } => {
-                self.post(conversation, actor, writer, &post, u64::MAX, check)?
+            Command::Post { conversation, actor, writer, post } => {
+                self.posts().post(conversation, actor, writer, &post, u64::MAX, check)?
             }
-            ConversationCommand::FencedPost { conversation, actor, writer, post, fence } => {
-                self.post(conversation, actor, writer, &post, fence, check)?
+            Command::FencedPost { conversation, actor, writer, post, fence } => {
+                self.posts().post(conversation, actor, writer, &post, fence, check)?
             }
-            ConversationCommand::RaiseFence { conversation, account } => self.raise_fence(conversation, account)?,
-            ConversationCommand::EraseEvents { conversation, account, seqs } => {
-                self.erase_events(conversation, account, &seqs)?
+            Command::RaiseFence { conversation, account } => self.posts().raise_fence(conversation, account)?,
+            Command::EraseEvents { conversation, account, seqs } => {
+                Eraser::new(self.tx).erase_events(conversation, account, &seqs)?
             }
-            ConversationCommand::EraseMember { conversation, account, heir } => {
-                self.erase_member(conversation, account, heir)?
+            Command::EraseMember { conversation, account, heir } => {
+                self.membership().erase_member(conversation, account, heir)?
             }
-            ConversationCommand::CreateDirect { actor, peer } => self.create_direct(actor, peer, strangers)?,
-            ConversationCommand::CreateGroup { actor, nonce, title, members } => {
-                self.create_group(actor, nonce, title, members, strangers, encrypts)?
+            Command::CreateDirect { actor, peer } => self.membership().create_direct(actor, peer, strangers)?,
+            Command::CreateGroup { actor, nonce, title, members } => {
+                self.membership().create_group(actor, nonce, title, members, strangers, encrypts)?
             }
-            ConversationCommand::ChangeMembers { actor, conversation, changes } => {
-                self.change_members(actor, conversation, changes, strangers)?
+            Command::ChangeMembers { actor, conversation, changes } => {
+                self.membership().change_members(actor, conversation, changes, strangers)?
             }
-            ConversationCommand::MarkRead { conversation, account, read } => {
-                self.mark_read(conversation, account, read)?
+            Command::MarkRead { conversation, account, read } => {
+                Unread::new(self.tx).mark_read(conversation, account, read)?
             }
-            ConversationCommand::Gate { gate: Gate::ApplyVersion(version), .. } => self.raise(version)?,
-            ConversationCommand::Gate { number, gate: Gate::Leaves { account, has_any } } => {
-                self.stamp_leaves(number, account, has_any)?
+            Command::Gate { gate: Gate::ApplyVersion(version), .. } => self.tx.raise(version, self.versions)?,
+            Command::Gate { number, gate: Gate::Leaves { account, has_any } } => {
+                Rosters::new(self.tx, self.rosters).stamp_leaves(number, account, has_any)?
             }
-            ConversationCommand::Gate { number, gate } => self.gate(number, &gate)?,
-            ConversationCommand::SetPreferences { conversation, account, preferences } => {
-                self.set_preferences(conversation, account, preferences)?
+            Command::Gate { number, gate } => self.tx.set_gate(number, &gate)?,
+            Command::SetPreferences { conversation, account, preferences } => {
+                Unread::new(self.tx).set_preferences(conversation, account, preferences)?
             }
-            ConversationCommand::PushSettled { service, up_to } => self.push_settled(service, up_to)?,
+            Command::PushSettled { service, up_to } => Records::new(self.tx).push_settled(service, up_to)?,
             // The commands that wrap another one come only in the order of `command`.
-            ConversationCommand::Limited { .. }
-            | ConversationCommand::Checked { .. }
-            | ConversationCommand::WithHistory { .. }
-            | ConversationCommand::Encrypted { .. }
-            | ConversationCommand::OfBackend { .. }
-            | ConversationCommand::Ask { .. }
-            | ConversationCommand::WithFiles { .. } => failed(ErrorCode::InvalidArgument),
-            ConversationCommand::Answer { actor, conversation, accept } => self.answer(actor, conversation, accept)?,
-            ConversationCommand::Block { actor, peer, blocked } => self.block(actor, peer, blocked)?,
-            ConversationCommand::Report { actor, conversation, account, seqs, reason, comment } => {
-                self.report(actor, conversation, account, (&seqs, &[]), (reason, comment))?
+            Command::Limited { .. }
+            | Command::Checked { .. }
+            | Command::WithHistory { .. }
+            | Command::Encrypted { .. }
+            | Command::OfBackend { .. }
+            | Command::Ask { .. }
+            | Command::WithFiles { .. } => failed(ErrorCode::InvalidArgument),
+            Command::Answer { actor, conversation, accept } => self.membership().answer(actor, conversation, accept)?,
+            Command::Block { actor, peer, blocked } => self.membership().block(actor, peer, blocked)?,
+            Command::Report { actor, conversation, account, seqs, reason, comment } => {
+                Records::new(self.tx).report(actor, conversation, account, (&seqs, &[]), (reason, comment))?
             }
-            ConversationCommand::ReportWith { actor, conversation, account, seqs, reason, comment, copies } => {
-                self.report(actor, conversation, account, (&seqs, &copies), (reason, comment))?
+            Command::ReportWith { actor, conversation, account, seqs, reason, comment, copies } => {
+                Records::new(self.tx).report(actor, conversation, account, (&seqs, &copies), (reason, comment))?
             }
-            ConversationCommand::ChangeSettings { actor, conversation, changes } => {
-                self.change_settings(actor, conversation, &changes, check)?
+            Command::ChangeSettings { actor, conversation, changes } => {
+                self.membership().change_settings(actor, conversation, &changes, check)?
             }
-            ConversationCommand::Join { actor, conversation, secret } => self.join(actor, conversation, secret)?,
-            ConversationCommand::MarkThread { conversation, account, thread, read, follow } => {
-                self.mark_thread(conversation, account, thread, read, follow)?
+            Command::Join { actor, conversation, secret } => self.membership().join(actor, conversation, secret)?,
+            Command::MarkThread { conversation, account, thread, read, follow } => {
+                Unread::new(self.tx).mark_thread(conversation, account, thread, read, follow)?
             }
-            ConversationCommand::Commit { actor, conversation, commit } => self.commit(actor, conversation, commit)?,
-            ConversationCommand::EventTable { backend, change } => self.change_event_table(backend, change)?,
-            ConversationCommand::Expire { due } => self.expire(&due)?,
-            ConversationCommand::Purge { before_ms, events } => self.purge(before_ms, &events)?,
-            ConversationCommand::Import { import, readers } => self.import(*import, &readers, check)?,
-            ConversationCommand::Vault { actor, change } => self.change_vault(actor, change)?,
-            ConversationCommand::Group { conversation, change } => self.change_group(conversation, change)?,
-            ConversationCommand::Audit { batch } => self.audit(batch)?,
-            ConversationCommand::App { actor, change } => self.change_for_app(actor, change)?,
-            ConversationCommand::CloseReport { report } => self.close_report(report)?,
-            ConversationCommand::SetPrivacy { actor, presence, activity } => {
-                self.set_privacy(actor, presence, activity)?
+            Command::Commit { actor, conversation, commit } => {
+                Commits::new(self.tx).commit(self.rosters, actor, conversation, commit)?
+            }
+            Command::EventTable { backend, change } => self.tx.change_event_table(backend, change)?,
+            Command::Expire { due } => Eraser::new(self.tx).expire(&due)?,
+            Command::Purge { before_ms, events } => Eraser::new(self.tx).purge(before_ms, &events)?,
+            Command::Import { import, readers } => self.importer().import(*import, &readers, check)?,
+            Command::Vault { actor, change } => Records::new(self.tx).change_vault(actor, change)?,
+            Command::Group { conversation, change } => self.membership().change_group(conversation, change)?,
+            Command::Audit { batch } => Records::new(self.tx).audit(batch)?,
+            Command::App { actor, change } => self.app_groups().change_for_app(actor, change)?,
+            Command::CloseReport { report } => Records::new(self.tx).close_report(report)?,
+            Command::SetPrivacy { actor, presence, activity } => {
+                Records::new(self.tx).set_privacy(actor, presence, activity)?
             }
         })
     }
 
     fn answer_to(&mut self, origin: Origin, outcome: ConversationOutcome) {
         if origin.ticket != 0 {
-            self.effects.push(Effect::Answer { origin, outcome });
+            self.tx.emit(Effect::Answer { origin, outcome });
         }
+    }
+
+    fn membership(&mut self) -> Membership<'_, 'a, S> {
+        Membership::new(self.tx, self.rosters, self.creates_for)
+    }
+
+    fn posts(&mut self) -> Posts<'_, 'a, S> {
+        Posts::new(self.tx, self.writers, self.rosters, self.terms)
+    }
+
+    fn importer(&mut self) -> Importer<'_, 'a, S> {
+        Importer::new(self.tx, self.writers, self.rosters, self.terms, self.creates_for)
+    }
+
+    fn app_groups(&mut self) -> AppGroups<'_, 'a, S> {
+        AppGroups::new(self.tx, self.rosters, self.creates_for)
     }
 }

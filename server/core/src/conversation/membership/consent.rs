@@ -9,11 +9,15 @@ use rove_protocol::ids::{AccountId, ConversationId, Seq};
 use rove_protocol::limits;
 use rove_protocol::registry::{ConversationKind, ErrorCode, EventKind, Role};
 
-use super::members::Change;
-use crate::apply_version::{WITH_VISIBLE_UNREAD, WITH_WITHDRAWAL};
-use crate::command::{Actor, ConversationOutcome, Effect};
-use crate::conversation::machine::{Applier, End, failed};
-use crate::conversation::rows::{BlockRow, Departure, Row, Standing};
+use super::Membership;
+use super::admissions::Admissions;
+use super::members::is_account;
+use crate::apply_version::WITH_VISIBLE_UNREAD;
+use crate::command::{Actor, ConversationOutcome};
+use crate::conversation::encryption::Rosters;
+use crate::conversation::rows::{BlockRow, Row as _, Standing};
+use crate::conversation::state::{End, RoleChange, failed};
+use crate::conversation::unread::Unread;
 use crate::conversation::{Consent, ConversationRow, MemberRow, ReadError, keys};
 use crate::store::StateRead;
 
@@ -39,8 +43,10 @@ impl ConversationRow {
     }
 
     /// Returns the number of messages that the account has not seen. A conversation that the
-    /// account does not want or has left has none. [`read::unread`](crate::conversation::read::unread) also
-    /// subtracts erased messages, and those of blocked accounts.
+    /// account does not want or has left has none. [`read::unread`] also subtracts erased messages,
+    /// and those of blocked accounts.
+    ///
+    /// [`read::unread`]: crate::conversation::read::unread
     pub(crate) fn unread(&self, account: AccountId, member: &MemberRow) -> u64 {
         let unwanted = !member.is_member() || self.is_blocked_by(account) || self.is_declined_by(account);
         if unwanted { 0 } else { self.messages.saturating_sub(member.seen) }
@@ -63,37 +69,22 @@ impl ConversationRow {
     }
 }
 
-impl<S: StateRead> Applier<'_, S> {
-    /// Accepts a request for a direct conversation.
-    pub(crate) fn accept(&mut self, id: ConversationId) -> Result<(), ReadError> {
-        self.set_consent(id, |consent| Consent::ACCEPTED.with(consent.blocks()))
-    }
-
-    fn set_consent(&mut self, id: ConversationId, set: impl FnOnce(Consent) -> Consent) -> Result<(), ReadError> {
-        let row = self.rows.conversations.get_mut(self.store, self.rows.partition, id)?;
-        let row = row.ok_or(ReadError::Inconsistent("a conversation's row is missing"))?;
-        row.consent = set(row.consent);
-        let (peers, consent) = (row.peers, row.consent);
-        self.hash.row(&id.0, &consent.bits());
-        self.effects.push(Effect::Consent { conversation: id, peers, consent });
-        Ok(())
-    }
-
+impl<S: StateRead> Membership<'_, '_, S> {
     pub(crate) fn answer(
         &mut self,
         actor: Actor,
         id: ConversationId,
         accept: bool,
     ) -> Result<ConversationOutcome, ReadError> {
-        let (partition, account) = (self.rows.partition, actor.account);
-        if self.is_actor_blocked(actor)? {
+        let account = actor.account;
+        if self.tx.is_actor_blocked(actor)? {
             return Ok(failed(ErrorCode::Revoked));
         }
-        let Some(member) = self.rows.members.get(self.store, partition, (id, account))? else {
+        let Some(member) = self.tx.find_member(id, account)? else {
             return Ok(failed(ErrorCode::NotFound));
         };
         let (standing, is_member) = (member.standing, member.is_member());
-        let Some(row) = self.rows.conversations.get(self.store, partition, id)? else {
+        let Some(row) = self.tx.find_conversation(id)? else {
             return Ok(failed(ErrorCode::NotFound));
         };
         if row.kind != ConversationKind::Direct {
@@ -105,11 +96,11 @@ impl<S: StateRead> Applier<'_, S> {
             _ => return Ok(failed(ErrorCode::InvalidArgument)),
         }
         if accept {
-            self.accept(id)?;
+            Admissions::new(self.tx).accept(id)?;
         } else {
-            self.set_consent(id, |consent| consent.with(Consent::DECLINED))?;
+            Admissions::new(self.tx).set_consent(id, |consent| consent.with(Consent::DECLINED))?;
         }
-        self.own_change(id, account, |_| {})
+        self.tx.own_change(id, account, |_| {})
     }
 
     fn answer_invitation(
@@ -122,18 +113,19 @@ impl<S: StateRead> Applier<'_, S> {
         let (by, role) = match standing {
             Standing::Declined { role: Role::None, .. } => return Ok(failed(ErrorCode::Forbidden)),
             Standing::Invited { by, role } | Standing::Declined { by, role } => (by, role),
-            Standing::Asked if !accept => return self.end_asking(id, account).map(|()| ConversationOutcome::Done),
+            Standing::Asked if !accept => {
+                return Admissions::new(self.tx).end_asking(id, account).map(|()| ConversationOutcome::Done);
+            }
             Standing::Joined | Standing::Asked if is_member && accept => return Ok(ConversationOutcome::Done),
             Standing::Joined | Standing::Asked if !is_member => return Ok(failed(ErrorCode::Forbidden)),
             Standing::Joined | Standing::Asked => return Ok(failed(ErrorCode::InvalidArgument)),
         };
         if !accept {
-            return self.own_change(id, account, |member| member.standing = Standing::Declined { by, role });
+            return self.tx.own_change(id, account, |member| member.standing = Standing::Declined { by, role });
         }
-        let inviter =
-            self.rows.members.get(self.store, self.rows.partition, (id, by))?.map_or(Role::None, |row| row.role);
-        let may_invite = self.may_change(id, (by, inviter), Change { account, old: Role::None, new: role })?;
-        let row = self.conversation(id)?;
+        let inviter = self.tx.find_member(id, by)?.map_or(Role::None, |row| row.role);
+        let may_invite = self.may_change(id, (by, inviter), RoleChange { account, old: Role::None, new: role })?;
+        let row = self.tx.conversation(id)?;
         // Otherwise an owner could prepare a way back in before being removed.
         if row.member_count > 0 && !may_invite {
             return Ok(failed(ErrorCode::Forbidden));
@@ -145,87 +137,18 @@ impl<S: StateRead> Applier<'_, S> {
         let new = if row.member_count == 0 { Role::Owner } else { role };
         let counts = (row.member_count + 1, row.owner_count + u32::from(new == Role::Owner));
         let end = End::of(row);
-        if let Some(code) = self.join_refusal(id, counts.0, [account])? {
+        if let Some(code) = Rosters::new(self.tx, self.rosters).join_refusal(id, counts.0, [account])? {
             return Ok(failed(code));
         }
         self.commit_changes(
             account,
             id,
             end,
-            &[Change { account, old: Role::None, new }],
+            &[RoleChange { account, old: Role::None, new }],
             counts,
             Extensions::default(),
         )?;
         Ok(ConversationOutcome::Done)
-    }
-
-    /// Invites an account to a group. An account that has declined is not asked again by the same
-    /// account.
-    pub(crate) fn invite(
-        &mut self,
-        id: ConversationId,
-        by: AccountId,
-        (account, role): (AccountId, Role),
-    ) -> Result<(), ReadError> {
-        let key = (id, account);
-        match self.rows.members.get(self.store, self.rows.partition, key)?.map(|member| member.standing) {
-            // The invitation is listed again. Otherwise its author would learn of the answer.
-            Some(Standing::Declined { by: earlier, role: Role::None })
-                if earlier == by && self.row.apply_version >= WITH_WITHDRAWAL =>
-            {
-                let declined = Standing::Declined { by, role };
-                return self.own_change(id, account, |member| member.standing = declined).map(drop);
-            }
-            Some(Standing::Invited { by: earlier, .. } | Standing::Declined { by: earlier, .. }) if earlier == by => {
-                return Ok(());
-            }
-            Some(_) => {}
-            None => self.put_new_member(id, account, MemberRow::outside()),
-        }
-        self.own_change(id, account, |member| member.standing = Standing::Invited { by, role })?;
-        Ok(())
-    }
-
-    /// Withdraws the invitation of an account, if there is one.
-    pub(crate) fn withdraw(&mut self, id: ConversationId, account: AccountId) -> Result<(), ReadError> {
-        let standing =
-            match self.rows.members.get(self.store, self.rows.partition, (id, account))?.map(|row| row.standing) {
-                Some(Standing::Invited { .. }) => Standing::Joined,
-                // The answer stays, so that the same account cannot ask again.
-                Some(Standing::Declined { by, .. }) => Standing::Declined { by, role: Role::None },
-                _ => return Ok(()),
-            };
-        self.own_change(id, account, |member| member.standing = standing).map(drop)
-    }
-
-    /// Withdraws the invitation of an account if `by` has made it. Unlike a removal by an admin,
-    /// this does not keep the account from joining in another way.
-    pub(crate) fn withdraw_own(
-        &mut self,
-        id: ConversationId,
-        by: AccountId,
-        account: AccountId,
-    ) -> Result<(), ReadError> {
-        if self.row.apply_version < WITH_WITHDRAWAL {
-            return Ok(());
-        }
-        let Some(member) = self.find_member(id, account)?.filter(|member| member.inviter() == Some(by)) else {
-            return Ok(());
-        };
-        // The account must not see later titles. The role keeps the result of `needs_admin`.
-        if member.departure().is_none() {
-            let role = if member.left > Some(Seq(0)) { Role::None } else { Role::Member };
-            let departure = Departure { role, title: self.conversation(id)?.title.clone() };
-            self.own_change(id, account, |member| member.set_departure(Some(&departure)))?;
-        }
-        self.withdraw(id, account)
-    }
-
-    /// Returns whether the account has left the group by itself.
-    pub(crate) fn has_left_by_itself(&mut self, id: ConversationId, account: AccountId) -> Result<bool, ReadError> {
-        let member = self.rows.members.get(self.store, self.rows.partition, (id, account))?;
-        let Some(left) = member.and_then(|member| member.left).filter(|left| left.0 > 0) else { return Ok(false) };
-        Ok(crate::conversation::read::EventPrefix::of(&self.event(id, left)?.body())?.author == account)
     }
 
     pub(crate) fn block(
@@ -234,60 +157,44 @@ impl<S: StateRead> Applier<'_, S> {
         peer: AccountId,
         blocked: bool,
     ) -> Result<ConversationOutcome, ReadError> {
-        let (partition, account) = (self.rows.partition, actor.account);
-        if self.is_actor_blocked(actor)? {
+        let partition = self.tx.partition();
+        let account = actor.account;
+        if self.tx.is_actor_blocked(actor)? {
             return Ok(failed(ErrorCode::Revoked));
         }
-        if !super::members::is_account(peer) || peer == account {
+        if !is_account(peer) || peer == account {
             return Ok(failed(ErrorCode::InvalidArgument));
         }
         let id = ConversationId::direct(account, peer);
-        let row = self.rows.conversations.get(self.store, partition, id)?;
+        let row = self.tx.find_conversation(id)?;
         if row.map_or(!blocked, |row| row.is_blocked_by(account) == blocked) {
             return Ok(ConversationOutcome::Done);
         }
         if row.is_none() {
             let row = ConversationRow::empty(ConversationKind::Direct, [account.min(peer), account.max(peer)]);
-            self.rows.conversations.put(id, row);
+            self.tx.put_conversation(id, row);
         }
-        if self.rows.members.get(self.store, partition, (id, account))?.is_none() {
-            self.put_new_member(id, account, MemberRow::outside());
+        if self.tx.find_member(id, account)?.is_none() {
+            self.tx.put_new_member(id, account, MemberRow::outside());
         }
-        let row = self.rows.conversations.get(self.store, partition, id)?;
-        let row = row.ok_or(ReadError::Inconsistent("a conversation's row is missing"))?;
+        let row = self.tx.conversation(id)?;
         let (end, bit) = (End::of(row), row.block_of(account));
         let key = keys::block(partition, account, peer);
-        self.append_row(key, BlockRow { blocked }.encode(self.row.apply_version));
-        self.set_consent(id, |consent| if blocked { consent.with(bit) } else { consent.without(bit) })?;
+        self.tx.append_row(key, BlockRow { blocked }.encode(self.tx.version()));
+        Admissions::new(self.tx)
+            .set_consent(id, |consent| if blocked { consent.with(bit) } else { consent.without(bit) })?;
         self.shield_settings(id, account, blocked)?;
         if blocked {
-            self.member(id, account)?.hide_from(end.head.next());
+            self.tx.member_mut(id, account)?.hide_from(end.head.next());
         } else {
-            self.end_hiding(id, account, end)?;
+            Unread::new(self.tx).end_hiding(id, account, end)?;
         }
-        if self.row.apply_version >= WITH_VISIBLE_UNREAD {
+        if self.tx.version() >= WITH_VISIBLE_UNREAD {
             // The id that the change gets.
-            let (changed, _) = self.mint(id);
-            self.member(id, account)?.set_block_changed(changed);
+            let (changed, _) = self.tx.mint(id);
+            self.tx.member_mut(id, account)?.set_block_changed(changed);
         }
-        self.own_change(id, account, |_| {})
-    }
-
-    /// Changes the own state of an account in a conversation, and tells its devices.
-    pub(crate) fn own_change(
-        &mut self,
-        id: ConversationId,
-        account: AccountId,
-        change: impl FnOnce(&mut MemberRow),
-    ) -> Result<ConversationOutcome, ReadError> {
-        let changed = self.change(id);
-        let member = self.member(id, account)?;
-        change(member);
-        member.changed = changed;
-        let (row, hidden) = (member.encode(crate::apply_version::WITH_MESSAGE_COUNTS), member.hidden.clone());
-        self.hash.row(&keys::member(self.rows.partition, id, account), &row);
-        self.effects.push(Effect::Own { conversation: id, account, changed, hidden });
-        Ok(ConversationOutcome::Done)
+        self.tx.own_change(id, account, |_| {})
     }
 }
 

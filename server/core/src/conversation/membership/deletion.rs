@@ -8,24 +8,20 @@
 //! The rows stay, without their texts: offline devices must learn of the deletion, and a repeated
 //! post must get its first outcome. So the id is never used again.
 
-use bytes::Bytes;
 use rove_protocol::extension::Extensions;
 use rove_protocol::ids::{AccountId, ConversationId, PartitionId, Seq};
-use rove_protocol::message::{Body as _, Created, Event, MemberChange, MembersChanged, SettingsChanged};
+use rove_protocol::message::{Body as _, Event, MemberChange, MembersChanged};
 use rove_protocol::registry::{ConversationKind, ErrorCode, EventKind, PostExtension, Role};
-use rove_protocol::wire::List;
 
-use super::members::system_event;
+use super::Membership;
 use crate::apply_version::WITH_BACKENDS;
 use crate::command::app::conversation_of;
 use crate::command::import::Imported;
 use crate::command::{ConversationCommand, ConversationOutcome, Effect, GroupChange};
-use crate::conversation::erasure::erase::decoded;
-use crate::conversation::erasure::erase_account::{STEP_BYTES, STEP_EVENTS};
-use crate::conversation::erasure::journal::STEP_MEMBERS;
-use crate::conversation::erasure::purge::EXPIRED_S;
-use crate::conversation::machine::{Applier, End, advance, failed};
+use crate::conversation::erasure::Eraser;
+use crate::conversation::files::Files;
 use crate::conversation::rows::Deletion;
+use crate::conversation::state::{End, STEP_MEMBERS, advance, failed, system_event};
 use crate::conversation::{ConversationRow, MemberRow, ReadError, keys};
 use crate::store::StateRead;
 
@@ -44,31 +40,13 @@ pub fn unfinished_deletions(
     Ok(ids)
 }
 
-/// Returns an event as a deleted group keeps it: without text, files, title and data.
-pub fn blank(event: &Event) -> Event {
-    let body = match event.kind {
-        EventKind::MembersChanged | EventKind::Commit => return event.clone(),
-        EventKind::Created => Created::decode_body(event.body.clone())
-            .map(|created| Created { title: String::new(), ..created }.encode_body())
-            .unwrap_or_default(),
-        EventKind::SettingsChanged => SettingsChanged { title: String::new() }.encode_body(),
-        _ => Vec::new(),
-    };
-    let mut extensions = Extensions::with_tag(event.extensions.tag());
-    if event.kind == EventKind::Message {
-        extensions = extensions.with_thread(event.extensions.thread()).with_expiry(Some(EXPIRED_S));
-    }
-    let stub = event.without_text().unwrap_or_else(|| event.clone());
-    Event { body: Bytes::from(body), mentions: List::default(), extensions, ..stub }
-}
-
-impl<S: StateRead> Applier<'_, S> {
+impl<S: StateRead> Membership<'_, '_, S> {
     pub(crate) fn change_group(
         &mut self,
         id: ConversationId,
         change: GroupChange,
     ) -> Result<ConversationOutcome, ReadError> {
-        let row = self.rows.conversations.get(self.store, self.rows.partition, id)?;
+        let row = self.tx.find_conversation(id)?;
         let Some(row) = row.filter(|row| row.kind == ConversationKind::Group) else {
             return Ok(failed(ErrorCode::NotFound));
         };
@@ -90,7 +68,7 @@ impl<S: StateRead> Applier<'_, S> {
     ) -> Result<Option<ConversationOutcome>, ReadError> {
         use ConversationCommand as Command;
         let outcome = match command {
-            _ if self.row.apply_version < WITH_BACKENDS => return Ok(None),
+            _ if self.tx.version() < WITH_BACKENDS => return Ok(None),
             Command::CreateGroup { .. } => failed(ErrorCode::Forbidden),
             Command::ChangeMembers { .. }
             | Command::ChangeSettings { .. }
@@ -107,13 +85,13 @@ impl<S: StateRead> Applier<'_, S> {
             _ => return Ok(None),
         };
         let Some(id) = command.conversation() else { return Ok(None) };
-        if !self.rows.conversations.get(self.store, self.rows.partition, id)?.is_some_and(ConversationRow::is_deleted) {
+        if !self.tx.find_conversation(id)?.is_some_and(ConversationRow::is_deleted) {
             return Ok(None);
         }
         if let Command::EraseMember { account, .. } = *command
-            && self.find_member(id, account)?.is_some()
+            && self.tx.find_member(id, account)?.is_some()
         {
-            self.own_change(id, account, |member| *member = MemberRow::outside())?;
+            self.tx.own_change(id, account, |member| *member = MemberRow::outside())?;
         }
         Ok(Some(outcome))
     }
@@ -121,18 +99,19 @@ impl<S: StateRead> Applier<'_, S> {
     fn end_group(&mut self, id: ConversationId, by: AccountId) -> Result<(), ReadError> {
         // A frame cannot list 10,000 members. The others learn their role from the inbox entry.
         let mut changes = Vec::new();
-        for account in self.accounts_after(id, AccountId(0))? {
-            if self.find_member(id, account)?.is_some_and(MemberRow::is_member) {
+        for account in self.tx.accounts_after(id, AccountId(0))? {
+            if self.tx.find_member(id, account)?.is_some_and(MemberRow::is_member) {
                 changes.push(MemberChange { account, role: Role::None });
             }
         }
         let body = MembersChanged { changes: changes.into() }.encode_body();
         let extensions = Extensions::default().with_flag(PostExtension::ConversationDeleted, true);
-        self.remove_picture(id)?;
+        Files::new(self.tx).remove_picture(id)?;
         self.unlist(id)?;
-        let (end, time_ms) = (End::of(self.conversation(id)?), self.row.last_time_ms);
-        let draft = self.draft(id, end, Event { extensions, ..system_event(EventKind::MembersChanged, by, body) });
-        self.change_conversation(id, |row| {
+        let end = End::of(self.tx.conversation(id)?);
+        let time_ms = self.tx.time_ms();
+        let draft = self.tx.draft(id, end, Event { extensions, ..system_event(EventKind::MembersChanged, by, body) });
+        self.tx.change_conversation(id, |row| {
             advance(row, &draft, time_ms, true);
             (row.member_count, row.owner_count) = (0, 0);
             row.title.clear();
@@ -141,36 +120,40 @@ impl<S: StateRead> Applier<'_, S> {
             row.everyone.clear();
             row.set_deletion(Deletion { members_after: Some(AccountId(0)), erased: Seq(0) });
         })?;
-        self.append(id, draft)?;
-        self.effects.push(Effect::Erased { conversation: id });
+        self.tx.append(id, draft)?;
+        self.tx.emit(Effect::Erased { conversation: id });
         self.free_key(id)
     }
 
     /// Gives the app's key a new id. It depends on the time, so a restored cluster does not repeat
     /// an id that devices have dropped.
     fn free_key(&mut self, id: ConversationId) -> Result<(), ReadError> {
-        let row = self.conversation(id)?;
+        let row = self.tx.conversation(id)?;
         let Some((backend, key)) = row.backend().zip(row.app_key()) else { return Ok(()) };
         let mut next = ConversationId::group(AccountId(row.last_message_id.0), id.0);
         // These bytes determine the shard.
         next.0[..2].copy_from_slice(&id.0[..2]);
-        self.change_conversation(conversation_of(backend, &key), |first| first.set_successor(next))
+        self.tx.change_conversation(conversation_of(backend, &key), |first| first.set_successor(next))
     }
 
     fn continue_deletion(&mut self, id: ConversationId) -> Result<(), ReadError> {
-        let row = self.conversation(id)?.clone();
+        let row = self.tx.conversation(id)?.clone();
         let Some(before) = row.deletion().filter(|_| row.events_to_erase() > 0) else { return Ok(()) };
         let members_after =
             before.members_after.map(|after| self.clear_members(id, &row, after)).transpose()?.flatten();
-        let erased = if members_after.is_none() { self.blank_events(id, before.erased, row.head)? } else { Seq(0) };
-        let key = keys::key(self.rows.partition, keys::table::DELETING, &[&id.0]);
+        let erased = if members_after.is_none() {
+            Eraser::new(self.tx).blank_events(id, before.erased, row.head)?
+        } else {
+            Seq(0)
+        };
+        let key = keys::key(self.tx.partition(), keys::table::DELETING, &[&id.0]);
         if erased < row.head {
-            self.append_row(key, vec![1]);
-        } else if self.appended_row(&key)?.is_some() {
+            self.tx.append_row(key, vec![1]);
+        } else if self.tx.appended_row(&key)?.is_some() {
             // Small groups never have this row, and leave no tombstone for the leader's scans.
-            self.delete_row(key);
+            self.tx.delete_row(key);
         }
-        self.change_conversation(id, |row| row.set_deletion(Deletion { members_after, erased }))
+        self.tx.change_conversation(id, |row| row.set_deletion(Deletion { members_after, erased }))
     }
 
     /// Clears the rows of the next present, former and invited members, and tells their devices.
@@ -181,31 +164,15 @@ impl<S: StateRead> Applier<'_, S> {
         row: &ConversationRow,
         after: AccountId,
     ) -> Result<Option<AccountId>, ReadError> {
-        let (accounts, mut changes) = (self.accounts_after(id, after)?, Vec::new());
+        let accounts = self.tx.accounts_after(id, after)?;
+        let mut changes = Vec::new();
         for account in accounts.iter().copied() {
-            self.own_change(id, account, |member| {
+            self.tx.own_change(id, account, |member| {
                 changes.extend(member.is_member().then_some((account, Role::None)));
                 *member = row.effective(member.clone());
             })?;
         }
-        self.effects.push(Effect::Members { conversation: id, changes });
+        self.tx.emit(Effect::Members { conversation: id, changes });
         Ok(accounts.get(STEP_MEMBERS - 1).copied())
-    }
-
-    /// Erases the next events after a seq, and releases their files. Returns the last seq.
-    fn blank_events(&mut self, id: ConversationId, after: Seq, head: Seq) -> Result<Seq, ReadError> {
-        let (mut seq, mut bytes) = (after, 0);
-        while seq < head && seq.0 - after.0 < STEP_EVENTS && bytes < STEP_BYTES {
-            seq = seq.next();
-            let row = self.event(id, seq)?;
-            bytes += row.bytes.len();
-            let event = decoded(&row)?;
-            let stub = blank(&event);
-            if stub != event {
-                self.replace_event(id, &row, &stub);
-                self.detach(id, &event)?;
-            }
-        }
-        Ok(seq)
     }
 }

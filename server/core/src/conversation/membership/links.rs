@@ -1,16 +1,17 @@
-//! Applies the use of join links, and keeps the list of accounts that wait for approval.
+//! Applies the use of join links.
 
 use rove_protocol::extension::Extensions;
-use rove_protocol::ids::{AccountId, ConversationId, Seq};
+use rove_protocol::ids::{ConversationId, Seq};
 use rove_protocol::limits;
 use rove_protocol::message::{JoinLink, Right};
 use rove_protocol::registry::{ErrorCode, Role, Setting};
 
-use super::members::Change;
-use crate::apply_version::WITH_SETTINGS;
+use super::Membership;
+use super::admissions::Admissions;
 use crate::command::{Actor, ConversationOutcome};
-use crate::conversation::machine::{Applier, End, failed};
-use crate::conversation::{ConversationRow, Departure, MemberRow, ReadError, Standing};
+use crate::conversation::encryption::Rosters;
+use crate::conversation::state::{End, RoleChange, failed};
+use crate::conversation::{ConversationRow, MemberRow, ReadError, Standing};
 use crate::store::StateRead;
 
 impl ConversationRow {
@@ -38,32 +39,32 @@ impl MemberRow {
     }
 }
 
-impl<S: StateRead> Applier<'_, S> {
+impl<S: StateRead> Membership<'_, '_, S> {
     pub(crate) fn join(
         &mut self,
         actor: Actor,
         id: ConversationId,
         secret: [u8; 16],
     ) -> Result<ConversationOutcome, ReadError> {
-        let (partition, account) = (self.rows.partition, actor.account);
-        if self.is_actor_blocked(actor)? {
+        let account = actor.account;
+        if self.tx.is_actor_blocked(actor)? {
             return Ok(failed(ErrorCode::Revoked));
         }
-        if self.find_member(id, account)?.is_some_and(|row| row.is_member() || row.standing == Standing::Asked) {
+        if self.tx.find_member(id, account)?.is_some_and(|row| row.is_member() || row.standing == Standing::Asked) {
             return Ok(ConversationOutcome::Done);
         }
-        let is_restricted = self.needs_admin(id, account)?;
-        let row = self.rows.conversations.get(self.store, partition, id)?.cloned();
+        let is_restricted = Admissions::new(self.tx).needs_admin(id, account)?;
+        let row = self.tx.find_conversation(id)?.cloned();
         let link = row.as_ref().and_then(|row| row.link_with(secret));
         let (Some(row), Some(link)) = (row, link) else { return Ok(failed(ErrorCode::NotFound)) };
-        let asks = row.link_needs_admin(&link, self.find_member(id, row.link_author)?) || is_restricted;
-        if !link.is_usable(self.row.last_time_ms) {
+        let asks = row.link_needs_admin(&link, self.tx.find_member(id, row.link_author)?) || is_restricted;
+        if !link.is_usable(self.tx.time_ms()) {
             return Ok(failed(ErrorCode::Forbidden));
         }
         if row.member_count >= limits::MEMBERS {
             return Ok(failed(ErrorCode::TooManyMembers));
         }
-        if let Some(code) = self.join_refusal(id, row.member_count + 1, [account])? {
+        if let Some(code) = Rosters::new(self.tx, self.rosters).join_refusal(id, row.member_count + 1, [account])? {
             return Ok(failed(code));
         }
         if asks && row.asking.len() >= limits::ASKING {
@@ -71,52 +72,12 @@ impl<S: StateRead> Applier<'_, S> {
         }
         let (end, counts, mut settings) = (End::of(&row), (row.member_count + 1, row.owner_count), row.settings());
         settings.set(Setting::Link.to(&JoinLink { used: link.used.saturating_add(1), ..link }));
-        self.change_conversation(id, |row| row.store_settings(&settings))?;
+        self.tx.change_conversation(id, |row| row.store_settings(&settings))?;
         if asks {
-            return self.start_asking(id, account);
+            return Admissions::new(self.tx).start_asking(id, account);
         }
-        let change = Change { account, old: Role::None, new: Role::Member };
+        let change = RoleChange { account, old: Role::None, new: Role::Member };
         self.commit_changes(account, id, end, &[change], counts, Extensions::default())?;
         Ok(ConversationOutcome::Done)
-    }
-
-    /// See [`MemberRow::needs_admin`].
-    pub(crate) fn needs_admin(&mut self, id: ConversationId, account: AccountId) -> Result<bool, ReadError> {
-        let has_left_by_itself = self.has_left_by_itself(id, account)?;
-        Ok(self.find_member(id, account)?.is_some_and(|member| member.needs_admin(has_left_by_itself)))
-    }
-
-    /// Records that an admin has removed an account which was not a member at that moment. So
-    /// leaving first does not avoid a removal.
-    pub(crate) fn exclude(&mut self, id: ConversationId, account: AccountId) -> Result<(), ReadError> {
-        let member = self.find_member(id, account)?.cloned();
-        if let Some(member) = member.filter(|_| self.row.apply_version >= WITH_SETTINGS) {
-            let departure = Departure { role: Role::None, title: self.conversation(id)?.title_for(&member) };
-            if member.departure().as_ref() != Some(&departure) {
-                self.own_change(id, account, |member| member.set_departure(Some(&departure)))?;
-            }
-        }
-        Ok(())
-    }
-
-    fn start_asking(&mut self, id: ConversationId, account: AccountId) -> Result<ConversationOutcome, ReadError> {
-        if self.find_member(id, account)?.is_none() {
-            self.put_new_member(id, account, MemberRow::outside());
-        }
-        self.shared_change(id, |row| row.asking.push(account))?;
-        self.own_change(id, account, |member| member.standing = Standing::Asked)
-    }
-
-    /// Ends the account's request to join, if there is one.
-    pub(crate) fn end_asking(&mut self, id: ConversationId, account: AccountId) -> Result<(), ReadError> {
-        if self.is_asking(id, account)? {
-            self.shared_change(id, |row| row.asking.retain(|other| *other != account))?;
-            self.own_change(id, account, |member| member.standing = Standing::Joined)?;
-        }
-        Ok(())
-    }
-
-    pub(crate) fn is_asking(&mut self, id: ConversationId, account: AccountId) -> Result<bool, ReadError> {
-        Ok(self.find_member(id, account)?.is_some_and(|member| member.standing == Standing::Asked))
     }
 }

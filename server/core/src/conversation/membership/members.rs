@@ -22,25 +22,19 @@ use std::collections::BTreeSet;
 
 use bytes::Bytes;
 use rove_protocol::extension::Extensions;
-use rove_protocol::ids::{AccountId, ConversationId, DeviceId, MessageId, PostNo, Seq, WriterId};
+use rove_protocol::ids::{AccountId, ConversationId, Seq};
 use rove_protocol::limits;
-use rove_protocol::message::{Body, Created, Event, MemberChange, MembersChanged, Right};
-use rove_protocol::registry::{ContentType, ConversationKind, ErrorCode, EventKind, PostExtension, Role};
-use rove_protocol::wire::List;
+use rove_protocol::message::Right;
+use rove_protocol::registry::{ConversationKind, ErrorCode, PostExtension, Role};
 
-use crate::apply_version::WITH_SETTINGS;
-use crate::command::{Actor, ConversationOutcome, Effect};
-use crate::conversation::machine::{Applier, End, advance, failed};
-use crate::conversation::rows::{Departure, EARLIER_STAYS, MembershipRow, Row, Standing};
-use crate::conversation::{Consent, ConversationRow, MemberRow, ReadError, keys};
+use super::Membership;
+use super::admissions::Admissions;
+use super::changes::count;
+use crate::command::{Actor, ConversationOutcome};
+use crate::conversation::encryption::Rosters;
+use crate::conversation::state::{End, RoleChange, failed};
+use crate::conversation::{Consent, ConversationRow, MemberRow, ReadError};
 use crate::store::StateRead;
-
-#[derive(Clone, Copy)]
-pub(in crate::conversation) struct Change {
-    pub(in crate::conversation) account: AccountId,
-    pub(in crate::conversation) old: Role,
-    pub(in crate::conversation) new: Role,
-}
 
 /// A count while changes are collected. Increases and decreases are summed separately, because only
 /// the final count must be valid.
@@ -68,14 +62,14 @@ impl Count {
     }
 }
 
-impl<S: StateRead> Applier<'_, S> {
+impl<S: StateRead> Membership<'_, '_, S> {
     pub(crate) fn create_direct(
         &mut self,
         actor: Actor,
         peer: AccountId,
         strangers: Option<&[AccountId]>,
     ) -> Result<ConversationOutcome, ReadError> {
-        if self.is_actor_blocked(actor)? {
+        if self.tx.is_actor_blocked(actor)? {
             return Ok(failed(ErrorCode::Revoked));
         }
         // A conversation with oneself would have only one member. A group can be used for that.
@@ -83,7 +77,7 @@ impl<S: StateRead> Applier<'_, S> {
             return Ok(failed(ErrorCode::InvalidArgument));
         }
         let id = ConversationId::direct(actor.account, peer);
-        let known = self.rows.conversations.get(self.store, self.rows.partition, id)?;
+        let known = self.tx.find_conversation(id)?;
         if known.is_some_and(|row| row.head > Seq(0)) {
             return Ok(ConversationOutcome::Conversation(id));
         }
@@ -115,17 +109,16 @@ impl<S: StateRead> Applier<'_, S> {
         strangers: Option<&[AccountId]>,
         encrypts: bool,
     ) -> Result<ConversationOutcome, ReadError> {
-        if self.is_actor_blocked(actor)? {
+        if self.tx.is_actor_blocked(actor)? {
             return Ok(failed(ErrorCode::Revoked));
         }
         let id = ConversationId::group(actor.account, nonce);
-        let partition = self.rows.partition;
-        if let Some(row) = self.rows.conversations.get(self.store, partition, id)? {
+        if let Some(row) = self.tx.find_conversation(id)? {
             // The caller must not take a plain group for the encrypted one that it wants.
             if encrypts && !row.is_encrypted() {
                 return Ok(failed(ErrorCode::InvalidArgument));
             }
-            let member = self.rows.members.get(self.store, partition, (id, actor.account))?;
+            let member = self.tx.find_member(id, actor.account)?;
             let found = member.is_some_and(MemberRow::is_member);
             return Ok(if found { ConversationOutcome::Conversation(id) } else { failed(ErrorCode::Forbidden) });
         }
@@ -139,7 +132,10 @@ impl<S: StateRead> Applier<'_, S> {
         if !is_account(actor.account) || title.len() > limits::TITLE || !members.iter().all(sound) {
             return Ok(failed(ErrorCode::InvalidArgument));
         }
-        if encrypts && let Some(code) = self.entry_refusal(count(&members, |_| true) + 1, seen)? {
+        if encrypts
+            && let Some(code) =
+                Rosters::new(self.tx, self.rosters).entry_refusal(count(&members, |_| true) + 1, seen)?
+        {
             return Ok(failed(code));
         }
         let mut all = Vec::with_capacity(members.len() + 1);
@@ -151,48 +147,12 @@ impl<S: StateRead> Applier<'_, S> {
         let accounts = all.iter().map(|(account, _)| *account).collect();
         self.create(id, actor.account, row, all)?;
         if encrypts {
-            self.encrypt(id, accounts)?;
+            Rosters::new(self.tx, self.rosters).encrypt(id, accounts)?;
         }
         for member in invited {
-            self.invite(id, actor.account, member)?;
+            Admissions::new(self.tx).invite(id, actor.account, member)?;
         }
         Ok(ConversationOutcome::Conversation(id))
-    }
-
-    /// Creates a conversation with its first event. `row` has no events yet.
-    pub(crate) fn create(
-        &mut self,
-        id: ConversationId,
-        creator: AccountId,
-        mut row: ConversationRow,
-        members: Vec<(AccountId, Role)>,
-    ) -> Result<(), ReadError> {
-        let created = Created { kind: row.kind, title: row.title.clone(), members: list(&members) };
-        let event = system_event(EventKind::Created, creator, created.encode_body());
-        let draft = self.draft(id, End::EMPTY, event);
-        row.member_count = count(&members, |_| true);
-        row.owner_count = count(&members, |role| role == Role::Owner);
-        advance(&mut row, &draft, self.row.last_time_ms, self.counts());
-        let (first, consent) = (row.head, row.consent);
-        self.hash_counts(id, &row);
-        if consent != Consent::ACCEPTED {
-            self.hash.row(&id.0, &consent.bits());
-        }
-        self.enlist(id, &mut row);
-        self.rows.conversations.put(id, row);
-        self.append(id, draft)?;
-        for (account, role) in &members {
-            let read = if *account == creator { first } else { Seq(0) };
-            let mut member = MemberRow::new(*role, first, read, self.seen(read, 0));
-            if consent.blocks() != Consent::NONE
-                && let Some(blocker) = self.rows.members.get(self.store, self.rows.partition, (id, *account))?
-            {
-                (member.hidden, member.changed) = (blocker.hidden.clone(), blocker.changed);
-            }
-            self.put_new_member(id, *account, member);
-        }
-        self.effects.push(Effect::Members { conversation: id, changes: members });
-        Ok(())
     }
 
     pub(crate) fn change_members(
@@ -202,14 +162,13 @@ impl<S: StateRead> Applier<'_, S> {
         changes: Vec<(AccountId, Role)>,
         strangers: Option<&[AccountId]>,
     ) -> Result<ConversationOutcome, ReadError> {
-        let partition = self.rows.partition;
-        if self.is_actor_blocked(actor)? {
+        if self.tx.is_actor_blocked(actor)? {
             return Ok(failed(ErrorCode::Revoked));
         }
-        let Some(own) = self.rows.members.get(self.store, partition, (id, actor.account))?.map(|row| row.role) else {
+        let Some(own) = self.tx.find_member(id, actor.account)?.map(|row| row.role) else {
             return Ok(failed(ErrorCode::NotFound));
         };
-        let Some(row) = self.rows.conversations.get(self.store, partition, id)? else {
+        let Some(row) = self.tx.find_conversation(id)? else {
             return Ok(failed(ErrorCode::NotFound));
         };
         if own == Role::None {
@@ -229,8 +188,8 @@ impl<S: StateRead> Applier<'_, S> {
         let end = End::of(row);
         let (mut effective, mut invited, mut withdrawn) = (Vec::with_capacity(changes.len()), Vec::new(), Vec::new());
         for (account, new) in changes {
-            let old = self.rows.members.get(self.store, partition, (id, account))?.map_or(Role::None, |row| row.role);
-            let change = Change { account, old, new };
+            let old = self.tx.find_member(id, account)?.map_or(Role::None, |row| row.role);
+            let change = RoleChange { account, old, new };
             if old == new {
                 withdrawn.extend((new == Role::None).then_some(account));
                 continue;
@@ -240,8 +199,8 @@ impl<S: StateRead> Applier<'_, S> {
             }
             if old == Role::None
                 && let Some(strangers) = strangers
-                && !self.is_asking(id, account)?
-                && (strangers.contains(&account) || self.has_left_by_itself(id, account)?)
+                && !Admissions::new(self.tx).is_asking(id, account)?
+                && (strangers.contains(&account) || Admissions::new(self.tx).has_left_by_itself(id, account)?)
             {
                 invited.push((account, new));
                 continue;
@@ -258,19 +217,23 @@ impl<S: StateRead> Applier<'_, S> {
             return Ok(failed(ErrorCode::TooManyMembers));
         }
         let added = effective.iter().filter(|change| change.old == Role::None).map(|change| change.account);
-        if let Some(code) = self.join_refusal(id, members, added.chain(invited.iter().map(|(account, _)| *account)))? {
+        if let Some(code) = Rosters::new(self.tx, self.rosters).join_refusal(
+            id,
+            members,
+            added.chain(invited.iter().map(|(account, _)| *account)),
+        )? {
             return Ok(failed(code));
         }
         for member in invited {
-            self.invite(id, actor.account, member)?;
+            Admissions::new(self.tx).invite(id, actor.account, member)?;
         }
         for account in withdrawn {
             if own.may_manage() {
-                self.withdraw(id, account)?;
-                self.end_asking(id, account)?;
-                self.exclude(id, account)?;
+                Admissions::new(self.tx).withdraw(id, account)?;
+                Admissions::new(self.tx).end_asking(id, account)?;
+                Admissions::new(self.tx).exclude(id, account)?;
             } else {
-                self.withdraw_own(id, actor.account, account)?;
+                Admissions::new(self.tx).withdraw_own(id, actor.account, account)?;
             }
         }
         if !effective.is_empty() {
@@ -280,13 +243,13 @@ impl<S: StateRead> Applier<'_, S> {
     }
 
     /// Returns whether `actor`, who has the role `own` in the group, may make this change.
-    pub(crate) fn may_change(
+    pub(super) fn may_change(
         &mut self,
         id: ConversationId,
         (actor, own): (AccountId, Role),
-        change: Change,
+        change: RoleChange,
     ) -> Result<bool, ReadError> {
-        if change.old == Role::Owner && self.conversation(id)?.is_controlled_by(change.account) {
+        if change.old == Role::Owner && self.tx.conversation(id)?.is_controlled_by(change.account) {
             return Ok(false);
         }
         if own == Role::Owner || (change.account == actor && change.new < change.old) {
@@ -298,158 +261,45 @@ impl<S: StateRead> Applier<'_, S> {
         if change.old != Role::None {
             return Ok(own.may_manage());
         }
-        Ok(self.conversation(id)?.allows(Right::Add, own)
-            && (own.may_manage() || !self.needs_admin(id, change.account)?))
+        Ok(self.tx.conversation(id)?.allows(Right::Add, own)
+            && (own.may_manage() || !Admissions::new(self.tx).needs_admin(id, change.account)?))
     }
 
-    /// Appends the event and changes the rows. All checks are done.
-    pub(crate) fn commit_changes(
+    pub(crate) fn erase_member(
         &mut self,
-        author: AccountId,
         id: ConversationId,
-        end: End,
-        changes: &[Change],
-        (members, owners): (u32, u32),
-        extensions: Extensions,
-    ) -> Result<(), ReadError> {
-        let partition = self.rows.partition;
-        let roles: Vec<(AccountId, Role)> = changes.iter().map(|change| (change.account, change.new)).collect();
-        // The body has only the new roles, so a demotion would look like an addition.
-        let changes_roles = self.row.apply_version >= WITH_SETTINGS
-            && changes.iter().all(|change| change.old != Role::None)
-            && changes.iter().any(|change| change.new != Role::None);
-        let extensions = extensions.with_flag(PostExtension::RolesChanged, changes_roles);
-        let body = MembersChanged { changes: list(&roles) }.encode_body();
-        let draft = self.draft(id, end, Event { extensions, ..system_event(EventKind::MembersChanged, author, body) });
-        let (time_ms, counted) = (self.row.last_time_ms, self.counts());
-        let row = self
-            .rows
-            .conversations
-            .get_mut(self.store, partition, id)?
-            .ok_or(ReadError::Inconsistent("a conversation's row is missing"))?;
-        advance(row, &draft, time_ms, counted);
-        (row.member_count, row.owner_count) = (members, owners);
-        let seq = row.head;
-        let counts = counts(row);
-        self.hash.row(&id.0, &counts);
-        self.append(id, draft)?;
-        for change in changes {
-            self.commit_change(id, seq, end.messages, change)?;
+        account: AccountId,
+        heir: Option<AccountId>,
+    ) -> Result<ConversationOutcome, ReadError> {
+        Admissions::new(self.tx).end_asking(id, account)?;
+        let member = self.tx.find_member(id, account)?;
+        // An account that was only invited, or is erased already, has left at seq 0.
+        let Some(old) = member.filter(|member| member.left != Some(Seq(0))).map(|member| member.role) else {
+            return Ok(ConversationOutcome::Done);
+        };
+        let row = self.tx.conversation(id)?;
+        let (end, members) = (End::of(row), row.member_count.saturating_sub(u32::from(old != Role::None)));
+        let mut owners = row.owner_count.saturating_sub(u32::from(old == Role::Owner));
+        let mut changes = vec![RoleChange { account, old, new: Role::None }];
+        if old == Role::Owner && owners == 0 && members > 0 {
+            let heir = heir.filter(|heir| *heir != account).unwrap_or_default();
+            let row = self.tx.find_member(id, heir)?.filter(|row| row.is_member());
+            let Some(row) = row else { return Ok(failed(ErrorCode::Unavailable)) };
+            changes.push(RoleChange { account: heir, old: row.role, new: Role::Owner });
+            owners = 1;
         }
-        if changes.iter().any(|change| change.new == Role::None) {
-            self.note_departure(id, seq)?;
-        }
-        self.change_roster(id, changes)?;
-        self.effects.push(Effect::Members { conversation: id, changes: roles });
-        if members == 0 { self.remove_picture(id) } else { Ok(()) }
+        let erased = Extensions::default().with(PostExtension::AccountErased.0, Bytes::new());
+        self.commit_changes(account, id, end, &changes, (members, owners), erased)?;
+        self.tx.own_change(id, account, |member| *member = MemberRow::outside())
     }
-
-    /// Changes the row of a member for the event at `seq`. `messages` is the number of messages
-    /// before it.
-    fn commit_change(&mut self, id: ConversationId, seq: Seq, messages: u64, change: &Change) -> Result<(), ReadError> {
-        let (partition, apply) = (self.rows.partition, self.row.apply_version);
-        let key = (id, change.account);
-        let before_join = Seq(seq.0.saturating_sub(1));
-        let seen = self.seen(before_join, messages);
-        let history = if change.new == Role::None { Vec::new() } else { self.conversation(id)?.offered_history() };
-        if self.rows.members.get(self.store, partition, key)?.is_none() {
-            let mut row = MemberRow::new(change.new, seq, before_join, seen);
-            row.receive_history(&history, Seq(1));
-            self.put_new_member(id, change.account, row);
-            return Ok(());
-        }
-        self.end_asking(id, change.account)?;
-        let departure = Departure { role: change.old, title: self.conversation(id)?.title.clone() };
-        let row = self
-            .rows
-            .members
-            .get_mut(self.store, partition, key)?
-            .ok_or(ReadError::Inconsistent("a member's row is missing"))?;
-        if let Some(left) = row.left.take() {
-            // An account that was only invited has no earlier stay.
-            row.earlier.extend((row.joined <= left).then_some((row.joined, left)));
-            if row.earlier.len() > EARLIER_STAYS {
-                row.earlier.remove(0);
-            }
-            // What the account sees before its last stay was decided when that stay began.
-            let decided = std::mem::replace(&mut row.joined, seq);
-            if !history.is_empty() {
-                row.receive_history(&history, decided);
-            }
-            row.read = row.read.max(before_join);
-            row.seen = row.seen.max(seen);
-            row.mentions.clear();
-        }
-        (row.role, row.standing) = (change.new, Standing::Joined);
-        row.left = (change.new == Role::None).then_some(seq);
-        row.set_departure((apply >= WITH_SETTINGS && change.new == Role::None).then_some(&departure));
-        self.hash.row(&keys::member(partition, id, change.account), &row.encode(apply));
-        Ok(())
-    }
-
-    /// Stores the row of an account that joins for the first time.
-    pub(crate) fn put_new_member(&mut self, id: ConversationId, account: AccountId, row: MemberRow) {
-        let (partition, apply) = (self.rows.partition, self.row.apply_version);
-        self.hash.row(&keys::member(partition, id, account), &row.encode(apply));
-        self.rows.members.put((id, account), row);
-        self.append_row(keys::membership(partition, account, id), MembershipRow.encode(apply));
-    }
-
-    /// Returns the number of messages that an account has seen if its read position is `read`.
-    /// `messages` is the number of messages up to there. The first apply version counts every
-    /// event.
-    fn seen(&self, read: Seq, messages: u64) -> u64 {
-        if self.counts() { messages } else { read.0 }
-    }
-
-    fn hash_counts(&mut self, id: ConversationId, row: &ConversationRow) {
-        self.hash.row(&id.0, &counts(row));
-    }
-}
-
-/// Returns the bytes that are hashed of a conversation's row. The rest of the row follows from its
-/// events.
-fn counts(row: &ConversationRow) -> [u8; 8] {
-    let mut bytes = [0; 8];
-    bytes[..4].copy_from_slice(&row.member_count.to_le_bytes());
-    bytes[4..].copy_from_slice(&row.owner_count.to_le_bytes());
-    bytes
 }
 
 /// Returns whether the id can be an account's. 0 means no account, and `u64::MAX` is reserved as
 /// the end of ranges.
-pub(in crate::conversation) fn is_account(account: AccountId) -> bool {
+pub(crate) fn is_account(account: AccountId) -> bool {
     account.0 != 0 && account.0 != u64::MAX
 }
 
 fn is_role(role: Role) -> bool {
     role <= Role::Owner
-}
-
-fn count(members: &[(AccountId, Role)], such: impl Fn(Role) -> bool) -> u32 {
-    members.iter().map(|(_, role)| u32::from(such(*role))).sum()
-}
-
-fn list(members: &[(AccountId, Role)]) -> List<MemberChange> {
-    members.iter().map(|(account, role)| MemberChange { account: *account, role: *role }).collect()
-}
-
-/// Returns an event that the server creates for a request. Seq, message id and time are set later.
-pub(in crate::conversation) fn system_event(kind: EventKind, author: AccountId, body: Vec<u8>) -> Event {
-    Event {
-        seq: Seq(0),
-        message_id: MessageId(0),
-        time_ms: 0,
-        kind,
-        author,
-        device: DeviceId(0),
-        writer: WriterId::default(),
-        post_no: PostNo(0),
-        refers_to: Seq(0),
-        content_type: ContentType::System,
-        crypto_epoch: 0,
-        mentions: List::default(),
-        body: Bytes::from(body),
-        extensions: Extensions::default(),
-    }
 }

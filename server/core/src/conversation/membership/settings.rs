@@ -11,11 +11,13 @@ use rove_protocol::message::{Body as _, Event, Field, JoinLink, Right, Settings,
 use rove_protocol::registry::{ContentType, ConversationKind, ErrorCode, EventKind, PostExtension, Role, Setting};
 use rove_protocol::wire::Wire as _;
 
-use super::members::system_event;
+use super::Membership;
 use crate::apply_version::{WITH_BACKENDS, WITH_ENCRYPTION, WITH_FILES, WITH_SETTINGS, WITH_SHARED_HISTORY};
 use crate::command::{Actor, ConversationOutcome, FileCheck};
-use crate::conversation::erasure::erase::decoded;
-use crate::conversation::machine::{Applier, End, advance, failed};
+use crate::conversation::encryption::Rosters;
+use crate::conversation::erasure::Eraser;
+use crate::conversation::files::Files;
+use crate::conversation::state::{End, advance, decoded, failed, system_event};
 use crate::conversation::{ConversationRow, MemberRow, ReadError, Standing};
 use crate::store::StateRead;
 use crate::versioned::RowField;
@@ -94,14 +96,14 @@ impl ConversationRow {
 
 /// The settings while a request changes them.
 #[derive(Clone, PartialEq)]
-pub(in crate::conversation) struct Values {
-    pub(in crate::conversation) title: String,
-    pub(in crate::conversation) settings: Settings,
+pub(crate) struct SettingValues {
+    pub(crate) title: String,
+    pub(crate) settings: Settings,
 }
 
-impl Values {
+impl SettingValues {
     /// Makes one change. Returns it as the event shows it.
-    pub(in crate::conversation) fn change(&mut self, field: Field, apply: u16) -> Result<Field, ErrorCode> {
+    pub(crate) fn change(&mut self, field: Field, apply: u16) -> Result<Field, ErrorCode> {
         const INVALID: ErrorCode = ErrorCode::InvalidArgument;
         let (setting, value) = (Setting(field.id), &field.value);
         let text = |limit| std::str::from_utf8(value).ok().filter(|text| text.len() <= limit).ok_or(INVALID);
@@ -183,7 +185,7 @@ fn right_of(setting: Setting) -> Option<Right> {
     Right::ALL.into_iter().find(|right| right.setting() == setting)
 }
 
-impl<S: StateRead> Applier<'_, S> {
+impl<S: StateRead> Membership<'_, '_, S> {
     pub(crate) fn change_settings(
         &mut self,
         actor: Actor,
@@ -191,16 +193,16 @@ impl<S: StateRead> Applier<'_, S> {
         changes: &[RowField],
         check: Option<FileCheck>,
     ) -> Result<ConversationOutcome, ReadError> {
-        if self.is_actor_blocked(actor)? {
+        if self.tx.is_actor_blocked(actor)? {
             return Ok(failed(ErrorCode::Revoked));
         }
-        if let Err(code) = self.end_for_member(id, actor.account)? {
+        if let Err(code) = self.tx.end_for_member(id, actor.account)? {
             return Ok(failed(code));
         }
-        let role = self.member(id, actor.account)?.role;
-        let row = self.conversation(id)?.clone();
-        let mut values = Values { title: row.title.clone(), settings: row.settings() };
-        let apply = self.row.apply_version;
+        let role = self.tx.member_mut(id, actor.account)?.role;
+        let row = self.tx.conversation(id)?.clone();
+        let mut values = SettingValues { title: row.title.clone(), settings: row.settings() };
+        let apply = self.tx.version();
         if apply >= WITH_SHARED_HISTORY {
             values.settings.set_shares_history(row.shares_history());
         }
@@ -224,28 +226,30 @@ impl<S: StateRead> Applier<'_, S> {
             }
         }
         let encrypts = apply >= WITH_ENCRYPTION && values.settings.is_encrypted() && !row.is_encrypted();
-        if encrypts && let Some(code) = self.entry_refusal(row.member_count, row.peers)? {
+        if encrypts
+            && let Some(code) = Rosters::new(self.tx, self.rosters).entry_refusal(row.member_count, row.peers)?
+        {
             return Ok(failed(code));
         }
-        if let Some(code) = self.replace_picture(id, actor.account, &values.settings, check)? {
+        if let Some(code) = Files::new(self.tx).replace_picture(id, actor.account, &values.settings, check)? {
             return Ok(failed(code));
         }
         if !made.is_empty() {
             self.commit_settings(actor.account, id, values, made)?;
         }
         if encrypts {
-            self.encrypt(id, row.peers.to_vec())?;
+            Rosters::new(self.tx, self.rosters).encrypt(id, row.peers.to_vec())?;
         }
         Ok(ConversationOutcome::Done)
     }
 
     fn can_pin(&mut self, id: ConversationId, account: AccountId, field: &Field) -> Result<bool, ReadError> {
-        let head = self.conversation(id)?.head;
-        let member = self.member(id, account)?;
+        let head = self.tx.conversation(id)?.head;
+        let member = self.tx.member_mut(id, account)?;
         let Some(seq) = Seq::from_bytes(&field.value).filter(|seq| *seq <= head && member.may_see(*seq)) else {
             return Ok(false);
         };
-        let event = decoded(&self.event(id, seq)?)?;
+        let event = decoded(&self.tx.event(id, seq)?)?;
         Ok(event.kind == EventKind::Message && event.content_type != ContentType::Erased)
     }
 
@@ -255,7 +259,7 @@ impl<S: StateRead> Applier<'_, S> {
         &mut self,
         author: AccountId,
         id: ConversationId,
-        Values { title, settings }: Values,
+        SettingValues { title, settings }: SettingValues,
         made: Vec<Field>,
     ) -> Result<(), ReadError> {
         let sets_link = made.iter().any(|field| field.id == Setting::Link.0);
@@ -264,10 +268,12 @@ impl<S: StateRead> Applier<'_, S> {
             extensions = extensions.with(PostExtension::Settings.0, Settings { fields: made.into() }.to_bytes());
         }
         let body = SettingsChanged { title: title.clone() }.encode_body();
-        let end = End::of(self.conversation(id)?);
-        let draft = self.draft(id, end, Event { extensions, ..system_event(EventKind::SettingsChanged, author, body) });
-        let (time_ms, has_history) = (self.row.last_time_ms, self.row.apply_version >= WITH_SHARED_HISTORY);
-        self.change_conversation(id, |row| {
+        let end = End::of(self.tx.conversation(id)?);
+        let draft =
+            self.tx.draft(id, end, Event { extensions, ..system_event(EventKind::SettingsChanged, author, body) });
+        let time_ms = self.tx.time_ms();
+        let has_history = self.tx.version() >= WITH_SHARED_HISTORY;
+        self.tx.change_conversation(id, |row| {
             advance(row, &draft, time_ms, true);
             row.title = title;
             if sets_link {
@@ -278,45 +284,33 @@ impl<S: StateRead> Applier<'_, S> {
             }
             row.store_settings(&settings);
         })?;
-        self.append(id, draft)?;
+        self.tx.append(id, draft)?;
         Ok(())
     }
 
     /// Saves the settings when a block begins, and restores them when it ends. So the changes of a
     /// blocked account have no effect. A refusal would reveal the block.
-    pub(crate) fn shield_settings(
+    pub(super) fn shield_settings(
         &mut self,
         id: ConversationId,
         blocker: AccountId,
         blocked: bool,
     ) -> Result<(), ReadError> {
-        if self.row.apply_version < WITH_SETTINGS {
+        if self.tx.version() < WITH_SETTINGS {
             return Ok(());
         }
-        let present = self.conversation(id)?.settings.clone();
-        let member = self.member(id, blocker)?;
+        let present = self.tx.conversation(id)?.settings.clone();
+        let member = self.tx.member_mut(id, blocker)?;
         let before = member.settings_before_block().unwrap_or_default();
         member.set_settings_before_block(blocked.then_some(&present));
         if blocked || before == present {
             return Ok(());
         }
-        self.shared_change(id, |row| row.settings = before)?;
-        for seq in self.conversation(id)?.settings().pins() {
+        self.tx.shared_change(id, |row| row.settings = before)?;
+        for seq in self.tx.conversation(id)?.settings().pins() {
             if !self.can_pin(id, blocker, &Setting::Pin.to(&seq))? {
-                self.unpin(id, seq)?;
+                Eraser::new(self.tx).unpin(id, seq)?;
             }
-        }
-        Ok(())
-    }
-
-    /// Unpins a message that loses its text.
-    pub(crate) fn unpin(&mut self, id: ConversationId, seq: Seq) -> Result<(), ReadError> {
-        let mut settings = self.conversation(id)?.settings();
-        let mut pins = settings.pins();
-        if pins.contains(&seq) {
-            pins.retain(|pin| *pin != seq);
-            settings.set_pins(&pins);
-            self.change_conversation(id, |row| row.store_settings(&settings))?;
         }
         Ok(())
     }

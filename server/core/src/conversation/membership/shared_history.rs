@@ -13,14 +13,14 @@
 use rove_protocol::ids::{ConversationId, Seq};
 use rove_protocol::registry::ConversationKind;
 
+use super::Membership;
 use crate::command::ConversationCommand;
-use crate::conversation::machine::Applier;
 use crate::conversation::{ConversationRow, MemberRow, ReadError};
 use crate::store::StateRead;
 
 /// Limit of the periods in a row, which each member may get a copy of. Few groups change the
 /// setting more than once. Beyond the limit, the oldest period is no longer shared.
-pub(in crate::conversation) const PERIODS: usize = 16;
+pub(crate) const PERIODS: usize = 16;
 
 impl ConversationRow {
     /// Returns whether an account that joins now sees earlier events. Earlier apply versions have
@@ -69,21 +69,21 @@ fn extend(ranges: &mut Vec<(Seq, Seq)>, (first, last): (Seq, Seq)) {
     ranges.drain(..ranges.len().saturating_sub(PERIODS));
 }
 
-impl<S: StateRead> Applier<'_, S> {
+impl<S: StateRead> Membership<'_, '_, S> {
     /// Returns the conversation of a command, unless it exists. So a repeated command does not
     /// share what was written since.
     pub(crate) fn yet_to_create(&mut self, command: &ConversationCommand) -> Result<Option<ConversationId>, ReadError> {
         let Some(id) = command.conversation() else { return Ok(None) };
-        Ok(self.rows.conversations.get(self.store, self.rows.partition, id)?.is_none().then_some(id))
+        Ok(self.tx.find_conversation(id)?.is_none().then_some(id))
     }
 
     /// Shares all events of a conversation, if the command has created it as a group.
     pub(crate) fn share_from_creation(&mut self, id: ConversationId) -> Result<(), ReadError> {
-        let row = self.rows.conversations.get(self.store, self.rows.partition, id)?;
+        let row = self.tx.find_conversation(id)?;
         if row.is_none_or(|row| row.kind != ConversationKind::Group) {
             return Ok(());
         }
-        self.change_conversation(id, |row| {
+        self.tx.change_conversation(id, |row| {
             let mut settings = row.settings();
             settings.set_shares_history(true);
             row.store_settings(&settings);

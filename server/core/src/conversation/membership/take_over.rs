@@ -10,14 +10,15 @@ use rove_protocol::ids::{AccountId, ConversationId};
 use rove_protocol::limits;
 use rove_protocol::registry::{ErrorCode, Role};
 
-use super::members::{Change, is_account};
+use super::Membership;
+use super::members::is_account;
 use crate::command::ConversationOutcome;
-use crate::conversation::ReadError;
-use crate::conversation::machine::{Applier, End, failed};
+use crate::conversation::state::{End, RoleChange, failed};
+use crate::conversation::{MemberRow, ReadError};
 use crate::store::StateRead;
 
-impl<S: StateRead> Applier<'_, S> {
-    pub(crate) fn take_over(
+impl<S: StateRead> Membership<'_, '_, S> {
+    pub(super) fn take_over(
         &mut self,
         id: ConversationId,
         owner: AccountId,
@@ -26,11 +27,11 @@ impl<S: StateRead> Applier<'_, S> {
         if !is_account(owner) || demoted.len() >= limits::MEMBERS_PER_REQUEST {
             return Ok(failed(ErrorCode::InvalidArgument));
         }
-        if self.is_account_suspended(owner)? {
+        if self.tx.is_account_suspended(owner)? {
             return Ok(failed(ErrorCode::Revoked));
         }
-        if !self.find_member(id, owner)?.is_some_and(crate::conversation::MemberRow::is_member) {
-            let row = self.conversation(id)?;
+        if !self.tx.find_member(id, owner)?.is_some_and(MemberRow::is_member) {
+            let row = self.tx.conversation(id)?;
             // The members' devices would give the keys to an account that no member has chosen.
             if row.is_encrypted() {
                 return Ok(failed(ErrorCode::Forbidden));
@@ -39,18 +40,18 @@ impl<S: StateRead> Applier<'_, S> {
                 return Ok(failed(ErrorCode::TooManyMembers));
             }
             let (end, counts) = (End::of(row), (row.member_count + 1, row.owner_count));
-            let joins = Change { account: owner, old: Role::None, new: Role::Member };
+            let joins = RoleChange { account: owner, old: Role::None, new: Role::Member };
             self.commit_changes(owner, id, end, &[joins], counts, Extensions::default())?;
         }
-        let row = self.conversation(id)?;
+        let row = self.tx.conversation(id)?;
         let (end, members, mut owners, backend) = (End::of(row), row.member_count, row.owner_count, row.backend());
         let others: BTreeSet<_> = demoted.into_iter().filter(|one| *one != owner && Some(*one) != backend).collect();
         let mut changes = Vec::new();
         for account in std::iter::once(owner).chain(others) {
-            let old = self.find_member(id, account)?.map_or(Role::None, |member| member.role);
+            let old = self.tx.find_member(id, account)?.map_or(Role::None, |member| member.role);
             let new = if account == owner { Role::Owner } else { old.min(Role::Member) };
             owners = (owners + u32::from(new == Role::Owner)).saturating_sub(u32::from(old == Role::Owner));
-            changes.extend((old != new).then_some(Change { account, old, new }));
+            changes.extend((old != new).then_some(RoleChange { account, old, new }));
         }
         if !changes.is_empty() {
             self.commit_changes(owner, id, end, &changes, (members, owners), Extensions::default())?;

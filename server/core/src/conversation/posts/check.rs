@@ -10,9 +10,9 @@ use rove_protocol::message::{Body as _, Event, Post};
 use rove_protocol::registry::{ContentType, ErrorCode, EventKind};
 use rove_protocol::wire::List;
 
+use super::Posts;
 use super::post::{event_of, post_no_of};
 use crate::command::{Actor, ConversationCommand, PostCheck, Verdict};
-use crate::conversation::machine::Applier;
 use crate::conversation::rows::Digest;
 use crate::conversation::{ConversationRow, ReadError, View, keys, read};
 use crate::store::StateRead;
@@ -73,31 +73,31 @@ impl Question {
     }
 }
 
-impl<S: StateRead> Applier<'_, S> {
+impl<S: StateRead> Posts<'_, '_, S> {
     /// Returns the digest of the post that the client has sent.
-    pub(crate) fn digest_of_post(&self, bytes: &[u8]) -> Digest {
-        self.checked.and_then(|check| check.digest).map_or_else(|| Digest::of(bytes), Digest::from_u64)
+    pub(super) fn digest_of_post(&self, bytes: &[u8]) -> Digest {
+        self.terms.checked.and_then(|check| check.digest).map_or_else(|| Digest::of(bytes), Digest::from_u64)
     }
 
     /// Returns why the check stops a new post. `Unavailable` leaves its number free.
-    pub(crate) fn check_refusal(
+    pub(super) fn check_refusal(
         &mut self,
         id: ConversationId,
         backend: Option<AccountId>,
         author: AccountId,
         post: &Post,
     ) -> Result<Option<ErrorCode>, ReadError> {
-        Ok(match (self.checked.map(|check| check.verdict), backend) {
+        Ok(match (self.terms.checked.map(|check| check.verdict), backend) {
             (Some(Verdict::Refused), _) => Some(ErrorCode::Forbidden),
             (Some(Verdict::Unasked), _) => {
-                let member = self.rows.members.get(self.store, self.rows.partition, (id, author))?;
+                let member = self.tx.find_member(id, author)?;
                 let may_post =
-                    member.is_some_and(|member| member.role.may_post()) && !self.conversation(id)?.is_deleted();
+                    member.is_some_and(|member| member.role.may_post()) && !self.tx.conversation(id)?.is_deleted();
                 Some(if may_post { ErrorCode::Unavailable } else { ErrorCode::Forbidden })
             }
             // The proposer lags, and does not know the check yet.
             (None, Some(backend)) if needs_verdict(backend, author, post) => {
-                self.shut((keys::GATE_CHECK, backend.0))?.then_some(ErrorCode::Unavailable)
+                self.tx.is_shut((keys::GATE_CHECK, backend.0))?.then_some(ErrorCode::Unavailable)
             }
             (Some(Verdict::Allowed) | None, _) => None,
         })

@@ -5,9 +5,9 @@ use rove_protocol::ids::PartitionId;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
+use super::Records;
 use crate::command::ConversationOutcome;
 use crate::command::audit::{AuditBatch, AuditId, AuditKind, AuditRecord};
-use crate::conversation::machine::Applier;
 use crate::conversation::{ReadError, keys};
 use crate::store::StateRead;
 use crate::versioned;
@@ -49,10 +49,11 @@ fn decode<T: DeserializeOwned>(row: Option<bytes::Bytes>) -> Result<Option<T>, R
     decoded.transpose().map_err(|error| ReadError::Corrupt { table: "audit", error })
 }
 
-impl<S: StateRead> Applier<'_, S> {
+impl<S: StateRead> Records<'_, '_, S> {
     pub(crate) fn audit(&mut self, batch: AuditBatch) -> Result<ConversationOutcome, ReadError> {
-        let (partition, AuditBatch { kind, keep, records }) = (self.rows.partition, batch);
-        let mut head: Head = decode(self.appended_row(&key(partition, kind, 0))?)?.unwrap_or_default();
+        let partition = self.tx.partition();
+        let AuditBatch { kind, keep, records } = batch;
+        let mut head: Head = decode(self.tx.appended_row(&key(partition, kind, 0))?)?.unwrap_or_default();
         // A lower limit than before takes effect step by step.
         let most_removed = head.removed + 2 * records.len() as u64;
         for (id, record) in records {
@@ -63,14 +64,14 @@ impl<S: StateRead> Applier<'_, S> {
             head.runs.push(id);
             (head.last, head.latest_ms) = (head.last + 1, head.latest_ms.max(record.time_ms));
             let row = versioned::encode(VERSION, &Stored { latest_ms: head.latest_ms, record });
-            self.append_row(key(partition, kind, head.last), row);
+            self.tx.append_row(key(partition, kind, head.last), row);
         }
         while head.last - head.removed > keep && head.removed < most_removed {
             head.removed += 1;
-            self.delete_row(key(partition, kind, head.removed));
+            self.tx.delete_row(key(partition, kind, head.removed));
         }
         head.runs.drain(..head.runs.len().saturating_sub(RUNS));
-        self.append_row(key(partition, kind, 0), versioned::encode(VERSION, &head));
+        self.tx.append_row(key(partition, kind, 0), versioned::encode(VERSION, &head));
         Ok(ConversationOutcome::Done)
     }
 }

@@ -7,12 +7,12 @@ use rove_protocol::limits;
 use rove_protocol::message::{Body as _, Event};
 use rove_protocol::registry::{Audience, ContentType, ErrorCode, ReportReason};
 
+use super::Records;
 use crate::apply_version::WITH_READABLE_POSTS;
 use crate::command::{Actor, ConversationOutcome, Effect};
-use crate::conversation::erasure::erase::decoded;
-use crate::conversation::files::{files_of, total_size};
-use crate::conversation::machine::{Applier, failed};
-use crate::conversation::rows::{EditedRow, PrivacyRow, ReportRow, Row};
+use crate::conversation::files::{Files, files_of, total_size};
+use crate::conversation::rows::{PrivacyRow, ReportRow, Row as _};
+use crate::conversation::state::{decoded, failed};
 use crate::conversation::{MemberRow, ReadError, content, keys, read};
 use crate::store::StateRead;
 
@@ -47,7 +47,7 @@ impl ReportRow {
     }
 }
 
-impl<S: StateRead> Applier<'_, S> {
+impl<S: StateRead> Records<'_, '_, S> {
     pub(crate) fn report(
         &mut self,
         actor: Actor,
@@ -56,12 +56,12 @@ impl<S: StateRead> Applier<'_, S> {
         (seqs, copies): (&[Seq], &[Copied]),
         (reason, comment): (ReportReason, String),
     ) -> Result<ConversationOutcome, ReadError> {
-        if self.is_actor_blocked(actor)? {
+        if self.tx.is_actor_blocked(actor)? {
             return Ok(failed(ErrorCode::Revoked));
         }
-        let partition = self.rows.partition;
-        let head = self.rows.conversations.get(self.store, partition, id)?.map_or(Seq(0), |row| row.head);
-        let Some(member) = self.rows.members.get(self.store, partition, (id, actor.account))?.cloned() else {
+        let partition = self.tx.partition();
+        let head = self.tx.find_conversation(id)?.map_or(Seq(0), |row| row.head);
+        let Some(member) = self.tx.find_member(id, actor.account)?.cloned() else {
             return Ok(failed(ErrorCode::NotFound));
         };
         // Also the messages of a blocked account can be reported: another device may have them.
@@ -74,23 +74,23 @@ impl<S: StateRead> Applier<'_, S> {
         if events.iter().map(Vec::len).sum::<usize>() > REPORTED_BYTES {
             return Ok(failed(ErrorCode::LimitExceeded));
         }
-        if self.row.apply_version >= WITH_READABLE_POSTS {
+        if self.tx.version() >= WITH_READABLE_POSTS {
             events.extend(self.last_edits(id, &member, seqs)?);
         }
         let report = ReportRow {
             reporter: actor.account,
             account,
             conversation: id,
-            time_ms: self.row.last_time_ms,
+            time_ms: self.tx.time_ms(),
             reason,
             comment,
             events,
             closed: false,
         };
-        self.hold(id, &report.files())?;
-        self.change_used(report.reporter, report.own_bytes(), u64::saturating_add)?;
-        let number = self.change(id);
-        self.append_row(keys::report(partition, number), report.encode(self.row.apply_version));
+        Files::new(self.tx).hold(id, &report.files())?;
+        Files::new(self.tx).change_used(report.reporter, report.own_bytes(), u64::saturating_add)?;
+        let number = self.tx.next_change_id(id);
+        self.tx.append_row(keys::report(partition, number), report.encode(self.tx.version()));
         Ok(ConversationOutcome::Done)
     }
 
@@ -102,8 +102,9 @@ impl<S: StateRead> Applier<'_, S> {
         seq: Seq,
         copies: &[Copied],
     ) -> Result<Vec<u8>, ReadError> {
-        let row = self.event(id, seq)?;
-        if self.has_journal() && read::message_of(&row.body()).is_some_and(|message| !reporter.was_present(message)) {
+        let row = self.tx.event(id, seq)?;
+        if self.tx.has_journal() && read::message_of(&row.body()).is_some_and(|message| !reporter.was_present(message))
+        {
             return Ok(read::shown_to(reporter, row.body()).to_vec());
         }
         if let Some((_, content_type, body)) = copies.iter().find(|copy| copy.0 == seq).cloned() {
@@ -120,12 +121,11 @@ impl<S: StateRead> Applier<'_, S> {
     fn last_edits(&self, id: ConversationId, reporter: &MemberRow, seqs: &[Seq]) -> Result<Vec<Vec<u8>>, ReadError> {
         let (mut edits, mut room) = (Vec::new(), REPORTED_BYTES);
         for seq in seqs {
-            let Some(row) = self.appended_row(&keys::edited(self.rows.partition, id, *seq))? else { continue };
-            let EditedRow { last } = EditedRow::decode(&row)?;
+            let Some(last) = self.tx.last_edit(id, *seq)? else { continue };
             if seqs.contains(&last) || !(reporter.was_present(last) || reporter.may_see(last)) {
                 continue;
             }
-            let edit = self.event(id, last)?;
+            let edit = self.tx.event(id, last)?;
             if edit.body().len() <= room && content::text(&decoded(&edit)?).is_some() {
                 room -= edit.body().len();
                 edits.push(edit.body().to_vec());
@@ -136,13 +136,13 @@ impl<S: StateRead> Applier<'_, S> {
 
     /// Removes the evidence of a report.
     pub(crate) fn close_report(&mut self, number: MessageId) -> Result<ConversationOutcome, ReadError> {
-        let key = keys::report(self.rows.partition, number);
-        let Some(row) = self.appended_row(&key)? else { return Ok(failed(ErrorCode::NotFound)) };
+        let key = keys::report(self.tx.partition(), number);
+        let Some(row) = self.tx.appended_row(&key)? else { return Ok(failed(ErrorCode::NotFound)) };
         let open = ReportRow::decode(&row)?;
-        self.release(open.conversation, &open.files())?;
-        self.change_used(open.reporter, open.own_bytes(), u64::saturating_sub)?;
+        Files::new(self.tx).release(open.conversation, &open.files())?;
+        Files::new(self.tx).change_used(open.reporter, open.own_bytes(), u64::saturating_sub)?;
         let report = ReportRow { comment: String::new(), events: Vec::new(), closed: true, ..open };
-        self.append_row(key, report.encode(self.row.apply_version));
+        self.tx.append_row(key, report.encode(self.tx.version()));
         Ok(ConversationOutcome::Done)
     }
 
@@ -152,12 +152,12 @@ impl<S: StateRead> Applier<'_, S> {
         presence: Audience,
         activity: bool,
     ) -> Result<ConversationOutcome, ReadError> {
-        if self.is_actor_blocked(actor)? {
+        if self.tx.is_actor_blocked(actor)? {
             return Ok(failed(ErrorCode::Revoked));
         }
         let privacy = PrivacyRow { presence, activity };
-        self.append_row(keys::privacy(self.rows.partition, actor.account), privacy.encode(self.row.apply_version));
-        self.effects.push(Effect::Privacy { account: actor.account, privacy });
+        self.tx.append_row(keys::privacy(self.tx.partition(), actor.account), privacy.encode(self.tx.version()));
+        self.tx.emit(Effect::Privacy { account: actor.account, privacy });
         Ok(ConversationOutcome::Done)
     }
 }

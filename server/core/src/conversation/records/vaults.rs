@@ -11,8 +11,9 @@ use rove_protocol::message::{ArchivePart, GetArchive, Vault, VaultId};
 use rove_protocol::registry::{ErrorCode, VaultStage};
 use serde::{Deserialize, Serialize};
 
+use super::Records;
 use crate::command::{Actor, ConversationOutcome, VaultChange};
-use crate::conversation::machine::{Applier, failed};
+use crate::conversation::state::failed;
 use crate::conversation::{ReadError, keys};
 use crate::store::StateRead;
 use crate::versioned;
@@ -152,14 +153,15 @@ impl Slot {
     }
 }
 
-impl<S: StateRead> Applier<'_, S> {
+impl<S: StateRead> Records<'_, '_, S> {
     pub(crate) fn change_vault(&mut self, actor: Actor, change: VaultChange) -> Result<ConversationOutcome, ReadError> {
-        if !matches!(change, VaultChange::Expire | VaultChange::Erase) && self.is_actor_blocked(actor)? {
+        if !matches!(change, VaultChange::Expire | VaultChange::Erase) && self.tx.is_actor_blocked(actor)? {
             return Ok(failed(ErrorCode::Revoked));
         }
-        let (partition, account) = (self.rows.partition, actor.account);
-        let now_ms = self.entry_ms.min(self.row.last_time_ms);
-        let before = Slots::decode(self.appended_row(&keys::vaults(partition, account))?)?;
+        let partition = self.tx.partition();
+        let account = actor.account;
+        let now_ms = self.tx.entry_ms().min(self.tx.time_ms());
+        let before = Slots::decode(self.tx.appended_row(&keys::vaults(partition, account))?)?;
         let mut slots = before;
         slots.expire(now_ms);
         let new_row = match change {
@@ -186,7 +188,7 @@ impl<S: StateRead> Applier<'_, S> {
             }
         };
         match new_row {
-            Ok(Some((key, bytes))) => self.append_row(key, bytes.into()),
+            Ok(Some((key, bytes))) => self.tx.append_row(key, bytes.into()),
             Ok(None) => {}
             Err(code) => return Ok(failed(code)),
         }
@@ -198,25 +200,25 @@ impl<S: StateRead> Applier<'_, S> {
 
     /// Writes the slots, and deletes the rows that they no longer name.
     fn write_slots(&mut self, account: AccountId, before: &Slots, after: &Slots) {
-        let partition = self.rows.partition;
+        let partition = self.tx.partition();
         for Parts { archive, parts } in before.archives() {
             if after.archives().all(|kept| kept.archive != archive) {
-                (0..parts).for_each(|index| self.delete_row(keys::archive_part(partition, account, archive, index)));
+                (0..parts).for_each(|index| self.tx.delete_row(keys::archive_part(partition, account, archive, index)));
             }
         }
         for is_lasting in [false, true] {
             if before.has_sealed(is_lasting) && !after.has_sealed(is_lasting) {
-                self.delete_row(keys::sealed_vault(partition, account, is_lasting));
+                self.tx.delete_row(keys::sealed_vault(partition, account, is_lasting));
             }
         }
         if before.ends_ms() < NEVER_MS {
-            self.delete_row(keys::vault_end(partition, before.ends_ms(), account));
+            self.tx.delete_row(keys::vault_end(partition, before.ends_ms(), account));
         }
         if after.ends_ms() < NEVER_MS {
-            self.append_row(keys::vault_end(partition, after.ends_ms(), account), vec![ROW_VERSION]);
+            self.tx.append_row(keys::vault_end(partition, after.ends_ms(), account), vec![ROW_VERSION]);
         }
         let row = if *after == Slots::default() { Vec::new() } else { versioned::encode(ROW_VERSION, after) };
-        self.append_row(keys::vaults(partition, account), row);
+        self.tx.append_row(keys::vaults(partition, account), row);
     }
 }
 

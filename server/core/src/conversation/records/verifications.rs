@@ -6,8 +6,9 @@ use rove_protocol::ids::{AccountId, PartitionId};
 use rove_protocol::message::Verifications;
 use rove_protocol::registry::ErrorCode;
 
+use super::Records;
 use crate::command::ConversationOutcome;
-use crate::conversation::machine::{Applier, failed};
+use crate::conversation::state::failed;
 use crate::conversation::{ReadError, keys};
 use crate::store::StateRead;
 use crate::versioned;
@@ -21,26 +22,26 @@ fn decode(row: Option<Bytes>) -> Result<Verifications, ReadError> {
     Ok(Verifications::new(version, sealed))
 }
 
-impl<S: StateRead> Applier<'_, S> {
-    pub(crate) fn put_verifications(
+impl<S: StateRead> Records<'_, '_, S> {
+    pub(super) fn put_verifications(
         &mut self,
         account: AccountId,
         replaces: u64,
         sealed: &Bytes,
     ) -> Result<ConversationOutcome, ReadError> {
-        let key = keys::verifications(self.rows.partition, account);
-        if decode(self.appended_row(&key)?)?.version != replaces {
+        let key = keys::verifications(self.tx.partition(), account);
+        if decode(self.tx.appended_row(&key)?)?.version != replaces {
             return Ok(failed(ErrorCode::KeysChanged));
         }
-        self.append_row(key, versioned::encode(ROW_VERSION, &(replaces + 1, sealed)));
+        self.tx.append_row(key, versioned::encode(ROW_VERSION, &(replaces + 1, sealed)));
         Ok(ConversationOutcome::Done)
     }
 
-    pub(crate) fn erase_verifications(&mut self, account: AccountId) -> Result<(), ReadError> {
-        let key = keys::verifications(self.rows.partition, account);
+    pub(super) fn erase_verifications(&mut self, account: AccountId) -> Result<(), ReadError> {
+        let key = keys::verifications(self.tx.partition(), account);
         // A deletion changes the state hash, which must not happen in versions without the record.
-        if self.appended_row(&key)?.is_some() {
-            self.delete_row(key);
+        if self.tx.appended_row(&key)?.is_some() {
+            self.tx.delete_row(key);
         }
         Ok(())
     }

@@ -19,7 +19,7 @@ use crate::conversation::rows::{ConversationRow, GateRow, MemberRow, Row, Writer
 use crate::conversation::{ReadError, read};
 use crate::store::{StateRead, WriteBatch};
 
-pub(in crate::conversation) trait CacheKey: Copy + Ord {
+pub(crate) trait CacheKey: Copy + Ord {
     type Row: Row + PartialEq + std::fmt::Debug;
     /// The number of rows in one generation, on a small machine. There are two generations. The
     /// size in bytes needs no limit, because a row has at most a few kilobytes.
@@ -92,7 +92,7 @@ struct Slot<R> {
 }
 
 #[derive(Debug)]
-pub(in crate::conversation) struct Cache<K: CacheKey> {
+pub(crate) struct Cache<K: CacheKey> {
     young: BTreeMap<K, Slot<K::Row>>,
     old: BTreeMap<K, Slot<K::Row>>,
     /// The rows that are not written yet, in the order of their first change. All of them are in
@@ -112,7 +112,7 @@ impl<K: CacheKey> Default for Cache<K> {
 
 impl<K: CacheKey> Cache<K> {
     /// Sets the capacity to a multiple of [`CacheKey::CAPACITY`].
-    pub(in crate::conversation) fn set_scale(&mut self, scale: usize) {
+    pub(crate) fn set_scale(&mut self, scale: usize) {
         self.capacity = K::CAPACITY.saturating_mul(scale);
     }
 
@@ -138,7 +138,7 @@ impl<K: CacheKey> Cache<K> {
         Ok((slot, &mut self.dirty))
     }
 
-    pub(in crate::conversation) fn get(
+    pub(crate) fn get(
         &mut self,
         store: &impl StateRead,
         partition: PartitionId,
@@ -148,7 +148,7 @@ impl<K: CacheKey> Cache<K> {
     }
 
     /// Returns the row for a change, and marks it as changed.
-    pub(in crate::conversation) fn get_mut(
+    pub(crate) fn get_mut(
         &mut self,
         store: &impl StateRead,
         partition: PartitionId,
@@ -162,7 +162,7 @@ impl<K: CacheKey> Cache<K> {
         Ok(slot.row.as_mut())
     }
 
-    pub(in crate::conversation) fn put(&mut self, key: K, row: K::Row) {
+    pub(crate) fn put(&mut self, key: K, row: K::Row) {
         self.old.remove(&key);
         self.used_once.extend(K::is_used_once(&row).then_some(key));
         let was = self.young.insert(key, Slot { row: Some(row), dirty: true });
@@ -172,17 +172,17 @@ impl<K: CacheKey> Cache<K> {
     }
 
     /// Returns the keys in a range whose rows are not written yet, ascending.
-    pub(in crate::conversation) fn unwritten(&self, from: K, to: K) -> impl Iterator<Item = K> {
+    pub(crate) fn unwritten(&self, from: K, to: K) -> impl Iterator<Item = K> {
         self.young.range(from..to).filter(|(_, slot)| slot.dirty).map(|(key, _)| *key)
     }
 
-    pub(in crate::conversation) fn dirty(&self) -> usize {
+    pub(crate) fn dirty(&self) -> usize {
         self.dirty.len()
     }
 
     /// Moves the changes into the batch, in the format of apply version `apply`. Then drops the old
     /// generation if the young one is over its capacity.
-    pub(in crate::conversation) fn take(&mut self, partition: PartitionId, apply: u16, batch: &mut WriteBatch) {
+    pub(crate) fn take(&mut self, partition: PartitionId, apply: u16, batch: &mut WriteBatch) {
         for key in self.dirty.drain(..) {
             if let Some(Slot { row: Some(row), dirty }) = self.young.get_mut(&key) {
                 *dirty = false;

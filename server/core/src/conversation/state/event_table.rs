@@ -6,13 +6,14 @@
 use rove_protocol::ids::{AccountId, ConversationId, MessageId, PartitionId, Seq};
 use rove_protocol::registry::ErrorCode;
 
+use super::{Transaction, failed};
 use crate::command::event_table::{EventTableChange, Position};
 use crate::command::{ConversationCommand, ConversationOutcome, Effect};
-use crate::conversation::machine::{Applier, failed};
 use crate::conversation::rows::Row as _;
-pub use crate::conversation::rows::event_table::{EventPointerRow, EventTableRow};
 use crate::conversation::{ReadError, keys, read};
 use crate::store::StateRead;
+
+pub use crate::conversation::rows::event_table::{EventPointerRow, EventTableRow};
 
 /// How long a row stays. 7 days: a receiver may fail during the holidays.
 pub const KEEP_MS: u64 = 7 * 24 * 3_600_000;
@@ -21,9 +22,9 @@ pub const TRIM_STEP_MS: u64 = 600_000;
 /// Limit of the rows that one command removes. It delays posts by about a millisecond.
 pub const TRIMMED_AT_ONCE: usize = 1_024;
 
-impl<S: StateRead> Applier<'_, S> {
+impl<S: StateRead> Transaction<'_, S> {
     /// Adds a new event to the table of its conversation's back end.
-    pub(crate) fn list_event(&mut self, backend: AccountId, pointer: EventPointerRow) -> Result<(), ReadError> {
+    pub(super) fn list_event(&mut self, backend: AccountId, pointer: EventPointerRow) -> Result<(), ReadError> {
         let mut table = self.event_table(backend)?;
         table.last = Position { number: table.last.number + 1, id: pointer.id };
         let key = keys::event_pointer(self.rows.partition, backend, table.last.number);
@@ -38,7 +39,8 @@ impl<S: StateRead> Applier<'_, S> {
         backend: AccountId,
         change: EventTableChange,
     ) -> Result<ConversationOutcome, ReadError> {
-        let (partition, mut table) = (self.rows.partition, self.event_table(backend)?);
+        let partition = self.rows.partition;
+        let mut table = self.event_table(backend)?;
         match change {
             EventTableChange::Trim { up_to } => {
                 let number = up_to.min(table.trimmed.number + TRIMMED_AT_ONCE as u64);

@@ -5,12 +5,14 @@
 
 use std::collections::BTreeSet;
 
-use rove_protocol::ids::PartitionId;
+use rove_protocol::ids::{AccountId, PartitionId};
 
+use super::Transaction;
 use super::cache::Cache;
+use crate::command::{Actor, ConversationOutcome, Gate};
 use crate::conversation::ReadError;
 use crate::conversation::keys::{self, GateSubject};
-use crate::conversation::rows::GateRow;
+use crate::conversation::rows::{GateRow, Row as _};
 use crate::store::{StateRead, WriteBatch};
 
 /// Limit of subjects in memory: 2 MB, and a scan of about 10 ms after a start. With more, each
@@ -39,13 +41,13 @@ impl Subjects {
 }
 
 #[derive(Debug, Default)]
-pub(in crate::conversation) struct Gates {
+pub(super) struct Gates {
     rows: Cache<GateSubject>,
     subjects: Subjects,
 }
 
 impl Gates {
-    pub(in crate::conversation) fn get(
+    pub(super) fn get(
         &mut self,
         store: &impl StateRead,
         partition: PartitionId,
@@ -60,7 +62,7 @@ impl Gates {
         }
     }
 
-    pub(in crate::conversation) fn put(&mut self, subject: GateSubject, row: GateRow) {
+    pub(super) fn put(&mut self, subject: GateSubject, row: GateRow) {
         match &mut self.subjects {
             Subjects::All(all) if all.len() < SUBJECTS => _ = all.insert(subject),
             subjects => *subjects = Subjects::Unknown,
@@ -68,17 +70,44 @@ impl Gates {
         self.rows.put(subject, row);
     }
 
-    pub(in crate::conversation) fn dirty(&self) -> usize {
+    pub(super) fn dirty(&self) -> usize {
         self.rows.dirty()
     }
 
     /// See [`Cache::take`].
-    pub(in crate::conversation) fn take(&mut self, partition: PartitionId, apply: u16, batch: &mut WriteBatch) {
+    pub(super) fn take(&mut self, partition: PartitionId, apply: u16, batch: &mut WriteBatch) {
         self.rows.take(partition, apply, batch);
     }
 
-    pub(in crate::conversation) fn set_scale(&mut self, scale: usize) {
+    pub(super) fn set_scale(&mut self, scale: usize) {
         self.rows.set_scale(scale);
+    }
+}
+
+impl<S: StateRead> Transaction<'_, S> {
+    pub(crate) fn set_gate(&mut self, number: u64, gate: &Gate) -> Result<ConversationOutcome, ReadError> {
+        let Some((subject, shut)) = keys::gate_subject(gate) else { return Ok(ConversationOutcome::Done) };
+        let newest = self.rows.gates.get(self.store, self.rows.partition, subject)?.map_or(0, |row| row.number);
+        if number > newest {
+            let row = GateRow { number, shut };
+            self.hash.row(&keys::gate(self.rows.partition, subject), &row.encode(self.row.apply_version));
+            self.rows.gates.put(subject, row);
+        }
+        Ok(ConversationOutcome::Done)
+    }
+
+    pub(crate) fn is_shut(&mut self, subject: GateSubject) -> Result<bool, ReadError> {
+        Ok(self.rows.gates.get(self.store, self.rows.partition, subject)?.is_some_and(|row| row.shut))
+    }
+
+    /// Returns whether the account is suspended.
+    pub(crate) fn is_account_suspended(&mut self, account: AccountId) -> Result<bool, ReadError> {
+        self.is_shut((keys::GATE_ACCOUNT, account.0))
+    }
+
+    /// Returns whether the account is suspended or the device revoked.
+    pub(crate) fn is_actor_blocked(&mut self, actor: Actor) -> Result<bool, ReadError> {
+        Ok(self.is_account_suspended(actor.account)? || self.is_shut((keys::GATE_DEVICE, actor.device.0))?)
     }
 }
 

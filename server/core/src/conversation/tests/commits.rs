@@ -9,7 +9,7 @@ use rove_protocol::registry::{ContentType, ErrorCode, EventKind, Role};
 use super::encryption::{DONE, asking};
 use super::support::*;
 use crate::command::{Actor, ConversationCommand, Gate};
-use crate::conversation::encryption::commits::{KEPT_MS, REQUEST_COMMITS};
+use crate::conversation::encryption::{KEPT_MS, REQUEST_COMMITS};
 use crate::conversation::{erasure_step, keys, purge_step, read};
 use crate::store::StateRead as _;
 

@@ -1,7 +1,7 @@
 //! Keeps the number of unread messages of each member.
 //!
-//! A conversation counts its messages, and [`MemberRow::seen`](crate::conversation::MemberRow::seen) counts those
-//! that are not unread for a member. So a message changes only the row of its author.
+//! A conversation counts its messages, and `seen` in the row of a member counts those that are not
+//! unread for it. So a message changes only the row of its author.
 //!
 //! `seen` includes own and hidden messages after the read position, but the row does not list them.
 //! If a read mark stops between such messages, apply counts the events on its shorter side.
@@ -12,17 +12,18 @@
 
 use rove_protocol::ids::{AccountId, ConversationId, Seq};
 
+use super::Unread;
 use crate::apply_version::{WITH_EXACT_UNREAD, WITH_VISIBLE_UNREAD};
-use crate::conversation::machine::{Applier, End};
 use crate::conversation::rows::{ErasedRow, Row as _};
+use crate::conversation::state::End;
 use crate::conversation::{ReadError, keys, read};
 use crate::store::StateRead;
 
 /// Limit of events that one command searches for own messages: about a millisecond. Own messages
 /// beyond it count as unread until the member has caught up.
-pub(in crate::conversation) const SEARCHED_EVENTS: u64 = 256;
+pub(crate) const SEARCHED_EVENTS: u64 = 256;
 
-impl<S: StateRead> Applier<'_, S> {
+impl<S: StateRead> Unread<'_, '_, S> {
     /// Counts the message after `end` as seen by its author, who has seen `seen` messages. Returns
     /// whether the read position has moved to it, because nothing was unread. The change follows
     /// from the event, so it is not hashed.
@@ -34,8 +35,8 @@ impl<S: StateRead> Applier<'_, S> {
         end: End,
     ) -> Result<bool, ReadError> {
         let is_read = seen == end.messages;
-        if is_read || self.row.apply_version >= WITH_EXACT_UNREAD {
-            let member = self.member(id, author)?;
+        if is_read || self.tx.version() >= WITH_EXACT_UNREAD {
+            let member = self.tx.member_mut(id, author)?;
             member.seen += 1;
             if is_read {
                 member.read = end.head.next();
@@ -45,24 +46,24 @@ impl<S: StateRead> Applier<'_, S> {
     }
 
     /// Returns `seen` of a member whose read position advances to `read`.
-    pub(crate) fn seen_after_mark(
+    pub(super) fn seen_after_mark(
         &mut self,
         id: ConversationId,
         account: AccountId,
         read: Seq,
         end: End,
     ) -> Result<u64, ReadError> {
-        if !self.counts() {
+        if !self.tx.counts() {
             return Ok(read.0);
         }
         if read == end.head {
             return Ok(end.messages);
         }
         let up_to_mark = self.messages_up_to(id, read)?;
-        if self.row.apply_version < WITH_EXACT_UNREAD {
+        if self.tx.version() < WITH_EXACT_UNREAD {
             return Ok(up_to_mark);
         }
-        let (before, seen) = self.member(id, account).map(|member| (member.read, member.seen))?;
+        let (before, seen) = self.tx.member_mut(id, account).map(|member| (member.read, member.seen))?;
         if seen == self.messages_up_to(id, before)? {
             // The usual case: no own or hidden message follows.
             return Ok(up_to_mark);
@@ -76,19 +77,19 @@ impl<S: StateRead> Applier<'_, S> {
 
     /// Ends the hidden range of a block. Its messages are not unread.
     pub(crate) fn end_hiding(&mut self, id: ConversationId, account: AccountId, end: End) -> Result<(), ReadError> {
-        let is_exact = self.row.apply_version >= WITH_EXACT_UNREAD;
-        let member = self.member(id, account)?;
+        let is_exact = self.tx.version() >= WITH_EXACT_UNREAD;
+        let member = self.tx.member_mut(id, account)?;
         member.hide_until(end.head);
         member.mentions = member.mentions.iter().copied().filter(|one| is_exact && member.may_see(one.seq)).collect();
         let read = member.read;
         let unread = if is_exact { self.count_unread(id, account, read, end.head)? } else { 0 };
-        self.member(id, account)?.seen = end.messages.saturating_sub(unread);
+        self.tx.member_mut(id, account)?.seen = end.messages.saturating_sub(unread);
         Ok(())
     }
 
     /// Adds a message of the timeline that loses its text to the index of erased messages.
     pub(crate) fn uncount(&mut self, id: ConversationId, author: AccountId, seq: Seq) -> Result<(), ReadError> {
-        if self.row.apply_version < WITH_VISIBLE_UNREAD {
+        if self.tx.version() < WITH_VISIBLE_UNREAD {
             return Ok(());
         }
         let mut erased = self.erased(id, seq)?;
@@ -96,26 +97,27 @@ impl<S: StateRead> Applier<'_, S> {
             return Ok(());
         }
         erased.insert(seq);
-        let (partition, apply) = (self.rows.partition, self.row.apply_version);
-        self.append_row(keys::erased(partition, id, ErasedRow::first(seq)), erased.encode(apply));
-        if seq > self.conversation(id)?.last_erased() {
-            self.change_conversation(id, |row| row.set_last_erased(seq))?;
+        let partition = self.tx.partition();
+        let apply = self.tx.version();
+        self.tx.append_row(keys::erased(partition, id, ErasedRow::first(seq)), erased.encode(apply));
+        if seq > self.tx.conversation(id)?.last_erased() {
+            self.tx.change_conversation(id, |row| row.set_last_erased(seq))?;
         }
-        let member = self.find_member(id, author)?.filter(|member| member.read < seq && member.may_see(seq));
+        let member = self.tx.find_member(id, author)?.filter(|member| member.read < seq && member.may_see(seq));
         if let Some(read) = member.map(|member| member.read) {
             // `seen` lacks the message if it is from an earlier apply version, or beyond a search.
             let lowest = self.messages_up_to(id, read)?;
-            let member = self.member(id, author)?;
+            let member = self.tx.member_mut(id, author)?;
             member.seen -= u64::from(member.seen > lowest);
             let row = member.encode(apply);
-            self.hash.row(&keys::member(partition, id, author), &row);
+            self.tx.hash_member(id, author, &row);
         }
         Ok(())
     }
 
     /// Returns the row of the index of erased messages that covers `seq`.
     fn erased(&self, id: ConversationId, seq: Seq) -> Result<ErasedRow, ReadError> {
-        let row = self.appended_row(&keys::erased(self.rows.partition, id, ErasedRow::first(seq)))?;
+        let row = self.tx.appended_row(&keys::erased(self.tx.partition(), id, ErasedRow::first(seq)))?;
         Ok(row.map(|row| ErasedRow::decode(&row)).transpose()?.unwrap_or_default())
     }
 
@@ -124,8 +126,8 @@ impl<S: StateRead> Applier<'_, S> {
     /// visible events, and never too low.
     fn count_unread(&mut self, id: ConversationId, account: AccountId, after: Seq, to: Seq) -> Result<u64, ReadError> {
         let (mut unread, mut budget) = (0, SEARCHED_EVENTS);
-        let last_erased = self.conversation(id)?.last_erased();
-        for (first, last) in read::visible(self.member(id, account)?, to) {
+        let last_erased = self.tx.conversation(id)?.last_erased();
+        for (first, last) in read::visible(self.tx.member_mut(id, account)?, to) {
             let first = first.max(after.next());
             if first > last {
                 continue;
@@ -134,7 +136,7 @@ impl<S: StateRead> Applier<'_, S> {
             let searched = budget.min(last.0 + 1 - first.0);
             budget -= searched;
             for seq in last.0 + 1 - searched..=last.0 {
-                let event = read::EventPrefix::of(&self.event(id, Seq(seq))?.body())?;
+                let event = read::EventPrefix::of(&self.tx.event(id, Seq(seq))?.body())?;
                 let is_own = event.kind.counts_as_unread() && event.author == account;
                 if is_own && (event.seq > last_erased || !self.erased(id, event.seq)?.has(event.seq)) {
                     // A reply in a thread has not raised the count.
@@ -146,6 +148,6 @@ impl<S: StateRead> Applier<'_, S> {
     }
 
     fn messages_up_to(&self, id: ConversationId, seq: Seq) -> Result<u64, ReadError> {
-        if seq == Seq(0) { Ok(0) } else { Ok(self.event(id, seq)?.messages(seq)) }
+        if seq == Seq(0) { Ok(0) } else { Ok(self.tx.event(id, seq)?.messages(seq)) }
     }
 }

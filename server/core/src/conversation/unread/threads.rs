@@ -9,15 +9,14 @@
 
 use rove_protocol::ids::{AccountId, ConversationId, Seq};
 use rove_protocol::limits;
-use rove_protocol::message::Event;
 use rove_protocol::registry::{ErrorCode, EventKind};
 
-use super::edits::insert_mention;
+use super::Unread;
+use super::marks::insert_mention;
 use crate::apply_version::WITH_VISIBLE_UNREAD;
 use crate::command::ConversationOutcome;
-use crate::conversation::erasure::erase::decoded;
-use crate::conversation::machine::{Applier, failed};
-use crate::conversation::rows::{GuestsRow, Row, ThreadRow};
+use crate::conversation::rows::{GuestsRow, Row as _, ThreadRow};
+use crate::conversation::state::{decoded, failed};
 use crate::conversation::{MemberRow, Mention, ReadError, keys, read};
 use crate::store::StateRead;
 
@@ -45,7 +44,7 @@ impl MemberRow {
     }
 }
 
-impl<S: StateRead> Applier<'_, S> {
+impl<S: StateRead> Unread<'_, '_, S> {
     /// Returns the root for a reply to the message at `seq`. `None` if the account cannot reply.
     pub(crate) fn root_for(
         &mut self,
@@ -53,24 +52,16 @@ impl<S: StateRead> Applier<'_, S> {
         account: AccountId,
         seq: Seq,
     ) -> Result<Option<Seq>, ReadError> {
-        if !(Seq(1)..=self.conversation(id)?.head).contains(&seq) {
+        if !(Seq(1)..=self.tx.conversation(id)?.head).contains(&seq) {
             return Ok(None);
         }
-        let event = decoded(&self.event(id, seq)?)?;
-        let root = self.thread_of(id, &event)?.unwrap_or(seq);
+        let event = decoded(&self.tx.event(id, seq)?)?;
+        let root = self.tx.thread_of(id, &event)?.unwrap_or(seq);
         // An account that has joined after the root can still be asked something in its thread.
         let replies = self.thread(id, root)?.replies;
         let takes_part = |row: &MemberRow| row.may_see(seq) || replies.iter().any(|reply| row.may_see(reply.seq));
-        Ok((event.kind == EventKind::Message && self.find_member(id, account)?.is_some_and(takes_part)).then_some(root))
-    }
-
-    /// Returns the root if the event is a reply. Earlier apply versions did not check the
-    /// extension, so only the reference proves it.
-    pub(crate) fn thread_of(&self, id: ConversationId, event: &Event) -> Result<Option<Seq>, ReadError> {
-        let Some(root) = event.extensions.thread().filter(|_| event.kind == EventKind::Message) else {
-            return Ok(None);
-        };
-        Ok(self.appended_row(&keys::reference(self.rows.partition, id, root, event.seq))?.map(|_| root))
+        Ok((event.kind == EventKind::Message && self.tx.find_member(id, account)?.is_some_and(takes_part))
+            .then_some(root))
     }
 
     pub(crate) fn reply(
@@ -86,18 +77,18 @@ impl<S: StateRead> Applier<'_, S> {
         thread.replies.push(reply);
         thread.replies.drain(..thread.replies.len().saturating_sub(NEWEST_REPLIES));
         for account in thread.followers.iter().chain(mentioned) {
-            if self.find_member(id, *account)?.is_some_and(|row| row.unread_in(root).is_none()) {
+            if self.tx.find_member(id, *account)?.is_some_and(|row| row.unread_in(root).is_none()) {
                 self.mention(id, *account, reply)?;
             }
         }
         self.put_thread(id, root, &thread);
-        self.put_reference(id, root, reply.seq);
+        self.tx.put_reference(id, root, reply.seq);
         Ok(())
     }
 
     /// Applies the mentions that an edit adds to a reply, and those that it removes. The reply does
     /// not become unread again for a follower.
-    pub(crate) fn edit_reply(
+    pub(super) fn edit_reply(
         &mut self,
         id: ConversationId,
         reply: Mention,
@@ -105,19 +96,22 @@ impl<S: StateRead> Applier<'_, S> {
         removed: &[AccountId],
     ) -> Result<(), ReadError> {
         let root = reply.thread;
-        let (mut thread, guests) = (self.thread(id, root)?, self.guests(id, root)?);
+        let mut thread = self.thread(id, root)?;
+        let guests = self.guests(id, root)?;
         for account in removed.iter().copied() {
             let is_guest = guests.contains(&(account, reply.seq));
             thread.followers.retain(|follower| !is_guest || *follower != account);
             let is_void = |row: &MemberRow| row.unread_in(root).is_some_and(|first| is_guest || first == reply.seq);
-            if !thread.followers.contains(&account) && self.find_member(id, account)?.is_some_and(is_void) {
-                self.own_change(id, account, |member| member.mentions.retain(|one| one.thread != root))?;
+            if !thread.followers.contains(&account) && self.tx.find_member(id, account)?.is_some_and(is_void) {
+                self.tx.own_change(id, account, |member| member.mentions.retain(|one| one.thread != root))?;
             }
         }
         self.add_guests(id, &thread, reply, added)?;
         for account in added.iter().filter(|account| !thread.followers.contains(account)) {
-            if self.find_member(id, *account)?.is_some_and(|row| row.unread_in(root).is_none()) {
-                self.own_change(id, *account, |row| insert_mention(&mut row.mentions, reply, limits::UNREAD_MENTIONS))?;
+            if self.tx.find_member(id, *account)?.is_some_and(|row| row.unread_in(root).is_none()) {
+                self.tx.own_change(id, *account, |row| {
+                    insert_mention(&mut row.mentions, reply, limits::UNREAD_MENTIONS);
+                })?;
             }
         }
         self.follow(id, &mut thread, added)?;
@@ -136,8 +130,8 @@ impl<S: StateRead> Applier<'_, S> {
         let mut thread = self.thread(id, root)?;
         thread.replies.retain(|other| other.seq != reply);
         for account in thread.followers.iter().chain(mentioned).copied() {
-            if self.find_member(id, account)?.is_some_and(|row| row.unread_in(root) == Some(reply)) {
-                self.own_change(id, account, |member| member.pass_replies(account, root, &thread, reply))?;
+            if self.tx.find_member(id, account)?.is_some_and(|row| row.unread_in(root) == Some(reply)) {
+                self.tx.own_change(id, account, |member| member.pass_replies(account, root, &thread, reply))?;
             }
         }
         self.put_thread(id, root, &thread);
@@ -152,7 +146,7 @@ impl<S: StateRead> Applier<'_, S> {
         mut read: Seq,
         follow: Option<bool>,
     ) -> Result<ConversationOutcome, ReadError> {
-        if let Err(code) = self.end_for_member(id, account)? {
+        if let Err(code) = self.tx.end_for_member(id, account)? {
             return Ok(failed(code));
         }
         if let Some(follow) = follow {
@@ -173,9 +167,9 @@ impl<S: StateRead> Applier<'_, S> {
             self.put_thread(id, root, &thread);
         }
         let is_marked = |one: &Mention| one.thread != Seq(0) && [one.thread, Seq(0)].contains(&root) && one.seq <= read;
-        for entry in self.member(id, account)?.mentions.clone().into_iter().filter(is_marked) {
+        for entry in self.tx.member_mut(id, account)?.mentions.clone().into_iter().filter(is_marked) {
             let thread = self.thread(id, entry.thread)?;
-            self.own_change(id, account, |member| member.pass_replies(account, entry.thread, &thread, read))?;
+            self.tx.own_change(id, account, |member| member.pass_replies(account, entry.thread, &thread, read))?;
         }
         Ok(ConversationOutcome::Done)
     }
@@ -189,7 +183,7 @@ impl<S: StateRead> Applier<'_, S> {
     ) -> Result<(), ReadError> {
         for account in std::mem::take(&mut thread.followers).into_iter().chain(accounts.into_iter().copied()) {
             let has_room = thread.followers.len() < limits::THREAD_FOLLOWERS && !thread.followers.contains(&account);
-            if has_room && self.find_member(id, account)?.is_some_and(MemberRow::is_member) {
+            if has_room && self.tx.find_member(id, account)?.is_some_and(MemberRow::is_member) {
                 thread.followers.push(account);
             }
         }
@@ -219,32 +213,32 @@ impl<S: StateRead> Applier<'_, S> {
         root: Seq,
         change: impl FnOnce(&mut Vec<(AccountId, Seq)>),
     ) -> Result<(), ReadError> {
-        if self.row.apply_version < WITH_VISIBLE_UNREAD {
+        if self.tx.version() < WITH_VISIBLE_UNREAD {
             return Ok(());
         }
         let before = self.guests(id, root)?;
         let mut guests = before.clone();
         change(&mut guests);
         if guests != before {
-            let row = GuestsRow { guests }.encode(self.row.apply_version);
-            self.append_row(keys::guests(self.rows.partition, id, root), row);
+            let row = GuestsRow { guests }.encode(self.tx.version());
+            self.tx.append_row(keys::guests(self.tx.partition(), id, root), row);
         }
         Ok(())
     }
 
     fn guests(&self, id: ConversationId, root: Seq) -> Result<Vec<(AccountId, Seq)>, ReadError> {
-        let row = self.appended_row(&keys::guests(self.rows.partition, id, root))?;
+        let row = self.tx.appended_row(&keys::guests(self.tx.partition(), id, root))?;
         Ok(row.map(|row| GuestsRow::decode(&row)).transpose()?.unwrap_or_default().guests)
     }
 
     fn thread(&self, id: ConversationId, root: Seq) -> Result<ThreadRow, ReadError> {
-        match self.appended_row(&keys::thread(self.rows.partition, id, root))? {
+        match self.tx.appended_row(&keys::thread(self.tx.partition(), id, root))? {
             Some(row) => ThreadRow::decode(&row),
-            None => Ok(ThreadRow::new(read::EventPrefix::of(&self.event(id, root)?.body())?.author)),
+            None => Ok(ThreadRow::new(read::EventPrefix::of(&self.tx.event(id, root)?.body())?.author)),
         }
     }
 
     fn put_thread(&mut self, id: ConversationId, root: Seq, thread: &ThreadRow) {
-        self.append_row(keys::thread(self.rows.partition, id, root), thread.encode(self.row.apply_version));
+        self.tx.append_row(keys::thread(self.tx.partition(), id, root), thread.encode(self.tx.version()));
     }
 }

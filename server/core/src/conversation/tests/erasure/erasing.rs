@@ -9,12 +9,12 @@ use crate::command::{ConversationOutcome, Effect};
 use crate::conversation::erasure_step;
 use crate::conversation::tests::support::*;
 
-pub(in crate::conversation) fn text(post: Post, text: &str) -> Post {
+pub(crate) fn text(post: Post, text: &str) -> Post {
     Post { body: text.as_bytes().to_vec().into(), ..post }
 }
 
 /// Returns the texts of all events. `-` stands for an erased one.
-pub(in crate::conversation) fn texts(world: &World, id: ConversationId) -> Vec<String> {
+pub(crate) fn texts(world: &World, id: ConversationId) -> Vec<String> {
     let text = |event: &Event| match event.content_type {
         ContentType::Erased => {
             assert!(event.body.is_empty() && event.mentions.is_empty());
@@ -92,7 +92,7 @@ fn older_apply_versions_erase_nothing() {
 }
 
 /// Erases Alice's account in a conversation.
-pub(in crate::conversation) fn erase_alice(world: &mut World, id: ConversationId) {
+pub(crate) fn erase_alice(world: &mut World, id: ConversationId) {
     let mut next = Some(Seq(1));
     while let Some(from) = next {
         let step = erasure_step(&world.store, PARTITION, id, alice().account, from).unwrap();

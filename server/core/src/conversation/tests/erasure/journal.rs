@@ -6,7 +6,7 @@ use rove_protocol::registry::{EventKind, Role};
 
 use super::retracting::sweep;
 use crate::command::{Actor, ConversationCommand};
-use crate::conversation::erasure::journal::STEP_MEMBERS;
+use crate::conversation::state::STEP_MEMBERS;
 use crate::conversation::tests::files::group;
 use crate::conversation::tests::support::*;
 use crate::conversation::{purge_step, read};

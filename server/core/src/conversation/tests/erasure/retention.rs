@@ -8,7 +8,7 @@ use rove_protocol::registry::{ContentType, ErrorCode, EventKind, Role, Setting};
 use crate::apply_version::{FIRST, WITH_RETENTION};
 use crate::command::import::Imported;
 use crate::command::{Actor, ConversationCommand, ConversationOutcome, Effect};
-use crate::conversation::erasure::erase_account::{STEP_BYTES, STEP_EVENTS};
+use crate::conversation::erasure::{STEP_BYTES, STEP_EVENTS};
 use crate::conversation::tests::files::{edit, group, with_files};
 use crate::conversation::tests::import::{channel, command, old};
 use crate::conversation::tests::support::*;
@@ -19,19 +19,13 @@ fn limited(keep_s: u64, command: &ConversationCommand) -> ConversationCommand {
 }
 
 impl World {
-    pub(in crate::conversation) fn post_limited(
-        &mut self,
-        keep_s: u64,
-        id: ConversationId,
-        actor: Actor,
-        post: &Post,
-    ) -> Seq {
+    pub(crate) fn post_limited(&mut self, keep_s: u64, id: ConversationId, actor: Actor, post: &Post) -> Seq {
         let command = self.checked(post_command(id, actor, writer_of(actor), post), true);
         posted(self.run(limited(keep_s, &command))).seq
     }
 
     /// Purges the partition. Returns what the steps have found, and the size of each command.
-    pub(in crate::conversation) fn purge(&mut self, before_ms: u64) -> (PurgeCount, Vec<usize>) {
+    pub(crate) fn purge(&mut self, before_ms: u64) -> (PurgeCount, Vec<usize>) {
         let (mut found, mut sizes, mut after) = (PurgeCount::default(), Vec::new(), None);
         loop {
             let step = purge_step(&self.store, PARTITION, before_ms, after).unwrap();

@@ -8,17 +8,17 @@ use rove_protocol::registry::{ContentType, ErrorCode, EventKind, PostExtension, 
 
 use super::erasing::{erase_alice, text, texts};
 use crate::command::ConversationCommand;
-use crate::conversation::erasure::reactions::STEP_REFERENCES;
 use crate::conversation::read;
+use crate::conversation::state::STEP_REFERENCES;
 use crate::conversation::tests::files::{edit, group, with_files};
 use crate::conversation::tests::support::*;
 
-pub(in crate::conversation) fn reaction(no: u64, seq: u64, body: &str) -> Post {
+pub(crate) fn reaction(no: u64, seq: u64, body: &str) -> Post {
     text(about(no, EventKind::Reaction, seq), body)
 }
 
 /// Does the work that commands have postponed.
-pub(in crate::conversation) fn sweep(world: &mut World) {
+pub(crate) fn sweep(world: &mut World) {
     let due = read::expired(&world.store, PARTITION, u64::MAX, 9).unwrap();
     assert!(!due.is_empty());
     world.run(ConversationCommand::Expire { due });

@@ -11,7 +11,7 @@ use rove_protocol::registry::{ErrorCode, EventKind, Role, Setting};
 use crate::apply_version::WITH_SHARED_HISTORY;
 use crate::command::ConversationOutcome::Done;
 use crate::command::{Actor, ConversationCommand};
-use crate::conversation::membership::shared_history::PERIODS;
+use crate::conversation::membership::PERIODS;
 use crate::conversation::read::{self, ThreadCursor, ThreadSearch};
 use crate::conversation::tests::import;
 use crate::conversation::tests::support::*;

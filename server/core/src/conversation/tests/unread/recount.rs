@@ -10,7 +10,7 @@ use rove_protocol::registry::{ContentType, EventKind, Role};
 use crate::apply_version::WITH_EXACT_UNREAD;
 use crate::command::{Actor, ConversationCommand};
 use crate::conversation::tests::support::*;
-use crate::conversation::unread::counts::SEARCHED_EVENTS;
+use crate::conversation::unread::SEARCHED_EVENTS;
 
 #[derive(Debug, Clone, Copy)]
 enum Act {
