@@ -1,16 +1,18 @@
 #!/usr/bin/env python3
-"""Checks the structure of the client core.
+"""Checks the structure of the client core, and that of the server core's conversations.
 
-- No type with state has more than 100 methods.
+- No type with state has more than 100 methods. A free function counts for its first parameter.
 - The files with the methods of one type do not call each other in a circle. Imports do not show
   such calls, so `circles.py` cannot find them.
 - The layers of `client/conversations/` import only lower ones, and features import no circle.
+- The parts of the server's `conversation/` import only lower ones, and no two name the same keys.
 
-Usage: `layers.py [SOURCE]`. `scripts/layers_test.py` tests this script.
+Usage: `layers.py [WORKSPACE]`. `scripts/layers_test.py` tests this script.
 """
 
 from __future__ import annotations
 
+import re
 import sys
 from collections.abc import Iterator
 from pathlib import Path
@@ -21,13 +23,34 @@ from circles import Crate, absolute, circles, group_end, tokenize
 METHODS = 100
 # It has no state, and one method for each call of an app.
 FACADE = "Api"
+# These would exceed the limit with their free functions, so only their methods count.
+ONLY_METHODS = ("Client", "Io", "Table")
 CONVERSATIONS = ("client", "conversations")
 # The lowest first. All other modules are above these.
 LAYERS = ("table", "exchange", "base", "features")
+# The parts of the server's state machine, the lowest first.
+PARTS = (
+    "state",
+    "files",
+    "encryption",
+    "unread",
+    "records",
+    "erasure",
+    "membership",
+    "posts",
+    "import",
+    "app",
+    "machine",
+)
+# These names of `keys.rs` belong to no single table or part.
+SHARED_KEYS = ("key", "partition", "account_of_member")
 
 
 class Block(NamedTuple):
-    """An `impl` block, with the methods that it defines and those that it calls on `self`."""
+    """An `impl` block, with the methods that it defines and those that it calls on `self`.
+
+    A free function is a block of its own.
+    """
 
     file: Path
     methods: list[str]
@@ -38,6 +61,7 @@ def blocks(source: Path) -> dict[tuple[Path, str], list[Block]]:
     """Returns the blocks of each type. Of types with the same name, a block has the nearest."""
     defined: dict[str, list[Path]] = {}
     found: list[tuple[str, Block]] = []
+    functions: list[tuple[str, Block]] = []
     for file in sorted(path.relative_to(source) for path in source.rglob("*.rs")):
         if "tests" in file.with_suffix("").parts:
             continue
@@ -49,7 +73,11 @@ def blocks(source: Path) -> dict[tuple[Path, str], list[Block]]:
                 defined.setdefault(words[at + 1], []).append(file)
             elif words[at] == "{" and "impl" in words[head:at] and "fn" not in words[head:at]:
                 found.append((type_of(words[head:at]), block(file, words[at:end])))
+            elif words[at] == "{" and "fn" in words[head:at]:
+                start = words.index("fn", head)
+                functions.append((first_parameter(words[start:at]), Block(file, [f"fn {words[start + 1]}"], set())))
             at, head = end, end if words[at] in ("{", ";") else head
+    found += [(name, one) for name, one in functions if name in defined and name not in ONLY_METHODS]
     types: dict[tuple[Path, str], list[Block]] = {}
     for name, one in found:
         homes = [(nearness(home, one.file), home) for home in defined.get(name, [one.file])]
@@ -68,6 +96,19 @@ def type_of(head: list[str]) -> str:
         depth += (word == "<") - (word == ">")
         name = word if depth == 0 and word.isidentifier() else name
     return name
+
+
+def first_parameter(signature: list[str]) -> str:
+    """Returns the name of the type of a function's first parameter."""
+    outside: list[str] = []
+    depth = 0
+    for at, word in enumerate(signature):
+        depth += (word == "<") - (word == ">" and signature[at - 1] != "-")
+        if depth == 0 and word in (",", ")"):
+            break
+        if depth == 0 and word.isidentifier():
+            outside.append(word)
+    return outside[-1]
 
 
 def block(file: Path, words: list[str]) -> Block:
@@ -110,9 +151,28 @@ def layer_faults(source: Path) -> Iterator[str]:
     yield from (f"features import in a circle: {circle}" for circle in described(features))
 
 
+def part_faults(source: Path) -> Iterator[str]:
+    for user, imported in Crate(source, source / "lib.rs").imports(("conversation",)).items():
+        for used, place in imported.items():
+            if user in PARTS and used in PARTS[PARTS.index(user) + 1 :]:
+                yield f"{place}: {user} imports {used}, which is above it"
+
+
+def key_faults(folder: Path) -> Iterator[str]:
+    owners: dict[str, str] = {}
+    for part in PARTS:
+        for file in sorted([*folder.glob(f"{part}.rs"), *folder.glob(f"{part}/**/*.rs")]):
+            for key in sorted(set(re.findall(r"\bkeys::(table::\w+|[a-z_]+)", file.read_text(encoding="utf-8")))):
+                if key not in SHARED_KEYS and owners.setdefault(key, part) != part:
+                    yield f"{file.relative_to(folder)}: {part} names keys::{key}, which belongs to {owners[key]}"
+
+
 def main() -> int:
-    source = Path(sys.argv[1] if len(sys.argv) > 1 else Path(__file__).parent.parent / "client-lib/core/src")
-    faults = [*type_faults(source), *layer_faults(source)]
+    workspace = Path(sys.argv[1] if len(sys.argv) > 1 else Path(__file__).parent.parent)
+    client = workspace / "client-lib/core/src"
+    server = workspace / "server/core/src"
+    faults = [*type_faults(client), *layer_faults(client)]
+    faults += [*type_faults(server / "conversation"), *part_faults(server), *key_faults(server / "conversation")]
     for fault in faults:
         print(fault, file=sys.stderr)
     return 1 if faults else 0

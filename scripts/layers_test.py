@@ -7,10 +7,15 @@ import tempfile
 import unittest
 from pathlib import Path
 
-HOME = "client/conversations/"
+HOME = "client-lib/core/src/client/conversations/"
+SERVER = "server/core/src/conversation/"
 FILES = {
-    "lib.rs": "mod client;",
-    "client/mod.rs": "mod conversations;",
+    "server/core/src/lib.rs": "mod conversation;",
+    SERVER + "mod.rs": "mod state; mod posts; pub use posts::check;",
+    SERVER + "state.rs": "struct Log; impl Log { fn low(&self) { keys::event(); } }",
+    SERVER + "posts/mod.rs": "use super::state::Log; impl Log { fn high(&self) { self.low(); } }",
+    "client-lib/core/src/lib.rs": "mod client;",
+    "client-lib/core/src/client/mod.rs": "mod conversations;",
     HOME + "mod.rs": "mod table; mod exchange; mod features; use features::a; struct Root;",
     HOME + "table.rs": "pub struct Table; impl Table { fn low(&self) {} }",
     HOME + "exchange.rs": "use super::table::Table; impl Table { fn high(&self) { self.low(); } }",
@@ -20,10 +25,10 @@ FILES = {
 }
 
 
-def check(file: str, code: str) -> str:
+def check(file: str, code: str, home: str = HOME) -> str:
     """Runs the script with this code at the end of a file, and returns what it prints."""
     with tempfile.TemporaryDirectory() as folder:
-        for path, content in {**FILES, HOME + file: FILES[HOME + file] + code}.items():
+        for path, content in {**FILES, home + file: FILES[home + file] + code}.items():
             Path(folder, path).parent.mkdir(parents=True, exist_ok=True)
             Path(folder, path).write_text(content, encoding="utf-8")
         script = Path(__file__).with_name("layers.py")
@@ -54,6 +59,22 @@ class Layers(unittest.TestCase):
         self.assertEqual(check("features/a.rs", methods(98)), "")
         self.assertIn("Table has 101 methods", check("features/a.rs", methods(99)))
         self.assertEqual(check("features/b.rs", "struct Table;" + methods(99)), "")
+
+    def test_a_free_function_counts_for_its_first_parameter(self) -> None:
+        full = "fn f(log: &Log) {}" * 98
+        self.assertEqual(check("state.rs", full + "fn g(a: u8, log: &Log) {} fn h() -> Log {}", SERVER), "")
+        for last in ("fn g(log: Log) {}", "pub(crate) fn g<F: Fn(u8) -> u8>(log: &mut state::Log<'_, F>, a: u8) {}"):
+            self.assertIn("Log has 101 methods", check("state.rs", full + last, SERVER))
+        self.assertIn("B has 101 methods", check("features/b.rs", "fn f(b: &B) {}" * 101))
+
+    def test_the_parts_of_the_server_call_in_one_direction(self) -> None:
+        for use in ("use crate::conversation::posts::Posts;", "use super::check;"):
+            self.assertIn("state imports posts", check("state.rs", use, SERVER))
+        self.assertIn("Log calls in a circle", check("state.rs", "impl Log { fn up(&self) { self.high(); } }", SERVER))
+
+    def test_only_one_part_names_a_key(self) -> None:
+        self.assertIn("belongs to state", check("posts/mod.rs", "fn f() { keys::event(); }", SERVER))
+        self.assertEqual(check("posts/mod.rs", "fn f() { keys::writer(); }", SERVER), "")
 
 
 if __name__ == "__main__":

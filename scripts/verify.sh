@@ -56,7 +56,7 @@ verify_sources() {
     if "$(python)" --version >/dev/null 2>&1; then
         check "import circles" "$(python)" scripts/circles.py
         check "test of the check of circles" "$(python)" -B scripts/circles_test.py
-        check "layers of the client core" "$(python)" -B scripts/layers.py
+        check "layers of the cores" "$(python)" -B scripts/layers.py
         check "test of the check of layers" "$(python)" -B scripts/layers_test.py
         check "test of the roaming benchmark" "$(python)" -B benches/roaming/model_test.py
         check "test of the failover benchmark" "$(python)" -B benches/failover/gaps_test.py
