@@ -129,7 +129,7 @@ def python(code: Code) -> None:
     # Makes feeds asynchronous iterators, and clients asynchronous context managers.
     code.complete("import asyncio\n", "import asyncio\nfrom ._lists import Closes, Items, Lists\n")
     inherited = {"ConversationFeed": "Lists[ConversationSummary]", "TimelineFeed": "Lists[TimelineItem]", "PeopleFeed": "Lists[Person]"}
-    inherited.update(UnreadFeed="Lists[TotalUnread]", Signals="Items[Signal]")
+    inherited.update(UnreadFeed="Lists[TotalUnread]", MessageFeed="Lists[WatchedMessage]", Signals="Items[Signal]")
     for name, base in {**inherited, "Client": "Closes"}.items():
         code.complete(f"class {name}({name}Protocol):", f"class {name}({name}Protocol, {base}):")
     # If a call is cancelled when its result is ready, UniFFI drops the result without freeing it.
@@ -172,7 +172,7 @@ def swift(code: Code) -> None:
     # so that a message in progress is sent.
     waits = ["next", "stateAfter", "presenceAfter", "connected", "synced", "posted", "outdated"]
     waits += ["preview", "readFile", "saveFile", "picture", "avatar"]
-    feeds = 5
+    feeds = 6
     # Matches the rest of the function, up to the `}` at the start of a line. Each feed has a
     # `next`.
     code.replace(

@@ -12,6 +12,7 @@ pub(crate) use rove_client_core::encryption::{EncryptionNotice, EncryptionStatus
 pub(crate) use rove_client_core::error::{Error, Outage, OutageCause};
 pub(crate) use rove_client_core::feed::FeedState;
 pub(crate) use rove_client_core::feed::timeline::{End, LINES};
+pub(crate) use rove_client_core::feed::watch::{MessageWatch, MessageWatches, WatchedMessage};
 pub(crate) use rove_client_core::files::{Attachment, Progress};
 pub(crate) use rove_client_core::format::{Span, SpanKind, spans};
 pub(crate) use rove_client_core::join::{GroupLink, GroupPreview, Joined, LinkOptions};
@@ -127,6 +128,17 @@ pub(crate) fn saved_draft(
     (it.text, it.verbatim, it.reply) = (text.to_owned(), verbatim, reply);
     (it.edit, it.edit_text) = (edit, edit_text.map(str::to_owned));
     it
+}
+
+fn message_watch(
+    conversation: ConversationId,
+    position: Option<Seq>,
+    id: Option<ItemId>,
+    has_copy: bool,
+    expires_ms: Option<u64>,
+) -> MessageWatch {
+    let item = position.map(ItemId::Event).or(id).unwrap_or(ItemId::Event(Seq(0)));
+    if has_copy { MessageWatch::of_copy(conversation, item, expires_ms) } else { MessageWatch::new(conversation, item) }
 }
 
 fn text_of(content: &Content) -> String {

@@ -18,6 +18,7 @@ mod push;
 mod requests;
 mod search;
 mod unsent;
+mod watches;
 
 use std::fmt;
 use std::net::UdpSocket;
@@ -276,8 +277,9 @@ impl Client {
     }
 
     /// Returns a number for each message, which changes when the message may have been edited or
-    /// removed. It starts at 0. An app that holds a message outside of a feed, such as a search
-    /// result, then loads it again. The call reads only memory, so it may be made every second.
+    /// removed. It starts at 0.
+    ///
+    /// Deprecated: [`Client::watch_messages`] reports the changes without polling.
     pub fn revisions(&self, id: ConversationId, seqs: &[Seq]) -> Vec<u64> {
         self.inner.client().revisions(id, seqs)
     }

@@ -78,6 +78,7 @@ pub use rove_client_core::encryption::{
     EncryptionNotice, EncryptionStatus, KeyWarning, Protection, Readers, SafetyNumber,
 };
 pub use rove_client_core::error::{Error, ErrorKind, Obstacle, Outage, OutageCause, describe, describe_wait};
+pub use rove_client_core::feed::watch::{MessageWatch, WatchedMessage};
 pub use rove_client_core::feed::{Change, FeedState};
 pub use rove_client_core::files::{AvatarId, Format, Progress, clean_name};
 pub use rove_client_core::format::{Span, SpanKind, Style, has_marks, spans};

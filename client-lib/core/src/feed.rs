@@ -8,6 +8,7 @@
 pub mod list;
 pub mod timeline;
 pub(crate) mod total;
+pub mod watch;
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -7,11 +7,11 @@ use rove_client::{Client as RustClient, ConnectionState as RustState, Error, Pro
 
 use crate::conversation::Conversation;
 use crate::error::RoveError;
-use crate::feed::{ConversationFeed, UnreadFeed};
+use crate::feed::{ConversationFeed, MessageFeed, UnreadFeed};
 use crate::options::Options;
 use crate::runtime::{run, wait};
 use crate::slot::Slot;
-use crate::types::app::{ConnectionState, Filter, History, Presence};
+use crate::types::app::{ConnectionState, Filter, History, MessageWatch, Presence};
 use crate::types::{AccountId, ConversationId, PresenceMap, Show, conversation_query, take};
 
 /// One device of one account, with its store and its connection.
@@ -221,6 +221,17 @@ impl Client {
     pub fn total_unread(&self) -> Result<Arc<UnreadFeed>, RoveError> {
         let client = self.get()?;
         Ok(UnreadFeed::new(client.total_unread(), client, ()))
+    }
+
+    /// Returns a feed of single messages, such as quotes, pins or search results. It follows their
+    /// edits, deletions and expiry, also in closed conversations, but not their reactions or
+    /// replies.
+    ///
+    /// The list begins empty, and gets an entry for each message that was loaded or is gone, in the
+    /// order of `watches`. A load that needs the server waits for a connection.
+    pub fn watch_messages(&self, watches: Vec<MessageWatch>) -> Result<Arc<MessageFeed>, RoveError> {
+        let client = self.get()?;
+        Ok(MessageFeed::new(client.watch_messages(take(&watches)?)?, client, ()))
     }
 
     /// Opens a conversation by its id and keeps it up to date. If it is on this device, no

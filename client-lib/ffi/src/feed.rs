@@ -18,7 +18,7 @@ use tokio_util::sync::CancellationToken;
 use crate::error::RoveError;
 use crate::runtime::{run, wait};
 use crate::slot::Slot;
-use crate::types::app::{ConversationSummary, Person, TimelineItem, TotalUnread};
+use crate::types::app::{ConversationSummary, Person, TimelineItem, TotalUnread, WatchedMessage};
 use crate::types::{ConversationId, Show, entry, take};
 
 /// A feed, with the changes that the app may not have applied yet.
@@ -259,6 +259,12 @@ feed! {
     /// A list with one item: what is unread in all conversations.
     UnreadFeed, UnreadChanges, UnreadChange, TotalUnread, (),
     |_, (), total: rove_client::TotalUnread| total.show()
+}
+
+feed! {
+    /// The watched messages that were loaded or are gone.
+    MessageFeed, MessageChanges, MessageChange, WatchedMessage, (),
+    |client: &Client, (), message: rove_client::WatchedMessage| (&message, client).show()
 }
 
 #[uniffi::export]

@@ -83,7 +83,7 @@ impl<T> Feed<T> {
         Self::open_with(client, |id| Command::OpenFeed(id, shows), version, conversation, take)
     }
 
-    fn open_with(
+    pub(super) fn open_with(
         client: &Client,
         command: impl FnOnce(FeedId) -> Command,
         version: watch::Receiver<Version>,

@@ -236,6 +236,18 @@ export class Client {
     return new Feed(this.#caller, { shows: "totalUnread" });
   }
 
+  /**
+   * Returns a feed of single messages, such as quotes, pins or search results. It follows their
+   * edits, deletions and expiry, also in closed conversations, but not their reactions or
+   * replies.
+   *
+   * The list begins empty, and gets an entry for each message that was loaded or is gone, in the
+   * order of `watches`. A load that needs the server waits for a connection.
+   */
+  watchMessages(watches: readonly T.MessageWatch[]): Feed<T.WatchedMessage> {
+    return new Feed(this.#caller, { shows: "messages", watches });
+  }
+
   /** Opens a conversation. If it is on this device, no connection is needed. */
   conversation(id: string): Promise<Conversation> {
     return this.#open(this.#caller.call("conversation", { conversation: id }));

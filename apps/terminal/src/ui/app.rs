@@ -25,7 +25,7 @@ use futures::StreamExt as _;
 use jiff::tz::TimeZone;
 use rove_client::ids::{AccountId, ConversationId, Seq};
 use rove_client::registry::{ErrorCode, Role};
-use rove_client::{AccountInfo, Change, Client, ConnectionState, ConversationSummary, Feed, PresenceMap, TimelineItem};
+use rove_client::{AccountInfo, Change, Client, ConnectionState, ConversationSummary, Feed, PresenceMap};
 #[cfg(unix)]
 use tokio::signal::unix::{SignalKind, signal};
 #[cfg(windows)]
@@ -122,8 +122,6 @@ enum Done {
     Outsiders(ConversationId, Vec<String>),
     /// A post without an item in the timeline has failed.
     NotPosted(String),
-    /// The message of a stored reply or edit.
-    Subject(copies::MessageKey, Box<Result<Option<TimelineItem>, rove_client::Error>>),
     LinkCreated(ConversationId),
     /// With the [`App::visit`] in which the task began.
     Loaded(u64, Result<jumps::Loaded, rove_client::Error>),
@@ -133,7 +131,6 @@ enum Done {
     Seen(u64, Seq, Option<bool>),
     Searched(Box<search::Step>),
     File(files::FileDone),
-    Reloaded(copies::Reloaded),
     Nothing,
 }
 
@@ -214,6 +211,7 @@ impl App {
             self.follow_finder();
             self.ask_for_names();
             self.load_previews();
+            self.watch_copies()?;
             screen.terminal().draw(|frame| render::render(&self.state, frame))?;
             self.begin_glance();
             let go_on = tokio::select! {
@@ -246,6 +244,10 @@ impl App {
                     self.refresh_pane();
                     true
                 }
+                messages = self.copies.changed() => {
+                    self.reloaded(messages.map_err(|_| self.closed())?);
+                    true
+                }
                 Some(done) = self.jobs.join_next(), if !self.jobs.is_empty() => {
                     if let Ok(done) = done {
                         self.done(done).await?;
@@ -255,10 +257,8 @@ impl App {
                 _ = tick.tick() => {
                     self.tick();
                     self.tick_files();
-                    self.check_copies();
                     self.refresh_details();
                     self.follow_lost();
-                    self.load_subject();
                     self.resume_refused_edit().await?;
                     self.save_drafts().await?;
                     true
@@ -418,7 +418,6 @@ impl App {
             Done::People(id, found) => self.people_found(id, found),
             Done::Outsiders(id, handles) if self.is_open(id) => self.state.offer_to_add(&handles),
             Done::NotPosted(notice) => self.state.notice = Some(notice),
-            Done::Subject(key, message) => self.subject_loaded(key, &message),
             Done::LinkCreated(id) if self.is_open(id) => {
                 self.refresh_details();
                 self.state.show_page(Page::Link);
@@ -426,7 +425,6 @@ impl App {
             Done::Loaded(visit, result) if visit == self.visit => self.loaded(result),
             Done::Following(visit, following) if visit == self.visit => self.set_following(following),
             Done::Offered(offer) => self.offer(offer).await?,
-            Done::Reloaded(messages) => self.reloaded(&messages),
             Done::Searched(step) => self.searched(*step),
             Done::File(done) => self.file_done(done).await?,
             Done::Seen(visit, last, is_read) if visit == self.visit => self.seen(last, is_read),

@@ -4,8 +4,7 @@ import { useLayoutEffect } from "preact/hooks";
 import type { Conversation, DraftSubject, RefusedEdit, TimelineItem } from "rove-client";
 import { copy } from "../platform/files.ts";
 import { watch } from "../state/copies.ts";
-import { attempt, describe, ignore } from "../state/errors.ts";
-import { connection } from "../state/session.ts";
+import { attempt, describe } from "../state/errors.ts";
 import { IconButton } from "../ui/basics.tsx";
 import { Icon } from "../ui/icon.tsx";
 import { t } from "../ui/language.ts";
@@ -53,42 +52,17 @@ function update(draft: Draft, id: string, item?: TimelineItem): void {
   } else if (!item) draft.change({ reply: undefined });
 }
 
-/** Loads a subject that the timeline lacks. Returns nothing if it is gone, and fails in doubt. */
-async function load(
-  { chat: { conversation }, draft }: Editor,
-  subject: DraftSubject,
-): Promise<TimelineItem | undefined> {
-  let { position } = subject;
-  if (!position) {
-    const item = (await recentItems(conversation, draft.empty.thread)).find(({ id }) => id === subject.id);
-    if (item) return item;
-    // The client knows the position of a subject that was posted meanwhile.
-    await save(draft);
-    const stored = (await conversation.summary()).drafts.flatMap(({ edit, reply }) => [edit, reply]);
-    position = stored.find((other) => other?.id === subject.id)?.position;
-  }
-  return position ? conversation.message(position) : undefined;
-}
-
 function useSubject(editor: Editor): void {
-  const { chat, pane, draft } = editor;
+  const { pane, draft } = editor;
   const { edit, reply } = draft.content.value;
   const subject = edit ?? reply;
   const near = subject && pane.items.value.find(({ id }) => id === subject.id);
   useLayoutEffect(() => {
     if (!subject) return undefined;
     if (near) return update(draft, subject.id, near);
-    let isCurrent = true;
-    let stop: (() => void) | undefined;
     const onLoad = (item?: TimelineItem) => update(draft, subject.id, item);
-    load(editor, subject).then((item) => {
-      if (!isCurrent) return;
-      onLoad(item);
-      const { position, expiresMs } = item ?? {};
-      if (position) stop = watch({ conversation: draft.conversation, position, expiresMs, onLoad });
-    }, ignore);
-    return () => ((isCurrent = false), stop?.());
-  }, [subject?.id, subject?.position, !edit, near, chat.summary.value.queued, connection.value.status === "connected"]);
+    return watch({ ...subject, conversation: draft.conversation, isMissing: true, onLoad });
+  }, [subject?.id, subject?.position, !edit, near]);
   // The message may be deleted before the user returns.
   useLayoutEffect(() => () => ((draft.known.value = undefined), void save(draft)), []);
 }

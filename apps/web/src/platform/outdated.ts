@@ -1,7 +1,7 @@
 // Closes the notifications whose messages are read, deleted, edited or gone, also those of pushes.
 
 import type { ConversationSummary, TimelineItem } from "rove-client";
-import { look, watch } from "../state/copies.ts";
+import { watch } from "../state/copies.ts";
 import { ignore } from "../state/errors.ts";
 import { connection } from "../state/session.ts";
 import { hasEnded, isOutdated, isRead } from "./alert-rules.ts";
@@ -17,7 +17,6 @@ interface Watched {
   /** The loaded messages, in the order of the notification's data. */
   items: (TimelineItem | undefined)[];
   isOutdated?: boolean;
-  isLooking?: boolean;
   wasListed?: boolean;
   stops: (() => void)[];
 }
@@ -92,7 +91,7 @@ function follow({ tag, data }: Notification, entry: Watched): void {
       watch({
         conversation: tag,
         position,
-        revision: -1,
+        isMissing: true,
         onLoad(item) {
           entry.items[index] = item;
           entry.isOutdated ||= isOutdated(item, text);
@@ -101,9 +100,4 @@ function follow({ tag, data }: Notification, entry: Watched): void {
       }),
     );
   }
-  if (entry.isLooking) return;
-  entry.isLooking = true;
-  void look(tag)
-    .catch(ignore)
-    .then(() => (entry.isLooking = false));
 }

@@ -14,7 +14,7 @@ impl Client {
     /// Commands that do not return early are answered at once.
     pub(super) fn command(&mut self, call: CallId, command: Command, tag: Option<PostTag>) {
         let Self { io, link, account, conversations, .. } = self;
-        let Conversations { base, posts, feeds, pages, files, encryption, linking, .. } = conversations;
+        let Conversations { base, posts, feeds, pages, watches, files, encryption, linking, .. } = conversations;
         if let (Command::Request(..) | Command::FetchOlder(..), Some(code)) = (&command, link.closed()) {
             return io.done(call, Err(Error::Closed(code)));
         }
@@ -102,7 +102,11 @@ impl Client {
             Command::More(feed, end, items) => {
                 return pages.more(io, base, feeds, call, feed, (end, items));
             }
-            Command::CloseFeed(feed) => feeds.close(feed),
+            Command::WatchMessages(feed, messages) => watches.open(base, feed, messages),
+            Command::CloseFeed(feed) => {
+                feeds.close(feed);
+                watches.close(feed);
+            }
             Command::AwaitRead(id) => base.table.await_read(id),
             Command::Typing(id, typing) => typing::set(io, base, id, typing),
             Command::Signal(signal) => {

@@ -17,6 +17,7 @@ use crate::conversation::preference::Flag;
 use crate::encryption::KeysCommand;
 use crate::error::{Error, Outage};
 use crate::feed::timeline::End;
+use crate::feed::watch::MessageWatches;
 use crate::files::{FileAction, TransferAnswer, TransferFailure, TransferId, TransferRequest};
 use crate::ids::{CallId, ConnectionId, StreamId};
 use crate::messages::drafts::SavedDraft;
@@ -220,6 +221,8 @@ pub enum Command {
     OpenFeed(FeedId, Shows),
     /// Open a feed of the conversations that match a query.
     OpenList(FeedId, Box<ConversationQuery>),
+    /// Open a feed of single messages.
+    WatchMessages(FeedId, MessageWatches),
     /// Load this many more items at one end of a feed.
     More(FeedId, End, usize),
     CloseFeed(FeedId),

@@ -17,6 +17,7 @@ use crate::encryption::{
     EncryptionStatus, KeyWarning, Keyring, Mls, Protection, PublicKey, Readers, SafetyNumber, Shared, safety_number,
 };
 use crate::error::{Error, Outage};
+use crate::feed::watch::WatchedMessage;
 use crate::feed::{Change, FeedState};
 use crate::files::describe_limit;
 use crate::messages::receipts::Tick;
@@ -133,6 +134,10 @@ impl Client {
     /// Returns a number for each message, which changes when its text may have changed.
     pub fn revisions(&self, id: ConversationId, seqs: &[Seq]) -> Vec<u64> {
         seqs.iter().map(|seq| self.io.revisions.of(id, *seq)).collect()
+    }
+
+    pub fn watched_changes(&mut self, feed: FeedId) -> Vec<Change<WatchedMessage>> {
+        self.conversations.watches.changes(feed)
     }
 
     /// Explains to a user why the server refuses a message in this conversation.

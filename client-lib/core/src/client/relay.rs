@@ -2,7 +2,9 @@
 
 use rove_protocol::registry::ErrorCode;
 
-use super::io::{AccountEvent, ConversationsEvent, LinkEvent, NEW_TOKENS, Output, RENEW, StoreEvent};
+use super::io::{
+    AccountEvent, ConversationsEvent, LinkEvent, NEW_TOKENS, Output, RENEW, StoreEvent, WATCH_FETCH, WATCH_READ,
+};
 use super::{Action, Client};
 use crate::error::Error;
 
@@ -16,6 +18,9 @@ impl Client {
             match output {
                 Output::Action(Action::Done { call: RENEW, .. }) => conversations.files.token_renewed(io),
                 Output::Action(Action::Done { call: NEW_TOKENS, result }) => account.tokens_answered(io, result),
+                Output::Action(Action::Done { call: call @ (WATCH_READ | WATCH_FETCH), result }) => {
+                    conversations.watches.loaded(io, &mut conversations.base, call, result);
+                }
                 Output::Action(mut action) => {
                     outages.watch(io, &mut action);
                     actions.push_back(action);

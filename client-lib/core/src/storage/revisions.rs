@@ -1,4 +1,4 @@
-//! Remembers which messages have changed, for apps that hold copies outside of feeds.
+//! Remembers which messages have changed, for the feeds of single messages.
 
 use rove_protocol::ids::{ConversationId, Seq};
 
@@ -41,6 +41,17 @@ impl Revisions {
         self.changed.push((id, from, to));
     }
 
+    pub(crate) fn newest(&self) -> u64 {
+        self.forgotten + self.changed.len() as u64
+    }
+
+    /// Returns whether a message may have changed after [`Self::newest`] returned `revision`.
+    pub(crate) fn has_changed_since(&self, revision: u64, id: ConversationId, seq: Seq) -> bool {
+        let Some(seen) = revision.checked_sub(self.forgotten) else { return true };
+        let mut later = self.changed.iter().skip(usize::try_from(seen).unwrap_or(CHANGES));
+        later.any(|(other, from, to)| (from..=to).contains(&&seq) && *other == id)
+    }
+
     pub(crate) fn of(&self, id: ConversationId, seq: Seq) -> u64 {
         let last = self.changed.iter().rposition(|(other, from, to)| (from..=to).contains(&&seq) && *other == id);
         self.forgotten + last.map_or(0, |index| index as u64 + 1)
@@ -64,5 +75,7 @@ mod tests {
             revisions.follow(&Change::Forget(other));
         }
         assert!(revisions.of(conversation, Seq(3)) > 1 && revisions.changed.len() < CHANGES);
+        assert!(revisions.has_changed_since(1, conversation, Seq(3)));
+        assert!(!revisions.has_changed_since(revisions.newest(), other, Seq(3)));
     }
 }

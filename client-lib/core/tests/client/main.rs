@@ -56,6 +56,7 @@ mod trace;
 mod unknown_codes;
 mod unread;
 mod uploads;
+mod watches;
 mod witness;
 mod writes;
 

@@ -71,6 +71,20 @@ val UnreadFeed.items: Flow<List<TotalUnread>>
         }
     }
 
+/** The watched messages that were loaded or are gone. See [ConversationFeed.items]. */
+val MessageFeed.items: Flow<List<WatchedMessage>>
+    get() = lists(::uniffiIsDestroyed) { received, items ->
+        next(received)?.run {
+            for (change in changes) {
+                when (change) {
+                    is MessageChange.Reset -> items.splice(0, items.size, change.items)
+                    is MessageChange.Splice -> items.splice(change.at, change.remove, change.insert)
+                }
+            }
+            number
+        }
+    }
+
 /** The signals, until the client is shut down. Each one goes to one collector. */
 val Signals.items: Flow<Signal>
     get() = flow {

@@ -28,3 +28,22 @@ test("erased texts leave the store of a running former member", { timeout: 3 * P
   await until("the erasure", () => stored().length <= 1);
   assert.deepEqual(stored(), ["quince"]);
 });
+
+test("a watched message follows its edit and its deletion", { timeout: 3 * PATIENCE_MS }, async (t) => {
+  const server = await startServer(t);
+  const alice = await Client.signUp(server.address, "alice", PASSWORD);
+  t.after(() => alice.close());
+  const notes = await alice.notes();
+  const post = await notes.send("kumquat");
+  const feed = alice.watchMessages([{ conversation: notes.id, id: post.item, hasCopy: false }]);
+  const versions = feed[Symbol.asyncIterator]();
+  async function shows(text: string): Promise<void> {
+    while (feed.items[0]?.item?.text !== text) assert.ok(!(await versions.next()).done);
+  }
+  await shows("kumquat");
+  await post.posted();
+  await notes.edit(post.item, "lychee");
+  await shows("lychee");
+  await notes.delete(post.item);
+  await shows("");
+});

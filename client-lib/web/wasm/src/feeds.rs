@@ -40,7 +40,7 @@ impl Client {
                 self.held.borrow_mut().push(held);
                 continue;
             }
-            if let Kind::Feed(feed, _) | Kind::List(feed, _) = held.kind {
+            if let Kind::Feed(feed, _) | Kind::List(feed, _) | Kind::Messages(feed, _) = held.kind {
                 self.submit(Command::CloseFeed(feed));
             }
             if let Some(id) = held.kind.conversation() {
@@ -126,6 +126,7 @@ impl Call<'_> {
         match held.kind {
             Kind::Feed(feed, shows) => client.submit(Command::OpenFeed(feed, shows)),
             Kind::List(feed, ref query) => client.submit(Command::OpenList(feed, query.clone())),
+            Kind::Messages(feed, ref watches) => client.submit(Command::WatchMessages(feed, watches.clone())),
             Kind::Foreground | Kind::Listening | Kind::Presence(_) => {
                 merge(client, matches!(held.kind, Kind::Foreground));
             }
@@ -197,6 +198,10 @@ fn changes(client: &Client, held: &Handle) -> Vec<Splice> {
         Kind::Feed(feed, Shows::TotalUnread) => {
             items.extend(client.core.borrow_mut().new_total(*feed).as_ref().map(Show::<feeds::total_unread>::show));
             return unless_empty(items);
+        }
+        Kind::Messages(feed, _) => {
+            let changes = client.core.borrow_mut().watched_changes(*feed);
+            return splices(changes, |message| Show::<feeds::messages>::show(&(&message, &client.core)));
         }
         Kind::Summary(id) => {
             if let Some(summary) = client.summary(*id) {

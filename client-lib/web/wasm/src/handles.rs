@@ -4,6 +4,7 @@ use std::cell::RefCell;
 use std::rc::Rc;
 
 use rove_client_core::client::{ConversationQuery, FeedId, Shows};
+use rove_client_core::feed::watch::MessageWatches;
 use rove_protocol::ids::{AccountId, ConversationId};
 
 use crate::failure::Result;
@@ -19,6 +20,8 @@ pub(crate) enum Kind {
     Feed(FeedId, Shows),
     /// A feed of the core with conversations.
     List(FeedId, Box<ConversationQuery>),
+    /// A feed of the core with single messages.
+    Messages(FeedId, MessageWatches),
     // These feeds are short, and arrive whole.
     Summary(ConversationId),
     Presence(Vec<AccountId>),

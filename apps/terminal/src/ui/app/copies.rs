@@ -1,23 +1,15 @@
-//! Keeps the copies of messages up to date that no feed has: search results, the pages of pins and
-//! threads, the message of a reply, and files that were opened in another program.
+//! Keeps the copies of messages up to date that no timeline has: search results, the pages of pins
+//! and threads, the message of a reply, and files that were opened in another program.
 
 use std::collections::BTreeMap;
 
-use futures::StreamExt as _;
 use rove_client::ids::{ConversationId, Seq};
-use rove_client::{FollowedThread, TimelineItem};
+use rove_client::{Change, Error, Feed, FollowedThread, MessageWatch, TimelineItem, WatchedMessage};
 
-use super::{App, Done};
+use super::App;
 use crate::ui::state::{Overlay, Picker};
 
-/// Messages that are loaded at the same time: few, because each may need a stream to the server.
-const AT_ONCE: usize = 4;
-/// The pause between two loads of a message that has expired only by this device's clock.
-const EXPIRED_MS: u64 = 5_000;
-
 pub(super) type MessageKey = (ConversationId, Seq);
-/// Messages as they are now. `None` for one that is gone, or has changed and cannot be loaded.
-pub(super) type Reloaded = Vec<(MessageKey, Option<TimelineItem>)>;
 
 /// The messages behind a page.
 pub(super) enum Listed {
@@ -29,9 +21,18 @@ pub(super) enum Listed {
 pub(super) struct Copies {
     /// The title and the messages of the open page.
     page: Option<(String, Listed)>,
-    /// The revision of each copy at the last look, and the periods since its expiry.
-    seen: BTreeMap<MessageKey, (u64, u64)>,
-    is_loading: bool,
+    /// The messages of `feed`, in its order.
+    watches: Vec<(MessageKey, MessageWatch)>,
+    feed: Option<Feed<WatchedMessage>>,
+}
+
+impl Copies {
+    /// Waits for new versions of the copies.
+    pub(super) async fn changed(&mut self) -> Result<Vec<WatchedMessage>, Error> {
+        let Some(feed) = &mut self.feed else { return std::future::pending().await };
+        let changes = feed.next().await?.into_iter();
+        Ok(changes.flat_map(|(Change::Reset(new) | Change::Splice { insert: new, .. })| new).collect())
+    }
 }
 
 impl Listed {
@@ -68,8 +69,14 @@ impl App {
         }
     }
 
-    pub(super) fn selected_key(&self) -> Option<MessageKey> {
-        Some((self.state.pane.as_ref()?.id, self.state.selection.as_ref()?.subject().seq?))
+    /// Returns the selected message, unless the timeline keeps it up to date.
+    fn selected_key(&self) -> Option<MessageKey> {
+        let pane = self.state.pane.as_ref()?;
+        let selection = self.state.selection.as_ref()?;
+        if pane.items.iter().any(|item| selection.is(item)) {
+            return None;
+        }
+        Some((pane.id, selection.subject().seq?))
     }
 
     /// Returns all copies, each with the time of its expiry.
@@ -83,42 +90,34 @@ impl App {
         all
     }
 
-    /// Loads the messages again that may have changed.
-    pub(super) fn check_copies(&mut self) {
-        if self.copies.is_loading {
-            return;
-        }
-        let (before, mut due) = (std::mem::take(&mut self.copies.seen), Vec::new());
-        for (key @ (id, seq), expires_ms) in self.all_copies() {
-            let overdue_ms = self.state.now_ms.saturating_sub(expires_ms.unwrap_or(u64::MAX));
-            let now = (self.client.revisions(id, &[seq])[0], overdue_ms.div_ceil(EXPIRED_MS));
-            due.extend((before.get(&key).copied().unwrap_or_default() != now).then_some(key));
-            self.copies.seen.insert(key, now);
-        }
-        if due.is_empty() {
-            return;
-        }
-        self.copies.is_loading = true;
-        let client = self.client.clone();
-        let loads = futures::stream::iter(due).map(move |(id, seq)| {
-            let client = client.clone();
-            async move {
-                let load = async { client.open_conversation(id).await.ok()?.message(seq).await.ok()? };
-                ((id, seq), load.await)
+    /// Opens another feed if the set of copies has changed.
+    pub(super) fn watch_copies(&mut self) -> Result<(), Error> {
+        // A stored reply or edit has only the seq of its message.
+        let is_unloaded = self.state.selection.as_ref().is_some_and(|selection| !selection.is_loaded);
+        let mut watches = Vec::new();
+        for (key @ (id, seq), expires_ms) in self.all_copies().into_iter().take(MessageWatch::LIMIT) {
+            if is_unloaded && self.selected_key() == Some(key) {
+                watches.push((key, MessageWatch::new(id, seq)));
+            } else {
+                watches.push((key, MessageWatch::of_copy(id, seq, expires_ms)));
             }
-        });
-        self.jobs.spawn(async { Done::Reloaded(loads.buffered(AT_ONCE).collect().await) });
+        }
+        if watches != self.copies.watches {
+            self.copies.feed = Some(self.client.watch_messages(watches.iter().map(|(_, watch)| *watch).collect())?);
+            self.copies.watches = watches;
+        }
+        Ok(())
     }
 
-    pub(super) fn reloaded(&mut self, messages: &Reloaded) {
-        self.copies.is_loading = false;
-        for (key, newest) in messages {
-            self.change_result(*key, newest.as_ref());
-            if self.selected_key() == Some(*key) {
+    pub(super) fn reloaded(&mut self, messages: Vec<WatchedMessage>) {
+        for WatchedMessage { index, item: newest, .. } in messages {
+            let (key, _) = self.copies.watches[index];
+            self.change_result(key, newest.as_ref());
+            if self.selected_key() == Some(key) {
                 self.state.change_selected(newest.as_ref());
             }
             if newest.as_ref().is_none_or(|item| item.files.is_empty()) {
-                self.transfers.opened.retain(|file| file.message != *key);
+                self.transfers.opened.retain(|file| file.message != key);
             }
             let listed = self.copies.page.iter_mut().flat_map(|(_, listed)| listed.items());
             for (_, item) in listed.filter(|(id, item)| (*id, item.seq) == (key.0, Some(key.1))) {

@@ -1,12 +1,11 @@
 //! Stores the drafts, and gives back the texts that could not be sent.
 
 use rove_client::ids::{ConversationId, Seq};
-use rove_client::{DraftSubject, Error, SavedDraft, TimelineItem};
+use rove_client::{DraftSubject, Error, SavedDraft};
 
-use super::copies::MessageKey;
-use super::{App, Done, UiError};
+use super::{App, UiError};
 use crate::explain;
-use crate::ui::state::{Action, Outgoing, Overlay, Picker, Selection};
+use crate::ui::state::{Action, Outgoing, Overlay, Picker};
 
 impl App {
     /// Stores the drafts of the open conversation that have changed. Returns the reason if one
@@ -33,29 +32,6 @@ impl App {
         let Some(why) = self.save_drafts().await? else { return Ok(true) };
         self.state.notice = Some(format!("shorten or delete your draft first: {why}"));
         Ok(false)
-    }
-
-    /// Loads the message of a stored reply or edit, if the timeline lacks it.
-    pub(super) fn load_subject(&mut self) {
-        let subject = self.state.selection.as_ref().filter(|selection| !selection.is_loaded).map(Selection::subject);
-        if let (Some(open), Some(seq)) = (&mut self.open, subject.and_then(|subject| subject.seq))
-            && !std::mem::replace(&mut open.loads_subject, true)
-        {
-            let open = open.conversation.clone();
-            self.jobs.spawn(async move { Done::Subject((open.id(), seq), Box::new(open.message(seq).await)) });
-        }
-    }
-
-    /// After an error, the reply or edit stays, and the next tick tries again.
-    pub(super) fn subject_loaded(&mut self, key: MessageKey, message: &Result<Option<TimelineItem>, Error>) {
-        if let Some(open) = &mut self.open {
-            open.loads_subject = false;
-        }
-        if let Ok(message) = message
-            && self.selected_key() == Some(key)
-        {
-            self.state.change_selected(message.as_ref());
-        }
     }
 
     /// Opens an edit again that the server has rejected, also in an earlier run. The client keeps

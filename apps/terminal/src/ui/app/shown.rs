@@ -29,8 +29,6 @@ pub(super) struct Open {
     pub(super) seeks_unread: bool,
     /// The drafts as they were stored last, by their thread.
     pub(super) saved: BTreeMap<Option<Seq>, SavedDraft>,
-    /// True while the message of a stored reply or edit is being loaded.
-    pub(super) loads_subject: bool,
     people: Feed<Person>,
     persons: Vec<Person>,
     /// The number of lost messages when the timeline was drawn.
@@ -50,7 +48,6 @@ impl App {
     pub(super) async fn open(&mut self, id: ConversationId) -> Result<(), UiError> {
         self.switch_to(id).await?;
         self.refresh_pane();
-        self.load_subject();
         self.resume_refused_edit().await
     }
 
@@ -89,7 +86,6 @@ impl App {
             behind: Timeline::default(),
             seeks_unread: true,
             saved,
-            loads_subject: false,
             people: conversation.people(),
             persons: Vec::new(),
             conversation,

@@ -49,6 +49,7 @@ pub(super) struct Conversations {
     pub(super) posts: features::posts::Posts,
     pub(super) feeds: features::feeds::Feeds,
     pub(super) pages: features::pages::Pages,
+    pub(super) watches: features::watches::Watches,
     pub(super) files: features::files::Files,
     pub(super) encryption: features::encryption::Encryption,
     pub(super) linking: features::linking::Linking,
@@ -84,6 +85,7 @@ impl Conversations {
             [
                 &mut self.feeds,
                 &mut self.pages,
+                &mut self.watches,
                 &mut self.files,
                 &mut self.encryption,
                 &mut self.linking,

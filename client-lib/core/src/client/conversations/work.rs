@@ -41,6 +41,7 @@ impl Conversations {
         self.deliveries.advance(io, &mut self.base, !self.settling.is_empty());
         self.erasures.advance(io, &mut self.base);
         self.last_messages.advance(io, &mut self.base);
+        self.watches.advance(io, &mut self.base, &mut self.pages);
         self.pages.advance(io, &mut self.base, &mut self.feeds);
         self.posts.advance(io, &self.pages);
         self.counting.advance(io, &mut self.base);

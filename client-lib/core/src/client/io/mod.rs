@@ -37,6 +37,10 @@ pub(super) const RENEW: CallId = CallId(u64::MAX - 1);
 pub(super) const NEW_TOKENS: CallId = CallId(u64::MAX - 2);
 /// Loads the rest of a timeline's first list. No app waits for its answer.
 pub(super) const FILL: CallId = CallId(u64::MAX - 7);
+/// Loads a watched message from the store.
+pub(super) const WATCH_READ: CallId = CallId(u64::MAX - 8);
+/// Loads a watched message from the server, which must not delay the stored ones.
+pub(super) const WATCH_FETCH: CallId = CallId(u64::MAX - 9);
 
 #[derive(Debug)]
 pub(super) struct Io {

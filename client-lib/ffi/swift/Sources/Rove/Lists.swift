@@ -72,6 +72,21 @@ extension UnreadFeed: AsyncSequence {
     }
 }
 
+extension MessageFeed: AsyncSequence {
+    public func makeAsyncIterator() -> Lists<WatchedMessage> {
+        Lists { received, items in
+            guard let next = try await self.next(received: received) else { return nil }
+            for change in next.changes {
+                switch change {
+                case let .reset(all): items = all
+                case let .splice(at, remove, insert): items.replace(at, remove, with: insert)
+                }
+            }
+            return next.number
+        }
+    }
+}
+
 extension Signals: AsyncSequence {
     /// Yields each signal once.
     public struct AsyncIterator: AsyncIteratorProtocol {

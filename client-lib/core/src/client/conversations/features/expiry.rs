@@ -17,6 +17,10 @@ pub(crate) fn advance(io: &mut Io, base: &mut Base, feeds: &mut Feeds) {
     // Feeds also have messages that are not stored.
     let next_ms = next_ms.min(feeds.expire(io, base, now_ms));
     if next_ms < u64::MAX {
-        io.wake_at(io.now_ms() + next_ms.saturating_sub(now_ms).min(LONGEST_WAIT_MS));
+        wake_for_expiry(io, next_ms.saturating_sub(now_ms));
     }
+}
+
+pub(super) fn wake_for_expiry(io: &mut Io, in_ms: u64) {
+    io.wake_at(io.now_ms() + in_ms.min(LONGEST_WAIT_MS));
 }

@@ -9,6 +9,7 @@
 //! | `resolving` | the mentions of queued posts |
 //! | `feeds` | lists that the app receives as changes |
 //! | `pages` | older messages, jumps and threads, from the store or the server |
+//! | `watches` | feeds of single messages |
 //! | `reading` | the first unread message, and which messages the user has seen |
 //! | `files` | uploads for the outbox, and when the shell deletes files |
 //! | `encryption` | keys, commits, and the sealing and opening of messages |
@@ -48,6 +49,7 @@ pub(crate) mod replacements;
 pub(crate) mod resolving;
 pub(crate) mod shortcut;
 pub(crate) mod typing;
+pub(crate) mod watches;
 
 use rove_protocol::ids::ConversationId;
 

@@ -336,7 +336,7 @@ pub(crate) fn can_load_before(base: &Base, id: ConversationId, seq: Seq) -> bool
 
 /// Returns whether to read a seq from the store. A device that is behind prefers the server,
 /// which may have newer edits, unless only the store has the texts.
-fn reads_store(base: &Base, id: ConversationId, seq: Seq) -> bool {
+pub(super) fn reads_store(base: &Base, id: ConversationId, seq: Seq) -> bool {
     base.table.get(id).map(|conv| conv.row.held).is_some_and(|held| {
         let is_best = held.is_up_to_date() || !has_related(base) || base.table.opens(id);
         held.floor < seq && seq <= held.cursor && is_best
