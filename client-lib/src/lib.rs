@@ -72,6 +72,7 @@ pub use rove_client_core::client::{
     ConversationQuery, Filter, LogInMethods, PasswordChange, Proof, TRACE_ENTRIES, TraceEntry, TraceEvent,
 };
 pub use rove_client_core::compose::PostOptions;
+pub use rove_client_core::composer::{Composer, ComposerMessage, DraftSave};
 pub use rove_client_core::consent::{Report, Standing};
 pub use rove_client_core::drafts::{DraftSubject, RefusedEdit, SavedDraft};
 pub use rove_client_core::encryption::{

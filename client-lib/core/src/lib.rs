@@ -22,6 +22,7 @@
 //! | [`lifecycle`] | when the client of a phone app runs, and when it pauses |
 //! | [`timeline`], [`unread`] | the messages that a user sees, and the number of unread ones |
 //! | [`compose`], [`push`] | the arguments of calls, as posts and requests |
+//! | [`composer`] | the field in which a user writes, replies and edits |
 //! | [`drafts`] | unfinished writing, and how the changes of several windows merge |
 //! | [`encryption`] | the keys of a device, and what it commits, seals and opens |
 //! | [`archive`] | the codes, vaults and archives that bring the history to a new device |
@@ -65,6 +66,6 @@ pub mod types;
 pub use accounts::{people, presence};
 pub use connection::{address, carriers, failover, heartbeat, knock, lifecycle, nodes, path};
 pub use conversation::{consent, inbox, join, preference, settings, streams, sync};
-pub use messages::{drafts, erasure, format, mention, receipts, search, threads, timeline, unread};
+pub use messages::{composer, drafts, erasure, format, mention, receipts, search, threads, timeline, unread};
 pub use requests::{download, event_stream, http, patience, push, reconnect};
 pub use storage::{handover, loss, lost, store};

@@ -19,6 +19,7 @@
 mod android;
 mod calls;
 mod client;
+mod composer;
 mod conversation;
 mod error;
 mod feed;

@@ -5,9 +5,7 @@ import type { SavedDraft, TimelineItem } from "rove-client";
 import { Tray } from "../files/tray.ts";
 import { UNSAVED } from "../state/session.ts";
 import type { Chat, Pane } from "./model.ts";
-
-export const NO_MESSAGE = { text: "", isVerbatim: false, reply: undefined };
-export const NO_EDIT = { edit: undefined, editText: undefined };
+import { NO_MESSAGE, choose, restore } from "./writing.ts";
 
 /** A message or an edit between Enter and the client's store. */
 export interface Sending {
@@ -22,8 +20,6 @@ export interface Sending {
 export const drafts = signal<readonly Draft[]>([]);
 
 export const draftOf = (chat: Chat, pane: Pane) => Draft.of(chat.conversation.id, pane.root);
-
-const lines = (...texts: (string | undefined)[]) => texts.filter(Boolean).join("\n");
 
 export class Draft {
   /** True until the store has the writing of the last page. It may still have a sent text. */
@@ -75,24 +71,13 @@ export class Draft {
 
   /** Begins a reply or an edit. */
   choose(item: TimelineItem, as: "reply" | "edit"): void {
-    const { id, position } = item;
-    if (as === "reply" || this.content.peek().edit?.id !== id) this.endEdit();
     this.known.value = item;
-    this.change({ [as]: { id, position } });
+    this.change(choose(this.content.peek(), item, as));
     this.choices.value++;
-  }
-
-  /** Ends an edit that the user has neither sent nor cancelled. A changed text stays. */
-  endEdit(): void {
-    const { text, editText } = this.content.peek();
-    this.change({ ...NO_EDIT, text: lines(text, editText) });
   }
 
   /** Puts back what could not be sent, before any text that the user has written since. */
   restore(sent: SavedDraft): void {
-    const now = this.content.peek();
-    const edit = sent.edit && !now.edit && { edit: sent.edit, editText: sent.editText };
-    const text = lines(sent.text, edit ? "" : sent.editText, now.text);
-    this.change({ ...edit, text, reply: now.reply ?? sent.reply, isVerbatim: now.isVerbatim || sent.isVerbatim });
+    this.change(restore(this.content.peek(), sent));
   }
 }

@@ -5,8 +5,9 @@ import { emoji } from "../emoji/popup.tsx";
 import { loadExtras } from "../later.tsx";
 import { client } from "../state/session.ts";
 import { attempt, ignore } from "../state/errors.ts";
-import { type Draft, NO_EDIT, NO_MESSAGE, type Sending, draftOf } from "./draft.ts";
+import { type Draft, type Sending, draftOf } from "./draft.ts";
 import type { Chat, Pane } from "./model.ts";
+import { cancel, setText, submitEdit, submitMessage, textOf } from "./writing.ts";
 
 /** 2 s: the longest wait for the list of emoji. After it, a name is sent as text. */
 const EMOJI_MS = 2_000;
@@ -40,8 +41,7 @@ export class Editor {
   }
 
   get text(): string {
-    const { text, edit, editText } = this.draft.content.value;
-    return edit ? (editText ?? this.draft.item?.text ?? "") : text;
+    return textOf(this.draft.content.value, this.draft.item?.text);
   }
 
   /** True if the message that is written or edited has files. Its text may then be empty. */
@@ -57,10 +57,8 @@ export class Editor {
 
   type(text: string): void {
     const { draft } = this;
-    // The draft gets no copy of an unchanged text, which must go when its message is deleted.
-    if (this.isEdit) return draft.change({ editText: text === draft.item?.text ? undefined : text });
-    draft.change(text ? { text } : { text, isVerbatim: false });
-    this.chat.conversation.setTyping(!!text);
+    draft.change(setText(draft.content.value, text, draft.item?.text));
+    if (!this.isEdit) this.chat.conversation.setTyping(!!text);
   }
 
   /** Switches formatting off if it could change a pasted text. */
@@ -76,7 +74,7 @@ export class Editor {
 
   /** Drops the edit, or else the quote. */
   cancel(): void {
-    this.draft.change(this.isEdit ? NO_EDIT : { reply: undefined });
+    this.draft.change(cancel(this.draft.content.value));
     this.draft.choices.value++;
   }
 
@@ -84,12 +82,13 @@ export class Editor {
     if (!this.isEdit) return this.sendMessage();
     const { chat, draft, isFormatted } = this;
     const { item } = draft;
-    const { edit, editText } = draft.content.value;
-    if (!this.text.trim() && !this.isCaption) return;
-    this.cancel();
-    if (editText === undefined || editText.trimEnd() === item?.text) return;
-    this.#send({ ...draft.empty, edit, editText }, isFormatted, async (text) =>
-      (await loadExtras()).sendEdit(chat.conversation, edit!, item, text),
+    const { rest, sent } = submitEdit(draft.content.value, this.isCaption, item?.text) ?? {};
+    if (!rest) return;
+    draft.change(rest);
+    draft.choices.value++;
+    if (!sent) return;
+    this.#send(sent, isFormatted, async (text) =>
+      (await loadExtras()).sendEdit(chat.conversation, sent.edit!, item, text),
     );
   }
 
@@ -98,9 +97,10 @@ export class Editor {
     if (this.#pastes.size > 0) return void Promise.all(this.#pastes).then(() => this.sendMessage());
     const { chat, draft, pane } = this;
     const { conversation } = chat;
-    const content = { ...draft.content.value, ...NO_EDIT };
     const files = draft.tray.take();
-    if (!files && !content.text.trim()) return;
+    const submission = submitMessage(draft.content.value, !!files);
+    if (!submission) return;
+    const content = submission.sent;
     const options = { replyTo: content.reply?.id, thread: pane.root, formatted: !content.isVerbatim };
     this.#send(content, options.formatted, async (caption) => {
       const post: Post = await (files
@@ -108,7 +108,7 @@ export class Editor {
         : conversation.send(caption, options));
       this.lastSent = post.item;
     });
-    draft.change(NO_MESSAGE);
+    draft.change(submission.rest);
     conversation.setTyping(false);
     pane.sent.value++;
   }

@@ -13,6 +13,7 @@ import { recentItems, save } from "./draft-store.ts";
 import { type Draft, draftOf } from "./draft.ts";
 import type { Editor } from "./editor.ts";
 import { type Pane, useChat } from "./model.ts";
+import { removeSubject } from "./writing.ts";
 
 /** Begins to edit the user's last message, also if it is unsent or the timeline shows older ones. */
 export async function editLast(editor: Editor): Promise<void> {
@@ -46,10 +47,10 @@ function update(draft: Draft, id: string, item?: TimelineItem): void {
   const { edit, editText, reply } = draft.content.peek();
   if ((edit ?? reply)?.id !== id) return;
   draft.known.value = item && { ...item, id };
-  if (edit && item?.kind !== "message") {
-    if (editText) toast(t("The message is gone. Your text is now the draft of a new one."));
-    draft.endEdit();
-  } else if (!item) draft.change({ reply: undefined });
+  // A reply goes on to a deleted message, which its quote shows.
+  if (edit ? item?.kind === "message" : item) return;
+  if (editText) toast(t("The message is gone. Your text is now the draft of a new one."));
+  draft.change(removeSubject(draft.content.peek(), id));
 }
 
 function useSubject(editor: Editor): void {

@@ -66,7 +66,7 @@ fn id(subject: Option<DraftSubject>) -> Option<ItemId> {
     subject.map(|subject| subject.item)
 }
 
-fn append(text: &mut String, more: &str) {
+pub(super) fn append(text: &mut String, more: &str) {
     if !text.is_empty() && !more.is_empty() {
         text.push('\n');
     }

@@ -1,5 +1,6 @@
 //! Messages as a user sees and writes them.
 
+pub mod composer;
 pub mod drafts;
 pub mod erasure;
 pub mod format;

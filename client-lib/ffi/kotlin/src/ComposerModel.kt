@@ -1,16 +1,11 @@
 package chat.rove
 
 import kotlinx.coroutines.CoroutineScope
-import kotlinx.coroutines.delay
 import kotlinx.coroutines.flow.MutableStateFlow
 import kotlinx.coroutines.flow.StateFlow
 import kotlinx.coroutines.flow.asStateFlow
 import kotlinx.coroutines.flow.collectLatest
-import kotlinx.coroutines.flow.distinctUntilChanged
-import kotlinx.coroutines.flow.map
-
-/** The pause between two looks at the message of a reply or an edit. A look reads only memory. */
-private const val LOOK_MS = 500L
+import java.nio.charset.CharacterCodingException
 
 /** What [ComposerModel.send] does with the text. */
 sealed class ComposerMode {
@@ -21,14 +16,8 @@ sealed class ComposerMode {
     data class Edit(val item: TimelineItem) : ComposerMode()
 }
 
-/** Puts a text back, before any text that the user has written since. */
-private fun SavedDraft.withText(earlier: String?) =
-    copy(text = listOfNotNull(earlier, text).filter { it.isNotEmpty() }.joinToString("\n"))
-
-private fun SavedDraft.withoutEdit() = copy(edit = null, editText = null)
-
-/** Ends an edit that cannot be finished, and keeps the text that the user has typed. */
-private fun SavedDraft.endEdit() = withText(editText).withoutEdit()
+/** Replaces half an emoji, which a field can have and the library cannot. */
+private fun String.wellFormed() = encodeToByteArray().decodeToString()
 
 /** The field in which the user writes to the conversation with the id `conversation`. */
 class ComposerModel(private val client: Client, private val conversation: String, scope: CoroutineScope) :
@@ -38,17 +27,10 @@ class ComposerModel(private val client: Client, private val conversation: String
     private val mutableMode = MutableStateFlow<ComposerMode>(ComposerMode.New)
     private val mutableCanSend = MutableStateFlow(false)
     private val mutableRefusedEdits = MutableStateFlow(emptyList<RefusedEdit>())
-    private val draft = MutableStateFlow(SavedDraft())
+    private val watches = MutableStateFlow(emptyList<MessageWatch>())
 
-    /** The stored version from which [draft] comes. `null` until it is loaded or written. */
-    private var base: SavedDraft? = null
-
-    /** The messages that [draft] answers and edits, by their ids there. */
-    private val subjects = mutableMapOf<String?, TimelineItem>()
-    private var isSaving = false
-
-    /** The posts that are not stored yet. The stored draft keeps their text until then. */
-    private var sending = 0
+    /** Actions outlive the model, so the garbage collector frees this object. */
+    private val core = ComposerCore(conversation.wellFormed())
 
     /** The text of the field. It follows the stored draft, also if another window changes that. */
     val text: StateFlow<String> = mutableText.asStateFlow()
@@ -62,44 +44,33 @@ class ComposerModel(private val client: Client, private val conversation: String
 
     init {
         follow { holder.use(::followDraft) }
-        for (subject in listOf(draft.map { it.reply }, draft.map { it.edit })) {
-            follow { subject.distinctUntilChanged().collectLatest { if (it != null) followSubject(it) } }
-        }
+        follow { watches.collectLatest { if (it.isNotEmpty()) followMessages(it) } }
     }
 
     /** Call it at each change of the field. Saves the draft, and tells the others of the typing. */
     fun setText(text: String) {
         if (text == mutableText.value) return
-        if (mode.value is ComposerMode.Edit) return change { copy(editText = text) }
-        change { copy(text = text) }
-        finish { holder.use { it.setTyping(text.isNotEmpty()) } }
+        val isTyping = core.setText(text.wellFormed())
+        mutableText.value = text
+        change {}
+        if (isTyping != null) finish { holder.use { it.setTyping(isTyping) } }
     }
 
     /** Makes the text a reply to a message. */
-    fun reply(item: TimelineItem) = change { endEdit().copy(reply = subjectOf(item)) }
+    fun reply(item: TimelineItem) = change { core.reply(item) }
 
     /** Shows the text of an own message. The draft comes back after [send] or [cancel]. */
-    fun edit(item: TimelineItem) = change {
-        (
-            if (edit?.id ==
-                item.id
-            ) {
-                this
-            } else {
-                endEdit()
-            }
-            ).copy(edit = subjectOf(item))
-    }
+    fun edit(item: TimelineItem) = change { core.edit(item) }
 
     /** Ends a reply or an edit. */
-    fun cancel() = change { if (mode.value is ComposerMode.Edit) withoutEdit() else copy(reply = null) }
+    fun cancel() = change { core.cancel() }
 
     /** Moves the text of a refused edit into the draft. */
     fun recover(edit: RefusedEdit) = act {
         holder.use {
             val summary = it.summary()?.takeIf { now -> edit in now.refusedEdits } ?: return@use
-            val stored = summary.ownDraft()
-            client.updateDraft(conversation, stored.withText(edit.text), stored)
+            val save = core.recovery(summary.drafts, edit.text)
+            client.updateDraft(conversation, save.draft, save.base)
             it.cancel(edit.id)
         }
     }
@@ -109,39 +80,20 @@ class ComposerModel(private val client: Client, private val conversation: String
      * it fails, the text returns to the field.
      */
     fun send() {
-        if (!canSend.value) return
-        val (written, sent, known) = Triple(text.value, draft.value, subjects.toMap())
-        val edited = sent.edit.takeIf { mode.value is ComposerMode.Edit }
-        sending++
-        show(if (edited == null) sent.copy(text = "", reply = null) else sent.withoutEdit())
-        act {
-            var isStored = false
-            try {
-                holder.use {
-                    it.setTyping(false)
-                    when (edited) {
-                        null -> it.send(written.trim(), replyTo = sent.reply?.id)
-                        else -> it.edit(edited.id, written.trim())
-                    }.close()
-                }
-                isStored = true
-            } finally {
-                sending--
-                if (!isStored) subjects += known
-                change {
-                    when {
-                        isStored -> this
-                        edited != null && edit == null -> copy(edit = edited, editText = written)
-                        else -> withText(written).copy(reply = reply ?: sent.reply)
-                    }
-                }
-            }
+        change {
+            if (text.value != text.value.wellFormed()) throw CharacterCodingException()
+            val sent = core.submit()
+            if (sent != null) act { storing({ isStored -> change { core.submitted(isStored) } }) { post(sent) } }
         }
     }
 
-    private fun subjectOf(item: TimelineItem) = DraftSubject(item.id, item.position).also { subjects[it.id] = item }
-
-    private fun ConversationSummary.ownDraft() = drafts.find { it.thread == null } ?: SavedDraft()
+    private suspend fun post(sent: SavedDraft): Unit = holder.use {
+        it.setTyping(false)
+        when (val edited = sent.edit) {
+            null -> it.send(sent.text.trim(), replyTo = sent.reply?.id)
+            else -> it.edit(edited.id, sent.editText.orEmpty().trim())
+        }.close()
+    }
 
     private suspend fun followDraft(chat: Conversation) = try {
         client.followSummary(chat) { showStored(chat) }
@@ -150,69 +102,41 @@ class ComposerModel(private val client: Client, private val conversation: String
         runCatching { chat.setTyping(false) }
     }
 
-    /** Shows the stored draft, unless the field has changes that the store lacks. */
+    private suspend fun followMessages(watched: List<MessageWatch>): Unit = client.watchMessages(watched).use { feed ->
+        feed.items.collect { messages -> change { core.followMessages(watched, messages) } }
+    }
+
     private fun showStored(chat: Conversation) {
         val summary = chat.summary() ?: return
+        core.followStored(summary.drafts)
         mutableRefusedEdits.value = summary.refusedEdits
-        if (!isSaving && sending == 0 &&
-            draft.value == (base ?: SavedDraft())
-        ) {
-            show(summary.ownDraft().also { base = it })
-        }
+        show()
     }
 
-    /** Loads the message of a reply or an edit, and follows its changes. The user's text stays. */
-    private suspend fun followSubject(subject: DraftSubject): Unit = holder.use { chat ->
-        val position = subject.position
-        var seen: Any? = null
+    private fun show() {
+        val content = core.content()
+        mutableMode.value =
+            content.edited?.let(ComposerMode::Edit) ?: content.answered?.let(ComposerMode::Reply) ?: ComposerMode.New
+        mutableCanSend.value = content.canSend
+        if (content.text != mutableText.value.wellFormed()) mutableText.value = content.text
+        watches.value = content.watches
+    }
+
+    /** Runs `block` and shows its effect at once. Then saves the draft. */
+    private fun change(block: () -> Unit): Unit = finish {
+        block()
+        show()
         while (true) {
-            val revision = when (position) {
-                null -> chat.summary()?.run { queued to refused }
-                else -> client.revisions(conversation, listOf(position))
-            }
-            if (revision != seen) {
-                val item = when (position) {
-                    null -> chat.items(MAX_ITEMS).find { it.id == subject.id }
-                    else -> chat.message(position)
-                }
-                if (item?.kind != ItemKind.MESSAGE) break
-                if (item.text != subjects[subject.id]?.text) subjects[subject.id] = item
-                show(draft.value)
-                seen = revision
-            }
-            delay(LOOK_MS)
+            val save = core.beginSave() ?: break
+            storing(core::endSave) { holder.use { client.updateDraft(conversation, save.draft, save.base) } }
         }
-        change { (if (edit == subject) endEdit() else this).copy(reply = reply.takeIf { it != subject }) }
+        holder.use { showStored(it) }
     }
 
-    private fun show(new: SavedDraft) {
-        subjects.keys.retainAll(setOf(new.reply?.id, new.edit?.id))
-        val (edited, answered) = subjects[new.edit?.id] to subjects[new.reply?.id]
-        val shown = if (edited == null) new.text else new.editText ?: edited.text
-        draft.value = new
-        mutableMode.value = edited?.let(ComposerMode::Edit) ?: answered?.let(ComposerMode::Reply) ?: ComposerMode.New
-        mutableCanSend.value = shown.isNotBlank()
-        mutableText.value = shown
-    }
-
-    /** Changes the draft and writes it. Keys that are pressed during a write cause one more write. */
-    private fun change(block: SavedDraft.() -> SavedDraft) {
-        show(draft.value.block())
-        if (isSaving) return
-        isSaving = true
-        finish {
-            try {
-                while (sending == 0 && draft.value != base) {
-                    val saved = draft.value
-                    // A reply that begins before the draft is loaded keeps the stored text.
-                    val seen = base ?: SavedDraft().takeIf { saved.text.isEmpty() }
-                    holder.use { client.updateDraft(conversation, saved, seen) }
-                    base = saved
-                }
-            } finally {
-                isSaving = false
-            }
-            holder.use { showStored(it) }
-        }
+    /** Runs `write`, and tells `onEnd` whether it has succeeded. */
+    private suspend fun storing(onEnd: (Boolean) -> Unit, write: suspend () -> Unit) {
+        val result = runCatching { write() }
+        onEnd(result.isSuccess)
+        result.getOrThrow()
     }
 }

@@ -9,12 +9,12 @@ use super::{Focus, Outgoing, Selection, State, Step};
 impl Outgoing {
     /// Gives this message back to its draft, because it could not be queued.
     pub fn return_to(&self, draft: &mut SavedDraft) {
+        let mut sent = SavedDraft::new(draft.thread);
         // The text must not become a command.
-        let text = if self.text.starts_with('/') { format!("/{}", self.text) } else { self.text.clone() };
-        let gap = if text.is_empty() || draft.text.is_empty() { "" } else { "\n" };
-        draft.text = format!("{text}{gap}{}", draft.text);
-        draft.verbatim |= !self.formatted;
-        draft.reply = draft.reply.or(self.reply_to.map(|seq| DraftSubject::new(seq.into(), Some(seq))));
+        sent.text = if self.text.starts_with('/') { format!("/{}", self.text) } else { self.text.clone() };
+        sent.verbatim = !self.formatted;
+        sent.reply = self.reply_to.map(|seq| DraftSubject::new(seq.into(), Some(seq)));
+        draft.restore(sent);
     }
 }
 
@@ -26,15 +26,9 @@ impl State {
         let mut draft = SavedDraft::new(self.root());
         (draft.text, draft.verbatim) = (input.text().to_owned(), input.is_literal && !input.is_empty());
         match selection {
-            Some(selection) if selection.step == Step::Reply => draft.reply = Some(selection.subject()),
-            Some(selection) if selection.step == Step::Edit => {
-                draft.edit = Some(selection.subject());
-                // A copy of the unchanged text would outlive a deletion of its message.
-                draft.edit_text = (self.input.text() != selection.text()).then(|| self.input.text().to_owned());
-            }
-            _ => {}
+            Some(selection) => selection.composer(draft, &self.input).draft().clone(),
+            None => draft,
         }
-        draft
     }
 
     /// Returns all drafts of the open conversation, also those that have become empty.

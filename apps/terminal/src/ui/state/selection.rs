@@ -3,7 +3,7 @@
 use clap::ValueEnum as _;
 use crossterm::event::{KeyCode, KeyEvent, KeyModifiers};
 use rove_client::ids::{ConversationId, Seq};
-use rove_client::{DraftSubject, GroupLink, Right, TimelineItem};
+use rove_client::{Composer, ComposerMessage, DraftSubject, GroupLink, Right, SavedDraft, TimelineItem};
 
 use super::{Action, Body, FileAction, Focus, Glyphs, Item, MoreItems, State, Use};
 use crate::consent::Reason;
@@ -108,6 +108,16 @@ pub struct Selection {
     pub(super) draft: Option<Input>,
 }
 
+impl ComposerMessage for &Selection {
+    fn written_text(&self) -> &str {
+        self.text()
+    }
+
+    fn is_caption(&self) -> bool {
+        self.item.has_files()
+    }
+}
+
 impl Selection {
     /// Selects an item, if it is a message or the root of a thread.
     fn of(item: &Item) -> Option<Self> {
@@ -135,9 +145,27 @@ impl Selection {
         if self.item.seq.is_some() { item.seq == self.item.seq } else { item.id == self.item.id }
     }
 
+    /// Returns a composer with `draft` and this reply or edit. The input owns the text, because it
+    /// also has the cursor, commands and reactions.
+    pub(super) fn composer(&self, draft: SavedDraft, input: &Input) -> Composer<&Self> {
+        let mut composer = Composer::new(draft);
+        if self.step == Step::Reply {
+            composer.reply(self.subject(), self);
+        } else if self.step == Step::Edit {
+            composer.edit(self.subject(), self);
+            composer.set_text(input.text());
+        }
+        composer
+    }
+
+    /// Returns whether the input has an edit with changes of the user.
+    fn has_typed(&self, input: &Input) -> bool {
+        self.composer(SavedDraft::default(), input).draft().edit_text.is_some()
+    }
+
     /// Replaces the copy. An edit that the user has not changed gets the new text.
     fn update(&mut self, item: Item, input: &mut Input) {
-        let follows = self.step == Step::Edit && input.text() == self.text() && item.body != self.item.body;
+        let follows = self.step == Step::Edit && !self.has_typed(input) && item.body != self.item.body;
         (self.item, self.is_loaded) = (item, true);
         if follows {
             input.take();
@@ -145,7 +173,7 @@ impl Selection {
         }
     }
 
-    pub(super) fn text(&self) -> &str {
+    fn text(&self) -> &str {
         let (Body::Text(text) | Body::Notice(text)) = &self.item.body;
         text
     }
@@ -279,16 +307,19 @@ impl State {
         let is_plain = !key.modifiers.intersects(KeyModifiers::CONTROL | KeyModifiers::ALT);
         let text = self.input.text();
         let code = if let KeyCode::Char(typed) = key.code { KeyCode::Char(latin(typed)) } else { key.code };
+        let composer = || selection.composer(SavedDraft::default(), &self.input);
         let action = match (selection.step, code) {
             (Step::Choose, KeyCode::Char('x')) if !is_plain && self.files.download.is_some() => {
                 return Some(FileAction::CancelDownload.into());
             }
             (step, _) if !is_plain && !step.has_input() => return None,
             (Step::Choose, _) => return self.choose(code, key),
-            (Step::Edit, KeyCode::Enter) if text.trim().is_empty() && !selection.item.has_files() => return None,
+            (Step::Edit, KeyCode::Enter) if !composer().can_send() => return None,
             (Step::React, KeyCode::Enter) if text.trim().is_empty() => return None,
-            (Step::Edit, KeyCode::Enter) if is_plain && text == selection.text() => None,
-            (Step::Edit, KeyCode::Enter) if is_plain => return Some(Action::Edit(selection.item.id, text.to_owned())),
+            (Step::Edit, KeyCode::Enter) if is_plain => match composer().submit() {
+                Some(sent) => return Some(Action::Edit(sent.edit?.item, sent.edit_text?)),
+                None => None,
+            },
             (Step::React, KeyCode::Enter) => Some(selection.toggle(text.trim())),
             (Step::React, KeyCode::Char('0')) if text.is_empty() => Some(MessageAction::React(vec![String::new()])),
             (Step::React, KeyCode::Char(digit @ '1'..='6')) if text.is_empty() => {
@@ -488,7 +519,7 @@ impl State {
     /// Ends the selection of a message that is gone. What the user has typed stays.
     fn remove_selected(&mut self) {
         let Some(selection) = &mut self.selection else { return };
-        let is_changed = selection.step == Step::Edit && selection.text() != self.input.text();
+        let is_changed = selection.has_typed(&self.input);
         if let Some(draft) = selection.draft.as_mut().filter(|_| is_changed) {
             draft.append(self.input.text());
         }
