@@ -176,6 +176,7 @@ export interface Feeds {
   /** Each change replaces the list by the signals that have arrived since the last one. */
   "signals": { args: { conversation: string }; result: T.Signal };
   "totalUnread": { args: Record<never, never>; result: T.TotalUnread };
+  "messages": { args: { watches: readonly T.MessageWatch[] }; result: T.WatchedMessage };
   "summary": { args: { conversation: string }; result: T.ConversationSummary };
   "presence": { args: { accounts: readonly string[] }; result: T.Presence };
   "state": { args: Record<never, never>; result: T.ConnectionState };

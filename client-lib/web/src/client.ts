@@ -459,8 +459,7 @@ export class Client {
 
   /**
    * Returns a number for each message, which changes when the message may have been edited or
-   * removed. It starts at 0. An app that holds a message outside of a feed, such as a search
-   * result, then loads it again. The call reads only memory, so it may be made every second.
+   * removed. It starts at 0.  Deprecated: `watchMessages` reports the changes without polling.
    */
   async revisions(conversation: string, positions: readonly number[]): Promise<number[]> {
     return this.#caller.call("revisions", { conversation, positions });

@@ -494,6 +494,27 @@ export interface DraftSubject {
   readonly position?: number;
 }
 
+/** A message that an app shows outside of a timeline, for `Client.watchMessages`. */
+export interface MessageWatch {
+  /** The id of the conversation. */
+  readonly conversation: string;
+  readonly position?: number;
+  /** Names an own message that has no position yet. Without both, the message counts as gone. */
+  readonly id?: string;
+  /** True if the app has the message. The feed then loads it only if it may have changed. */
+  readonly hasCopy: boolean;
+  /** When the app's copy disappears. */
+  readonly expiresMs?: number;
+}
+
+/** The newest version of a watched message. */
+export interface WatchedMessage {
+  /** The index of its `MessageWatch`. */
+  readonly index: number;
+  /** Absent if the message is gone. A deleted message usually leaves an item without a text. */
+  readonly item?: TimelineItem;
+}
+
 /** An edit that the server has refused. No timeline shows it. */
 export interface RefusedEdit {
   /** The id with which `Conversation.cancel` dismisses the edit. */
