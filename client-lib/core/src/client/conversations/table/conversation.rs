@@ -7,7 +7,7 @@ use rove_protocol::ids::{AccountId, MessageId, PartitionId, Seq};
 use rove_protocol::kinds::EventRelation;
 use rove_protocol::limits;
 use rove_protocol::message::{Body as _, Event, KnownEvent};
-use rove_protocol::registry::{ContentType, ConversationKind, EventKind, Role};
+use rove_protocol::registry::{ContentType, ConversationKind, EventKind, PostExtension, Role};
 
 use super::backdated;
 use super::marks::Marks;
