@@ -166,7 +166,8 @@ impl Follower {
         let is_due = group.committed > after;
         stream.ticks += 1;
         stream.late = if is_due && !is_full { stream.late + 1 } else { 0 };
-        if stream.late > PATIENCE.delay(self.failures) + group.extra_ticks {
+        let patience = PATIENCE.delay(u32::try_from(self.failures).unwrap_or(u32::MAX));
+        if stream.late > patience + group.extra_ticks {
             self.end(true);
         } else if !is_due && stream.ticks >= RETURN_AFTER && group.leader.is_some_and(|leader| leader != stream.source)
         {
