@@ -212,7 +212,7 @@ mod tests {
 
     #[test]
     fn the_configured_share_of_datagrams_is_lost() {
-        let passed = arrivals(&link(Rule { loss: 0.25, ..Rule::OPEN }), &[1; 4_000]).len();
+        let passed = arrivals(&link(Rule { loss: 0.25, ..Rule::OPEN }), &vec![1; 4_000]).len();
         assert!((2_850..=3_150).contains(&passed), "{passed}");
     }
 
