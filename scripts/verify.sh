@@ -58,6 +58,8 @@ verify_sources() {
         check "test of the check of circles" "$(python)" -B scripts/circles_test.py
         check "layers of the cores" "$(python)" -B scripts/layers.py
         check "test of the check of layers" "$(python)" -B scripts/layers_test.py
+        check "layers of the web chat" "$(python)" -B scripts/web_layers.py
+        check "test of the check of its layers" "$(python)" -B scripts/web_layers_test.py
         check "test of the roaming benchmark" "$(python)" -B benches/roaming/model_test.py
         check "test of the failover benchmark" "$(python)" -B benches/failover/gaps_test.py
         check "versions" "$(python)" -B scripts/versions.py

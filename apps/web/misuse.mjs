@@ -90,5 +90,5 @@ export function misuseOf(node, [parent, ...above], usesOf) {
 
 /** Returns whether a node reads Ctrl or ⌘ outside of the file that knows the keyboard layouts. */
 export function readsModifier(path, node) {
-  return node.type === "Identifier" && /^(ctrl|meta)Key$/.test(node.name) && !path.endsWith("ui/keys.ts");
+  return node.type === "Identifier" && /^(ctrl|meta)Key$/.test(node.name) && !path.endsWith("base/keys.ts");
 }

@@ -76,7 +76,7 @@ const NO_LABELS = "select by a class, because labels are translated";
 
 /** Returns a problem if a node would fail in another language or keyboard layout. */
 function dependenceOf(path, node, parents) {
-  if (readsModifier(path, node)) return "read shortcuts with shortcutOf() of ui/keys.ts";
+  if (readsModifier(path, node)) return "read shortcuts with shortcutOf() of base/keys.ts";
   if (LABEL_SELECTOR.test(isString(node) ? node.value : (node.value?.cooked ?? ""))) return NO_LABELS;
   const misuse = (isText(node) || readsLabel(node)) && misuseOf(node, parents, usesOf);
   return misuse && `a translated text is only for people, but this one reaches ${misuse}`;

@@ -1,4 +1,6 @@
 import { useEffect, useErrorBoundary, useLayoutEffect } from "preact/hooks";
+import { t } from "./base/language.ts";
+import { Notices } from "./base/notices.tsx";
 import { ChatPage } from "./chat/page.tsx";
 import { Entry } from "./entry/entry.tsx";
 import { Later, awaitExtras, showNewChat, withExtras } from "./later.tsx";
@@ -10,8 +12,6 @@ import { pendingLink, route } from "./state/route.ts";
 import { connection, failure, isStalled, may, phase } from "./state/session.ts";
 import { Empty, Logo } from "./ui/basics.tsx";
 import { Overlays } from "./ui/dialog.tsx";
-import { t } from "./ui/language.ts";
-import { Notices } from "./ui/notices.tsx";
 
 export function App() {
   const [crash] = useErrorBoundary(console.error);

@@ -1,11 +1,67 @@
 // Loads the parts in `late/`, which the first screen does not need.
+//
+// The first screen declares what it needs of them, and `parts.ts` supplies the scripts. A file adds
+// its own line to `Extras` or `Parts` if that line has a type of a higher layer.
 
 import { signal } from "@preact/signals";
-import type { ComponentChild } from "preact";
-import { RETRY_MS, attempt, describe } from "./state/errors.ts";
+import type { ComponentChild, FunctionComponent } from "preact";
+import type { Conversation, ConversationSummary, DraftSubject, EncryptionNotice, FileInfo } from "rove-client";
+import type { KeyWarning, Loss, TimelineItem } from "rove-client";
+import { t } from "./base/language.ts";
+import type { Copy } from "./state/copies.ts";
+import { type Explanations, RETRY_MS, attempt, describe } from "./state/errors.ts";
 import { useLoad } from "./state/hooks.ts";
 import { Empty } from "./ui/basics.tsx";
-import { t } from "./ui/language.ts";
+
+export interface Extras {
+  ChangedIdentities: FunctionComponent;
+  LostBanner: FunctionComponent;
+  NotificationOffer: FunctionComponent;
+  Panel: FunctionComponent;
+  PlayerBar: FunctionComponent;
+  Readers: FunctionComponent;
+  Results: FunctionComponent;
+  Settings: FunctionComponent;
+  Standing: FunctionComponent;
+  Threads: FunctionComponent;
+  UploadOutage: FunctionComponent;
+  KeyWarningBanner: FunctionComponent<{ warning: KeyWarning }>;
+  NoticeLine: FunctionComponent<{ item: TimelineItem }>;
+  Sound: FunctionComponent<{ item: TimelineItem; file: FileInfo }>;
+  applyUpdate: () => void;
+  askToDelete: (idToken?: string) => void;
+  askToDeleteKept: (store: { handle: string; loss: Loss }, action?: () => Promise<void>, errors?: Explanations) => void;
+  confirmLogIn: (idToken?: string) => void;
+  confirmReset: (idToken?: string) => void;
+  describeNotice: (notice: EncryptionNotice, item: TimelineItem) => string;
+  describeSettings: (author: string, changes: string) => string;
+  followAlerts: () => void;
+  followNews: () => void;
+  installServiceWorker: () => Promise<void>;
+  keepDrafts: () => void;
+  loadMethods: () => Promise<void>;
+  renewPush: () => Promise<void>;
+  sendEdit: (to: Conversation, edit: DraftSubject, known: TimelineItem | undefined, text: string) => Promise<void>;
+  showCamera: (use: (photo: File) => void) => void;
+  showJoin: (link: string) => void;
+  showNewChat: () => void;
+  showProfile: (account: string) => void;
+  showRecovery: () => void;
+  showRowMenu: (event: Event, summary: ConversationSummary) => void;
+  watch: (copy: Copy) => () => void;
+}
+
+/** The exports of each `late/NAME.ts`. */
+export interface Parts {
+  extras: Extras;
+}
+
+let scripts: { [Name in keyof Parts]: () => Promise<Parts[Name]> };
+
+/** Each script must be only an `import()`: a second attempt reads the address from its text. */
+export function supplyParts(all: typeof scripts): void {
+  scripts = all;
+}
 
 interface LaterProps<Part> {
   show(part: Part): ComponentChild;
@@ -25,11 +81,9 @@ async function loadStyle(href: string): Promise<void> {
   }
 }
 
-/**
- * Describes the part `late/NAME.ts`, with the style `late/NAME.css` if that exists. `script` must
- * be only an `import()`, because a second attempt reads the address from its text.
- */
-export function part<Part>(name: string, script: () => Promise<Part>) {
+/** Describes the part `late/NAME.ts`, with the style `late/NAME.css` if that exists. */
+export function part<Name extends keyof Parts>(name: Name) {
+  type Part = Parts[Name];
   /** A component that reads it is drawn again when the part has arrived. */
   const loaded = signal<Part>();
   let loading: Promise<Part> | undefined;
@@ -39,6 +93,7 @@ export function part<Part>(name: string, script: () => Promise<Part>) {
   let style = ASSETS[`${name}.css`];
 
   async function download(): Promise<Part> {
+    const script = scripts[name];
     await Promise.allSettled([
       exports ?? (query ? import(String(script).split('"')[1] + query) : script()).then((it: Part) => (exports = it)),
       style && loadStyle(style + query).then(() => (style = undefined)),
@@ -72,15 +127,7 @@ export function part<Part>(name: string, script: () => Promise<Part>) {
   return { loaded, load, eventually, use, Later };
 }
 
-export type Extras = typeof import("./late/extras.ts");
-
-export const {
-  loaded: extras,
-  load: loadExtras,
-  eventually: awaitExtras,
-  use: withExtras,
-  Later,
-} = part<Extras>("extras", () => import("./late/extras.ts"));
+export const { loaded: extras, load: loadExtras, eventually: awaitExtras, use: withExtras, Later } = part("extras");
 
 export const showNewChat = () => withExtras((it) => it.showNewChat());
 export const showProfile = (account: string) => withExtras((it) => it.showProfile(account));

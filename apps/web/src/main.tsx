@@ -1,5 +1,6 @@
 import "./platform/language.ts";
 import "./platform/theme.ts";
+import "./parts.ts";
 import { render } from "preact";
 import { configure } from "rove-client";
 import { App } from "./app.tsx";

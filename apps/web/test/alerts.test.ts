@@ -5,7 +5,7 @@ import { test } from "node:test";
 import type { Browser } from "puppeteer-core";
 import { Client, type ConversationSummary } from "rove-client";
 import { BROWSERS, PASSWORD, launch, startCluster, until } from "../../../client-lib/web/test/support/index.ts";
-import { candidateOf } from "../src/platform/alert-rules.ts";
+import { candidateOf } from "../src/background/alert-rules.ts";
 import { shownNotifications } from "./notifications.ts";
 import { steps } from "./steps.ts";
 import { Tab, env } from "./tab.ts";

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Client } from "rove-client";
 import { BROWSERS, PASSWORD, until } from "../../../client-lib/web/test/support/index.ts";
-import { DAY_MS, HOUR_MS } from "../src/ui/format.ts";
+import { DAY_MS, HOUR_MS } from "../src/base/format.ts";
 import { silence } from "./samples.ts";
 import { GROUP, type World, start } from "./world.ts";
 

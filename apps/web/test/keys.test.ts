@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { entersText, shortcutOf } from "../src/ui/keys.ts";
+import { entersText, shortcutOf } from "../src/base/keys.ts";
 
 const NONE = { ctrlKey: false, metaKey: false, altKey: false, shiftKey: false };
 const CODES = ["KeyK", "KeyB", "KeyI", "KeyV", "KeyQ", "Slash"];

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
-import { containing, fold, typedMention } from "../src/ui/spelling.ts";
+import { containing, fold, typedMention } from "../src/base/spelling.ts";
 
 test("folding has the results of the specification", () => {
   const { folded } = JSON.parse(readFileSync("../../spec/text.json", "utf8")) as { folded: [string, string][] };

@@ -4,8 +4,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 // @ts-expect-error The scripts of the build have no types.
 import { scanScript, scanStyle } from "../scan.mjs";
-import { formatDuration, formatMoment, formatSize, listOf } from "../src/ui/format.ts";
-import { language, plural, rich, t } from "../src/ui/language.ts";
+import { formatDuration, formatMoment, formatSize, listOf } from "../src/base/format.ts";
+import { language, plural, rich, t } from "../src/base/language.ts";
 
 test("a translation has six plural forms, and English fills its gaps", () => {
   const forms = { zero: "none", one: "one", two: "two", few: "few", many: "many", other: "other {count}" };

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { toggleMark } from "../src/chat/marks.ts";
+import { toggleMark } from "../src/composer/marks.ts";
 import { replaceNames, typedName } from "../src/emoji/names.ts";
 
 /** The brackets are the selection. */

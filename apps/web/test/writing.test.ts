@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import type { SavedDraft } from "rove-client";
-import * as writing from "../src/chat/writing.ts";
+import * as writing from "../src/composer/writing.ts";
 
 interface ComposerCase {
   name: string;

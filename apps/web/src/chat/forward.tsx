@@ -2,8 +2,9 @@
 
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import type { Conversation, TimelineItem } from "rove-client";
-import { use } from "../list/actions.tsx";
-import { useChats } from "../list/chats.ts";
+import { use } from "../actions/actions.tsx";
+import { useChats } from "../actions/chats.ts";
+import { t } from "../base/language.ts";
 import { titleOf } from "../state/conversations.ts";
 import { attempt } from "../state/errors.ts";
 import { client, may } from "../state/session.ts";
@@ -11,7 +12,6 @@ import { ConversationAvatar, LineButton } from "../ui/basics.tsx";
 import { Dialog, confirm, dismiss } from "../ui/dialog.tsx";
 import { Field } from "../ui/form.tsx";
 import { Icon } from "../ui/icon.tsx";
-import { t } from "../ui/language.ts";
 import { moveFocus } from "../ui/menu.tsx";
 
 export function ForwardDialog({ item, isEncrypted }: { item: TimelineItem; isEncrypted: boolean }) {

@@ -1,16 +1,16 @@
 // The menu of the open conversation.
 
+import { conversationActions } from "../actions/menus.tsx";
+import { searchIn } from "../actions/search.tsx";
+import { t } from "../base/language.ts";
+import type { Chat } from "../content/model.ts";
 import { encryptionAction } from "../encryption/conversation.tsx";
-import { conversationActions } from "../list/menus.tsx";
-import { searchIn } from "../list/search.tsx";
-import { touch } from "../platform/files.ts";
 import { titleOf } from "../state/conversations.ts";
 import { FormDialog, show } from "../ui/dialog.tsx";
+import { touch } from "../ui/files.ts";
 import { Field } from "../ui/form.tsx";
-import { t } from "../ui/language.ts";
 import { showMenu } from "../ui/menu.tsx";
 import { showKeys } from "./keys.tsx";
-import type { Chat } from "./model.ts";
 
 export function showHeaderMenu(event: Event, chat: Chat): void {
   const summary = chat.summary.value;

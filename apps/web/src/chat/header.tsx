@@ -1,13 +1,19 @@
+import { searchIn } from "../actions/search.tsx";
+import { formatDuration } from "../base/format.ts";
+import { plural, t } from "../base/language.ts";
+import { useChat } from "../content/model.ts";
 import { withMenu } from "../later.tsx";
-import { searchIn } from "../list/search.tsx";
 import { describePresence, usePresence } from "../state/accounts.ts";
 import { titleOf } from "../state/conversations.ts";
 import { HOME, goUp } from "../state/route.ts";
 import { ConversationAvatar, IconButton, PageTitle } from "../ui/basics.tsx";
-import { formatDuration } from "../ui/format.ts";
 import { Icon } from "../ui/icon.tsx";
-import { plural, t } from "../ui/language.ts";
-import { useChat } from "./model.ts";
+
+declare module "../later.tsx" {
+  interface Extras {
+    showHeaderMenu: typeof import("./header-menu.tsx").showHeaderMenu;
+  }
+}
 
 export function Header() {
   const chat = useChat();

@@ -1,11 +1,11 @@
 // The keys that work everywhere, and the list of all keys.
 
-import { changeChat } from "../list/neighbour.ts";
+import { changeChat } from "../actions/neighbour.ts";
+import { entersText, isCommand, shortcutOf } from "../base/keys.ts";
+import { t } from "../base/language.ts";
 import { phase } from "../state/session.ts";
 import { Section } from "../ui/basics.tsx";
 import { Dialog, show } from "../ui/dialog.tsx";
-import { entersText, isCommand, shortcutOf } from "../ui/keys.ts";
-import { t } from "../ui/language.ts";
 import { focusComposer } from "./type-ahead.ts";
 
 const IS_APPLE = /Mac|iPhone|iPad/.test(navigator.userAgent);

@@ -1,24 +1,24 @@
 // The menu of one message.
 
 import type { TimelineItem } from "rove-client";
+import { report } from "../actions/menus.tsx";
+import { t } from "../base/language.ts";
+import { draftOf } from "../composer/draft.ts";
+import type { Chat, Pane } from "../content/model.ts";
+import { useNewest } from "../content/newest.ts";
 import { isLink } from "../files/attachments.tsx";
 import { saveAll } from "../files/transfer.tsx";
 import { showProfile } from "../later.tsx";
-import { report } from "../list/menus.tsx";
-import { copy } from "../platform/files.ts";
 import { accountOf } from "../state/accounts.ts";
-import { useNewest } from "./newest.ts";
 import { attempt } from "../state/errors.ts";
 import { useLoad } from "../state/hooks.ts";
 import { addressOf } from "../state/route.ts";
 import { client } from "../state/session.ts";
 import { IconButton, Person } from "../ui/basics.tsx";
 import { Dialog, confirm, dismiss, show } from "../ui/dialog.tsx";
-import { t } from "../ui/language.ts";
+import { copy } from "../ui/files.ts";
 import { showMenu } from "../ui/menu.tsx";
 import { ForwardDialog } from "./forward.tsx";
-import { draftOf } from "./draft.ts";
-import type { Chat, Pane } from "./model.ts";
 import { Excerpt } from "./quote.tsx";
 import { pickReaction, toggleReaction } from "./reactions.tsx";
 

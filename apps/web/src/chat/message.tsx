@@ -1,19 +1,25 @@
 import { useComputed } from "@preact/signals";
 import { useMemo } from "preact/hooks";
 import type { Replies, TimelineItem } from "rove-client";
+import { formatPercent, formatFull, formatMoment, formatTime } from "../base/format.ts";
+import { plural, t } from "../base/language.ts";
+import { draftOf } from "../composer/draft.ts";
+import { Caution } from "../content/caution.tsx";
+import { type Pane, useChat } from "../content/model.ts";
+import { RichText, isForMe, summarize } from "../content/text.tsx";
 import { Attachments, LinkCard, Upload, isLink } from "../files/attachments.tsx";
 import { extras, showProfile, withMenu } from "../later.tsx";
 import { type Explanations, attempt, describe } from "../state/errors.ts";
 import { Avatar, IconButton, hueOf } from "../ui/basics.tsx";
-import { formatPercent, formatFull, formatMoment, formatTime } from "../ui/format.ts";
 import { Icon } from "../ui/icon.tsx";
-import { plural, t } from "../ui/language.ts";
-import { Caution } from "./caution.tsx";
-import { draftOf } from "./draft.ts";
-import { type Pane, useChat } from "./model.ts";
 import { Quote } from "./quote.tsx";
 import { Reactions, pickReaction } from "./reactions.tsx";
-import { RichText, isForMe, summarize } from "./text.tsx";
+
+declare module "../later.tsx" {
+  interface Extras {
+    showMessageMenu: typeof import("./message-menu.tsx").showMessageMenu;
+  }
+}
 
 interface MessageProps {
   item: TimelineItem;

@@ -1,19 +1,25 @@
 // An open conversation: header, timeline, composer, and a side panel.
 
 import { useLayoutEffect, useMemo } from "preact/hooks";
+import { ConnectionBanner } from "../actions/connection.tsx";
+import { plural, t } from "../base/language.ts";
+import { Composer } from "../composer/composer.tsx";
+import { Chat, ChatContext, Pane, useChat } from "../content/model.ts";
 import { Later } from "../later.tsx";
-import { ConnectionBanner } from "../list/connection.tsx";
 import { titleOf } from "../state/conversations.ts";
 import { describe } from "../state/errors.ts";
 import { useLoad } from "../state/hooks.ts";
 import { HOME, route } from "../state/route.ts";
 import { client } from "../state/session.ts";
 import { Empty } from "../ui/basics.tsx";
-import { plural, t } from "../ui/language.ts";
-import { Composer } from "./composer.tsx";
 import { Header } from "./header.tsx";
-import { Chat, ChatContext, Pane, useChat } from "./model.ts";
 import { Timeline } from "./timeline.tsx";
+
+declare module "../later.tsx" {
+  interface Extras {
+    Unfinished: typeof import("../composer/subject.tsx").Unfinished;
+  }
+}
 
 export function ChatPage({ id }: { id: string }) {
   const page = useMemo(() => ({ isGone: false, chat: undefined as Chat | undefined }), []);

@@ -1,13 +1,13 @@
 import { useLayoutEffect, useState } from "preact/hooks";
 import type { TimelineItem } from "rove-client";
+import { t } from "../base/language.ts";
+import { Caution } from "../content/caution.tsx";
+import { useChat } from "../content/model.ts";
+import { useNewest } from "../content/newest.ts";
+import { summarize } from "../content/text.tsx";
 import { FirstThumbnail } from "../files/thumbnail.tsx";
-import { useNewest } from "./newest.ts";
 import { ignore } from "../state/errors.ts";
 import { useLoad } from "../state/hooks.ts";
-import { t } from "../ui/language.ts";
-import { Caution } from "./caution.tsx";
-import { useChat } from "./model.ts";
-import { summarize } from "./text.tsx";
 
 /** Returns the message at a position, and follows its edits, its deletion and its expiry. */
 export function useMessage(position: number | undefined): TimelineItem | undefined {

@@ -1,11 +1,11 @@
 import type { TimelineItem } from "rove-client";
+import { listOf } from "../base/format.ts";
+import { formatNumber, t } from "../base/language.ts";
+import { type Chat, useChat } from "../content/model.ts";
 import { showPicker } from "../emoji/popup.tsx";
 import { nameOf } from "../state/accounts.ts";
 import { attempt } from "../state/errors.ts";
 import { client } from "../state/session.ts";
-import { listOf } from "../ui/format.ts";
-import { formatNumber, t } from "../ui/language.ts";
-import { type Chat, useChat } from "./model.ts";
 
 export function pickReaction(event: Event, chat: Chat, item: TimelineItem): void {
   showPicker(event, t("React"), (emoji) => toggleReaction(chat, item, emoji));

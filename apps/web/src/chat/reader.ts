@@ -1,7 +1,7 @@
 // Reports what the user sees of a timeline. The client decides how far that is read.
 
 import { computed, effect, signal, untracked } from "@preact/signals";
-import { announceReading } from "../platform/alerts.ts";
+import { announceReading } from "../background/alerts.ts";
 import { ignore } from "../state/errors.ts";
 import { connection } from "../state/session.ts";
 import type { Sight, Viewport } from "./viewport.ts";

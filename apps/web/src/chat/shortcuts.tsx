@@ -1,10 +1,10 @@
 // The buttons over a timeline that lead to unread messages. They also run its `Reader`.
 
 import { useLayoutEffect, useMemo } from "preact/hooks";
+import { t } from "../base/language.ts";
 import { attempt } from "../state/errors.ts";
 import { route } from "../state/route.ts";
 import { IconButton } from "../ui/basics.tsx";
-import { t } from "../ui/language.ts";
 import { Reader } from "./reader.ts";
 import { keepShort } from "./shorten.ts";
 import type { Viewport } from "./viewport.ts";

@@ -1,15 +1,15 @@
 // The notice above the composer, or in its place, if the user cannot post as usual.
 
 import { useEffect } from "preact/hooks";
+import { block, mayBlock, report } from "../actions/menus.tsx";
+import { t } from "../base/language.ts";
+import { useChat } from "../content/model.ts";
 import { MissingKeys } from "../encryption/conversation.tsx";
-import { block, mayBlock, report } from "../list/menus.tsx";
 import { attempt } from "../state/errors.ts";
 import { HOME, goUp, route } from "../state/route.ts";
 import { client, may } from "../state/session.ts";
 import type { Parent } from "../ui/basics.tsx";
 import { dismiss } from "../ui/dialog.tsx";
-import { t } from "../ui/language.ts";
-import { useChat } from "./model.ts";
 
 export function Standing() {
   const { summary, conversation, canPost, isGroup } = useChat();

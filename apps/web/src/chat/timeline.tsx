@@ -3,19 +3,25 @@
 import { Fragment } from "preact";
 import { useLayoutEffect, useMemo, useRef } from "preact/hooks";
 import type { TimelineItem } from "rove-client";
+import { daysAgo, formatDay, listOf } from "../base/format.ts";
+import { plural, t } from "../base/language.ts";
+import { announce } from "../base/notices.tsx";
+import { withCaution } from "../content/caution.tsx";
+import { type Chat, type Pane, useChat } from "../content/model.ts";
+import { summarize } from "../content/text.tsx";
 import { Later } from "../later.tsx";
 import { nameOf } from "../state/accounts.ts";
 import { useFeed } from "../state/hooks.ts";
 import { route } from "../state/route.ts";
-import { daysAgo, formatDay, listOf } from "../ui/format.ts";
-import { plural, t } from "../ui/language.ts";
 import { moveFocus } from "../ui/menu.tsx";
-import { announce } from "../ui/notices.tsx";
-import { withCaution } from "./caution.tsx";
 import { Message } from "./message.tsx";
-import { type Chat, type Pane, useChat } from "./model.ts";
-import { summarize } from "./text.tsx";
 import { Viewport, firstFrom } from "./viewport.ts";
+
+declare module "../later.tsx" {
+  interface Extras {
+    Shortcuts: typeof import("./shortcuts.tsx").Shortcuts;
+  }
+}
 
 /** The number of messages around the target of a jump: a few screens on each side. */
 const AROUND = 100;

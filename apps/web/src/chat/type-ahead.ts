@@ -1,8 +1,8 @@
 // Takes typed keys to the composer, also those that come before it is drawn.
 
-import { opensFirst } from "../list/search.tsx";
+import { opensFirst } from "../actions/search.tsx";
+import { entersText, isCommand } from "../base/keys.ts";
 import { route } from "../state/route.ts";
-import { entersText, isCommand } from "../ui/keys.ts";
 
 /** 1 s: if Enter in the search has opened nothing by then, the keys belong to the search. */
 const SEARCH_MS = 1_000;

@@ -2,9 +2,9 @@
 
 import { computed, signal } from "@preact/signals";
 import type { Feed, TimelineItem } from "rove-client";
+import type { Chat, Pane } from "../content/model.ts";
 import { isInFront } from "../state/attention.ts";
 import { hasOverlay } from "../ui/dialog.tsx";
-import type { Chat, Pane } from "./model.ts";
 import { Scroller } from "./scroller.ts";
 
 /** 2 s: for this long, newer messages do not push a message off the screen. */

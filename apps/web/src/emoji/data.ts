@@ -1,7 +1,7 @@
 // The list of all emoji, its search, and the user's recent emoji and skin tone.
 
 import { signal } from "@preact/signals";
-import { t } from "../ui/language.ts";
+import { t } from "../base/language.ts";
 import { drawable } from "./font.ts";
 
 export interface Emoji {

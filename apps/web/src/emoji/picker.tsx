@@ -2,14 +2,14 @@
 
 import { useSignal } from "@preact/signals";
 import { useEffect, useMemo, useRef, useState } from "preact/hooks";
-import { touch } from "../platform/files.ts";
+import { entersText } from "../base/keys.ts";
+import { isRightToLeft, plural, t } from "../base/language.ts";
 import { describe } from "../state/errors.ts";
 import { useLoad } from "../state/hooks.ts";
 import { Empty } from "../ui/basics.tsx";
 import { dismiss } from "../ui/dialog.tsx";
+import { touch } from "../ui/files.ts";
 import { Icon } from "../ui/icon.tsx";
-import { entersText } from "../ui/keys.ts";
-import { isRightToLeft, plural, t } from "../ui/language.ts";
 import { type Catalogue, type Emoji, TONES, catalogue, loadCatalogue } from "./data.ts";
 import { recent, remember, search, textOf, tone } from "./data.ts";
 

@@ -3,7 +3,13 @@
 import { part } from "../later.tsx";
 import { showPopup } from "../ui/menu.tsx";
 
-export const emoji = part("emoji", () => import("../late/emoji.ts"));
+declare module "../later.tsx" {
+  interface Parts {
+    emoji: typeof import("./picker.tsx") & typeof import("./typing.tsx");
+  }
+}
+
+export const emoji = part("emoji");
 
 /** Shows the picker beside the element of an event. It has its size before it has loaded. */
 export function showPicker(event: Event, label: string, onPick: (emoji: string) => unknown): void {

@@ -1,8 +1,8 @@
 // Turns `:name` in the composer into emoji.
 
-import type { Offer } from "../chat/completion.tsx";
+import { t } from "../base/language.ts";
+import type { Offer } from "../content/completion.tsx";
 import { ignore } from "../state/errors.ts";
-import { t } from "../ui/language.ts";
 import { catalogue, loadCatalogue, remember, search, textOf } from "./data.ts";
 import { type Replacement, findNames, replaceNames, typedName } from "./names.ts";
 

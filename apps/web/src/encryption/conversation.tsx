@@ -1,14 +1,14 @@
 // Encryption in one conversation: switching it on, its details, and a device without keys.
 
 import type { RoveError } from "rove-client";
-import { type Chat, useChat } from "../chat/model.ts";
+import { listOf } from "../base/format.ts";
+import { plural, t } from "../base/language.ts";
+import { type Chat, useChat } from "../content/model.ts";
 import { nameOf } from "../state/accounts.ts";
 import { hasKeys } from "../state/encryption.ts";
 import { client, may } from "../state/session.ts";
 import { LineButton, Section } from "../ui/basics.tsx";
 import { Dialog, FormDialog, show } from "../ui/dialog.tsx";
-import { listOf } from "../ui/format.ts";
-import { plural, t } from "../ui/language.ts";
 import { KeysButton, useStatus } from "./keys.tsx";
 import { fullNameOf } from "./notice.ts";
 import { showSafetyNumber } from "./safety.tsx";

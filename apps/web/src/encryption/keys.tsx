@@ -1,16 +1,16 @@
 // The state of this device's keys, and the ways to get some.
 
 import type { EncryptionStatus, RoveError } from "rove-client";
+import { t } from "../base/language.ts";
+import { toast } from "../base/notices.tsx";
 import { deviceName } from "../entry/entry.tsx";
-import { ProofDialog } from "../settings/proof.tsx";
+import { ProofDialog } from "../entry/proof.tsx";
 import { encryption } from "../state/encryption.ts";
 import { describe } from "../state/errors.ts";
 import { useLoad } from "../state/hooks.ts";
 import { type Proof, client, connection, logInAgain } from "../state/session.ts";
 import { FormDialog, show } from "../ui/dialog.tsx";
 import { Switch } from "../ui/form.tsx";
-import { t } from "../ui/language.ts";
-import { toast } from "../ui/notices.tsx";
 import { askForCode } from "./linking.tsx";
 import { offerFirstRecovery, offerNewRecovery } from "./recovery.tsx";
 import { Progress, withProgress } from "./transfer.tsx";

@@ -1,14 +1,14 @@
 // Brings the keys and the encrypted messages from one device to another, with a code.
 
 import { useLayoutEffect, useState } from "preact/hooks";
-import { copy } from "../platform/files.ts";
+import { kindOfCode } from "../base/codes.ts";
+import { t } from "../base/language.ts";
+import { toast } from "../base/notices.tsx";
 import { type Explanations, describe, ignore } from "../state/errors.ts";
 import { client } from "../state/session.ts";
-import { kindOfCode } from "../ui/codes.ts";
 import { Dialog, FormDialog, dismiss, show } from "../ui/dialog.tsx";
+import { copy } from "../ui/files.ts";
 import { Field } from "../ui/form.tsx";
-import { t } from "../ui/language.ts";
-import { toast } from "../ui/notices.tsx";
 import { noteRecoveryChange } from "./recovery.tsx";
 import { Code, Progress, describeTransfer, useLateError, withProgress } from "./transfer.tsx";
 

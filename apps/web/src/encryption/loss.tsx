@@ -2,13 +2,13 @@
 
 import { useMemo, useState } from "preact/hooks";
 import type { Loss, LossReason, UnsentKind } from "rove-client";
-import { drafts } from "../chat/draft.ts";
+import { plural, t } from "../base/language.ts";
+import { drafts } from "../composer/draft.ts";
 import { hasKeys } from "../state/encryption.ts";
 import type { Explanations } from "../state/errors.ts";
 import { useLoad } from "../state/hooks.ts";
 import { client, deleteKept, logOut } from "../state/session.ts";
 import { FormDialog, show } from "../ui/dialog.tsx";
-import { plural, t } from "../ui/language.ts";
 import { Progress, withProgress } from "./transfer.tsx";
 
 const REASONS: Record<LossReason, string> = {

@@ -2,14 +2,14 @@
 
 import { useState } from "preact/hooks";
 import type { Conversation, TimelineItem } from "rove-client";
-import { Caution } from "../chat/caution.tsx";
-import { useChat } from "../chat/model.ts";
-import { RichText } from "../chat/text.tsx";
+import { formatMoment } from "../base/format.ts";
+import { plural, t } from "../base/language.ts";
+import { Caution } from "../content/caution.tsx";
+import { useChat } from "../content/model.ts";
+import { RichText } from "../content/text.tsx";
 import { useLoad } from "../state/hooks.ts";
 import { IconButton, LineButton } from "../ui/basics.tsx";
 import { confirm } from "../ui/dialog.tsx";
-import { formatMoment } from "../ui/format.ts";
-import { plural, t } from "../ui/language.ts";
 
 /** The messages of the first list, and those that "Show more" adds. */
 const PAGE = 50;

@@ -1,10 +1,10 @@
 // The lines about encryption in a timeline.
 
 import type { EncryptionNotice, TimelineItem } from "rove-client";
+import { listOf } from "../base/format.ts";
+import { plural, t } from "../base/language.ts";
 import { accountOf, nameOf } from "../state/accounts.ts";
 import { client } from "../state/session.ts";
-import { listOf } from "../ui/format.ts";
-import { plural, t } from "../ui/language.ts";
 
 /** Returns a name with its handle, because a new reader may have the name of a member. */
 export function fullNameOf(id: string): string {

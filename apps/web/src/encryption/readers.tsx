@@ -1,10 +1,10 @@
 // The warnings above the composer: new readers for which posts wait, and members without a device.
 
 import type { Conversation } from "rove-client";
-import { useChat } from "../chat/model.ts";
+import { listOf } from "../base/format.ts";
+import { plural, t } from "../base/language.ts";
+import { useChat } from "../content/model.ts";
 import { confirm } from "../ui/dialog.tsx";
-import { listOf } from "../ui/format.ts";
-import { plural, t } from "../ui/language.ts";
 import { fullNameOf } from "./notice.ts";
 import { showSafetyNumber } from "./safety.tsx";
 

@@ -1,16 +1,16 @@
 // The lasting code that brings back the keys and the encrypted messages without another device.
 
 import { signal } from "@preact/signals";
-import { copy, download } from "../platform/files.ts";
+import { formatFull } from "../base/format.ts";
+import { t } from "../base/language.ts";
 import { hasKeys } from "../state/encryption.ts";
 import { describe, ignore } from "../state/errors.ts";
 import { useLoad } from "../state/hooks.ts";
 import { client } from "../state/session.ts";
 import { LineButton } from "../ui/basics.tsx";
 import { Dialog, FormDialog, confirm, show } from "../ui/dialog.tsx";
+import { copy, download } from "../ui/files.ts";
 import { Switch } from "../ui/form.tsx";
-import { formatFull } from "../ui/format.ts";
-import { t } from "../ui/language.ts";
 import { Code, Progress, useLateError, withProgress } from "./transfer.tsx";
 
 /** Counts the changes of the code, so that the settings load its status again. */

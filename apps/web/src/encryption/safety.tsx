@@ -1,7 +1,7 @@
 // The safety number that two users compare, and the warning when a verified one has changed.
 
-import { useChat } from "../chat/model.ts";
-import { copy } from "../platform/files.ts";
+import { t } from "../base/language.ts";
+import { useChat } from "../content/model.ts";
 import { accountOf, nameOf } from "../state/accounts.ts";
 import { encryption } from "../state/encryption.ts";
 import { attempt, describe } from "../state/errors.ts";
@@ -9,7 +9,7 @@ import { useLoad } from "../state/hooks.ts";
 import { client } from "../state/session.ts";
 import { Person } from "../ui/basics.tsx";
 import { Dialog, confirm, show } from "../ui/dialog.tsx";
-import { t } from "../ui/language.ts";
+import { copy } from "../ui/files.ts";
 import { fullNameOf } from "./notice.ts";
 
 export const showSafetyNumber = (account: string) => show(<SafetyDialog account={account} />);

@@ -1,9 +1,9 @@
 // The section of the settings about encryption.
 
+import { t } from "../base/language.ts";
 import { may } from "../state/session.ts";
 import { LineButton, Section } from "../ui/basics.tsx";
 import { Icon } from "../ui/icon.tsx";
-import { t } from "../ui/language.ts";
 import { KeysButton, askToLogInAgain, askToReset, useStatus } from "./keys.tsx";
 import { askForCode, showLinkCode } from "./linking.tsx";
 import { StorageWarning } from "./loss.tsx";

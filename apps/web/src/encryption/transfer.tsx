@@ -3,10 +3,10 @@
 import { signal } from "@preact/signals";
 import { useLayoutEffect, useRef } from "preact/hooks";
 import type { HistoryProgress, HistorySummary } from "rove-client";
+import { plural, t } from "../base/language.ts";
+import { toast } from "../base/notices.tsx";
 import { type Explanations, describe, ignore } from "../state/errors.ts";
 import { client } from "../state/session.ts";
-import { plural, t } from "../ui/language.ts";
-import { toast } from "../ui/notices.tsx";
 
 /** 250 ms: the bar moves smoothly, and the client is rarely asked. */
 const POLL_MS = 250;

@@ -1,9 +1,9 @@
 // Explains in a timeline why a message cannot be read, and how to get it.
 
 import type { TimelineItem } from "rove-client";
+import { t } from "../base/language.ts";
 import { nameOf } from "../state/accounts.ts";
 import { hasKeys } from "../state/encryption.ts";
-import { t } from "../ui/language.ts";
 import { askForCode } from "./linking.tsx";
 import { describeNotice } from "./notice.ts";
 

@@ -1,9 +1,9 @@
 // Tells the user that another device has changed the account's keys or its history code.
 
 import type { KeyWarning } from "rove-client";
+import { t } from "../base/language.ts";
 import { attempt } from "../state/errors.ts";
 import { client } from "../state/session.ts";
-import { t } from "../ui/language.ts";
 
 const CHANGES: Record<KeyWarning, string> = {
   keysReset: t("The encryption keys of your account were reset on another device, or by a restore of the server."),

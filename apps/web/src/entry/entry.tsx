@@ -2,14 +2,14 @@
 
 import { useLayoutEffect, useState } from "preact/hooks";
 import { Client, type RoveError } from "rove-client";
+import { kindOfCode } from "../base/codes.ts";
+import { rich, t } from "../base/language.ts";
 import { loadExtras, withExtras } from "../later.tsx";
 import { type Explanations, attempt } from "../state/errors.ts";
 import { pendingLink } from "../state/route.ts";
 import { OPTIONS, type Proof, begin, farewell, kept, resumed } from "../state/session.ts";
 import { Logo } from "../ui/basics.tsx";
-import { kindOfCode } from "../ui/codes.ts";
 import { Field, Form, PasswordField } from "../ui/form.tsx";
-import { rich, t } from "../ui/language.ts";
 import { isSigningOn, signOn, useProvider } from "./provider.ts";
 import { lacksCodes } from "./recovery.tsx";
 

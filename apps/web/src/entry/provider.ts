@@ -5,8 +5,15 @@ import { useEffect } from "preact/hooks";
 import { part } from "../later.tsx";
 import { RETRY_MS, attempt } from "../state/errors.ts";
 import { useLoad } from "../state/hooks.ts";
+import type { Purpose } from "./flow.ts";
 
-export const signOn = part("sign-on", () => import("../late/sign-on.ts"));
+declare module "../later.tsx" {
+  interface Parts {
+    "sign-on": { start: (purpose: Purpose) => Promise<void>; finish: (answer: string) => Promise<void> };
+  }
+}
+
+export const signOn = part("sign-on");
 
 /** True while the page handles the answer of the provider. */
 export const isSigningOn = signal(false);

@@ -1,10 +1,10 @@
 // After a sign-up, offers password reset codes until the user has created or declined them.
 
 import { signal } from "@preact/signals";
+import { t } from "../base/language.ts";
 import { withExtras } from "../later.tsx";
 import { client } from "../state/session.ts";
 import { IconButton, LineButton } from "../ui/basics.tsx";
-import { t } from "../ui/language.ts";
 
 /** The id of the account that was created in this browser and has no codes yet. */
 export const lacksCodes = signal(localStorage.getItem("lacksCodes") ?? "");

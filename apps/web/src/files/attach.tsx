@@ -1,12 +1,12 @@
 // How files come into a composer.
 
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
+import { t } from "../base/language.ts";
+import { toast } from "../base/notices.tsx";
 import { withExtras } from "../later.tsx";
-import { chooseFiles, touch } from "../platform/files.ts";
 import { Empty, IconButton } from "../ui/basics.tsx";
-import { t } from "../ui/language.ts";
+import { chooseFiles, touch } from "../ui/files.ts";
 import { showMenu } from "../ui/menu.tsx";
-import { toast } from "../ui/notices.tsx";
 import type { Tray } from "./tray.ts";
 
 /** Takes a photo: on a phone with its camera app, elsewhere in a dialog. */

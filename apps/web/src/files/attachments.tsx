@@ -1,15 +1,21 @@
 // The files of a message. Kinds and sizes are claims of the sender: they only choose a layout.
 
 import type { FileInfo, TimelineItem } from "rove-client";
-import { type Pane, useChat } from "../chat/model.ts";
+import { formatLength, formatSize } from "../base/format.ts";
+import { t } from "../base/language.ts";
+import { LINK } from "../content/links.ts";
+import { type Chat, type Pane, useChat } from "../content/model.ts";
 import { Later, withExtras } from "../later.tsx";
 import { attempt } from "../state/errors.ts";
-import { formatLength, formatSize } from "../ui/format.ts";
 import { Icon } from "../ui/icon.tsx";
-import { t } from "../ui/language.ts";
-import { LINK } from "../ui/links.ts";
 import { Thumbnail } from "./thumbnail.tsx";
 import { Failure, Ring, useDownload } from "./transfer.tsx";
+
+declare module "../later.tsx" {
+  interface Extras {
+    showViewer: (chat: Chat, items: Pane["items"], file: FileInfo) => void;
+  }
+}
 
 export const isVisual = ({ kind }: FileInfo) => kind === "picture" || kind === "video";
 export const isLink = ({ kind }: FileInfo) => kind === "link";

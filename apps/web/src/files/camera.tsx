@@ -1,9 +1,9 @@
 // Takes a photo with the camera of a computer.
 
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
+import { t } from "../base/language.ts";
 import { attempt } from "../state/errors.ts";
 import { Dialog, dismiss, show } from "../ui/dialog.tsx";
-import { t } from "../ui/language.ts";
 import { nameOfCapture, useDevice } from "./devices.ts";
 
 export function showCamera(use: (photo: File) => void): void {

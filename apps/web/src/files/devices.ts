@@ -1,7 +1,7 @@
 // The camera and the microphone.
 
 import { useLayoutEffect, useState } from "preact/hooks";
-import { t } from "../ui/language.ts";
+import { t } from "../base/language.ts";
 
 type Device = "camera" | "microphone";
 

@@ -3,13 +3,13 @@
 import { useSignal } from "@preact/signals";
 import { useLayoutEffect, useState } from "preact/hooks";
 import type { FileInfo, TimelineItem } from "rove-client";
-import { Caution } from "../chat/caution.tsx";
-import { useChat } from "../chat/model.ts";
+import { t } from "../base/language.ts";
+import { Caution } from "../content/caution.tsx";
+import { useChat } from "../content/model.ts";
 import { watch } from "../state/copies.ts";
 import { attempt } from "../state/errors.ts";
 import { useFeed } from "../state/hooks.ts";
 import { Empty, LineButton } from "../ui/basics.tsx";
-import { t } from "../ui/language.ts";
 import { Card, LinkCard, Tile, isLink, isVisual } from "./attachments.tsx";
 import { showViewer } from "./viewer.tsx";
 

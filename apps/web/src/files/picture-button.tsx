@@ -1,9 +1,9 @@
 import { useState } from "preact/hooks";
-import { chooseFiles } from "../platform/files.ts";
+import { t } from "../base/language.ts";
 import { attempt } from "../state/errors.ts";
 import type { Parent } from "../ui/basics.tsx";
+import { chooseFiles } from "../ui/files.ts";
 import { Icon } from "../ui/icon.tsx";
-import { t } from "../ui/language.ts";
 import { showMenu } from "../ui/menu.tsx";
 import { takePhoto } from "./attach.tsx";
 

@@ -1,10 +1,10 @@
 // Prepares the files of a tray, asks about their locations, and sends them.
 
 import type { OutgoingFile, Post, SendFilesOptions } from "rove-client";
-import { use } from "../list/actions.tsx";
+import { use } from "../actions/actions.tsx";
+import { t } from "../base/language.ts";
 import { client } from "../state/session.ts";
 import { confirm } from "../ui/dialog.tsx";
-import { t } from "../ui/language.ts";
 import type { Attached, Preparation } from "./tray.ts";
 
 export const isMedia = ({ data }: Attached) => /^(image|video)\//.test(data.type);

@@ -2,11 +2,11 @@
 
 import { signal } from "@preact/signals";
 import { useLayoutEffect, useMemo, useRef } from "preact/hooks";
+import { HOUR_MS, formatLength } from "../base/format.ts";
+import { t } from "../base/language.ts";
+import { toast } from "../base/notices.tsx";
 import { ignore } from "../state/errors.ts";
 import { IconButton } from "../ui/basics.tsx";
-import { HOUR_MS, formatLength } from "../ui/format.ts";
-import { t } from "../ui/language.ts";
-import { toast } from "../ui/notices.tsx";
 import { nameOfCapture, useDevice } from "./devices.ts";
 import { silence } from "./player.ts";
 import { BARS, Wave, toBars } from "./sound.tsx";

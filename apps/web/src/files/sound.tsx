@@ -3,12 +3,12 @@
 import { signal, useComputed } from "@preact/signals";
 import { useLayoutEffect } from "preact/hooks";
 import type { FileInfo, TimelineItem } from "rove-client";
-import { useChat } from "../chat/model.ts";
+import { formatLength, formatSize } from "../base/format.ts";
+import { formatNumber, t } from "../base/language.ts";
+import { useChat } from "../content/model.ts";
 import { addressOf, go } from "../state/route.ts";
 import { IconButton } from "../ui/basics.tsx";
-import { formatLength, formatSize } from "../ui/format.ts";
 import { Icon } from "../ui/icon.tsx";
-import { formatNumber, t } from "../ui/language.ts";
 import * as player from "./player.ts";
 import { Failure, Ring } from "./transfer.tsx";
 

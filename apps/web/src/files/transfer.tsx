@@ -3,10 +3,10 @@
 import { signal } from "@preact/signals";
 import { useLayoutEffect, useMemo } from "preact/hooks";
 import type { FileInfo, FileUrl } from "rove-client";
+import { t } from "../base/language.ts";
 import { type Explanations, attempt, describe } from "../state/errors.ts";
 import { client } from "../state/session.ts";
 import { Icon } from "../ui/icon.tsx";
-import { t } from "../ui/language.ts";
 
 const ERRORS: Explanations = {
   damaged: t("This file is damaged, or not safe to show."),

@@ -1,12 +1,12 @@
 // The files that wait in a composer, as the user sees them.
 
 import { useLayoutEffect, useRef } from "preact/hooks";
+import { formatLength, formatSize } from "../base/format.ts";
+import { plural, t } from "../base/language.ts";
 import { useBlobUrl, useLoad } from "../state/hooks.ts";
 import { IconButton } from "../ui/basics.tsx";
 import { Switch } from "../ui/form.tsx";
-import { formatLength, formatSize } from "../ui/format.ts";
 import { Icon } from "../ui/icon.tsx";
-import { plural, t } from "../ui/language.ts";
 import { isMedia, locationWarning, prepare } from "./preparing.ts";
 import type { Attached, Tray } from "./tray.ts";
 

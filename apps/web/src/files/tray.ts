@@ -1,10 +1,16 @@
 // The files that wait in a composer, and sending them.
 
 import { signal } from "@preact/signals";
-import type { OutgoingFile, SendFilesOptions } from "rove-client";
+import type { OutgoingFile, Post, SendFilesOptions } from "rove-client";
+import { plural, t } from "../base/language.ts";
+import { announce, toast } from "../base/notices.tsx";
 import { loadExtras } from "../later.tsx";
-import { plural, t } from "../ui/language.ts";
-import { announce, toast } from "../ui/notices.tsx";
+
+declare module "../later.tsx" {
+  interface Extras {
+    sendPrepared: (files: Preparation, to: string, options: SendFilesOptions, sendAgain: () => void) => Promise<Post>;
+  }
+}
 
 /** The limit of the protocol. */
 const FILES_PER_MESSAGE = 16;

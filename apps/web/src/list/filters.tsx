@@ -1,16 +1,16 @@
 // The filters of the search: author, dates and files.
 
 import type { HistorySearchOptions } from "rove-client";
+import { PeopleFinder } from "../actions/people.tsx";
+import { type Filters, filters } from "../actions/search.tsx";
+import { formatDate } from "../base/format.ts";
+import { t } from "../base/language.ts";
 import { accountOf } from "../state/accounts.ts";
 import { client } from "../state/session.ts";
 import { Person } from "../ui/basics.tsx";
 import { Dialog, FormDialog, dismiss, show } from "../ui/dialog.tsx";
 import { Field } from "../ui/form.tsx";
-import { formatDate } from "../ui/format.ts";
 import { Icon } from "../ui/icon.tsx";
-import { t } from "../ui/language.ts";
-import { PeopleFinder } from "./people.tsx";
-import { type Filters, filters } from "./search.tsx";
 
 const change = (more: Filters) => (filters.value = { ...filters.value, ...more });
 

@@ -2,6 +2,7 @@
 
 import { useLayoutEffect } from "preact/hooks";
 import type { GroupPreview, RoveError } from "rove-client";
+import { plural, t } from "../base/language.ts";
 import { describe } from "../state/errors.ts";
 import { useBlobUrl, useLoad } from "../state/hooks.ts";
 import { addressOf, go, pendingLink } from "../state/route.ts";
@@ -9,7 +10,6 @@ import { client, may } from "../state/session.ts";
 import { Avatar, hueOf } from "../ui/basics.tsx";
 import { Dialog, FormDialog, dismiss, show } from "../ui/dialog.tsx";
 import { Field, Form } from "../ui/form.tsx";
-import { plural, t } from "../ui/language.ts";
 
 const ERRORS = {
   notFound: t("This join link is wrong, was revoked, or is for another server."),

@@ -1,17 +1,17 @@
 import { useState } from "preact/hooks";
 import type { History } from "rove-client";
+import { enter } from "../actions/actions.tsx";
+import { HISTORIES } from "../actions/history.ts";
+import { PeopleFinder, PeoplePicker, idsOf } from "../actions/people.tsx";
+import { t } from "../base/language.ts";
 import { namingKeyless } from "../encryption/conversation.tsx";
-import { HISTORIES } from "../panel/history.ts";
 import { hasKeys } from "../state/encryption.ts";
 import { attempt } from "../state/errors.ts";
 import { client, may } from "../state/session.ts";
 import { LineButton } from "../ui/basics.tsx";
 import { Dialog, FormDialog, dismiss, show } from "../ui/dialog.tsx";
 import { Field, Select, Switch } from "../ui/form.tsx";
-import { t } from "../ui/language.ts";
-import { enter } from "./actions.tsx";
 import { EnterLinkDialog } from "./join.tsx";
-import { PeopleFinder, PeoplePicker, idsOf } from "./people.tsx";
 
 export const showNewChat = () => show(<NewChat />);
 

@@ -1,13 +1,13 @@
 // Tells screen readers about new messages in other conversations.
 
 import type { ConversationSummary } from "rove-client";
+import { t } from "../base/language.ts";
+import { announce } from "../base/notices.tsx";
 import { EVERY, isMuted, titleOf } from "../state/conversations.ts";
 import { ignore } from "../state/errors.ts";
 import { follow } from "../state/hooks.ts";
 import { route } from "../state/route.ts";
 import { client } from "../state/session.ts";
-import { t } from "../ui/language.ts";
-import { announce } from "../ui/notices.tsx";
 
 function wantsAttention(summary: ConversationSummary): boolean {
   return !isMuted(summary) || (summary.notify !== "muted" && summary.mentions > 0);

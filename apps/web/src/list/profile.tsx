@@ -1,14 +1,14 @@
 // The card of an account, which a click on its name opens.
 
-import { Description } from "../chat/description.tsx";
+import { enter } from "../actions/actions.tsx";
+import { t } from "../base/language.ts";
+import { Description } from "../content/description.tsx";
 import { accountOf, describePresence, statusOf, usePresence } from "../state/accounts.ts";
 import { attempt } from "../state/errors.ts";
 import { useLoad } from "../state/hooks.ts";
 import { client, may } from "../state/session.ts";
 import { Avatar } from "../ui/basics.tsx";
 import { Dialog, dismiss, show } from "../ui/dialog.tsx";
-import { t } from "../ui/language.ts";
-import { enter } from "./actions.tsx";
 
 export const showProfile = (id: string) => show(<Profile id={id} />);
 

@@ -2,23 +2,23 @@
 
 import { useEffect, useRef, useState } from "preact/hooks";
 import type { ConversationSummary, FoundMessage } from "rove-client";
-import { Caution } from "../chat/caution.tsx";
+import { useChats, useSummaries } from "../actions/chats.ts";
+import { PeopleResults } from "../actions/people.tsx";
+import { endSearch, filters, opensFirst, query, scope, searchField } from "../actions/search.tsx";
+import { formatMoment, formatPercent } from "../base/format.ts";
+import { t } from "../base/language.ts";
+import { Caution } from "../content/caution.tsx";
+import { useNewest } from "../content/newest.ts";
 import { titleOf } from "../state/conversations.ts";
-import { useNewest } from "../chat/newest.ts";
 import { describe } from "../state/errors.ts";
 import { useFeed, useLoad } from "../state/hooks.ts";
 import { addressOf, go } from "../state/route.ts";
 import { client, connection, may } from "../state/session.ts";
 import { Empty, LineButton, Section } from "../ui/basics.tsx";
-import { formatMoment, formatPercent } from "../ui/format.ts";
-import { t } from "../ui/language.ts";
 import { moveFocus } from "../ui/menu.tsx";
-import { useChats, useSummaries } from "./chats.ts";
 import { FilterChips, optionsOf } from "./filters.tsx";
 import { useMatches } from "./matches.ts";
-import { PeopleResults } from "./people.tsx";
 import { Row } from "./row.tsx";
-import { endSearch, filters, opensFirst, query, scope, searchField } from "./search.tsx";
 import { useAuthor, useTyped } from "./syntax.ts";
 
 /** The characters before the first match. With the author, even wide ones fill only two lines. */

@@ -1,14 +1,14 @@
 import type { ConversationSummary } from "rove-client";
-import { Caution } from "../chat/caution.tsx";
-import { summarize } from "../chat/text.tsx";
+import { formatMoment } from "../base/format.ts";
+import { formatNumber, t } from "../base/language.ts";
+import { Caution } from "../content/caution.tsx";
+import { summarize } from "../content/text.tsx";
 import { withMenu } from "../later.tsx";
 import { goesByName } from "../state/accounts.ts";
 import { isMuted, titleOf } from "../state/conversations.ts";
 import { addressOf, route } from "../state/route.ts";
 import { ConversationAvatar, IconButton } from "../ui/basics.tsx";
-import { formatMoment } from "../ui/format.ts";
 import { Icon } from "../ui/icon.tsx";
-import { formatNumber, t } from "../ui/language.ts";
 
 interface RowProps {
   summary: ConversationSummary;

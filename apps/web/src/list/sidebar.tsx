@@ -2,6 +2,11 @@
 
 import { useEffect, useRef, useState } from "preact/hooks";
 import type { Filter } from "rove-client";
+import { enter } from "../actions/actions.tsx";
+import { ConnectionBanner } from "../actions/connection.tsx";
+import { endSearch, filters, opensFirst, query, scope, searchField } from "../actions/search.tsx";
+import { shortcutOf } from "../base/keys.ts";
+import { formatNumber, t } from "../base/language.ts";
 import { RecoveryOffer } from "../entry/recovery.tsx";
 import { Later, showNewChat, withExtras } from "../later.tsx";
 import { hasUpdate } from "../platform/install.ts";
@@ -14,13 +19,8 @@ import { SETTINGS, go } from "../state/route.ts";
 import { client, may } from "../state/session.ts";
 import { Empty, IconButton, LineButton, Person } from "../ui/basics.tsx";
 import { Icon } from "../ui/icon.tsx";
-import { shortcutOf } from "../ui/keys.ts";
-import { formatNumber, t } from "../ui/language.ts";
 import { moveFocus } from "../ui/menu.tsx";
-import { enter } from "./actions.tsx";
-import { ConnectionBanner } from "./connection.tsx";
 import { Row } from "./row.tsx";
-import { endSearch, filters, opensFirst, query, scope, searchField } from "./search.tsx";
 
 type View = Exclude<Filter, "anyStanding" | "direct"> | "mentions";
 

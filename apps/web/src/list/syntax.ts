@@ -2,11 +2,11 @@
 
 import { useEffect, useState } from "preact/hooks";
 import type { HistorySearchOptions } from "rove-client";
+import { t } from "../base/language.ts";
 import { describe, ignore } from "../state/errors.ts";
 import { useLoad } from "../state/hooks.ts";
 import { route } from "../state/route.ts";
 import { client, connection } from "../state/session.ts";
-import { t } from "../ui/language.ts";
 
 /** 200 ms: a pause in typing, so that not every letter of a name asks the server. */
 const PAUSE_MS = 200;

@@ -2,17 +2,17 @@
 
 import { useEffect, useState } from "preact/hooks";
 import type { ConversationSummary, FollowedThread, TimelineItem } from "rove-client";
-import { Caution } from "../chat/caution.tsx";
-import { summarize } from "../chat/text.tsx";
+import { formatMoment } from "../base/format.ts";
+import { formatNumber, t } from "../base/language.ts";
+import { Caution } from "../content/caution.tsx";
+import { useNewest } from "../content/newest.ts";
+import { summarize } from "../content/text.tsx";
 import { EVERY, titleOf } from "../state/conversations.ts";
-import { useNewest } from "../chat/newest.ts";
 import { describe } from "../state/errors.ts";
 import { useFeed, useLoad } from "../state/hooks.ts";
 import { addressOf, route } from "../state/route.ts";
 import { client } from "../state/session.ts";
 import { ConversationAvatar, Empty, LineButton } from "../ui/basics.tsx";
-import { formatMoment } from "../ui/format.ts";
-import { formatNumber, t } from "../ui/language.ts";
 import { moveFocus } from "../ui/menu.tsx";
 
 const PAGE = 20;

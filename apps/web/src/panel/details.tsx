@@ -1,11 +1,15 @@
 // The facts and the settings of a conversation.
 
 import type { Account, NotifyLevel, Right, Role } from "rove-client";
-import { Description } from "../chat/description.tsx";
-import { type Chat, useChat } from "../chat/model.ts";
+import { HISTORIES } from "../actions/history.ts";
+import { block, mayBlock, report } from "../actions/menus.tsx";
+import { isOver } from "../base/clock.ts";
+import { formatDuration, formatFull } from "../base/format.ts";
+import { t } from "../base/language.ts";
+import { Description } from "../content/description.tsx";
+import { type Chat, useChat } from "../content/model.ts";
 import { EncryptionDetails } from "../encryption/conversation.tsx";
 import { PictureButton } from "../files/picture-button.tsx";
-import { block, mayBlock, report } from "../list/menus.tsx";
 import { statusOf } from "../state/accounts.ts";
 import { titleOf } from "../state/conversations.ts";
 import { attempt } from "../state/errors.ts";
@@ -13,12 +17,8 @@ import { useLoad } from "../state/hooks.ts";
 import { HOME, goUp } from "../state/route.ts";
 import { client, may } from "../state/session.ts";
 import { ConversationAvatar, LineButton, Section } from "../ui/basics.tsx";
-import { isOver } from "../ui/clock.ts";
 import { FormDialog, confirm, show } from "../ui/dialog.tsx";
 import { type Choices, Field, Select, Switch } from "../ui/form.tsx";
-import { formatDuration, formatFull } from "../ui/format.ts";
-import { t } from "../ui/language.ts";
-import { HISTORIES } from "./history.ts";
 import { JoinLink } from "./link.tsx";
 import { Members } from "./members.tsx";
 

@@ -1,13 +1,13 @@
 import type { Conversation, Link } from "rove-client";
-import { useChat } from "../chat/model.ts";
-import { DURATIONS } from "../list/menus.tsx";
-import { copy } from "../platform/files.ts";
+import { DURATIONS } from "../actions/menus.tsx";
+import { isOver } from "../base/clock.ts";
+import { formatFull } from "../base/format.ts";
+import { plural, t } from "../base/language.ts";
+import { useChat } from "../content/model.ts";
 import { IconButton, LineButton, Section } from "../ui/basics.tsx";
-import { isOver } from "../ui/clock.ts";
 import { FormDialog, confirm, show } from "../ui/dialog.tsx";
+import { copy } from "../ui/files.ts";
 import { Field, Select, Switch, endAfter } from "../ui/form.tsx";
-import { formatFull } from "../ui/format.ts";
-import { plural, t } from "../ui/language.ts";
 
 /** The join link of a group. */
 export function JoinLink() {

@@ -1,10 +1,12 @@
 import { useState } from "preact/hooks";
 import type { Member, Role } from "rove-client";
-import { type Chat, useChat } from "../chat/model.ts";
+import { enter } from "../actions/actions.tsx";
+import { block, mayBlock, report } from "../actions/menus.tsx";
+import { PeoplePicker, bare, idsOf } from "../actions/people.tsx";
+import { plural, t } from "../base/language.ts";
+import { toast } from "../base/notices.tsx";
+import { type Chat, useChat } from "../content/model.ts";
 import { namingKeyless, safetyAction } from "../encryption/conversation.tsx";
-import { enter } from "../list/actions.tsx";
-import { block, mayBlock, report } from "../list/menus.tsx";
-import { PeoplePicker, bare, idsOf } from "../list/people.tsx";
 import { showProfile } from "../list/profile.tsx";
 import { accountOf, goesByName, usePresence } from "../state/accounts.ts";
 import { attempt, describe, ignore } from "../state/errors.ts";
@@ -14,9 +16,7 @@ import { client, may } from "../state/session.ts";
 import { IconButton, LineButton, Person, Section } from "../ui/basics.tsx";
 import { FormDialog, confirm, show } from "../ui/dialog.tsx";
 import { Field } from "../ui/form.tsx";
-import { plural, t } from "../ui/language.ts";
 import { type Actions, showMenu } from "../ui/menu.tsx";
-import { toast } from "../ui/notices.tsx";
 
 /** Ordered by rank. */
 const RANKS: Role[] = ["owner", "admin", "member", "readOnly"];

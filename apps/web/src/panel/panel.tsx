@@ -2,9 +2,10 @@
 
 import type { ComponentChild } from "preact";
 import { useMemo } from "preact/hooks";
-import { Composer } from "../chat/composer.tsx";
-import { Pane, useChat } from "../chat/model.ts";
+import { t } from "../base/language.ts";
 import { Timeline } from "../chat/timeline.tsx";
+import { Composer } from "../composer/composer.tsx";
+import { Pane, useChat } from "../content/model.ts";
 import { LostMessages } from "../encryption/lost.tsx";
 import { Readers } from "../encryption/readers.tsx";
 import { Gallery } from "../files/gallery.tsx";
@@ -12,7 +13,6 @@ import { attempt } from "../state/errors.ts";
 import { useLoad } from "../state/hooks.ts";
 import { addressOf, goUp, route } from "../state/route.ts";
 import { IconButton, PageTitle, type Parent } from "../ui/basics.tsx";
-import { t } from "../ui/language.ts";
 import { Details } from "./details.tsx";
 import { Pins } from "./pins.tsx";
 

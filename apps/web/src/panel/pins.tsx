@@ -1,14 +1,14 @@
 // The pinned messages of a conversation.
 
-import { Caution } from "../chat/caution.tsx";
-import { useChat } from "../chat/model.ts";
-import { summarize } from "../chat/text.tsx";
-import { useNewest } from "../chat/newest.ts";
+import { formatMoment } from "../base/format.ts";
+import { t } from "../base/language.ts";
+import { Caution } from "../content/caution.tsx";
+import { useChat } from "../content/model.ts";
+import { useNewest } from "../content/newest.ts";
+import { summarize } from "../content/text.tsx";
 import { attempt, describe } from "../state/errors.ts";
 import { useLoad } from "../state/hooks.ts";
 import { Empty, IconButton } from "../ui/basics.tsx";
-import { formatMoment } from "../ui/format.ts";
-import { t } from "../ui/language.ts";
 
 export function Pins() {
   const { pins } = useChat().summary.value.settings;

@@ -1,6 +1,6 @@
-// Watches the system's clock for `ui/clock.ts`.
+// Watches the system's clock for `base/clock.ts`.
 
-import { clock } from "../ui/clock.ts";
+import { clock } from "../base/clock.ts";
 
 /** 1 s. A long timer stands still during sleep, and no event reports a new time or time zone. */
 const LOOK_MS = 1_000;

@@ -1,6 +1,6 @@
 // Loads the language. `main.tsx` imports this file first, so all other files wait for it.
 
-import { type Language, language } from "../ui/language.ts";
+import { type Language, language } from "../base/language.ts";
 import { LANGUAGE, LANGUAGE_CACHE } from "./shared.ts";
 
 /** A key of `localStorage`: the tag that the user has chosen. Without it, the browser decides. */

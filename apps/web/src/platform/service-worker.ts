@@ -4,7 +4,7 @@
 // are closed or the user accepts it, so files of two versions never meet.
 
 import { serveFile } from "rove-client/service-worker";
-import { language, t } from "../ui/language.ts";
+import { language, t } from "../base/language.ts";
 import { listNotifications, replaceNotification } from "./notifications.ts";
 import { ask } from "./server.ts";
 import {

@@ -1,23 +1,23 @@
 // Devices, password, password reset codes, and the end of a session or of the account.
 
 import type { Device } from "rove-client";
+import { formatFull } from "../base/format.ts";
+import { t } from "../base/language.ts";
+import { toast } from "../base/notices.tsx";
 import { LogOutDialog, useSaving } from "../encryption/loss.tsx";
 import { offerNewRecovery } from "../encryption/recovery.tsx";
+import { ProofDialog, loadMethods, useMethods } from "../entry/proof.tsx";
 import { signOn } from "../entry/provider.ts";
 import { lacksCodes } from "../entry/recovery.tsx";
-import { copy, download } from "../platform/files.ts";
 import { encryption, hasKeys } from "../state/encryption.ts";
 import { attempt, describe, ignore } from "../state/errors.ts";
 import { useLoad } from "../state/hooks.ts";
 import { type Proof, client, deleteAccount, may } from "../state/session.ts";
 import { LineButton, Section } from "../ui/basics.tsx";
 import { Dialog, FormDialog, confirm, show } from "../ui/dialog.tsx";
+import { copy, download } from "../ui/files.ts";
 import { PasswordField, Switch } from "../ui/form.tsx";
-import { formatFull } from "../ui/format.ts";
 import { Icon } from "../ui/icon.tsx";
-import { t } from "../ui/language.ts";
-import { toast } from "../ui/notices.tsx";
-import { ProofDialog, loadMethods, useMethods } from "./proof.tsx";
 
 const WRONG_PASSWORD = { forbidden: t("The password is wrong.") };
 

@@ -1,7 +1,7 @@
+import { t } from "../base/language.ts";
 import { CHOICE, newest } from "../platform/language.ts";
 import { useLoad } from "../state/hooks.ts";
 import { Select } from "../ui/form.tsx";
-import { t } from "../ui/language.ts";
 
 async function choose(tag: string): Promise<void> {
   if (tag) localStorage.setItem(CHOICE, tag);

@@ -1,14 +1,14 @@
 // The switches for notifications, and the offer to turn them on.
 
-import { alerts, hasNotifications, mayNotify, setAlerts } from "../platform/alert-settings.ts";
+import { alerts, hasNotifications, mayNotify, setAlerts } from "../background/alert-settings.ts";
+import { disablePush, enablePush, renewPush } from "../background/subscription.ts";
+import { t } from "../base/language.ts";
 import { isPushOn } from "../platform/push.ts";
-import { disablePush, enablePush, renewPush } from "../platform/subscription.ts";
 import { attempt, ignore } from "../state/errors.ts";
 import { useFeed } from "../state/hooks.ts";
 import { client } from "../state/session.ts";
 import { Section } from "../ui/basics.tsx";
 import { Switch } from "../ui/form.tsx";
-import { t } from "../ui/language.ts";
 
 /** Open tabs notify at once. Web Push takes over if the server and the browser have it. */
 async function turnOn(): Promise<void> {

@@ -1,11 +1,13 @@
 // The settings of the account and of this browser.
 
 import type { Privacy } from "rove-client";
+import { enter } from "../actions/actions.tsx";
+import { DURATIONS } from "../actions/menus.tsx";
+import { formatFull } from "../base/format.ts";
+import { t } from "../base/language.ts";
 import { showKeys } from "../chat/keys.tsx";
 import { EncryptionSection } from "../encryption/settings.tsx";
 import { PictureButton } from "../files/picture-button.tsx";
-import { enter } from "../list/actions.tsx";
-import { DURATIONS } from "../list/menus.tsx";
 import { theme } from "../platform/theme.ts";
 import { accountOf, statusOf } from "../state/accounts.ts";
 import { attempt, describe } from "../state/errors.ts";
@@ -15,8 +17,6 @@ import { client, may } from "../state/session.ts";
 import { Avatar, IconButton, LineButton, PageTitle, Person, Section } from "../ui/basics.tsx";
 import { FormDialog, show } from "../ui/dialog.tsx";
 import { type Choices, Field, Select, Switch, endAfter } from "../ui/form.tsx";
-import { formatFull } from "../ui/format.ts";
-import { t } from "../ui/language.ts";
 import { AccountSections } from "./account.tsx";
 import { LanguageSelect } from "./language.tsx";
 import { NotificationSection } from "./notifications.tsx";

@@ -2,9 +2,9 @@
 
 import { type Signal, signal } from "@preact/signals";
 import type { Account, Presence, Status } from "rove-client";
-import { isOver } from "../ui/clock.ts";
-import { formatMoment } from "../ui/format.ts";
-import { isEnglish, t } from "../ui/language.ts";
+import { isOver } from "../base/clock.ts";
+import { formatMoment } from "../base/format.ts";
+import { isEnglish, t } from "../base/language.ts";
 import { ignore } from "./errors.ts";
 import { useFeed } from "./hooks.ts";
 import { client, connection } from "./session.ts";

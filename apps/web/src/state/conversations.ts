@@ -2,8 +2,8 @@
 
 import { signal } from "@preact/signals";
 import type { ConversationSummary } from "rove-client";
-import { isOver } from "../ui/clock.ts";
-import { t } from "../ui/language.ts";
+import { isOver } from "../base/clock.ts";
+import { t } from "../base/language.ts";
 import { ignore } from "./errors.ts";
 import { follow } from "./hooks.ts";
 import { client } from "./session.ts";

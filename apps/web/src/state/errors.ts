@@ -1,7 +1,7 @@
 import type { ErrorCode, ErrorKind, Outage, RoveError } from "rove-client";
-import { formatDuration } from "../ui/format.ts";
-import { isEnglish, t } from "../ui/language.ts";
-import { toast } from "../ui/notices.tsx";
+import { formatDuration } from "../base/format.ts";
+import { isEnglish, t } from "../base/language.ts";
+import { toast } from "../base/notices.tsx";
 
 /** 3 s: the pause before the page repeats a download. Users wait so long after an outage. */
 export const RETRY_MS = 3_000;

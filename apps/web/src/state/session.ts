@@ -2,10 +2,10 @@
 
 import { signal } from "@preact/signals";
 import { Client, type ConnectionState, type Loss, type Policy, type RoveError, onLogIn } from "rove-client";
+import { formatDate } from "../base/format.ts";
+import { t } from "../base/language.ts";
 import { forgetPush, isPushOn } from "../platform/push.ts";
 import { ALERTS } from "../platform/shared.ts";
-import { formatDate } from "../ui/format.ts";
-import { t } from "../ui/language.ts";
 import { RETRY_MS, ignore } from "./errors.ts";
 
 /** A key of `localStorage`. It chooses the first screen before the store is open. */

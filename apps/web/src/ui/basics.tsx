@@ -3,9 +3,9 @@
 import type { ComponentChildren } from "preact";
 import { useLayoutEffect, useRef } from "preact/hooks";
 import type { Account, ConversationSummary } from "rove-client";
+import { formatNumber, t } from "../base/language.ts";
 import { avatarUrl } from "../state/avatars.ts";
 import { Icon, type IconName } from "./icon.tsx";
-import { formatNumber, t } from "./language.ts";
 
 export interface Parent {
   children?: ComponentChildren;

@@ -3,11 +3,11 @@
 import { signal } from "@preact/signals";
 import { type ComponentChild, Fragment } from "preact";
 import { useLayoutEffect, useRef } from "preact/hooks";
+import { t } from "../base/language.ts";
 import type { Explanations } from "../state/errors.ts";
 import { addLayer, onBack } from "../state/route.ts";
 import { IconButton, type Parent } from "./basics.tsx";
 import { Form } from "./form.tsx";
-import { t } from "./language.ts";
 
 const current = signal<{ key: number; address: string; content: ComponentChild }>();
 let opened = 0;

@@ -1,8 +1,8 @@
 import type { InputHTMLAttributes, TargetedEvent } from "preact";
 import { useId, useState } from "preact/hooks";
+import { t } from "../base/language.ts";
 import { type Explanations, attempt, describe } from "../state/errors.ts";
 import type { Parent } from "./basics.tsx";
-import { t } from "./language.ts";
 
 interface FormProps extends Parent {
   submit: string;

@@ -1,7 +1,7 @@
 import type { ComponentChild } from "preact";
+import { isRightToLeft } from "../base/language.ts";
 import { Modal, dismiss, show } from "./dialog.tsx";
 import { Icon, type IconName } from "./icon.tsx";
-import { isRightToLeft } from "./language.ts";
 
 export interface Action {
   icon: IconName;

@@ -1,0 +1,42 @@
+// Changes of settings as sentences.
+
+import { formatDuration } from "../base/format.ts";
+import { t } from "../base/language.ts";
+
+const UNIT_SECONDS: Record<string, number> = { d: 86_400, h: 3_600, m: 60, s: 1 };
+
+/** The client describes changes of settings in English, as `SettingChange::describe` does. */
+export function describeSettings(author: string, changes: string): string {
+  const each = changes.split(/ and (?=[a-z]+ed |made )/).map((change) => describeSetting(author, change));
+  if (each.every(Boolean)) return each.join(" · ");
+  return describeSetting(author, changes) ?? t("{author} changed a setting: {change}", { author, change: changes });
+}
+
+function describeSetting(author: string, change: string): string | undefined {
+  const topic = /^changed the topic to "(.*)"$/s.exec(change)?.[1];
+  if (topic) return t("{author} changed the topic to “{topic}”", { author, topic });
+  const [, number, unit = ""] = /^made new messages disappear after (\d+) (\w)\w+$/.exec(change) ?? [];
+  if (number) {
+    const duration = formatDuration(Number(number) * (UNIT_SECONDS[unit] ?? 1));
+    return t("{author} made new messages disappear after {duration}", { author, duration });
+  }
+  const [, role = "", right] = /^allowed \w+ (members|admins|owners) to (.+)/.exec(change) ?? [];
+  const holders = { members: t("all members"), admins: t("only admins"), owners: t("only owners") }[role] ?? "";
+  const values = { author, holders };
+  return {
+    post: t("{author} allowed {holders} to post", values),
+    "add members": t("{author} allowed {holders} to add members", values),
+    "change settings and pins": t("{author} allowed {holders} to change settings and pins", values),
+    "mention everyone": t("{author} allowed {holders} to mention everyone", values),
+    "removed the topic": t("{author} removed the topic", values),
+    "changed the picture": t("{author} changed the picture", values),
+    "removed the picture": t("{author} removed the picture", values),
+    "pinned a message": t("{author} pinned a message", values),
+    "unpinned a message": t("{author} unpinned a message", values),
+    "turned off disappearing messages": t("{author} turned off disappearing messages", values),
+    "turned on end-to-end encryption": t("{author} turned on end-to-end encryption", values),
+    "created a join link": t("{author} created a join link", values),
+    "revoked the join link": t("{author} revoked the join link", values),
+    "changed what new members see of the history": t("{author} changed what new members see of the history", values),
+  }[right ?? change];
+}

@@ -1,0 +1,132 @@
+// The list above the composer, and its completion of `@handle`.
+
+import { signal } from "@preact/signals";
+import type { ComponentChild } from "preact";
+import type { Account } from "rove-client";
+import { t } from "../base/language.ts";
+import { fold, typedMention } from "../base/spelling.ts";
+import { accountOf } from "../state/accounts.ts";
+import { ignore } from "../state/errors.ts";
+import { client, connection } from "../state/session.ts";
+import { Person } from "../ui/basics.tsx";
+import type { Chat, Pane } from "./model.ts";
+
+export interface Choice {
+  key: string;
+  /** Replaces the text from the start of the offer to the caret. */
+  insert: string;
+  content: ComponentChild;
+  onPick?(): void;
+}
+
+export interface Offer {
+  start: number;
+  label: string;
+  /** Never empty. */
+  choices: Choice[];
+}
+
+const SHOWN = 6;
+
+/** 200: up to this size, the page loads all names. The server searches larger groups. */
+const SMALL_GROUP = 200;
+
+const EVERYONE: Account = { id: "everyone", handle: "everyone", name: t("Everyone here"), isDeleted: false };
+
+/** The last answer of the server. It has no accounts after an error. */
+const found = signal<{ chat: Chat; typed: string; accounts?: Account[] }>();
+let isSearching = false;
+
+/** Runs one search at a time. Its answer draws the composer, which asks for later letters. */
+function search(chat: Chat, typed: string): void {
+  const last = found.peek();
+  if (isSearching || (last?.chat === chat && last.typed === typed)) return;
+  isSearching = true;
+  void client
+    .findPeople(typed, { conversation: chat.conversation.id, limit: 20 })
+    .then(({ people }) => people.map(({ account }) => account), ignore)
+    .then((accounts) => {
+      isSearching = false;
+      found.value = { chat, typed, accounts };
+    });
+}
+
+/** Returns whether the letters begin a word of the names. Some scripts attach their words. */
+function matches({ handle, name }: Account, typed: string): boolean {
+  const names = fold(`${handle} ${name}`);
+  if (/^[\u0590-\uffff]/.test(typed)) return names.includes(typed);
+  return [...names.split(" "), ...names.split(/[^\p{L}\p{M}\p{N}]/u)].some((word) => word.startsWith(typed));
+}
+
+/** Returns the members that this page knows, the latest authors first. */
+function knownMembers(chat: Chat, pane: Pane): Account[] {
+  const members = chat.members.value.map(({ account }) => account);
+  const isWhole = members.length >= chat.memberCount.value && members.length > 0;
+  const authors = pane.items
+    .peek()
+    .flatMap(({ kind, author }) => (kind === "message" && (!isWhole || members.includes(author)) ? author : []));
+  return [...new Set([...authors.reverse(), ...members])].slice(0, SMALL_GROUP).map((id) => accountOf(id));
+}
+
+/** Returns the members that match, best first. `letters` is `typed` before the folding. */
+function matchingMembers(chat: Chat, pane: Pane, letters: string, typed: string): Account[] {
+  const isMatch = (account: Account) => matches(account, typed);
+  const { peer, isEncrypted } = chat.summary.peek();
+  if (peer) return [peer].filter(isMatch);
+  // The letters are a part of the message, and the number of members is the word of the server.
+  if (!isEncrypted && chat.memberCount.value > SMALL_GROUP && connection.value.status === "connected") {
+    search(chat, letters);
+    const answer = found.value;
+    if (answer?.chat !== chat) return [];
+    if (answer.accounts) return answer.typed === letters ? answer.accounts : answer.accounts.filter(isMatch);
+  }
+  const isExact = ({ handle }: Account) => Number(fold(handle) === typed);
+  return knownMembers(chat, pane)
+    .filter(isMatch)
+    .sort((one, other) => isExact(other) - isExact(one));
+}
+
+/** Offers the members that match the mention at the end of `text`. */
+export function offerMentions(chat: Chat, pane: Pane, text: string): Offer | undefined {
+  const mention = typedMention(text);
+  if (!mention) {
+    // The next mention may have other recent authors.
+    if (found.peek()) found.value = undefined;
+    return undefined;
+  }
+  const { start, typed } = mention;
+  const members = matchingMembers(chat, pane, text.slice(start + 1), typed);
+  const everyone = chat.isGroup && chat.summary.peek().can.mentionAll && matches(EVERYONE, typed) ? [EVERYONE] : [];
+  const choices = [...members, ...everyone]
+    .filter(({ id, handle }) => handle && id !== client.account)
+    .slice(0, SHOWN)
+    .map((account) => ({ key: account.id, insert: `@${account.handle} `, content: <Person account={account} /> }));
+  return choices.length > 0 ? { start, label: t("People to mention"), choices } : undefined;
+}
+
+interface CompletionsProps {
+  id: string;
+  offer: Offer;
+  selected: number;
+  onPick(choice: Choice): void;
+}
+
+export function Completions({ id, offer, selected, onPick }: CompletionsProps) {
+  return (
+    <div class="completions" id={id} role="listbox" aria-label={offer.label}>
+      {offer.choices.map((choice, index) => (
+        <div
+          key={choice.key}
+          id={`${id}-${index}`}
+          class="line"
+          role="option"
+          aria-selected={index === selected}
+          onMouseDown={(event) => event.preventDefault()}
+          onClick={() => onPick(choice)}
+        >
+          {choice.content}
+        </div>
+      ))}
+    </div>
+  );
+}
