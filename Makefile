@@ -14,13 +14,13 @@ help:
 ##@ Try
 
 run: ## Demo: start a server and chat (without a terminal, the conversation is scripted)
-	@scripts/run.sh
+	@scripts/demo/run.sh
 
 rides: ## Demo: the back end of a ride-hailing app controls the chat of a rider and a driver
-	@scripts/rides.sh $(ARGS)
+	@scripts/demo/rides.sh $(ARGS)
 
 cluster: ## Demo: start a cluster of three nodes, and kill one while two people talk
-	@scripts/cluster.sh
+	@scripts/demo/cluster.sh
 
 ##@ Build
 
@@ -57,7 +57,7 @@ fix: bootstrap-quick ## Format the code, and apply the automatic fixes of clippy
 	@cargo clippy --workspace --all-targets --fix --allow-dirty --allow-staged
 	@[ ! -d client-lib/web/node_modules ] || npm --prefix client-lib/web --silent run fix
 	@[ ! -d apps/web/node_modules ] || npm --prefix apps/web --silent run fix
-	@scripts/lint.sh --fix
+	@scripts/checks/lint.sh --fix
 	@scripts/conformance.sh documents
 
 tools: ## Install optional tools, without which verify and test-all skip some checks
@@ -75,13 +75,13 @@ sim-dishonest: ## Simulate a server that lies about encryption: RUNS=2000 STEPS=
 	@scripts/sim.sh --dishonest SEED="$(SEED)" RUNS="$(or $(RUNS),$(if $(SEED),1,2000))" STEPS="$(STEPS)" FAULTS="$(FAULTS)" BUG="$(BUG)" JOURNAL="$(or $(JOURNAL),$(HISTORY))"
 
 faults: bootstrap-quick ## Inject faults into three real nodes: FAULTS_SECONDS=600 FAULTS=F1,F22 SEED=1
-	@FAULTS_SECONDS="$(FAULTS_SECONDS)" FAULTS="$(FAULTS)" SEED="$(SEED)" scripts/faults.sh
+	@FAULTS_SECONDS="$(FAULTS_SECONDS)" FAULTS="$(FAULTS)" SEED="$(SEED)" scripts/suites/faults.sh
 
 abuse: bootstrap-quick ## Attack a server while ten people use it: ATTACK_SECONDS=10 ATTACKS=idle,posts
-	@ATTACK_SECONDS="$(ATTACK_SECONDS)" ATTACKS="$(ATTACKS)" scripts/abuse.sh
+	@ATTACK_SECONDS="$(ATTACK_SECONDS)" ATTACKS="$(ATTACKS)" scripts/suites/abuse.sh
 
 fuzz: ## Fuzz each target for FUZZ_SECONDS=60 (needs nightly Rust and cargo-fuzz)
-	@scripts/fuzz.sh
+	@scripts/suites/fuzz.sh
 
 bench: ## Measure a release build; WHAT=help lists the measurements
 	@for what in $(or $(WHAT),micro load); do scripts/bench.sh $$what $(ARGS) || exit; done
@@ -108,16 +108,16 @@ test-package:
 	@packaging/test/run.sh $(ARGS)
 
 test-install: web sdk
-	@scripts/test-install.sh $(ARGS)
+	@scripts/suites/test-install.sh $(ARGS)
 
 test-webkit: bootstrap-quick
-	@scripts/test-webkit.sh
+	@scripts/suites/test-webkit.sh
 
 test-arm64:
-	@scripts/test-arm64.sh $(ARGS)
+	@scripts/suites/test-arm64.sh $(ARGS)
 
 trial-links:
-	@scripts/trial-links.sh
+	@scripts/suites/trial-links.sh
 
 $(BENCHES): bench-%:
 	@scripts/bench.sh $* $(ARGS)

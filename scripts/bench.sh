@@ -10,7 +10,7 @@ case $what in
     quick | real | backend | spread | import | start | trace | micro | load | peers) scripts/bootstrap.sh ;;
 esac
 case $what in
-    quick | real | load | instructions) "scripts/bench-$what.sh" "$@" ;;
+    quick | real | load | instructions) "scripts/bench/$what.sh" "$@" ;;
     failover | peers | roaming) "benches/$what/run.sh" "$@" ;;
     micro) cargo bench --package rove-benches --features micro "$@" ;;
     backend)

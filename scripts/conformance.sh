@@ -32,8 +32,8 @@ if [ "$*" = documents ]; then
     # `make fix` also runs on a machine without Python.
     python3 -c 'import ensurepip, tomllib' 2>/dev/null || { skipped "the generated files of spec/: install Python 3.11" && exit; }
     pinned_python tests/conformance
-    "$venv/python3" scripts/schema.py
-    exec "$venv/python3" scripts/conformance_list.py
+    "$venv/python3" scripts/checks/schema.py
+    exec "$venv/python3" scripts/checks/conformance_list.py
 fi
 pinned_python tests/conformance
 # A copy outside the checkout shows that the package has all that it needs.

@@ -51,22 +51,22 @@ verify_sources() {
         check "types and format of apps/web" chat_npm run check
     fi
 
-    check "linters of new files" scripts/lint.sh
-    check "test of the linters" scripts/lint-test.sh
+    check "linters of new files" scripts/checks/lint.sh
+    check "test of the linters" scripts/checks/lint-test.sh
     if "$(python)" --version >/dev/null 2>&1; then
-        check "import circles" "$(python)" scripts/circles.py
-        check "test of the check of circles" "$(python)" -B scripts/circles_test.py
-        check "layers of the cores" "$(python)" -B scripts/layers.py
-        check "test of the check of layers" "$(python)" -B scripts/layers_test.py
-        check "layers of the web chat" "$(python)" -B scripts/web_layers.py
-        check "test of the check of its layers" "$(python)" -B scripts/web_layers_test.py
+        check "import circles" "$(python)" scripts/checks/circles.py
+        check "test of the check of circles" "$(python)" -B scripts/checks/circles_test.py
+        check "layers of the cores" "$(python)" -B scripts/checks/layers.py
+        check "test of the check of layers" "$(python)" -B scripts/checks/layers_test.py
+        check "layers of the web chat" "$(python)" -B scripts/checks/web_layers.py
+        check "test of the check of its layers" "$(python)" -B scripts/checks/web_layers_test.py
         check "test of the roaming benchmark" "$(python)" -B benches/roaming/model_test.py
         check "test of the failover benchmark" "$(python)" -B benches/failover/gaps_test.py
-        check "versions" "$(python)" -B scripts/versions.py
-        check "test of the check of versions" "$(python)" -B scripts/versions_test.py
-        check "spec/schema.json" "$(python)" -B scripts/schema.py --check
+        check "versions" "$(python)" -B scripts/checks/versions.py
+        check "test of the check of versions" "$(python)" -B scripts/checks/versions_test.py
+        check "spec/schema.json" "$(python)" -B scripts/checks/schema.py --check
         if "$(python)" -c 'import aioquic, h11, wsproto' 2>/dev/null; then
-            check "spec/conformance.md" "$(python)" -B scripts/conformance_list.py --check
+            check "spec/conformance.md" "$(python)" -B scripts/checks/conformance_list.py --check
         else
             skipped "spec/conformance.md: make tools installs the libraries of rove-check"
         fi
@@ -79,8 +79,8 @@ verify_sources() {
         --target-dir "$(target_dir)/crates" --package=rove-{protocol,quic,text,mls-api,mls,client-core,client}
     check "the same features in all builds" same_features
     if has lychee "links"; then
-        check "links" scripts/links.sh
-        check "test of the check of links" scripts/links-test.sh
+        check "links" scripts/checks/links.sh
+        check "test of the check of links" scripts/checks/links-test.sh
     fi
     if has cargo-machete "unused dependencies"; then check "unused dependencies" cargo-machete; fi
     if cargo deny --version >/dev/null 2>&1; then
@@ -98,7 +98,7 @@ verify_sources() {
     fi
 
     if has shellcheck "scripts"; then
-        check "scripts" shellcheck --external-sources scripts/*.sh scripts/api/*.sh scripts/android/*.sh apps/android/*.sh tests/e2e/fixtures/*.sh benches/*/run.sh \
+        check "scripts" shellcheck --external-sources scripts/*.sh scripts/*/*.sh apps/android/*.sh tests/e2e/fixtures/*.sh benches/*/run.sh \
             .ci/{run,release,*.sh} tests/sdk/*.sh packaging/*.sh packaging/test/*.sh packaging/deb/{postinst,prerm,postrm}
     fi
 
@@ -113,7 +113,7 @@ verify_sources() {
     fi
 
     if "$(python)" -c 'import tree_sitter, tree_sitter_kotlin, tree_sitter_swift' 2>/dev/null; then
-        check "syntax of the code for phones" "$(python)" scripts/parse.py
+        check "syntax of the code for phones" "$(python)" scripts/checks/parse.py
     else
         skipped "syntax of the code for phones: make tools installs parsers of Swift and Kotlin"
     fi
@@ -149,7 +149,7 @@ verify_platforms() {
     else
         skipped "Rust $(oldest_rust): this version is not installed; run \`make tools\`"
     fi
-    check "other systems" scripts/platforms.sh
+    check "other systems" scripts/checks/platforms.sh
 }
 
 [ $# -gt 0 ] || set -- sources lints

@@ -26,7 +26,7 @@ benchmark() {
 }
 
 if [ -n "$installs" ]; then
-    scripts/bench-install.sh "nats-server etcd nftables" \
+    scripts/bench/install.sh "nats-server etcd nftables" \
         nats-server:nats-server etcd-server:etcd iproute2:ip nftables:nft strace:strace
 fi
 

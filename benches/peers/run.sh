@@ -8,7 +8,7 @@ set -euo pipefail
 cd "$(dirname "$0")/../.."
 . scripts/lib.sh
 
-scripts/bench-install.sh "nats-server etcd ejabberd epmd mosquitto" \
+scripts/bench/install.sh "nats-server etcd ejabberd epmd mosquitto" \
     nats-server:nats-server etcd-server:etcd ejabberd:ejabberdctl erlang-p1-sqlite3: mosquitto:mosquitto strace:strace
 export PATH="$PATH:/usr/sbin:/sbin"
 

@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 
 use rove_tests::{Cluster, http3};
 
-/// Commands of the page that scripts/cluster.sh does not run, and the tests that run them.
+/// Commands of the page that scripts/demo/cluster.sh does not run, and the tests that run them.
 const IN_TESTS: &[(&str, &str, &str)] = &[
     ("cluster replace --address", "nodes/members.rs", "a_node_is_rebuilt_on_an_empty_disk_and_its_old_disk_is_refused"),
     ("cluster add --address", "nodes/members.rs", "a_node_is_added_and_another_one_removed"),
@@ -102,7 +102,7 @@ fn body<'a>(source: &'a str, test: &str) -> &'a str {
 
 #[test]
 fn every_command_of_the_page_is_run_by_a_script_or_a_test() {
-    let (page, script) = (manual(), read("scripts/cluster.sh"));
+    let (page, script) = (manual(), read("scripts/demo/cluster.sh"));
     let on_page = shell(&page);
     let page_commands = commands(on_page.iter().copied());
     let run = commands(script.lines());
@@ -110,7 +110,7 @@ fn every_command_of_the_page_is_run_by_a_script_or_a_test() {
     let tested: BTreeSet<_> =
         IN_TESTS.iter().map(|(command, ..)| *command).chain(FROM_PAGE).map(str::to_owned).collect();
     // These scripts run more than the page shows.
-    let installs = read("packaging/test/run.sh") + &read("scripts/test-install.sh");
+    let installs = read("packaging/test/run.sh") + &read("scripts/suites/test-install.sh");
     let installed = commands(installs.lines().filter_map(|line| line.get(line.find("rove-server ")?..)));
     let all_run = &(&run | &tested) | &(&installed & &page_commands);
     assert_eq!(page_commands, all_run, "commands on the page, and commands that are run");

@@ -5,7 +5,7 @@
 //! the same rows, and the state hash proves it.
 //!
 //! The machine passes each command to a part. Only one part names the keys of a table, and a part
-//! calls only those below it. `scripts/layers.py` checks both rules.
+//! calls only those below it. `scripts/checks/layers.py` checks both rules.
 //!
 //! | part | subject |
 //! |---|---|

@@ -1,0 +1,37 @@
+#!/usr/bin/env bash
+# Demo: runs the ride-hailing sample of apps/rides against a temporary server.
+#
+#   scripts/demo/rides.sh [--check]    --check also checks its types against the generated client
+#                                      and the npm package, with the tools of `make tools`
+#
+# With ROVE_BIN, the directory of rove-server, it builds neither the server nor the npm package.
+set -euo pipefail
+cd "$(dirname "$0")/../.."
+. scripts/lib.sh
+. scripts/dev-server.sh
+
+[[ $# -eq 0 || $* == --check ]] || { echo "usage: scripts/demo/rides.sh [--check]" >&2 && exit 2; }
+if reason=$(web_tools_missing); then echo "The sample needs the npm package: $reason" >&2 && exit 1; fi
+mypy=("$(python)" -m mypy --strict --follow-imports silent --no-error-summary --cache-dir "$(cache_dir)/mypy-rides")
+
+pinned_python apps/rides
+start_server --app --log-level warn
+# The same link as `npm install ../../client-lib/web` makes.
+mkdir -p apps/rides/node_modules
+ln -sfn ../../../client-lib/web apps/rides/node_modules/rove-client
+
+generate() {
+    "$venv/python3" apps/rides/document.py "$url" >"$scratch/app.json" || return
+    "$venv/openapi-python-client" generate --path "$scratch/app.json" --config apps/rides/generator.yml \
+        --meta none --output-path "$scratch/rove_api" --fail-on-warning
+}
+play() { PYTHONPATH=$scratch "$venv/python3" -B apps/rides/demo.py "$url"; }
+check() {
+    local tools=client-lib/web/node_modules/.bin
+    MYPYPATH=$scratch "${mypy[@]}" --python-executable "$venv/python3" apps/rides/*.py &&
+        "$tools/tsc" --project apps/rides && "$tools/prettier" --tab-width 2 --print-width 120 --check apps/rides/*.mjs
+}
+
+step "a Python client from the OpenAPI document" generate
+step "one ride" play
+[ $# -eq 0 ] || step "types and format" check
