@@ -12,7 +12,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use rove_client_core::heartbeat::{PROBE_MS, TRY_OTHERS_MS};
-use rove_client_core::reconnect::Backoff;
+use rove_client_core::reconnect::RetryWaits;
 use rove_kit::random::Random;
 use rove_protocol::ids::{ConversationId, Seq, WriterId};
 use rove_protocol::limits;
@@ -81,7 +81,7 @@ impl Device {
         let patience = if self.nodes.len() > 1 { ELSEWHERE } else { ALONE };
         let mut poster =
             Poster::new(pace, span, limits::UNANSWERED_POSTS).resume_after(self.known).give_up_after(patience);
-        let (mut at, mut backoff) = (self.home, Backoff::new(RETRY_CAP_MS));
+        let (mut at, mut backoff) = (self.home, RetryWaits::new(RETRY_CAP_MS));
         let mut last_known = span.until().max(Instant::now());
         loop {
             let ended = self.session(at, &mut poster).await;

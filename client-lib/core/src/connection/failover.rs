@@ -18,12 +18,12 @@ const CAP_MS: u64 = 60_000;
 
 /// The backoff of one session. A session on another node begins with a new one.
 #[derive(Debug, Clone, Default)]
-pub struct FailoverBackoff {
+pub struct FailoverGate {
     unnecessary: u32,
     not_before_ms: u64,
 }
 
-impl FailoverBackoff {
+impl FailoverGate {
     /// Returns whether to try another node now. `heard_ms` is when this node was last heard, and
     /// `prompt_ms` when it last answered promptly (0: never).
     pub fn allows_attempt(&mut self, heard_ms: u64, prompt_ms: u64, now_ms: u64) -> bool {
@@ -38,7 +38,7 @@ impl FailoverBackoff {
         self.unnecessary > 0 && prompt_ms <= self.not_before_ms
     }
 
-    /// Returns from when [`FailoverBackoff::allows_attempt`] is true.
+    /// Returns from when [`FailoverGate::allows_attempt`] is true.
     pub fn allowed_ms(&self, heard_ms: u64) -> u64 {
         self.not_before_ms.max(heard_ms.saturating_add(TRY_OTHERS_MS))
     }
@@ -64,14 +64,14 @@ mod tests {
 
     #[test]
     fn another_node_is_tried_after_one_second_of_silence() {
-        let mut backoff = FailoverBackoff::default();
+        let mut backoff = FailoverGate::default();
         assert!(!backoff.allows_attempt(5_000, 0, 5_999));
         assert!(backoff.allows_attempt(5_000, 0, 6_000));
     }
 
     #[test]
     fn waits_double_up_to_one_minute() {
-        let mut backoff = FailoverBackoff::default();
+        let mut backoff = FailoverGate::default();
         let mut now_ms = 10_000;
         let mut waits = Vec::new();
         for _ in 0..8 {
@@ -88,7 +88,7 @@ mod tests {
 
     #[test]
     fn a_prompt_answer_after_the_wait_resets_the_backoff() {
-        let mut backoff = FailoverBackoff::default();
+        let mut backoff = FailoverGate::default();
         backoff.tried_unnecessarily(10_000, 0);
         backoff.tried_unnecessarily(11_000, 0);
         assert!(!backoff.allows_attempt(11_500, 11_500, 12_600), "within the wait");
@@ -101,7 +101,7 @@ mod tests {
 
     #[test]
     fn a_new_network_resets_the_backoff() {
-        let mut backoff = FailoverBackoff::default();
+        let mut backoff = FailoverGate::default();
         backoff.tried_unnecessarily(10_000, u64::MAX);
         backoff.reset();
         assert!(backoff.allows_attempt(9_000, 0, 10_000));
@@ -111,7 +111,7 @@ mod tests {
         /// For any jitter, a node that stays silent causes few sessions on other nodes.
         #[test]
         fn a_silent_node_costs_about_two_sessions_a_minute(randoms in prop::collection::vec(any::<u64>(), 400)) {
-            let mut backoff = FailoverBackoff::default();
+            let mut backoff = FailoverGate::default();
             let mut attempts = 0;
             let mut randoms = randoms.into_iter();
             for now_ms in (0..3_600_000).step_by(1_000) {
@@ -125,7 +125,7 @@ mod tests {
 
         #[test]
         fn waits_are_spread_over_half_of_their_bound(random in any::<u64>()) {
-            let mut backoff = FailoverBackoff::default();
+            let mut backoff = FailoverGate::default();
             backoff.tried_unnecessarily(0, random);
             prop_assert!((FIRST_MS / 2..=FIRST_MS).contains(&backoff.not_before_ms));
         }

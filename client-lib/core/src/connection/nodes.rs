@@ -2,7 +2,7 @@
 //!
 //! Every node of a cluster can serve every client. After the loss of a session, the client connects
 //! to the best other node at once. Later attempts go through all known nodes, with a backoff
-//! ([`Backoff`]): a node that recovers must not meet all its clients at the same moment.
+//! ([`RetryWaits`]): a node that recovers must not meet all its clients at the same moment.
 //!
 //! A node is known by its `host:port`. The app names some, and nodes send others in `Welcome` and
 //! `GoAway`. The latter are stored, so that a client finds its cluster even if the app's address no
@@ -13,7 +13,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::requests::reconnect::{Backoff, STABLE_MS};
+use crate::requests::reconnect::{RetryWaits, STABLE_MS};
 use crate::small;
 
 /// Limit of stored nodes. A cluster has three to nine nodes, and each may name others.
@@ -31,7 +31,7 @@ pub struct Attempt {
 /// The known nodes, and which of them were tried. See the [module](self).
 #[derive(Debug, Clone)]
 pub struct Nodes {
-    backoff: Backoff,
+    backoff: RetryWaits,
     /// From the app; never empty.
     configured: Vec<String>,
     /// From nodes, best first.
@@ -50,7 +50,7 @@ impl Nodes {
     /// `cap_ms`.
     pub fn new(configured: Vec<String>, mut reported: Vec<String>, cap_ms: u64) -> Self {
         reported.truncate(MAX_STORED);
-        let backoff = Backoff::new(cap_ms);
+        let backoff = RetryWaits::new(cap_ms);
         Self { backoff, configured, reported, home: None, tried: BTreeSet::new(), at_once: true, avoided: Vec::new() }
     }
 

@@ -33,7 +33,7 @@ use crate::ids::CallId;
 use crate::outbox::LocalId;
 use crate::requests::http::early_moves;
 use crate::requests::patience::Patience;
-use crate::requests::reconnect::Backoff;
+use crate::requests::reconnect::RetryWaits;
 
 /// Time-out of a request without progress. A busy server lets it wait 10 s for a place, and cuts a
 /// silent body after 30 s.
@@ -187,7 +187,7 @@ impl Uploads {
             best: 0,
             failures: 0,
             refusals: 0,
-            backoff: Backoff::new(BACKOFF_CAP_MS),
+            backoff: RetryWaits::new(BACKOFF_CAP_MS),
             not_before_ms: 0,
             was_damaged: false,
             is_optional: false,

@@ -3,7 +3,7 @@
 //! It has full jitter: each wait is random between zero and a bound that doubles. So when a node
 //! dies, its thousands of clients do not reconnect in waves.
 
-use rove_protocol::backoff;
+use rove_protocol::backoff::Backoff;
 
 /// Bound of the first wait: one round trip of a bad mobile network. A short failure is over before
 /// the user notices it.
@@ -16,19 +16,19 @@ pub const STABLE_MS: u64 = 10_000;
 
 /// Counts the failed attempts, and draws each wait below its bound.
 #[derive(Debug, Clone)]
-pub struct Backoff {
+pub struct RetryWaits {
     cap_ms: u64,
     attempt: u32,
     floor_ms: u64,
 }
 
-impl Default for Backoff {
+impl Default for RetryWaits {
     fn default() -> Self {
         Self::new(CAP_MS)
     }
 }
 
-impl Backoff {
+impl RetryWaits {
     /// Creates a backoff with waits of at most `cap_ms`, unless the server requests a longer one.
     pub fn new(cap_ms: u64) -> Self {
         Self { cap_ms, attempt: 0, floor_ms: 0 }
@@ -36,7 +36,7 @@ impl Backoff {
 
     /// Returns the next wait, in milliseconds. `random` is any uniformly distributed number.
     pub fn next_ms(&mut self, random: u64) -> u64 {
-        let bound = backoff::Backoff::new(BASE_MS, self.cap_ms).delay(self.attempt).max(1);
+        let bound = Backoff::new(BASE_MS, self.cap_ms).delay(self.attempt).max(1);
         self.attempt = (self.attempt + 1).min(16);
         std::mem::take(&mut self.floor_ms).saturating_add(random % bound)
     }
@@ -69,7 +69,7 @@ mod tests {
 
     #[test]
     fn waits_double_up_to_the_cap_and_start_again_after_a_stable_session() {
-        let mut backoff = Backoff::default();
+        let mut backoff = RetryWaits::default();
         let bounds: Vec<u64> = (0..9).map(|_| backoff.clone_bound()).collect();
         assert_eq!(bounds, [250, 500, 1_000, 2_000, 4_000, 8_000, 16_000, 30_000, 30_000]);
         backoff.session_ended(STABLE_MS - 1);
@@ -78,7 +78,7 @@ mod tests {
         assert_eq!(backoff.clone_bound(), 250);
     }
 
-    impl Backoff {
+    impl RetryWaits {
         /// Returns the bound of the next wait, by trying its largest value.
         fn clone_bound(&mut self) -> u64 {
             let bounds = [250, 500, 1_000, 2_000, 4_000, 8_000, 16_000, 30_000];
@@ -93,7 +93,7 @@ mod tests {
 
     #[test]
     fn the_servers_advice_is_a_floor_for_one_wait() {
-        let mut backoff = Backoff::default();
+        let mut backoff = RetryWaits::default();
         backoff.at_least(5_000);
         assert!(backoff.next_ms(7) >= 5_000);
         assert!(backoff.next_ms(7) < 5_000);
@@ -102,7 +102,7 @@ mod tests {
     proptest! {
         #[test]
         fn no_wait_is_longer_than_the_cap(randoms in prop::collection::vec(any::<u64>(), 1..100)) {
-            let mut backoff = Backoff::default();
+            let mut backoff = RetryWaits::default();
             for random in randoms {
                 prop_assert!(backoff.next_ms(random) < CAP_MS);
             }

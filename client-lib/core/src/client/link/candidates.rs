@@ -21,7 +21,7 @@ use super::{Link, begin_session, trace_lost};
 use crate::client::io::Io;
 use crate::client::{Action, ConnectionId, TraceEvent};
 use crate::connection::carriers::{Carriers, HEAD_START_MS};
-use crate::requests::reconnect::{Backoff, STABLE_MS};
+use crate::requests::reconnect::{RetryWaits, STABLE_MS};
 use crate::types::{Carrier, ConnectionState};
 
 /// How many nodes are tried, one after the other, when the session's node drains or stalls.
@@ -39,7 +39,7 @@ const PROMPT_MOVES: u32 = 3;
 pub(super) struct Moves {
     /// The short sessions in a row that have received `GoAway`.
     short: u32,
-    backoff: Backoff,
+    backoff: RetryWaits,
 }
 
 impl Moves {

@@ -6,7 +6,7 @@ use rove_protocol::message::{Heartbeat, HeartbeatAck, Message as _};
 use super::Link;
 use crate::client::io::{Io, LinkEvent, Output};
 use crate::client::{Action, ConnectionId, TraceEvent};
-use crate::connection::failover::FailoverBackoff;
+use crate::connection::failover::FailoverGate;
 use crate::connection::heartbeat::{Beat, Heartbeats, PROBE_MS, TRY_OTHERS_MS};
 use crate::connection::path::LIVELY_MS;
 
@@ -39,7 +39,7 @@ pub(crate) struct Liveness {
     pub(super) proven_ms: u64,
     /// The round trip of the last answered heartbeat.
     pub(super) round_trip_ms: Option<u64>,
-    failover: FailoverBackoff,
+    failover: FailoverGate,
     /// When the measurement for [`TraceEvent::Answered`] began.
     pub(super) timed_ms: Option<u64>,
 }

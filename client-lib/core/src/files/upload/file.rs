@@ -8,7 +8,7 @@ use super::{Owner, Piece, Step, TransferAnswer, TransferId, TransferRequest};
 use crate::error::{Error, Outage, describe};
 use crate::files::pace::Stride;
 use crate::requests::http::refused;
-use crate::requests::reconnect::Backoff;
+use crate::requests::reconnect::RetryWaits;
 
 /// Attempts at an optional file, and the longest wait between two. A text waits for the file.
 const OPTIONAL_ATTEMPTS: u32 = 3;
@@ -28,7 +28,7 @@ pub(super) struct Upload {
     pub(super) failures: u32,
     /// Nodes that have refused the file since the last progress or the last long wait.
     pub(super) refusals: usize,
-    pub(super) backoff: Backoff,
+    pub(super) backoff: RetryWaits,
     pub(super) not_before_ms: u64,
     /// Whether the server has found a wrong hash before.
     pub(super) was_damaged: bool,

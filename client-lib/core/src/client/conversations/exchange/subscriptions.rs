@@ -12,7 +12,7 @@ use crate::client::conversations::table::{Changed, Conversation, Table};
 use crate::client::io::{ConversationsEvent, Io, Kind, Output, Question};
 use crate::client::{Action, ConnectionId, StreamId};
 use crate::conversation::streams::Streams;
-use crate::requests::reconnect::Backoff;
+use crate::requests::reconnect::RetryWaits;
 
 /// More posts are added to a transmission until it has this many bytes.
 const SEND_BYTES: usize = limits::FRAME;
@@ -27,7 +27,7 @@ const LONG_MS: u64 = 1_000;
 struct Subscription {
     /// The stream, or when to open one.
     stream: Result<StreamId, u64>,
-    backoff: Backoff,
+    backoff: RetryWaits,
     opened_at_ms: u64,
     /// When to check for something to send, if nothing happens before.
     look_at_ms: Option<u64>,
@@ -151,7 +151,7 @@ impl Subscriptions {
     pub(crate) fn open_now(&mut self, id: ConversationId) {
         self.touched.insert(id);
         if let Some(subscription) = self.all.get_mut(&id).filter(|one| one.stream.is_err()) {
-            (subscription.stream, subscription.backoff) = (Err(0), Backoff::new(REOPEN_CAP_MS));
+            (subscription.stream, subscription.backoff) = (Err(0), RetryWaits::new(REOPEN_CAP_MS));
         }
     }
 
@@ -186,7 +186,7 @@ impl Subscriptions {
         for id in selection {
             self.all.entry(id).or_insert_with(|| Subscription {
                 stream: Err(0),
-                backoff: Backoff::new(REOPEN_CAP_MS),
+                backoff: RetryWaits::new(REOPEN_CAP_MS),
                 opened_at_ms: 0,
                 look_at_ms: None,
                 is_pulling: false,
