@@ -79,7 +79,7 @@ impl Conversations {
     }
 
     /// Returns the features that react to changes, and what they work with.
-    fn features(&mut self) -> (&mut Base, [&mut dyn Feature; 17]) {
+    fn features(&mut self) -> (&mut Base, [&mut dyn Feature; 18]) {
         (
             &mut self.base,
             [
