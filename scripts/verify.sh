@@ -99,7 +99,7 @@ verify_sources() {
 
     if has shellcheck "scripts"; then
         check "scripts" shellcheck --external-sources scripts/*.sh scripts/*/*.sh apps/android/*.sh tests/e2e/fixtures/*.sh benches/*/run.sh \
-            .ci/{run,release,*.sh} tests/sdk/*.sh packaging/*.sh packaging/test/*.sh packaging/deb/{postinst,prerm,postrm}
+            .ci/{run,release,*.sh} tests/{kit,sdk}/*.sh packaging/*.sh packaging/test/*.sh packaging/deb/{postinst,prerm,postrm}
     fi
 
     if has helm "Helm chart"; then

@@ -38,13 +38,13 @@ impl Person {
     /// Registers the device for push notifications, and returns its reader token. Retries while the
     /// node is unavailable, as during a change of leaders.
     pub async fn register(&self, server: &Server, registration: &Value) -> String {
-        answered("a registration", async || {
+        Box::pin(answered("a registration", async || {
             match http3::call(server, Method::PUT, "/v1/push", &self.token, Some(registration)).await {
                 (200, answer) => Some(answer["reader_token"].as_str().expect("a token").to_owned()),
                 (503, _) => None,
                 (status, answer) => panic!("{registration} was rejected: {status} {answer}"),
             }
-        })
+        }))
         .await
     }
 
@@ -218,5 +218,5 @@ pub async fn notification(server: &Server, reader: &str, content: &Value) -> (u1
 pub async fn is_read(server: &Server, reader: &str, id: ConversationId) {
     let content = json!({ "conversation": id.to_string() });
     let unread = async || notification(server, reader, &content).await.1["messages"].clone();
-    until("the conversation being read", async || unread().await == json!([])).await;
+    Box::pin(until("the conversation being read", async || unread().await == json!([]))).await;
 }

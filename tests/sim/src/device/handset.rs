@@ -132,7 +132,7 @@ impl Handset {
         match session {
             Some(session) => self.links.connect(connection, session),
             None => {
-                events.push_back(Event::ConnectionLost { connection, code: ErrorCode::Unavailable, by_peer: false })
+                events.push_back(Event::ConnectionLost { connection, code: ErrorCode::Unavailable, by_peer: false });
             }
         }
     }
