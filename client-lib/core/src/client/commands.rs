@@ -103,10 +103,7 @@ impl Client {
                 return pages.more(io, base, feeds, call, feed, (end, items));
             }
             Command::WatchMessages(feed, messages) => watches.open(base, feed, messages),
-            Command::CloseFeed(feed) => {
-                feeds.close(feed);
-                watches.close(feed);
-            }
+            Command::CloseFeed(feed) => conversations.close_feed(feed),
             Command::AwaitRead(id) => base.table.await_read(id),
             Command::Typing(id, typing) => typing::set(io, base, id, typing),
             Command::Signal(signal) => {

@@ -117,6 +117,11 @@ impl Conversations {
         }
     }
 
+    pub(super) fn close_feed(&mut self, feed: FeedId) {
+        self.feeds.close(feed);
+        self.watches.close(feed);
+    }
+
     pub(super) fn is_up_to_date(&self) -> bool {
         self.counting.is_done_once()
             && self.erasures.is_done_once()
