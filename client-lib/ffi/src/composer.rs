@@ -68,12 +68,16 @@ impl ComposerCore {
     /// Returns the content. Read it after each other call.
     pub fn content(&self) -> ComposerContent {
         let composer = self.composer.lock();
-        let watch = |subject: DraftSubject| MessageWatch {
-            conversation: self.conversation.clone(),
-            position: subject.seq.show(),
-            id: Some(subject.item.show()),
-            has_copy: false,
-            expires_ms: None,
+        let watch = |subject: DraftSubject| {
+            // The item of a timeline shows an unsent edit, which a loaded message lacks.
+            let copy = composer.message(subject.item).filter(|item| item.kind == ItemKind::Message);
+            MessageWatch {
+                conversation: self.conversation.clone(),
+                position: subject.seq.show(),
+                id: Some(subject.item.show()),
+                has_copy: copy.is_some(),
+                expires_ms: copy.and_then(|item| item.expires_ms),
+            }
         };
         ComposerContent {
             text: composer.text().to_owned(),

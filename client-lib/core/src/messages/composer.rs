@@ -297,7 +297,8 @@ impl<M: ComposerMessage> Composer<M> {
         self.draft.end_edit();
     }
 
-    fn message(&self, id: ItemId) -> Option<&M> {
+    /// Returns the message of a subject, if it is loaded.
+    pub fn message(&self, id: ItemId) -> Option<&M> {
         self.messages.iter().find(|(known, _)| *known == id).map(|(_, message)| message)
     }
 
