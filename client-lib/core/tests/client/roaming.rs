@@ -20,6 +20,7 @@ const ROUND_TRIP_MS: u64 = 50;
 const HOUR_MS: u64 = 3_600_000;
 
 /// A packet of the server that is on its way.
+#[allow(clippy::large_enum_variant, reason = "most packets are events")]
 enum Arrival {
     Event(Event),
     Welcome(ConnectionId),
