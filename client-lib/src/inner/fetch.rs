@@ -84,7 +84,7 @@ impl Fetcher {
             }
             let (nodes, token, patience) = {
                 let core = inner.client();
-                (core.download_nodes(), core.account().access_token.clone(), core.patience())
+                (core.nodes().home_first(), core.account().access_token.clone(), core.patience())
             };
             let silence = Duration::from_millis(silence_ms(patience, self.time_outs));
             let hang = retries.hang_ms(patience, nodes.len()).map(Duration::from_millis);

@@ -77,15 +77,10 @@ impl Client {
         self.link.nodes()
     }
 
-    /// Returns the nodes for transfers of files, that of the session first.
-    pub fn download_nodes(&self) -> Vec<String> {
-        self.link.nodes().home_first()
-    }
-
     /// Returns the route of a call of the HTTP API. It begins at the nodes that the app names, in
     /// `own`, and has two more. `random` is any uniformly distributed number.
     pub fn route(&self, request: &HttpRequest, own: Vec<String>, random: u64) -> Route {
-        let mut others = self.download_nodes();
+        let mut others = self.nodes().home_first();
         others.retain(|node| !own.contains(node));
         others.truncate(2);
         let mut nodes = own;

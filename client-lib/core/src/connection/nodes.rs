@@ -73,7 +73,7 @@ impl Nodes {
     }
 
     /// Returns all nodes, that of the session first.
-    pub(crate) fn home_first(&self) -> Vec<String> {
+    pub fn home_first(&self) -> Vec<String> {
         self.home.clone().into_iter().chain(self.elsewhere()).collect()
     }
 

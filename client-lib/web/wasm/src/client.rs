@@ -260,7 +260,7 @@ impl Client {
             }
             Action::Transfer { id, request } => {
                 let target =
-                    |path, bearer| Show::<app::Target>::show(&self.target(core.download_nodes(), path, bearer));
+                    |path, bearer| Show::<app::Target>::show(&self.target(core.nodes().home_first(), path, bearer));
                 return Some(transfers::transfer(base + id.0, request, target));
             }
             Action::AbortTransfer(id) => {
