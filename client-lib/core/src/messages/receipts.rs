@@ -50,6 +50,11 @@ pub(crate) struct TickBorders {
 }
 
 impl TickBorders {
+    /// Leaves the messages up to `seq` at [`Tick::Stored`].
+    pub(crate) fn only_after(self, seq: Seq) -> Self {
+        Self { alone: self.alone.max(seq), ..self }
+    }
+
     /// Returns a seq up to which both give the same ticks.
     pub(crate) fn same_until(self, other: Self) -> Seq {
         if self.alone == other.alone { self.read.min(other.read) } else { Seq(0) }
@@ -114,6 +119,10 @@ impl Receipts {
                 self.changes.truncate(MEMBER_CHANGES);
             }
         }
+    }
+
+    pub(crate) fn has(&self, account: AccountId) -> bool {
+        self.positions.contains_key(&account)
     }
 
     fn change_of(&self, account: AccountId) -> Option<&MembershipChange> {

@@ -89,3 +89,17 @@ fn neither_a_later_member_nor_a_former_one_holds_a_tick_back() {
     count(&mut world, 2, 4);
     assert_eq!(ticks(&mut world), [Read, Read]);
 }
+
+#[test]
+fn a_jump_that_has_not_seen_a_later_join_claims_no_reader() {
+    let of_bob = Event { author: BOB, ..event(1, 1) };
+    for (first, later, expected) in [(own(1), becomes(150, BOB, Role::Member), Stored), (of_bob, own(150), Read)] {
+        let log = [first].into_iter().chain((2..150).map(own)).chain([later]).chain((151..=200).map(own));
+        let mut world = World::new(log.collect(), 190);
+        count(&mut world, 2, 200);
+        world.open(Shows::TimelineAt(ROOM, Seq(5)));
+        world.more(End::Older, 9);
+        receipt(&mut world, BOB, 200, 200);
+        assert_eq!(ticks(&mut world)[..3], [expected; 3]);
+    }
+}

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 use rove_protocol::ids::{AccountId, ConversationId, Seq};
 use rove_protocol::message::{Event, Signal};
-use rove_protocol::registry::{NotifyLevel, PostExtension};
+use rove_protocol::registry::{ConversationKind, NotifyLevel, PostExtension};
 
 use super::Feature;
 use crate::client::Action;
@@ -224,11 +224,23 @@ impl Feeds {
     }
 
     fn update_ticks(&mut self, table: &Table) {
-        for (id, timeline) in self.timelines.values_mut() {
-            // A missing event may tell that a reader has only just joined.
-            if let Some(conv) = table.updated().find(|conv| conv.row.id == *id && conv.row.held.is_up_to_date()) {
-                let borders = conv.members_with_receipts().map(|all| conv.receipts.borders(table.me().account, all));
-                timeline.set_ticks(borders.unwrap_or_default());
+        if self.timelines.is_empty() {
+            return;
+        }
+        // A missing event may tell that a reader has only just joined.
+        for conv in table.updated().filter(|conv| conv.row.held.is_up_to_date()) {
+            let own = self.timelines.values().filter(|(id, _)| *id == conv.row.id);
+            let whole = own.map(|(_, timeline)| timeline.whole_after().unwrap_or(Seq(u64::MAX)));
+            let Some(whole_after) = whole.min() else { continue };
+            let borders = conv.members_with_receipts().map(|all| conv.receipts.borders(table.me().account, all));
+            for (_, timeline) in self.timelines.values_mut().filter(|(id, _)| *id == conv.row.id) {
+                let mut borders = borders.unwrap_or_default();
+                if conv.row.kind != ConversationKind::Direct && timeline.whole_after().is_none() {
+                    // Where the device has not seen all joins, a reader's post proves a reader.
+                    let proven = timeline.first_post_of(&|author| conv.receipts.has(author), whole_after);
+                    borders = borders.only_after(proven.unwrap_or(whole_after));
+                }
+                timeline.set_ticks(borders);
             }
         }
     }
