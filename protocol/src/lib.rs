@@ -13,11 +13,11 @@
 //! - [`session`]: state machines that check when a frame is allowed, for both ends.
 //! - [`transport`]: the traits that a transport such as QUIC implements.
 //! - [`address`]: the IP addresses that a URL from a stranger may lead to.
-//! - [`backoff`]: the delays between retries.
 //!
 //! The crate does no I/O and has no clock, no threads and no random numbers.
 
 pub mod address;
+#[doc(hidden)]
 pub mod backoff;
 pub mod error;
 pub mod extension;
