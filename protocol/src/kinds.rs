@@ -225,6 +225,17 @@ impl EventKind {
         self.row().relation
     }
 
+    /// Returns the type that a plain body counts as. `None` if this kind cannot carry it.
+    #[doc(hidden)]
+    pub fn fitted_type(self, content_type: ContentType) -> Option<ContentType> {
+        if !self.is_posted() || self.row().allows_type(content_type) {
+            Some(content_type)
+        } else {
+            // An edit or a reaction of any type has a text (ROVE-6.11-9).
+            self.adds_text().then_some(ContentType::Text)
+        }
+    }
+
     /// Returns whether a member's post appends such an event.
     pub const fn is_posted(self) -> bool {
         match self.row().sender {

@@ -31,10 +31,7 @@ pub(crate) fn received(mut event: Event) -> Event {
             event.body = Bytes::new();
         }
         ContentType::Mls | ContentType::Erased => {}
-        other if !event.kind.is_posted() || row.allows_type(other) => {}
-        // An older server has accepted it, and shows this text to moderators (ROVE-6.11-9).
-        _ if event.kind.adds_text() => event.content_type = ContentType::Text,
-        _ => event.content_type = ContentType::None,
+        other => event.content_type = event.kind.fitted_type(other).unwrap_or(ContentType::None),
     }
     event
 }

@@ -28,6 +28,9 @@ pub(super) fn fit_to_kind(post: &mut Post, must_be_sealed: bool, apply: u16) -> 
     if apply < WITH_KIND_ROWS {
         return Ok(());
     }
+    if !must_be_sealed {
+        post.content_type = post.kind.fitted_type(post.content_type).ok_or(ErrorCode::InvalidArgument)?;
+    }
     // A critical extension must not be ignored. A misplaced `Files` fails the check of files.
     post.extensions.retain(&|id| id % 2 == 1 || row.allows_in_post(PostExtension(id)));
     if row.fits_extras(&post.mentions, &post.extensions) { Ok(()) } else { Err(ErrorCode::BodyTooLarge) }
@@ -47,9 +50,8 @@ fn check_type(post: &Post, must_be_sealed: bool, apply: u16) -> Result<(), Error
     if must_be_sealed || apply < WITH_READABLE_POSTS {
         return Ok(());
     }
-    let is_allowed = apply < WITH_KIND_ROWS || !post.kind.is_posted() || post.kind.row().allows_type(post.content_type);
     match (post.content_type == ContentType::Mls, post.crypto_epoch != 0) {
-        (false, false) if is_allowed => Ok(()),
+        (false, false) => Ok(()),
         // A restore may have undone the switch of the conversation.
         (true, true) if post.kind.is_encrypted() => Err(ErrorCode::WrongEpoch),
         _ => Err(ErrorCode::InvalidArgument),

@@ -73,13 +73,20 @@ fn rove_6_11_10_a_report_has_the_last_edit_that_its_reporter_may_see() {
 
 #[test]
 fn rove_6_1_5_a_post_has_a_content_type_of_its_kind() {
-    let system = [EventKind::Message, EventKind::Edit, EventKind::Deletion, EventKind::Reaction];
-    let files = [EventKind::Deletion, EventKind::Reaction];
-    for (content_type, kinds) in [(ContentType::System, &system[..]), (ContentType::Files, &files[..])] {
-        for kind in kinds {
-            let post = Post { content_type, ..about(2, *kind, 2) };
-            assert_rejected_from(WITH_KIND_ROWS, &post, ErrorCode::InvalidArgument);
-        }
+    let system = ContentType::System;
+    let files = ContentType::Files;
+    for (kind, content_type) in
+        [(EventKind::Message, system), (EventKind::Deletion, system), (EventKind::Deletion, files)]
+    {
+        assert_rejected_from(WITH_KIND_ROWS, &Post { content_type, ..about(2, kind, 2) }, ErrorCode::InvalidArgument);
+    }
+    for (kind, content_type) in [(EventKind::Edit, system), (EventKind::Reaction, system), (EventKind::Reaction, files)]
+    {
+        let mut world = World::raised_to(WITH_KIND_ROWS);
+        let id = world.direct(alice(), bob());
+        world.say(id, alice(), 1, "hello");
+        posted(world.post(id, alice(), &Post { content_type, ..about(2, kind, 2) }));
+        assert_eq!(world.events(id)[2].content_type, ContentType::Text);
     }
 }
 
@@ -130,13 +137,13 @@ fn a_newly_assigned_number_does_not_change_apply_version_11() {
         let mut fitted = post.clone();
         content::fit_to_kind(&mut fitted, false, WITH_KIND_ROWS).is_ok() && fitted == post
     };
-    for (kind, removed_extensions, refused_types) in expected {
+    for (kind, removed_extensions, foreign_types) in expected {
         for id in 0..=255 {
             let extensions = Extensions::default().with_flag(PostExtension(id), true);
             let stays = id == 3 || (id % 2 == 0 && !removed_extensions.contains(&id));
             assert_eq!(passes(Post { extensions, ..about(2, kind, 2) }), stays, "{kind}: extension {id}");
             let typed = Post { content_type: ContentType(id), ..about(2, kind, 2) };
-            assert_eq!(passes(typed), !refused_types.contains(&id), "{kind}: type {id}");
+            assert_eq!(passes(typed), !foreign_types.contains(&id), "{kind}: type {id}");
         }
     }
 }

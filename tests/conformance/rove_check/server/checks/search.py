@@ -135,7 +135,7 @@ async def a_search_matches_the_beginnings_of_words(w: World) -> None:
 async def an_edit_of_any_type_gives_its_message_a_text(w: World) -> None:
     a, chat = await w.alone()
     seqs = []
-    for content_type in ("None", 60):
+    for content_type in ("None", "System", 60):
         seqs.append(await chat.say("pear"))
         await chat.say(edit(seqs[-1], "apple", content_type=content_type))
     await a.sync(chat.conversation)
