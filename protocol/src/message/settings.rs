@@ -92,8 +92,12 @@ impl Settings {
         let mut fields = std::mem::take(&mut self.fields).into_vec();
         fields.retain(|other| other.id != field.id);
         fields.extend((!field.value.is_empty()).then_some(field));
-        fields.sort_by_key(|field| field.id);
-        self.fields = fields.into();
+        // The list is short, and the sort of `std` would add 3 kB to the wasm.
+        let mut sorted: Vec<Field> = Vec::with_capacity(fields.len());
+        for field in fields {
+            sorted.insert(sorted.partition_point(|earlier| earlier.id <= field.id), field);
+        }
+        self.fields = sorted.into();
     }
 
     pub fn topic(&self) -> &str {

@@ -230,6 +230,10 @@ fn marked_link(text: &str, mut is_open: [bool; MARKS.len()]) -> Option<&str> {
 
 /// Finds the links of a line and, if it is formatted, its code and its pairs of marks.
 fn tokens(line: &str, formatted: bool) -> Vec<Token<'_>> {
+    // Most lines have neither a mark nor the colon of a link.
+    if !line.bytes().any(|byte| matches!(byte, b':' | b'*' | b'_' | b'~' | b'`')) {
+        return vec![Token::Part(line, SpanKind::Text)];
+    }
     let mut tokens = Vec::new();
     let mut open = [None::<Opening>; MARKS.len()];
     // `word` is the start of the last letter, link or code.

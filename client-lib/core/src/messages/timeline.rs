@@ -412,6 +412,9 @@ fn apply_changes(lines: &mut BTreeMap<Seq, TimelineItem>, source: &Source<'_>) {
     for event in source.events.iter().chain(source.references).filter(|event| !is_in_timeline(event)) {
         changes.insert(event.seq, event);
     }
+    if changes.is_empty() && source.pending.is_empty() {
+        return;
+    }
     let deletions = changes.values().filter(|event| event.kind.relation() == EventRelation::Erases);
     let deleted: BTreeSet<Seq> = small::tree(deletions.map(|event| event.refers_to));
     let mut reactions: Vec<_> = source.events.iter().map(|_| MessageReactions::default()).collect();

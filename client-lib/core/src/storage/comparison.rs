@@ -110,7 +110,7 @@ impl Comparison {
         mut unstored: Vec<KnownEvent>,
         is_encrypted: bool,
     ) -> Self {
-        unstored.sort_unstable_by_key(|known| known.seq);
+        crate::small::sort_short(&mut unstored, |known| known.seq);
         Self {
             conversation,
             me,

@@ -4,7 +4,7 @@
 //! newest events of an account count, and an erased one keeps its place among them. So the result
 //! depends neither on the order of arrival, nor on which texts a store has erased already.
 
-use std::collections::BTreeMap;
+use std::collections::BinaryHeap;
 
 use rove_protocol::ids::{AccountId, Seq};
 use rove_protocol::limits;
@@ -66,8 +66,9 @@ impl AccountReactions {
     }
 }
 
+/// Ascending by account. A map would add several kB to the wasm.
 #[derive(Debug, Default)]
-pub(crate) struct MessageReactions(BTreeMap<AccountId, AccountReactions>);
+pub(crate) struct MessageReactions(Vec<(AccountId, AccountReactions)>);
 
 impl MessageReactions {
     /// Adds an event that annotates `message`. Returns the seqs that are no longer kept.
@@ -81,7 +82,15 @@ impl MessageReactions {
         let counts =
             fits && event.content_type != ContentType::Erased && is_understood(event) && is_meant_for(event, message);
         let effect = if counts { ReactionEffect::of(&event.body) } else { ReactionEffect::Nothing };
-        self.0.entry(event.author).or_default().insert(event.seq, effect)
+        let at = self.index_of(event.author).unwrap_or_else(|at| {
+            self.0.insert(at, (event.author, AccountReactions::default()));
+            at
+        });
+        self.0[at].1.insert(event.seq, effect)
+    }
+
+    fn index_of(&self, account: AccountId) -> Result<usize, usize> {
+        self.0.binary_search_by_key(&account, |(author, _)| *author)
     }
 
     /// Erases the texts for whose seq and author `is_gone` is true. Returns whether there were any.
@@ -100,17 +109,17 @@ impl MessageReactions {
 
     /// Forgets the events after `last`, because the log has lost them.
     pub(crate) fn truncate(&mut self, last: Seq) {
-        for reactions in self.0.values_mut() {
+        for (_, reactions) in &mut self.0 {
             reactions.0.truncate(reactions.0.partition_point(|(seq, _)| *seq <= last));
         }
     }
 
     pub(crate) fn has(&self, account: AccountId) -> bool {
-        self.0.contains_key(&account)
+        self.index_of(account).is_ok()
     }
 
     pub(crate) fn seqs(&self) -> impl Iterator<Item = Seq> {
-        self.0.values().flat_map(|reactions| &reactions.0).map(|(seq, _)| *seq)
+        self.0.iter().flat_map(|(_, reactions)| &reactions.0).map(|(seq, _)| *seq)
     }
 
     /// Gives the item of the message its reactions, including those in the outbox.
@@ -118,7 +127,7 @@ impl MessageReactions {
         if item.is_final() || (self.0.is_empty() && outbox.is_empty()) {
             return;
         }
-        let mut own = self.0.get(&me).cloned().unwrap_or_default();
+        let mut own = self.index_of(me).map(|at| self.0[at].1.clone()).unwrap_or_default();
         // Queued posts follow all events of the log.
         for (seq, post) in (u64::MAX / 2..).zip(outbox) {
             let is_reaction = post.draft.kind == EventKind::Reaction && Some(post.draft.refers_to) == item.seq;
@@ -126,12 +135,14 @@ impl MessageReactions {
                 own.insert(Seq(seq), ReactionEffect::of(&post.draft.body));
             }
         }
-        let mut ordered = BTreeMap::new();
-        for (author, reactions) in self.0.iter().filter(|(author, _)| **author != me).chain([(&me, &own)]) {
+        let own = (me, own);
+        let mut ordered = BinaryHeap::new();
+        for (author, reactions) in self.0.iter().filter(|(author, _)| *author != me).chain([&own]) {
             for (seq, text) in reactions.texts() {
-                ordered.insert(seq, (*author, text));
+                ordered.push((seq, *author, text));
             }
         }
-        item.reactions = ordered.into_values().map(|(author, text)| (author, text.clone())).collect();
+        item.reactions =
+            ordered.into_sorted_vec().into_iter().map(|(_, author, text)| (author, text.clone())).collect();
     }
 }
