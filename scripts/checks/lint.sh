@@ -77,7 +77,7 @@ run_ruff() { "$(python)" -m ruff "$@" --no-cache --config ruff.toml "${python_fi
 run_mypy() {
     local folder file files imports status=0
     while read -r folder; do
-        # The sample imports a generated client, so `scripts/demo/rides.sh --check` checks its types.
+        # The sample imports a generated client, so `rides.sh --check` checks its types.
         [ "$folder" != apps/rides ] || continue
         # A package has one run for all its folders.
         [[ $folder != tests/conformance/rove_check/* ]] || continue

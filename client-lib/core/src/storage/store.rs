@@ -208,7 +208,7 @@ pub enum Change {
     Event {
         conversation: ConversationId,
         seq: Seq,
-        /// See [`target`](crate::messages::timeline::target).
+        /// See [`target`](crate::timeline::target).
         refers_to: Seq,
         encoded: Bytes,
     },

@@ -1,4 +1,4 @@
-//! Sends heartbeats. [`heartbeat`](crate::connection::heartbeat) explains how the client notices that its node
+//! Sends heartbeats. [`heartbeat`](crate::heartbeat) explains how the client notices that its node
 //! is dead.
 
 use rove_protocol::message::{Heartbeat, HeartbeatAck, Message as _};

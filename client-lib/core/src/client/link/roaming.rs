@@ -1,5 +1,5 @@
 //! Keeps the session going while the device moves: changes of the network, sleep, mappings that a
-//! NAT forgets ([`path`](crate::connection::path)), and outages ([`knock`](crate::connection::knock)).
+//! NAT forgets ([`path`](crate::path)), and outages ([`knock`](crate::knock)).
 
 use super::Link;
 use crate::client::io::{Io, LinkEvent, Output};
