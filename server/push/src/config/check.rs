@@ -105,7 +105,8 @@ impl Config {
         let entry = Entry {
             key: "push.key_file",
             value: &self.key_file.display(),
-            advice: "make one with `openssl genpkey -algorithm EC -pkeyopt ec_paramgen_curve:P-256 -out FILE` \
+            advice: "if devices have registered with a key, put your copy of it back; otherwise \
+                     make one with `openssl genpkey -algorithm EC -pkeyopt ec_paramgen_curve:P-256 -out FILE` \
                      and copy it to every node",
         };
         let key = PushKey::load(&self.key_file).map_err(|error| entry.wrong(error))?;
