@@ -126,7 +126,8 @@ export class Feed<T> implements AsyncIterable<readonly T[]> {
     this.#isNewest = isNewest;
     this.#hasOlder = hasOlder;
     // A new engine opens the feed again, when the message may be read.
-    this.#firstUnread ??= firstUnread;
+    const isShown = (item: { id?: string; kind?: string }) => item.id === this.#firstUnread && item.kind === "message";
+    if (firstUnread !== this.#firstUnread && !(items as object[]).some(isShown)) this.#firstUnread = firstUnread;
   }
 }
 

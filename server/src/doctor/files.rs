@@ -97,7 +97,7 @@ mod tests {
     use crate::config::tests::{every_key, with_paths};
 
     #[test]
-    fn every_file_of_the_configuration_is_examined_and_only_certificates_are_public() {
+    fn every_configured_file_is_examined_and_only_certificates_are_public() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("file");
         let config = with_paths(&path);

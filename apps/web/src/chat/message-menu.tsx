@@ -92,6 +92,7 @@ export function showMessageMenu(event: Event, chat: Chat, pane: Pane, item: Time
         run: () => attempt(isPinned ? conversation.unpin(id) : conversation.pin(id)),
       },
       isMine &&
+        !item.thread &&
         !isNotes && {
           icon: "checks",
           label: t("Seen by"),

@@ -91,6 +91,8 @@ pub struct Receipts {
     positions: BTreeMap<AccountId, Positions>,
     /// The newest one first.
     changes: Vec<MembershipChange>,
+    /// All events after the first seq and up to the second were noted.
+    noted: (Seq, Seq),
 }
 
 impl Receipts {
@@ -111,6 +113,11 @@ impl Receipts {
 
     /// Notes who joins or leaves with an event. Events may come in any order.
     pub(crate) fn note_members(&mut self, event: &Event) {
+        let previous = Seq(event.seq.0.saturating_sub(1));
+        if previous > self.noted.1 {
+            self.noted.0 = previous;
+        }
+        self.noted.1 = self.noted.1.max(event.seq);
         for (account, role) in changed_members(event) {
             if self.change_of(account).is_none_or(|known| known.seq < event.seq) {
                 self.changes.retain(|change| change.account != account);
@@ -119,6 +126,11 @@ impl Receipts {
                 self.changes.truncate(MEMBER_CHANGES);
             }
         }
+    }
+
+    /// Returns the seq after which all joins up to `head` are known.
+    pub(crate) fn noted_after(&self, head: Seq) -> Seq {
+        if self.noted.1 < head { head } else { self.noted.0 }
     }
 
     pub(crate) fn has(&self, account: AccountId) -> bool {
@@ -173,7 +185,9 @@ fn changed_members(event: &Event) -> Vec<(AccountId, Role)> {
 /// Call it with the message and with each later event.
 pub fn exclude(readers: &mut Vec<AccountId>, message: Seq, event: &Event) {
     if event.seq == message {
-        readers.retain(|reader| *reader != event.author);
+        // A receipt does not tell whether its member has opened a thread.
+        let is_reply = event.extensions.thread().is_some();
+        readers.retain(|reader| !is_reply && *reader != event.author);
     } else {
         let changes = changed_members(event);
         readers.retain(|reader| changes.iter().all(|(account, _)| account != reader));

@@ -41,7 +41,7 @@ fn overtaken() -> World {
 }
 
 #[test]
-fn a_list_keeps_the_old_text_until_a_long_edit_is_fetched_and_the_store_does_not() {
+fn only_the_list_keeps_the_old_text_until_a_long_edit_is_fetched() {
     let mut shell = synced(MINOR);
     tell(&mut shell, ROOM, &event(1, 1), None);
     let mut entry = InboxLine { event: None, read: Seq(2), ..line(ROOM, 3, Standing::Normal, &edit(2, 2)) };

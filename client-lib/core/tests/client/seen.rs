@@ -151,7 +151,7 @@ fn a_long_thread_opens_at_its_unread_reply_and_is_marked_near_its_end() {
 }
 
 #[test]
-fn the_first_unread_message_is_of_another_account_and_stays_when_it_is_read() {
+fn the_first_unread_message_is_not_own_and_stays_when_it_is_read() {
     for floor in [0, 20] {
         let mut log = messages(30);
         log[5] = Event { author: AccountId(1), post_no: PostNo(0), ..event(6, 1) };
@@ -160,6 +160,8 @@ fn the_first_unread_message_is_of_another_account_and_stays_when_it_is_read() {
         assert_eq!(state(&mut world).first_unread, Some(Seq(7).into()));
         see(&mut world, None, 6, 9);
         assert_eq!((read(&world), state(&mut world).first_unread), (9, Some(Seq(7).into())));
+        world.say(Event { kind: EventKind::Deletion, refers_to: Seq(7), ..event(31, 0) });
+        assert_eq!(state(&mut world).first_unread, Some(Seq(8).into()), "the next one replaces a deleted one");
     }
 }
 

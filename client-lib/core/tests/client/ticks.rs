@@ -5,6 +5,7 @@ use rove_client_core::consent::Standing;
 use rove_client_core::feed::Change;
 use rove_client_core::feed::timeline::End;
 use rove_client_core::receipts::Tick::{self, Delivered, Read, Stored};
+use rove_protocol::extension::Extensions;
 use rove_protocol::ids::{AccountId, PostNo, Seq};
 use rove_protocol::message::{Body as _, Event, InboxLine, MemberChange, MembersChanged, Receipt};
 use rove_protocol::registry::{EventKind, Role, StreamType};
@@ -102,4 +103,16 @@ fn a_jump_that_has_not_seen_a_later_join_claims_no_reader() {
         receipt(&mut world, BOB, 200, 200);
         assert_eq!(ticks(&mut world)[..3], [expected; 3]);
     }
+}
+
+#[test]
+fn a_reply_in_a_thread_is_at_most_delivered() {
+    let mut world = World::new(vec![event(1, 1)], 0);
+    count(&mut world, 2, 1);
+    world.say(own(2));
+    world.say(Event { refers_to: Seq(2), extensions: Extensions::default().with_thread(Some(Seq(2))), ..own(3) });
+    world.open(Shows::Thread(ROOM, Seq(2)));
+    world.more(End::Older, 9);
+    receipt(&mut world, BOB, 3, 3);
+    assert_eq!(ticks(&mut world), [Read, Delivered]);
 }

@@ -1,18 +1,20 @@
 //! Feeds of single messages.
 
 use rove_client_core::client::{Action, Answer, Command, Event as Input, FeedId};
+use rove_client_core::consent::Standing;
 use rove_client_core::error::Error;
 use rove_client_core::feed::watch::{MessageWatch, MessageWatches, WatchedMessage};
 use rove_protocol::extension::Extensions;
 use rove_protocol::ids::Seq;
 use rove_protocol::message::Event;
-use rove_protocol::registry::{ErasureKind, ErrorCode, EventKind, MINOR};
+use rove_protocol::registry::{ErasureKind, ErrorCode, EventKind, MINOR, StreamType};
 
+use super::consent::direct;
 use super::deliveries::synced;
 use super::erasures::{answer, tell};
 use super::jumps::World;
 use super::shell::{Shell, event};
-use super::{ROOM, hello};
+use super::{BOB, ROOM, hello};
 
 const FEED: FeedId = FeedId(77);
 
@@ -99,7 +101,7 @@ fn messages_outside_of_the_store_expire_at_their_time() {
 }
 
 #[test]
-fn the_journal_removes_a_text_of_a_closed_conversation_although_the_load_fails() {
+fn the_journal_removes_a_watched_text_although_the_load_fails() {
     let mut shell = synced(MINOR);
     tell(&mut shell, ROOM, &event(5, 5), None);
     let mut list = WatchList::open(&mut shell, &[MessageWatch::of_copy(ROOM, Seq(1), None)]);
@@ -154,4 +156,15 @@ fn a_queued_message_is_shown_until_it_is_cancelled() {
 fn a_feed_has_a_limit() {
     let is_valid = |count| MessageWatches::new(vec![MessageWatch::new(ROOM, Seq(1)); count]).is_ok();
     assert!(is_valid(MessageWatch::LIMIT) && !is_valid(MessageWatch::LIMIT + 1));
+}
+
+#[test]
+fn a_block_hides_a_watched_text_until_it_ends() {
+    let mut world = World::new(vec![event(1, 1)], 0);
+    let mut list = WatchList::open(&mut world.shell, &[MessageWatch::of_copy(ROOM, Seq(1), None)]);
+    for (standing, text) in [(Standing::Blocked(BOB), "deleted"), (Standing::Normal, "x")] {
+        world.shell.down(StreamType::Inbox, &direct(standing));
+        world.settle();
+        assert_eq!(list.look(&mut world.shell), [(0, text)]);
+    }
 }

@@ -36,10 +36,15 @@ impl Timeline {
             (Some((from, _)), Some(_)) => from > self.thread.unwrap_or(Seq(1)),
             _ => false,
         };
-        let first_unread = self.state.first_unread.or_else(|| {
-            let first = self.messages_from(self.unread_from?).find(|event| !hides(event.author))?;
-            Some(self.lines.get(&first.seq)?.id)
-        });
+        let mut first_unread = self.state.first_unread;
+        // The next message takes the place of one that is gone, but not of one that is unloaded.
+        if let Some(seq) = self.unread_from
+            && (first_unread.is_none() || self.range.is_some_and(|(from, to)| (from..=to).contains(&seq)))
+        {
+            let first = self.messages_from(seq).find(|event| !hides(event.author)).map(|event| event.seq);
+            self.unread_from = first.or(self.unread_from);
+            first_unread = first.and_then(|seq| self.lines.get(&seq)).map(|line| line.id);
+        }
         let state = FeedState { is_newest: self.follows(), has_older, first_unread };
         std::mem::replace(&mut self.state, state) != state
     }

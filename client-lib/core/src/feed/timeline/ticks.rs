@@ -7,7 +7,9 @@ use crate::messages::receipts::{Tick, TickBorders};
 
 impl Timeline {
     pub(crate) fn tick(&self, message: Seq) -> Option<Tick> {
-        self.lines.contains_key(&message).then(|| self.ticks.tick(message))
+        // A receipt does not tell whether its member has opened a thread.
+        let most = if self.thread.is_some_and(|root| root != message) { Tick::Delivered } else { Tick::Read };
+        self.lines.contains_key(&message).then(|| self.ticks.tick(message).min(most))
     }
 
     /// Returns the seq after which the timeline has seen every event of the log. A thread or a

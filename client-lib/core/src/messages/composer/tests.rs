@@ -67,7 +67,7 @@ fn the_cases_that_the_web_chat_shares_hold() {
 }
 
 #[test]
-fn a_stored_edit_opens_with_its_message_and_follows_it_until_the_user_types() {
+fn a_stored_edit_follows_its_message_until_the_user_types() {
     let edit = subject("e1");
     let mut composer = composer().with_ended_edits_first();
     composer.follow_stored(&[SavedDraft::new(Some(Seq(4))), SavedDraft { edit: Some(edit), ..written("draft") }]);
@@ -110,7 +110,7 @@ fn an_early_reply_and_a_recovery_keep_the_stored_text() {
 }
 
 #[test]
-fn the_store_keeps_a_text_until_it_has_the_post_and_failed_posts_return_in_order() {
+fn a_text_stays_stored_until_its_post_is_and_failures_return_in_order() {
     let mut composer = composer();
     for text in ["a", "b", "c"] {
         composer.set_text(text);

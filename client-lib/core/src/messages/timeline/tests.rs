@@ -207,7 +207,7 @@ fn invented_accounts_do_not_push_out_a_reaction() {
 }
 
 #[test]
-fn rove_6_1_6_a_received_event_keeps_unknown_extensions_and_those_of_its_kind() {
+fn rove_6_1_6_an_event_keeps_unknown_extensions_and_those_of_its_kind() {
     let stays = |kind, id| {
         let extensions = Extensions::default().with_flag(id, true);
         received(Event { extensions, ..event(2, BOB, kind, 1, "x") }).extensions.has(id)

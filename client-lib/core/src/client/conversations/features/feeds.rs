@@ -232,6 +232,7 @@ impl Feeds {
             let own = self.timelines.values().filter(|(id, _)| *id == conv.row.id);
             let whole = own.map(|(_, timeline)| timeline.whole_after().unwrap_or(Seq(u64::MAX)));
             let Some(whole_after) = whole.min() else { continue };
+            let whole_after = whole_after.min(conv.receipts.noted_after(conv.row.held.head));
             let borders = conv.members_with_receipts().map(|all| conv.receipts.borders(table.me().account, all));
             for (_, timeline) in self.timelines.values_mut().filter(|(id, _)| *id == conv.row.id) {
                 let mut borders = borders.unwrap_or_default();

@@ -221,6 +221,12 @@ impl Watches {
 
 impl Feature for Watches {
     fn changed(&mut self, _: &mut Io, _: &mut Base, id: ConversationId, changed: &Changed) {
+        // A block hides the account's messages in all groups.
+        if let Changed::Block = changed {
+            for entry in &mut self.entries {
+                entry.due_ms = Some(0);
+            }
+        }
         for entry in self.entries.iter_mut().filter(|entry| entry.watch.conversation == id) {
             match (entry.watch.item, changed) {
                 // Only the stored event of an encrypted message has its text.
