@@ -91,7 +91,7 @@ impl Dialer {
         Self::through(server, server.quic())
     }
 
-    /// Creates a socket for a server at another address, the near end of a [`Path`](super::Path).
+    /// Creates a socket for a server at another address, the near end of a relay.
     pub fn through(server: &Server, address: SocketAddr) -> Result<Self, LoadError> {
         let endpoint = socket::endpoint(None)?;
         let trust = server.trust().clone();
