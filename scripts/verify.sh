@@ -76,7 +76,7 @@ verify_sources() {
 
     # Only the manifests and the archives. `make test-install` also builds the crates from them.
     check "crates that can be published" cargo package --no-verify --allow-dirty --locked --quiet \
-        --target-dir "$(target_dir)/crates" --package=rove-{protocol,quic,text,mls-api,mls,client-core,client}
+        --target-dir "$(target_dir)/crates" --package=rove-{kinds,protocol,quic,text,mls-api,mls,client-core,client}
     check "the same features in all builds" same_features
     if has lychee "links"; then
         check "links" scripts/checks/links.sh

@@ -1,9 +1,8 @@
 //! One row for each kind of event. Servers and clients follow this table (spec, section 6.1).
 //!
 //! The state machines of the server depend on it, so a change needs a new apply version.
-//!
-//! The types are for Rove's own crates, and no part of the released interface. The enums are
-//! exhaustive, so that a new variant does not compile until both cores have a rule for it.
+
+use rove_kinds::{EventRelation, EventSender};
 
 use crate::extension::Extensions;
 use crate::limits;
@@ -13,32 +12,6 @@ use crate::wire::{List, Wire};
 
 /// The extension ids from this one on are for the stores of devices. No kind carries them.
 pub const FIRST_DEVICE_EXTENSION: u32 = u32::MAX - 15;
-
-/// Who may append an event.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum EventSender {
-    Member,
-    /// The author of the event that it refers to.
-    Author,
-    /// That author, or a member who manages the group.
-    AuthorOrManager,
-    Server,
-    /// The kind is `Void`, or this version does not know it.
-    Unknown,
-}
-
-/// What an event does to the event that it refers to.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum EventRelation {
-    /// Nothing: it is an item of its own.
-    Item,
-    /// It replaces the text of a message. Only the last one keeps its own text.
-    Replaces,
-    /// It erases a message or an annotation, with all that belongs to it.
-    Erases,
-    /// It adds a text to a message, and goes with it. An empty one removes those of its author.
-    Annotates,
-}
 
 /// When a group's setting of who may post applies.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -50,6 +23,7 @@ enum NeedsRight {
 
 /// The rules for one kind of event.
 #[derive(Debug)]
+#[non_exhaustive]
 pub struct KindRow {
     pub sender: EventSender,
     pub relation: EventRelation,

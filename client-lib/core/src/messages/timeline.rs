@@ -12,10 +12,10 @@ use std::fmt;
 use std::str::FromStr;
 
 use bytes::Bytes;
+use rove_kinds::EventRelation;
 use rove_protocol::extension::Extensions;
 use rove_protocol::file;
 use rove_protocol::ids::{AccountId, MessageId, PostTag, Seq};
-use rove_protocol::kinds::EventRelation;
 use rove_protocol::limits;
 use rove_protocol::message::{Body, Created, Event, MemberChange, MembersChanged, SettingsChanged};
 use rove_protocol::registry::{ContentType, EventKind, FileKind, PostExtension, Role, UnavailableReason};
