@@ -1,4 +1,4 @@
-//! What only the device knows about an event, and the gate that keeps others from claiming it.
+//! The local facts of an event, and the filter that removes forged ones from received events.
 //!
 //! Stores, archives and the released `Protection::of` take an [`Event`], so these facts are
 //! extensions of it. Only this module has their ids. They lie in a range that no kind of event

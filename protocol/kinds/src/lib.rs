@@ -3,7 +3,7 @@
 //! These enums are exhaustive, so that a new variant does not compile until both cores have a rule
 //! for it. It would break an app in the same way, so no crate for apps exports them.
 
-/// Who may append an event.
+/// The permitted sender of an event.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum EventSender {
     Member,
@@ -16,7 +16,7 @@ pub enum EventSender {
     Unknown,
 }
 
-/// What an event does to the event that it refers to.
+/// The effect of an event on the event that it refers to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum EventRelation {
     /// Nothing: it is an item of its own.

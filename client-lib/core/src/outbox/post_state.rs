@@ -1,4 +1,4 @@
-//! What only the device knows about a post, and how a store encodes it.
+//! The local state of a post, and its encoding in a store.
 
 use bytes::Bytes;
 use rove_protocol::error::DecodeError;

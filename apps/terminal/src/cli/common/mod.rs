@@ -1,4 +1,4 @@
-//! What the commands share: the profile, errors, output, questions and waiting.
+//! The shared parts of the commands: the profile, errors, output, questions and waiting.
 
 pub mod data;
 pub mod error;
