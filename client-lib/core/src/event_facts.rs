@@ -10,11 +10,12 @@ use rove_protocol::ids::{PostTag, Seq};
 use rove_protocol::kinds::FIRST_DEVICE_EXTENSION;
 use rove_protocol::limits;
 use rove_protocol::message::Event;
-use rove_protocol::registry::{ContentType, PostExtension};
+use rove_protocol::registry::{ContentType, EventKind, PostExtension};
 use rove_protocol::wire::Wire as _;
 
 const UNVERIFIED: PostExtension = PostExtension(FIRST_DEVICE_EXTENSION);
 const SHOWN_EDIT: PostExtension = PostExtension(FIRST_DEVICE_EXTENSION + 4);
+const HAS_TIMER: PostExtension = PostExtension(FIRST_DEVICE_EXTENSION + 8);
 const TARGET: PostExtension = PostExtension(FIRST_DEVICE_EXTENSION + 12);
 
 /// Removes from an event of the server what its kind does not carry (ROVE-6.1-6). That includes
@@ -74,4 +75,24 @@ pub(crate) fn set_shown_edit(last: &mut Event, edit: Seq) {
     if last.extensions.has(SHOWN_EDIT) || last.extensions.iter().count() < limits::EXTENSIONS {
         last.extensions = std::mem::take(&mut last.extensions).with(SHOWN_EDIT.0, edit.to_bytes());
     }
+}
+
+/// Returns whether a user has set a timer for a message with an expiry. If not, the expiry is only
+/// the server's retention. `None` for plain messages, and those that 0.1.1 or earlier has opened.
+pub(crate) fn has_timer(message: &Event) -> Option<bool> {
+    bool::from_bytes(message.extensions.get(HAS_TIMER.0)?)
+}
+
+/// Sets [`has_timer`], if the event is a message with an expiry and has room for it.
+pub(crate) fn set_has_timer(event: &mut Event, has_timer: bool) {
+    // The mark of an unverified message may follow.
+    let has_room = event.extensions.has(HAS_TIMER) || event.extensions.iter().count() + 1 < limits::EXTENSIONS;
+    if has_room && event.kind == EventKind::Message && event.expires_ms().is_some() {
+        event.extensions = std::mem::take(&mut event.extensions).with(HAS_TIMER.0, has_timer.to_bytes());
+    }
+}
+
+/// Returns whether a user may have wanted a message to disappear.
+pub(crate) fn is_disappearing(message: &Event) -> bool {
+    message.expires_ms().is_some() && has_timer(message) != Some(false)
 }

@@ -37,13 +37,12 @@ impl Chunk {
         Self { conversation, from: NO_SEQ, to: NO_SEQ, events: Vec::new(), unavailable: Vec::new(), kept }
     }
 
-    /// Replaces disappearing messages and their edits with events that only fill their seqs.
-    pub(crate) fn drop_disappearing(&mut self) {
-        for event in self.events.iter_mut().filter(|event| event.expires_ms().is_some()) {
-            (event.kind, event.content_type, event.crypto_epoch) = (EventKind::Void, ContentType::None, 0);
-            (event.refers_to, event.mentions, event.body) = (Seq(0), List::default(), Bytes::new());
-            event.extensions = Extensions::with_tag(event.extensions.tag());
-        }
+    /// Replaces an event with one that only fills its seq.
+    pub(crate) fn void(&mut self, index: usize) {
+        let event = &mut self.events[index];
+        (event.kind, event.content_type, event.crypto_epoch) = (EventKind::Void, ContentType::None, 0);
+        (event.refers_to, event.mentions, event.body) = (Seq(0), List::default(), Bytes::new());
+        event.extensions = Extensions::with_tag(event.extensions.tag());
     }
 
     /// Removes what lies after `last` or before the first seq.

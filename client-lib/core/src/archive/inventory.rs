@@ -14,6 +14,7 @@ use super::chunk::NO_SEQ;
 use super::merge::is_closed;
 use super::{Chunk, is_readable};
 use crate::encryption::{Many, stored};
+use crate::event_facts::is_disappearing;
 
 /// Limit of the spans of an inventory. They take about 9 kB, and leave room for 500 pins.
 const SPANS: usize = 400;
@@ -39,7 +40,7 @@ stored!(Inventory { written_ms, spans });
 
 /// Returns whether an event is a lasting message that the server cannot send again.
 pub(crate) fn is_counted(event: &Event) -> bool {
-    is_readable(event) && event.crypto_epoch != 0 && event.expires_ms().is_none()
+    is_readable(event) && event.crypto_epoch != 0 && !is_disappearing(event)
 }
 
 /// Counts the messages and the gaps of chunks.
@@ -54,6 +55,8 @@ pub(crate) struct Tally {
     pub(crate) has_gaps: bool,
     /// True if this device lacked the keys for a gap. Another device may have those messages.
     pub(crate) has_closed: bool,
+    /// True if the device has disappearing messages, which the archive leaves out.
+    pub(crate) has_disappearing: bool,
 }
 
 impl Tally {
@@ -87,11 +90,10 @@ impl Tally {
         self.lost.entry(chunk.conversation).or_insert(empty).messages += chunk.kept.messages.len() as u64;
     }
 
-    /// Counts the lost messages of the device that belong to a span.
+    /// Counts the lasting lost messages of the device that belong to a span.
     pub(crate) fn count_lost<'a>(&mut self, span: &Span, lost: impl Iterator<Item = &'a Event>) {
         let was_within = |event: &Event| is_counted(event) && (span.from..=span.to).contains(&event.seq);
-        let lasting = lost.filter(|event| event.expires_ms().is_none());
-        self.messages += lasting.filter(|event| span.from == NO_SEQ || was_within(event)).count() as u64;
+        self.messages += lost.filter(|event| span.from == NO_SEQ || was_within(event)).count() as u64;
     }
 
     fn end(&mut self, span: Span) {

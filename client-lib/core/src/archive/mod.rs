@@ -10,6 +10,7 @@
 //! | `vault` | the contents of a vault |
 //! | `envelope` | the outer layer of a vault |
 //! | `inventory` | which messages an archive has |
+//! | `retention` | which messages with an expiry an archive keeps |
 //! | `known` | what a device stores about vaults |
 //! | `chunk` | the unit of an archive: a range of one conversation's log |
 //! | `stream` | the encryption of an archive, and its parts at the server |
@@ -21,6 +22,7 @@ mod envelope;
 mod inventory;
 mod known;
 mod merge;
+pub(crate) mod retention;
 mod stream;
 mod vault;
 
@@ -108,6 +110,8 @@ pub enum LinkingCommand {
     Note(RecoveryNews),
     /// Read this conversation to its end, because an archive says that it is encrypted.
     Follow(ConversationId),
+    /// Read the stored events after this seq, also those that a doubtful clock hides.
+    Events(ConversationId, Seq, usize),
     /// Read the stored unavailable ranges that begin in this range.
     Ranges(ConversationId, Seq, Seq),
     /// Fetch the page of the server's log that ends at this seq, with up to this number of seqs.

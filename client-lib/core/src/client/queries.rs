@@ -289,11 +289,6 @@ impl Client {
         self.table().keyring().map(|keyring| keyring.readers(id)).unwrap_or_default()
     }
 
-    /// Returns whether an encrypted conversation has a message that is still to disappear.
-    pub(crate) fn has_disappearing(&self) -> bool {
-        self.table().expiring().any(|id| self.table().opens(id))
-    }
-
     pub(crate) fn has_verified(&self, account: AccountId) -> bool {
         self.table().keyring().is_some_and(|keyring| keyring.verified(account).is_some())
     }

@@ -16,7 +16,7 @@ use rove_protocol::wire::List;
 use super::EncryptionNotice;
 use super::group::Origin;
 use super::protection::Protection;
-use crate::event_facts::{sealed_target, with_sealed_target};
+use crate::event_facts::{sealed_target, set_has_timer, with_sealed_target};
 
 /// How far an event may be ahead of all clocks. 10 min: far more than the clocks of nodes differ.
 const AHEAD_MS: u64 = 600_000;
@@ -62,13 +62,16 @@ pub(super) fn opened(event: &Event, post: Post, target: Option<PostTag>) -> Opti
     inner.retain(&|id| row.allows_in_post(PostExtension(id)));
     let everyone = inner.has(PostExtension::Everyone) && outer.has(PostExtension::Everyone);
     let thread = inner.thread().and(outer.thread());
+    let has_timer = inner.expires_s().is_some();
     let expiry = [inner.expires_s(), outer.expires_s()].into_iter().flatten().min();
     let mut extensions = inner.with_flag(PostExtension::Everyone, everyone).with_thread(thread).with_expiry(expiry);
     if let Some(target) = target.filter(|_| needs_target(post.kind)) {
         extensions = with_sealed_target(extensions, target);
     }
     let Post { refers_to, content_type, mentions, body, .. } = post;
-    Some(Event { refers_to, content_type, mentions, body, extensions, ..event.clone() })
+    let mut opened = Event { refers_to, content_type, mentions, body, extensions, ..event.clone() };
+    set_has_timer(&mut opened, has_timer);
+    Some(opened)
 }
 
 /// Starts the timer of a disappearing message now, if the server has dated it in the future.

@@ -14,6 +14,7 @@ use rove_protocol::message::{
 use rove_protocol::registry::{ContentType, EventKind, PostExtension};
 
 use super::{Check, Committed, EncryptionNotice, EncryptionStatus, Keyring, Plan, Reading, Rules, Secret, Wish};
+use crate::event_facts::{has_timer, without_facts};
 use crate::messages::timeline::{self, Source};
 
 const ROOM: ConversationId = ConversationId([7; 16]);
@@ -189,13 +190,15 @@ fn a_reader_takes_only_the_corrections_of_the_server() {
         .with_flag(PostExtension::Everyone, true);
     let mentions = vec![AccountRef { account: AccountId(2) }].into();
     let opened = bob.read(&Event { refers_to: Seq(1), mentions, extensions, ..event });
-    assert_eq!((opened.refers_to, opened.mentions.len(), &opened.extensions), (Seq(0), 0, &post.extensions));
+    assert_eq!((opened.refers_to, opened.mentions.len(), has_timer(&opened)), (Seq(0), 0, Some(true)));
+    assert_eq!(without_facts(opened.extensions), post.extensions);
 
     let mut post = text(2, "hello");
     post.extensions = post.extensions.with_thread(Some(Seq(3))).with_flag(PostExtension::Everyone, true);
     let corrected = text(2, "").extensions.with_thread(Some(Seq(1))).with_expiry(Some(5));
     let opened = bob.read(&Event { extensions: corrected.clone(), ..alice.seal(4, &post, None) });
-    assert_eq!(opened.extensions, corrected);
+    assert_eq!(has_timer(&opened), Some(false));
+    assert_eq!(without_facts(opened.extensions), corrected);
 }
 
 #[test]

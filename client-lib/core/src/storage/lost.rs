@@ -56,7 +56,7 @@ pub(crate) struct LostMessage {
     /// The edit from which the text comes; 0 if none.
     edit: MessageId,
     /// The seq at which the log has the message, closed or with an older text; 0 if none.
-    place: Seq,
+    pub(crate) place: Seq,
     /// When the device has noticed the loss.
     lost_ms: u64,
     /// The author's handle at that time. The server may have lost the account too.

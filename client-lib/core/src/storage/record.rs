@@ -14,6 +14,7 @@ const JOURNAL: u32 = u32::MAX - 11;
 const TIMER: u32 = u32::MAX - 13;
 const PROTECTION: u32 = u32::MAX - 15;
 const BACKDATED: u32 = u32::MAX - 31;
+const RETENTION: u32 = u32::MAX - 41;
 
 /// The facts about a conversation that are stored and never sent.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -25,6 +26,8 @@ pub struct DeviceRecord {
     pub(crate) timer: Option<TimerChange>,
     pub(crate) protection: Option<SeenProtection>,
     pub(crate) backdated: Option<BackdatedHead>,
+    /// The seconds of the last opened message that had only the server's retention.
+    pub(crate) retention_s: Option<u64>,
 }
 
 /// How far the device has followed the server's journal of erasures.
@@ -92,6 +95,7 @@ impl DeviceRecord {
             timer: fact(&stored, TIMER),
             protection: fact(&stored, PROTECTION),
             backdated: fact(&stored, BACKDATED),
+            retention_s: fact(&stored, RETENTION),
         };
         (record, Self::default().written_over(stored))
     }
@@ -99,6 +103,7 @@ impl DeviceRecord {
     /// An absent fact removes its id, so no setting of a server comes back as a fact.
     fn written_over(&self, settings: Settings) -> Settings {
         let facts = [
+            (RETENTION, self.retention_s.as_ref().map(Wire::to_bytes)),
             (BACKDATED, self.backdated.as_ref().map(Wire::to_bytes)),
             (PROTECTION, self.protection.as_ref().map(Wire::to_bytes)),
             (TIMER, self.timer.as_ref().map(Wire::to_bytes)),
@@ -140,6 +145,7 @@ mod tests {
             timer: Some(TimerChange { seq: Seq(5), seconds: 60 }),
             protection: Some(SeenProtection { plain_until: Seq(2), unverified: Many(vec![run]), is_guessed: false }),
             backdated: Some(BackdatedHead { id: MessageId(20), time_ms: 21 }),
+            ..DeviceRecord::default()
         };
         assert_eq!(record, expected);
         assert_eq!(settings.fields.clone().into_vec(), [Setting::Topic.to_text("boats")]);

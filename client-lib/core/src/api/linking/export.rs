@@ -7,8 +7,8 @@ use rove_protocol::limits;
 use rove_protocol::message::{FindWelcome, FoundWelcome, PutArchive};
 use rove_protocol::registry::{ErrorCode, Method};
 
-use super::Turn;
 use super::steps::LOOK_EVERY_MS;
+use super::{Turn, lasting};
 use crate::api::reply::{body, only, response};
 use crate::api::{Api, Shell};
 use crate::archive::{ArchiveKey, Chunk, HistoryStep, HistorySummary, LinkingCommand, Sealer, Tally, is_readable};
@@ -18,7 +18,7 @@ use crate::conversation::sync::Held;
 use crate::encryption::Secret;
 use crate::error::Error;
 use crate::messages::timeline::UnavailableRange;
-use crate::storage::lost::{Kept, LostMessage};
+use crate::storage::lost::Kept;
 
 /// The seqs of a chunk, apart from unavailable ones. Its events have at most 8 MiB.
 pub(super) const CHUNK_EVENTS: u32 = 256;
@@ -29,18 +29,22 @@ fn encrypted(core: &Client) -> impl Iterator<Item = &Conversation> {
     core.conversations().filter(|conv| conv.is_encrypted())
 }
 
-fn kept(conv: &Conversation, messages: &[LostMessage]) -> Kept {
-    Kept { title: conv.row.title.clone(), peer: conv.row.peer, messages: messages.to_vec() }
+fn kept(conv: &Conversation) -> Kept {
+    Kept { title: conv.row.title.clone(), peer: conv.row.peer, messages: Vec::new() }
 }
 
 /// Returns the chunks with the lost messages that do not disappear.
-fn lost_chunks(core: &Client) -> Vec<Chunk> {
+async fn lost_chunks<S: Shell>(api: &Api<S>, tally: &mut Tally) -> Result<Vec<Chunk>, Error> {
     let mut chunks = Vec::new();
-    for conv in encrypted(core) {
-        let lasting: Vec<_> = core.lost(conv.row.id).filter(|one| one.event.expires_ms().is_none()).cloned().collect();
-        chunks.extend(lasting.chunks(CHUNK_EVENTS as usize).map(|some| Chunk::of_lost(conv.row.id, kept(conv, some))));
+    let all: Vec<_> = api.0.look(|core| encrypted(core).map(|conv| (conv.row.id, kept(conv))).collect());
+    for (id, kept) in all {
+        let messages = lasting::lost(api, id).await?;
+        tally.has_disappearing |= messages.len() < api.0.look(|core| core.lost(id).count());
+        for some in messages.chunks(CHUNK_EVENTS as usize) {
+            chunks.push(Chunk::of_lost(id, Kept { messages: some.to_vec(), ..kept.clone() }));
+        }
     }
-    chunks
+    Ok(chunks)
 }
 
 impl<S: Shell> Api<S> {
@@ -111,7 +115,7 @@ impl<S: Shell> Api<S> {
         let (mut sealer, mut index) = (Sealer::new(Secret(key), limits::ARCHIVE_PARTS), 0);
         let mut summary = HistorySummary { is_complete: true, ..HistorySummary::default() };
         let mut counted = None;
-        for chunk in self.0.look(lost_chunks) {
+        for chunk in lost_chunks(self, &mut tally).await? {
             if !self.with_mls(|mls| Ok(sealer.add(mls, &chunk)?))? {
                 summary.is_complete = false;
                 break;
@@ -125,7 +129,7 @@ impl<S: Shell> Api<S> {
         while let Some((conversation, held, to)) = queue.pop_front() {
             turn.report(HistoryStep::Sending, done, total);
             let mut chunk = self.chunk_before(conversation, held.floor, to).await?;
-            chunk.drop_disappearing();
+            tally.has_disappearing |= lasting::drop_disappearing(self, &mut chunk).await?;
             if self.held(conversation).is_none_or(|now| now.epoch != held.epoch) {
                 return Err(super::refused(ErrorCode::LogReplaced, "the server was restored meanwhile; try again"));
             }
@@ -181,13 +185,13 @@ impl<S: Shell> Api<S> {
         let mut after = Seq(from.0 - 1);
         while after < to {
             let limit = usize::try_from((to.0 - after.0).min(CHUNK_EVENTS.into())).unwrap_or(1);
-            let page = self.events_after(conversation, after, limit).await?;
+            let page = lasting::events_after(self, conversation, after, limit).await?;
             after = page.last().map_or(to, |last| last.seq);
-            events.extend(page.into_iter().map(|stored| stored.event).filter(|event| event.seq <= to));
+            events.extend(page.into_iter().filter(|event| event.seq <= to));
         }
         let mut unavailable = self.stored_ranges(conversation, to).await?;
         unavailable.retain(|range| range.to >= from);
-        let kept = self.0.look(|core| core.conversation(conversation).map(|conv| kept(conv, &[])));
+        let kept = self.0.look(|core| core.conversation(conversation).map(kept));
         Ok(Chunk { conversation, from, to, events, unavailable, kept: kept.unwrap_or_default() })
     }
 

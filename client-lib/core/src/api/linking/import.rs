@@ -12,7 +12,7 @@ use rove_protocol::registry::{ContentType, ErrorCode, UnavailableReason};
 
 use super::export::CHUNK_EVENTS;
 use super::rescue::Rescue;
-use super::{Turn, refused};
+use super::{Turn, lasting, refused};
 use crate::api::reply::only;
 use crate::api::{Api, Shell};
 use crate::archive::{ArchiveKey, Chunk, HistoryStep, Later, LinkingCommand, Opener, merge};
@@ -143,9 +143,9 @@ impl<S: Shell> Api<S> {
         for _ in 0..WRITES {
             let held = self.held(id).filter(|held| held.epoch == target.epoch).ok_or_else(changed)?;
             while target.later.checked < held.cursor {
-                let page = self.events_after(id, target.later.checked, CHUNK_EVENTS as usize).await?;
-                for stored in &page {
-                    target.later.event(&stored.event);
+                let page = lasting::events_after(self, id, target.later.checked, CHUNK_EVENTS as usize).await?;
+                for event in &page {
+                    target.later.event(event);
                 }
                 if page.is_empty() {
                     target.later.checked = held.cursor;

@@ -47,10 +47,10 @@ impl<S: Shell> Api<S> {
         let reason = if !self.0.look(has_keys) {
             None
         } else if is_connected {
-            match if_built(|| self.while_advancing(Box::pin(self.renew_recovery()))).await.map_err(|error| error.code())
+            match if_built(|| self.while_advancing(Box::pin(self.renew_archive()))).await.map_err(|error| error.code())
             {
-                Ok(summary) if !summary.is_complete => Some(LossReason::TooLarge),
-                Ok(_) => self.0.look(Client::has_disappearing).then_some(LossReason::Disappearing),
+                Ok((summary, _)) if !summary.is_complete => Some(LossReason::TooLarge),
+                Ok((_, has_disappearing)) => has_disappearing.then_some(LossReason::Disappearing),
                 Err(ErrorCode::NotFound) => Some(LossReason::NoCode),
                 Err(ErrorCode::NoKeys) => Some(LossReason::NeedsCode),
                 Err(_) => Some(LossReason::Failed),

@@ -6,11 +6,13 @@
 //! | `taking` | the device on which a code is entered |
 //! | `renewal` | writes the lasting vault |
 //! | `export`, `import` | write and read an archive |
+//! | `lasting` | the events that an archive keeps |
 //! | `steps` | the steps that they share |
 
 mod export;
 mod giving;
 mod import;
+mod lasting;
 mod leaving;
 mod renewal;
 mod rescue;
@@ -144,11 +146,8 @@ impl<S: Shell> Api<S> {
     /// Replaces the archive of the history code with the present history.
     /// Fails with [`ErrorCode::NoKeys`] if the archive has messages that this device lacks.
     pub async fn renew_recovery(&self) -> Result<HistorySummary, Error> {
-        if_built(|| async {
-            self.renewable().await?;
-            self.write_recovery(None).await
-        })
-        .await
+        let (summary, _) = if_built(|| self.renew_archive()).await?;
+        Ok(summary)
     }
 
     /// Makes the history code invalid, and deletes its archive.

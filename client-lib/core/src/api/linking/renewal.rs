@@ -7,6 +7,7 @@ use rove_protocol::message::Vault;
 use rove_protocol::registry::ErrorCode;
 use rove_protocol::wire::Wire as _;
 
+use super::lasting;
 use super::steps::TRIES;
 use super::{Turn, not_found, refused};
 use crate::api::key_changes::note;
@@ -57,6 +58,11 @@ impl<S: Shell> Api<S> {
         Ok((vault, key.ok_or_else(|| refused(ErrorCode::NoKeys, UNKNOWN))?))
     }
 
+    pub(super) async fn renew_archive(&self) -> Result<(HistorySummary, bool), Error> {
+        self.renewable().await?;
+        self.write_recovery(None).await
+    }
+
     pub(super) async fn renew_if_due(&self) -> Result<(), Error> {
         let known = self.0.look(Client::known_vaults);
         let has_news = |core: &Client| core.conversations().any(|it| it.is_encrypted() && !it.row.held.is_up_to_date());
@@ -80,8 +86,9 @@ impl<S: Shell> Api<S> {
         Ok(code.to_string())
     }
 
-    /// Writes the vault of a `new` code, or else renews the present one.
-    pub(super) async fn write_recovery(&self, new: Option<NewCode>) -> Result<HistorySummary, Error> {
+    /// Writes the vault of a `new` code, or else renews the present one. Also returns whether the
+    /// archive leaves out disappearing messages.
+    pub(super) async fn write_recovery(&self, new: Option<NewCode>) -> Result<(HistorySummary, bool), Error> {
         self.shared()?;
         let turn = self.turn(HistoryStep::Reading).await?;
         let (key, (archive, tally), renewed_at) = if let Some(new) = new {
@@ -100,6 +107,7 @@ impl<S: Shell> Api<S> {
         let recovery = new.map_or(known.simple, |new| new.simple);
         let contents = Contents { shared, recovery, archive: Some(archive), renewal: Some(key) };
         let wall_ms = self.0.look(Client::wall_ms);
+        let has_disappearing = tally.has_disappearing;
         let sealed = self.seal_lasting(&contents, &key, tally.into_inventory(wall_ms))?;
         self.put_vault(key.envelope.id, true, new.is_none(), Some(archive), sealed).await?;
         self.keep(|vaults| {
@@ -112,7 +120,7 @@ impl<S: Shell> Api<S> {
             vaults.imported = archive.id;
         })
         .await?;
-        Ok(archive.summary)
+        Ok((archive.summary, has_disappearing))
     }
 
     /// Seals the lasting vault. Its form follows from the keys of the device, and never from the
@@ -205,7 +213,8 @@ impl<S: Shell> Api<S> {
         let Some(held) = self.held(span.conversation).filter(|held| held.floor < span.from) else { return Ok(false) };
         let (mut tally, mut to, floor) = (Tally::default(), span.to.min(held.cursor), Seq(span.from.0 - 1));
         tally.has_gaps = held.cursor < span.to;
-        self.0.look(|core| tally.count_lost(span, core.lost(span.conversation).map(|one| &one.event)));
+        let lost = lasting::lost(self, span.conversation).await?;
+        tally.count_lost(span, lost.iter().map(|one| &one.event));
         while to > floor {
             let chunk = self.chunk_before(span.conversation, floor, to).await?;
             tally.add(&chunk);

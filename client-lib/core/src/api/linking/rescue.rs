@@ -5,6 +5,7 @@ use rove_protocol::message::Event;
 use rove_protocol::registry::ErrorCode;
 
 use super::export::CHUNK_EVENTS;
+use super::lasting;
 use crate::api::reply::only;
 use crate::api::{Api, Shell};
 use crate::archive::{Chunk, LinkingCommand};
@@ -81,14 +82,14 @@ impl<S: Shell> Api<S> {
         // The archive may name the seqs of another log.
         lost.log_replaced(Seq(0));
         while lost.count() > 0 {
-            let page = self.events_after(id, after, CHUNK_EVENTS as usize).await?;
+            let page = lasting::events_after(self, id, after, CHUNK_EVENTS as usize).await?;
             let Some(last) = page.last() else {
                 let kept = Kept { title, peer, messages: lost.newest().cloned().collect() };
                 return self.run(Command::Lost(id, LostCommand::Keep(Box::new(kept)))).await;
             };
             after = last.seq;
-            for stored in &page {
-                lost.event(&stored.event);
+            for event in &page {
+                lost.event(event);
             }
         }
         Ok(())

@@ -73,6 +73,7 @@ impl Linking {
                 base.exchange.subscriptions.wake(io, id);
                 io.done(call, Ok(Answer::Done));
             }
+            LinkingCommand::Events(id, after, limit) => io.read(ReadTicket::Rows(call), id, Query::After(after, limit)),
             LinkingCommand::Ranges(id, from, to) => io.read(ReadTicket::Rows(call), id, Query::Unavailable(from, to)),
             LinkingCommand::Fetch(id, last, limit) => pages.fetch_page(io, base, call, id, last, limit),
             LinkingCommand::Write(merged) => {

@@ -8,10 +8,11 @@ use rove_protocol::registry::ContentType;
 use super::changed::Changed;
 use super::lost;
 use super::{Table, erasing, timer, witness};
-use crate::archive::Merged;
+use crate::archive::{Merged, retention};
 use crate::client::ConnectionId;
 use crate::client::io::Io;
 use crate::conversation::sync::{Arrival, Held};
+use crate::encryption::IS_BUILT;
 use crate::messages::erasure::Erasure;
 use crate::messages::timeline::{self, UnavailableRange, is_in_timeline};
 use crate::messages::unread::{self, ServerCount, Unread};
@@ -32,7 +33,7 @@ impl Table {
         &mut self,
         io: &mut Io,
         id: ConversationId,
-        event: Event,
+        mut event: Event,
         session: Option<ConnectionId>,
     ) -> Next {
         let (me, device) = (self.me.account, self.me.device);
@@ -49,6 +50,9 @@ impl Table {
             Arrival::Append => {}
         }
         self.stats.events += 1;
+        if IS_BUILT {
+            retention::opened(&mut conv.row, &mut event);
+        }
         let known = KnownEvent { seq: event.seq, message_id: event.message_id };
         conv.row.held.remember(known, session.is_some() && conv.transit.compared == session);
         conv.typing.remove(&event.author);
@@ -246,11 +250,6 @@ impl Table {
             self.expiring.insert((at_ms, conversation, event.seq));
             io.write(Change::Expires { conversation, seq: event.seq, at_ms });
         }
-    }
-
-    /// Returns the conversation of each stored event that will expire.
-    pub(crate) fn expiring(&self) -> impl Iterator<Item = ConversationId> {
-        self.expiring.iter().map(|(_, id, _)| *id)
     }
 
     /// Erases the stored messages that have expired. Returns when the next one does, or `u64::MAX`.
