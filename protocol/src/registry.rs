@@ -512,6 +512,8 @@ registry! {
         Deleted = 0x24,
         /// The time of the event at the head, if it is much older than its id, as a varint.
         Backdated = 0x26,
+        /// The last change of members or settings after the last message: a `LastMessage`.
+        LastNotice = 0x28,
     }
 }
 
