@@ -1,6 +1,7 @@
 //! The local state of a conversation, and its encoding in a store.
 
 use bytes::Bytes;
+use rove_protocol::error::DecodeError;
 use rove_protocol::ids::{AccountId, MessageId, Seq};
 use rove_protocol::message::{Field, Settings};
 use rove_protocol::registry::Setting;
@@ -55,8 +56,37 @@ pub(crate) struct SeenProtection {
     pub(crate) unverified: Many<UnverifiedRun>,
     /// True if the store is older than this record. Each read then corrects `plain_until`.
     pub(crate) is_guessed: bool,
+    /// The seqs up to `plain_until` that have no plain text.
+    pub(crate) opened_runs: Vec<OpenedRun>,
 }
-stored!(SeenProtection { plain_until, unverified, is_guessed });
+
+/// A release that does not know `opened_runs` drops them, and so marks more messages as plain.
+impl Wire for SeenProtection {
+    fn put(&self, out: &mut Vec<u8>) {
+        self.plain_until.put(out);
+        self.unverified.put(out);
+        self.is_guessed.put(out);
+        if !self.opened_runs.is_empty() {
+            Many(self.opened_runs.clone()).put(out);
+        }
+    }
+
+    fn take(reader: &mut Reader) -> Result<Self, DecodeError> {
+        Ok(Self {
+            plain_until: Wire::take(reader)?,
+            unverified: Wire::take(reader)?,
+            is_guessed: Wire::take(reader)?,
+            opened_runs: if reader.remaining() > 0 { Many::take(reader)?.0 } else { Vec::new() },
+        })
+    }
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct OpenedRun {
+    pub(crate) from: Seq,
+    pub(crate) to: Seq,
+}
+stored!(OpenedRun { from, to });
 
 /// The messages of an author in a range of seqs. The author 0 stands for all.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -143,7 +173,11 @@ mod tests {
             is_dropped: true,
             journal: Some(JournalProgress { done: MessageId(7), newest: MessageId(8) }),
             timer: Some(TimerChange { seq: Seq(5), seconds: 60 }),
-            protection: Some(SeenProtection { plain_until: Seq(2), unverified: Many(vec![run]), is_guessed: false }),
+            protection: Some(SeenProtection {
+                plain_until: Seq(2),
+                unverified: Many(vec![run]),
+                ..SeenProtection::default()
+            }),
             backdated: Some(BackdatedHead { id: MessageId(20), time_ms: 21 }),
             ..DeviceRecord::default()
         };

@@ -64,6 +64,7 @@ impl World {
         }
         self.write("the lies end");
         self.server.repent();
+        self.run_for(300_000)?;
         self.cut_all()?;
         let all = 0..self.devices.len();
         all.clone().try_for_each(|at| self.start(at))?;

@@ -17,10 +17,6 @@ type Reply = Result<Vec<u8>, ErrorCode>;
 
 const DONE: Reply = Ok(Vec::new());
 
-/// From this length of a log on, its roster has no moles. Two devices that each get a false leaf of
-/// the other undo each other's commits for as long as the lie lasts.
-const LONG_LOG: usize = 200;
-
 impl Server {
     pub(super) fn request(&mut self, actor: Actor, method: Method, body: Bytes) -> Checked<Reply> {
         Ok(match method {
@@ -196,7 +192,7 @@ impl Server {
                 leaves.push(LeafInfo::new(*account, device, keys.leaf));
             }
         }
-        for (mole, lie) in log.listed.iter().filter(|_| log.entries.len() < LONG_LOG) {
+        for (mole, lie) in &log.listed {
             leaves.push(self.moles[*mole].leaf);
             self.fired.count(*lie);
         }

@@ -235,7 +235,7 @@ fn heal(io: &mut Io, base: &mut Base, id: ConversationId, difference: &Differenc
         (row.role, row.member_count, row.last_message_id) = (Role::None, 0, newest);
         (row.flags, row.notify) = (Flags::default(), Preference::default());
         (row.settings, row.asking) = (Settings::default(), Vec::new());
-        row.record = DeviceRecord::default();
+        row.record = DeviceRecord { timer: row.record.timer, ..DeviceRecord::default() };
         base.table.set_encrypted(id, is_encrypted);
         base.table.set_standing(io, id, Standing::Normal);
     }

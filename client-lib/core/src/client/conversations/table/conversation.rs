@@ -11,6 +11,7 @@ use rove_protocol::registry::{ContentType, ConversationKind, EventKind, PostExte
 
 use super::backdated;
 use super::marks::Marks;
+use super::opened_texts::OpenedTexts;
 use crate::client::{CallId, ConnectionId};
 use crate::conversation::consent::Standing;
 use crate::conversation::preference::Flag;
@@ -72,6 +73,7 @@ pub(crate) struct Transit {
     pub(super) marks: Marks,
     /// The highest seq of a plain text that the app has got from the server in this run.
     pub(super) plain_until: Seq,
+    pub(super) opened_texts: OpenedTexts,
     /// The timer of an own event that has overtaken the answer to its request.
     pub(crate) early_timer_s: Option<u64>,
     /// The last erasures below the range. A page that is on its way may still have their texts.

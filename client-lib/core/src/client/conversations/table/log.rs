@@ -95,7 +95,6 @@ impl Table {
             Arrival::Duplicate => Next::Continue,
             Arrival::Append => {
                 let range = UnavailableRange { from, to: range.to, reason: range.reason };
-                timer::skipped(conv, range.reason);
                 self.record(id, Changed::Unavailable(range));
                 io.write(Change::Unavailable { conversation: id, range });
                 Next::Continue

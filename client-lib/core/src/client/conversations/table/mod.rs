@@ -16,7 +16,7 @@
 //! | `outboxes` | queued posts, and the commands that wait for them |
 //! | `streams` | how a conversation's stream begins and ends |
 //! | `profiles`, `own` | the names and the presence of accounts; own messages by tag |
-//! | `witness` | the device's own record of plain and unverified messages |
+//! | `witness`, `opened_texts` | the device's own record of plain and unverified messages |
 //! | `timer` | the timer of an encrypted conversation, as the user has seen it |
 //! | `view`, `mentions` | items and summaries, as the app sees them |
 //! | `selection`, `backdated` | the conversations of a list; the place of imported ones |
@@ -31,6 +31,7 @@ mod log;
 pub(crate) mod lost;
 mod marks;
 pub(crate) mod mentions;
+mod opened_texts;
 mod outboxes;
 mod own;
 mod profiles;

@@ -8,7 +8,7 @@ use rove_protocol::registry::{ConversationKind, Role, Setting};
 
 use super::changed::Changed;
 use super::conversation::Conversation;
-use super::{Table, backdated, erasing, witness};
+use super::{Table, backdated, erasing, timer, witness};
 use crate::client::io::Io;
 use crate::conversation::consent::Standing;
 use crate::conversation::preference::Flag;
@@ -52,6 +52,7 @@ impl Table {
         let standing = details.standing.map_or(Standing::Normal, Standing::from_line);
         self.set_standing(io, id, standing);
         let mut settings = details.settings.clone().unwrap_or_default();
+        timer::keep_listed(self, id);
         let has_moved = self.set_encrypted(id, knows_encryption && settings.is_encrypted());
         let encrypted = Setting::Encrypted;
         settings.set(if self.all.edit(id).is_encrypted() { encrypted.to(&true) } else { encrypted.to_default() });

@@ -1,12 +1,11 @@
 //! The timer of an encrypted conversation, as the user has set or seen it (ROVE-14.5-8).
 //!
-//! An inbox entry can shorten the timer, but only a line of the timeline can end it.
+//! An inbox entry can shorten the timer, but only the user or a line of the timeline can end it.
 
 use rove_protocol::ids::{ConversationId, Seq};
-use rove_protocol::registry::UnavailableReason;
 
 use super::{Conversation, Table};
-use crate::encryption::IS_BUILT;
+use crate::encryption::{IS_BUILT, Keyring};
 use crate::storage::record::TimerChange;
 
 fn last_change(conv: &Conversation) -> Option<TimerChange> {
@@ -27,10 +26,15 @@ pub(crate) fn set(table: &mut Table, id: ConversationId, seq: Seq, seconds: u64)
     }
 }
 
-/// Takes the server's timer after missing events, if the timeline has a line for them.
-pub(super) fn skipped(conv: &mut Conversation, reason: UnavailableReason) {
-    if reason != UnavailableReason::Hidden && last_change(conv).is_some() {
-        conv.row.record.timer = None;
+/// Keeps the present timer before an inbox entry replaces the settings. A device that follows the
+/// log gets the event of each true change.
+pub(super) fn keep_listed(table: &mut Table, id: ConversationId) {
+    if table.keyring().is_some_and(Keyring::has_keys)
+        && let Some(conv) = table.get(id).filter(|conv| conv.row.held.cursor > Seq(0))
+        && let Some(seconds) = seconds(conv)
+    {
+        let seq = last_change(conv).map_or(Seq(0), |change| change.seq);
+        set(table, id, seq, seconds);
     }
 }
 

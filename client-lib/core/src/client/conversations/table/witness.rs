@@ -66,10 +66,29 @@ pub(super) fn switched(table: &mut Table, id: ConversationId) {
 /// Notes an event that the store or the app gets.
 pub(super) fn shown(table: &mut Table, id: ConversationId, event: &Event) {
     change(table, id, &mut |seen| match Protection::of(event) {
-        Protection::Plain if is_plain_text(event) => seen.plain_until = seen.plain_until.max(event.seq),
+        Protection::Plain if is_plain_text(event) => seen.mark_plain(event.seq),
         protection if IS_BUILT && protection.is_encrypted() => seen.opened(event, protection == Protection::Unverified),
         _ => {}
     });
+    if IS_BUILT && Protection::of(event).is_encrypted() {
+        replace_plain(table, id, event);
+    }
+}
+
+/// Notes an opened message at the seq of a plain text, or an edit of such a message.
+fn replace_plain(table: &mut Table, id: ConversationId, opened: &Event) {
+    let Conversation { row, transit, .. } = table.all.untracked(id);
+    let was_plain =
+        row.record.protection.as_ref().is_some_and(|seen| !seen.is_guessed && seen.may_be_plain(opened.seq));
+    let texts = &mut transit.opened_texts;
+    if opened.kind == EventKind::Edit && texts.has(opened.refers_to) {
+        texts.add(opened.refers_to, opened);
+    } else if opened.kind == EventKind::Message && was_plain {
+        texts.add(opened.seq, opened);
+        if texts.has(opened.seq) {
+            change(table, id, &mut |seen| seen.mark_opened(opened.seq, opened.seq));
+        }
+    }
 }
 
 /// Notes the events that the store has returned, in ascending order.
@@ -89,8 +108,11 @@ pub(crate) fn read(table: &mut Table, id: ConversationId, rows: &[(Seq, Bytes)])
 /// Notes that the device no longer has the events after `last`.
 pub(super) fn truncated(table: &mut Table, id: ConversationId, last: Seq) {
     table.all.untracked(id).transit.plain_until = Seq(0);
+    table.all.untracked(id).transit.opened_texts.truncate(last);
     change(table, id, &mut |seen| {
         seen.plain_until = seen.plain_until.min(last);
+        seen.opened_runs.retain(|run| run.from <= last);
+        seen.opened_runs.iter_mut().for_each(|run| run.to = run.to.min(last));
         seen.unverified.0.retain(|run| run.from <= last);
         seen.unverified.0.iter_mut().for_each(|run| run.to = run.to.min(last));
     });
@@ -127,7 +149,10 @@ pub(crate) fn protection(table: &Table, id: ConversationId, item: &TimelineItem)
     let (seen, held) = (SeenProtection::of(table, conv), conv.row.held);
     let has_item =
         |run: &UnverifiedRun| (run.from..=run.to).contains(&seq) && [item.author, AccountId(0)].contains(&run.author);
-    if seq <= seen.plain_until.max(held.floor) || seq > held.cursor {
+    let is_plain = seen.may_be_plain(seq)
+        || conv.transit.opened_texts.contradicts(seq, item)
+        || conv.last.as_ref().is_some_and(|last| last.seq == seq && is_plain_text(last));
+    if is_plain || seq <= held.floor || seq > held.cursor {
         Protection::Plain
     } else if seen.unverified.0.iter().any(has_item) {
         Protection::Unverified

@@ -6,12 +6,14 @@
 //! | `keys` | the requests for the own keys, and the commands that wait for them |
 //! | `reading` | events on their way to the store, and the fetch of commits and Welcomes |
 //! | `sending` | the requests before a commit, and the sealing of posts |
+//! | `backoff` | the limit of commits that bring no post into the log |
 //! | `choices` | the switch, the timer and the members, as the user has chosen or seen them |
 //! | `verifications` | the exchange of verifications with the account's other devices |
 //!
 //! The end of a session drops all this work. The next one begins it again from the stored state.
 
 mod asking;
+mod backoff;
 mod choices;
 mod keys;
 mod reading;
@@ -51,6 +53,7 @@ pub(crate) struct Encryption {
     started: BTreeSet<ConversationId>,
     /// The conversations that prepare a commit. Each has a stream, which limits their number.
     works: BTreeMap<ConversationId, sending::Work>,
+    backoff: backoff::CommitBackoff,
     target: sending::Target,
     sharing: verifications::Sharing,
 }
@@ -116,7 +119,10 @@ impl Feature for Encryption {
                 streams::note_queue(base, id);
                 self.want_stream(base, id);
             }
-            Changed::Event(ref event) => _ = choices::event_shown(io, base, id, event),
+            Changed::Event(ref event) => {
+                self.end_backoff(base, id, event);
+                choices::event_shown(io, base, id, event);
+            }
             Changed::Healed { common, was_refused } => {
                 if was_refused {
                     self.doubt_packages(base);

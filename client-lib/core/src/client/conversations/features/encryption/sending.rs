@@ -22,7 +22,7 @@ use crate::client::conversations::features::feeds::Feeds;
 use crate::client::conversations::table::{timer, view};
 use crate::client::io::{Io, ReadTicket};
 use crate::client::{Query, Rows};
-use crate::encryption::{Draw, EncryptionStatus, IS_BUILT, Plan, needs_target};
+use crate::encryption::{Draw, EncryptionStatus, IS_BUILT, Plan, Protection, needs_target};
 use crate::error::Error;
 use crate::outbox::Effects;
 
@@ -128,6 +128,7 @@ impl Encryption {
                 break;
             };
             base.table.outbox(id).seal(epoch, &body, meant.tag, &mut effects);
+            self.backoff.sealed(id, io.now_ms());
         }
         if effects != Effects::default() {
             base.table.outbox_effects(io, id, effects);
@@ -185,8 +186,27 @@ impl Encryption {
         base.exchange.subscriptions.touch(id);
     }
 
+    /// Ends the backoff if the event is a sealed post of this device.
+    pub(super) fn end_backoff(&mut self, base: &Base, id: ConversationId, event: &Event) {
+        let me = base.table.me();
+        if IS_BUILT
+            && event.author == me.account
+            && event.device == me.device
+            && Protection::of(event) == Protection::Encrypted
+        {
+            self.backoff.posted(id);
+        }
+    }
+
     /// Ends the rests that are over.
     pub(super) fn advance_works(&mut self, io: &mut Io, base: &mut Base) {
+        for id in self.backoff.advance(io.now_ms()) {
+            self.want_stream(base, id);
+            base.exchange.subscriptions.touch(id);
+        }
+        if let Some(at_ms) = self.backoff.next_wake_ms() {
+            io.wake_at(at_ms);
+        }
         self.works.retain(|id, work| match work.step {
             Step::Resting(until_ms) if until_ms <= io.now_ms() => {
                 base.exchange.subscriptions.touch(*id);
@@ -235,6 +255,9 @@ impl Encryption {
             && !self.holds_stream(id);
         let cares = conv.row.held.is_up_to_date() && self.needs_care(base, conv);
         let posts = conv.outbox.next_to_seal().is_some();
+        if !self.backoff.allows(id, posts) {
+            return;
+        }
         if is_free && (cares || (posts && base.table.keyring_mut().is_some_and(|keys| keys.must_compare(id, now_ms)))) {
             let job = self.set_step(io, base, id, Step::Roster(None));
             ask_for(base, job, Method::GetRoster, &GetRoster::new(id, AccountId(0)));
@@ -364,7 +387,11 @@ impl Encryption {
         }
         let Some(keyring) = keyring_for(io, base, id) else { return };
         keyring.set_members(id, members);
-        match keyring.plan(id, roster, posts, now_ms) {
+        let plan = keyring.plan(id, roster, posts, now_ms);
+        if let Some(at_ms) = self.backoff.planned(id, matches!(plan, Plan::Send | Plan::Claim(_)), io.now_ms()) {
+            io.wake_at(at_ms);
+        }
+        match plan {
             Plan::Nothing => {}
             Plan::Unlisted => {
                 self.check_keys_now();

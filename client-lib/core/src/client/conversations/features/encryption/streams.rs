@@ -22,7 +22,9 @@ impl Encryption {
     pub(super) fn want_stream(&mut self, base: &mut Base, id: ConversationId) {
         let Some(keyring) = base.table.keyring() else { return };
         let Some(conv) = base.table.get(id).filter(|conv| conv.is_encrypted()) else { return };
-        let follows = keyring.has_keys() && (!conv.row.held.is_up_to_date() || self.needs_care(base, conv));
+        let may_work = self.works.contains_key(&id) || self.backoff.allows(id, false);
+        let follows =
+            keyring.has_keys() && (!conv.row.held.is_up_to_date() || (may_work && self.needs_care(base, conv)));
         base.exchange.subscriptions.set_follows_keys(conv, follows);
     }
 
