@@ -178,7 +178,7 @@ fn summary_of(item: &TimelineItem) -> String {
 fn accounts_of(notice: &EncryptionNotice) -> (&[AccountId], &[AccountId]) {
     match notice {
         EncryptionNotice::Keys { entered, changed } => (entered, changed),
-        EncryptionNotice::Readers { accounts } => (accounts, &[]),
+        EncryptionNotice::Readers { accounts } | EncryptionNotice::Invited { accounts } => (accounts, &[]),
         _ => (&[], &[]),
     }
 }

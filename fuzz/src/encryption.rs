@@ -233,7 +233,7 @@ fn code(change: Change<'_>) -> bool {
 fn vault(change: Change<'_>) -> bool {
     let pins = vec![(AUTHOR, Pin { identity: [1; 32], verified: Some([2; 32]) })];
     let real = Contents {
-        shared: Shared { identity: signer(10).identity, pins },
+        shared: Shared { identity: signer(10).identity, pins, handles: Vec::new() },
         recovery: Code([0x5e; 16]).key(&OpenMls::new()).ok(),
         renewal: Code([0x5e; 16]).key(&OpenMls::new()).and_then(|key| key.renewal(&OpenMls::new(), true)).ok(),
         archive: Some(ArchiveKey { id: 7, key: [4; 32], length: 900, summary: HistorySummary::default() }),

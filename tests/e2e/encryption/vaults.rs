@@ -34,7 +34,12 @@ fn unhex(digits: &str) -> Vec<u8> {
 }
 
 fn contents(pins: Vec<(AccountId, Pin)>) -> Contents {
-    Contents { shared: Shared { identity: Secret([0x11; 32]), pins }, recovery: None, archive: None, renewal: None }
+    Contents {
+        shared: Shared { identity: Secret([0x11; 32]), pins, handles: Vec::new() },
+        recovery: None,
+        archive: None,
+        renewal: None,
+    }
 }
 
 #[test]

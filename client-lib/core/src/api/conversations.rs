@@ -84,9 +84,8 @@ fn known_direct(core: &Client, handle: &str) -> Option<ConversationId> {
     let key = rove_text::handle_key(handle);
     let has_handle = |peer| core.names().get(&peer).is_some_and(|info| rove_text::handle_key(&info.handle) == key);
     let direct = core.conversations().filter(|conv| conv.row.kind == ConversationKind::Direct);
-    // The server could give a second account the handle of a contact.
     let named = direct.filter(|conv| has_handle(conv.row.peer) && !conv.is_absent());
-    named.min_by_key(|conv| (!core.has_verified(conv.row.peer), !conv.is_encrypted())).map(|conv| conv.row.id)
+    named.min_by_key(|conv| !conv.is_encrypted()).map(|conv| conv.row.id)
 }
 
 impl<S: Shell> Api<S> {
@@ -98,8 +97,10 @@ impl<S: Shell> Api<S> {
             return Ok(id);
         }
         let not_found = || Error::NotFound(format!("an account with the handle \"{handle}\""));
-        let peer = self.find_accounts(&[handle]).await?.first().ok_or_else(not_found)?.account;
-        self.create_direct_with(peer).await
+        let found = self.find_accounts(&[handle]).await?.first().map(|info| info.account);
+        // The server cannot free a pinned handle by denying its account.
+        let peer = found.or_else(|| self.0.look(|core| core.trust().pinned_account(handle)));
+        self.create_direct_with(peer.ok_or_else(not_found)?).await
     }
 
     /// Returns the direct conversation with an account. Creates it if there is none.

@@ -7,12 +7,13 @@ use rove_protocol::message::{
     AccountRef, Accounts, Block, Body as _, FindAccounts, GetAccounts, GetPrivacy, GetProfiles, HandleRef, SetPrivacy,
     SetProfile, Status,
 };
-use rove_protocol::registry::Method;
+use rove_protocol::registry::{ErrorCode, Method};
+use rove_text::{bare_handle, handle_key};
 
 use super::reply::response;
 use super::{Api, Reply, Shell, request};
-use crate::accounts::people::{FoundPeople, PeopleOptions};
-use crate::client::{Answer, Command};
+use crate::accounts::people::{FoundPeople, PeopleOptions, claimed_handle};
+use crate::client::{Answer, Client, Command};
 use crate::error::Error;
 use crate::types::{AccountInfo, Profile};
 
@@ -29,10 +30,33 @@ fn find_accounts(handles: &[&str]) -> Option<Command> {
     // The server rejects requests with a longer handle.
     let possible = handles
         .iter()
-        .map(|handle| rove_text::nfc(rove_text::bare_handle(handle)))
+        .map(|handle| rove_text::nfc(bare_handle(handle)))
         .filter(|handle| handle.len() <= limits::HANDLE);
     let handles: Vec<_> = possible.map(|handle| HandleRef { handle }).collect();
     (!handles.is_empty()).then(|| request(Method::FindAccounts, &FindAccounts { handles: handles.into() }))
+}
+
+/// Returns the account that the device has pinned for a handle, if it has its names.
+fn pinned(core: &Client, handle: &str) -> Option<AccountInfo> {
+    let account = core.trust().pinned_account(bare_handle(handle))?;
+    core.names().get(&account).filter(|info| !info.is_deleted()).cloned()
+}
+
+/// Selects the account of a handle from the server's answer. Fails for a namesake of a pinned one.
+fn named(answer: &[(String, AccountInfo)], handle: &str) -> Result<Option<AccountInfo>, Error> {
+    let handle = bare_handle(handle);
+    let key = handle_key(handle);
+    match answer.iter().find(|(shown, _)| *shown == key || claimed_handle(shown) == key) {
+        Some((shown, namesake)) if *shown != key => {
+            let message = format!(
+                "the server now gives the handle \"{handle}\" to another account than the one whose keys this device \
+                 knows; if that person has signed up again, compare the safety number of \"{}\"",
+                namesake.handle
+            );
+            Err(Error::Server { code: ErrorCode::KeysChanged, message, retry_after_ms: 0 })
+        }
+        found => Ok(found.map(|(_, info)| info.clone())),
+    }
 }
 
 fn set_profile(set: &SetProfile) -> Result<Command, Error> {
@@ -42,12 +66,23 @@ fn set_profile(set: &SetProfile) -> Result<Command, Error> {
 }
 
 impl<S: Shell> Api<S> {
-    /// Finds accounts by handle. The result omits handles that no account has.
+    /// Finds accounts by handle, among the pinned ones first. The result omits handles that no
+    /// account has.
     pub async fn find_accounts(&self, handles: &[&str]) -> Result<Vec<AccountInfo>, Error> {
         let mut found = Vec::new();
         for chunk in handles.chunks(limits::ACCOUNTS_PER_REQUEST) {
-            if let Some(find) = find_accounts(chunk) {
-                found.append(&mut self.ask(Ok(find), accounts).await?);
+            let is_unknown = |handle: &&str| self.0.look(|core| pinned(core, handle).is_none());
+            let unknown: Vec<&str> = chunk.iter().copied().filter(is_unknown).collect();
+            let mut answer = Vec::new();
+            if let Some(find) = find_accounts(&unknown) {
+                let accounts = self.ask(Ok(find), accounts).await?;
+                answer.extend(accounts.into_iter().map(|info| (handle_key(&info.handle), info)));
+            }
+            for handle in chunk {
+                match self.0.look(|core| pinned(core, handle)) {
+                    Some(info) => found.push(info),
+                    None => found.extend(named(&answer, handle)?),
+                }
             }
         }
         Ok(found)

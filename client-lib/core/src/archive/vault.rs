@@ -8,11 +8,11 @@ use rove_protocol::ids::AccountId;
 use rove_protocol::wire::{Reader, Wire};
 
 use super::{HistorySummary, Inventory, RenewalKey, VaultKey, damaged};
-use crate::encryption::{Many, Mls, MlsError, Pin, PublicKey, Secret, Shared, stored};
+use crate::encryption::{Many, Mls, MlsError, NameHash, Pin, PublicKey, Secret, Shared, stored};
 use crate::error::Error;
 
 const VERSION: u16 = 1;
-/// Limit of the encoded pins: about 750. The rest of a vault has less than 400 bytes.
+/// Limit of the encoded pins with their handles: about 600. The rest of a vault has less than 400 bytes.
 const PIN_BYTES: usize = rove_protocol::limits::VAULT - 500;
 
 /// The name, the key and the length of an archive.
@@ -57,17 +57,23 @@ fn label(account: AccountId) -> Vec<u8> {
 impl Contents {
     /// If not all pins fit, those of verified accounts go first.
     pub fn encode(&self) -> Vec<u8> {
-        self.encode_beside(0)
+        self.encode_beside(0, None)
     }
 
     /// Leaves room for `used` further bytes in the vault.
-    fn encode_beside(&self, used: usize) -> Vec<u8> {
-        let (mut pins, mut bytes) = (Vec::new(), used);
+    fn encode_beside(&self, used: usize, inventory: Option<&Inventory>) -> Vec<u8> {
+        let mut pins = Vec::new();
+        let mut handles = Vec::new();
+        let mut bytes = used;
         for is_verified in [true, false] {
-            for (account, pin) in self.shared.pins.iter().filter(|(_, pin)| pin.verified.is_some() == is_verified) {
-                let pinned = Pinned { account: *account, pin: *pin };
-                bytes += pinned.to_bytes().len();
-                pins.extend((bytes <= PIN_BYTES).then_some(pinned));
+            for &(account, pin) in self.shared.pins.iter().filter(|(_, pin)| pin.verified.is_some() == is_verified) {
+                let pinned = Pinned { account, pin };
+                let handle = self.shared.handles.iter().find(|(of, _)| *of == account).map(|(_, handle)| *handle);
+                bytes += pinned.to_bytes().len() + handle.to_bytes().len();
+                if bytes <= PIN_BYTES {
+                    pins.push(pinned);
+                    handles.push(handle);
+                }
             }
         }
         let mut out = Vec::new();
@@ -76,31 +82,45 @@ impl Contents {
         Many(pins).put(&mut out);
         self.recovery.put(&mut out);
         self.archive.put(&mut out);
-        if self.renewal.is_some() {
+        // Only the last fields may be left out.
+        let has_handles = handles.iter().any(Option::is_some);
+        if has_handles || inventory.is_some() {
             self.renewal.put(&mut out);
+            inventory.unwrap_or(&Inventory::default()).put(&mut out);
+        } else if self.renewal.is_some() {
+            self.renewal.put(&mut out);
+        }
+        if has_handles {
+            Many(handles).put(&mut out);
         }
         out
     }
 
     /// Ignores bytes at the end, so that a later version can add fields.
     pub fn decode(bytes: Bytes) -> Result<Self, DecodeError> {
-        Self::take(&mut Reader::new(bytes))
+        Ok(Self::with_inventory(bytes)?.0)
     }
 
-    fn take(reader: &mut Reader) -> Result<Self, DecodeError> {
+    fn with_inventory(bytes: Bytes) -> Result<(Self, Option<Inventory>), DecodeError> {
+        let reader = &mut Reader::new(bytes);
         if u16::take(reader)? != VERSION {
             return Err(DecodeError::OutOfRange);
         }
-        let (identity, Many(pins)) = (Secret(Wire::take(reader)?), Wire::take(reader)?);
-        let pins = pins.into_iter().map(|Pinned { account, pin }| (account, pin)).collect();
-        let (recovery, archive) = (Wire::take(reader)?, Wire::take(reader)?);
+        let identity = Secret(Wire::take(reader)?);
+        let Many::<Pinned>(pins) = Wire::take(reader)?;
+        let recovery = Wire::take(reader)?;
+        let archive = Wire::take(reader)?;
         let renewal = if reader.remaining() > 0 { Wire::take(reader)? } else { None };
-        Ok(Self { shared: Shared { identity, pins }, recovery, archive, renewal })
+        let inventory = Inventory::take(reader).ok();
+        let Many::<Option<NameHash>>(handles) = Wire::take(reader).unwrap_or_default();
+        let handles = pins.iter().zip(handles).filter_map(|(pinned, handle)| Some((pinned.account, handle?))).collect();
+        let pins = pins.into_iter().map(|Pinned { account, pin }| (account, pin)).collect();
+        Ok((Self { shared: Shared { identity, pins, handles }, recovery, archive, renewal }, inventory))
     }
 
     /// Seals the contents to a public key, for an envelope whose inventory has `used` bytes.
     pub fn seal_to(&self, mls: &dyn Mls, to: &PublicKey, account: AccountId, used: usize) -> Result<Bytes, MlsError> {
-        Ok(mls.hpke_seal(to, &label(account), &self.encode_beside(used))?.into())
+        Ok(mls.hpke_seal(to, &label(account), &self.encode_beside(used, None))?.into())
     }
 
     /// Reverses [`Contents::seal_to`].
@@ -123,12 +143,7 @@ impl Contents {
         nonce: [u8; 12],
         inventory: &Inventory,
     ) -> Result<Bytes, MlsError> {
-        let mut plaintext = self.encode_beside(inventory.to_bytes().len());
-        if self.renewal.is_none() {
-            // Only the last field may be left out.
-            self.renewal.put(&mut plaintext);
-        }
-        inventory.put(&mut plaintext);
+        let plaintext = self.encode_beside(inventory.to_bytes().len(), Some(inventory));
         seal_simple(mls, key, account, nonce, &plaintext)
     }
 
@@ -139,9 +154,7 @@ impl Contents {
 
     /// Returns the inventory of a simple vault. Version 0.1.0 writes none.
     pub fn open_inventory(mls: &dyn Mls, key: &VaultKey, account: AccountId, sealed: &[u8]) -> Option<Inventory> {
-        let reader = &mut Reader::new(open_simple(mls, key, account, sealed)?);
-        Self::take(reader).ok()?;
-        Inventory::take(reader).ok()
+        Self::with_inventory(open_simple(mls, key, account, sealed)?).ok()?.1
     }
 }
 

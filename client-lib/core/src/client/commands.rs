@@ -2,6 +2,7 @@
 
 use rove_protocol::ids::PostTag;
 
+use super::conversations::features::encryption::request_made;
 use super::conversations::features::posts::{self, Origin};
 use super::conversations::features::{flags, preferences, reading, typing};
 use super::conversations::{Conversations, lost};
@@ -95,7 +96,10 @@ impl Client {
             Command::UpdateDraft(id, change) => return posts::update_draft(io, base, call, id, *change),
             Command::SetNotify(id, notify) => return preferences::set_notify(io, base, call, id, notify),
             Command::SetFlag(id, flag, is_set) => return flags::set(io, base, call, id, flag, is_set),
-            Command::Request(method, body) => return base.exchange.requests.call(io, call, method, body),
+            Command::Request(method, body) => {
+                request_made(io, base, method, &body);
+                return base.exchange.requests.call(io, call, method, body);
+            }
             Command::Upload(id, file) => return files.upload(io, call, id, file),
             Command::OpenFeed(feed, shows) => feeds.open(io, base, feed, shows),
             Command::OpenList(feed, query) => feeds.open_list(io, base, feed, *query),

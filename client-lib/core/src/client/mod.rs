@@ -43,10 +43,12 @@ mod queries;
 mod quiet;
 mod relay;
 mod trace;
+mod trust;
 
 use std::collections::VecDeque;
 use std::mem::take;
 
+pub use self::trust::Trust;
 use crate::connection::carriers::Carriers;
 use crate::encryption::{Keyring, Mls, Rules};
 use crate::error::Error;

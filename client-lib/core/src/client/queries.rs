@@ -9,7 +9,7 @@ use rove_protocol::registry::ErrorCode;
 
 use super::conversations::features::{linking, pages, posts, reading};
 use super::conversations::{Table, mentions, view, witness};
-use super::{Client, ConnectionId, Conversation, FeedId, Filter, TraceEntry};
+use super::{Client, ConnectionId, Conversation, FeedId, Filter, TraceEntry, Trust};
 use crate::accounts::presence::PresenceTable;
 use crate::archive::{HistoryProgress, KnownVaults};
 use crate::connection::nodes::Nodes;
@@ -289,8 +289,9 @@ impl Client {
         self.table().keyring().map(|keyring| keyring.readers(id)).unwrap_or_default()
     }
 
-    pub(crate) fn has_verified(&self, account: AccountId) -> bool {
-        self.table().keyring().is_some_and(|keyring| keyring.verified(account).is_some())
+    /// Returns what the device has pinned and verified.
+    pub fn trust(&self) -> Trust<'_> {
+        Trust(self.table())
     }
 
     /// Returns a change of the account's keys or its history code by another device.

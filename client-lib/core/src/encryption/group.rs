@@ -139,7 +139,11 @@ impl Keyring {
         tags.drain(..tags.len().saturating_sub(seqs.len()));
         seqs.retain(|seq| *seq <= common);
         tags.truncate(seqs.len());
-        self.audience(id).notices.log_replaced(common);
+        let audience = self.audience(id);
+        audience.notices.log_replaced(common);
+        if audience.last_departure > common {
+            audience.departed.0.clear();
+        }
     }
 
     /// Lets posts that wait for an untrusted tree look at the roster again.

@@ -12,7 +12,9 @@ use rove_protocol::ids::{AccountId, ConversationId, DeviceId};
 use rove_protocol::wire::{Reader, Wire};
 
 use super::group::Group;
+use super::names::{NameHash, PinnedNames};
 use super::own::Own;
+use super::own_actions::OwnActions;
 use super::readers::Audience;
 use super::warning::RecoveryWatch;
 use super::{Mls, Pin, RowChange, Rules};
@@ -24,6 +26,9 @@ const PIN: u8 = FIRST_CORE_KEY + 2;
 const VAULTS: u8 = FIRST_CORE_KEY + 3;
 const AUDIENCE: u8 = FIRST_CORE_KEY + 4;
 const DECIDED: u8 = FIRST_CORE_KEY + 5;
+const HANDLE: u8 = FIRST_CORE_KEY + 8;
+const TITLE: u8 = FIRST_CORE_KEY + 9;
+const ACTIONS: u8 = FIRST_CORE_KEY + 10;
 const RECOVERY: u8 = FIRST_CORE_KEY + 16;
 pub(super) const FORMER: u8 = FIRST_CORE_KEY + 32;
 
@@ -36,12 +41,15 @@ pub(super) enum Row {
     Audience(ConversationId),
     Decided(AccountId),
     Recovery,
+    Handle(AccountId),
+    Title(NameHash),
+    Actions,
 }
 
 /// Returns the beginnings of the names of the rows that a list of these conversations depends on.
 pub(crate) fn listed_rows(ids: impl Iterator<Item = ConversationId>) -> Vec<Vec<u8>> {
     let own = ids.flat_map(|id| [GROUP, AUDIENCE].map(|kind| [&[kind][..], &id.to_bytes()[..]].concat()));
-    [OWN, PIN, DECIDED].into_iter().map(|kind| vec![kind]).chain(own).collect()
+    [OWN, PIN, DECIDED, HANDLE].into_iter().map(|kind| vec![kind]).chain(own).collect()
 }
 
 /// A list in a row.
@@ -104,6 +112,8 @@ pub(crate) struct Keyring {
     pub(super) pins: BTreeMap<AccountId, Pin>,
     /// The number of the user's last decision about the identity of an account.
     pub(super) decided: BTreeMap<AccountId, u64>,
+    pub(crate) names: PinnedNames,
+    pub(crate) actions: OwnActions,
     pub(super) audiences: BTreeMap<ConversationId, Audience>,
     /// The device's own clock. A server that stops its clock cannot keep old keys in use.
     pub(crate) wall_ms: u64,
@@ -133,6 +143,8 @@ impl Keyring {
             groups: BTreeMap::new(),
             pins: BTreeMap::new(),
             decided: BTreeMap::new(),
+            names: PinnedNames::default(),
+            actions: OwnActions::default(),
             audiences: BTreeMap::new(),
             wall_ms: 0,
             asks_about_readers: false,
@@ -150,6 +162,10 @@ impl Keyring {
             keyring.take_row(&key, value).map_err(damaged)?;
         }
         keyring.mls.load(of_mls);
+        // Earlier releases have pinned no handles.
+        let peers = keyring.audiences.values().filter_map(|audience| audience.peer);
+        let known = keyring.pins.keys().copied().chain(peers);
+        keyring.names.due.extend(known.filter(|account| !keyring.names.handles.contains_key(account)));
         Ok(keyring)
     }
 
@@ -161,6 +177,9 @@ impl Keyring {
             PIN => _ = self.pins.insert(Wire::take(&mut name)?, Wire::take(value)?),
             AUDIENCE => _ = self.audiences.insert(Wire::take(&mut name)?, Wire::take(value)?),
             DECIDED => _ = self.decided.insert(Wire::take(&mut name)?, Wire::take(value)?),
+            HANDLE => _ = self.names.set(Wire::take(&mut name)?, Wire::take(value)?),
+            TITLE => _ = self.names.titles.insert(Wire::take(&mut name)?, Wire::take(value)?),
+            ACTIONS => self.actions.all = Wire::take(value)?,
             FORMER => self.former = Wire::take(value)?,
             VAULTS => self.vaults = Wire::take(value)?,
             RECOVERY => self.recovery = Wire::take(value)?,
@@ -229,6 +248,9 @@ impl Keyring {
             Row::Group(id) => (GROUP, id.to_bytes(), self.groups.get(&id).map(Wire::to_bytes)),
             Row::Audience(id) => (AUDIENCE, id.to_bytes(), self.audiences.get(&id).map(Wire::to_bytes)),
             Row::Decided(account) => (DECIDED, account.to_bytes(), self.decided.get(&account).map(Wire::to_bytes)),
+            Row::Handle(account) => (HANDLE, account.to_bytes(), self.names.handles.get(&account).map(Wire::to_bytes)),
+            Row::Title(title) => (TITLE, title.to_bytes(), self.names.titles.get(&title).map(Wire::to_bytes)),
+            Row::Actions => (ACTIONS, Bytes::new(), Some(self.actions.all.to_bytes())),
             Row::Vaults => (VAULTS, Bytes::new(), Some(self.vaults.to_bytes())),
             Row::Recovery => (RECOVERY, Bytes::new(), Some(self.recovery.to_bytes())),
             Row::Pin(account) => (PIN, account.to_bytes(), self.pins.get(&account).map(Wire::to_bytes)),

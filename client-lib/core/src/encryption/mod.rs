@@ -15,7 +15,9 @@
 //! | `sending` | when a device may seal a post, and what it commits before |
 //! | `plaintext` | the content of an MLS message, and the event that the store gets |
 //! | `pins` | the identities of other accounts, and safety numbers |
-//! | `verifications` | how the devices of an account share them |
+//! | `names` | the handles and titles that belong to these accounts and to groups |
+//! | `own_actions` | the user's invitations and blocks |
+//! | `verifications` | how the devices of an account share all three |
 //! | `readers`, `news` | who can read a conversation, and what the user must learn about that |
 //! | `protection` | whether a message was encrypted |
 //! | `notice` | the notes about encryption in a timeline |
@@ -24,9 +26,11 @@
 mod former;
 mod group;
 mod keyring;
+mod names;
 mod news;
 mod notice;
 mod own;
+mod own_actions;
 mod pins;
 mod plaintext;
 mod protection;
@@ -47,6 +51,7 @@ use rove_protocol::registry::ErrorCode;
 
 pub(crate) use self::former::with_former_device;
 pub(crate) use self::keyring::{Keyring, Many, listed_rows, stored};
+pub use self::names::NameHash;
 pub use self::notice::EncryptionNotice;
 pub(crate) use self::own::{Check, Wish};
 pub(crate) use self::pins::safety_number;
@@ -92,6 +97,8 @@ pub struct Rules {
     pub adds_per_commit: usize,
     /// With more events in a log, a new device asks where its Welcome is.
     pub short_log: u64,
+    /// Whether the device pins handles and titles.
+    pub pins_handles: bool,
 }
 
 impl Default for Rules {
@@ -107,6 +114,7 @@ impl Default for Rules {
             check_every_ms: DAY_MS / 4,
             adds_per_commit: 100,
             short_log: 200,
+            pins_handles: true,
         }
     }
 }
@@ -158,6 +166,7 @@ impl EncryptionStatus {
 pub struct Shared {
     pub identity: Secret,
     pub pins: Vec<(AccountId, Pin)>,
+    pub handles: Vec<(AccountId, NameHash)>,
 }
 
 /// A command of the app. The first three are answered when the server has confirmed the keys.

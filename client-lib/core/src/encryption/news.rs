@@ -23,7 +23,7 @@ pub(super) fn insert(list: &mut Many<AccountId>, account: AccountId) {
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct News {
-    /// The accounts of the device's first tree.
+    /// The accounts of the device's first tree, and those that the user has invited.
     pub(super) first: Many<AccountId>,
     pub(super) entered: Many<AccountId>,
     pub(super) changed: Many<AccountId>,

@@ -41,6 +41,11 @@ pub enum EncryptionNotice {
         /// The members that have no device with keys.
         accounts: Vec<AccountId>,
     },
+    /// Accounts that the user has invited can read new messages.
+    Invited {
+        /// The accounts that could not read the messages before.
+        accounts: Vec<AccountId>,
+    },
 }
 
 impl EncryptionNotice {
@@ -55,7 +60,7 @@ impl EncryptionNotice {
             Self::NotOpened | Self::BeforeDevice => Vec::new(),
             Self::Unreadable { committer } => committer.iter().copied().collect(),
             Self::Keys { entered, changed } => [&entered[..], changed].concat(),
-            Self::Readers { accounts } | Self::NoDevice { accounts } => accounts.clone(),
+            Self::Readers { accounts } | Self::NoDevice { accounts } | Self::Invited { accounts } => accounts.clone(),
         }
     }
 
@@ -75,6 +80,7 @@ impl EncryptionNotice {
                 format!("This message cannot be read: the keys from {} did not work on this device", name(*account))
             }
             Self::Readers { accounts } => format!("Messages are encrypted for you and {}", names(accounts)),
+            Self::Invited { accounts } => format!("Messages are now also encrypted for {}", names(accounts)),
             Self::NoDevice { accounts } => {
                 format!(
                     "No device of {} has keys, so they will never be able to read the next messages",
@@ -96,10 +102,11 @@ impl EncryptionNotice {
             Self::BeforeDevice => (1, Vec::new(), Vec::new()),
             Self::Unreadable { .. } => (2, self.accounts(), Vec::new()),
             Self::Keys { entered, changed } => (3, entered.clone(), changed.clone()),
-            Self::Readers { .. } => (4, self.accounts(), Vec::new()),
+            Self::Readers { .. } | Self::Invited { .. } => (4, self.accounts(), Vec::new()),
             Self::NoDevice { .. } => (5, self.accounts(), Vec::new()),
         };
-        let flag = if matches!(self, Self::Keys { .. }) { true.to_bytes() } else { Bytes::new() };
+        let flag =
+            if matches!(self, Self::Keys { .. } | Self::Invited { .. }) { true.to_bytes() } else { Bytes::new() };
         [kind.to_bytes(), Many(first).to_bytes(), Many(second).to_bytes(), flag].concat().into()
     }
 
@@ -114,6 +121,7 @@ impl EncryptionNotice {
             // Version 0.1.0 has no flag, and names every account of each new tree.
             3 if second.is_empty() && bool::take(reader) != Ok(true) => Some(Self::Readers { accounts: first }),
             3 => Some(Self::Keys { entered: first, changed: second }),
+            4 if bool::take(reader) == Ok(true) => Some(Self::Invited { accounts: first }),
             4 => Some(Self::Readers { accounts: first }),
             5 => Some(Self::NoDevice { accounts: first }),
             _ => None,

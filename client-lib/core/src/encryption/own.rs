@@ -177,7 +177,7 @@ impl Keyring {
             return false;
         }
         if let Wish::Adopt(shared) = wish {
-            self.adopt_pins(&shared.pins);
+            self.adopt_pins(shared);
         }
         if present.is_some_and(|(old, _)| old != identity) {
             // A thief may have the key of the old history code, so it gets no new identity.
@@ -290,6 +290,7 @@ impl Keyring {
 
     pub(crate) fn shared(&self) -> Option<Shared> {
         let pins = self.pins.iter().map(|(account, pin)| (*account, *pin)).collect();
-        Some(Shared { identity: self.signer()?.identity, pins })
+        let handles = self.names.handles.iter().map(|(account, handle)| (*account, *handle)).collect();
+        Some(Shared { identity: self.signer()?.identity, pins, handles })
     }
 }

@@ -6,7 +6,7 @@
 use rove_protocol::ids::AccountId;
 
 use super::keyring::{Row, stored};
-use super::{Keyring, Mls, MlsError, PublicKey};
+use super::{Keyring, Mls, MlsError, PublicKey, Shared};
 
 const LABEL: &[u8] = b"rove/1 safety number";
 
@@ -66,6 +66,11 @@ impl Keyring {
         self.pins.iter().filter(|(_, pin)| pin.has_changed()).map(|(account, _)| *account).collect()
     }
 
+    /// Returns the accounts whose present identities the user has verified.
+    pub(crate) fn verified_accounts(&self) -> Vec<AccountId> {
+        self.pins.iter().filter(|(_, pin)| pin.verified == Some(pin.identity)).map(|(account, _)| *account).collect()
+    }
+
     /// Notes the identity of another account. Returns whether the device knew another one.
     pub(crate) fn pin(&mut self, account: AccountId, identity: PublicKey) -> bool {
         let old = self.pin_of(account);
@@ -74,6 +79,7 @@ impl Keyring {
         }
         self.pins.insert(account, Pin { identity, verified: old.and_then(|old| old.verified) });
         self.changed.insert(Row::Pin(account));
+        self.names.due.insert(account);
         old.is_some()
     }
 
@@ -95,8 +101,8 @@ impl Keyring {
     }
 
     /// Takes the pins of another device, unless this one knows as much.
-    pub(super) fn adopt_pins(&mut self, pins: &[(AccountId, Pin)]) {
-        for (account, pin) in pins {
+    pub(super) fn adopt_pins(&mut self, shared: &Shared) {
+        for (account, pin) in &shared.pins {
             let own = self.pin_of(*account).unwrap_or(*pin);
             let verified = if self.decided.contains_key(account) {
                 self.verified(*account)
@@ -105,11 +111,20 @@ impl Keyring {
             };
             self.set_pin(*account, Pin { verified, ..own });
         }
+        for &(account, handle) in &shared.handles {
+            let is_verified = |account| self.verified(account).is_some();
+            if is_verified(account) && !self.names.owner(handle).is_some_and(is_verified) {
+                self.move_handle(account, handle);
+            } else {
+                self.pin_handle(account, handle);
+            }
+        }
     }
 
     fn set_pin(&mut self, account: AccountId, pin: Pin) {
         if account != self.account && self.pins.insert(account, pin) != Some(pin) {
             self.changed.insert(Row::Pin(account));
+            self.names.due.insert(account);
             self.sync();
             for group in self.groups.values_mut() {
                 (group.is_fresh, group.is_trusted) = (false, false);

@@ -6,6 +6,8 @@
 use bytes::Bytes;
 use rove_mls_api::Leaf;
 use rove_protocol::ids::{AccountId, ConversationId, Seq};
+use rove_protocol::message::{Event, MemberChange};
+use rove_protocol::registry::Role;
 
 use super::keyring::{Many, Row, stored};
 use super::news::{Notices, insert};
@@ -56,7 +58,7 @@ impl Reader {
 #[derive(Debug, Clone, Default)]
 pub(super) struct Audience {
     /// The other account of a direct conversation. The conversation's id proves it.
-    peer: Option<AccountId>,
+    pub(super) peer: Option<AccountId>,
     known: Many<Reader>,
     /// The accounts that the user has added on this device, until they are in the tree.
     chosen: Many<AccountId>,
@@ -68,6 +70,13 @@ pub(super) struct Audience {
     pub(super) notices: Notices,
     /// True if an app that asks about readers has queued posts here, until the queue is empty.
     has_guarded_posts: bool,
+    /// The accounts that the timeline has shown leave since the last tree. They cannot post.
+    pub(super) departed: Many<AccountId>,
+    /// The seq of the last such line. An invitation from before it brings no account back.
+    pub(super) last_departure: Seq,
+    /// True if the timeline has shown a new member that the user may have invited, until the next
+    /// tree.
+    awaits_invitation: bool,
 
     /// The members for the next comparison with a tree, if the roster may lack some.
     members: Vec<AccountId>,
@@ -76,7 +85,7 @@ pub(super) struct Audience {
 }
 stored!(Audience {
     peer, known, chosen, is_created_here, without_device, notices, listed
-} added { has_guarded_posts } ..Self::default());
+} added { has_guarded_posts, departed, last_departure, awaits_invitation } ..Self::default());
 
 impl Audience {
     fn in_tree(&self) -> impl Iterator<Item = &Reader> + Clone {
@@ -117,6 +126,7 @@ impl Keyring {
             && let Some(peer) = accounts.find(|other| other.0 > 0 && ConversationId::direct(self.account, *other) == id)
         {
             self.audience(id).peer = Some(peer);
+            self.names.due.insert(peer);
             let group = self.group(id);
             (group.is_fresh, group.is_trusted) = (false, false);
         }
@@ -183,10 +193,12 @@ impl Keyring {
                     insert(&mut news.changed, account);
                 }
             }
-            let is_chosen = audience.chosen.0.contains(&account);
+            let invited_at = self.actions.last(id, account).and_then(|action| action.head);
+            let is_invited = invited_at.is_some_and(|head| old.is_none() || head >= audience.last_departure);
+            let is_chosen = is_invited || audience.chosen.0.contains(&account);
             let is_listed = audience.listed.as_ref().is_none_or(|listed| listed.0.contains(&account));
-            let is_first = before.is_empty() && (is_chosen || (is_listed && !audience.is_created_here));
-            let is_expected = audience.peer.map_or(is_first, |peer| peer == account);
+            let is_first = before.is_empty() && is_listed && !audience.is_created_here;
+            let is_expected = audience.peer.map_or(is_first || is_chosen, |peer| peer == account);
             let stays = old.filter(|old| !old.has_left);
             if stays.is_none() && !is_own {
                 insert(if is_expected { &mut news.first } else { &mut news.entered }, account);
@@ -202,6 +214,8 @@ impl Keyring {
         audience.known.0.extend(outside.take(room).map(|old| Reader { is_in_tree: false, ..old }));
         audience.chosen.0.retain(is_outside);
         audience.listed = None;
+        audience.departed.0.clear();
+        audience.awaits_invitation = false;
         audience.without_device.0.retain(is_outside);
         // Another device of the account may have verified one of them.
         self.lacks_verifications |= !audience.notices.waiting.is_empty();
@@ -223,6 +237,7 @@ impl Keyring {
     /// Returns the encoded notice that the timeline gets at `seq`; empty if there is none.
     pub(super) fn take_notice(&mut self, id: ConversationId, seq: Seq) -> Bytes {
         let released = EncryptionNotice::decode(&std::mem::take(&mut self.group(id).notice));
+        let readers = self.readers(id).accounts;
         let Audience { notices, newly_without_device, .. } = self.audience(id);
         if let Some(notice) = released {
             let (entered, changed) = match notice {
@@ -238,7 +253,13 @@ impl Keyring {
         }
         let accounts = std::mem::take(newly_without_device);
         let no_device = (!accounts.is_empty()).then_some(EncryptionNotice::NoDevice { accounts });
-        notices.show(seq).or(no_device).map(|notice| notice.encode()).unwrap_or_default()
+        let notice = notices.show(seq).map(|notice| match notice {
+            EncryptionNotice::Readers { accounts } if readers.iter().any(|reader| !accounts.contains(reader)) => {
+                EncryptionNotice::Invited { accounts }
+            }
+            other => other,
+        });
+        notice.or(no_device).map(|notice| notice.encode()).unwrap_or_default()
     }
 
     /// Notes that the user has added these accounts on this device, or has created the group.
@@ -269,6 +290,28 @@ impl Keyring {
                 list.0.retain(|other| *other != account);
             }
         }
+    }
+
+    /// Notes a line of the timeline about the members of a group.
+    pub(crate) fn members_changed(&mut self, id: ConversationId, event: &Event, changes: &[MemberChange]) {
+        self.listed(id, changes.iter().map(|change| change.account), false);
+        let is_own = event.author == self.account;
+        for &MemberChange { account, role } in changes {
+            if role != Role::None {
+                // With consent, the line names the invited account as its author.
+                self.audience(id).awaits_invitation |= is_own || event.author == account;
+            } else if self.peer(id).is_none() && account != self.account {
+                self.left(id, account);
+                let audience = self.audience(id);
+                audience.last_departure = event.seq;
+                insert(&mut audience.departed, account);
+            }
+        }
+    }
+
+    /// Returns whether the next tree may have an account that another device has invited.
+    pub(crate) fn awaits_invitation(&self, id: ConversationId) -> bool {
+        self.audiences.get(&id).is_some_and(|audience| audience.awaits_invitation)
     }
 
     /// Returns whether a member of a group may have no leaf, if these accounts have one.

@@ -95,8 +95,11 @@ impl Keyring {
         let opened = self.mls.open(id, event.author, &event.body).ok().and_then(plaintext::decode);
         let opened = opened.and_then(|(post, target)| plaintext::opened(event, post, target));
         self.recall_readers(id);
-        let opened = opened.filter(|_| !self.is_stranger(id, event.author));
-        let opened = opened.ok_or_else(|| Box::new(plaintext::unreadable(event, None)))?;
+        let has_left = self.audiences.get(&id).is_some_and(|audience| audience.departed.0.contains(&event.author));
+        let opened = match opened {
+            Some(opened) if !has_left && !self.is_stranger(id, event.author) => opened,
+            _ => return Err(Box::new(plaintext::unreadable(event, None))),
+        };
         if self.has_news(id) {
             // The server has left no seq for the notice, which an honest one never does.
             let notice = plaintext::noted(event, self.take_notice(id, event.seq));

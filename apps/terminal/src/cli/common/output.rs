@@ -114,7 +114,7 @@ fn notice_json(notice: &EncryptionNotice, text: &str) -> Value {
         EncryptionNotice::Keys { entered, changed } => {
             json!({ "kind": "keys", "text": text, "entered": numbers(entered), "changed": numbers(changed) })
         }
-        EncryptionNotice::Readers { accounts } => {
+        EncryptionNotice::Readers { accounts } | EncryptionNotice::Invited { accounts } => {
             json!({ "kind": "keys", "text": text, "entered": numbers(accounts), "changed": [] })
         }
         EncryptionNotice::NoDevice { accounts } => {

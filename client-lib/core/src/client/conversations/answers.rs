@@ -9,7 +9,7 @@ use super::Conversations;
 use super::exchange::{FetchTicket, Fetched, FetchedPage, RequestTicket, refusal_by_policy};
 use super::features::pages::LoadedMessage;
 use super::features::{erasures, healing, last_messages, shortcut};
-use super::table::{Changed, deleted, view, witness};
+use super::table::{Changed, deleted, handles, view, witness};
 use crate::client::io::{Io, Read, ReadTicket, Waiting};
 use crate::client::{Answer, CallId, Rows};
 use crate::error::Error;
@@ -17,8 +17,9 @@ use crate::storage::lost;
 use crate::storage::store::Change;
 
 impl Conversations {
-    pub(crate) fn answered(&mut self, io: &mut Io, response: Response) -> Result<(), Violation> {
+    pub(crate) fn answered(&mut self, io: &mut Io, mut response: Response) -> Result<(), Violation> {
         let Some(asked) = self.base.exchange.requests.answered(io, &response) else { return Ok(()) };
+        response.body = handles::checked_answer(&mut self.base.table, io, asked.method, response.body);
         let info = || ConversationInfo::decode_body(response.body.clone()).ok();
         match asked.ticket {
             RequestTicket::Call(call, _) => {

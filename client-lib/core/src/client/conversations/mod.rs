@@ -42,7 +42,7 @@ use features::Feature;
 pub use features::feeds::{FeedId, Shows};
 pub use features::posts::ItemChange;
 pub use table::{Conversation, ConversationQuery, Filter};
-pub(super) use table::{Table, lost, mentions, view, witness};
+pub(super) use table::{Table, handles, lost, mentions, view, witness};
 
 #[derive(Debug, Default)]
 pub(super) struct Conversations {

@@ -75,6 +75,7 @@ impl Conversations {
     pub(crate) fn advance_settling(&mut self, io: &mut Io) {
         let is_settled = || {
             !self.base.exchange.requests.has(RequestTicket::Delivered)
+                && !self.encryption.is_sharing()
                 && self.base.table.with(Concern::Sending).all(Conversation::is_settled)
         };
         if !self.settling.is_empty() && (self.base.exchange.session().is_none() || is_settled()) {

@@ -110,7 +110,8 @@ fn posts_in_a_verified_group_wait_for_a_word_about_a_new_reader() {
         alice.keyring.asks_about_readers = asks;
         alice.keyring.chosen(ROOM, is_chosen.then_some(EVE).into_iter(), false);
         alice.commit(3, &[&eve, &bob][..=usize::from(keeps_bob)]);
-        assert_eq!(alice.notice(3), Some(entered(EVE)));
+        let notice = if is_chosen { EncryptionNotice::Invited { accounts: vec![EVE] } } else { entered(EVE) };
+        assert_eq!(alice.notice(3), Some(notice));
         assert_eq!(alice.keyring.may_seal(ROOM, NOW_MS), !asks || is_chosen);
         alice.keyring.accept_readers(ROOM, Some(&[EVE]));
         assert!(alice.keyring.may_seal(ROOM, NOW_MS));

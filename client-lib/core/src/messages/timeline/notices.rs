@@ -6,10 +6,13 @@ use super::{Content, TimelineItem};
 use crate::encryption::EncryptionNotice;
 
 impl EncryptionNotice {
-    /// Like [`Self::from_content`], but reports [`Self::Readers`] as [`Self::Keys`].
+    /// Like [`Self::from_content`], but reports [`Self::Readers`] and [`Self::Invited`] as
+    /// [`Self::Keys`].
     pub fn of(content: &Content) -> Option<Self> {
         Self::from_content(content).map(|notice| match notice {
-            Self::Readers { accounts } => Self::Keys { entered: accounts, changed: Vec::new() },
+            Self::Readers { accounts } | Self::Invited { accounts } => {
+                Self::Keys { entered: accounts, changed: Vec::new() }
+            }
             other => other,
         })
     }

@@ -17,6 +17,8 @@
 //! | `streams` | how a conversation's stream begins and ends |
 //! | `profiles`, `own` | the names and the presence of accounts; own messages by tag |
 //! | `witness`, `opened_texts` | the device's own record of plain and unverified messages |
+//! | `handles` | which account a handle means |
+//! | `witness` | the device's own record of plain and unverified messages |
 //! | `timer` | the timer of an encrypted conversation, as the user has seen it |
 //! | `view`, `mentions` | items and summaries, as the app sees them |
 //! | `selection`, `backdated` | the conversations of a list; the place of imported ones |
@@ -27,6 +29,7 @@ mod concern;
 mod conversation;
 pub(crate) mod deleted;
 pub(crate) mod erasing;
+pub(crate) mod handles;
 mod log;
 pub(crate) mod lost;
 mod marks;

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use rove_protocol::ids::{ConversationId, Seq};
-use rove_protocol::message::{Body, FetchCommit, FindWelcome};
+use rove_protocol::message::{Body, FetchCommit, FindWelcome, GetVerifications};
 use rove_protocol::registry::Method;
 
 use super::Encryption;
@@ -31,6 +31,8 @@ pub(super) enum Goal {
     Commits(Seq),
     /// The hidden commits that lead to this epoch of the server.
     Epoch(u64),
+    /// The user's invitations and blocks on other devices.
+    Actions,
 }
 
 impl Encryption {
@@ -58,6 +60,7 @@ impl Encryption {
         let offset = u32::try_from(fetch.record.len()).unwrap_or(u32::MAX);
         match fetch.goal {
             Goal::Start => ask_for(base, job, Method::FindWelcome, &FindWelcome::new(id)),
+            Goal::Actions => ask_for(base, job, Method::GetVerifications, &GetVerifications::new()),
             Goal::Commits(until) => {
                 ask_for(base, job, fetch.method, &FetchCommit::new(id, after, until, offset));
             }

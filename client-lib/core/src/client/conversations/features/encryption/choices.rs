@@ -1,15 +1,16 @@
-//! Records what the user has chosen, or has seen in the timeline: the switch, the timer and the
-//! members. The server cannot take these back silently.
+//! Records what the user has chosen, or has seen in the timeline: the switch, the timer, the
+//! title, the members and blocks. The server cannot take these back silently.
 
 use bytes::Bytes;
 use rove_protocol::ids::ConversationId;
 use rove_protocol::message::{
-    Body as _, ChangeMembers, ChangeSettings, ConversationInfo, CreateGroupWith, Created, Event, MembersChanged,
-    Settings,
+    Body as _, ChangeMembers, ChangeSettings, ConversationInfo, CreateGroup, CreateGroupWith, Created, Event,
+    MembersChanged, Settings,
 };
 use rove_protocol::registry::{ConversationKind, EventKind, Method, Role, Setting};
 
 use super::WITH_ENCRYPTION;
+use super::streams::keyring_for;
 use crate::client::conversations::base::Base;
 use crate::client::conversations::exchange::Asked;
 use crate::client::conversations::table::timer;
@@ -25,17 +26,63 @@ fn switch(io: &mut Io, base: &mut Base, id: ConversationId) {
     if base.table.set_encrypted(id, true) {
         base.exchange.subscriptions.reopen(io, &mut base.table, id);
     }
+    // This pins the handle of the other account.
+    keyring_for(io, base, id);
+}
+
+fn group_title(base: &Base, id: ConversationId) -> Option<String> {
+    let row = &base.table.get(id)?.row;
+    (row.kind != ConversationKind::Direct).then(|| row.title.clone())
+}
+
+/// Notes that the user writes to a group, and so means it by its present title.
+pub(super) fn post_queued(base: &mut Base, id: ConversationId) -> Option<()> {
+    base.table.keyring().filter(|keyring| keyring.has_keys())?;
+    let title = group_title(base, id)?;
+    let group = base.table.opens(id).then_some(id);
+    base.table.keyring_mut()?.move_title(&title, group);
+    Some(())
+}
+
+/// Notes the beginning or the end of a block, which hides events of the direct conversation.
+pub(super) fn block_changed(io: &Io, base: &mut Base, id: ConversationId) -> Option<()> {
+    let row = &base.table.get(id).filter(|conv| conv.is_encrypted())?.row;
+    let peer = row.peer;
+    let head = row.held.head;
+    keyring_for(io, base, id)?.note_action(id, peer, Some(head));
+    Some(())
+}
+
+/// Handles a request of the app before it is sent. A commit may overtake its answer.
+pub(crate) fn request_made(io: &Io, base: &mut Base, method: Method, body: &Bytes) -> Option<()> {
+    base.table.keyring()?;
+    if method == Method::ChangeMembers {
+        let ChangeMembers { conversation: id, changes } = ChangeMembers::decode_body(body.clone()).ok()?;
+        let head = base.table.get(id).filter(|conv| conv.is_encrypted())?.row.held.head;
+        let keyring = keyring_for(io, base, id)?;
+        for change in changes.iter() {
+            keyring.note_action(id, change.account, (change.role != Role::None).then_some(head));
+        }
+    }
+    Some(())
 }
 
 /// Handles the success of a request of the app.
 pub(crate) fn request_accepted(io: &mut Io, base: &mut Base, asked: &Asked, response: &Bytes) -> Option<()> {
     base.table.keyring()?;
     match asked.method {
+        Method::CreateGroup => {
+            let create = CreateGroup::decode_body(asked.body.clone()).ok()?;
+            base.table.keyring_mut()?.move_title(&create.title, None);
+        }
         Method::CreateGroupWith => {
-            let create = CreateGroupWith::decode_body(asked.body.clone()).ok().filter(|it| it.is_encrypted)?;
+            let create = CreateGroupWith::decode_body(asked.body.clone()).ok()?;
             let id = ConversationInfo::decode_body(response.clone()).ok()?.conversation;
-            base.table.set_encrypted(id, true);
-            base.table.keyring_mut()?.chosen(id, create.members.iter().map(|member| member.account), true);
+            base.table.keyring_mut()?.move_title(&create.title, create.is_encrypted.then_some(id));
+            if create.is_encrypted {
+                base.table.set_encrypted(id, true);
+                base.table.keyring_mut()?.chosen(id, create.members.iter().map(|member| member.account), true);
+            }
         }
         Method::ChangeMembers => {
             let request = ChangeMembers::decode_body(asked.body.clone()).ok();
@@ -84,14 +131,15 @@ pub(super) fn event_shown(io: &mut Io, base: &mut Base, id: ConversationId, even
         }
         timer::set(&mut base.table, id, event.seq, seconds);
     } else if event.kind == EventKind::Created && base.table.opens(id) {
-        let Created { members, .. } = Created::decode_body(event.body.clone()).ok()?;
+        let Created { title, members, .. } = Created::decode_body(event.body.clone()).ok()?;
+        base.table.keyring_mut()?.pin_first_title(id, &title);
         base.table.keyring_mut()?.listed(id, members.iter().map(|member| member.account), true);
     } else if event.kind == EventKind::MembersChanged && base.table.opens(id) {
         let MembersChanged { changes } = MembersChanged::decode_body(event.body.clone()).ok()?;
-        base.table.keyring_mut()?.listed(id, changes.iter().map(|change| change.account), false);
-        for change in changes.iter().filter(|change| change.role == Role::None) {
-            base.table.keyring_mut()?.left(id, change.account);
-        }
+        base.table.keyring_mut()?.members_changed(id, event, &changes.into_vec());
+    } else if event.kind == EventKind::Commit {
+        let title = group_title(base, id)?;
+        base.table.keyring_mut()?.pin_first_title(id, &title);
     }
     Some(())
 }

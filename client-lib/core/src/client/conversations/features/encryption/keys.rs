@@ -9,6 +9,7 @@ use super::streams::{encrypted, note_queue};
 use super::{Encryption, REFUSED_MS, WITH_ENCRYPTION};
 use crate::client::conversations::base::Base;
 use crate::client::conversations::exchange::{Job, PATIENCE_MS, RequestTicket, overload_ms};
+use crate::client::conversations::table::handles;
 use crate::client::io::Io;
 use crate::client::{Answer, CallId};
 use crate::conversation::consent::Standing;
@@ -102,6 +103,7 @@ impl Encryption {
             }
             KeysCommand::Verify(account, identity) => {
                 keyring.verify(account, identity);
+                handles::confirm(&mut base.table, account);
                 None
             }
         };

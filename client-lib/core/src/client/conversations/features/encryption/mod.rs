@@ -23,19 +23,19 @@ mod verifications;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rove_protocol::ids::ConversationId;
+use rove_protocol::ids::{ConversationId, Seq};
 use rove_protocol::message::Response;
 use rove_protocol::registry::Method;
 
 use super::Feature;
 use crate::client::conversations::base::Base;
 use crate::client::conversations::exchange::Job;
-use crate::client::conversations::table::Changed;
+use crate::client::conversations::table::{Changed, handles};
 use crate::client::io::{Io, LinkEvent};
 use crate::encryption::{IS_BUILT, Keyring};
 use crate::error::Error;
 use crate::storage::store::Change;
-pub(crate) use choices::request_accepted;
+pub(crate) use choices::{request_accepted, request_made};
 pub(crate) use reading::show_hidden_commits;
 pub(crate) use sending::wrong_epoch;
 
@@ -51,6 +51,8 @@ pub(crate) struct Encryption {
     fetches: BTreeMap<ConversationId, asking::Fetch>,
     /// The conversations for which the server has said where the device begins to read.
     started: BTreeSet<ConversationId>,
+    /// The cursor of each conversation at which the device has last asked for the user's actions.
+    actions_asked: BTreeMap<ConversationId, Seq>,
     /// The conversations that prepare a commit. Each has a stream, which limits their number.
     works: BTreeMap<ConversationId, sending::Work>,
     backoff: backoff::CommitBackoff,
@@ -64,6 +66,11 @@ impl Encryption {
         self.keys.has_calls()
     }
 
+    /// Returns whether an action of the user is on its way to the account's other devices.
+    pub(crate) fn is_sharing(&self) -> bool {
+        IS_BUILT && self.sharing.has_action
+    }
+
     pub(crate) fn set_keyring(&mut self, base: &mut Base, keyring: Keyring) {
         base.table.set_keyring(keyring);
         self.want_encrypted_streams(base);
@@ -72,6 +79,7 @@ impl Encryption {
     pub(crate) fn advance(&mut self, io: &mut Io, base: &mut Base) {
         if let Some(keyring) = base.table.keyring_mut() {
             keyring.wall_ms = io.wall_ms();
+            handles::pin_known(&mut base.table, io);
             self.advance_keys(io, base);
             self.sharing.advance(io, base, self.keys.is_checked);
             self.advance_works(io, base);
@@ -123,6 +131,8 @@ impl Feature for Encryption {
                 self.end_backoff(base, id, event);
                 choices::event_shown(io, base, id, event);
             }
+            Changed::Queued => _ = choices::post_queued(base, id),
+            Changed::Block => _ = choices::block_changed(io, base, id),
             Changed::Healed { common, was_refused } => {
                 if was_refused {
                     self.doubt_packages(base);

@@ -12,6 +12,7 @@ use rove_protocol::registry::{ContentType, ErrorCode, EventKind, Method, Setting
 use super::Encryption;
 use super::asking::{Fetch, Goal};
 use super::streams::keyring_for;
+use super::verifications::{WITH_VERIFICATIONS, take_record};
 use crate::client::conversations::base::Base;
 use crate::client::conversations::table::{Conversation, witness};
 use crate::client::io::Io;
@@ -35,6 +36,11 @@ impl Encryption {
         }
         if !base.table.opens(id) {
             return Some(witness::without_keys(&mut base.table, id, event));
+        }
+        let may_be_invitation =
+            event.kind == EventKind::Commit && base.table.keyring().is_some_and(|keys| keys.awaits_invitation(id));
+        if may_be_invitation && self.awaits_actions(io, base, id) {
+            return None;
         }
         let event = received(event);
         if is_plain_text(&event) && witness::forbids_plain(&base.table, id, event.seq) {
@@ -64,6 +70,18 @@ impl Encryption {
                 None
             }
         }
+    }
+
+    /// Asks once for the user's actions on other devices, which may explain what follows the cursor.
+    /// Returns whether the log has to wait for the answer.
+    fn awaits_actions(&mut self, io: &mut Io, base: &mut Base, id: ConversationId) -> bool {
+        let awaits = base.exchange.has_minor(WITH_VERIFICATIONS)
+            && base.table.keyring().is_some_and(Keyring::has_keys)
+            && self.actions_asked.get(&id) != base.table.get(id).map(|conv| &conv.row.held.cursor);
+        if awaits {
+            self.begin_fetch(io, base, id, Goal::Actions);
+        }
+        awaits
     }
 
     /// Returns whether the range after the cursor has to wait for the commits that it hides.
@@ -117,6 +135,11 @@ impl Encryption {
             keyring.ignore_former_devices();
         }
         let is_taken = match fetch.goal {
+            Goal::Actions => {
+                take_record(io, base, response);
+                self.actions_asked.insert(id, fetch.cursor);
+                Some(())
+            }
             Goal::Start => body
                 .and_then(|body| FoundWelcome::decode_body(body).ok())
                 .map(|found| self.begin_at(io, base, id, found)),

@@ -16,7 +16,7 @@ use crate::client::{Answer, CallId};
 use crate::encryption::EncryptionStatus;
 
 /// The first minor version of the protocol with the record.
-const WITH_VERIFICATIONS: u16 = 4;
+pub(super) const WITH_VERIFICATIONS: u16 = 4;
 /// How long a command waits for the exchange, so that a program may end after it. It succeeds
 /// anyway, because the store has the decision.
 const WAIT_MS: u64 = 5_000;
@@ -38,6 +38,8 @@ pub(super) struct Sharing {
     step: Step,
     due_ms: u64,
     holds_posts: bool,
+    /// True while the record lacks an invitation or a block of this device.
+    pub(super) has_action: bool,
     /// The commands that wait, each with its deadline.
     calls: Vec<(CallId, u64)>,
 }
@@ -69,7 +71,12 @@ impl Sharing {
         let works =
             base.exchange.has_minor(WITH_VERIFICATIONS) && base.table.encryption_status() == EncryptionStatus::On;
         self.answer_calls(io, if works { io.now_ms() } else { u64::MAX });
+        self.has_action &= works;
         let Some(keyring) = base.table.keyring_mut().filter(|_| works) else { return self.begin_again() };
+        if std::mem::take(&mut keyring.actions.are_unshared) {
+            self.has_action = true;
+            self.begin_again();
+        }
         if std::mem::take(&mut keyring.lacks_verifications) {
             self.holds_posts = true;
             self.begin_again();
@@ -110,17 +117,21 @@ impl Sharing {
             return;
         }
         self.holds_posts = false;
-        if was_asking
-            && response.code == ErrorCode::None
-            && let Ok(record) = Verifications::decode_body(response.body.clone())
-            && let Some(keyring) = base.table.keyring_mut()
-        {
-            let random = io.random_bytes();
-            if let Some(own) = keyring.merge_verifications(&record.sealed, std::array::from_fn(|at| random[at])) {
-                self.step = Step::Sealed(record.version, own);
-                return;
-            }
+        if was_asking && let Some((version, own)) = take_record(io, base, response) {
+            self.step = Step::Sealed(version, own);
+            return;
         }
+        self.has_action = false;
         self.answer_calls(io, u64::MAX);
     }
+}
+
+/// Merges the server's record. Returns its version and its replacement, if the device knows more.
+pub(super) fn take_record(io: &mut Io, base: &mut Base, response: &Response) -> Option<(u64, Bytes)> {
+    if response.code != ErrorCode::None {
+        return None;
+    }
+    let record = Verifications::decode_body(response.body.clone()).ok()?;
+    let nonce = *io.random_bytes().first_chunk()?;
+    Some((record.version, base.table.keyring_mut()?.merge_verifications(&record.sealed, nonce)?))
 }
