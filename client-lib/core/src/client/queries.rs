@@ -319,7 +319,7 @@ impl Client {
     }
 
     pub(crate) fn known_vaults(&self) -> KnownVaults {
-        let decode = |keyring: &Keyring| KnownVaults::decode(keyring.mls(), keyring.vaults(), self.wall_ms());
+        let decode = |keyring: &Keyring| KnownVaults::decode(keyring.mls(), &keyring.vaults, self.wall_ms());
         self.table().keyring().and_then(decode).unwrap_or_default()
     }
 

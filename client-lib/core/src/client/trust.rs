@@ -1,9 +1,9 @@
 //! What the device knows about people and encrypted histories, whatever the server says.
 
-use rove_protocol::ids::{AccountId, ConversationId};
+use rove_protocol::ids::{AccountId, ConversationId, Seq};
 
 use super::conversations::{Table, handles};
-use crate::encryption::Keyring;
+use crate::encryption::HistoryNote;
 
 /// The pins of a client.
 #[derive(Debug, Clone, Copy)]
@@ -12,7 +12,13 @@ pub struct Trust<'a>(pub(super) &'a Table);
 impl Trust<'_> {
     /// Returns the accounts whose present identities the user has verified, ascending.
     pub fn verified_accounts(self) -> Vec<AccountId> {
-        self.0.keyring().map(Keyring::verified_accounts).unwrap_or_default()
+        let pins = self.0.keyring().into_iter().flat_map(|keyring| &keyring.pins);
+        pins.filter(|(_, pin)| pin.verified == Some(pin.identity)).map(|(account, _)| *account).collect()
+    }
+
+    /// Returns where the log differs from what the sender of a message has sealed.
+    pub fn history_note(self, id: ConversationId, seq: Seq) -> Option<HistoryNote> {
+        self.0.keyring()?.groups.get(&id)?.notes.get(seq)
     }
 
     /// Returns the account that a handle means without a question to the server.

@@ -2,9 +2,15 @@
 
 use bytes::Bytes;
 use rove_protocol::ids::{AccountId, ConversationId, DeviceId, Seq};
+use rove_protocol::message::Event;
 
+use super::history::HistoryNotes;
 use super::keyring::{Many, stored};
+use super::stamps::{OwnPosts, SeenPosts};
 use super::{Keyring, PublicKey, Rules};
+
+/// Limit of the remembered tags of a conversation: a post is repeated within its writer's window.
+const TAGS: usize = 128;
 
 /// An own commit whose fate is not known yet. It stays until the log has a commit for its epoch, or
 /// until it can no longer succeed: the device could not follow it without its secrets.
@@ -21,7 +27,7 @@ pub(super) struct Pending {
 stored!(Pending { nonce, roster, request }..Self::default());
 
 #[derive(Debug, Clone, Default)]
-pub(super) struct Group {
+pub(crate) struct Group {
     /// The message id of the last commit that the device knows.
     pub(super) epoch: u64,
     /// The device has dealt with all commits up to this seq.
@@ -52,6 +58,9 @@ pub(super) struct Group {
     /// The seqs of the newest of those posts. Version 0.1.0 stored none.
     pub(super) tag_seqs: Many<Seq>,
     pub(super) pending: Option<Pending>,
+    pub(crate) own_posts: OwnPosts,
+    pub(super) seen_posts: SeenPosts,
+    pub(crate) notes: HistoryNotes,
 
     /// True if the comparison is newer than the start of the session and the last change of a pin.
     pub(super) is_fresh: bool,
@@ -63,7 +72,7 @@ pub(super) struct Group {
 stored!(Group {
     epoch, followed, first, leaf, broken_by, is_suspect, is_compared, sealed, renewed_ms, has_marker, notice, tags,
     pending
-} added { renewed_wall_ms, last, tag_seqs } ..Self::default());
+} added { renewed_wall_ms, last, tag_seqs, own_posts, seen_posts, notes } ..Self::default());
 
 /// Where the commit of an epoch is in the log, and who has made it.
 #[derive(Debug, Clone, Copy, Default)]
@@ -75,6 +84,41 @@ pub(super) struct Origin {
 stored!(Origin { seq, author, device });
 
 impl Group {
+    /// Notes that the server has no further commit for this account up to `seq`. A record may
+    /// have expired, so the device compares its epoch with the server's.
+    pub(crate) fn pass(&mut self, seq: Seq) {
+        (self.followed, self.is_suspect) = (self.followed.max(seq), true);
+    }
+
+    /// Handles `WrongEpoch` for a post.
+    pub(crate) fn post_refused(&mut self) {
+        self.is_compared = false;
+    }
+
+    /// Notes that the server has refused the commit. An earlier attempt may still be in the log, so
+    /// only the next roster ends it.
+    pub(crate) fn commit_refused(&mut self) {
+        if let Some(pending) = &mut self.pending {
+            pending.is_refused = true;
+        }
+    }
+
+    /// Returns whether an author has recently posted this tag, and remembers it. A server could
+    /// make a device seal a post twice.
+    pub(super) fn is_repeat(&mut self, event: &Event) -> bool {
+        let Some(tag) = event.extensions.tag() else { return false };
+        let hash = event.author.0 ^ u64::from_le_bytes(std::array::from_fn(|at| tag.0[at] ^ tag.0[at + 8]));
+        let (tags, seqs) = (&mut self.tags.0, &mut self.tag_seqs.0);
+        if tags.contains(&hash) {
+            return true;
+        }
+        tags.push(hash);
+        seqs.push(event.seq);
+        tags.drain(..tags.len().saturating_sub(TAGS));
+        seqs.drain(..seqs.len().saturating_sub(TAGS));
+        false
+    }
+
     /// Returns the age of the own leaf's key by the clock that makes it older.
     pub(super) fn key_age_ms(&self, server_ms: u64, wall_ms: u64) -> u64 {
         let by_device = self.renewed_wall_ms.map_or(wall_ms.saturating_sub(self.renewed_ms), |at| at.abs_diff(wall_ms));
@@ -102,13 +146,6 @@ impl Keyring {
         self.groups.get(&id).map_or(Seq(0), |group| group.followed)
     }
 
-    /// Notes that the server has no further commit for this account up to `seq`. A record may
-    /// have expired, so the device compares its epoch with the server's.
-    pub(crate) fn pass(&mut self, id: ConversationId, seq: Seq) {
-        let group = self.group(id);
-        (group.followed, group.is_suspect) = (group.followed.max(seq), true);
-    }
-
     /// Notes that the device skips the seqs from the first commit to `last`, behind one marker.
     pub(crate) fn skip(&mut self, id: ConversationId, first: Seq, last: Seq) {
         let group = self.group(id);
@@ -134,6 +171,9 @@ impl Keyring {
             group.first = Seq(0);
         }
         (group.is_suspect, group.is_compared, group.has_marker) = (true, false, false);
+        group.own_posts.log_replaced(common);
+        group.seen_posts.last_opened = group.seen_posts.last_opened.min(common);
+        group.notes.truncate(common);
         // An author may send a lost post again, but no post that the log still has.
         let (tags, seqs) = (&mut group.tags.0, &mut group.tag_seqs.0);
         tags.drain(..tags.len().saturating_sub(seqs.len()));

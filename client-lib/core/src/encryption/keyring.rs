@@ -102,26 +102,26 @@ pub(crate) use stored;
 #[derive(Debug)]
 pub(crate) struct Keyring {
     pub(super) mls: Box<dyn Mls>,
-    pub(super) rules: Rules,
+    pub(crate) rules: Rules,
     pub(super) account: AccountId,
     pub(super) device: DeviceId,
     /// The devices that the store was before, newest first.
     pub(super) former: Many<DeviceId>,
     pub(super) own: Option<Own>,
-    pub(super) groups: BTreeMap<ConversationId, Group>,
-    pub(super) pins: BTreeMap<AccountId, Pin>,
+    pub(crate) groups: BTreeMap<ConversationId, Group>,
+    pub(crate) pins: BTreeMap<AccountId, Pin>,
     /// The number of the user's last decision about the identity of an account.
     pub(super) decided: BTreeMap<AccountId, u64>,
     pub(crate) names: PinnedNames,
     pub(crate) actions: OwnActions,
-    pub(super) audiences: BTreeMap<ConversationId, Audience>,
+    pub(crate) audiences: BTreeMap<ConversationId, Audience>,
     /// The device's own clock. A server that stops its clock cannot keep old keys in use.
     pub(crate) wall_ms: u64,
     /// True if posts wait until the user accepts the new readers of a verified group.
     pub(crate) asks_about_readers: bool,
     /// True if a tree has brought news, until the device asks for the shared verifications.
     pub(crate) lacks_verifications: bool,
-    vaults: Bytes,
+    pub(crate) vaults: Bytes,
     pub(super) recovery: RecoveryWatch,
     pub(super) changed: BTreeSet<Row>,
     /// Whether the next change must survive a power failure.
@@ -196,14 +196,6 @@ impl Keyring {
         &*self.mls
     }
 
-    pub(crate) fn rules(&self) -> &Rules {
-        &self.rules
-    }
-
-    pub(crate) fn vaults(&self) -> &Bytes {
-        &self.vaults
-    }
-
     pub(crate) fn keep_vaults(&mut self, vaults: &Bytes) {
         if std::mem::replace(&mut self.vaults, vaults.clone()) != *vaults {
             self.changed.insert(Row::Vaults);
@@ -212,7 +204,7 @@ impl Keyring {
     }
 
     /// Returns the state of a conversation, to change it.
-    pub(super) fn group(&mut self, id: ConversationId) -> &mut Group {
+    pub(crate) fn group(&mut self, id: ConversationId) -> &mut Group {
         self.changed.insert(Row::Group(id));
         self.groups.entry(id).or_default()
     }
@@ -234,6 +226,7 @@ impl Keyring {
     /// Returns all rows that have changed since the last call, and whether they must be durable.
     pub(crate) fn take_change(&mut self) -> Option<(Vec<RowChange>, bool)> {
         let mut rows = self.mls.take_changes();
+        self.changed.extend(std::mem::take(&mut self.names.changed));
         rows.extend(std::mem::take(&mut self.changed).into_iter().map(|row| self.encode(row)));
         let is_durable = std::mem::take(&mut self.needs_sync);
         (is_durable || !rows.is_empty()).then(|| {

@@ -14,6 +14,7 @@
 //! | `reading` | how a commit or a message of the log changes it |
 //! | `sending` | when a device may seal a post, and what it commits before |
 //! | `plaintext` | the content of an MLS message, and the event that the store gets |
+//! | `stamps`, `history` | the sealed time and count of posts; the cuts and dates that they expose |
 //! | `pins` | the identities of other accounts, and safety numbers |
 //! | `names` | the handles and titles that belong to these accounts and to groups |
 //! | `own_actions` | the user's invitations and blocks |
@@ -25,6 +26,7 @@
 
 mod former;
 mod group;
+mod history;
 mod keyring;
 mod names;
 mod news;
@@ -37,6 +39,7 @@ mod protection;
 mod readers;
 mod reading;
 mod sending;
+mod stamps;
 #[cfg(test)]
 mod tests;
 mod verifications;
@@ -50,6 +53,7 @@ use rove_protocol::message::Event;
 use rove_protocol::registry::ErrorCode;
 
 pub(crate) use self::former::with_former_device;
+pub use self::history::HistoryNote;
 pub(crate) use self::keyring::{Keyring, Many, listed_rows, stored};
 pub use self::names::NameHash;
 pub use self::notice::EncryptionNotice;
@@ -211,7 +215,7 @@ pub fn open_ahead(
 ) -> Result<Vec<Event>, Error> {
     let mut keyring = Keyring::load(mls, Rules::default(), rows)?;
     keyring.set_device(account, device);
-    let open = |event: Event| match keyring.read(id, &event, None, event.time_ms) {
+    let open = |event: Event| match keyring.read(id, &event, None, event.time_ms, None) {
         Reading::Stores(opened) => Some(opened),
         Reading::Unchanged => Some(event),
         Reading::Fetches => None,

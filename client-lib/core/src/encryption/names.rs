@@ -26,6 +26,7 @@ pub(crate) struct PinnedNames {
     pub(crate) due: BTreeSet<AccountId>,
     /// True if a handle was pinned, until the stored names are compared with the pins.
     pub(crate) has_changed: bool,
+    pub(super) changed: BTreeSet<Row>,
 }
 
 impl PinnedNames {
@@ -50,6 +51,40 @@ impl PinnedNames {
         self.handles.remove(&loser);
         Some(loser)
     }
+
+    /// Pins a handle, unless the account or the handle has a pin.
+    pub(crate) fn pin_handle(&mut self, account: AccountId, handle: NameHash) {
+        if self.handle_of(account).is_none() && self.owner(handle).is_none() {
+            self.move_handle(account, handle);
+        }
+    }
+
+    /// Pins a handle by the user's decision, also if another account has it.
+    pub(crate) fn move_handle(&mut self, account: AccountId, handle: NameHash) {
+        if self.handle_of(account) != Some(handle) {
+            let loser = self.set(account, handle);
+            self.changed.extend(loser.into_iter().chain([account]).map(Row::Handle));
+            self.has_changed = true;
+        }
+    }
+
+    /// Pins the first title of an encrypted group, unless it means another group.
+    pub(crate) fn pin_first_title(&mut self, title: NameHash, id: ConversationId) {
+        if self.group(title).is_none() && self.titles.values().all(|pinned| *pinned != id) {
+            self.move_title(title, Some(id));
+        }
+    }
+
+    /// Notes that the user means this encrypted group by a title, or with `None` no such group.
+    pub(crate) fn move_title(&mut self, title: NameHash, group: Option<ConversationId>) {
+        let old = match group {
+            Some(id) => self.titles.insert(title, id),
+            None => self.titles.remove(&title),
+        };
+        if old != group {
+            self.changed.insert(Row::Title(title));
+        }
+    }
 }
 
 impl Keyring {
@@ -59,44 +94,5 @@ impl Keyring {
             return None;
         }
         self.mls.derive(key.as_bytes(), LABEL).ok()?.0.first_chunk().copied()
-    }
-
-    /// Pins the handle of an account whose identity the device knows, or with which it has an
-    /// encrypted direct conversation. The first pin of an account or a handle stays.
-    pub(crate) fn pin_handle(&mut self, account: AccountId, handle: NameHash) {
-        let is_free = self.names.handle_of(account).is_none() && self.names.owner(handle).is_none();
-        let has_direct = || self.audiences.contains_key(&ConversationId::direct(self.account, account));
-        if is_free && (self.pins.contains_key(&account) || has_direct()) {
-            self.move_handle(account, handle);
-        }
-    }
-
-    /// Pins a handle by the user's decision, also if another account has it.
-    pub(crate) fn move_handle(&mut self, account: AccountId, handle: NameHash) {
-        if self.names.handle_of(account) != Some(handle) {
-            let loser = self.names.set(account, handle);
-            self.changed.extend(loser.into_iter().chain([account]).map(Row::Handle));
-            self.names.has_changed = true;
-        }
-    }
-
-    /// Pins the first title of an encrypted group, unless it means another group.
-    pub(crate) fn pin_first_title(&mut self, id: ConversationId, title: &str) {
-        let Some(hash) = self.name_hash(&rove_text::name_key(title)) else { return };
-        if self.names.group(hash).is_none() && self.names.titles.values().all(|pinned| *pinned != id) {
-            self.move_title(title, Some(id));
-        }
-    }
-
-    /// Notes that the user means this encrypted group by a title, or with `None` no such group.
-    pub(crate) fn move_title(&mut self, title: &str, group: Option<ConversationId>) {
-        let Some(hash) = self.name_hash(&rove_text::name_key(title)) else { return };
-        let old = match group {
-            Some(id) => self.names.titles.insert(hash, id),
-            None => self.names.titles.remove(&hash),
-        };
-        if old != group {
-            self.changed.insert(Row::Title(hash));
-        }
     }
 }

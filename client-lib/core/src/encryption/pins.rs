@@ -66,11 +66,6 @@ impl Keyring {
         self.pins.iter().filter(|(_, pin)| pin.has_changed()).map(|(account, _)| *account).collect()
     }
 
-    /// Returns the accounts whose present identities the user has verified.
-    pub(crate) fn verified_accounts(&self) -> Vec<AccountId> {
-        self.pins.iter().filter(|(_, pin)| pin.verified == Some(pin.identity)).map(|(account, _)| *account).collect()
-    }
-
     /// Notes the identity of another account. Returns whether the device knew another one.
     pub(crate) fn pin(&mut self, account: AccountId, identity: PublicKey) -> bool {
         let old = self.pin_of(account);
@@ -114,9 +109,9 @@ impl Keyring {
         for &(account, handle) in &shared.handles {
             let is_verified = |account| self.verified(account).is_some();
             if is_verified(account) && !self.names.owner(handle).is_some_and(is_verified) {
-                self.move_handle(account, handle);
+                self.names.move_handle(account, handle);
             } else {
-                self.pin_handle(account, handle);
+                self.names.pin_handle(account, handle);
             }
         }
     }

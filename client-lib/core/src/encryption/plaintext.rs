@@ -11,15 +11,16 @@ use rove_protocol::kinds::FIRST_DEVICE_EXTENSION;
 use rove_protocol::limits;
 use rove_protocol::message::{Body as _, Event, Plaintext, Post};
 use rove_protocol::registry::{ContentType, EventKind, PostExtension};
-use rove_protocol::wire::List;
+use rove_protocol::wire::{List, Reader, Wire as _};
 
 use super::EncryptionNotice;
 use super::group::Origin;
 use super::protection::Protection;
+use super::stamps::{Stamp, TOLERANCE_MS};
 use crate::event_facts::{sealed_target, set_has_timer, with_sealed_target};
 
-/// How far an event may be ahead of all clocks. 10 min: far more than the clocks of nodes differ.
-const AHEAD_MS: u64 = 600_000;
+/// The extension of a plaintext with its [`Stamp`]. It is even, so earlier clients skip it.
+const STAMP: u32 = 2;
 
 /// Returns whether the plaintext names the tag of the message that the post refers to.
 pub(crate) fn needs_target(kind: EventKind) -> bool {
@@ -34,13 +35,19 @@ pub(crate) fn is_meant_for(change: &Event, message: &Event) -> bool {
     !is_forged && sealed_target(change).is_none_or(|tag| message.extensions.tag() == Some(tag))
 }
 
-pub(super) fn encode(post: &Post, target: Option<PostTag>) -> Vec<u8> {
-    Plaintext::new(post.encode_body().into(), target).encode_body()
+pub(super) fn encode(post: &Post, target: Option<PostTag>, stamp: &Stamp) -> Vec<u8> {
+    let mut plaintext = Plaintext::new(post.encode_body().into(), target).encode_body();
+    Extensions::default().with(STAMP, stamp.to_bytes()).put(&mut plaintext);
+    plaintext
 }
 
-pub(super) fn decode(plaintext: Bytes) -> Option<(Post, Option<PostTag>)> {
-    let Plaintext { post, target, .. } = Plaintext::decode_body(plaintext).ok()?;
-    Some((Post::decode_body(post).ok()?, target))
+pub(super) fn decode(plaintext: Bytes) -> Option<(Post, Option<PostTag>, Option<Stamp>)> {
+    let mut reader = Reader::new(plaintext);
+    let Plaintext { post, target, .. } = Plaintext::take(&mut reader).ok()?;
+    let extensions = Extensions::take_rest(reader).ok()?;
+    extensions.refuse_critical(&[]).ok()?;
+    let stamp = extensions.get(STAMP).and_then(|value| Stamp::take(&mut Reader::new(value.clone())).ok());
+    Some((Post::decode_body(post).ok()?, target, stamp))
 }
 
 /// Returns the event with the content of its post. `None` if the two do not belong together, or if
@@ -76,7 +83,7 @@ pub(super) fn opened(event: &Event, post: Post, target: Option<PostTag>) -> Opti
 
 /// Starts the timer of a disappearing message now, if the server has dated it in the future.
 pub(super) fn dated(event: Event, now_ms: u64) -> Event {
-    let is_ahead = event.time_ms > now_ms.saturating_add(AHEAD_MS) && event.expires_ms().is_some();
+    let is_ahead = event.time_ms > now_ms.saturating_add(TOLERANCE_MS) && event.expires_ms().is_some();
     if is_ahead { Event { time_ms: now_ms, ..event } } else { event }
 }
 

@@ -56,7 +56,7 @@ impl Reader {
 }
 
 #[derive(Debug, Clone, Default)]
-pub(super) struct Audience {
+pub(crate) struct Audience {
     /// The other account of a direct conversation. The conversation's id proves it.
     pub(super) peer: Option<AccountId>,
     known: Many<Reader>,
@@ -76,10 +76,10 @@ pub(super) struct Audience {
     pub(super) last_departure: Seq,
     /// True if the timeline has shown a new member that the user may have invited, until the next
     /// tree.
-    awaits_invitation: bool,
+    pub(crate) awaits_invitation: bool,
 
     /// The members for the next comparison with a tree, if the roster may lack some.
-    members: Vec<AccountId>,
+    pub(crate) members: Vec<AccountId>,
     /// The members that have lost their last device, until the event of the commit shows them.
     newly_without_device: Vec<AccountId>,
 }
@@ -88,6 +88,31 @@ stored!(Audience {
 } added { has_guarded_posts, departed, last_departure, awaits_invitation } ..Self::default());
 
 impl Audience {
+    /// Notes that the user has added these accounts on this device, or has created the group.
+    pub(crate) fn chosen(&mut self, accounts: impl Iterator<Item = AccountId>, creates: bool) {
+        self.is_created_here |= creates;
+        accounts.for_each(|account| insert(&mut self.chosen, account));
+    }
+
+    /// Notes that the timeline shows these accounts join a group, or with `creates` begin it.
+    pub(crate) fn listed(&mut self, accounts: impl Iterator<Item = AccountId>, creates: bool) {
+        if creates && self.known.0.is_empty() {
+            self.listed = Some(Many::default());
+        }
+        if let Some(listed) = &mut self.listed {
+            accounts.for_each(|account| insert(listed, account));
+        }
+    }
+
+    /// Notes which members the tree lacks, after the device has brought it into line.
+    pub(super) fn find_without_device(&mut self, has_committed: bool) {
+        let mut members = self.peer.map_or_else(|| std::mem::take(&mut self.members), |peer| vec![peer]);
+        members.retain(|member| self.in_tree().all(|reader| reader.account != *member));
+        let is_news = |member: &AccountId| has_committed && !self.without_device.0.contains(member);
+        self.newly_without_device = members.iter().copied().filter(is_news).collect();
+        self.without_device = Many(members);
+    }
+
     fn in_tree(&self) -> impl Iterator<Item = &Reader> + Clone {
         self.known.0.iter().filter(|reader| reader.is_in_tree)
     }
@@ -104,7 +129,7 @@ pub(super) fn pinned_peer<'a>(
 }
 
 impl Keyring {
-    pub(super) fn audience(&mut self, id: ConversationId) -> &mut Audience {
+    pub(crate) fn audience(&mut self, id: ConversationId) -> &mut Audience {
         self.changed.insert(Row::Audience(id));
         self.audiences.entry(id).or_default()
     }
@@ -262,24 +287,6 @@ impl Keyring {
         notice.or(no_device).map(|notice| notice.encode()).unwrap_or_default()
     }
 
-    /// Notes that the user has added these accounts on this device, or has created the group.
-    pub(crate) fn chosen(&mut self, id: ConversationId, accounts: impl Iterator<Item = AccountId>, creates: bool) {
-        let audience = self.audience(id);
-        audience.is_created_here |= creates;
-        accounts.for_each(|account| insert(&mut audience.chosen, account));
-    }
-
-    /// Notes that the timeline shows these accounts join a group, or with `creates` begin it.
-    pub(crate) fn listed(&mut self, id: ConversationId, accounts: impl Iterator<Item = AccountId>, creates: bool) {
-        let audience = self.audience(id);
-        if creates && audience.known.0.is_empty() {
-            audience.listed = Some(Many::default());
-        }
-        if let Some(listed) = &mut audience.listed {
-            accounts.for_each(|account| insert(listed, account));
-        }
-    }
-
     /// Notes that the user sees an account leave a group. If it keeps its keys, it is a new reader.
     pub(crate) fn left(&mut self, id: ConversationId, account: AccountId) {
         self.recall_readers(id);
@@ -294,7 +301,7 @@ impl Keyring {
 
     /// Notes a line of the timeline about the members of a group.
     pub(crate) fn members_changed(&mut self, id: ConversationId, event: &Event, changes: &[MemberChange]) {
-        self.listed(id, changes.iter().map(|change| change.account), false);
+        self.audience(id).listed(changes.iter().map(|change| change.account), false);
         let is_own = event.author == self.account;
         for &MemberChange { account, role } in changes {
             if role != Role::None {
@@ -309,31 +316,12 @@ impl Keyring {
         }
     }
 
-    /// Returns whether the next tree may have an account that another device has invited.
-    pub(crate) fn awaits_invitation(&self, id: ConversationId) -> bool {
-        self.audiences.get(&id).is_some_and(|audience| audience.awaits_invitation)
-    }
-
     /// Returns whether a member of a group may have no leaf, if these accounts have one.
     pub(crate) fn may_lack_members(&self, id: ConversationId, listed: &[AccountId], member_count: u32) -> bool {
         let is_gone = |reader: &Reader| !reader.has_left && !listed.contains(&reader.account);
         let has_lost =
             self.audiences.get(&id).is_some_and(|it| it.in_tree().any(is_gone) || !it.without_device.0.is_empty());
         self.peer(id).is_none() && (has_lost || listed.len() < member_count as usize)
-    }
-
-    pub(crate) fn set_members(&mut self, id: ConversationId, members: Vec<AccountId>) {
-        self.audiences.entry(id).or_default().members = members;
-    }
-
-    /// Notes which members the tree lacks, after the device has brought it into line.
-    pub(super) fn find_without_device(&mut self, id: ConversationId, has_committed: bool) {
-        let audience = self.audience(id);
-        let mut members = audience.peer.map_or_else(|| std::mem::take(&mut audience.members), |peer| vec![peer]);
-        members.retain(|member| audience.in_tree().all(|reader| reader.account != *member));
-        let is_news = |member: &AccountId| has_committed && !audience.without_device.0.contains(member);
-        audience.newly_without_device = members.iter().copied().filter(is_news).collect();
-        audience.without_device = Many(members);
     }
 
     /// Returns the readers that nobody has asked the user about, if all others are verified.

@@ -4,15 +4,16 @@ use bytes::Bytes;
 use rove_mls_api::Followed;
 use rove_protocol::ids::{AccountId, ConversationId, DeviceId, MessageId, PostTag, Seq};
 use rove_protocol::message::{Body as _, CommitInfo, CommitRecord, Event, Post, Unavailable};
-use rove_protocol::registry::{ContentType, EventKind};
+use rove_protocol::registry::{ContentType, EventKind, UnavailableReason};
 
-use super::group::Origin;
+use super::group::{Group, Origin};
 use super::plaintext;
-use super::{EncryptionNotice, Keyring, MlsError};
+use super::stamps::{PostCounts, RETENTION_S, Stamp};
+use super::{EncryptionNotice, HistoryNote, Keyring, MlsError};
 use crate::event_facts::unverified;
 
-/// Limit of the remembered tags of a conversation: a post is repeated within its writer's window.
-const TAGS: usize = 128;
+/// The expiry that a server gives to a purged message.
+const PURGED_S: u64 = 1;
 
 /// The result of reading the next event of a log.
 #[derive(Debug)]
@@ -48,20 +49,66 @@ enum Way {
     Lost,
 }
 
+/// The stamp of an opened post, and how its sender counts the post.
+struct Stamped {
+    stamp: Stamp,
+    counts: PostCounts,
+}
+
+fn lasts(message: &Event, seconds: u64) -> bool {
+    message.extensions.expires_s().is_none_or(|expires_s| expires_s >= seconds)
+}
+
+/// Returns whether the timeline shows a message for as long as a timer or a retention allows.
+fn has_line(message: &Event, shortest_s: u64) -> bool {
+    message.extensions.thread().is_none() && lasts(message, shortest_s)
+}
+
+/// Counts a post that was erased before it arrived. A purged message shows as deleted, as it would
+/// if the device had opened it (ROVE-6.14-5).
+fn read_erased(group: &mut Group, event: &Event, shortest_s: u64) -> Reading {
+    let mut stub = event.clone();
+    if group.first > Seq(0) && stub.extensions.expires_s() == Some(PURGED_S) && shortest_s > PURGED_S {
+        stub.extensions = stub.extensions.with_expiry(None);
+    }
+    group.seen_posts.unopened(&stub, has_line(&stub, shortest_s));
+    Reading::Stores(stub)
+}
+
+/// Compares an opened post with its stamp. A message with a false time gets that of its sender.
+fn checked(group: &mut Group, mut opened: Event, Stamped { stamp, counts }: &Stamped, wall_ms: u64) -> Event {
+    let is_message = opened.kind == EventKind::Message;
+    let mut note = HistoryNote::of_time(opened.time_ms, stamp, wall_ms);
+    if note.false_time_ms.is_some() {
+        opened.time_ms = stamp.device_ms;
+    }
+    note.missing = group.seen_posts.opened(&opened, stamp, *counts, is_message).try_into().unwrap_or(u32::MAX);
+    if is_message && note != HistoryNote::default() {
+        group.notes.add(opened.seq, note);
+    }
+    opened
+}
+
 impl Keyring {
-    /// Reads the event after the cursor. `own` is its post, if the outbox has it.
+    /// Reads the event after the cursor. `own` is its post, if the outbox has it. `timer_s` is the
+    /// conversation's timer, as the user sees it.
     pub(crate) fn read(
         &mut self,
         id: ConversationId,
         event: &Event,
         own: Option<(Post, Option<PostTag>)>,
         now_ms: u64,
+        timer_s: Option<u64>,
     ) -> Reading {
         if event.kind == EventKind::Commit {
             return self.read_commit(id, event, now_ms);
         }
-        if !event.kind.is_encrypted() || event.content_type == ContentType::Erased {
+        if !event.kind.is_encrypted() {
             return Reading::Unchanged;
+        }
+        let shortest_s = timer_s.unwrap_or(RETENTION_S).min(RETENTION_S);
+        if event.content_type == ContentType::Erased {
+            return if self.has_keys() { read_erased(self.group(id), event, shortest_s) } else { Reading::Unchanged };
         }
         if event.content_type != ContentType::Mls {
             let is_forged = self.forbids_plain(id, event.seq);
@@ -69,15 +116,34 @@ impl Keyring {
         }
         // MLS cannot open own messages.
         let opened = own.and_then(|(post, target)| plaintext::opened(event, post, target));
-        Reading::Stores(match opened.map_or_else(|| self.open(id, event), Ok) {
-            Ok(opened) if self.is_repeat(id, &opened) => plaintext::hidden(event),
-            Ok(opened) => plaintext::dated(opened, now_ms.max(self.wall_ms)),
-            Err(instead) => *instead,
+        let stored = opened.map_or_else(|| self.open(id, event, shortest_s), |own| Ok((own, None)));
+        let wall_ms = self.wall_ms;
+        let group = self.group(id);
+        Reading::Stores(match stored {
+            Ok((opened, stamped)) if group.is_repeat(&opened) => {
+                if let Some(Stamped { stamp, counts }) = stamped {
+                    group.seen_posts.opened(&opened, &stamp, counts, false);
+                }
+                plaintext::hidden(event)
+            }
+            Ok((opened, None)) => plaintext::dated(opened, now_ms.max(wall_ms)),
+            Ok((opened, Some(stamp))) => plaintext::dated(checked(group, opened, &stamp, wall_ms), now_ms.max(wall_ms)),
+            Err(instead) => {
+                if instead.kind == EventKind::Message || event.kind != EventKind::Message {
+                    group.seen_posts.unopened(event, has_line(&instead, shortest_s));
+                }
+                *instead
+            }
         })
     }
 
-    /// Returns the opened event, or else the one that the store gets.
-    fn open(&mut self, id: ConversationId, event: &Event) -> Result<Event, Box<Event>> {
+    /// Returns the opened event and its stamp, or else the event that the store gets.
+    fn open(
+        &mut self,
+        id: ConversationId,
+        event: &Event,
+        shortest_s: u64,
+    ) -> Result<(Event, Option<Stamped>), Box<Event>> {
         let (me, has_keys) = (self.account, self.own.is_some());
         let is_own = (event.author, event.device) == (me, self.device);
         let group = self.group(id);
@@ -85,6 +151,9 @@ impl Keyring {
         if is_own || (group.leaf.is_none() && broken_by.is_none()) {
             group.is_suspect |= has_keys && !is_own;
             let is_first = !std::mem::replace(&mut group.has_marker, true);
+            if !is_own {
+                group.seen_posts.honest_gap();
+            }
             let marker = EncryptionNotice::BeforeDevice.encode();
             return Err(Box::new(plaintext::noted(event, if is_first { marker } else { Bytes::new() })));
         }
@@ -92,20 +161,41 @@ impl Keyring {
             group.is_suspect = true;
             return Err(Box::new(plaintext::unreadable(event, broken_by)));
         }
-        let opened = self.mls.open(id, event.author, &event.body).ok().and_then(plaintext::decode);
-        let opened = opened.and_then(|(post, target)| plaintext::opened(event, post, target));
+        let unreadable = || Box::new(plaintext::unreadable(event, None));
+        let plaintext = self.mls.open(id, event.author, &event.body).ok();
+        let (post, target, stamp) = plaintext.and_then(plaintext::decode).ok_or_else(unreadable)?;
+        let counts = PostCounts::of(&post);
+        let shortest_s = post.extensions.expires_s().unwrap_or(shortest_s).min(shortest_s);
+        let opened = plaintext::opened(event, post, target).ok_or_else(unreadable)?;
         self.recall_readers(id);
         let has_left = self.audiences.get(&id).is_some_and(|audience| audience.departed.0.contains(&event.author));
-        let opened = match opened {
-            Some(opened) if !has_left && !self.is_stranger(id, event.author) => opened,
-            _ => return Err(Box::new(plaintext::unreadable(event, None))),
-        };
+        if has_left || self.is_stranger(id, event.author) {
+            return Err(unreadable());
+        }
         if self.has_news(id) {
             // The server has left no seq for the notice, which an honest one never does.
             let notice = plaintext::noted(event, self.take_notice(id, event.seq));
             return Err(Box::new(Event { crypto_epoch: 0, ..notice }));
         }
-        Ok(if self.is_doubted(id, event.author) { unverified(opened) } else { opened })
+        if event.author != me {
+            self.group(id).seen_posts.last_opened = event.seq;
+        }
+        // A message that the server lets expire too early counts as missing.
+        let is_cut = event.kind == EventKind::Message && !lasts(&opened, shortest_s);
+        let stamped = if is_cut { None } else { stamp.map(|stamp| Stamped { stamp, counts }) };
+        Ok((if self.is_doubted(id, event.author) { unverified(opened) } else { opened }, stamped))
+    }
+
+    /// Notes that the cursor passes an unavailable range.
+    pub(crate) fn range_passed(&mut self, id: ConversationId, reason: UnavailableReason, is_blocked: bool) {
+        let peer = self.audiences.get(&id).and_then(|audience| audience.peer);
+        let blocked_at = peer.and_then(|peer| self.actions.last(id, peer)?.head);
+        let seen = &mut self.group(id).seen_posts;
+        if reason != UnavailableReason::Hidden || is_blocked || blocked_at >= Some(seen.last_opened) {
+            seen.honest_gap();
+        } else {
+            seen.unexplained_gap();
+        }
     }
 
     /// Returns the event with the notice about the commits that a range hides, if there are news.
@@ -113,23 +203,6 @@ impl Keyring {
         let group = self.groups.get(&id).filter(|group| (range.from..=range.to).contains(&group.last.seq))?;
         let (last, message_id) = (group.last, MessageId(group.epoch));
         self.has_news(id).then(|| plaintext::hidden_commit(last, message_id, now_ms, self.take_notice(id, last.seq)))
-    }
-
-    /// Returns whether an author has recently posted this tag, and remembers it. A server could
-    /// make a device seal a post twice.
-    fn is_repeat(&mut self, id: ConversationId, event: &Event) -> bool {
-        let Some(tag) = event.extensions.tag() else { return false };
-        let hash = event.author.0 ^ u64::from_le_bytes(std::array::from_fn(|at| tag.0[at] ^ tag.0[at + 8]));
-        let group = self.group(id);
-        let (tags, seqs) = (&mut group.tags.0, &mut group.tag_seqs.0);
-        if tags.contains(&hash) {
-            return true;
-        }
-        tags.push(hash);
-        seqs.push(event.seq);
-        tags.drain(..tags.len().saturating_sub(TAGS));
-        seqs.drain(..seqs.len().saturating_sub(TAGS));
-        false
     }
 
     fn read_commit(&mut self, id: ConversationId, event: &Event, now_ms: u64) -> Reading {
@@ -201,9 +274,12 @@ impl Keyring {
                     (group.renewed_ms, group.renewed_wall_ms) = (now_ms, Some(wall_ms));
                     group.has_marker &= way == Way::Merge && was_member;
                 }
+                if let Some(record) = &commit.record {
+                    group.seen_posts.epoch_began(record.info.previous);
+                }
                 self.announce(id, &tree.leaves);
                 if way == Way::Merge {
-                    self.find_without_device(id, true);
+                    self.audience(id).find_without_device(true);
                 }
             }
             Ok(None) => group.is_suspect |= was_member,

@@ -14,6 +14,7 @@ use rove_protocol::message::{
 
 use super::group::{Group, Pending};
 use super::{Keyring, MlsError, PublicKey, plaintext};
+use crate::outbox::LocalId;
 
 /// The next step after a look at the roster of the device's epoch.
 #[derive(Debug)]
@@ -76,9 +77,21 @@ impl Keyring {
     }
 
     /// Returns the epoch and the body of an encrypted post.
-    pub(crate) fn seal(&mut self, id: ConversationId, post: &Post, target: Option<PostTag>) -> Option<(u64, Bytes)> {
+    pub(crate) fn seal(
+        &mut self,
+        id: ConversationId,
+        local: LocalId,
+        post: &Post,
+        target: Option<PostTag>,
+        now_ms: u64,
+    ) -> Option<(u64, Bytes)> {
         let signer = self.signer()?;
-        let sealed = self.mls.seal(id, &signer, &plaintext::encode(post, target));
+        let group = self.group(id);
+        group.own_posts.set_leaf(group.leaf, group.epoch);
+        let mut stamp = group.own_posts.stamp(signer.device, local, post);
+        stamp.device_ms = self.wall_ms;
+        stamp.server_ms = now_ms;
+        let sealed = self.mls.seal(id, &signer, &plaintext::encode(post, target, &stamp));
         self.accept_readers(id, None);
         let group = self.group(id);
         let Ok(body) = sealed else {
@@ -87,11 +100,6 @@ impl Keyring {
         };
         group.sealed += 1;
         Some((group.epoch, body))
-    }
-
-    /// Handles `WrongEpoch` for a post.
-    pub(crate) fn post_refused(&mut self, id: ConversationId) {
-        self.group(id).is_compared = false;
     }
 
     /// Decides by the roster of the device's epoch. `posts`: a post waits.
@@ -157,7 +165,7 @@ impl Keyring {
     fn compared(&mut self, id: ConversationId) {
         let group = self.group(id);
         (group.is_compared, group.is_fresh) = (true, true);
-        self.find_without_device(id, false);
+        self.audience(id).find_without_device(false);
     }
 
     /// Makes the commit of a plan, unless it is useless. It skips invalid packages.
@@ -208,13 +216,5 @@ impl Keyring {
     pub(crate) fn pending(&self, id: ConversationId) -> Option<(&Bytes, bool)> {
         let pending = self.groups.get(&id)?.pending.as_ref()?;
         Some((&pending.request, self.is_stored(pending.change)))
-    }
-
-    /// Notes that the server has refused the commit. An earlier attempt may still be in the log, so
-    /// only the next roster ends it.
-    pub(crate) fn commit_refused(&mut self, id: ConversationId) {
-        if let Some(pending) = self.groups.get_mut(&id).and_then(|group| group.pending.as_mut()) {
-            pending.is_refused = true;
-        }
     }
 }

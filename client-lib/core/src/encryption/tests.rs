@@ -2,6 +2,7 @@
 
 mod clocks;
 mod commits;
+mod history;
 mod readers;
 
 use bytes::Bytes;
@@ -15,7 +16,7 @@ use rove_protocol::registry::{ContentType, EventKind, PostExtension};
 
 use super::{Check, Committed, EncryptionNotice, EncryptionStatus, Keyring, Plan, Reading, Rules, Secret, Wish};
 use crate::event_facts::{has_timer, without_facts};
-use crate::messages::timeline::{self, Source};
+use crate::messages::timeline::{self, LocalId, Source};
 
 const ROOM: ConversationId = ConversationId([7; 16]);
 const WRITER: WriterId = WriterId([1; 16]);
@@ -78,7 +79,8 @@ impl Device {
     }
 
     fn seal(&mut self, seq: u64, post: &Post, target: Option<PostTag>) -> Event {
-        let (crypto_epoch, body) = self.keyring.seal(self.room, post, target).unwrap();
+        let (crypto_epoch, body) =
+            self.keyring.seal(self.room, LocalId(seq), post, target, self.keyring.wall_ms).unwrap();
         self.event(seq, Post { content_type: ContentType::Mls, crypto_epoch, body, ..post.clone() })
     }
 
@@ -107,7 +109,7 @@ impl Device {
     }
 
     fn read(&mut self, event: &Event) -> Event {
-        match self.keyring.read(self.room, event, None, NOW_MS) {
+        match self.keyring.read(self.room, event, None, NOW_MS, None) {
             Reading::Stores(stored) => stored,
             Reading::Unchanged => event.clone(),
             Reading::Fetches => panic!("a commit is missing"),

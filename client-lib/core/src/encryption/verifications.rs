@@ -106,7 +106,7 @@ impl Keyring {
                 && (is_newer || self.names.handle_of(decision.account).is_none())
                 && self.names.owner(handle).is_none_or(|owner| rank(self.decision(owner)) < rank(*decision))
             {
-                self.move_handle(decision.account, handle);
+                self.names.move_handle(decision.account, handle);
             }
         }
         for action in &theirs.actions.0 {

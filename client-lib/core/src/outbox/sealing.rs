@@ -11,7 +11,7 @@ use rove_protocol::message::{Event, Post};
 use rove_protocol::registry::ErrorCode;
 
 use super::post_state::SealedBody;
-use super::{Change, Effects, Entry, Outbox, Outcome};
+use super::{Change, Effects, Entry, LocalId, Outbox, Outcome};
 
 /// Whether the texts of a conversation may be sent as they are.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -36,8 +36,9 @@ impl Outbox {
     }
 
     /// Returns the plain form of the post that gets the next number, if it has to be sealed.
-    pub(crate) fn next_to_seal(&self) -> Option<Post> {
-        self.index_to_seal().map(|index| self.entries[index].item.plain_post(PostNo(1)))
+    pub(crate) fn next_to_seal(&self) -> Option<(LocalId, Post)> {
+        let item = &self.entries[self.index_to_seal()?].item;
+        Some((item.local, item.plain_post(PostNo(1))))
     }
 
     /// Lets the post of [`Outbox::next_to_seal`] disappear after these seconds at the latest.
@@ -122,7 +123,7 @@ mod tests {
     use rove_protocol::registry::EventKind;
 
     use super::*;
-    use crate::outbox::{Draft, LocalId};
+    use crate::outbox::Draft;
 
     #[test]
     fn a_deletion_gets_its_number_when_earlier_texts_are_answered() {

@@ -1,9 +1,10 @@
 //! The server brings in a reader, and tries to keep that from the user.
 
-use rove_protocol::message::Unavailable;
-use rove_protocol::registry::UnavailableReason;
+use rove_protocol::message::{MemberChange, Unavailable};
+use rove_protocol::registry::{Role, UnavailableReason};
 
 use super::*;
+use crate::archive::Contents;
 use crate::encryption::{Protection, received};
 
 const ALICE: AccountId = AccountId(1);
@@ -19,7 +20,7 @@ fn changed(account: AccountId) -> EncryptionNotice {
 }
 
 /// Starts the device again from its rows, which it has not stored before.
-fn restart(device: &mut Device) {
+pub(super) fn restart(device: &mut Device) {
     let rows = device.keyring.take_change().unwrap().0.into_iter().filter_map(|(key, value)| Some((key, value?)));
     let LeafInfo { account, device: id, .. } = device.leaf();
     device.keyring = Keyring::load(Box::new(OpenMls::new()), Rules::default(), rows.collect()).unwrap();
@@ -78,7 +79,7 @@ fn neither_a_deletion_nor_a_restore_removes_a_warning() {
 #[test]
 fn a_member_that_returns_is_no_news_unless_it_was_removed() {
     let (mut alice, bob) = pair();
-    alice.keyring.set_members(ROOM, vec![ALICE, BOB]);
+    alice.keyring.audiences.entry(ROOM).or_default().members = vec![ALICE, BOB];
     alice.commit(3, &[]);
     assert_eq!(alice.notice(3), Some(EncryptionNotice::NoDevice { accounts: vec![BOB] }));
     assert_eq!(alice.keyring.readers(ROOM).without_device, [BOB]);
@@ -108,7 +109,7 @@ fn posts_in_a_verified_group_wait_for_a_word_about_a_new_reader() {
         let ((mut alice, bob), eve) = (pair(), Device::new(9, 9, 9));
         alice.keyring.verify(BOB, Some(bob.put.identity));
         alice.keyring.asks_about_readers = asks;
-        alice.keyring.chosen(ROOM, is_chosen.then_some(EVE).into_iter(), false);
+        alice.keyring.audience(ROOM).chosen(is_chosen.then_some(EVE).into_iter(), false);
         alice.commit(3, &[&eve, &bob][..=usize::from(keeps_bob)]);
         let notice = if is_chosen { EncryptionNotice::Invited { accounts: vec![EVE] } } else { entered(EVE) };
         assert_eq!(alice.notice(3), Some(notice));
@@ -171,7 +172,7 @@ fn the_server_can_neither_forge_nor_undo_a_shared_verification() {
 fn a_first_tree_warns_of_an_account_that_the_timeline_lacks() {
     let (mut alice, bob) = (Device::new(1, 1, 1), Device::new(2, 2, 2));
     alice.keyring.verify(BOB, Some(bob.put.identity));
-    alice.keyring.listed(ROOM, [ALICE, BOB].into_iter(), true);
+    alice.keyring.audience(ROOM).listed([ALICE, BOB].into_iter(), true);
     alice.commit(2, &[&bob, &Device::new(9, 9, 9)]);
     assert!(alice.notice(2).unwrap().is_warning());
     assert_eq!(alice.keyring.readers(ROOM).unaccepted, [EVE]);
@@ -192,4 +193,44 @@ fn a_post_that_waits_for_two_false_identities_writes_nothing() {
     alice.notice(3);
     alice.keyring.take_change();
     assert!(!alice.keyring.may_seal(ROOM, NOW_MS) && alice.keyring.take_change().is_none());
+}
+
+#[test]
+fn rove_14_8_9_an_invitation_on_another_device_is_no_warning_once() {
+    let (mut laptop, bob) = pair();
+    let mut phone = Device::new(1, 3, 1).keyring;
+    let mut eve = Device::new(9, 9, 9);
+    phone.note_action(ROOM, EVE, Some(Seq(2)));
+    let record = phone.merge_verifications(&[], [0; 12]).unwrap();
+    assert_eq!(laptop.keyring.merge_verifications(&record, [1; 12]), None);
+    restart(&mut laptop);
+    let commit = laptop.commit(4, &[&bob, &eve]);
+    assert_eq!(laptop.notice(4), Some(EncryptionNotice::Invited { accounts: vec![EVE] }));
+
+    eve.apply(4, laptop.leaf(), &commit);
+    let removal = [MemberChange { account: EVE, role: Role::None }];
+    laptop.keyring.members_changed(ROOM, &bob.event(5, text(0, "")), &removal);
+    assert_eq!(laptop.shows(&eve.seal(6, &text(1, "still here"), None)), FORGED);
+    laptop.commit(7, &[&bob, &eve]);
+    assert_eq!(laptop.notice(7), Some(entered(EVE)));
+}
+
+#[test]
+fn the_handle_of_a_verified_account_reaches_the_other_devices() {
+    let mut phone = Device::new(1, 1, 1).keyring;
+    let bob = phone.name_hash("bob").unwrap();
+    phone.verify(BOB, Some([2; 32]));
+    phone.names.pin_handle(BOB, bob);
+    let contents = Contents { shared: phone.shared().unwrap(), recovery: None, archive: None, renewal: None };
+    for by_vault in [true, false] {
+        let mut laptop = Device::new(1, 2, 1);
+        laptop.keyring.names.pin_handle(EVE, bob);
+        if by_vault {
+            laptop.keyring.adopt_pins(&Contents::decode(contents.encode().into()).unwrap().shared);
+        } else {
+            laptop.keyring.merge_verifications(&phone.merge_verifications(&[], [0; 12]).unwrap(), [1; 12]);
+        }
+        restart(&mut laptop);
+        assert_eq!((laptop.keyring.names.owner(bob), laptop.keyring.names.handle_of(EVE)), (Some(BOB), None));
+    }
 }

@@ -5,7 +5,7 @@
 //! `otto#1234`. So all code that compares handles finds the account that the user means.
 
 use bytes::Bytes;
-use rove_protocol::ids::AccountId;
+use rove_protocol::ids::{AccountId, ConversationId};
 use rove_protocol::message::{Accounts, Body, FoundPeople, Profiles};
 use rove_protocol::registry::Method;
 use rove_protocol::wire::List;
@@ -34,7 +34,11 @@ pub(crate) fn pinned_account(table: &Table, handle: &str) -> Option<AccountId> {
 fn corrected(table: &mut Table, account: AccountId, handle: &str) -> Option<String> {
     let named = claimed_handle(handle);
     let named_hash = hash(table, named)?;
-    table.keyring_mut()?.pin_handle(account, named_hash);
+    let has_encrypted_direct = table.opens(ConversationId::direct(table.me.account, account));
+    let keyring = table.keyring_mut()?;
+    if has_encrypted_direct || keyring.pin_of(account).is_some() {
+        keyring.names.pin_handle(account, named_hash);
+    }
     let names = &table.keyring()?.names;
     let pinned = names.handle_of(account);
     let is_true = pinned.map_or(names.owner(named_hash).is_none(), |pinned| pinned == named_hash);
@@ -124,7 +128,7 @@ pub(crate) fn confirm(table: &mut Table, account: AccountId) -> Option<()> {
     let handle = hash(table, claimed_handle(&table.profiles.names().get(&account)?.handle))?;
     let keyring = table.keyring_mut()?;
     if keyring.names.handle_of(account).is_none() {
-        keyring.move_handle(account, handle);
+        keyring.names.move_handle(account, handle);
     }
     Some(())
 }

@@ -18,7 +18,6 @@
 //! | `profiles`, `own` | the names and the presence of accounts; own messages by tag |
 //! | `witness`, `opened_texts` | the device's own record of plain and unverified messages |
 //! | `handles` | which account a handle means |
-//! | `witness` | the device's own record of plain and unverified messages |
 //! | `timer` | the timer of an encrypted conversation, as the user has seen it |
 //! | `view`, `mentions` | items and summaries, as the app sees them |
 //! | `selection`, `backdated` | the conversations of a list; the place of imported ones |

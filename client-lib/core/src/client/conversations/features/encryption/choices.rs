@@ -8,6 +8,7 @@ use rove_protocol::message::{
     MembersChanged, Settings,
 };
 use rove_protocol::registry::{ConversationKind, EventKind, Method, Role, Setting};
+use rove_text::name_key;
 
 use super::WITH_ENCRYPTION;
 use super::streams::keyring_for;
@@ -35,13 +36,22 @@ fn group_title(base: &Base, id: ConversationId) -> Option<String> {
     (row.kind != ConversationKind::Direct).then(|| row.title.clone())
 }
 
+fn move_title(base: &mut Base, title: &str, group: Option<ConversationId>) -> Option<()> {
+    let keyring = base.table.keyring_mut()?;
+    keyring.name_hash(&name_key(title)).map(|title| keyring.names.move_title(title, group))
+}
+
+fn pin_first_title(base: &mut Base, title: &str, id: ConversationId) -> Option<()> {
+    let keyring = base.table.keyring_mut()?;
+    keyring.name_hash(&name_key(title)).map(|title| keyring.names.pin_first_title(title, id))
+}
+
 /// Notes that the user writes to a group, and so means it by its present title.
 pub(super) fn post_queued(base: &mut Base, id: ConversationId) -> Option<()> {
     base.table.keyring().filter(|keyring| keyring.has_keys())?;
     let title = group_title(base, id)?;
     let group = base.table.opens(id).then_some(id);
-    base.table.keyring_mut()?.move_title(&title, group);
-    Some(())
+    move_title(base, &title, group)
 }
 
 /// Notes the beginning or the end of a block, which hides events of the direct conversation.
@@ -73,15 +83,15 @@ pub(crate) fn request_accepted(io: &mut Io, base: &mut Base, asked: &Asked, resp
     match asked.method {
         Method::CreateGroup => {
             let create = CreateGroup::decode_body(asked.body.clone()).ok()?;
-            base.table.keyring_mut()?.move_title(&create.title, None);
+            move_title(base, &create.title, None);
         }
         Method::CreateGroupWith => {
             let create = CreateGroupWith::decode_body(asked.body.clone()).ok()?;
             let id = ConversationInfo::decode_body(response.clone()).ok()?.conversation;
-            base.table.keyring_mut()?.move_title(&create.title, create.is_encrypted.then_some(id));
+            move_title(base, &create.title, create.is_encrypted.then_some(id));
             if create.is_encrypted {
                 base.table.set_encrypted(id, true);
-                base.table.keyring_mut()?.chosen(id, create.members.iter().map(|member| member.account), true);
+                base.table.keyring_mut()?.audience(id).chosen(create.members.iter().map(|member| member.account), true);
             }
         }
         Method::ChangeMembers => {
@@ -91,7 +101,7 @@ pub(crate) fn request_accepted(io: &mut Io, base: &mut Base, asked: &Asked, resp
             for change in changes.iter() {
                 match change.role {
                     Role::None => keyring.left(conversation, change.account),
-                    _ => keyring.chosen(conversation, [change.account].into_iter(), false),
+                    _ => keyring.audience(conversation).chosen([change.account].into_iter(), false),
                 }
             }
         }
@@ -132,14 +142,14 @@ pub(super) fn event_shown(io: &mut Io, base: &mut Base, id: ConversationId, even
         timer::set(&mut base.table, id, event.seq, seconds);
     } else if event.kind == EventKind::Created && base.table.opens(id) {
         let Created { title, members, .. } = Created::decode_body(event.body.clone()).ok()?;
-        base.table.keyring_mut()?.pin_first_title(id, &title);
-        base.table.keyring_mut()?.listed(id, members.iter().map(|member| member.account), true);
+        pin_first_title(base, &title, id);
+        base.table.keyring_mut()?.audience(id).listed(members.iter().map(|member| member.account), true);
     } else if event.kind == EventKind::MembersChanged && base.table.opens(id) {
         let MembersChanged { changes } = MembersChanged::decode_body(event.body.clone()).ok()?;
         base.table.keyring_mut()?.members_changed(id, event, &changes.into_vec());
     } else if event.kind == EventKind::Commit {
         let title = group_title(base, id)?;
-        base.table.keyring_mut()?.pin_first_title(id, &title);
+        pin_first_title(base, &title, id);
     }
     Some(())
 }

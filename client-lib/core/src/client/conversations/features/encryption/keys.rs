@@ -276,7 +276,7 @@ impl Encryption {
 
     fn keys_checked(&mut self, io: &mut Io, base: &mut Base) {
         let (status, now_ms) = (base.table.encryption_status(), base.exchange.time_ms(io));
-        let every_ms = base.table.keyring().map(Keyring::rules).map_or(u64::MAX, |rules| rules.check_every_ms);
+        let every_ms = base.table.keyring().map_or(u64::MAX, |keyring| keyring.rules.check_every_ms);
         let keys = &mut self.keys;
         (keys.is_checked, keys.checked_ms, keys.forgets_after) = (true, now_ms, Some(now_ms));
         keys.due_ms = keys.due_ms.min(io.now_ms().saturating_add(every_ms));

@@ -123,7 +123,9 @@ impl Feature for Encryption {
     fn changed(&mut self, io: &mut Io, base: &mut Base, id: ConversationId, changed: &Changed) {
         match *changed {
             Changed::Row => self.want_stream(base, id),
-            Changed::Outbox(_) => {
+            Changed::Unavailable(range) => _ = reading::range_passed(base, id, range.reason),
+            Changed::Outbox(ref outcomes) => {
+                sending::posts_answered(base, id, outcomes);
                 streams::note_queue(base, id);
                 self.want_stream(base, id);
             }

@@ -7,15 +7,18 @@
 use bytes::Bytes;
 use rove_protocol::ids::{ConversationId, Seq};
 use rove_protocol::message::{Body as _, CommitRecord, Event, FoundCommit, FoundWelcome, Response, Unavailable};
-use rove_protocol::registry::{ContentType, ErrorCode, EventKind, Method, Setting, UnavailableReason};
+use rove_protocol::registry::{
+    ContentType, ConversationKind, ErrorCode, EventKind, Method, Setting, UnavailableReason,
+};
 
 use super::Encryption;
 use super::asking::{Fetch, Goal};
 use super::streams::keyring_for;
 use super::verifications::{WITH_VERIFICATIONS, take_record};
 use crate::client::conversations::base::Base;
-use crate::client::conversations::table::{Conversation, witness};
+use crate::client::conversations::table::{Conversation, timer, witness};
 use crate::client::io::Io;
+use crate::conversation::consent::Standing;
 use crate::encryption::{Committed, EncryptionNotice, Keyring, Protection, Reading, is_plain_text, unreadable};
 use crate::event_facts::received;
 use crate::messages::timeline;
@@ -37,9 +40,8 @@ impl Encryption {
         if !base.table.opens(id) {
             return Some(witness::without_keys(&mut base.table, id, event));
         }
-        let may_be_invitation =
-            event.kind == EventKind::Commit && base.table.keyring().is_some_and(|keys| keys.awaits_invitation(id));
-        if may_be_invitation && self.awaits_actions(io, base, id) {
+        let may_be_invitation = base.table.keyring()?.audiences.get(&id).is_some_and(|it| it.awaits_invitation);
+        if event.kind == EventKind::Commit && may_be_invitation && self.awaits_actions(io, base, id) {
             return None;
         }
         let event = received(event);
@@ -50,9 +52,10 @@ impl Encryption {
         let (me, now_ms) = (base.table.me().account, base.exchange.time_ms(io));
         let is_own = event.author == me && event.content_type == ContentType::Mls;
         let own = base.table.get(id).filter(|_| is_own).and_then(|conv| conv.outbox.plain_post_of(&event));
+        let timer_s = base.table.get(id).and_then(timer::seconds);
         let keyring = keyring_for(io, base, id)?;
         let epoch = keyring.epoch(id);
-        let reading = keyring.read(id, &event, own, now_ms);
+        let reading = keyring.read(id, &event, own, now_ms, timer_s);
         if keyring.epoch(id) != epoch {
             self.epoch_changed(io, base, id);
         }
@@ -92,6 +95,9 @@ impl Encryption {
         id: ConversationId,
         range: &Unavailable,
     ) -> bool {
+        if base.table.opens(id) && may_hide_block(base, id, range) && self.awaits_actions(io, base, id) {
+            return true;
+        }
         let is_unread = |keyring: &Keyring| keyring.has_keys() && keyring.followed(id) < range.to;
         let hides = base.table.opens(id)
             && range.reason != UnavailableReason::NotMember
@@ -104,7 +110,7 @@ impl Encryption {
 
     /// Asks where to begin a long log. Returns whether the stream has to wait for the answer.
     pub(crate) fn seeks_welcome(&mut self, io: &mut Io, base: &mut Base, id: ConversationId, head: Seq) -> bool {
-        let seeks = base.table.keyring().is_some_and(|keyring| head.0 > keyring.rules().short_log)
+        let seeks = base.table.keyring().is_some_and(|keyring| head.0 > keyring.rules.short_log)
             && base.table.get(id).is_some_and(Conversation::may_start_anywhere)
             && !self.started.contains(&id);
         if seeks {
@@ -194,7 +200,7 @@ impl Encryption {
         let keyring = keyring_for(io, base, id)?;
         let epoch = keyring.epoch(id);
         match fetch.goal {
-            Goal::Commits(until) if found.seq == Seq(0) => keyring.pass(id, until),
+            Goal::Commits(until) if found.seq == Seq(0) => keyring.group(id).pass(until),
             Goal::Epoch(newest) if found.seq == Seq(0) => keyring.jump_to(id, newest),
             Goal::Commits(until) if found.seq > until => return None,
             _ if found.seq <= fetch.cursor.max(keyring.followed(id)) || found.bytes.is_empty() => return None,
@@ -214,7 +220,7 @@ impl Encryption {
                 fetch.method = Method::FetchCommit;
                 let FoundCommit { seq, message_id, author, device, .. } = *found;
                 if message_id.0 == epoch {
-                    keyring.pass(id, seq);
+                    keyring.group(id).pass(seq);
                 } else {
                     keyring.apply(id, &Committed { seq, message_id, author, device, record }, now_ms);
                 }
@@ -240,6 +246,24 @@ impl Encryption {
             self.target.forget();
         }
     }
+}
+
+fn is_blocked(conv: &Conversation) -> bool {
+    matches!(conv.row.standing, Standing::Blocked(_))
+}
+
+/// Returns whether a block that has ended may be the reason for a range.
+fn may_hide_block(base: &Base, id: ConversationId, range: &Unavailable) -> bool {
+    range.reason == UnavailableReason::Hidden
+        && base.table.get(id).is_some_and(|conv| conv.row.kind == ConversationKind::Direct && !is_blocked(conv))
+}
+
+/// Handles a range that the log has got.
+pub(super) fn range_passed(base: &mut Base, id: ConversationId, reason: UnavailableReason) -> Option<()> {
+    let conv = base.table.get(id).filter(|conv| conv.is_encrypted())?;
+    let is_blocked = conv.row.kind == ConversationKind::Direct && is_blocked(conv);
+    base.table.keyring_mut().filter(|keyring| keyring.has_keys())?.range_passed(id, reason, is_blocked);
+    Some(())
 }
 
 /// Appends the range after the cursor up to the notice about the commits that it hides, if any.

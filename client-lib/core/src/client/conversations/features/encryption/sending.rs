@@ -24,7 +24,7 @@ use crate::client::io::{Io, ReadTicket};
 use crate::client::{Query, Rows};
 use crate::encryption::{Draw, EncryptionStatus, IS_BUILT, Plan, Protection, needs_target};
 use crate::error::Error;
-use crate::outbox::Effects;
+use crate::outbox::{Effects, LocalId, Outcome};
 
 /// Limit of the leaves of a roster.
 const LEAVES: usize = limits::ENCRYPTED_MEMBERS as usize * limits::LEAVES;
@@ -101,7 +101,7 @@ impl Encryption {
     fn seal_posts(&mut self, io: &mut Io, base: &mut Base, feeds: &Feeds, id: ConversationId) {
         let (now_ms, mut effects) = (base.exchange.time_ms(io), Effects::default());
         base.table.outbox(id).number(&mut effects);
-        while let Some(post) = base.table.outbox(id).next_to_seal() {
+        while let Some((local, post)) = base.table.outbox(id).next_to_seal() {
             let epoch = base.table.keyring().map(|keyring| keyring.epoch(id));
             if epoch.is_some_and(|epoch| base.table.outbox(id).has_other_epoch(epoch)) {
                 break;
@@ -123,7 +123,8 @@ impl Encryption {
             }
             let Ok(meant) = self.target_of(io, base, feeds, id, &post) else { break };
             let post = base.table.outbox(id).limit_lifetime(post, timer_s.or(meant.expires_s));
-            let Some((epoch, body)) = base.table.keyring_mut().and_then(|keyring| keyring.seal(id, &post, meant.tag))
+            let Some((epoch, body)) =
+                base.table.keyring_mut().and_then(|keyring| keyring.seal(id, local, &post, meant.tag, now_ms))
             else {
                 break;
             };
@@ -319,7 +320,7 @@ impl Encryption {
             return self.rest(io, base, id, response.retry_after_ms);
         }
         if let Some(keyring) = base.table.keyring_mut().filter(|_| matches!(step, Step::Sending(_))) {
-            keyring.commit_refused(id);
+            keyring.group(id).commit_refused();
         }
         let is_direct = base.table.get_or_add(id).row.kind == ConversationKind::Direct;
         match (step, code) {
@@ -386,7 +387,7 @@ impl Encryption {
             return;
         }
         let Some(keyring) = keyring_for(io, base, id) else { return };
-        keyring.set_members(id, members);
+        keyring.audiences.entry(id).or_default().members = members;
         let plan = keyring.plan(id, roster, posts, now_ms);
         if let Some(at_ms) = self.backoff.planned(id, matches!(plan, Plan::Send | Plan::Claim(_)), io.now_ms()) {
             io.wake_at(at_ms);
@@ -454,10 +455,19 @@ fn refuse_unsealed(io: &mut Io, base: &mut Base, id: ConversationId, code: Error
     }
 }
 
+/// Counts the sealed posts that the server has accepted.
+pub(super) fn posts_answered(base: &mut Base, id: ConversationId, outcomes: &[(LocalId, Outcome)]) {
+    if let Some(keyring) = base.table.keyring_mut().filter(|keyring| keyring.groups.contains_key(&id)) {
+        for &(local, outcome) in outcomes {
+            keyring.group(id).own_posts.answered(local, outcome);
+        }
+    }
+}
+
 /// Handles `WrongEpoch` for a post.
 pub(crate) fn wrong_epoch(base: &mut Base, id: ConversationId) {
     base.table.set_encrypted(id, true);
     if let Some(keyring) = base.table.keyring_mut() {
-        keyring.post_refused(id);
+        keyring.group(id).post_refused();
     }
 }

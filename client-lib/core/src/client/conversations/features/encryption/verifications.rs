@@ -86,7 +86,7 @@ impl Sharing {
             Step::Idle => {
                 let number = io.next_id();
                 (self.step, self.due_ms) =
-                    (Step::Asking(number), io.now_ms().saturating_add(keyring.rules().check_every_ms));
+                    (Step::Asking(number), io.now_ms().saturating_add(keyring.rules.check_every_ms));
                 ask_for(base, Job::Verifications(number), Method::GetVerifications, &GetVerifications::new());
             }
             Step::Sealed(version, record) if is_checked => {
