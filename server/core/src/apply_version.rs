@@ -120,6 +120,9 @@ pub const WITH_FAMILY_ROWS: u16 = 10;
 /// of its repeat.
 pub const WITH_GUARDED_SECRETS: u16 = 11;
 
+/// The first apply version in which a conversation's row names its last notice.
+pub const WITH_LAST_NOTICE: u16 = 11;
+
 /// The first apply version in which a post carries only the extensions and types of its kind.
 pub const WITH_KIND_ROWS: u16 = 11;
 

@@ -48,6 +48,11 @@ impl Marks {
         self.proposed = self.proposed.max(read);
     }
 
+    /// Notes that the last proposal has had no effect. The next turn repeats it.
+    pub fn proposal_lost(&mut self) {
+        self.proposed = Seq(0);
+    }
+
     /// Returns the time of the next turn, if anything waits for it.
     pub fn next_turn_ms(&self, now_ms: u64) -> Option<u64> {
         let waits = self.read > self.proposed || self.delivered > self.shown;

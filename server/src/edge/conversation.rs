@@ -94,6 +94,8 @@ struct Shell<'a> {
     check: Work<FileCheck>,
     questions: Questions,
     turn: Option<Pin<Box<Sleep>>>,
+    /// The last read position that was proposed, until it has its outcome.
+    mark: Option<Ticket>,
     opened: Instant,
     /// When each unanswered post was read, oldest first.
     received: VecDeque<std::time::Instant>,
@@ -120,6 +122,7 @@ impl<'a> Stream<'a> {
             check: None,
             questions: None,
             turn: None,
+            mark: None,
             opened: Instant::now(),
             received: VecDeque::new(),
         };
@@ -171,6 +174,9 @@ impl<'a> Stream<'a> {
                 // Cannot fail: `shell.live` owns the sender. An event and its answer share a write.
                 _ = changed.changed(), if machine.is_open() => shell.ready_answers(machine),
                 () = result_of(&mut shell.turn) => machine.take_turn(now_ms(), shell),
+                outcome = result_of(&mut shell.mark) => {
+                    machine.mark_answered(&outcome.map_err(|_| ErrorCode::Unavailable.into()), shell);
+                }
             }
         }
     }
@@ -271,6 +277,10 @@ impl Host for Shell<'_> {
     fn propose(&mut self, command: &ConversationCommand) -> Result<Ticket, ErrorCode> {
         let node = &self.session.edge.node;
         node.propose_conversation(node.partition_of(self.id), command).map_err(ProposeError::code)
+    }
+
+    fn watch_mark(&mut self, ticket: Ticket) {
+        self.mark = Some(ticket);
     }
 
     fn await_turn(&mut self, marks: &Marks) {

@@ -16,7 +16,7 @@ use rove_protocol::transport::ReadError;
 use super::frames::{Duplex, Outgoing};
 use super::requests::control;
 use super::session::Session;
-use super::stall;
+use super::{stall, view};
 use crate::engine::CallError;
 
 /// Limit of entries that are read together with those of other sessions. More wait for their
@@ -99,6 +99,10 @@ impl Stream {
             match step {
                 Step::Search(search) => Box::pin(self.search(search)).await?,
                 Step::Read(all_located) => Box::pin(self.read(all_located)).await?,
+                Step::CatchUp(partition) => {
+                    let result = Box::pin(view::catch_up(&self.session, partition)).await;
+                    self.inbox.caught_up(partition, result.is_ok(), hub.now_ms());
+                }
                 Step::Synced(synced) => synced.put_frame(&mut self.frames),
                 Step::Wait(None) => subscriber.inbox_wake.notified().await,
                 Step::Wait(Some(at_ms)) => {

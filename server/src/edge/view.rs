@@ -43,9 +43,16 @@ pub(super) async fn view_at<T: Send + 'static>(
         if let Some(result) = lookup.judge(control::state(read.await)?) {
             return result;
         }
-        let caught_up = tokio::time::timeout(node.read_timeout(BEHIND_WAIT), node.catch_up(partition)).await;
-        caught_up.map_err(|_| ErrorCode::Behind)?.map_err(CallError::code)?;
+        catch_up(session, partition).await?;
     }
+}
+
+/// Waits for a short time until the replica has all that is committed.
+pub(super) async fn catch_up(session: &Session, partition: PartitionId) -> Result<(), ErrorCode> {
+    let node = &session.node;
+    let caught_up = tokio::time::timeout(node.read_timeout(BEHIND_WAIT), node.catch_up(partition)).await;
+    caught_up.map_err(|_| ErrorCode::Behind)?.map_err(CallError::code)?;
+    Ok(())
 }
 
 /// Carries out a confirmation. Waits while no leader is reachable, and while its command would

@@ -70,7 +70,8 @@ pub struct Shown {
     pub is_fetched: bool,
     pub first: Seq,
     pub last: Seq,
-    /// The device's cursor before the call.
+    /// The edits up to here must show: the device's cursor before the call, or its head if the
+    /// call has fetched a page.
     pub known: Seq,
     /// Each with the digest of its text, unless a block hides it or the account has edited it.
     pub messages: Vec<(Seq, Option<u64>)>,

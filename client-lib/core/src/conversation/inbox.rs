@@ -48,6 +48,11 @@ impl InboxCursors {
         }
     }
 
+    /// Returns whether all changes of a partition up to this id have arrived.
+    pub(crate) fn has_reached(&self, partition: PartitionId, id: MessageId) -> bool {
+        self.complete.get(&partition).max(self.synced.get(&partition)).copied().unwrap_or_default() >= id
+    }
+
     /// Moves the inbox cursors, except for those of held partitions. Returns those that moved. They
     /// must not be stored before the entries.
     pub fn advance(&mut self, is_held: impl Fn(PartitionId) -> bool) -> Vec<(PartitionId, MessageId)> {

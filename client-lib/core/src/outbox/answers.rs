@@ -3,9 +3,9 @@
 use rove_protocol::backoff::Backoff;
 use rove_protocol::ids::{PostNo, Seq};
 use rove_protocol::message::{Posted, Refused};
-use rove_protocol::registry::{ErrorCode, EventKind};
+use rove_protocol::registry::ErrorCode;
 
-use super::{Change, Effects, InFlight, Kept, Outbox, Outcome};
+use super::{Effects, InFlight, Outbox, Outcome};
 
 /// The shortest wait after a temporary refusal, in addition to the server's advice. It doubles with
 /// each refusal, up to the cap.
@@ -121,6 +121,10 @@ impl Outbox {
             }
             return;
         }
+        if let Some(index) = index {
+            // The node may have passed the post on before it gave up.
+            self.entries[index].may_arrive = true;
+        }
         let mut wait_ms = u64::from(refused.retry_after_ms);
         match index {
             Some(index) if is_permanent(code) && self.entries[index].item.void.is_none() => {
@@ -136,53 +140,6 @@ impl Outbox {
             }
         }
         self.rewind(now_ms.saturating_add(wait_ms));
-    }
-
-    /// Refuses all posts, because the server accepts no posts in this conversation any more. The
-    /// client has every event that the server accepted. Assigned numbers are still used up, in case
-    /// the server accepts posts again. With `retracts`, retractions stay queued.
-    pub fn refuse(&mut self, code: ErrorCode, retracts: bool, effects: &mut Effects) {
-        self.entries.extend(self.waiting.drain(..));
-        let mut index = 0;
-        while index < self.entries.len() {
-            let entry = &self.entries[index];
-            if retracts && self.is_retraction(&entry.item.draft) {
-                index += 1;
-                continue;
-            }
-            if entry.item.number.is_none() {
-                self.resolve(index, Outcome::Refused(code), effects);
-                continue;
-            }
-            if !entry.reported {
-                match entry.item.void {
-                    Some(code) => {
-                        self.entries[index].reported = true;
-                        effects.resolved.push((self.entries[index].item.local, Outcome::Refused(code)));
-                    }
-                    None => self.give_up(index, code, effects),
-                }
-            }
-            index += 1;
-        }
-    }
-
-    /// Refuses all posts of a deleted conversation, and keeps only the messages that the server has
-    /// not acknowledged. No number is used up: after a restore, the gap leads to a new writer.
-    pub(crate) fn end(&mut self, effects: &mut Effects) {
-        self.entries.extend(self.waiting.drain(..));
-        while let Some(entry) = self.entries.front() {
-            let code = entry.item.void.unwrap_or(ErrorCode::Forbidden);
-            self.resolve(0, Outcome::Refused(code), effects);
-        }
-        self.kept.retain(|local, Kept { item, outcome }| {
-            let is_unsent = matches!(outcome, Outcome::Refused(_)) && !item.draft.state.is_acknowledged;
-            let stays = is_unsent && item.draft.kind == EventKind::Message;
-            effects.changes.extend((!stays).then_some(Change::Remove(*local)));
-            stays
-        });
-        // A reply has no thread any more in which the user could find it.
-        self.detach_refused(Seq(0), effects);
     }
 
     fn dispute_all(&mut self) {

@@ -93,6 +93,7 @@
 mod answers;
 mod commands;
 mod deferred;
+mod ending;
 mod item;
 mod lost;
 mod outcomes;
@@ -139,8 +140,11 @@ pub enum Cancel {
 #[derive(Debug, Clone)]
 struct Entry {
     item: Item,
-    /// The post was in the store when this run began, and may already be in the log.
+    /// The post may already be in the log: it was in the store when this run began, or it was on
+    /// its way when the account left.
     unchecked: bool,
+    /// A copy was sent and got no final answer, so it may still enter the log.
+    may_arrive: bool,
     /// The number is on disk, so the post may be sent. For a post that waits for its files: the
     /// post is on disk.
     stored: bool,
@@ -164,6 +168,7 @@ impl Entry {
         Self {
             item,
             unchecked: false,
+            may_arrive: false,
             stored: false,
             void_stored: false,
             disputed: false,
@@ -185,6 +190,7 @@ impl Entry {
         self.item.number = None;
         self.item.draft.state.sealed = None;
         self.is_stale = false;
+        self.may_arrive = false;
         (self.unchecked, self.stored, self.disputed, self.as_it_was) = (false, false, false, false);
     }
 }

@@ -2,11 +2,12 @@
 //!
 //! The server closes the stream of an account that has left, and the client refuses its queued
 //! posts. Retractions get one more stream, which stays open. Their events never arrive.
+//! That stream also asks for the outcomes of used numbers whose events the account cannot see.
 
 use rove_protocol::ids::Seq;
 use rove_protocol::registry::EventKind;
 
-use super::{Change, Draft, Effects, Outbox, Outcome, Privacy};
+use super::{Change, Draft, Effects, Entry, Outbox, Outcome, Privacy};
 
 impl Outbox {
     /// Returns whether the server can see that a post only takes a text back.
@@ -14,8 +15,13 @@ impl Outbox {
         draft.kind.retracts(&draft.body) && !(self.privacy == Privacy::Encrypted && draft.kind.is_encrypted())
     }
 
+    /// Returns whether a post needs the server's answer although the account has left.
+    pub(super) fn outlasts_leaving(&self, entry: &Entry) -> bool {
+        self.is_retraction(&entry.item.draft) || (entry.unchecked && entry.item.number.is_some())
+    }
+
     fn retractions(&self) -> usize {
-        self.entries.iter().filter(|entry| !entry.reported && self.is_retraction(&entry.item.draft)).count()
+        self.entries.iter().filter(|entry| !entry.reported && self.outlasts_leaving(entry)).count()
     }
 
     pub(super) fn only_retracts(&self) -> bool {

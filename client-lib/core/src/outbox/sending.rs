@@ -48,7 +48,10 @@ impl Outbox {
 
     /// Ends the stream. Unanswered posts are sent again on the next one.
     pub fn stream_lost(&mut self) {
-        self.stream = None;
+        let Some(stream) = self.stream.take() else { return };
+        for entry in self.entries.iter_mut().filter(|entry| entry.item.writer == stream.writer) {
+            entry.may_arrive |= stream.in_flight.iter().any(|sent| Some(sent.number) == entry.item.number);
+        }
     }
 
     /// Returns whether the stream has to be closed, and opened again: for another writer, or

@@ -5,6 +5,7 @@ use rove_client_core::consent::Standing;
 use rove_client_core::error::Error;
 use rove_client_core::settings::{self, SettingChange};
 use rove_protocol::frame::datagram_frames;
+use rove_protocol::ids::MessageId;
 use rove_protocol::message::{
     AccountRef, AnswerRequest, Asking, Block, Body, ChangeMembers, DatagramUp, HeartbeatAck, InboxLine, InboxSynced,
     Join, Joined, LineDetails, MemberChange, Message,
@@ -111,6 +112,30 @@ fn a_change_waits_for_its_late_inbox_entry() {
             receive(&mut shell, &InboxSynced { version: VERSION + 1 });
         }
         assert!(shell.done(1).unwrap().is_ok(), "{:?}", case.method);
+    }
+}
+
+#[test]
+fn a_block_waits_for_its_counts_also_at_a_node_that_lags() {
+    let cases = cases();
+    let blocks = cases.iter().filter(|case| case.method == Method::Block);
+    for (case, lacks_block) in blocks.flat_map(|case| [(case, true), (case, false)]) {
+        let mut shell = accepted(case);
+        let lacked = if lacks_block { case.after.clone() } else { titled("") };
+        let entry = InboxLine { last_message_id: MessageId(7), ..lacked };
+        receive(&mut shell, &entry);
+        let connection = shell.client.session_id().unwrap();
+        shell.handle(Event::ConnectionLost { connection, code: ErrorCode::None, by_peer: false });
+        pass(&mut shell, 500, None);
+        shell.welcome(&[]);
+        if !lacks_block {
+            receive(&mut shell, &case.after);
+        }
+        receive(&mut shell, &InboxSynced { version: 0 });
+        assert!(shell.done(1).is_none());
+        receive(&mut shell, &entry);
+        receive(&mut shell, &InboxSynced { version: 1 });
+        assert!(shell.done(1).unwrap().is_ok());
     }
 }
 

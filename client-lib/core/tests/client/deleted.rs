@@ -18,7 +18,7 @@ use super::restored::World;
 use super::shell::{Shell, event};
 use super::{ROOM, hello, jumps};
 
-fn deletion() -> InboxLine {
+pub(super) fn deletion() -> InboxLine {
     let extensions = LineDetails::default().extensions().with(LineExtension::Deleted.0, Bytes::new());
     InboxLine { role: Role::None, title: String::new(), head: Seq(9), extensions, ..group(Standing::Normal) }
 }

@@ -8,7 +8,7 @@ use rove_protocol::ids::{ConversationId, MessageId, Seq};
 use rove_protocol::message::{
     Body as _, Closed, Event, FetchUp, InboxLine, InboxSynced, LastMessage, LineDetails, Page, Unread,
 };
-use rove_protocol::registry::{ErrorCode, EventKind, LineExtension, Role, StreamType};
+use rove_protocol::registry::{ErrorCode, EventKind, LineExtension, PostExtension, Role, StreamType};
 
 use super::ROOM;
 use super::consent::{group, room};
@@ -158,14 +158,17 @@ fn a_busy_server_is_asked_again_and_does_not_delay_the_list() {
 }
 
 #[test]
-fn a_new_device_fetches_only_the_newest_last_messages() {
+fn a_new_device_fetches_all_last_messages_and_the_newest_first() {
     let mut shell = listing();
     let id = |number: u8| ConversationId([number; 16]);
     for number in 101..=200 {
         shell.down(StreamType::Inbox, &InboxLine { conversation: id(number), ..line(number.into(), None) });
     }
     shell.down(StreamType::Inbox, &InboxSynced { version: 1 });
-    for number in (169..=200).rev() {
+    for number in (101..=200).rev() {
+        // The list waits for the newest 32, and then for 3 s.
+        assert_eq!((shell.client.is_up_to_date(), stored_cursor(&mut shell)), (number <= 162, None));
+        wait(&mut shell, 500);
         assert_eq!(fetched(&mut shell), [(id(number), number.into())]);
         answer(&mut shell, id(number), &event(number.into(), 2_000));
     }
@@ -192,4 +195,41 @@ fn an_older_page_that_comes_first_gives_the_list_its_last_message() {
     (1..=2).for_each(|seq| shell.down(StreamType::Fetch, &event(seq, 5)));
     shell.down(StreamType::Fetch, &Page { conversation: ROOM, first: Seq(1), last: Seq(2), head: Seq(3) });
     assert_eq!(room(&shell).last.and_then(|last| last.seq), Some(Seq(2)));
+}
+
+#[test]
+fn a_notice_after_the_last_message_is_shown_after_a_reaction() {
+    let notice = Event { kind: EventKind::MembersChanged, ..event(7, 0) };
+    let reaction = Event { kind: EventKind::Reaction, refers_to: Seq(5), ..event(9, 1) };
+    for is_contained in [true, false] {
+        let mut shell = listing();
+        let mut line = InboxLine { event: Some(reaction.encode_body().into()), ..line(9, Some(5)) };
+        let named = LastMessage { seq: notice.seq, event: is_contained.then(|| notice.encode_body().into()) };
+        line.extensions = line.extensions.with(LineExtension::LastNotice.0, named.encode_body().into());
+        tell(&mut shell, &line);
+        assert_eq!(fetched(&mut shell), if is_contained { vec![] } else { vec![(ROOM, 7)] });
+        if !is_contained {
+            answer(&mut shell, ROOM, &notice);
+        }
+        assert_eq!(room(&shell).last.and_then(|last| last.seq), Some(notice.seq));
+    }
+}
+
+#[test]
+fn an_older_page_waits_for_the_edit_that_has_its_text() {
+    let held = Held { floor: Seq(1), cursor: Seq(2), head: Seq(2), ..Held::default() };
+    let conversations = vec![ConversationRow { held, ..ConversationRow::new(ROOM) }];
+    let mut shell = Shell::with(&["a"], Loaded { conversations, ..Loaded::default() });
+    shell.command(0, Command::Start);
+    shell.welcome(&[]);
+    shell.command(1, Command::FetchOlder(ROOM, Seq(2), 1));
+    let mut message = event(1, 0);
+    message.extensions = message.extensions.with_flag(PostExtension::Replaced, true);
+    shell.down(StreamType::Fetch, &message);
+    shell.down(StreamType::Fetch, &Page { conversation: ROOM, first: Seq(1), last: Seq(1), head: Seq(3) });
+    shell.store();
+    assert!(shell.done(1).is_none());
+    answer(&mut shell, ROOM, &Event { kind: EventKind::Edit, refers_to: Seq(1), ..event(3, 5) });
+    shell.store();
+    assert!(shell.done(1).unwrap().is_ok());
 }

@@ -26,6 +26,7 @@ mod inbox;
 mod journeys;
 mod jumps;
 mod last_messages;
+mod leaving;
 mod lists;
 mod many;
 mod marks;

@@ -206,6 +206,19 @@ fn the_mark_of_an_ended_stream_is_repeated_until_it_is_confirmed() {
 }
 
 #[test]
+fn a_mark_is_repeated_although_the_next_stream_has_never_opened() {
+    let mut shell = reader();
+    receive(&mut shell, &event(2, 1));
+    read(&mut shell, 2);
+    shell.down(StreamType::Conversation, &Closed { code: ErrorCode::Busy, last_seq: Seq(2) });
+    wait(&mut shell, 900);
+    shell.command(0, Command::Release(ROOM));
+    assert_eq!(marks(&mut shell), [(2, 2)]);
+    wait(&mut shell, 5_000);
+    assert!(has_opened(&shell));
+}
+
+#[test]
 fn a_post_replaces_the_end_of_typing_unless_it_may_overtake() {
     for (typed_ms, posts, is_appended, expected) in [
         (500, true, true, vec![true]),

@@ -148,6 +148,18 @@ impl ConversationRow {
         set_field(&mut self.more, Self::LAST_ERASED, Some(&seq));
     }
 
+    /// The id of the last notice in [`ConversationRow::more`].
+    const LAST_NOTICE: u32 = 20;
+
+    /// Returns the newest change of members or settings that timelines show, or 0.
+    pub(crate) fn last_notice(&self) -> Seq {
+        field(&self.more, Self::LAST_NOTICE).unwrap_or_default()
+    }
+
+    pub(super) fn set_last_notice(&mut self, seq: Seq) {
+        set_field(&mut self.more, Self::LAST_NOTICE, Some(&seq));
+    }
+
     /// The id of the periods of shared history in [`ConversationRow::more`].
     const PERIODS: u32 = 2;
 

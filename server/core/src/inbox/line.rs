@@ -9,6 +9,8 @@ use rove_protocol::message::{
 use rove_protocol::registry::{ConversationKind, LineExtension, Role, Setting};
 use rove_protocol::wire::Wire as _;
 
+use super::Located;
+use super::last_line::{last_message, last_notice};
 use crate::conversation::read::StoredEvent;
 use crate::conversation::{MemberRow, Mention, ReadError, View, read};
 use crate::fanout::{Held, inline};
@@ -58,6 +60,10 @@ pub(super) fn line(
         let edit = LastMessage { seq: edit.seq, event: inlined(edit, held) };
         extensions = extensions.with(LineExtension::LastEdit.0, edit.encode_body().into());
     }
+    if let Some(seq) = last_notice(view) {
+        let notice = named(store, (partition, id), seq, held)?;
+        extensions = extensions.with(LineExtension::LastNotice.0, notice.encode_body().into());
+    }
     if view.member.is_member() && view.row.kind == ConversationKind::Group {
         extensions = extensions.with(LineExtension::Members.0, view.row.member_count.to_bytes());
     }
@@ -101,13 +107,8 @@ fn details(
     let mentions = read::wanted_mentions(store, (partition, id), row, (account, member), &has_blocked)?;
     let messages = read::unread(store, (partition, id), row, (account, member), blocked)?;
     let unread = Unread { messages, mentions: mentions.iter().map(mention).collect() };
-    let last_message = match row.last_message {
-        seq if seq == row.head || !member.may_see(seq) => None,
-        seq => {
-            let event = if held == Held::Closed { read::event(store, partition, id, seq)? } else { None };
-            Some(LastMessage { seq, event: event.and_then(|event| inlined(event, held)) })
-        }
-    };
+    let last_message = last_message(store, (partition, id), row, (account, member))?.filter(|seq| *seq != row.head);
+    let last_message = last_message.map(|seq| named(store, (partition, id), seq, held)).transpose()?;
     let accounts = row.asking.iter().map(|account| AccountRef { account: *account });
     let may_approve = member.role.may_manage() && !row.asking.is_empty();
     Ok(LineDetails {
@@ -123,6 +124,12 @@ fn details(
 fn preferences(member: &MemberRow) -> Option<Preferences> {
     let preferences = member.preferences.iter().map(Field::from).collect();
     (!member.preferences.is_empty()).then_some(Preferences { preferences })
+}
+
+/// Returns a seq, with its event if the entry may contain that.
+fn named(store: &impl StateRead, (partition, id): Located, seq: Seq, held: Held) -> Result<LastMessage, ReadError> {
+    let event = if held == Held::Closed { read::event(store, partition, id, seq)? } else { None };
+    Ok(LastMessage { seq, event: event.and_then(|event| inlined(event, held)) })
 }
 
 fn inlined(event: StoredEvent, held: Held) -> Option<Bytes> {

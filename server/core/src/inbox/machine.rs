@@ -2,12 +2,17 @@
 //!
 //! The inbox works in *passes*. A pass covers all changes that were published when it began: the
 //! dirty set, and searches for the changes that no dirty set lists.
+//!
+//! The counts of a group depend on blocks in other partitions. So a node that lags behind the
+//! client's cursors may send wrong counts, and cannot send all new ones after a block. It counts
+//! again when it has caught up. `InboxSynced` waits for that, and so do the client's cursors.
 
 use std::collections::{BTreeMap, VecDeque};
 
 use rove_protocol::backoff::Backoff;
 use rove_protocol::ids::{AccountId, MessageId, PartitionId};
 use rove_protocol::message::{InboxLine, InboxOpen, InboxSynced};
+use rove_protocol::registry::{ConversationKind, Role};
 
 use super::published::index;
 use super::{Dirty, Entry, Located, Published, Search};
@@ -16,6 +21,8 @@ use super::{Dirty, Entry, Located, Published, Search};
 pub const ENTRIES: usize = 32;
 /// How long to wait while a change is being published. That takes microseconds in a small group.
 const PUBLISHING_MS: u64 = 1;
+/// The time in which the inbox serves entries between two attempts to catch up: about an election.
+const CATCH_UP_PAUSE_MS: u64 = 1_000;
 /// The first and the longest wait after a refused read. A full queue has some tens of milliseconds
 /// of work.
 const RETRY_MS: Backoff<u64> = Backoff::new(10, 640);
@@ -34,6 +41,9 @@ pub enum Step {
     Search(Search),
     /// Read these entries from one snapshot, and call [`Inbox::read`].
     Read(Vec<Located>),
+    /// Wait for a linearizable read, at most [`BEHIND_WAIT_MS`](crate::streams::BEHIND_WAIT_MS),
+    /// and call [`Inbox::caught_up`].
+    CatchUp(PartitionId),
     /// Send this frame after the entries.
     Synced(InboxSynced),
     /// Poll again at this time, or when the dirty set is due earlier than before.
@@ -46,8 +56,6 @@ struct Pass {
     published: Vec<MessageId>,
     conversations: VecDeque<Located>,
     searches: VecDeque<Search>,
-    /// Whether an entry has shown a block that began or ended after the cursors.
-    has_new_block: bool,
 }
 
 /// The inbox of a session.
@@ -62,6 +70,11 @@ pub struct Inbox {
     ahead: BTreeMap<PartitionId, MessageId>,
     /// The conversations of the last read, while entries are ahead.
     last_read: Vec<Located>,
+    /// The partitions in which the node is behind the client's cursor.
+    lagging: Vec<PartitionId>,
+    /// Whether the groups must be counted again when no partition lags.
+    owes_counts: bool,
+    catch_up_at_ms: u64,
     refusals: u32,
     retry_at_ms: u64,
 }
@@ -86,6 +99,9 @@ impl Inbox {
             version: 0,
             ahead: BTreeMap::new(),
             last_read: Vec::new(),
+            lagging: published.partitions().collect(),
+            owes_counts: false,
+            catch_up_at_ms: 0,
             refusals: 0,
             retry_at_ms: 0,
         };
@@ -102,6 +118,16 @@ impl Inbox {
             if let Some(step) = self.continue_pass(published) {
                 return step;
             }
+            if self.owes_counts {
+                match self.lagging.iter().find(|one| published.id(**one) < id_of(&self.cursors, **one)) {
+                    Some(partition) if now_ms >= self.catch_up_at_ms => return Step::CatchUp(*partition),
+                    Some(_) if !dirty.is_due(now_ms) => {
+                        return Step::Wait(Some(dirty.due_ms().unwrap_or(u64::MAX).min(self.catch_up_at_ms)));
+                    }
+                    _ => self.take(dirty, published, now_ms),
+                }
+                continue;
+            }
             let is_published = self.ahead.iter().all(|(partition, id)| *id <= published.id(*partition));
             // The last read has covered its conversations up to the newest entry. If no others have
             // changed, nothing older is missing. So a busy conversation cannot delay this for ever.
@@ -115,10 +141,15 @@ impl Inbox {
             if !dirty.is_due(now_ms) {
                 return Step::Wait(if is_published { dirty.due_ms() } else { Some(now_ms + PUBLISHING_MS) });
             }
-            self.version = dirty.version(now_ms);
-            let taken = dirty.take(now_ms);
-            self.begin(published, taken.conversations.into_iter().collect(), taken.partitions.into_iter());
+            self.take(dirty, published, now_ms);
         }
+    }
+
+    /// Begins a pass with the dirty set.
+    fn take(&mut self, dirty: &mut Dirty, published: &Published, now_ms: u64) {
+        let taken = dirty.take(now_ms);
+        self.version = dirty.version(now_ms);
+        self.begin(published, taken.conversations.into_iter().collect(), taken.partitions.into_iter());
     }
 
     fn begin(
@@ -129,9 +160,10 @@ impl Inbox {
     ) {
         let published: Vec<MessageId> = all.partitions().map(|partition| all.id(partition)).collect();
         self.ahead.retain(|partition, id| *id > id_of(&published, *partition));
+        self.lagging.retain(|partition| id_of(&published, *partition) < id_of(&self.cursors, *partition));
         let search = Search::changed(self.account, unlisted.map(|one| (one, id_of(&self.cursors, one))));
         let searches = (!search.is_done()).then_some(search).into_iter().collect();
-        self.pass = Some(Box::new(Pass { published, conversations, searches, has_new_block: false }));
+        self.pass = Some(Box::new(Pass { published, conversations, searches }));
     }
 
     fn continue_pass(&mut self, published: &Published) -> Option<Step> {
@@ -139,7 +171,7 @@ impl Inbox {
         if !pass.conversations.is_empty() {
             return Some(Step::Read(pass.conversations.iter().take(ENTRIES).copied().collect()));
         }
-        if pass.searches.is_empty() && std::mem::take(&mut pass.has_new_block) {
+        if pass.searches.is_empty() && self.lagging.is_empty() && std::mem::take(&mut self.owes_counts) {
             pass.searches.push_back(Search::unread_groups(self.account, published));
         }
         if let Some(search) = pass.searches.front() {
@@ -149,7 +181,7 @@ impl Inbox {
             *cursor = (*cursor).max(*id);
         }
         self.pass = None;
-        self.ahead.is_empty().then(|| self.synced())
+        (self.ahead.is_empty() && !self.owes_counts).then(|| self.synced())
     }
 
     fn synced(&mut self) -> Step {
@@ -177,19 +209,30 @@ impl Inbox {
             let (cursor, published) = (id_of(&self.cursors, line.partition), id_of(&pass.published, line.partition));
             // This node lags behind one that has served the client. The client may have a newer
             // entry, and would not ask for that again.
-            if published < cursor && id <= cursor {
+            if self.lagging.contains(&line.partition) && id <= cursor {
                 continue;
             }
             if id > published {
                 let ahead = self.ahead.entry(line.partition).or_default();
                 *ahead = id.max(*ahead);
             }
-            pass.has_new_block |= block > cursor;
+            let has_counts = line.kind != ConversationKind::Direct && line.role != Role::None;
+            self.owes_counts |= block > cursor || (has_counts && !self.lagging.is_empty());
             lines.push(line);
         }
         let read = pass.conversations.drain(..pass.conversations.len().min(ENTRIES));
         self.last_read = if self.ahead.is_empty() { Vec::new() } else { read.collect() };
         lines
+    }
+
+    /// Handles the result of [`Step::CatchUp`]. A cursor that is still ahead after a success is
+    /// from before a restore, so nothing waits for it.
+    pub fn caught_up(&mut self, partition: PartitionId, has_succeeded: bool, now_ms: u64) {
+        if has_succeeded {
+            self.lagging.retain(|other| *other != partition);
+        } else {
+            self.catch_up_at_ms = now_ms + CATCH_UP_PAUSE_MS;
+        }
     }
 
     /// Handles a read for which the node had no room. The inbox repeats it later.

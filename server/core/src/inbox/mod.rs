@@ -20,6 +20,7 @@
 mod changes;
 mod dirty;
 mod entries;
+mod last_line;
 mod line;
 mod machine;
 mod published;

@@ -1,3 +1,6 @@
+mod blocks;
+mod last_lines;
+
 use std::cell::Cell;
 
 use bytes::Bytes;
@@ -138,6 +141,7 @@ impl Node {
                     is_synced = false;
                 }
                 Step::Synced(_) => is_synced = true,
+                Step::CatchUp(partition) => inbox.caught_up(partition, false, self.now_ms),
                 Step::Wait(_) => return (lines, is_synced),
             }
         }

@@ -48,6 +48,8 @@ pub struct ConversationStream<T> {
     receipts_version: u64,
     marks: Marks,
     last_mark: Option<Mark>,
+    /// The last mark since the account has left. It counts if a confirmation finds a return.
+    early_mark: Option<Mark>,
     held: Held,
     has_input_ended: bool,
     end: End,
@@ -89,6 +91,7 @@ impl<T> ConversationStream<T> {
             receipts_version: 0,
             marks: Marks::new(view.member.read, view.row.member_count),
             last_mark: None,
+            early_mark: None,
             held: match mode {
                 StreamMode::Pull => Held::Pull,
                 _ if open.is_quiet() => Held::Quiet(actor, Seq(0)),
@@ -173,6 +176,9 @@ impl<T> ConversationStream<T> {
         }
         self.left = view.member.left;
         self.member = view.member;
+        if let Some(mark) = self.early_mark.take() {
+            self.report(&mark, host);
+        }
     }
 
     /// Handles the result of [`Host::read_events`].
@@ -225,7 +231,12 @@ impl<T> ConversationStream<T> {
     fn mark(&mut self, mark: &Mark, host: &mut impl Host) {
         self.head = self.head.max(host.live().head());
         self.hold_after(mark, host);
+        self.report(mark, host);
+    }
+
+    fn report(&mut self, mark: &Mark, host: &mut impl Host) {
         if !self.member.is_member() {
+            self.early_mark = Some(mark.clone());
             return;
         }
         if self.receipts {
@@ -252,6 +263,15 @@ impl<T> ConversationStream<T> {
         let delivered = self.marks.take_turn(now_ms, |read| propose_read(self.id, self.account, read, host));
         host.await_turn(&self.marks);
         self.show_delivered(delivered, host);
+    }
+
+    /// Handles the result of [`Host::watch_mark`]. A node without a leader gives up the command,
+    /// and a partition may not know yet that a suspension has ended.
+    pub fn mark_answered(&mut self, outcome: &Outcome, host: &mut impl Host) {
+        if matches!(outcome, Err(_) | Ok(ConversationOutcome::Failed(ErrorCode::Revoked))) {
+            self.marks.proposal_lost();
+            host.await_turn(&self.marks);
+        }
     }
 
     /// Passes on the last positions of a stream that ends, for whatever reason.
@@ -380,5 +400,7 @@ impl<T> ConversationStream<T> {
 }
 
 fn propose_read(conversation: ConversationId, account: AccountId, read: Seq, host: &mut impl Host) -> bool {
-    host.propose(&ConversationCommand::MarkRead { conversation, account, read }).is_ok()
+    host.propose(&ConversationCommand::MarkRead { conversation, account, read })
+        .map(|ticket| host.watch_mark(ticket))
+        .is_ok()
 }

@@ -71,6 +71,9 @@ pub trait Host {
 
     fn propose(&mut self, command: &ConversationCommand) -> Result<Self::Ticket, ErrorCode>;
 
+    /// Gives the outcome of this command to `mark_answered`. Replaces the ticket of the last call.
+    fn watch_mark(&mut self, ticket: Self::Ticket);
+
     /// Sets a timer for [`Marks::next_turn_ms`], unless one is set. The timer calls `take_turn`.
     fn await_turn(&mut self, marks: &Marks);
 

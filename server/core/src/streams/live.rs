@@ -58,6 +58,7 @@ struct Inner<T> {
     hidden: BTreeMap<AccountId, Vec<(Seq, Seq)>>,
     /// Whether the members show each other their receipts. `None` until it is known.
     mutual: Option<bool>,
+    /// Also of accounts that have left, so that no position moves back when they return.
     positions: BTreeMap<AccountId, Positions>,
     positions_version: u64,
 }
@@ -174,7 +175,6 @@ impl<T: Copy> Live<T> {
             if *role == Role::None {
                 let removals = inner.removals.entry(*account).or_default();
                 *removals = Removals { last: seq, before: removals.last, is_back: false };
-                inner.positions.remove(account);
             } else if let Some(removals) = inner.removals.get_mut(account) {
                 removals.is_back = true;
             }
@@ -243,7 +243,11 @@ impl<T: Copy> Live<T> {
         if inner.positions_version <= version {
             return (Vec::new(), inner.positions_version);
         }
-        let rose = inner.positions.iter().filter(|(account, mark)| mark.version > version && **account != except);
+        let is_member = |account: &AccountId| inner.removals.get(account).is_none_or(|removals| removals.is_back);
+        let rose = inner
+            .positions
+            .iter()
+            .filter(|(account, mark)| mark.version > version && **account != except && is_member(account));
         (rose.map(|(account, mark)| (*account, *mark)).collect(), inner.positions_version)
     }
 }
@@ -369,6 +373,20 @@ mod tests {
         assert_eq!(live.marks_since(version, bob).0, Vec::new());
         live.mark(alice, Seq(0), Seq(7));
         assert_eq!(live.marks_since(version, bob).0[0].1.delivered, Seq(7), "a read event counts as delivered");
+    }
+
+    #[test]
+    fn a_former_member_has_no_receipt_and_returns_with_its_position() {
+        let live = Live::<u64>::default();
+        let bob = AccountId(2);
+        live.want_receipts();
+        live.mark(bob, Seq(2), Seq(2));
+        live.members(Seq(4), &[(bob, Role::None)]);
+        live.mark(bob, Seq(3), Seq(0));
+        assert_eq!(live.marks_since(0, AccountId(1)).0, []);
+        live.members(Seq(5), &[(bob, Role::Member)]);
+        live.mark(bob, Seq(5), Seq(0));
+        assert_eq!(live.marks_since(0, AccountId(1)).0[0].1.read, Seq(2));
     }
 
     #[test]

@@ -25,10 +25,12 @@ CLOSES_IN_A_RUN = 4
 wrong_code: Rule = on("Close", code=lambda code: code in VIOLATIONS).up().change(code="Internal")
 
 
+NAMED_EVENTS = ("LastMessage", "LastEdit", "LastNotice")
+
 # Lets events come only on streams and in pages, where a script expects them.
 without_events: Rule = on("InboxLine").change(
     event=None,
-    ext=lambda it: {name: value for name, value in it.ext.items() if name not in ("LastMessage", "LastEdit")},
+    ext=lambda it: {name: value for name, value in it.ext.items() if name not in NAMED_EVENTS},
 )
 
 

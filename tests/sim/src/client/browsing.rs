@@ -10,7 +10,7 @@ use rove_client_core::preference::Flag;
 use rove_client_core::sync::Held;
 use rove_client_core::timeline::{Content, TimelineItem};
 use rove_client_core::types::ConversationSummary;
-use rove_protocol::ids::{AccountId, ConversationId, Seq};
+use rove_protocol::ids::{AccountId, Seq};
 use rove_protocol::registry::Role;
 
 use super::app::{App, Ended, PAGE};
@@ -37,7 +37,9 @@ impl App {
         };
         let messages = items.iter().filter_map(message).filter(|(seq, _)| (first..=last).contains(seq)).collect();
         let (account, conversation, is_fetched) = (READER, self.id, first <= before.floor);
-        CallEnd::Shown(Shown { account, conversation, way, is_fetched, first, last, known: before.cursor, messages })
+        // A timeline shows each event as it arrives. A fetched page waits for its edits.
+        let known = if is_fetched && way != Way::Feed { before.head } else { before.cursor };
+        CallEnd::Shown(Shown { account, conversation, way, is_fetched, first, last, known, messages })
     }
 
     /// Loads a page before the stored events, and reads it from the store.
@@ -119,22 +121,19 @@ impl App {
         }
         let heads: BTreeMap<_, _> =
             self.api.0.look(|core| core.conversations().map(|conv| (conv.row.id, conv.row.held.head)).collect());
-        let session = self.api.0.look(Core::session_id);
         self.api.unblock(other).await?;
         Ok(self.api.0.look(|core| {
             // A late request of an earlier process may have blocked the account again.
-            if is_blocked(core) || core.session_id() != session {
+            if is_blocked(core) {
                 return CallEnd::Done;
             }
-            let partition = core.conversation(ConversationId::direct(READER, other)).map(|conv| conv.row.partition);
             let mentions = |conv: &Conversation| {
-                let head = *heads
-                    .get(&conv.row.id)
-                    .filter(|_| conv.row.role != Role::None && Some(conv.row.partition) == partition)?;
+                let head = *heads.get(&conv.row.id)?;
                 let shown = core.summary(conv, 0).unread_mentions.iter().map(|mention| mention.seq).collect();
                 Some(Mentions { conversation: conv.row.id, read: conv.row.read, head, shown })
             };
-            CallEnd::Unblocked { account: READER, other, groups: core.conversations().filter_map(mentions).collect() }
+            let joined = core.conversations().filter(|conv| conv.row.role != Role::None);
+            CallEnd::Unblocked { account: READER, other, groups: joined.filter_map(mentions).collect() }
         }))
     }
 }

@@ -38,8 +38,6 @@ pub(crate) struct Device {
     pub(super) heard_us: u64,
     /// Whether a node has answered that the group does not exist.
     pub(super) lacks_group: bool,
-    /// Whether the client is handling the end of a stream of an account that has left.
-    is_shut_out: bool,
     handset: Handset,
     /// The process of the handset, which is never switched off in this world.
     process: Process,
@@ -73,7 +71,6 @@ impl Device {
             group,
             heard_us: 0,
             lacks_group: false,
-            is_shut_out: false,
             handset,
             process,
             calls: Vec::new(),
@@ -322,10 +319,6 @@ impl Device {
             Outcome::Refused(_) => PostEnd::Refused,
         };
         let Some(digest) = self.process.take_post(call) else { return };
-        // No node has rejected this post. A copy in flight may follow the return of the account.
-        if self.is_shut_out && end == PostEnd::Refused && !self.arrived.contains(&digest) {
-            return;
-        }
         if let Some((writer, post_no)) = self.numbers.remove(&digest)
             && let Some(conversation) = self.group
         {

@@ -1,7 +1,4 @@
 //! When the end of a block returns, the list shows the unread mentions by the other account again.
-//!
-//! A node that lags sends no new counts. So the app reports only calls within one session, and only
-//! the groups in the partition of the block.
 
 use super::Invariant;
 use super::logs::Logs;

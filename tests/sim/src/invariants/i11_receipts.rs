@@ -1,9 +1,6 @@
 //! I11: a read receipt never moves back and never passes the head.
-//!
-//! A node forgets the positions of a member that leaves. Its next receipt for that account may tell
-//! only a delivery, with the read position 0.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use rove_protocol::ids::{AccountId, ConversationId, NodeId, Seq};
 
@@ -13,7 +10,6 @@ use crate::journal::{ClientId, Record};
 #[derive(Default)]
 pub(super) struct Receipts {
     seen: BTreeMap<(Option<ClientId>, Option<NodeId>, ConversationId, AccountId), Seq>,
-    left: BTreeSet<(ConversationId, AccountId)>,
 }
 
 impl Invariant for Receipts {
@@ -28,11 +24,6 @@ impl Invariant for Receipts {
             Record::Down { node } => self.seen.retain(|(_, of, _, _), _| *of != Some(*node)),
             // The client may be connected to another node now, whose replica may lag.
             Record::Opened { client, .. } => self.seen.retain(|(of, _, _, _), _| *of != Some(*client)),
-            Record::Member { conversation, account, inside: false, .. } => {
-                self.left.insert((*conversation, *account));
-            }
-            Record::Receipt { client: Some(_), conversation, account, read: Seq(0), .. }
-                if self.left.contains(&(*conversation, *account)) => {}
             Record::Receipt { client, node, conversation, account, read, head } => {
                 if read > head {
                     return Err(format!(

@@ -20,8 +20,7 @@ impl Invariant for LastMessages {
         let Record::UpToDate { account, conversation, head, last } = *record else { return Ok(()) };
         let member = (conversation, account);
         match self.0.visible(member, (Seq(1), head), LoggedKind::Message).next_back() {
-            // An entry names no message of an earlier stay.
-            Some((seq, _)) if seq > last && self.0.departures(member, seq) == 0 => {
+            Some((seq, _)) if seq > last => {
                 Err(format!("account {account} shows seq {last} of {conversation}, but the last message is {seq}"))
             }
             _ => Ok(()),

@@ -1,6 +1,7 @@
 //! An older page, a jump and a timeline show exactly the messages of the log that the account may
-//! see, in order. No text is older than an edit that the device had passed before the call. A text
-//! is empty only if the device lacks its last edit.
+//! see, in order. No text is older than an edit that the device had passed before the call, or that
+//! it knew of before it fetched the page. An edit erases the old text, so a text is empty if its
+//! last edit is newer than that, or if the account may not see that edit.
 
 use rove_protocol::ids::Seq;
 

@@ -8,9 +8,11 @@ use rove_core::conversation::{ReadError, read};
 use rove_core::fanout::audience;
 use rove_core::inbox::{Changes, Dirty, Inbox, Published, SearchLimits, Step, entries};
 use rove_core::store::MemoryStore;
+use rove_core::streams::BEHIND_WAIT_MS;
 use rove_protocol::frame::datagram_frames;
 use rove_protocol::ids::{AccountId, ConversationId, MessageId, PartitionId};
 use rove_protocol::message::{DatagramUp, HeartbeatAck, InboxSynced, InboxUp, Message as _};
+use rove_protocol::registry::ErrorCode;
 
 use super::edge::{Key, send};
 use super::engine::Served;
@@ -81,6 +83,11 @@ impl Running {
             match inbox.poll(dirty, &self.inboxes.published, now_ms) {
                 Step::Synced(synced) => send(*key, synced.to_frame(), context),
                 Step::Wait(None) => return,
+                Step::CatchUp(partition) => {
+                    *reading = Some((Step::CatchUp(partition), u64::MAX));
+                    let key = *key;
+                    return self.catch_up_inbox(key, partition, context);
+                }
                 Step::Wait(Some(at_ms)) => return context.after((at_ms - now_ms) * 1_000, NodeEvent::Inbox(session)),
                 Step::Read(_)
                     if context.now_us < self.waiting.full_until_us && context.bug == Some(Bug::RefusedReadDropped) =>
@@ -100,6 +107,20 @@ impl Running {
                 }
             }
         }
+    }
+
+    fn catch_up_inbox(&mut self, key: Key, partition: PartitionId, context: &mut Context<'_>) {
+        let read = self.catch_up(partition, move |node, result, context| {
+            if let Some(stream) = node.inboxes.streams.get_mut(&key.0).filter(|stream| stream.key == key) {
+                stream.reading = None;
+                stream.inbox.caught_up(partition, result.is_ok(), context.now_us / 1_000);
+                node.poll_inbox(key.0, context);
+            }
+            Ok(())
+        });
+        self.later(BEHIND_WAIT_MS * 1_000, context, move |node, (), context| {
+            node.caught_up(read, Err(ErrorCode::Behind), context)
+        });
     }
 
     pub(super) fn open_inbox(&mut self, session: SessionId, sent: Frames, context: &mut Context<'_>) -> Served {

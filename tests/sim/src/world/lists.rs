@@ -1,11 +1,13 @@
 //! Compares the lists of conversations with the logs.
 
+use std::collections::BTreeSet;
+
 use bytes::Bytes;
 use rove_client_core::timeline::is_in_timeline;
 use rove_core::cluster::placement::ShardMap;
 use rove_core::conversation::{ReadError, read};
 use rove_core::store::MemoryStore;
-use rove_protocol::ids::{AccountId, ConversationId, Seq};
+use rove_protocol::ids::{ConversationId, Seq};
 use rove_protocol::message::{Body as _, Event};
 use rove_protocol::registry::EventKind;
 
@@ -27,7 +29,6 @@ fn from_log(
     shards: &ShardMap,
     device: &Device,
     id: ConversationId,
-    shown: Option<&Listed>,
 ) -> Result<Option<Listed>, ReadError> {
     let (partition, account) = (shards.of_conversation(id), device.actor.account);
     let Some(member) = read::member(store, partition, id, account)? else { return Ok(None) };
@@ -35,38 +36,16 @@ fn from_log(
     let visible = stored.iter().filter(|event| member.may_see(event.seq));
     let events: Vec<Event> = visible.map(read::StoredEvent::decode).collect::<Result<_, _>>()?;
     let head = events.last().map_or(Seq(0), |event| event.seq);
-    let mut read = member.read.max(member.left.unwrap_or_default());
-    if device.group.is_none_or(|group| group == id) {
-        // A mark of the device is lost if its node gives up the command.
-        read = read.max(shown.map_or(Seq(0), |listed| listed.read.min(head)));
-    }
-    let count = |blocked: Option<AccountId>| {
-        let messages = events.iter().filter(|event| event.kind == EventKind::Message && event.seq > read);
-        messages.filter(|event| ![Some(account), blocked].contains(&Some(event.author))).count() as u64
-    };
-    let (direct, owner) = (ConversationId::direct(account, SIDE_OWNER.account), Some(SIDE_OWNER.account));
-    let unread = match read::conversation(store, shards.of_conversation(direct), direct)? {
-        // A node that lags in one of the two partitions sends no new count after a block.
-        Some(_) if shards.of_conversation(direct) != partition => {
-            shown.map_or(0, |listed| listed.unread).clamp(count(owner), count(None))
-        }
-        row => count(owner.filter(|_| row.is_some_and(|row| row.is_blocked_by(account)))),
-    };
-    let last = last_line(&events, member.joined, shown.map_or(Seq(0), |listed| listed.last));
+    let read = member.read.max(member.left.unwrap_or_default());
+    let direct = ConversationId::direct(account, SIDE_OWNER.account);
+    let direct = read::conversation(store, shards.of_conversation(direct), direct)?;
+    let blocked = direct.is_some_and(|row| row.is_blocked_by(account)).then_some(SIDE_OWNER.account);
+    let messages = events.iter().filter(|event| event.kind == EventKind::Message && event.seq > read);
+    let unread = messages.filter(|event| ![Some(account), blocked].contains(&Some(event.author))).count() as u64;
+    let last = events.iter().rfind(|event| is_in_timeline(event)).map_or(Seq(0), |event| event.seq);
     let has_text = |event: &&Event| event.seq == last || (event.kind == EventKind::Edit && event.refers_to == last);
     let text = events.iter().rfind(has_text).map_or(0, |event| digest(&event.body));
     Ok(Some(Listed { conversation: id, role: member.role.0, head, last, text, read, unread }))
-}
-
-/// Returns the seq that a list must show: the newest line of the timeline.
-///
-/// An entry names only the head and the last message. So after an edit or a reaction, the list may
-/// lack changes of members that followed the last message of the present stay.
-fn last_line(events: &[Event], joined: Seq, shown: Seq) -> Seq {
-    let newest = |is_it: &dyn Fn(&Event) -> bool| events.iter().rfind(|one| is_it(one)).map_or(Seq(0), |one| one.seq);
-    let line = newest(&is_in_timeline);
-    let message = newest(&|event| event.kind == EventKind::Message && event.seq > joined);
-    if line == newest(&|_| true) { line } else { shown.clamp(message, line) }
 }
 
 impl World {
@@ -120,21 +99,21 @@ impl World {
             return Vec::new();
         };
         let shards = ShardMap::even(self.plan.partitions);
+        let first_groups: Vec<_> = self.clients.iter().map(Client::conversation).collect();
+        let ids: BTreeSet<_> = (1..=self.side_groups).map(side_group).chain(first_groups.iter().copied()).collect();
         let compare = |device: &Device| {
-            let (mut ids, mut shown): (Vec<_>, _) = ((1..=self.side_groups).map(side_group).collect(), device.list());
-            if device.group.is_some() {
-                ids.extend(self.clients.iter().map(Client::conversation));
-            } else {
-                // The reader relies on the server's counts. These are estimates in the other
-                // groups, which begin in the first apply version.
-                shown.retain(|listed| ids.contains(&listed.conversation));
-            }
-            ids.sort_unstable();
-            ids.dedup();
-            let expected = |id: &ConversationId| {
-                from_log(store, &shards, device, *id, shown.iter().find(|one| one.conversation == *id)).transpose()
+            // The reader relies on the server's counts. These are estimates in the groups that
+            // begin in the first apply version, which has stored no number of messages.
+            let without_estimate = |listed: Listed| {
+                let is_estimate = device.group.is_none() && first_groups.contains(&listed.conversation);
+                if is_estimate { Listed { unread: 0, ..listed } } else { listed }
             };
-            match ids.iter().filter_map(expected).collect() {
+            // A block leaves the row of a direct conversation, without a log.
+            let block = ConversationId::direct(device.actor.account, SIDE_OWNER.account);
+            let shown =
+                device.list().into_iter().filter(|listed| listed.conversation != block).map(without_estimate).collect();
+            let expected = ids.iter().filter_map(|id| from_log(store, &shards, device, *id).transpose());
+            match expected.map(|listed| listed.map(without_estimate)).collect() {
                 Ok(in_logs) => Record::List { client: device.id, shown, in_logs },
                 Err(error) => Record::Wrong { what: format!("the logs cannot be read: {error}") },
             }

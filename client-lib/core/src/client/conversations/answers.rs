@@ -1,7 +1,7 @@
 //! Gives each answer of the server and of the store to the feature that its ticket names.
 
 use rove_protocol::error::Violation;
-use rove_protocol::ids::ConversationId;
+use rove_protocol::ids::{ConversationId, Seq};
 use rove_protocol::message::{Body as _, ConversationInfo, Response};
 use rove_protocol::registry::ErrorCode;
 
@@ -72,6 +72,14 @@ impl Conversations {
         }
         match ticket {
             FetchTicket::Older(call) => self.pages.older_fetched(io, &mut self.base, &mut self.feeds, call, page),
+            FetchTicket::OlderEdits(call) => {
+                let helps = page.map(|page| {
+                    self.base.exchange.doubts.has(id)
+                        || self.base.exchange.is_streamed(&self.base.table, id)
+                        || (page.end.last > Seq(0) && self.append(io, id, page))
+                });
+                self.pages.older_edits_fetched(io, call, helps);
+            }
             FetchTicket::Jump(call) => {
                 if let Some(message) = self.pages.jump_fetched(io, &mut self.base, &mut self.feeds, call, page) {
                     self.message_loaded(io, call, message);

@@ -53,14 +53,18 @@ impl Conversations {
             self.base.exchange.subscriptions.reopen(io, &mut self.base.table, id);
             deleted::archive(&mut self.base.table, io, id, title);
         }
-        let edit = line.extensions.get(LineExtension::LastEdit.0);
-        let edit = edit.and_then(|edit| LastMessage::decode_body(edit.clone()).ok());
+        let named_by =
+            |extension: LineExtension| LastMessage::decode_body(line.extensions.get(extension.0)?.clone()).ok();
+        let edit = named_by(LineExtension::LastEdit);
+        let notice = named_by(LineExtension::LastNotice);
         let head = LastMessage { seq: line.head, event: line.event };
-        let named = details.last_message.iter().chain(&edit).chain([&head]);
+        let shown = if notice.is_some() { [&notice, &None] } else { [&details.last_message, &edit] };
+        let named = shown.into_iter().flatten().chain([&head]);
         // A server without the extension `Unread` does not say which event is the last message.
         let named: Vec<_> =
             named.filter(|_| details.unread.is_some()).map(|one| (one.seq, one.event.is_some())).collect();
-        let events = [details.last_message.as_ref().and_then(|last| last.event.clone()), head.event];
+        let message = details.last_message.as_ref().and_then(|last| last.event.clone());
+        let events = [message, notice.and_then(|notice| notice.event), head.event];
         for event in events.into_iter().flatten().filter_map(|event| Event::decode_body(event).ok()) {
             self.listed_event(io, id, event);
         }
@@ -129,7 +133,17 @@ impl Conversations {
     pub(crate) fn conversation_frame(&mut self, io: &mut Io, id: ConversationId, frame: ConversationDown) -> bool {
         let (now_ms, random) = (io.now_ms(), io.random());
         let mut effects = Effects::default();
+        let is_dropped = deleted::is(&self.base.table, id);
         let (next, moved) = match frame {
+            // The stream of a deleted group only asks for the outcomes of posts.
+            ConversationDown::Opened(_)
+            | ConversationDown::Confirmed(_)
+            | ConversationDown::Event(_)
+            | ConversationDown::Unavailable(_)
+                if is_dropped =>
+            {
+                (Next::Continue, false)
+            }
             ConversationDown::Opened(opened) => (self.opened(io, id, &opened), false),
             ConversationDown::Confirmed(confirmed) => {
                 self.base.table.confirmed(io, id, &confirmed);
@@ -172,7 +186,10 @@ impl Conversations {
         if effects != Effects::default() {
             self.base.table.outbox_effects(io, id, effects);
         }
-        if next == Next::Reopen {
+        if is_dropped {
+            deleted::end_posts(&mut self.base.table, io, id, true);
+        }
+        if next == Next::Reopen || (is_dropped && self.base.table.outbox(id).is_empty()) {
             self.base.exchange.subscriptions.reopen(io, &mut self.base.table, id);
         }
         moved

@@ -10,7 +10,7 @@ use rove_protocol::wire::List;
 
 use super::Transaction;
 use super::conversations::End;
-use crate::apply_version::{FIRST, WITH_THREADS};
+use crate::apply_version::{FIRST, WITH_LAST_NOTICE, WITH_THREADS};
 use crate::command::Effect;
 use crate::conversation::rows::event::EventRow;
 use crate::conversation::rows::event_table::EventPointerRow;
@@ -28,6 +28,7 @@ pub(crate) struct Draft {
     row: EventRow,
     /// The author, if the event counts as a message.
     message_of: Option<AccountId>,
+    is_notice: bool,
 }
 
 impl Draft {
@@ -55,7 +56,10 @@ impl<S: StateRead> Transaction<'_, S> {
         let message_of = (event.kind.counts_as_unread() && !is_reply).then_some(event.author);
         let messages = end.messages + u64::from(message_of.is_some());
         let row = EventRow::new(&event, messages, self.row.apply_version);
-        Draft { seq: event.seq, message_id, hi, row, message_of }
+        let is_notice = self.row.apply_version >= WITH_LAST_NOTICE
+            && matches!(event.kind, EventKind::MembersChanged | EventKind::SettingsChanged)
+            && !event.changes_only_data();
+        Draft { seq: event.seq, message_id, hi, row, message_of, is_notice }
     }
 
     /// Appends an event to the log. The caller must also update the conversation's row with
@@ -99,6 +103,8 @@ pub(crate) fn advance(row: &mut ConversationRow, draft: &Draft, time_ms: u64, co
         row.messages += 1;
         row.last_message = draft.seq;
         row.last_author = author;
+    } else if draft.is_notice {
+        row.set_last_notice(draft.seq);
     }
 }
 

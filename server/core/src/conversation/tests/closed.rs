@@ -212,7 +212,7 @@ fn the_behaviour_of_each_apply_version_is_pinned() {
     assert_eq!(tenth, 0xe07d_c752_3c4b_768e, "the state hash is {tenth:#x}");
     // Only the directory differs from the tenth version.
     let eleventh = eventful(World::raised_to(11)).machine.state_hash();
-    assert_eq!(eleventh, 0xd23c_5950_9f95_0ec8, "the state hash is {eleventh:#x}");
+    assert_eq!(eleventh, 0xf3bf_7ec4_f3d5_6930, "the state hash is {eleventh:#x}");
 }
 
 /// The value is that of release 0.1.1, for the commands that [`eventful`] lacks.

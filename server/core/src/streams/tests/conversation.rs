@@ -5,8 +5,8 @@ use rove_protocol::registry::{ContentType, ErrorCode, EventKind, Role, StreamMod
 
 use super::raw;
 use super::shell::Bob;
-use crate::command::{ConversationCommand, FileCheck};
-use crate::conversation::tests::support::{about, alice, bob, message};
+use crate::command::{ConversationCommand, ConversationOutcome, FileCheck};
+use crate::conversation::tests::support::{about, alice, bob, failed, message};
 use crate::fanout::Held;
 use crate::streams::Opening;
 
@@ -216,4 +216,32 @@ fn rove_6_5_4_a_repeated_mark_ends_the_quiet_of_a_stream() {
         bob.sends(&Mark { delivered: Seq(delivered), read: Seq(read) });
         assert_eq!((bob.stream.held(), bob.shell.held), (held, Some(held)));
     }
+}
+
+#[test]
+fn a_read_position_that_the_node_gives_up_is_proposed_again() {
+    let mut bob = Bob::behind(2);
+    bob.sends(&Mark { delivered: Seq(3), read: Seq(3) });
+    let outcomes = [Err(ErrorCode::Unavailable.into()), Ok(failed(ErrorCode::Revoked)), Ok(ConversationOutcome::Done)];
+    for (now_ms, outcome) in [1_000, 2_000, 3_000].into_iter().zip(outcomes) {
+        assert!(bob.shell.turn_ms.is_some());
+        bob.stream.take_turn(now_ms, &mut bob.shell);
+        assert!(matches!(bob.shell.mark.take(), Some(ConversationCommand::MarkRead { read: Seq(3), .. })));
+        assert_eq!(bob.shell.turn_ms, None);
+        bob.stream.mark_answered(&outcome, &mut bob.shell);
+    }
+    assert_eq!(bob.shell.turn_ms, None);
+}
+
+#[test]
+fn a_mark_counts_that_arrives_before_the_stream_knows_of_a_return() {
+    let mut bob = Bob::behind(0);
+    bob.becomes(Role::None);
+    assert_eq!(bob.gets(), "2");
+    bob.becomes(Role::Member);
+    bob.alice_says(1);
+    bob.sends(&Mark { delivered: Seq(4), read: Seq(4) });
+    bob.complete_confirmation();
+    bob.stream.take_turn(bob.shell.turn_ms.unwrap(), &mut bob.shell);
+    assert!(matches!(bob.shell.mark, Some(ConversationCommand::MarkRead { read: Seq(4), .. })));
 }

@@ -28,6 +28,7 @@ pub(super) struct Shell {
     /// The open questions. `None` while the node knows no check.
     pub(super) questions: Option<Vec<(u64, Question)>>,
     pub(super) proposed: Vec<ConversationCommand>,
+    pub(super) mark: Option<ConversationCommand>,
     pub(super) is_limited: bool,
     pub(super) hides_activity: bool,
     pub(super) turn_ms: Option<u64>,
@@ -86,6 +87,10 @@ impl Host for Shell {
     fn propose(&mut self, command: &ConversationCommand) -> Result<ConversationCommand, ErrorCode> {
         self.proposed.push(command.clone());
         Ok(command.clone())
+    }
+
+    fn watch_mark(&mut self, ticket: ConversationCommand) {
+        self.mark = Some(ticket);
     }
 
     fn await_turn(&mut self, marks: &Marks) {

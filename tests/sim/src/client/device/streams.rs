@@ -195,7 +195,6 @@ impl Device {
                     bytes = Closed { code: ErrorCode::Unavailable, ..closed }.to_frame().into();
                 }
                 ErrorCode::NotFound => self.lacks_group = true,
-                ErrorCode::Forbidden => self.is_shut_out = true,
                 ErrorCode::Unavailable | ErrorCode::Behind if context.rng.chance(500) => {
                     self.go_away(open.session, context);
                 }
@@ -204,7 +203,6 @@ impl Device {
             _ => {}
         }
         self.notify_core(Event::Received { stream: open.stream, bytes }, context);
-        self.is_shut_out = false;
     }
 
     pub(super) fn note_arrival(&mut self, event: &LogEvent, context: &mut ClientContext<'_>) -> journal::Message {

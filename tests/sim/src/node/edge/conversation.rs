@@ -49,6 +49,7 @@ struct Io {
     /// The number of the confirmation in progress.
     confirmation: u64,
     awaits_turn: bool,
+    mark: Ticket,
 }
 
 struct Shell<'a, 'b> {
@@ -86,7 +87,7 @@ impl Running {
         let (query, id) = (opening.query(), opening.query().conversation);
         let live = self.edge.lives.get(&id).and_then(Weak::upgrade).unwrap_or_default();
         self.edge.lives.insert(id, Rc::downgrade(&live));
-        let io = Io { key, id, account, live, unread: 0, confirmation: 0, awaits_turn: false };
+        let io = Io { key, id, account, live, unread: 0, confirmation: 0, awaits_turn: false, mark: Ticket::default() };
         self.edge.conversations.insert(key, Stream { machine: None, arrived, io });
         let mode = if context.plan.pulling == Some(account) { StreamMode::Pull } else { StreamMode::Live };
         let rows = move |store: &StateView<'_>, partition, view: &_| query.read(store, partition, view, || mode);
@@ -166,6 +167,8 @@ impl<'a, 'b> Shell<'a, 'b> {
                 machine.finish(&mut self);
                 self.node.end_inbox_wait(self.io.key.0, self.io.id, self.context);
                 *slot = None;
+            } else if let Some(outcome) = self.io.mark.take() {
+                machine.mark_answered(&outcome, &mut self);
             } else if let Some(outcome) = machine.oldest_post().and_then(ready) {
                 machine.answer(&outcome, &mut self);
             } else {
@@ -330,6 +333,10 @@ impl Host for Shell<'_, '_> {
             ticket.set(self.node.guess_outcome(partition, command).map(Ok));
         }
         Ok(ticket)
+    }
+
+    fn watch_mark(&mut self, ticket: Ticket) {
+        self.io.mark = ticket;
     }
 
     fn await_turn(&mut self, marks: &Marks) {

@@ -1,5 +1,7 @@
 //! The inbox stream. It brings one entry for each conversation that has changed.
 
+use std::collections::BTreeMap;
+
 use rove_protocol::backoff::Backoff;
 use rove_protocol::ids::{MessageId, PartitionId};
 use rove_protocol::message::{InboxLine, InboxOpen, LineDetails, PartitionCursor};
@@ -34,9 +36,11 @@ pub(crate) struct Inbox {
     version: u64,
     /// Whether all changes from before the session have arrived.
     is_synced: bool,
-    /// True from a block or an unblock until the next `InboxSynced`. The server sends the groups'
-    /// new unread counts in this time.
-    awaits_counts: bool,
+    /// The newest id of each partition that an entry or an earlier session has brought.
+    known: BTreeMap<PartitionId, MessageId>,
+    /// These ids at a block or an unblock, until an `InboxSynced` covers them. The groups' new
+    /// counts come before that. A node that lags may lack the block, or messages of the groups.
+    uncounted_block: Option<BTreeMap<PartitionId, MessageId>>,
     /// When the last answered heartbeat of the session was sent, and the version in its answer.
     announced: Option<(u64, u64)>,
     /// How often the server has closed the inbox since the last `InboxSynced` of the session.
@@ -77,11 +81,13 @@ impl Inbox {
     }
 
     pub(crate) fn awaits_counts(&self) -> bool {
-        self.awaits_counts
+        self.uncounted_block.is_some()
     }
 
     pub(crate) fn changed(&mut self, changed: &Changed) {
-        self.awaits_counts |= matches!(changed, Changed::Block);
+        if let Changed::Block = changed {
+            self.uncounted_block = Some(self.known.clone());
+        }
     }
 
     pub(super) fn heartbeat_answered(&mut self, sent_ms: u64, version: u64) {
@@ -137,16 +143,32 @@ impl Inbox {
         // The version may be lower than before: each node starts to count with the session.
         self.version = version;
         self.is_synced = true;
-        self.awaits_counts = false;
         self.closures = 0;
         self.cursors.synced();
+        self.uncounted_block
+            .take_if(|known| known.iter().all(|(partition, id)| self.cursors.has_reached(*partition, *id)));
         table.show_list_again();
     }
 
     pub(crate) fn line(&mut self, line: &InboxLine, details: &LineDetails) {
         // A read position or a preference from another device has an id too, which may be newer
         // than that of the last event.
-        self.cursors.line(line.partition, line.last_message_id.max(details.changed.unwrap_or_default()));
+        let id = line.last_message_id.max(details.changed.unwrap_or_default());
+        self.cursors.line(line.partition, id);
+        self.know(line.partition, id);
+    }
+
+    /// Notes what earlier sessions have brought. The inbox cursors may be older.
+    pub(super) fn session_begins(&mut self, table: &Table) {
+        self.known.clear();
+        for conv in table.iter().filter(|conv| conv.has_counts() && conv.row.partition != PartitionId(0)) {
+            self.know(conv.row.partition, conv.row.last_message_id);
+        }
+    }
+
+    fn know(&mut self, partition: PartitionId, id: MessageId) {
+        let newest = self.known.entry(partition).or_default();
+        *newest = id.max(*newest);
     }
 
     /// Moves and stores the inbox cursors, except for those of held partitions.
@@ -159,6 +181,8 @@ impl Inbox {
     /// Deletes the inbox cursors, so that all entries come again. Returns whether there were any.
     pub(crate) fn forget_cursors(&mut self, io: &mut Io) -> bool {
         let cursors = std::mem::take(&mut self.cursors);
+        self.known.clear();
+        self.uncounted_block = None;
         for (partition, _) in cursors.cursors() {
             io.write(Change::Inbox(partition, MessageId(0)));
         }

@@ -23,7 +23,7 @@ use rove_protocol::limits;
 use rove_protocol::message::{Body as _, Confirmed, CreateDirect, Fetch, Limits};
 use rove_protocol::registry::{ConversationKind, ErrorCode, Method};
 
-use super::table::{Conversation, Table};
+use super::table::{Conversation, Table, deleted};
 use crate::client::io::{Io, LinkEvent, Session};
 use crate::client::{Action, ConnectionId, Note};
 use crate::conversation::settings::{create_notes, notes_id};
@@ -43,6 +43,8 @@ pub(crate) use tickets::{FetchTicket, Job, RequestTicket};
 /// The wait before a conversation is opened again if the account is not a member. An inbox entry
 /// reports a change earlier, unless it is lost.
 const SHUT_OUT_MS: u64 = 60_000;
+/// The first minor version of the protocol with `Fence`.
+const WITH_FENCES: u16 = 2;
 
 #[derive(Debug, Default)]
 pub(crate) struct Exchange {
@@ -110,6 +112,7 @@ impl Exchange {
         match *event {
             LinkEvent::Began(connection, inbox) => {
                 self.connection = Some(connection);
+                self.inbox.session_begins(table);
                 self.inbox.open(io, inbox);
                 self.subscriptions.connected();
             }
@@ -159,7 +162,7 @@ impl Exchange {
         let Some(conv) = table.get(id).filter(|_| !self.doubts.has(id)) else {
             return;
         };
-        if conv.transit.was_requested || !conv.is_absent() || !conv.outbox.has_unanswered() {
+        if conv.transit.was_requested || conv.is_dropped() || !conv.is_absent() || !conv.outbox.has_unanswered() {
             return;
         }
         let (method, body) = match conv.row.kind {
@@ -193,7 +196,7 @@ impl Exchange {
         // `Open` proves the log only up to the known event, and a post must not name a lost seq.
         let known = conv.row.held.known.map_or(Seq(0), |known| known.seq);
         conv.awaits_consent()
-            || conv.is_dropped()
+            || (conv.is_dropped() && !conv.outbox.needs_stream())
             || self.is_healing(conv.row.id)
             || (self.session.is_none() && conv.outbox.refers_after(known))
     }
@@ -261,18 +264,33 @@ impl Exchange {
             code == ErrorCode::Forbidden && (conv.transit.pulls || last_seq.is_some_and(|seq| conv.has_returned(seq)));
         let is_shut_out =
             [ErrorCode::Forbidden, ErrorCode::NotFound].contains(&code) && !unseen && !self.is_healing(id);
+        let asks =
+            is_shut_out && code == ErrorCode::Forbidden && self.ask_for_outcomes(io, table, id, last_seq.is_some());
         let retracts = code == ErrorCode::Forbidden && table.outbox(id).may_retract();
-        let wait_ms = is_shut_out.then_some(if retracts { 0 } else { SHUT_OUT_MS });
+        let wait_ms = (is_shut_out && !asks).then_some(if retracts { 0 } else { SHUT_OUT_MS });
         if let Some(stream) = self.subscriptions.stream_lost(io, table, id, wait_ms) {
             io.end_stream(stream, Action::Finish);
         }
-        if is_shut_out {
+        if is_shut_out && deleted::is(table, id) {
+            deleted::end_posts(table, io, id, false);
+        } else if is_shut_out && !asks {
             table.refuse_posts(io, id, code, retracts);
         }
         if code == ErrorCode::WriterTaken {
             // The writer belongs to another device, whose store was copied to this one or from it.
             table.mint_writer(io);
         }
+    }
+
+    /// Returns whether the posts of an account that has left need another stream before they can be
+    /// called refused. `is_drained`: the server has answered all posts that it has read.
+    fn ask_for_outcomes(&self, io: &mut Io, table: &mut Table, id: ConversationId, is_drained: bool) -> bool {
+        if deleted::is(table, id) || self.session().is_some_and(|session| session.minor < WITH_FENCES) {
+            return false;
+        }
+        // `Confirmed` and the last events may have arrived together with the end.
+        table.caught_up(io, id);
+        table.outbox(id).ask_for_outcomes(is_drained)
     }
 
     /// Returns whether a stream brings the events of a conversation. An encrypted one gets a stream

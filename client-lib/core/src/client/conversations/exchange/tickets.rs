@@ -56,6 +56,8 @@ pub(crate) enum Job {
 pub(crate) enum FetchTicket {
     /// The app scrolls back.
     Older(CallId),
+    /// A message of an older page was edited, perhaps after the device's range.
+    OlderEdits(CallId),
     /// The app jumps to messages that the device does not have.
     Jump(CallId),
     /// A large group has new events, which the server does not send by itself (D14).

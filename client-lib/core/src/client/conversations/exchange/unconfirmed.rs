@@ -7,7 +7,7 @@ use std::collections::VecDeque;
 use rove_protocol::backoff::Backoff;
 use rove_protocol::ids::ConversationId;
 
-use crate::client::conversations::table::Table;
+use crate::client::conversations::table::{Conversation, Table};
 use crate::client::io::Io;
 
 /// The waits for a confirmation. The first is longer than a round trip of the slowest link. Each
@@ -24,7 +24,7 @@ pub(super) struct Unconfirmed {
 impl Unconfirmed {
     pub(super) fn stream_ended(&mut self, io: &mut Io, table: &Table, id: ConversationId) {
         self.waiting.retain(|(other, _)| *other != id);
-        if table.get(id).is_some_and(|conv| !conv.is_settled()) {
+        if table.get(id).is_some_and(Conversation::has_unconfirmed_mark) {
             let at_ms = io.now_ms() + WAIT_MS.delay(self.repetitions);
             self.waiting.push_back((id, at_ms));
             io.wake_at(at_ms);
@@ -35,7 +35,7 @@ impl Unconfirmed {
     pub(super) fn repeat(&mut self, io: &mut Io, table: &mut Table, has_stream: &dyn Fn(ConversationId) -> bool) {
         let repeated = self.repetitions.saturating_add(1);
         while let Some((id, at_ms)) = self.waiting.front().copied() {
-            if !has_stream(id) && table.get(id).is_some_and(|conv| !conv.is_settled()) {
+            if !has_stream(id) && table.get(id).is_some_and(Conversation::has_unconfirmed_mark) {
                 if at_ms > io.now_ms() {
                     return io.wake_at(at_ms);
                 }

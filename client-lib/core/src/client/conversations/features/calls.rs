@@ -9,7 +9,7 @@
 //!    command succeeds. A heartbeat proves this, because its answer names the node's inbox version.
 //! 3. [`PATIENCE_MS`] pass, or the client is closed. The command fails, and may be repeated.
 //!
-//! A block also waits for the next `InboxSynced`, which follows the groups' new unread counts.
+//! A block also waits for the `InboxSynced` that follows the groups' new unread counts.
 //!
 //! The mark of a thread waits only for [`ASK_AFTER_MS`]. Then the client removes the unread replies
 //! by itself. If the thread has newer ones, the late entry names them.
@@ -124,7 +124,8 @@ impl Calls {
         for mut waiting in std::mem::take(&mut self.0) {
             let is_same_session = waiting.session == base.exchange.session_id();
             let is_replaced = is_same_session && base.exchange.inbox.has_all_before(waiting.accepted_ms + ASK_AFTER_MS);
-            if is_replaced || is_listed(base, &waiting.decision) {
+            let lacks_counts = matches!(waiting.decision, Decision::Block(_)) && base.exchange.inbox.awaits_counts();
+            if !lacks_counts && (is_replaced || is_listed(base, &waiting.decision)) {
                 io.done_when_stored(waiting.call, Answer::Body(waiting.response));
             } else if let Decision::Thread(mark) = &waiting.decision
                 && waiting.next_heartbeat_ms <= now_ms
@@ -182,10 +183,7 @@ fn is_listed(base: &Base, decision: &Decision) -> bool {
         Decision::Thread(mark) => {
             row(mark.conversation).is_none_or(|row| !row.server_count.threads.iter().any(|reply| removes(mark, reply)))
         }
-        Decision::Block(block) => {
-            base.table.blocked().any(|account| account == block.account) == block.blocked
-                && !base.exchange.inbox.awaits_counts()
-        }
+        Decision::Block(block) => base.table.blocked().any(|account| account == block.account) == block.blocked,
         Decision::Answer(answer) => base.table.get(answer.conversation).is_some_and(|conv| {
             let standing = conv.row.standing;
             if answer.answer == RequestAnswer::Accept { standing.asked_by().is_none() } else { standing.is_unwanted() }

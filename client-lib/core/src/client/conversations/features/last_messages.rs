@@ -7,7 +7,7 @@
 //! After a restore or an expiry, an older encrypted message is the last one. Its key is used, so
 //! its text comes from the store.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, VecDeque};
 
 use rove_protocol::ids::{ConversationId, MessageId, PartitionId, Seq};
 use rove_protocol::message::Event;
@@ -22,9 +22,12 @@ use crate::client::{Query, Rows};
 use crate::encryption::{IS_BUILT, Protection};
 use crate::error::Error;
 
-/// Limit of the conversations that wait for events: the newest ones, about two screens. Each needs
-/// a round trip before the list of a new device is up to date.
-const WANTED: usize = 32;
+/// The newest conversations that lack events are served first: about two screens. Older ones follow
+/// as these are done.
+const SERVED: usize = 32;
+/// How long the list waits for the older ones before it is up to date. Each needs a round trip, so
+/// 3 s are enough for most accounts. The rest is fetched afterwards.
+const OLDER_WAIT_MS: u64 = 3_000;
 /// The wait after a fetch, for entries that arrive later. Otherwise each long message in a large
 /// group would cause a fetch by every member who is online.
 const FETCH_EVERY_MS: u64 = 10_000;
@@ -45,8 +48,12 @@ struct Wanted {
 /// The missing events of the present session.
 #[derive(Debug, Default)]
 pub(crate) struct LastMessages {
-    /// The newest conversation first.
-    wanted: Vec<Wanted>,
+    /// The newest conversation first. Each one of the table is here at most once.
+    wanted: VecDeque<Wanted>,
+    /// The number of conversations that have got their events.
+    completed: usize,
+    /// The end of [`OLDER_WAIT_MS`].
+    older_until_ms: Option<u64>,
     /// The conversations whose last message waits for a read of the store.
     closed: BTreeSet<ConversationId>,
     /// True once the client has received, or failed to fetch, the first missing events of the
@@ -92,7 +99,7 @@ impl LastMessages {
     /// its event.
     fn want(&mut self, io: &Io, base: &mut Base, id: ConversationId, named: &[(Seq, bool)]) {
         let Self { wanted, not_before_ms, .. } = self;
-        let earlier = wanted.iter().position(|one| one.conversation == id).map(|at| wanted.remove(at));
+        let earlier = wanted.iter().position(|one| one.conversation == id).and_then(|at| wanted.remove(at));
         // An encrypted conversation gets a stream whenever it is behind.
         let conv = base.table.get(id).filter(|conv| !conv.row.standing.is_unwanted() && !conv.is_encrypted());
         let Some(conv) = conv else { return };
@@ -106,7 +113,22 @@ impl LastMessages {
         let (partition, newest) = (conv.row.partition, conv.row.last_message_id);
         let at = wanted.partition_point(|other| other.newest > newest);
         wanted.insert(at, Wanted { conversation: id, partition, newest, seqs, at_ms });
-        wanted.truncate(WANTED);
+    }
+
+    /// Removes the events that have arrived, as far as their conversations are served.
+    fn remove_arrived(&mut self, base: &Base) {
+        let mut at = 0;
+        while at < SERVED
+            && let Some(one) = self.wanted.get_mut(at)
+        {
+            one.seqs.retain(|seq| base.table.get(one.conversation).is_some_and(|conv| lacks(conv, *seq)));
+            if one.seqs.is_empty() {
+                self.wanted.remove(at);
+                self.completed += 1;
+            } else {
+                at += 1;
+            }
+        }
     }
 
     /// Moves the inbox cursors that wait for nothing, and fetches the next event that is due.
@@ -122,17 +144,14 @@ impl LastMessages {
         if !base.exchange.inbox.is_synced() {
             return;
         }
-        self.wanted.retain_mut(|one| {
-            one.seqs.retain(|seq| base.table.get(one.conversation).is_some_and(|conv| lacks(conv, *seq)));
-            !one.seqs.is_empty()
-        });
+        self.remove_arrived(base);
         let is_held = |partition| self.wanted.iter().any(|one| one.partition == partition);
         base.exchange.inbox.store_cursors(io, is_held);
         if self.is_fetching || !base.exchange.doubts.is_empty() {
             return;
         }
         let mut is_done = true;
-        for one in &self.wanted {
+        for one in self.wanted.iter().take(SERVED) {
             let id = one.conversation;
             let (Some(conv), Some(&seq)) = (base.table.get(id), one.seqs.first()) else { continue };
             let held = conv.row.held;
@@ -142,8 +161,13 @@ impl LastMessages {
                 is_done = false;
             } else {
                 (self.is_fetching, self.not_before_ms) = (true, io.now_ms() + FETCH_EVERY_MS);
-                return base.exchange.fetches.fetch(FetchTicket::LastMessage(seq), events_from(id, seq, 1, held.head));
+                base.exchange.fetches.fetch(FetchTicket::LastMessage(seq), events_from(id, seq, 1, held.head));
+                is_done = false;
+                break;
             }
+        }
+        if self.completed >= SERVED {
+            is_done |= io.now_ms() >= *self.older_until_ms.get_or_insert(io.now_ms() + OLDER_WAIT_MS);
         }
         if is_done && !std::mem::replace(&mut self.is_done_once, true) {
             base.table.show_list_again();

@@ -35,7 +35,7 @@ pub(crate) fn may_drop(table: &Table, id: ConversationId) -> bool {
 
 /// Deletes all that the device has of a conversation. Unsent messages stay, as refused posts.
 pub(crate) fn drop_all(table: &mut Table, io: &mut Io, line: &InboxLine) {
-    let (id, mut effects) = (line.conversation, Effects::default());
+    let id = line.conversation;
     table.forget(io, id);
     table.set_standing(io, id, Standing::Normal);
     let conv = table.edit(id);
@@ -57,10 +57,16 @@ pub(crate) fn drop_all(table: &mut Table, io: &mut Io, line: &InboxLine) {
     conv.typing.clear();
     conv.transit.marks.forget_stream();
     conv.transit.fence = 0;
-    conv.outbox.end(&mut effects);
-    table.outbox_effects(io, id, effects);
+    end_posts(table, io, id, true);
     table.store_row(io, id);
     table.show_list_again();
+}
+
+/// Ends the posts of a dropped conversation. With `asks`, sent ones wait for the server's answer.
+pub(crate) fn end_posts(table: &mut Table, io: &mut Io, id: ConversationId, asks: bool) {
+    let mut effects = Effects::default();
+    table.outbox(id).end(asks, &mut effects);
+    table.outbox_effects(io, id, effects);
 }
 
 /// Purges a deleted group that the device may not drop, and archives it under its last title.

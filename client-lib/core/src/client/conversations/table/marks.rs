@@ -102,6 +102,11 @@ impl Conversation {
         !self.has_unsent() && self.transit.marks.last.as_ref().is_none_or(|last| last.read <= self.read_confirmed)
     }
 
+    /// Returns whether a read position may be lost, also that of a stream before the last one.
+    pub(crate) fn has_unconfirmed_mark(&self) -> bool {
+        !self.is_settled() || self.read_arrived() < self.row.read_sent
+    }
+
     /// Returns the next `Mark` that is due, or when one will be. Nothing waits before a close.
     pub(super) fn mark(&mut self, now_ms: u64, is_closing: bool) -> Result<Mark, Option<u64>> {
         let marks = &mut self.transit.marks;

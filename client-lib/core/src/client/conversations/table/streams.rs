@@ -28,7 +28,8 @@ impl Table {
             .with_known(held.known)
             .with_fence(transit.fence)
             .quiet();
-        if row.role == Role::None && outbox.begin_retracting() { open.retracting() } else { open }
+        let stays_open = row.record.is_dropped || (row.role == Role::None && outbox.begin_retracting());
+        if stays_open { open.retracting() } else { open }
     }
 
     /// Takes the server's answer to `Open` in this session.

@@ -263,6 +263,10 @@ impl Pages {
         }
     }
 
+    pub(crate) fn older_edits_fetched(&mut self, io: &mut Io, call: CallId, helps: Result<bool, ErrorCode>) {
+        self.older.edits_fetched(io, call, helps);
+    }
+
     /// Answers a command for older events. A feed gets those in the store, also after a failure.
     fn scrolled(&mut self, io: &mut Io, base: &Base, feeds: &mut Feeds, (scroll, result): Ended) {
         match (scroll.feed, result) {
