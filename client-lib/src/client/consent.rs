@@ -1,6 +1,6 @@
 //! Requests, invitations, blocks, reports and privacy.
 
-use rove_protocol::ids::{AccountId, ConversationId};
+use rove_protocol::ids::{AccountId, ConversationId, Seq};
 
 use super::Client;
 use crate::{AccountInfo, Error, Privacy, Report};
@@ -26,6 +26,9 @@ impl Client {
     /// Blocks an account, which is not told. Its direct messages and invitations no longer arrive.
     /// Its messages in groups become [`Content::Blocked`](crate::Content::Blocked).
     ///
+    /// Offer a [report](Client::report) first. The account can still edit and delete its messages,
+    /// and the block hides the new texts.
+    ///
     /// # Errors
     /// [`Error::Server`] with `NotFound` if there is no such account.
     pub async fn block(&self, account: AccountId) -> Result<(), Error> {
@@ -43,6 +46,23 @@ impl Client {
     /// Returns the blocked accounts. Works offline. Names are empty until the server has sent them.
     pub fn blocked(&self) -> Vec<AccountInfo> {
         self.api().blocked()
+    }
+
+    /// Returns the accounts that were blocked until the server was restored from a backup. Ask the
+    /// user about each: [`Client::block`] and [`Client::unblock`] both take it off this list.
+    ///
+    /// The client does not block them again, because another device may have ended a block.
+    pub fn undone_blocks(&self) -> Vec<AccountInfo> {
+        self.api().undone_blocks()
+    }
+
+    /// Returns the messages of a report whose text is gone: deleted, expired, never decrypted, or
+    /// replaced by an edit that a block hides. Tell the user about them. Sends nothing.
+    ///
+    /// # Errors
+    /// [`Error::InvalidArgument`] and [`Error::TooLong`] beyond the limits of [`Report`].
+    pub async fn missing_evidence(&self, report: Report) -> Result<Vec<Seq>, Error> {
+        self.api().missing_evidence(report).await
     }
 
     /// Reports an account to the operators of the server. The account is neither told nor blocked.

@@ -72,6 +72,7 @@ impl MemoryStore {
                 | Change::Inbox(..)
                 | Change::Name(_)
                 | Change::ForgetNames
+                | Change::Decisions(_)
                 | Change::Nodes(_)
                 | Change::NetworksWithoutUdp(_) => {}
             }

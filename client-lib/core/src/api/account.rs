@@ -7,10 +7,10 @@ use rove_protocol::registry::Method;
 use super::reply::{only, response};
 use super::{Api, Reply, Shell, request};
 use crate::archive::check_reset_code;
-use crate::client::{Answer, Command, Credentials, IdTokenLogIn, LogInMethods, PasswordChange};
+use crate::client::{Answer, Command, Credentials, IdTokenLogIn, LogInMethods, PasswordChange, decisions};
 use crate::encryption::EncryptionStatus;
 use crate::requests::push::{PushRegistration, no_push};
-use crate::types::{DeviceDetails, DeviceInfo};
+use crate::types::{AccountInfo, DeviceDetails, DeviceInfo};
 
 /// How long queued posts may take before the client closes. They need one round trip.
 const SETTLE_MS: u64 = 1_000;
@@ -18,6 +18,8 @@ const SETTLE_MS: u64 = 1_000;
 pub(super) const CONNECT_MS: u64 = 5_000;
 /// Time-out of each step after a log-in with a kept store. The client registers its keys anyway.
 const FINISH_MS: u64 = 10_000;
+/// How long the removal of returned devices may delay the end: new tokens and a few requests.
+const REMOVE_MS: u64 = 5_000;
 
 impl<S: Shell> Api<S> {
     /// Creates an account with this device as its first.
@@ -79,9 +81,11 @@ impl<S: Shell> Api<S> {
         }
     }
 
-    /// Gives queued posts and read positions one second to reach the server.
+    /// Gives queued posts and read positions one second to reach the server. Devices that the
+    /// client is removing again get five.
     pub async fn settle(&self) {
         self.within(SETTLE_MS, self.run(Command::Settle)).await;
+        self.until(REMOVE_MS, |core| !decisions::is_checking_devices(core)).await;
     }
 
     pub fn devices(&self) -> Reply<S::Pending, Vec<DeviceInfo>> {
@@ -97,6 +101,11 @@ impl<S: Shell> Api<S> {
 
     pub fn revoke_device(&self, device: DeviceId) -> Reply<S::Pending, ()> {
         self.run(Command::Revoke(device))
+    }
+
+    /// Returns the accounts whose blocks a restore has undone, until the user decides again.
+    pub fn undone_blocks(&self) -> Vec<AccountInfo> {
+        self.0.look(|core| decisions::undone_blocks(core).iter().map(|account| core.account_info(*account)).collect())
     }
 
     /// Returns a new access token, because the server no longer accepts `rejected`.

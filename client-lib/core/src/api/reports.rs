@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use rove_protocol::ids::{ConversationId, Seq};
 use rove_protocol::limits;
-use rove_protocol::message::{self, EventCopy, EventRef, ReportWith};
-use rove_protocol::registry::{EventKind, Method};
+use rove_protocol::message::{self, Event, EventCopy, EventRef, ReportWith};
+use rove_protocol::registry::{ContentType, EventKind, Method, PostExtension};
 use rove_protocol::wire::List;
 
 use super::opened::{if_built, is_opened};
@@ -44,6 +44,11 @@ fn requests(report: &message::Report, copies: Vec<EventCopy>) -> Vec<ReportWith>
     parts.into_iter().map(with).collect()
 }
 
+fn has_content(event: &Event) -> bool {
+    !event.body.is_empty()
+        && ![ContentType::Erased, ContentType::Notice, ContentType::Mls].contains(&event.content_type)
+}
+
 impl<S: Shell> Api<S> {
     /// Reports an account to the operators of the server. They get the texts and the files of the
     /// named messages, also of encrypted ones.
@@ -53,6 +58,36 @@ impl<S: Shell> Api<S> {
             return Ok(());
         }
         self.change(Ok(request(Method::Report, &report))).await
+    }
+
+    /// Returns the messages of a report whose text the operators would not get as the user saw it.
+    pub async fn missing_evidence(&self, report: Report) -> Result<Vec<Seq>, Error> {
+        let message::Report { conversation: id, events, .. } = report.try_into()?;
+        let is_encrypted = self.is_encrypted(id);
+        let mut missing = Vec::new();
+        let mut replaced = Vec::new();
+        for seq in events.iter().map(|event| event.seq) {
+            match self.stored_event(id, seq).await? {
+                Some(event)
+                    if event.content_type != ContentType::Erased && event.extensions.has(PostExtension::Replaced) =>
+                {
+                    replaced.push(EventRef { seq })
+                }
+                Some(event) if has_content(&event) => {}
+                // The server has the plain messages that the device has not loaded.
+                None if !is_encrypted => {}
+                _ => missing.push(seq),
+            }
+        }
+        let edits = last_edits(self, id, &replaced.clone().into(), has_content).await?;
+        let lacks_edit = |seq: &Seq| edits.iter().all(|(message, _)| message != seq);
+        missing.extend(replaced.iter().map(|event| event.seq).filter(lacks_edit));
+        Ok(missing)
+    }
+
+    async fn stored_event(&self, id: ConversationId, seq: Seq) -> Result<Option<Event>, Error> {
+        let stored = self.events_after(id, Seq(seq.0.saturating_sub(1)), 1).await?.pop();
+        Ok(stored.map(|stored| stored.event).filter(|event| event.seq == seq))
     }
 
     /// Reports with the copies of this device. Returns false, and sends nothing, if it has none.
@@ -70,12 +105,11 @@ impl<S: Shell> Api<S> {
         self.read_up_to(id, events.iter().map(|event| event.seq).max().unwrap_or_default().min(head)).await;
         let mut copies = Vec::new();
         for seq in events.iter().map(|event| event.seq) {
-            let stored = self.events_after(id, Seq(seq.0.saturating_sub(1)), 1).await?.pop();
-            let event = stored.map(|stored| stored.event).filter(|event| event.seq == seq && is_opened(event));
+            let event = self.stored_event(id, seq).await?.filter(is_opened);
             copies.extend(event.map(|event| EventCopy::new(seq, event.content_type, event.body)));
         }
         let mut bytes = copies.iter().map(|copy| copy.body.len()).sum::<usize>();
-        let edits = last_edits(self, id, events).await?;
+        let edits = last_edits(self, id, events, is_opened).await?;
         for (count, (message, edit)) in (events.len()..).zip(edits) {
             bytes += edit.body.len();
             if count < limits::REPORTED_EVENTS {
@@ -92,12 +126,13 @@ impl<S: Shell> Api<S> {
     }
 }
 
-/// Returns the last encrypted edits of these messages, unless the report names them too. The
-/// reporter sees their texts, and the server cannot add them.
+/// Returns the last edits of these messages, unless the report names them too. The reporter sees
+/// their texts, and the server cannot add encrypted ones.
 async fn last_edits<S: Shell>(
     api: &Api<S>,
     id: ConversationId,
     events: &List<EventRef>,
+    counts: fn(&Event) -> bool,
 ) -> Result<Vec<(Seq, EventCopy)>, Error> {
     let is_named = |seq| events.iter().any(|event| event.seq == seq);
     let (mut edits, mut after) = (BTreeMap::new(), events.iter().map(|event| event.seq).min());
@@ -105,7 +140,7 @@ async fn last_edits<S: Shell>(
         let page = api.events_after(id, seq, PAGE).await?;
         after = page.last().map(|stored| stored.seq);
         for event in page.into_iter().map(|stored| stored.event) {
-            if event.kind == EventKind::Edit && is_named(event.refers_to) && is_opened(&event) {
+            if event.kind == EventKind::Edit && is_named(event.refers_to) && counts(&event) {
                 edits.insert(event.refers_to, EventCopy::new(event.seq, event.content_type, event.body));
             }
         }

@@ -6,6 +6,7 @@ use super::conversations::features::encryption::request_made;
 use super::conversations::features::posts::{self, Origin};
 use super::conversations::features::{flags, preferences, reading, typing};
 use super::conversations::{Conversations, lost};
+use super::decisions::sibling_leaves;
 use super::io::ReadTicket;
 use super::{Answer, CallId, Client, Command, Query};
 use crate::error::Error;
@@ -42,7 +43,9 @@ impl Client {
             Command::LogInWithIdToken(log_in) => return account.log_in_with_id_token(io, call, log_in),
             Command::DeleteAccount(proof) => return account.delete_account(io, call, &proof),
             Command::PermitKeyReset(proof) => return account.permit_key_reset(io, call, proof.as_ref()),
-            Command::ChangePassword(change) => return account.change_password(io, call, &change),
+            Command::ChangePassword(change) => {
+                return account.change_password(io, call, &change, sibling_leaves(&mut base.table));
+            }
             Command::ResetPassword { code, new_password } => {
                 return account.reset_password(io, call, &code, &new_password);
             }
@@ -54,7 +57,7 @@ impl Client {
             Command::Export(after) => return account.export(io, call, after.as_deref()),
             Command::LogOut => return account.log_out(io, call),
             Command::Devices => return account.devices(io, call),
-            Command::Revoke(device) => return account.revoke(io, call, device),
+            Command::Revoke(device) => return account.revoke(io, call, device, sibling_leaves(&mut base.table)),
             Command::Renew(access) => return account.renew(io, call, access),
             Command::TransferToken => return account.transfer_token(io, call),
             Command::SetAvatar(jpeg) => return account.set_avatar(io, call, jpeg),

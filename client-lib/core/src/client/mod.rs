@@ -25,6 +25,7 @@
 //! | `event` | the events, commands and actions of the shell |
 //! | `commands`, `frames`, `relay` | which part gets a command, a frame, or the event of a part |
 //! | `queries`, `data` | the state that the shell may read |
+//! | `decisions` | the removed devices and the undone blocks, for the keys and the calls |
 //! | `outages` | the reason why there is no session |
 //! | `quiet` | the acknowledgements of QUIC that answer heartbeats |
 //! | `trace` | the record of the connection, for app developers |
@@ -33,6 +34,7 @@ mod account;
 mod commands;
 mod conversations;
 mod data;
+pub(crate) mod decisions;
 mod event;
 mod frames;
 mod io;
@@ -53,6 +55,7 @@ use crate::connection::carriers::Carriers;
 use crate::encryption::{Keyring, Mls, Rules};
 use crate::error::Error;
 pub use crate::ids::{CallId, ConnectionId, StreamId};
+use crate::storage::decisions::Decisions;
 pub use crate::storage::store::Expiring;
 use crate::storage::store::Loaded;
 use account::Account;
@@ -113,6 +116,7 @@ impl Client {
         let networks = take(&mut loaded.networks_without_udp);
         let restore = loaded.inbox.iter().find(|(partition, _)| *partition == crate::storage::store::RESTORE);
         let mut io = Io::new(restore.map_or(0, |(_, time)| time.0));
+        io.decisions = Decisions::decode(take(&mut loaded.decisions));
         for id in &loaded.outdated {
             io.write_row(*id);
         }
@@ -135,6 +139,7 @@ impl Client {
         conversations::lost::load(&mut client.conversations.base.table, &rows);
         let keyring = Keyring::load(mls, rules, rows)?;
         client.conversations.encryption.set_keyring(&mut client.conversations.base, keyring);
+        decisions::exclude_removed_devices(&client.io, &mut client.conversations.base.table);
         Ok(client)
     }
 
@@ -169,7 +174,11 @@ impl Client {
                     conversations.read(io, read, rows);
                 }
             }
-            Event::HttpAnswered { call, answer } => account.http_answered(io, call, answer),
+            Event::HttpAnswered { call, answer } => {
+                if let Some(ended) = account.http_answered(io, call, answer) {
+                    account.continue_with(io, ended);
+                }
+            }
             Event::TransferProgress { id, sent } => conversations.files.transfer_progress(io, id, sent),
             Event::Transferred { id, result } => {
                 conversations.files.transferred(io, id, result, link.unanswered_heartbeat_ms());
@@ -200,6 +209,7 @@ impl Client {
         self.link.send_foreground(&mut self.io);
         self.conversations.advance_control(&mut self.io);
         self.relay();
+        self.account.advance_check(&mut self.io);
         self.account.advance(&mut self.io);
         self.link.advance_roaming(&mut self.io);
         self.relay();

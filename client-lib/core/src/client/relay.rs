@@ -6,9 +6,10 @@
 use rove_protocol::registry::ErrorCode;
 
 use super::io::{
-    AccountEvent, ConversationsEvent, LinkEvent, NEW_TOKENS, Output, RENEW, StoreEvent, WATCH_FETCH, WATCH_READ,
+    AccountEvent, ConversationsEvent, DEVICE_CHECK, LinkEvent, NEW_TOKENS, Output, RENEW, StoreEvent, WATCH_FETCH,
+    WATCH_READ,
 };
-use super::{Action, Client};
+use super::{Action, Client, decisions};
 use crate::error::Error;
 
 impl Client {
@@ -21,6 +22,7 @@ impl Client {
             match output {
                 Output::Action(Action::Done { call: RENEW, .. }) => conversations.files.token_renewed(io),
                 Output::Action(Action::Done { call: NEW_TOKENS, result }) => account.tokens_answered(io, result),
+                Output::Action(Action::Done { call: DEVICE_CHECK, result }) => account.check_answered(io, &result),
                 Output::Action(Action::Done { call: call @ (WATCH_READ | WATCH_FETCH), result }) => {
                     conversations.watches.loaded(io, &mut conversations.base, call, result);
                 }
@@ -43,6 +45,10 @@ impl Client {
                     // A client for notifications never gets a session, so only a log-in gives it
                     // tokens.
                     AccountEvent::NeedsTokens => io.done(NEW_TOKENS, Err(Error::Closed(ErrorCode::Unauthenticated))),
+                    AccountEvent::RemovedDevicesChanged => {
+                        decisions::exclude_removed_devices(io, &mut conversations.base.table);
+                    }
+                    AccountEvent::DevicesChecked => conversations.encryption.returned.checked(),
                     AccountEvent::AvatarChanged(avatar) => {
                         conversations.base.table.profiles_mut().avatar_changed(io, avatar);
                     }
@@ -52,6 +58,7 @@ impl Client {
                     ConversationsEvent::Active { age_ms } => link.active(io, age_ms),
                     ConversationsEvent::NeedsRoundTrip => link.send_heartbeat_now(io),
                     ConversationsEvent::NeedsInboxVersion => link.send_heartbeat_soon(io),
+                    ConversationsEvent::DoubtsDevices => account.doubt_devices(io),
                     ConversationsEvent::TokenRefused(token) => account.renew(io, RENEW, token),
                 },
                 Output::Store(event) => match event {

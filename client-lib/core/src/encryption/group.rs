@@ -66,6 +66,8 @@ pub(crate) struct Group {
     pub(super) is_fresh: bool,
     /// True if the tree is known to have no other identities than the verified ones.
     pub(super) is_trusted: bool,
+    /// True if the tree is known to have no device that the user has removed.
+    pub(super) lacks_removed: bool,
     /// True if a commit for this tree could not be made.
     pub(super) must_restart: bool,
 }
@@ -132,6 +134,7 @@ impl Group {
 
     pub(super) fn begin_epoch(&mut self, epoch: u64) {
         (self.epoch, self.sealed, self.pending) = (epoch, 0, None);
+        self.lacks_removed = false;
         (self.is_compared, self.is_fresh, self.is_trusted, self.must_restart) = (false, false, false, false);
     }
 }

@@ -16,6 +16,7 @@ use super::names::{NameHash, PinnedNames};
 use super::own::Own;
 use super::own_actions::OwnActions;
 use super::readers::Audience;
+use super::removed::RemovedLeaves;
 use super::warning::RecoveryWatch;
 use super::{Mls, Pin, RowChange, Rules};
 use crate::error::Error;
@@ -107,6 +108,7 @@ pub(crate) struct Keyring {
     pub(super) device: DeviceId,
     /// The devices that the store was before, newest first.
     pub(super) former: Many<DeviceId>,
+    pub(super) removed: RemovedLeaves,
     pub(super) own: Option<Own>,
     pub(crate) groups: BTreeMap<ConversationId, Group>,
     pub(crate) pins: BTreeMap<AccountId, Pin>,
@@ -139,6 +141,7 @@ impl Keyring {
             account: AccountId(0),
             device: DeviceId(0),
             former: Many::default(),
+            removed: RemovedLeaves::default(),
             own: None,
             groups: BTreeMap::new(),
             pins: BTreeMap::new(),

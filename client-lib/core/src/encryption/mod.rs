@@ -10,6 +10,7 @@
 //! | `keyring` | all keys of a device, and their rows in the store |
 //! | `own` | the identity, the leaf and the key packages of this device |
 //! | `former` | the devices that the store was before a new log-in |
+//! | `removed` | the devices that the user has removed |
 //! | `group` | the state of one conversation |
 //! | `reading` | how a commit or a message of the log changes it |
 //! | `sending` | when a device may seal a post, and what it commits before |
@@ -38,6 +39,7 @@ mod plaintext;
 mod protection;
 mod readers;
 mod reading;
+mod removed;
 mod sending;
 mod stamps;
 #[cfg(test)]
@@ -65,6 +67,7 @@ pub use self::protection::Protection;
 pub(crate) use self::protection::is_plain_text;
 pub use self::readers::Readers;
 pub(crate) use self::reading::{Committed, Reading};
+pub(crate) use self::removed::RemovedLeaves;
 pub(crate) use self::sending::{Draw, Plan};
 pub use self::warning::{KeyWarning, RecoveryNews};
 use crate::error::Error;

@@ -58,6 +58,7 @@ impl Keyring {
             || group.pending.is_some()
             || group.is_worn(&self.rules, now_ms, self.wall_ms)
             || self.owes_notice(id)
+            || !self.removed_in_tree(id).is_empty()
             || !(is_fresh || self.is_trusted(id))
     }
 
@@ -119,8 +120,8 @@ impl Keyring {
         self.recall_readers(id);
         let pinned = super::readers::pinned_peer(self.account, self.pins.keys(), id);
         self.find_peer(id, roster.leaves.iter().map(|leaf| leaf.account).chain(pinned));
-        let listed: Vec<LeafInfo> =
-            roster.leaves.iter().filter(|leaf| !self.is_stranger(id, leaf.account)).copied().collect();
+        let mut listed = self.without_removed(id, roster);
+        listed.retain(|leaf| !self.is_stranger(id, leaf.account));
         let others = || listed.iter().filter(|leaf| leaf.device != me.device).copied();
         let restart = Draw {
             roster: roster.roster,
@@ -129,8 +130,9 @@ impl Keyring {
             add: others().collect(),
             is_needed: true,
         };
+        let should_be_in_tree = roster.is_current && !self.is_epoch_of_removed(id);
         let group = self.group(id);
-        let is_left_out = group.broken_by.is_some() || (std::mem::take(&mut group.is_suspect) && roster.is_current);
+        let is_left_out = group.broken_by.is_some() || (group.is_suspect && should_be_in_tree);
         group.is_suspect = false;
         let Some(group) = self.joined(id) else {
             // The flag stays until the restart is in the log.

@@ -4,6 +4,7 @@ mod clocks;
 mod commits;
 mod history;
 mod readers;
+mod removed;
 
 use bytes::Bytes;
 use rove_mls::OpenMls;

@@ -2,6 +2,7 @@
 
 pub(crate) mod comparison;
 pub(crate) mod data;
+pub(crate) mod decisions;
 pub mod handover;
 pub mod loss;
 pub mod lost;

@@ -1,7 +1,7 @@
 //! The rows that a client keeps on disk, and changes of these rows.
 //!
-//! The account, the writer, the outbox and the keys are more than a cache of the server's state.
-//! So are the events of encrypted conversations: the store has their only readable copy.
+//! The account, the writer, the outbox, the decisions and the keys are more than a cache of the
+//! server's state. So are the events of encrypted conversations, whose only readable copy is here.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -193,6 +193,8 @@ pub struct Loaded {
     pub nodes: Vec<String>,
     /// The networks on which UDP did not work last time, newest first.
     pub networks_without_udp: Vec<String>,
+    /// The removed devices and the undone blocks, encoded; empty if there never were any.
+    pub decisions: Bytes,
     /// The highest local id that was ever assigned.
     pub last_local: u64,
     pub expiring: Expiring,
@@ -259,13 +261,15 @@ pub enum Change {
     Nodes(Vec<String>),
     /// Replaces [`Loaded::networks_without_udp`].
     NetworksWithoutUdp(Vec<String>),
+    /// Replaces [`Loaded::decisions`].
+    Decisions(Bytes),
 }
 
 impl Change {
     pub fn is_durable(&self) -> bool {
         match self {
             // These are rare, and still useful when the server that sent them is gone.
-            Self::Account(_) | Self::Writer(_) | Self::Nodes(_) => true,
+            Self::Account(_) | Self::Writer(_) | Self::Nodes(_) | Self::Decisions(_) => true,
             Self::Outbox { change, .. } => change.is_durable(),
             Self::Keys { is_durable, .. } => *is_durable,
             _ => false,

@@ -5,6 +5,7 @@
 
 mod accounts;
 mod api;
+mod blocks;
 mod carriers;
 mod connections;
 mod consent;
@@ -39,6 +40,7 @@ mod pauses;
 mod profiles;
 mod read_back;
 mod reading;
+mod removals;
 mod replacements;
 mod resolving;
 mod restored;

@@ -71,6 +71,7 @@ impl Disk {
                 inbox.push((partition, id));
             }
             Change::Name(info) => names.push(info),
+            Change::Decisions(record) => self.loaded.decisions = record,
             Change::ForgetNames => names.clear(),
             Change::Outbox { conversation, change } => self.apply_to_outbox(conversation, change),
             _ => {}

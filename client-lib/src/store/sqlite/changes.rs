@@ -27,6 +27,7 @@ pub(super) fn change_conversation(change: &Change) -> Option<ConversationId> {
         | Change::Inbox(..)
         | Change::Name(_)
         | Change::ForgetNames
+        | Change::Decisions(_)
         | Change::Nodes(_)
         | Change::NetworksWithoutUdp(_) => None,
     }
@@ -116,6 +117,9 @@ pub(super) fn apply(transaction: &Transaction<'_>, key: i64, change: &Change) ->
         }
         Change::Nodes(nodes) => replace_list(transaction, "nodes", nodes)?,
         Change::NetworksWithoutUdp(networks) => replace_list(transaction, "networks_without_udp", networks)?,
+        Change::Decisions(record) => {
+            transaction.execute("INSERT OR REPLACE INTO decisions VALUES (1, ?1)", [&record[..]])?;
+        }
         Change::ForgetNames => _ = transaction.execute("DELETE FROM names", [])?,
         Change::Name(row) => {
             let (info, app) = (&row.info, &row.app);

@@ -85,6 +85,7 @@ pub(super) fn conversations(connection: &Connection, selected: &str) -> rusqlite
         })?,
         nodes: all(connection, "SELECT address FROM nodes ORDER BY rank", |row| row.get(0))?,
         networks_without_udp: all(connection, "SELECT name FROM networks_without_udp ORDER BY rank", |row| row.get(0))?,
+        decisions: all(connection, "SELECT record FROM decisions", |row| blob(row, 0))?.pop().unwrap_or_default(),
         last_local: last_local.unwrap_or(0),
         expiring: expiring.into_iter().collect(),
         ..Loaded::default()

@@ -14,7 +14,7 @@ use crate::Error;
 
 /// The version of the tables, stored in `user_version`. A newer database is rejected, and an older
 /// one is migrated step by step.
-const SCHEMA_VERSION: i64 = 16;
+const SCHEMA_VERSION: i64 = 17;
 
 /// The large tables refer to a conversation by a small integer. That saves 16 bytes for each event,
 /// and again in its index.
@@ -159,9 +159,13 @@ CREATE INDEX handle_looks ON names (handle_look);
 CREATE INDEX name_looks ON names (name_look);
 ";
 
+/// Migrates version 16 to 17: adds the one row of the decisions that outlive a restore.
+const DECISIONS: &str = "CREATE TABLE decisions (id INTEGER PRIMARY KEY, record BLOB NOT NULL) STRICT;";
+
 /// Undoes the steps since release 0.1.0.
 #[cfg(test)]
 pub(crate) const BACK_TO_14: &str = "
+DROP TABLE decisions;
 DROP INDEX ranks; DROP INDEX handle_looks; DROP INDEX name_looks;
 ALTER TABLE conversations DROP COLUMN unread; ALTER TABLE conversations DROP COLUMN listed;
 ALTER TABLE conversations DROP COLUMN rank; ALTER TABLE conversations DROP COLUMN drafts;
@@ -187,6 +191,7 @@ const MIGRATIONS: &[&[&str]] = &[
     &[TOKENS, TEXTS, KEYS],
     &[APPS],
     &[FIRST_PAGE],
+    &[DECISIONS],
 ];
 
 /// Removes the words of a deleted entry at once. Otherwise they stay in the file until the index is
@@ -206,6 +211,7 @@ const TABLES: &[&str] = &[
     "nodes",
     "expiring",
     "networks_without_udp",
+    "decisions",
     "unindexed",
     "keys",
     "key_secrets",
@@ -215,7 +221,7 @@ const TABLES: &[&str] = &[
 pub(super) fn migrate(connection: &mut Connection) -> Result<(), Error> {
     let found: i64 = connection.pragma_query_value(None, "user_version", |row| row.get(0)).map_err(failed)?;
     let steps = match found {
-        0 => vec![SCHEMA, THREADS, NETWORKS, AVATARS, TOKENS, TEXTS, KEYS, APPS, FIRST_PAGE],
+        0 => vec![SCHEMA, THREADS, NETWORKS, AVATARS, TOKENS, TEXTS, KEYS, APPS, FIRST_PAGE, DECISIONS],
         1..SCHEMA_VERSION => (1..)
             .zip(MIGRATIONS)
             .filter(|(from, _)| *from >= found)

@@ -20,6 +20,7 @@ pub(crate) struct Rows {
     pub(crate) account: AccountRow,
     pub(crate) writer: WriterId,
     last_local: u64,
+    decisions: Bytes,
     pub(crate) conversations: BTreeMap<ConversationId, ConversationRow>,
     /// Each event with the seq that it refers to.
     pub(crate) events: BTreeMap<(ConversationId, Seq), (Seq, Bytes)>,
@@ -35,6 +36,7 @@ impl Rows {
     fn apply(&mut self, change: &Change) {
         match *change {
             Change::Account(ref row) => self.account = (**row).clone(),
+            Change::Decisions(ref record) => self.decisions = record.clone(),
             Change::Writer(writer) => self.writer = writer,
             Change::Conversation(ref row) => _ = self.conversations.insert(row.id, (**row).clone()),
             Change::Event { conversation, seq, refers_to, ref encoded } => {
@@ -146,6 +148,7 @@ impl Rows {
             numbers: self.numbers.iter().map(|((id, writer), last)| (*id, *writer, *last)).collect(),
             inbox: self.inbox.iter().map(|(partition, id)| (*partition, *id)).collect(),
             last_local: self.last_local,
+            decisions: self.decisions.clone(),
             expiring: self.expiring.clone(),
             keys: self.key_rows(),
             ..Loaded::default()

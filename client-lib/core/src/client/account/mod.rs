@@ -7,6 +7,8 @@
 //!   once. If the server refuses it, the [session](tokens) requests new tokens.
 //! - New tokens are used after they are in the store.
 
+mod devices;
+mod removals;
 mod tokens;
 
 use std::collections::BTreeMap;
@@ -19,7 +21,9 @@ use rove_protocol::limits;
 use rove_protocol::registry::ErrorCode;
 use serde::{Deserialize, Serialize};
 
-use super::io::{AccountEvent, Io, Output};
+use self::devices::{EndedCall, Sequel};
+use self::removals::DeviceCheck;
+use super::io::{AccountEvent, DEVICE_CHECK, Io, Output};
 use super::{Action, Answer, CallId};
 use crate::error::Error;
 use crate::files::{Format, PREVIEW_PIXELS, check_picture};
@@ -64,6 +68,7 @@ struct Call {
     request: HttpRequest,
     attempts: Attempts,
     progress: Progress,
+    sequel: Option<Sequel>,
 }
 
 #[derive(Debug)]
@@ -74,6 +79,7 @@ pub(super) struct Account {
     is_requesting_tokens: bool,
     is_logging_out: bool,
     closed: Option<ErrorCode>,
+    check: DeviceCheck,
 }
 
 /// The id of the token exchange. No command has it.
@@ -138,13 +144,6 @@ struct CredentialsJson<'a> {
     device_name: &'a str,
     #[serde(skip_serializing_if = "Option::is_none")]
     invitation: Option<&'a str>,
-}
-
-#[derive(Serialize)]
-struct ChangePasswordJson<'a> {
-    password: &'a str,
-    new_password: &'a str,
-    log_out_others: bool,
 }
 
 #[derive(Serialize)]
@@ -247,7 +246,14 @@ fn json(body: &impl Serialize) -> Option<Bytes> {
 
 impl Account {
     pub(super) fn new(row: AccountRow) -> Self {
-        Self { row, calls: BTreeMap::new(), is_requesting_tokens: false, is_logging_out: false, closed: None }
+        Self {
+            row,
+            calls: BTreeMap::new(),
+            is_requesting_tokens: false,
+            is_logging_out: false,
+            closed: None,
+            check: DeviceCheck::default(),
+        }
     }
 
     pub(super) fn row(&self) -> &AccountRow {
@@ -286,20 +292,6 @@ impl Account {
     pub(super) fn permit_key_reset(&mut self, io: &mut Io, call: CallId, proof: Option<&Proof>) {
         let body = proof.map_or(Some(Bytes::from_static(b"{}")), json);
         self.http(io, call, Purpose::Plain, "POST", "/v1/permit-key-reset".to_owned(), body);
-    }
-
-    pub(super) fn devices(&mut self, io: &mut Io, call: CallId) {
-        self.http(io, call, Purpose::Devices, "GET", "/v1/devices".to_owned(), None);
-    }
-
-    pub(super) fn revoke(&mut self, io: &mut Io, call: CallId, device: DeviceId) {
-        self.http(io, call, Purpose::Plain, "DELETE", format!("/v1/devices/{device}"), None);
-    }
-
-    pub(super) fn change_password(&mut self, io: &mut Io, call: CallId, change: &PasswordChange) {
-        let PasswordChange { password, new_password, log_out_others } = change;
-        let body = json(&ChangePasswordJson { password, new_password, log_out_others: *log_out_others });
-        self.http(io, call, Purpose::Plain, "PUT", "/v1/password".to_owned(), body);
     }
 
     pub(super) fn reset_password(&mut self, io: &mut Io, call: CallId, code: &str, new_password: &str) {
@@ -374,7 +366,7 @@ impl Account {
         let key = URL_SAFE_NO_PAD.encode(io.random_bytes());
         let request = HttpRequest { method, path, bearer: None, key, body };
         let (attempts, progress) = (Attempts::default(), Progress::Due(0));
-        self.calls.insert(id, Call { purpose, request, attempts, progress });
+        self.calls.insert(id, Call { purpose, request, attempts, progress, sequel: None });
     }
 
     /// Makes the calls that are due. Exchanges the tokens if a call needs new ones.
@@ -425,15 +417,21 @@ impl Account {
         }
     }
 
-    pub(super) fn http_answered(&mut self, io: &mut Io, id: CallId, answer: Result<Bytes, HttpFailure>) {
+    /// Returns the call if it has ended, and its command needs more than the answer.
+    pub(super) fn http_answered(
+        &mut self,
+        io: &mut Io,
+        id: CallId,
+        answer: Result<Bytes, HttpFailure>,
+    ) -> Option<EndedCall> {
         let random = io.random();
-        let Some(call) = self.calls.get_mut(&id) else { return };
+        let call = self.calls.get_mut(&id)?;
         let result = match answer {
             Ok(body) => self.take_http_answer(io, id, &body),
             Err(failure) => {
                 if let Some(wait_ms) = call.attempts.again_after_ms(&failure, random) {
                     call.progress = Progress::Due(io.now_ms() + wait_ms);
-                    return;
+                    return None;
                 }
                 // Only once: if the server does not accept the new token either, the device is
                 // signed out.
@@ -441,23 +439,30 @@ impl Account {
                 if failure.error.is_signed_out() && may_renew {
                     call.attempts.has_renewed = true;
                     call.progress = Progress::WaitsForTokens;
-                    return;
+                    return None;
                 }
                 // These fail because of a wrong password or code.
                 let is_entering = matches!(call.purpose, Purpose::Enter(..) | Purpose::Reset);
                 Err(if is_entering { failure.error } else { failure.error.of_device() })
             }
         };
-        let has_entered = self.calls.remove(&id).is_some_and(|call| matches!(call.purpose, Purpose::Enter(..)));
+        let call = self.calls.remove(&id)?;
+        if let Some(sequel) = call.sequel {
+            return Some(EndedCall { id, sequel, result });
+        }
+        let has_entered = matches!(call.purpose, Purpose::Enter(..));
         self.report_leaving(io);
         match result {
             Ok(answer) if has_entered => io.done_with_account(id, answer),
+            // A full disk must not keep a removed device logged in.
+            Ok(answer) if id == DEVICE_CHECK => io.done(id, Ok(answer)),
             Ok(answer) if id != REFRESH => io.done_when_stored(id, answer),
             Ok(_) => {}
             Err(Error::Server { code: ErrorCode::Unauthenticated, .. }) if id == REFRESH => self.request_tokens(io),
             Err(error) if id == REFRESH => self.no_tokens(io, &error),
             Err(error) => io.done(id, Err(error)),
         }
+        None
     }
 
     fn take_http_answer(&mut self, io: &mut Io, id: CallId, body: &Bytes) -> Result<Answer, Error> {

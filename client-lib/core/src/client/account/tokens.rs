@@ -31,6 +31,7 @@ impl Account {
     /// Handles a session that has begun. A device without tokens gets new ones: the server accepts
     /// it again, for example after a suspension.
     pub(crate) fn accepted(&mut self, io: &mut Io) {
+        self.check.session_began(io);
         if self.row.is_revoked() {
             self.request_tokens(io);
         }

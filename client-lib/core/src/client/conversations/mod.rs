@@ -136,6 +136,7 @@ impl Conversations {
     /// Handles the restore that a `Welcome` names. Returns whether the session must begin again.
     pub(super) fn cluster_restored(&mut self, io: &mut Io, restore: Restore) -> bool {
         let Some(begins_again) = self.healing.restored(io, &mut self.base, restore) else { return false };
+        features::undone_blocks::restored(io, &self.base);
         self.encryption.doubt_packages(&mut self.base);
         begins_again
     }

@@ -37,6 +37,7 @@ impl Conversations {
         self.files.advance(io, &mut self.base, nodes, token);
         self.react(io);
         // The rest queues no changes.
+        super::features::undone_blocks::advance(io, &mut self.base);
         self.preferences.advance(io, &mut self.base);
         self.deliveries.advance(io, &mut self.base, !self.settling.is_empty());
         self.erasures.advance(io, &mut self.base);

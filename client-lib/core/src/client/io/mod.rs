@@ -19,6 +19,7 @@ use super::{Action, Answer, CallId, ConnectionId, Note, Now, StreamId, TraceEntr
 use crate::error::Error;
 use crate::requests::patience::Patience;
 use crate::storage::data::LoadedData;
+use crate::storage::decisions::Decisions;
 use crate::storage::revisions::Revisions;
 pub(super) use output::{AccountEvent, ConversationsEvent, LinkEvent, Output, Session, StoreEvent};
 use progress::Progress;
@@ -41,6 +42,8 @@ pub(super) const FILL: CallId = CallId(u64::MAX - 7);
 pub(super) const WATCH_READ: CallId = CallId(u64::MAX - 8);
 /// Loads a watched message from the server, which must not delay the stored ones.
 pub(super) const WATCH_FETCH: CallId = CallId(u64::MAX - 9);
+/// The calls with which the account removes devices again.
+pub(super) const DEVICE_CHECK: CallId = CallId(u64::MAX - 16);
 
 #[derive(Debug)]
 pub(super) struct Io {
@@ -62,12 +65,14 @@ pub(super) struct Io {
     pub(super) policy: Option<Policy>,
     /// The time of the last restore of the cluster that the client knows of; 0 if none.
     pub(super) restored_ms: u64,
+    pub(super) decisions: Decisions,
 }
 
 impl Io {
     pub(super) fn new(restored_ms: u64) -> Self {
         Self {
             restored_ms,
+            decisions: Decisions::default(),
             now: Now { clock_ms: 0, wall_ms: 0, random: [0; 32] },
             random: ChaCha12Rng::from_seed([0; 32]),
             wake_ms: u64::MAX,

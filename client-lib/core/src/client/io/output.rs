@@ -65,6 +65,9 @@ pub(crate) enum AccountEvent {
     /// Only the session can get new tokens. The answer is for [`NEW_TOKENS`](super::NEW_TOKENS).
     NeedsTokens,
     AvatarChanged(Option<AvatarId>),
+    RemovedDevicesChanged,
+    /// The search for removed devices that have returned is over, or has failed.
+    DevicesChecked,
 }
 
 #[derive(Debug)]
@@ -79,6 +82,8 @@ pub(crate) enum ConversationsEvent {
     NeedsInboxVersion,
     /// The server no longer accepts this access token. The answer is for [`RENEW`](super::RENEW).
     TokenRefused(String),
+    /// A device that the user has removed may be back.
+    DoubtsDevices,
 }
 
 #[derive(Debug)]

@@ -23,6 +23,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use rove_protocol::ids::ConversationId;
+use rove_protocol::wire::Wire as _;
 
 use super::{Io, Output, StoreEvent};
 use crate::client::{Action, Answer, CallId};
@@ -130,6 +131,11 @@ impl Io {
         }
         self.writes.bytes += event_bytes(&change);
         self.writes.pending.push(change);
+    }
+
+    pub(crate) fn write_decisions(&mut self) {
+        self.writes.pending.retain(|change| !matches!(change, Change::Decisions(_)));
+        self.write(Change::Decisions(self.decisions.to_bytes()));
     }
 
     pub(crate) fn write_account(&mut self, row: AccountRow) {

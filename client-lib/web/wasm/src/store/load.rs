@@ -74,6 +74,7 @@ fn add(loaded: &mut Loaded, row: Row) -> std::result::Result<(), DecodeError> {
         Some(Table::Writer) => loaded.writer = take(reader)?,
         Some(Table::Nodes) => loaded.nodes = take_many(reader)?,
         Some(Table::NetworksWithoutUdp) => loaded.networks_without_udp = take_many(reader)?,
+        Some(Table::Decisions) => loaded.decisions = row.value,
         Some(Table::LastLocal) => loaded.last_local = take(reader)?,
         Some(Table::Conversation) => loaded.conversations.push(take_conversation(reader)?),
         Some(Table::Outbox) => {

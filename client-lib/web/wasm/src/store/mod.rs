@@ -65,6 +65,7 @@ enum Table {
     Expiring = 12,
     /// The core's name of the row. The values are secrets.
     Keys = 13,
+    Decisions = 14,
     /// Conversation and seq. All loaded tables come before this one.
     Event = 32,
     /// Conversation, the seq of the target, and the seq of the event.
@@ -80,7 +81,7 @@ struct Key(Vec<u8>);
 
 impl Table {
     /// The tables whose rows the core keeps in memory.
-    const LOADED: [Self; 13] = [
+    const LOADED: [Self; 14] = [
         Self::Account,
         Self::Writer,
         Self::Nodes,
@@ -94,6 +95,7 @@ impl Table {
         Self::Name,
         Self::Expiring,
         Self::Keys,
+        Self::Decisions,
     ];
 
     fn key(self) -> Key {

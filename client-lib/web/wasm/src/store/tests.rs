@@ -141,6 +141,7 @@ fn rows_load_as_they_were_written() {
         Change::Conversation(Box::new(full_row())),
         Change::Nodes(vec!["b:1".to_owned(), "a:1".to_owned()]),
         Change::NetworksWithoutUdp(vec![String::new()]),
+        Change::Decisions("decided".into()),
         Change::Inbox(PartitionId(1), MessageId(2)),
         Change::Inbox(PartitionId(1), MessageId(3)),
         Change::Expires { conversation: ROOM, seq: Seq(1), at_ms: 8 },
@@ -155,6 +156,7 @@ fn rows_load_as_they_were_written() {
     assert_eq!((loaded.account, loaded.writer, loaded.names), (Some(account), WRITER, names));
     assert_eq!(loaded.conversations, [full_row()]);
     assert_eq!((loaded.nodes.join(" "), loaded.networks_without_udp.len()), ("b:1 a:1".to_owned(), 1));
+    assert_eq!(loaded.decisions, "decided");
     assert_eq!(loaded.inbox, [(PartitionId(1), MessageId(3))]);
     assert_eq!(Vec::from_iter(loaded.expiring), [(9, ROOM, Seq(2))]);
     assert_eq!(loaded.unread[&ROOM].count(Seq(0)), 2);

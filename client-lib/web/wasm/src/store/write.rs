@@ -83,6 +83,7 @@ impl Transaction {
             Change::Writer(writer) => self.put(&Table::Writer.key(), row![*writer]),
             Change::Nodes(nodes) => self.put(&Table::Nodes.key(), row![many(nodes)]),
             Change::NetworksWithoutUdp(names) => self.put(&Table::NetworksWithoutUdp.key(), row![many(names)]),
+            Change::Decisions(record) => self.put(&Table::Decisions.key(), record.clone()),
             Change::Conversation(row) => self.put(&Table::Conversation.of(row.id), rows::conversation(row)),
             Change::Event { conversation, seq, refers_to, encoded } => {
                 self.put_event(*conversation, *seq, *refers_to, encoded);

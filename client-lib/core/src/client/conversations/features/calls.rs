@@ -22,7 +22,7 @@ use rove_protocol::message::{
 };
 use rove_protocol::registry::{ErrorCode, Method, RequestAnswer, Role};
 
-use super::{Feature, encryption};
+use super::{Feature, encryption, undone_blocks};
 use crate::accounts::people::FoundPeople;
 use crate::client::conversations::base::Base;
 use crate::client::conversations::exchange::{Asked, PATIENCE_MS, WITH_PROFILES, refusal_of, timed_out};
@@ -206,6 +206,11 @@ fn take_answer(io: &mut Io, base: &mut Base, asked: &Asked, body: &Bytes) {
                 .flatten();
             if let Ok(info) = ConversationInfo::decode_body(body.clone()) {
                 base.table.described(io, &info, peer);
+            }
+        }
+        Method::Block => {
+            if let Ok(block) = Block::decode_body(asked.body.clone()) {
+                undone_blocks::decided(io, base, block.account);
             }
         }
         Method::SetProfile => {

@@ -25,7 +25,7 @@ use super::Feature;
 use crate::client::conversations::base::Base;
 use crate::client::conversations::exchange::{Doubt, FetchTicket, FetchedPage, overload_ms};
 use crate::client::conversations::table::{Changed, lost, witness};
-use crate::client::io::{Io, LinkEvent, ReadTicket};
+use crate::client::io::{ConversationsEvent, Io, LinkEvent, Output, ReadTicket};
 use crate::client::{Action, Note, Query, Rows};
 use crate::conversation::consent::Standing;
 use crate::conversation::preference::{Flags, Preference};
@@ -212,6 +212,9 @@ fn next_comparison(io: &mut Io, base: &mut Base) -> Option<Comparison> {
 /// entry that has waited.
 fn heal(io: &mut Io, base: &mut Base, id: ConversationId, difference: &Difference) -> Option<InboxLine> {
     let Doubt { line, is_refused, .. } = base.exchange.doubts.end(id);
+    if is_refused {
+        io.emit(Output::Conversations(ConversationsEvent::DoubtsDevices));
+    }
     let common = difference.common.unwrap_or(KnownEvent { seq: Seq(0), message_id: MessageId(0) });
     keep_lost_posts(io, base, id, common.seq, difference);
     let row = &base.table.edit(id).row;

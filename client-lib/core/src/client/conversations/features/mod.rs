@@ -15,6 +15,7 @@
 //! | `encryption` | keys, commits, and the sealing and opening of messages |
 //! | `linking` | the steps of linking and recovery |
 //! | `healing` | the store after the cluster was restored from a backup |
+//! | `undone_blocks` | the blocks that such a cluster has lost |
 //! | `calls` | requests of the app, which wait until the list shows their effect |
 //! | `names` | requests for names, profiles and presence |
 //! | `flags` | the archive, favourites, and the mark "unread" |
@@ -49,6 +50,7 @@ pub(crate) mod replacements;
 pub(crate) mod resolving;
 pub(crate) mod shortcut;
 pub(crate) mod typing;
+pub(crate) mod undone_blocks;
 pub(crate) mod watches;
 
 use rove_protocol::ids::ConversationId;

@@ -7,6 +7,7 @@
 //! | `reading` | events on their way to the store, and the fetch of commits and Welcomes |
 //! | `sending` | the requests before a commit, and the sealing of posts |
 //! | `backoff` | the limit of commits that bring no post into the log |
+//! | `removed` | the wait of a commit whose roster has a removed device |
 //! | `choices` | the switch, the timer and the members, as the user has chosen or seen them |
 //! | `verifications` | the exchange of verifications with the account's other devices |
 //!
@@ -17,6 +18,7 @@ mod backoff;
 mod choices;
 mod keys;
 mod reading;
+mod removed;
 mod sending;
 mod streams;
 mod verifications;
@@ -57,6 +59,7 @@ pub(crate) struct Encryption {
     works: BTreeMap<ConversationId, sending::Work>,
     backoff: backoff::CommitBackoff,
     target: sending::Target,
+    pub(crate) returned: removed::ReturnedDevices,
     sharing: verifications::Sharing,
 }
 
@@ -153,6 +156,7 @@ impl Feature for Encryption {
                 self.keys.session_over();
                 self.sharing.begin_again();
                 self.fetches.clear();
+                self.returned = removed::ReturnedDevices::default();
                 self.works.clear();
                 if let Some(keyring) = base.table.keyring_mut() {
                     keyring.doubt_rosters();

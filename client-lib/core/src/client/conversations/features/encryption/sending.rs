@@ -387,6 +387,9 @@ impl Encryption {
             return;
         }
         let Some(keyring) = keyring_for(io, base, id) else { return };
+        if self.returned.holds_commit(io, keyring, roster) {
+            return self.rest(io, base, id, 0);
+        }
         keyring.audiences.entry(id).or_default().members = members;
         let plan = keyring.plan(id, roster, posts, now_ms);
         if let Some(at_ms) = self.backoff.planned(id, matches!(plan, Plan::Send | Plan::Claim(_)), io.now_ms()) {

@@ -1,0 +1,26 @@
+//! Connects the stored [decisions](crate::storage::decisions) with the keys and the calls.
+
+use rove_protocol::ids::{AccountId, DeviceId};
+
+use super::Client;
+use super::conversations::Table;
+use super::io::Io;
+use crate::encryption::{Keyring, PublicKey};
+
+pub(crate) fn is_checking_devices(client: &Client) -> bool {
+    client.account.is_checking_devices()
+}
+
+pub(crate) fn undone_blocks(client: &Client) -> &[AccountId] {
+    &client.io.decisions.undone_blocks.0
+}
+
+pub(super) fn sibling_leaves(table: &mut Table) -> Vec<(DeviceId, PublicKey)> {
+    table.keyring_mut().map(Keyring::sibling_leaves).unwrap_or_default()
+}
+
+pub(super) fn exclude_removed_devices(io: &Io, table: &mut Table) {
+    if let Some(keyring) = table.keyring_mut() {
+        keyring.set_removed(io.decisions.removed_leaves());
+    }
+}
