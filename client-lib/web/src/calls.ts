@@ -34,6 +34,8 @@ export interface Calls {
   "block": { args: { account: string }; result: void };
   "unblock": { args: { account: string }; result: void };
   "blocked": { args: Record<never, never>; result: T.Account[] };
+  "undoneBlocks": { args: Record<never, never>; result: T.Account[] };
+  "missingEvidence": { args: T.Report; result: number[] };
   "report": { args: T.Report; result: void };
   "privacy": { args: Record<never, never>; result: T.Privacy };
   "setPrivacy": { args: T.Privacy; result: void };

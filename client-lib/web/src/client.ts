@@ -624,7 +624,7 @@ export class Client {
 
   /**
    * Blocks the account with this id, which is not told. Its direct messages and invitations no
-   * longer arrive. Its messages in groups become `blocked`.
+   * longer arrive. Its messages in groups become `blocked`. Offer a `report` first.
    */
   async block(account: string): Promise<void> {
     return this.#caller.call("block", { account });
@@ -638,6 +638,22 @@ export class Client {
   /** Returns the blocked accounts. Works without a connection. */
   async blocked(): Promise<T.Account[]> {
     return this.#caller.call("blocked", {});
+  }
+
+  /**
+   * Returns the accounts that were blocked until the server was restored from a backup. Ask the
+   * user about each: `block` and `unblock` both take it off this list.
+   */
+  async undoneBlocks(): Promise<T.Account[]> {
+    return this.#caller.call("undoneBlocks", {});
+  }
+
+  /**
+   * Returns the positions in a report whose text is gone: deleted, expired, never decrypted, or
+   * replaced by an edit that a block hides. Tell the user about them. Sends nothing.
+   */
+  async missingEvidence(report: T.Report): Promise<number[]> {
+    return this.#caller.call("missingEvidence", { ...report });
   }
 
   /**
@@ -663,7 +679,7 @@ export class Client {
     return this.#caller.call("devices", {});
   }
 
-  /** Logs another device of the account out. */
+  /** Logs another device of the account out. This device repeats that after a restore. */
   async revokeDevice(device: string): Promise<void> {
     return this.#caller.once("revokeDevice", { device });
   }

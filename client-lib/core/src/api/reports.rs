@@ -71,7 +71,7 @@ impl<S: Shell> Api<S> {
                 Some(event)
                     if event.content_type != ContentType::Erased && event.extensions.has(PostExtension::Replaced) =>
                 {
-                    replaced.push(EventRef { seq })
+                    replaced.push(EventRef { seq });
                 }
                 Some(event) if has_content(&event) => {}
                 // The server has the plain messages that the device has not loaded.

@@ -63,9 +63,7 @@ impl Client {
             Command::SetAvatar(jpeg) => return account.set_avatar(io, call, jpeg),
 
             Command::Keys(command) => return encryption.command(io, base, call, command),
-            Command::Linking(command) => {
-                return linking.command(io, base, feeds, pages, call, command);
-            }
+            Command::Linking(command) => return linking.command(io, base, feeds, pages, call, command),
             Command::Lost(id, command) => {
                 lost::command(&mut base.table, io, id, command);
                 return io.done_when_stored(call, Answer::Done);

@@ -5,7 +5,7 @@ use rove_protocol::ids::{AccountId, DeviceId};
 use super::Client;
 use super::conversations::Table;
 use super::io::Io;
-use crate::encryption::{Keyring, PublicKey};
+use crate::encryption::{PublicKey, Siblings};
 
 pub(crate) fn is_checking_devices(client: &Client) -> bool {
     client.account.is_checking_devices()
@@ -16,11 +16,11 @@ pub(crate) fn undone_blocks(client: &Client) -> &[AccountId] {
 }
 
 pub(super) fn sibling_leaves(table: &mut Table) -> Vec<(DeviceId, PublicKey)> {
-    table.keyring_mut().map(Keyring::sibling_leaves).unwrap_or_default()
+    table.keyring_mut().map(|keyring| Siblings::of(keyring).leaves()).unwrap_or_default()
 }
 
 pub(super) fn exclude_removed_devices(io: &Io, table: &mut Table) {
     if let Some(keyring) = table.keyring_mut() {
-        keyring.set_removed(io.decisions.removed_leaves());
+        Siblings::of(keyring).set_removed(io.decisions.removed_leaves());
     }
 }

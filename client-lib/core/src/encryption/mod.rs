@@ -67,7 +67,7 @@ pub use self::protection::Protection;
 pub(crate) use self::protection::is_plain_text;
 pub use self::readers::Readers;
 pub(crate) use self::reading::{Committed, Reading};
-pub(crate) use self::removed::RemovedLeaves;
+pub(crate) use self::removed::{RemovedLeaves, Siblings};
 pub(crate) use self::sending::{Draw, Plan};
 pub use self::warning::{KeyWarning, RecoveryNews};
 use crate::error::Error;

@@ -3,10 +3,13 @@
 //! The server may still list such a device, and other members then add it again. That costs one
 //! commit before the next post, and none while no post waits.
 
+use std::collections::BTreeMap;
+
 use rove_protocol::ids::{ConversationId, DeviceId};
 use rove_protocol::message::{LeafInfo, Roster};
 
-use super::{Keyring, PublicKey};
+use super::group::Group;
+use super::{Keyring, Mls, PublicKey};
 
 /// The leaves of the own account that get no post.
 #[derive(Debug, Default)]
@@ -17,10 +20,23 @@ pub(crate) struct RemovedLeaves {
     pub(crate) keys: Vec<PublicKey>,
 }
 
-impl Keyring {
+/// The other devices of the own account, as the trees have them.
+pub(crate) struct Siblings<'a> {
+    own: LeafInfo,
+    removed: &'a mut RemovedLeaves,
+    groups: &'a mut BTreeMap<ConversationId, Group>,
+    mls: &'a mut dyn Mls,
+}
+
+impl<'a> Siblings<'a> {
+    pub(crate) fn of(keyring: &'a mut Keyring) -> Self {
+        let own = LeafInfo::new(keyring.account, keyring.device, keyring.leaf_key().unwrap_or_default());
+        Self { own, removed: &mut keyring.removed, groups: &mut keyring.groups, mls: &mut *keyring.mls }
+    }
+
     pub(crate) fn set_removed(&mut self, removed: RemovedLeaves) {
         let admits = self.removed.devices.iter().any(|device| !removed.devices.contains(device));
-        self.removed = removed;
+        *self.removed = removed;
         for group in self.groups.values_mut() {
             group.lacks_removed = false;
             group.is_compared &= !admits;
@@ -28,12 +44,12 @@ impl Keyring {
     }
 
     /// Returns the leaves of the account's other devices in all trees.
-    pub(crate) fn sibling_leaves(&mut self) -> Vec<(DeviceId, PublicKey)> {
+    pub(crate) fn leaves(&mut self) -> Vec<(DeviceId, PublicKey)> {
         let mut siblings = Vec::new();
         for (id, _) in self.groups.iter().filter(|(_, group)| group.leaf.is_some()) {
             for leaf in self.mls.tree(*id).unwrap_or_default().leaves {
                 let sibling = (leaf.device, leaf.key);
-                if leaf.account == self.account && leaf.device != self.device && !siblings.contains(&sibling) {
+                if leaf.account == self.own.account && leaf.device != self.own.device && !siblings.contains(&sibling) {
                     siblings.push(sibling);
                 }
             }
@@ -42,9 +58,10 @@ impl Keyring {
     }
 
     pub(crate) fn is_removed(&self, leaf: &LeafInfo) -> bool {
-        let has_removed_id = leaf.device != self.device && self.removed.devices.contains(&leaf.device);
-        let is_own = leaf.device == self.device && Some(leaf.key) == self.leaf_key();
-        leaf.account == self.account && !is_own && (has_removed_id || self.removed.keys.contains(&leaf.key))
+        let has_removed_id = leaf.device != self.own.device && self.removed.devices.contains(&leaf.device);
+        leaf.account == self.own.account
+            && *leaf != self.own
+            && (has_removed_id || self.removed.keys.contains(&leaf.key))
     }
 
     /// Returns the removed devices that have a leaf in the tree.
@@ -64,8 +81,8 @@ impl Keyring {
     pub(super) fn without_removed(&mut self, id: ConversationId, roster: &Roster) -> Vec<LeafInfo> {
         // A roster may name a false key. The commit that removes the true key must not add it.
         let mut unmasked = self.removed_in_tree(id);
-        unmasked.retain(|device| *device != self.device);
-        let is_unmasked = |leaf: &LeafInfo| leaf.account == self.account && unmasked.contains(&leaf.device);
+        unmasked.retain(|device| *device != self.own.device);
+        let is_unmasked = |leaf: &LeafInfo| leaf.account == self.own.account && unmasked.contains(&leaf.device);
         roster.leaves.iter().filter(|leaf| !self.is_removed(leaf) && !is_unmasked(leaf)).copied().collect()
     }
 
@@ -73,6 +90,6 @@ impl Keyring {
     /// each other must not answer each restart with another one.
     pub(super) fn is_epoch_of_removed(&self, id: ConversationId) -> bool {
         let last = self.groups.get(&id).map(|group| group.last).unwrap_or_default();
-        last.author == self.account && last.device != self.device && self.removed.devices.contains(&last.device)
+        last.author == self.own.account && last.device != self.own.device && self.removed.devices.contains(&last.device)
     }
 }

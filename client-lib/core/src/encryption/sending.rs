@@ -13,6 +13,7 @@ use rove_protocol::message::{
 };
 
 use super::group::{Group, Pending};
+use super::removed::Siblings;
 use super::{Keyring, MlsError, PublicKey, plaintext};
 use crate::outbox::LocalId;
 
@@ -58,7 +59,7 @@ impl Keyring {
             || group.pending.is_some()
             || group.is_worn(&self.rules, now_ms, self.wall_ms)
             || self.owes_notice(id)
-            || !self.removed_in_tree(id).is_empty()
+            || !Siblings::of(self).removed_in_tree(id).is_empty()
             || !(is_fresh || self.is_trusted(id))
     }
 
@@ -120,7 +121,7 @@ impl Keyring {
         self.recall_readers(id);
         let pinned = super::readers::pinned_peer(self.account, self.pins.keys(), id);
         self.find_peer(id, roster.leaves.iter().map(|leaf| leaf.account).chain(pinned));
-        let mut listed = self.without_removed(id, roster);
+        let mut listed = Siblings::of(self).without_removed(id, roster);
         listed.retain(|leaf| !self.is_stranger(id, leaf.account));
         let others = || listed.iter().filter(|leaf| leaf.device != me.device).copied();
         let restart = Draw {
@@ -130,7 +131,7 @@ impl Keyring {
             add: others().collect(),
             is_needed: true,
         };
-        let should_be_in_tree = roster.is_current && !self.is_epoch_of_removed(id);
+        let should_be_in_tree = roster.is_current && !Siblings::of(self).is_epoch_of_removed(id);
         let group = self.group(id);
         let is_left_out = group.broken_by.is_some() || (group.is_suspect && should_be_in_tree);
         group.is_suspect = false;

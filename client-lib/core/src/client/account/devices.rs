@@ -90,6 +90,7 @@ impl Account {
                     self.check.request_for(io, id);
                 }
             }
+            (_, Err(error)) if error.is_signed_out() => io.done(id, Err(error)),
             // A thief who uses up a limit of the list must not prevent the removal.
             (Sequel::Remove(removal, leaves), result @ (Ok(_) | Err(Error::Server { .. }))) => {
                 let listed = if let Ok(Answer::Devices(listed)) = result { listed } else { Vec::new() };

@@ -1,7 +1,7 @@
 //! A server that still lists a removed device.
 
 use super::*;
-use crate::encryption::RemovedLeaves;
+use crate::encryption::{RemovedLeaves, Siblings};
 
 /// Returns Alice, her removed laptop and Bob. All three are in the tree of the commit at seq 2.
 fn after_removal() -> [Device; 3] {
@@ -11,8 +11,8 @@ fn after_removal() -> [Device; 3] {
     bob.apply(2, alice.leaf(), &record);
     alice.notice(2);
     assert!(alice.keyring.may_seal(ROOM, NOW_MS));
-    let (devices, keys) = alice.keyring.sibling_leaves().into_iter().unzip();
-    alice.keyring.set_removed(RemovedLeaves { devices, keys });
+    let (devices, keys) = Siblings::of(&mut alice.keyring).leaves().into_iter().unzip();
+    Siblings::of(&mut alice.keyring).set_removed(RemovedLeaves { devices, keys });
     [alice, laptop, bob]
 }
 
@@ -30,11 +30,11 @@ fn no_post_is_sealed_for_a_removed_device_that_the_roster_has() {
         assert!(is_at_rest(&mut alice, &[&laptop, &bob], false));
         let record = alice.commit(seq, &[&laptop, &bob]);
         bob.apply(seq, alice.leaf(), &record);
-        assert_eq!(alice.keyring.sibling_leaves(), []);
+        assert_eq!(Siblings::of(&mut alice.keyring).leaves(), []);
         assert!(alice.keyring.may_seal(ROOM, NOW_MS) && is_at_rest(&mut alice, &[&laptop, &bob], true));
         let record = bob.commit(seq + 1, &[&alice, &laptop]);
         alice.apply(seq + 1, bob.leaf(), &record);
-        assert_eq!(alice.keyring.sibling_leaves().len(), 1, "Bob has added it again");
+        assert_eq!(Siblings::of(&mut alice.keyring).leaves().len(), 1, "Bob has added it again");
     }
 }
 
@@ -43,12 +43,13 @@ fn a_reused_id_admits_a_new_leaf_but_never_the_removed_one() {
     let [mut alice, mut laptop, bob] = after_removal();
     let mut innocent = Device::new(1, 4, 1);
     let keys = vec![laptop.put.leaf];
-    alice.keyring.set_removed(RemovedLeaves { devices: vec![DeviceId(3), DeviceId(4)], keys: keys.clone() });
+    Siblings::of(&mut alice.keyring)
+        .set_removed(RemovedLeaves { devices: vec![DeviceId(3), DeviceId(4)], keys: keys.clone() });
     alice.commit(3, &[&laptop, &innocent, &bob]);
-    assert_eq!(alice.keyring.sibling_leaves(), []);
+    assert_eq!(Siblings::of(&mut alice.keyring).leaves(), []);
 
     // The server calls both ids reused, and hides the laptop behind a false key.
-    alice.keyring.set_removed(RemovedLeaves { devices: Vec::new(), keys });
+    Siblings::of(&mut alice.keyring).set_removed(RemovedLeaves { devices: Vec::new(), keys });
     laptop.put.leaf = bob.put.identity;
     for seq in [4, 5] {
         assert!(!alice.keyring.may_seal(ROOM, NOW_MS));
@@ -56,7 +57,7 @@ fn a_reused_id_admits_a_new_leaf_but_never_the_removed_one() {
         innocent.apply(seq, alice.leaf(), &record);
     }
     assert!(alice.keyring.may_seal(ROOM, NOW_MS));
-    assert_eq!(alice.keyring.sibling_leaves(), [(DeviceId(4), innocent.put.leaf)]);
+    assert_eq!(Siblings::of(&mut alice.keyring).leaves(), [(DeviceId(4), innocent.put.leaf)]);
 }
 
 #[test]

@@ -64,6 +64,7 @@ impl Healing {
         let handles = names.map(|info| (info.account, info.handle.clone())).collect();
         *self = Healing { is_unfinished: true, handles, ..Healing::default() };
         for id in base.table.ids() {
+            base.table.show_again(id);
             base.table.record(id, Changed::Healing);
         }
         base.table.profiles_mut().forget_names();

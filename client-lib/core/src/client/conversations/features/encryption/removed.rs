@@ -7,7 +7,7 @@ use rove_protocol::ids::DeviceId;
 use rove_protocol::message::Roster;
 
 use crate::client::io::{ConversationsEvent, Io, Output};
-use crate::encryption::Keyring;
+use crate::encryption::{Keyring, Siblings};
 
 /// The longest wait for a check: a few requests on a mobile link.
 const CHECK_MS: u64 = 3_000;
@@ -21,8 +21,9 @@ pub(crate) struct ReturnedDevices {
 }
 
 impl ReturnedDevices {
-    pub(super) fn holds_commit(&mut self, io: &mut Io, keyring: &Keyring, roster: &Roster) -> bool {
-        for leaf in roster.leaves.iter().filter(|leaf| keyring.is_removed(leaf)) {
+    pub(super) fn holds_commit(&mut self, io: &mut Io, keyring: &mut Keyring, roster: &Roster) -> bool {
+        let siblings = Siblings::of(keyring);
+        for leaf in roster.leaves.iter().filter(|leaf| siblings.is_removed(leaf)) {
             if self.seen.len() < rove_protocol::limits::LEAVES && !self.seen.contains(&leaf.device) {
                 self.seen.push(leaf.device);
                 self.waits_until_ms = io.now_ms() + CHECK_MS;
