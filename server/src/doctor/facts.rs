@@ -23,6 +23,8 @@ pub(super) struct Facts {
     /// Settings that the node accepts, but that do not work everywhere.
     pub(super) config_warnings: Vec<String>,
     pub(super) unknown_variables: Vec<String>,
+    /// The value in force. `None` unless the node runs.
+    pub(super) key_reset_needs_proof: Option<bool>,
     pub(super) node: NodeState,
     /// The node's metrics without labels. Empty unless it runs.
     pub(super) metrics: BTreeMap<String, i64>,

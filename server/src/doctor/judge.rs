@@ -63,7 +63,7 @@ impl Findings {
 
 type Check = fn(&Facts, &mut Findings);
 
-const CHECKS: [(&str, Check); 13] = [
+const CHECKS: [(&str, Check); 14] = [
     ("configuration", configuration),
     ("node", node),
     ("files", files),
@@ -77,6 +77,7 @@ const CHECKS: [(&str, Check); 13] = [
     ("peers", peers),
     ("proxy", proxy),
     ("backup", backup),
+    ("key_resets", key_resets),
 ];
 
 pub(super) fn all(facts: &Result<Facts, String>) -> Vec<Finding> {
@@ -116,6 +117,17 @@ fn configuration(facts: &Facts, found: &mut Findings) {
         }
         None => found.otherwise_ok("no file; the settings of the environment are valid"),
     }
+}
+
+fn key_resets(facts: &Facts, found: &mut Findings) {
+    if !facts.config.key_reset_needs_proof || facts.key_reset_needs_proof == Some(false) {
+        found.advice(
+            "key resets need no proof: a stolen session can replace an account's keys and delete its archive",
+            "once no app of version 0.1.0 is in use, set key_reset_needs_proof = true in the file of every node, \
+             and run `rove-server reload`",
+        );
+    }
+    found.otherwise_ok("a reset of encryption keys needs the password or a new ID token");
 }
 
 fn node(facts: &Facts, found: &mut Findings) {

@@ -53,9 +53,10 @@ pub(super) fn all(source: &Source) -> io::Result<Result<Facts, String>> {
     };
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let (node, metrics, owner) = runtime.block_on(ask_node(&config.data_dir));
+    let is_joined = matches!(node, NodeState::Running(_));
+    let key_reset_needs_proof = if is_joined { runtime.block_on(ask_about_key_resets(&config.data_dir)) } else { None };
     let file = source.file.as_deref();
     let user = files::become_user(owner, &config, file);
-    let is_joined = matches!(node, NodeState::Running(_));
     let peers = if is_joined { Vec::new() } else { runtime.block_on(peers::probe(&config)) };
     let proxy = runtime.block_on(super::proxy::probe(&config));
     // A look-up of a name may still run.
@@ -95,6 +96,7 @@ pub(super) fn all(source: &Source) -> io::Result<Result<Facts, String>> {
             .map(|section| unless_hanging("the place of the backups", move || list_backups(&section, &data_dir))),
         now: SystemTime::UNIX_EPOCH.elapsed().map_or(0, |time| time.as_secs()),
         config,
+        key_reset_needs_proof,
         node,
         metrics,
         user,
@@ -126,6 +128,12 @@ async fn ask_node(data_dir: &Path) -> (NodeState, BTreeMap<String, i64>, Option<
     };
     let sample = |line: &str| line.split_once(' ').and_then(|(name, it)| Some((name.to_owned(), it.parse().ok()?)));
     (state, String::from_utf8_lossy(&metrics.unwrap_or_default()).lines().filter_map(sample).collect(), owner)
+}
+
+/// The running node may have another value than its file.
+async fn ask_about_key_resets(data_dir: &Path) -> Option<bool> {
+    let settings: serde_json::Value = ask(data_dir, Method::GET, "/v1/settings", None::<&()>).await.ok()?;
+    settings.get("key_reset_needs_proof")?.as_bool()
 }
 
 /// Runs work that may block for ever on its own thread. The thread ends with the process.

@@ -114,6 +114,9 @@ async fn doctor_finds_faults_in_the_settings_and_files_of_a_new_node() {
     doctor.finds("advice backup", "writes no backups");
     assert_eq!(names(), before, "the doctor leaves no file");
 
+    doctor.finds("ok key_resets", "needs the password");
+    doctor.within(&["ROVE_KEY_RESET_NEEDS_PROOF=false"]).finds("advice key_resets", "need no proof");
+
     doctor.within(&["ROVE_DATA_DIRR=a"]).finds("advice configuration", "ROVE_DATA_DIRR");
     doctor.within(&["ROVE_WEB_DIR=gone"]).finds("fault configuration", "web_dir");
     doctor.within(&["ROVE_DATA_DIR=cert.pem"]).finds("fault files", "not a directory");
