@@ -1,6 +1,6 @@
 //! Answers to requests, blocks and reports, for the commands and for the chat.
 
-use rove_client::ids::{AccountId, Seq};
+use rove_client::ids::{AccountId, ConversationId, Seq};
 use rove_client::registry::{ContentType, ReportReason};
 use rove_client::{AccountInfo, Client, Conversation, Error, Report, Standing};
 
@@ -12,6 +12,10 @@ const RECENT: u64 = 5_000;
 const EVIDENCE: usize = 10;
 /// Their size: a little less than the 64 KiB that the server accepts.
 const EVIDENCE_BYTES: usize = 60 << 10;
+
+/// Why a block offers a report.
+pub const REPORT_FIRST: &str = "A report gives the operators a copy of the account's last messages. After a block, \
+                                it can change or delete them unseen.";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 pub enum Reason {
@@ -29,6 +33,11 @@ pub enum Decision {
     Accept,
     Decline,
     Block(Option<String>),
+    /// The answer to the offer of a report, with the conversation that has the evidence.
+    BlockAfter {
+        other: Box<AccountInfo>,
+        report: Option<(ConversationId, Reason)>,
+    },
     Unblock(Option<String>),
     /// Without `seqs`, the last messages of the account are the evidence.
     Report {
@@ -43,7 +52,6 @@ impl Decision {
     /// Tells the server. Returns a confirmation for the user.
     pub async fn carry_out(self, client: &Client, open: Option<&Conversation>) -> Result<String, Error> {
         let conversation = || open.ok_or_else(|| Error::InvalidArgument("open a conversation first".to_owned()));
-        let is_blocked = |other: &AccountInfo| client.blocked().iter().any(|info| info.account == other.account);
         match self {
             Self::Accept if conversation()?.summary().is_some_and(|summary| summary.standing == Standing::Normal) => {
                 Ok("there is no request to accept here".to_owned())
@@ -55,28 +63,118 @@ impl Decision {
             Self::Decline => {
                 client.decline(conversation()?.id()).await.map(|()| "declined; the sender is not told".to_owned())
             }
-            Self::Block(handle) => {
-                let other = other(client, open, handle).await?;
-                let result = if is_blocked(&other) { "is already blocked" } else { "is blocked, and is not told" };
-                client.block(other.account).await?;
-                Ok(format!("{} {result}", name(&other)))
+            Self::Block(handle) => block(client, &other(client, open, handle).await?).await,
+            Self::BlockAfter { other, report: None } => block(client, &other).await,
+            Self::BlockAfter { other, report: Some((id, reason)) } => {
+                report_and_block(client, &other, id, reason).await
             }
             Self::Unblock(handle) => {
                 let other = other(client, open, handle).await?;
-                let result = if is_blocked(&other) { "is no longer blocked" } else { "was not blocked" };
+                let result = if is_blocked(client, other.account) { "is no longer blocked" } else { "was not blocked" };
                 client.unblock(other.account).await?;
                 Ok(format!("{} {result}", name(&other)))
             }
             Self::Report { handle, reason, comment, seqs } => {
                 let (conversation, other) = (conversation()?, other(client, open, handle).await?);
-                let messages = if seqs.is_empty() { evidence(conversation, other.account).await? } else { seqs };
-                let count =
-                    if messages.len() == 1 { "1 message".to_owned() } else { format!("{} messages", messages.len()) };
-                let (conversation, reason) = (conversation.id(), reason.into());
-                client.report(Report { conversation, account: other.account, messages, reason, comment }).await?;
-                Ok(format!("reported {} to the operators, with {count}", name(&other)))
+                let draft = ReportDraft::new(conversation, &other, reason, comment, seqs).await?;
+                let sent = draft.send(client).await?;
+                Ok(draft.gap().map_or(sent, |gap| format!("reported, but {gap}")))
             }
         }
+    }
+}
+
+/// A report whose evidence is chosen.
+#[derive(Debug)]
+pub struct ReportDraft {
+    report: Report,
+    name: String,
+    /// The number of its messages whose text is gone.
+    missing: usize,
+}
+
+impl ReportDraft {
+    /// Without `seqs`, the last messages of the account are the evidence.
+    pub async fn new(
+        place: &Conversation,
+        other: &AccountInfo,
+        reason: Reason,
+        comment: String,
+        seqs: Vec<Seq>,
+    ) -> Result<Self, Error> {
+        let messages = if seqs.is_empty() { evidence(place, other.account).await? } else { seqs };
+        let report =
+            Report { conversation: place.id(), account: other.account, messages, reason: reason.into(), comment };
+        let missing = place.client().missing_evidence(report.clone()).await?.len();
+        Ok(Self { report, name: name(other), missing })
+    }
+
+    /// Describes the evidence that the report lacks.
+    pub fn gap(&self) -> Option<String> {
+        (self.missing > 0).then(|| format!("the text of {} is gone", count_of_messages(self.missing)))
+    }
+
+    /// Returns a confirmation for the user.
+    pub async fn send(&self, client: &Client) -> Result<String, Error> {
+        client.report(self.report.clone()).await?;
+        Ok(format!("reported {} to the operators, with {}", self.name, count_of_messages(self.report.messages.len())))
+    }
+}
+
+fn count_of_messages(count: usize) -> String {
+    if count == 1 { "1 message".to_owned() } else { format!("{count} messages") }
+}
+
+fn is_blocked(client: &Client, account: AccountId) -> bool {
+    client.blocked().iter().any(|info| info.account == account)
+}
+
+/// Blocks an account. Returns a confirmation for the user.
+pub async fn block(client: &Client, other: &AccountInfo) -> Result<String, Error> {
+    let result = if is_blocked(client, other.account) { "is already blocked" } else { "is blocked, and is not told" };
+    client.block(other.account).await?;
+    Ok(format!("{} {result}", name(other)))
+}
+
+/// A failed report does not prevent the block.
+async fn report_and_block(
+    client: &Client,
+    other: &AccountInfo,
+    id: ConversationId,
+    reason: Reason,
+) -> Result<String, Error> {
+    let report = async {
+        let place = client.open_conversation(id).await?;
+        let draft = ReportDraft::new(&place, other, reason, String::new(), Vec::new()).await?;
+        draft.send(client).await?;
+        let count = count_of_messages(draft.report.messages.len());
+        Ok::<_, Error>(draft.gap().map_or_else(|| format!("with {count}"), |gap| format!("but {gap}")))
+    };
+    let reported = report.await;
+    client.block(other.account).await?;
+    Ok(match reported {
+        Ok(evidence) => format!("{} is blocked and reported, {evidence}", name(other)),
+        Err(error) => format!("{} is blocked, but not reported: {}", name(other), clean_line(&error.to_string())),
+    })
+}
+
+/// Opens the direct conversation with an account, if the device knows it.
+pub async fn direct(client: &Client, account: AccountId) -> Option<Conversation> {
+    let id = client.summary(ConversationId::direct(client.account(), account))?.id;
+    client.open_conversation(id).await.ok()
+}
+
+/// Returns whether a block should offer to report the account's messages in this conversation.
+pub async fn offers_report(place: &Conversation, account: AccountId) -> bool {
+    let client = place.client();
+    let may_block = account != client.account() && !is_blocked(client, account);
+    may_block && evidence(place, account).await.is_ok_and(|seqs| !seqs.is_empty())
+}
+
+impl Reason {
+    /// Returns the word that commands accept.
+    pub fn word(self) -> String {
+        format!("{self:?}").to_lowercase()
     }
 }
 
@@ -110,7 +208,8 @@ pub async fn account(client: &Client, handle: &str) -> Result<AccountInfo, Error
     found.ok_or_else(|| Error::NotFound(format!("an account with the handle \"{handle}\"")))
 }
 
-async fn other(client: &Client, open: Option<&Conversation>, handle: Option<String>) -> Result<AccountInfo, Error> {
+/// Returns the account that a [`Decision`] is about.
+pub async fn other(client: &Client, open: Option<&Conversation>, handle: Option<String>) -> Result<AccountInfo, Error> {
     if let Some(handle) = handle {
         return account(client, &handle).await;
     }

@@ -28,6 +28,7 @@ export interface Extras {
   KeyWarningBanner: FunctionComponent<{ warning: KeyWarning }>;
   NoticeLine: FunctionComponent<{ item: TimelineItem }>;
   Sound: FunctionComponent<{ item: TimelineItem; file: FileInfo }>;
+  UndoneBlock: FunctionComponent<{ id: string; reload: () => void }>;
   applyUpdate: () => void;
   askToDelete: (idToken?: string) => void;
   askToDeleteKept: (store: { handle: string; loss: Loss }, action?: () => Promise<void>, errors?: Explanations) => void;

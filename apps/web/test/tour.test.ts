@@ -108,6 +108,7 @@ async function arrive({ step, server, alice, bob, carla, invitation, signUp }: W
     await until("the report", () => admin(server, "report", "list").includes("prizes"));
     await alice.enter("Carla");
     await alice.click("Decline");
+    await alice.submit("Decline");
     await alice.sees("Welcome to Rove", "h2");
     await alice.click("Back to all chats", "Declined");
     await alice.enter("Carla");

@@ -6,7 +6,7 @@ use serde_json::Value;
 use super::*;
 use crate::messages::healing::{back_up, restore};
 
-fn keyed<const N: usize>(world: &World, handles: [&str; N]) -> [Rove; N] {
+pub(super) fn keyed<const N: usize>(world: &World, handles: [&str; N]) -> [Rove; N] {
     handles.map(|handle| {
         let rove = Rove::sign_up(&world.server, world.dir.path(), handle);
         rove.prints("encryption on");
@@ -19,7 +19,7 @@ fn last_json(rove: &Rove, line: &str) -> Value {
 }
 
 /// Returns the standard error of a command that succeeds.
-fn warnings(rove: &Rove, line: &str) -> String {
+pub(super) fn warnings(rove: &Rove, line: &str) -> String {
     String::from_utf8(rove.run(line, 0).stderr).unwrap()
 }
 

@@ -11,6 +11,7 @@
 mod around;
 mod cautions;
 pub(crate) mod codes;
+mod decisions;
 mod devices;
 mod direct;
 mod groups;

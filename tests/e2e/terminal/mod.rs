@@ -9,7 +9,7 @@
 )]
 
 mod demo;
-mod window;
+pub(crate) mod window;
 
 use std::ops::RangeInclusive;
 

@@ -11,7 +11,7 @@ use rove_tests::until;
 const COLUMNS: usize = 80;
 const ROWS: usize = 24;
 
-pub(super) struct Window {
+pub(crate) struct Window {
     script: Child,
     chunks: mpsc::Receiver<Vec<u8>>,
     output: Vec<u8>,
@@ -23,7 +23,7 @@ fn without_links(output: &str) -> String {
 }
 
 impl Window {
-    pub(super) async fn open(profile: &Path, target: &str) -> Self {
+    pub(crate) async fn open(profile: &Path, target: &str) -> Self {
         Self::start(r#"--profile "$FOLDER" open --plain "$TEXT""#, profile, target).await
     }
 
@@ -50,7 +50,7 @@ impl Window {
         window
     }
 
-    pub(super) fn press(&mut self, keys: &str) {
+    pub(crate) fn press(&mut self, keys: &str) {
         self.script.stdin.as_mut().unwrap().write_all(keys.as_bytes()).unwrap();
     }
 
@@ -78,11 +78,11 @@ impl Window {
         cells.chunks(COLUMNS).flat_map(|row| row.iter().chain(&['\n'])).collect()
     }
 
-    pub(super) async fn shows(&mut self, text: &str) {
+    pub(crate) async fn shows(&mut self, text: &str) {
         until(text, async || self.screen().contains(text)).await;
     }
 
-    pub(super) async fn quit(mut self) {
+    pub(crate) async fn quit(mut self) {
         self.press("\x03");
         until("the end of the chat", async || self.script.try_wait().unwrap().is_some()).await;
     }

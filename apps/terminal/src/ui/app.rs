@@ -1,6 +1,7 @@
 //! Runs the chat: connects the screen with the terminal and the client.
 
 mod actions;
+mod blocking;
 mod copies;
 mod drafts;
 mod encryption;
@@ -38,6 +39,7 @@ use super::screen::{self, Screen};
 use super::state::{Action, Connection, Glyphs, MoreItems, Page, State};
 use super::view::{self, Names};
 use super::{layout, render};
+use crate::consent::Decision;
 use crate::explain;
 
 /// Timeline items per page: several screens of the tallest terminal.
@@ -388,6 +390,7 @@ impl App {
                 let client = self.client.clone();
                 self.jobs.spawn(async move { Done::Decided(about.set(&client, now_ms()).await) });
             }
+            Action::Decide(Decision::Block(handle)) => self.ask_to_block(handle),
             Action::Decide(decision) => {
                 self.state.notice = Some("waiting for the server".to_owned());
                 let (client, open) = (self.client.clone(), self.open.as_ref().map(|open| open.conversation.clone()));

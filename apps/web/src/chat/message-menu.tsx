@@ -1,7 +1,7 @@
 // The menu of one message.
 
 import type { TimelineItem } from "rove-client";
-import { report } from "../actions/menus.tsx";
+import { report } from "../actions/blocking.tsx";
 import { t } from "../base/language.ts";
 import { draftOf } from "../composer/draft.ts";
 import type { Chat, Pane } from "../content/model.ts";

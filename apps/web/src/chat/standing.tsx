@@ -1,12 +1,12 @@
 // The notice above the composer, or in its place, if the user cannot post as usual.
 
 import { useEffect } from "preact/hooks";
-import { block, mayBlock, report } from "../actions/menus.tsx";
+import { block, decline, mayBlock, report } from "../actions/blocking.tsx";
 import { t } from "../base/language.ts";
 import { useChat } from "../content/model.ts";
 import { MissingKeys } from "../encryption/conversation.tsx";
 import { attempt } from "../state/errors.ts";
-import { HOME, goUp, route } from "../state/route.ts";
+import { HOME, route } from "../state/route.ts";
 import { client, may } from "../state/session.ts";
 import type { Parent } from "../ui/basics.tsx";
 import { dismiss } from "../ui/dialog.tsx";
@@ -25,12 +25,14 @@ export function Standing() {
     const text = isGroup
       ? t("{who} invites you to this group.", { who })
       : t("{who} wants to chat with you, and does not see that you have read this.", { who });
-    const decline = () => attempt(client.decline(id).then(() => goUp(HOME)));
     return (
       <Notice text={text}>
         {askedBy && button(t("Report"), () => report(conversation, askedBy), "danger")}
-        {askedBy && mayBlock(askedBy.id) && button(t("Block"), () => block(askedBy), "danger")}
-        {standing === "request" && may("leave") && (!askedBy || mayBlock(askedBy.id)) && button(t("Decline"), decline)}
+        {askedBy && mayBlock(askedBy.id) && button(t("Block"), () => block(conversation, askedBy), "danger")}
+        {standing === "request" &&
+          may("leave") &&
+          (!askedBy || mayBlock(askedBy.id)) &&
+          button(t("Decline"), () => decline(conversation, askedBy))}
         {button(t("Accept"), () => attempt(client.accept(id)), "primary")}
       </Notice>
     );

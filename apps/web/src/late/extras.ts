@@ -40,6 +40,7 @@ export { askToDelete, showRecovery } from "../settings/account.tsx";
 export { NotificationOffer } from "../settings/notifications.tsx";
 export { loadMethods } from "../entry/proof.tsx";
 export { Settings } from "../settings/settings.tsx";
+export { UndoneBlock } from "../actions/blocking.tsx";
 export { KeyWarningBanner } from "../encryption/warning.tsx";
 export { askToDeleteKept } from "../encryption/loss.tsx";
 export { sendPrepared } from "../files/preparing.ts";

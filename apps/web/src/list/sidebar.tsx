@@ -14,9 +14,9 @@ import { accountOf, usePresence } from "../state/accounts.ts";
 import { requestCount } from "../state/conversations.ts";
 import { encryption } from "../state/encryption.ts";
 import { attempt } from "../state/errors.ts";
-import { useFeed } from "../state/hooks.ts";
+import { useFeed, useLoad } from "../state/hooks.ts";
 import { SETTINGS, go } from "../state/route.ts";
-import { client, may } from "../state/session.ts";
+import { client, connection, may } from "../state/session.ts";
 import { Empty, IconButton, LineButton, Person } from "../ui/basics.tsx";
 import { Icon } from "../ui/icon.tsx";
 import { moveFocus } from "../ui/menu.tsx";
@@ -42,6 +42,14 @@ const PAGE = 100;
 /** The rows of the first frame: one screen. The others follow when it is painted. */
 const FIRST_ROWS = 16;
 
+function UndoneBlocks() {
+  const isConnected = connection.value.status === "connected";
+  const load = () => (isConnected ? client.synced().then(() => client.undoneBlocks()) : undefined);
+  const { value, reload } = useLoad(load, [isConnected]);
+  const id = value?.[0]?.id;
+  return id ? <Later show={({ UndoneBlock }) => <UndoneBlock id={id} reload={reload} />} /> : null;
+}
+
 export function Sidebar() {
   const [view, setView] = useState<View | "threads">("all");
   const isChip = CHIPS.includes(view as View);
@@ -61,6 +69,7 @@ export function Sidebar() {
       </div>
       <ConnectionBanner />
       {warning && <Later show={({ KeyWarningBanner }) => <KeyWarningBanner warning={warning} />} />}
+      <UndoneBlocks />
       <SearchField />
       {query.value.trim() || filters.value ? (
         <Later show={({ Results }) => <Results />} />

@@ -1,7 +1,7 @@
 import { useState } from "preact/hooks";
 import type { Member, Role } from "rove-client";
 import { enter } from "../actions/actions.tsx";
-import { block, mayBlock, report } from "../actions/menus.tsx";
+import { block, mayBlock, report } from "../actions/blocking.tsx";
 import { PeoplePicker, bare, idsOf } from "../actions/people.tsx";
 import { plural, t } from "../base/language.ts";
 import { toast } from "../base/notices.tsx";
@@ -148,7 +148,7 @@ function actions(chat: Chat, member: Member, offersBlock: boolean): Actions {
         } as const),
     ),
     mayManage && { icon: "leave", label: t("Remove from group"), run: remove, isDangerous: true },
-    offersBlock && { icon: "block", label: t("Block"), run: () => block(account), isDangerous: true },
+    offersBlock && { icon: "block", label: t("Block"), run: () => block(conversation, account), isDangerous: true },
     { icon: "flag", label: t("Report"), run: () => report(conversation, account), isDangerous: true },
   ];
 }

@@ -12,6 +12,7 @@ pub mod profile;
 pub mod proxy;
 pub mod question;
 pub mod target;
+pub mod undone_blocks;
 pub mod unsent;
 pub mod waiting;
 pub mod warnings;

@@ -11,25 +11,41 @@ pub fn has_person() -> bool {
 
 /// Prints a warning. Fails if there is a person who does not agree, unless `is_decided`.
 pub fn warn_or_ask(warning: &str, question: &str, is_decided: bool) -> Result<(), Failure> {
+    require(goes_on(warning, question, is_decided)?)
+}
+
+/// Like [`warn_or_ask`], but returns false if the person does not agree.
+pub fn goes_on(warning: &str, question: &str, is_decided: bool) -> Result<bool, Failure> {
     if is_decided || !has_person() {
         note!("rove: warning: {warning}");
-        return Ok(());
+        return Ok(true);
     }
-    confirm(warning, question, false)
+    agrees(warning, question)
 }
 
 /// Shows a warning, and fails unless the user agrees.
 pub fn confirm(warning: &str, question: &str, yes: bool) -> Result<(), Failure> {
-    if yes {
-        return Ok(());
-    }
+    require(yes || agrees(warning, question)?)
+}
+
+/// Ends a command that the user has not agreed to.
+pub fn require(has_agreed: bool) -> Result<(), Failure> {
+    if has_agreed { Ok(()) } else { Err(Failure::failed("nothing was changed")) }
+}
+
+/// Shows a warning, and returns the answer.
+pub fn agrees(warning: &str, question: &str) -> Result<bool, Failure> {
     note!("{}", crate::wrap::wrap(warning, 80).join("\n"));
     if !stdin().is_terminal() || !stderr().is_terminal() {
         return Err(Failure::usage("there is no terminal to ask for a confirmation: add --yes"));
     }
-    draw!("{question} [y/N] ");
+    Ok(["y", "yes"].contains(&ask(&format!("{question} [y/N]"))?.as_str()))
+}
+
+/// Returns the answer in lower case. It is empty at the end of the input.
+pub fn ask(question: &str) -> Result<String, Failure> {
+    draw!("{question} ");
     let mut answer = String::new();
     stdin().read_line(&mut answer).map_err(|error| Failure::failed(format!("could not read the answer: {error}")))?;
-    let agrees = ["y", "yes"].contains(&answer.trim().to_lowercase().as_str());
-    if agrees { Ok(()) } else { Err(Failure::failed("nothing was changed")) }
+    Ok(answer.trim().to_lowercase())
 }

@@ -254,7 +254,11 @@ pub async fn changed(client: &Client, updates: &mut watch::Receiver<Version>) ->
 /// The time limit has passed, or the client is closed.
 pub async fn synced(client: &Client, limit: impl Into<Limit>) -> Result<(), Failure> {
     match waiting::connecting(client, limit.into(), client.synced()).await {
-        Ok(outcome) => Ok(outcome?),
+        Ok(outcome) => {
+            outcome?;
+            Box::pin(super::undone_blocks::print(client)).await;
+            Ok(())
+        }
         Err(_) => Err(Failure::unreachable(connection_problem(client))),
     }
 }

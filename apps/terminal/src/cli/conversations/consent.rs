@@ -4,7 +4,7 @@
 use std::path::Path;
 
 use clap::{Args, Subcommand, ValueEnum};
-use rove_client::ids::{ConversationId, Seq};
+use rove_client::ids::{AccountId, ConversationId, Seq};
 use rove_client::registry::Audience;
 use rove_client::{Client, ConversationSummary, Filter, TimelineItem};
 use rove_protocol::limits::{REPORT_COMMENT, REPORTED_EVENTS};
@@ -14,8 +14,8 @@ use super::list;
 use crate::caution::Caution;
 use crate::cli::common::error::Failure;
 use crate::cli::common::output::{print_json, print_line};
-use crate::cli::common::{names, profile, target};
-use crate::consent::{self, Decision, Reason};
+use crate::cli::common::{names, profile, question, target};
+use crate::consent::{self, Decision, Reason, ReportDraft};
 use crate::wrap::{clean_line, cut, pad};
 
 #[derive(Debug, Subcommand)]
@@ -49,15 +49,16 @@ pub enum Command {
     },
 
     /// Block an account; it is not told
-    #[command(after_help = "Example:
+    #[command(after_help = "Examples:
   rove block mallory
+  rove block mallory --report harassment
 
 Its direct messages and invitations no longer reach you, and its messages in
-groups are hidden. Neither of you sees the other online, reading or typing.")]
-    Block {
-        /// The handle of the account
-        handle: String,
-    },
+groups are hidden. Neither of you sees the other online, reading or typing.
+
+It can then change its messages unseen, so a terminal offers a report first.
+If the report fails, the command still blocks, and its exit code is not 0.")]
+    Block(BlockArgs),
 
     /// End a block
     #[command(after_help = "Example:
@@ -93,6 +94,21 @@ The operators get copies of the messages. The account is not told or blocked.")]
 conversations: all accounts that share a conversation with you
 contacts:      accounts with which you have an accepted direct conversation")]
     Privacy(PrivacyArgs),
+}
+
+#[derive(Debug, Args)]
+pub struct BlockArgs {
+    /// The handle of the account
+    handle: String,
+    /// First report its last 10 messages to the operators
+    #[arg(long, value_name = "REASON")]
+    report: Option<Reason>,
+    /// #TITLE or the id of the group with these messages
+    #[arg(long = "in", value_name = "GROUP", requires = "report")]
+    group: Option<String>,
+    /// Ask nothing: report only with --report, also encrypted texts
+    #[arg(long)]
+    yes: bool,
 }
 
 #[derive(Debug, Args)]
@@ -149,10 +165,10 @@ pub async fn run(at: Option<&Path>, command: Command) -> Result<(), Failure> {
         }
         Command::Accept { target } => answer(&client, &target, Decision::Accept).await,
         Command::Decline { target } => answer(&client, &target, Decision::Decline).await,
-        Command::Block { handle } => block(&client, Decision::Block(Some(handle))).await,
-        Command::Unblock { handle } => block(&client, Decision::Unblock(Some(handle))).await,
+        Command::Block(args) => block(&client, args).await,
+        Command::Unblock { handle } => unblock(&client, handle).await,
         Command::Blocked { json } => blocked(&client, json).await,
-        Command::Report(args) => report(&client, args).await,
+        Command::Report(args) => report(&client, args).await.and_then(question::require),
         Command::Privacy(args) => privacy(&client, &args).await,
     };
     client.close().await;
@@ -204,10 +220,52 @@ async fn answer(client: &Client, name: &str, decision: Decision) -> Result<(), F
     print_line(&decision.carry_out(client, Some(&conversation)).await?).map_err(Failure::after_change)
 }
 
-async fn block(client: &Client, decision: Decision) -> Result<(), Failure> {
+async fn block(client: &Client, args: BlockArgs) -> Result<(), Failure> {
     // Another device may have changed the block.
     target::synced(client, target::PATIENCE).await?;
-    print_line(&decision.carry_out(client, None).await?).map_err(Failure::after_change)
+    let BlockArgs { handle, report: chosen, group, yes } = args;
+    let other = consent::account(client, &handle).await?;
+    let asks = chosen.is_none() && !yes && question::has_person();
+    let reason = if asks { offer_report(client, other.account).await } else { chosen };
+    let reported = match reason {
+        Some(reason) => {
+            let args = ReportArgs { handle, reason, group, seq: Vec::new(), comment: None, yes };
+            Box::pin(report(client, args)).await.map(drop)
+        }
+        None => Ok(()),
+    };
+    print_line(&consent::block(client, &other).await?).map_err(Failure::after_change)?;
+    reported.map_err(|failure| failure.prefixed("the report was not sent"))
+}
+
+/// Asks for the reason of a report, if the direct conversation has evidence.
+async fn offer_report(client: &Client, account: AccountId) -> Option<Reason> {
+    let Some(place) = consent::direct(client, account).await else {
+        note!("rove: to report its messages in a group before it changes them, use `rove report` with --in");
+        return None;
+    };
+    target::synchronize(client, &place).await.ok()?;
+    if !consent::offers_report(&place, account).await {
+        return None;
+    }
+    if !question::agrees(consent::REPORT_FIRST, "Report it first?").ok()? {
+        return None;
+    }
+    let words: Vec<String> = Reason::value_variants().iter().map(|reason| reason.word()).collect();
+    loop {
+        let answer = question::ask(&format!("Why ({})? [other]", words.join(", "))).ok()?;
+        if answer.is_empty() {
+            return Some(Reason::Other);
+        } else if let Ok(reason) = Reason::from_str(&answer, true) {
+            return Some(reason);
+        }
+    }
+}
+
+async fn unblock(client: &Client, handle: String) -> Result<(), Failure> {
+    // Another device may have changed the block.
+    target::synced(client, target::PATIENCE).await?;
+    print_line(&Decision::Unblock(Some(handle)).carry_out(client, None).await?).map_err(Failure::after_change)
 }
 
 async fn blocked(client: &Client, json: bool) -> Result<(), Failure> {
@@ -223,7 +281,8 @@ async fn blocked(client: &Client, json: bool) -> Result<(), Failure> {
     Ok(())
 }
 
-async fn report(client: &Client, args: ReportArgs) -> Result<(), Failure> {
+/// Returns false if the user has stopped at a warning.
+async fn report(client: &Client, args: ReportArgs) -> Result<bool, Failure> {
     Failure::check_length("the comment", args.comment.as_deref(), REPORT_COMMENT)?;
     if args.seq.len() > REPORTED_EVENTS {
         return Err(Failure::usage(format!("a report has at most {REPORTED_EVENTS} messages")));
@@ -240,16 +299,22 @@ async fn report(client: &Client, args: ReportArgs) -> Result<(), Failure> {
     }
     let conversation = client.open_conversation(id).await?;
     target::synchronize(client, &conversation).await?;
-    if conversation.summary().is_some_and(|summary| summary.is_encrypted()) {
-        crate::cli::common::question::warn_or_ask(crate::encryption::REPORT_WARNING, "Send the report?", args.yes)?;
+    if conversation.summary().is_some_and(|summary| summary.is_encrypted())
+        && !question::goes_on(crate::encryption::REPORT_WARNING, "Send the report?", args.yes)?
+    {
+        return Ok(false);
     }
-    let report = Decision::Report {
-        handle: Some(args.handle),
-        reason: args.reason,
-        comment: args.comment.unwrap_or_default(),
-        seqs: args.seq.into_iter().map(Seq).collect(),
-    };
-    print_line(&report.carry_out(client, Some(&conversation)).await?).map_err(Failure::after_change)
+    let other = consent::account(client, &args.handle).await?;
+    let seqs = args.seq.into_iter().map(Seq).collect();
+    let draft = ReportDraft::new(&conversation, &other, args.reason, args.comment.unwrap_or_default(), seqs).await?;
+    if let Some(gap) = draft.gap() {
+        let warning = format!("{gap}: it was deleted, has expired, or was edited during a block");
+        if !question::goes_on(&warning, "Send the report anyway?", args.yes)? {
+            return Ok(false);
+        }
+    }
+    print_line(&draft.send(client).await?).map_err(Failure::after_change)?;
+    Ok(true)
 }
 
 async fn privacy(client: &Client, args: &PrivacyArgs) -> Result<(), Failure> {

@@ -216,6 +216,7 @@ pub async fn run(at: Option<&Path>, command: Command) -> Result<(), Failure> {
     let client = profile::open(at).await?;
     let result = carry_out(&client, &profile::dir(at)?, command, &text, data.as_ref()).await;
     crate::cli::common::key_warning::print(&client);
+    crate::cli::common::undone_blocks::print(&client).await;
     client.close().await;
     result
 }

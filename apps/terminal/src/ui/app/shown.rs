@@ -109,7 +109,8 @@ impl App {
         pane.hint = match conversation.post_limit() {
             Some(rove_client::Error::Server { message, .. }) => Some(message),
             _ => view::hint(summary.standing, pane.group, &mut self.names)
-                .or_else(|| super::encryption::hint(&self.client, &summary, &mut self.names)),
+                .or_else(|| super::encryption::hint(&self.client, &summary, &mut self.names))
+                .or_else(|| super::blocking::hint(&self.client, &mut self.names)),
         };
         pane.presence = view::peer_presence(&summary, &online);
         let status = summary.peer.as_ref().and_then(|peer| online.get(&peer.account)?.profile_status.as_ref());

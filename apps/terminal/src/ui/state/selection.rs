@@ -272,9 +272,7 @@ impl State {
             Step::Delete if selection.is_confirming => "Enter delete".to_owned(),
             Step::Delete => "y delete".to_owned(),
             Step::Pin | Step::Unpin | Step::Join => "y or Enter yes".to_owned(),
-            Step::Report => {
-                numbered(Reason::value_variants().iter().map(|reason| format!("{reason:?}").to_lowercase()))
-            }
+            Step::Report => numbered(Reason::value_variants().iter().map(|reason| reason.word())),
         };
         Some(format!("{keys}  Esc cancel"))
     }
