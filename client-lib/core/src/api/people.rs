@@ -7,7 +7,7 @@ use rove_protocol::message::{
     AccountRef, Accounts, Block, Body as _, FindAccounts, GetAccounts, GetPrivacy, GetProfiles, HandleRef, SetPrivacy,
     SetProfile, Status,
 };
-use rove_protocol::registry::{ErrorCode, Method};
+use rove_protocol::registry::Method;
 use rove_text::{bare_handle, handle_key};
 
 use super::reply::response;
@@ -53,7 +53,7 @@ fn named(answer: &[(String, AccountInfo)], handle: &str) -> Result<Option<Accoun
                  knows; if that person has signed up again, compare the safety number of \"{}\"",
                 namesake.handle
             );
-            Err(Error::Server { code: ErrorCode::KeysChanged, message, retry_after_ms: 0 })
+            Err(Error::InvalidArgument(message))
         }
         found => Ok(found.map(|(_, info)| info.clone())),
     }

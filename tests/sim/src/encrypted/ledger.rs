@@ -44,6 +44,8 @@ pub(super) struct Post {
     pub(super) may_overtake: bool,
     /// True if it has been in a log.
     pub(super) was_logged: bool,
+    /// The devices that had read past it in a log that a restore has lost.
+    pub(super) passed_by: BTreeSet<usize>,
     /// The message that an early change is meant for.
     pub(super) target: Option<PostTag>,
 }
@@ -292,7 +294,7 @@ impl World {
             return Ok(());
         }
         // Readers have deleted the key of a post that a restored cluster has lost and gets again.
-        let is_repeat = self.ledger.post_of(&entry.event).is_some_and(|post| post.was_logged);
+        let passed_by = self.ledger.post_of(&entry.event).map(|post| post.passed_by.clone()).unwrap_or_default();
         // A device that resets the identity is a member again when its `PutKeys` is answered. Until
         // then the other devices of its account may post, and they trust no other identity.
         let author = entry.event.author;
@@ -307,8 +309,8 @@ impl World {
             let is_registered = self.ledger.members.contains(&at) && !(is_resetting && device.actor.account == author);
             let sees_message = !entry.event.kind.adds_text() || member.may_see(entry.event.refers_to);
             if device.is_honest() && is_registered && member.may_see(entry.event.seq) && sees_message {
-                let is_excused =
-                    is_repeat || [None, Some(id)].iter().any(|of| self.ledger.excuses.contains(&(at, *of)));
+                let is_excused = passed_by.contains(&at)
+                    || [None, Some(id)].iter().any(|of| self.ledger.excuses.contains(&(at, *of)));
                 if is_excused { &mut entry.excused } else { &mut entry.readers }.insert(at);
             }
         }
@@ -403,7 +405,17 @@ impl World {
     pub(super) fn cluster_restored(&mut self) -> Checked {
         for id in self.ledger.conversations.clone() {
             let head = read::conversation(&self.truth.store, partition_of(id), id)?.map_or(Seq(0), |row| row.head);
-            self.ledger.logs.entry(id).or_default().retain(|entry| entry.event.seq <= head);
+            for lost in self.ledger.logs.entry(id).or_default().extract_if(.., |entry| entry.event.seq > head) {
+                let Some(post) = lost.event.extensions.tag().and_then(|tag| self.ledger.posts.get_mut(&tag)) else {
+                    continue;
+                };
+                for (at, device) in self.devices.iter().enumerate() {
+                    let running = device.handset.look(|core| Some(core.conversation(id)?.row.held.cursor)).flatten();
+                    if running.unwrap_or_else(|| device.handset.disk.written.cursor(id)) >= lost.event.seq {
+                        post.passed_by.insert(at);
+                    }
+                }
+            }
             self.note(format_args!("{} goes back to {head}", self.ledger.name(id)));
             self.note_barred(id)?;
         }

@@ -1,21 +1,8 @@
 //! *Readable*: every post that is sent while a device is a member is stored on it with its text,
 //! once and in order. Every queued post enters its log, or is refused for a right reason.
 //!
-//! The exceptions are those of the promise. The [ledger](super::ledger) excuses a device:
-//!
-//! - from the posts of a hostile member
-//! - in one conversation, after a commit or a Welcome that was invalid for this device, but not for
-//!   a device that posts
-//! - in one conversation, after its return, if a hostile member has kept its leaf
-//! - after its store or the cluster was restored
-//! - in one conversation, after a block has hidden a commit for 90 days
-//! - from the posts that it has not read when it has been away for 90 days
-//!
-//! The four in the middle end with the first calm that the device spends online.
-//!
-//! A device does not commit in a conversation that it has left, has blocked or has not accepted.
-//! There, its exception lasts until the next calm in which it takes part. A device may also miss a
-//! post that a restored cluster has lost and gets again.
+//! No post causes a warning about the history. The [ledger](super::ledger) applies the exceptions,
+//! which `docs/internals/testing.md` lists.
 
 use rove_client_core::outbox::{self, Item, LocalId};
 use rove_client_core::store::{Change, OutboxRow, RESTORE};
@@ -23,7 +10,7 @@ use rove_core::conversation::read;
 use rove_core::directory::DirectoryRead as _;
 use rove_protocol::ids::{ConversationId, PostTag, Seq};
 use rove_protocol::message::Event;
-use rove_protocol::registry::{ContentType, ErrorCode};
+use rove_protocol::registry::{ContentType, ErrorCode, PostExtension};
 
 use super::ledger::Entry;
 use super::truth::partition_of;
@@ -137,7 +124,7 @@ impl World {
         let Some(post) = self.ledger.post_of(event).filter(|post| !post.text.is_empty()) else { return Ok(false) };
         let stored = self.devices[at].handset.disk.written.event(id, event.seq);
         if let Some(stored) = stored.as_ref().filter(|stored| stored.content_type == ContentType::Text) {
-            let text = if entry.was_edited && stored.body.is_empty() { "" } else { &post.text };
+            let text = if entry.was_edited && stored.extensions.has(PostExtension::Replaced) { "" } else { &post.text };
             let sent = (event.message_id, event.kind, event.author, event.refers_to, text.as_bytes());
             if (stored.message_id, stored.kind, stored.author, stored.refers_to, &stored.body[..]) != sent {
                 return broken(format!("d{at} has another post as {}", name()));
@@ -145,6 +132,10 @@ impl World {
             let target = post.target.filter(|_| event.content_type == ContentType::Mls);
             if target.is_some_and(|tag| stored.extensions.get(TARGET).is_none_or(|named| named[..] != tag.0)) {
                 return broken(format!("at d{at}, {} does not name the message that it changes", name()));
+            }
+            let note = self.devices[at].handset.look(|core| core.trust().history_note(id, event.seq)).flatten();
+            if let Some(note) = note.filter(|note| note.is_warning() && entry.readers.contains(&at)) {
+                return broken(format!("d{at} has a false alarm at {}: {note:?}", name()));
             }
             return Ok(true);
         }

@@ -242,6 +242,7 @@ impl World {
             is_in_copy: false,
             may_overtake: !has_text && !is_encrypted,
             was_logged: false,
+            passed_by: std::collections::BTreeSet::new(),
             target: None,
         };
         self.ledger.posts.insert(tag, post);
