@@ -8,7 +8,7 @@ pub(crate) use rove_client_core::client::{
 pub(crate) use rove_client_core::compose::PostOptions;
 pub(crate) use rove_client_core::consent::{Report, Standing};
 pub(crate) use rove_client_core::drafts::{DraftSubject, RefusedEdit, SavedDraft};
-pub(crate) use rove_client_core::encryption::{EncryptionNotice, EncryptionStatus, KeyWarning, Readers, SafetyNumber};
+pub(crate) use rove_client_core::encryption::{EncryptionNotice, EncryptionStatus, HistoryNote, KeyWarning, Readers, SafetyNumber};
 pub(crate) use rove_client_core::error::{Error, Outage, OutageCause};
 pub(crate) use rove_client_core::feed::FeedState;
 pub(crate) use rove_client_core::feed::timeline::{End, LINES};

@@ -81,7 +81,7 @@ pub use rove_client_core::composer::{Composer, ComposerMessage, DraftSave};
 pub use rove_client_core::consent::{Report, Standing};
 pub use rove_client_core::drafts::{DraftSubject, RefusedEdit, SavedDraft};
 pub use rove_client_core::encryption::{
-    EncryptionNotice, EncryptionStatus, KeyWarning, Protection, Readers, SafetyNumber,
+    EncryptionNotice, EncryptionStatus, HistoryNote, KeyWarning, Protection, Readers, SafetyNumber,
 };
 pub use rove_client_core::error::{Error, ErrorKind, Obstacle, Outage, OutageCause, describe, describe_wait};
 pub use rove_client_core::feed::watch::{MessageWatch, WatchedMessage};

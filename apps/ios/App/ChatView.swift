@@ -111,5 +111,6 @@ struct ChatView: View {
 func caution(of item: TimelineItem, inEncrypted: Bool) -> String? {
     if item.notice?.isWarning == true { return "Warning" }
     if item.isUnverified { return "Unverified keys" }
+    if let note = item.historyNote, note.isWarning { return note.warning }
     return inEncrypted && item.kind == .message && !item.isEncrypted ? "Not encrypted" : nil
 }

@@ -52,6 +52,8 @@ test("chromium: marks and warnings about encryption", { skip: !BROWSERS.includes
   await step("a post waits for a new reader of a verified group, also after a reload", async () => {
     await alice.click("Conversation options", "Safety number", "Mark as verified");
     await alice.sees("Remove verification", "button");
+    await alice.click("Close", "New chat");
+    await alice.sees("Verified", ".choices .tag");
     await alice.click("Close");
     const group = await bob.createEncryptedGroup("Plans", [(await direct.summary()).peer!.id]);
     await group.send("only us");

@@ -6,7 +6,10 @@ use rove_protocol::ids::{AccountId, ConversationId, Seq};
 use rove_protocol::registry::{ConversationKind, ErrorCode, Role};
 
 use super::{Client, Conversation};
-use crate::{EncryptionStatus, Error, KeyWarning, Proof, Protection, Readers, SafetyNumber, Standing, TimelineItem};
+use crate::{
+    AccountInfo, EncryptionStatus, Error, HistoryNote, KeyWarning, Proof, Protection, Readers, SafetyNumber, Standing,
+    TimelineItem,
+};
 
 /// Returns whether the device has opened all known events of its encrypted conversations.
 fn has_read_all(core: &Core) -> bool {
@@ -125,6 +128,25 @@ impl Client {
     /// [`Client::accept_identity`].
     pub fn changed_identities(&self) -> Vec<AccountId> {
         self.inner.client().changed_identities()
+    }
+
+    /// Returns the accounts whose present identities the user has verified. Mark them wherever the
+    /// user chooses people.
+    pub fn verified_accounts(&self) -> Vec<AccountInfo> {
+        let core = self.inner.client();
+        core.trust().verified_accounts().into_iter().map(|account| core.account_info(account)).collect()
+    }
+
+    /// Returns the encrypted group that a title has meant on this device. The server can rename
+    /// groups, so a program that posts by title should compare its result with this one.
+    pub fn group_known_as(&self, title: &str) -> Option<ConversationId> {
+        self.inner.client().trust().group_known_as(title)
+    }
+
+    /// Returns where the server's log differs from what the sender of an encrypted message has
+    /// sealed: earlier posts are missing, or the time is another one.
+    pub fn history_note(&self, conversation: ConversationId, seq: Seq) -> Option<HistoryNote> {
+        self.inner.client_listing(conversation).trust().history_note(conversation, seq)
     }
 
     /// Returns whether a message of this conversation was encrypted. In an encrypted conversation,

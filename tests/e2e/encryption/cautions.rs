@@ -14,7 +14,7 @@ pub(super) fn keyed<const N: usize>(world: &World, handles: [&str; N]) -> [Rove;
     })
 }
 
-fn last_json(rove: &Rove, line: &str) -> Value {
+pub(super) fn last_json(rove: &Rove, line: &str) -> Value {
     serde_json::from_str(rove.prints(&format!("{line} --json")).lines().last().unwrap()).unwrap()
 }
 

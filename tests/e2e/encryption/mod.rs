@@ -19,6 +19,7 @@ mod keeping;
 pub(crate) mod leaks;
 mod linking;
 mod lost;
+mod names;
 mod nodes;
 mod own_work;
 mod pushes;

@@ -4,7 +4,7 @@ use rove_client::{Delivery, LossReason, Protection, SettingChange};
 
 use super::*;
 
-async fn link(world: &World, old: &Client, device: &str) -> Client {
+pub(super) async fn link(world: &World, old: &Client, device: &str) -> Client {
     let (new, code) = (world.log_in(old.handle(), device).await, old.create_link_code().await.unwrap());
     let (sent, used) = tokio::join!(old.send_history(&code), new.use_code(&code));
     sent.and(used).unwrap();

@@ -269,6 +269,11 @@ fn replies_row(state: &State, pane: &Pane, item: &Item, indent: usize) -> Option
 fn item_rows(state: &State, item: &Item, is_pinned: bool, nick: usize, columns: usize, out: &mut Vec<TimelineRow>) {
     let clock = if item.time_ms > 0 { clock(item.time_ms, &state.zone) } else { " ".repeat(CLOCK - 1) };
     let indent = CLOCK + nick + 1;
+    if item.history.is_warning() {
+        let text = format!("Warning about the next message: {}", item.history.warning());
+        let lines = wrap(&text, columns.saturating_sub(CLOCK + 2));
+        out.extend(lines.iter().map(|line| TimelineRow::Warning(format!("{}!! {line}", pad("", CLOCK - 1)))));
+    }
     if let Body::Notice(text) = &item.body {
         let lines = wrap(&clean_line(text), columns.saturating_sub(CLOCK + 2));
         out.extend(lines.into_iter().enumerate().map(|(index, line)| {
@@ -402,6 +407,9 @@ fn asides(state: &State, item: &Item, indent: usize, room: usize, out: &mut Vec<
             out.push(TimelineRow::Aside { text: format!("{}{line}", " ".repeat(indent)), bad });
         }
     };
+    if let Some(written_ms) = item.history.written_ms {
+        aside(&format!("written {} by the sender's clock", when(state, written_ms)), false);
+    }
     if let Some((sent, total)) = item.upload {
         aside(&format!("{} (^X cancel)", files::progress(sent, total)), false);
     }

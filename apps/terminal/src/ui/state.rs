@@ -159,6 +159,7 @@ pub struct Item {
     pub caution: Option<Caution>,
     /// True for a notice that the user must not overlook.
     pub is_warning: bool,
+    pub history: rove_client::HistoryNote,
     /// The text of a message as it is shown. [`Body::Text`] has its source.
     pub spans: Vec<Span>,
     pub files: Vec<AttachedFile>,
@@ -193,6 +194,7 @@ impl Item {
             body: Body::Text(String::new()),
             caution: None,
             is_warning: false,
+            history: rove_client::HistoryNote::default(),
             spans: Vec::new(),
             files: Vec::new(),
             upload: None,
@@ -431,6 +433,8 @@ pub struct State {
     pub people: Vec<(String, String)>,
     /// The handles of the accounts with which the user has a direct conversation.
     pub contacts: BTreeSet<String>,
+    /// The handles of the accounts that the user has verified.
+    pub verified: BTreeSet<String>,
     pub glyphs: Glyphs,
     pub colour: bool,
     /// `None` if no pictures are drawn.
@@ -487,6 +491,7 @@ impl State {
             members: BTreeSet::new(),
             people: Vec::new(),
             contacts: BTreeSet::new(),
+            verified: BTreeSet::new(),
             glyphs: Glyphs::Unicode,
             colour: true,
             palette: None,

@@ -219,6 +219,7 @@ pub fn items(
                 body(item, names)
             },
             caution: caution(item),
+            history: rove_client::HistoryNote::default(),
             is_warning: item.notice().is_some_and(|notice| notice.is_warning()),
             mark: match item.delivery {
                 Delivery::Refused(ErrorCode::Forbidden) => Mark::Failed(forbidden.to_owned()),

@@ -5,6 +5,7 @@ import { useEffect, useState } from "preact/hooks";
 import type { Account } from "rove-client";
 import { t } from "../base/language.ts";
 import { containing } from "../base/spelling.ts";
+import { isVerified } from "../state/encryption.ts";
 import { attempt, describe } from "../state/errors.ts";
 import { usePeople } from "../state/people.ts";
 import { client, may } from "../state/session.ts";
@@ -17,7 +18,7 @@ import { useChats } from "./chats.ts";
 /** Returns a name or a handle without the spaces and the `@` around it. */
 export const bare = (typed: string) => typed.trim().replace(/^[@＠]/, "");
 
-/** Returns the accounts for a text: an exact handle, then direct chats, then other members. */
+/** Returns the accounts for a text: an exact handle, verified ones, direct chats, other members. */
 function useAccounts(text: string, without: readonly string[], limit: number) {
   const { people, exact, ...search } = usePeople(text, { limit });
   const isMatch = ({ name, handle }: Account) => containing(text)(`${name} ${handle}`);
@@ -25,7 +26,9 @@ function useAccounts(text: string, without: readonly string[], limit: number) {
   const peers = direct.chats.flatMap(({ peer }) => (peer && !peer.isDeleted ? peer : []));
   const contacts = peers.filter((account) => direct.isCurrent || isMatch(account));
   const members = people.map(({ account }) => account).filter((account) => search.isAnswered || isMatch(account));
-  const unique = new Map([...(exact ? [exact] : []), ...contacts, ...members].map((it) => [it.id, it]));
+  const known = [...contacts, ...members];
+  const verified = known.filter(({ id }) => isVerified(id));
+  const unique = new Map([...(exact ? [exact] : []), ...verified, ...known].map((it) => [it.id, it]));
   const accounts = [...unique.values()].filter(({ id }) => id !== client.account && !without.includes(id));
   return { accounts, ...search, more: direct.more ?? search.more };
 }

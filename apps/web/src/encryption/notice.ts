@@ -39,6 +39,7 @@ function textOf(notice: EncryptionNotice, item: TimelineItem): string {
           })
         : t("A message from {author} cannot be read: it is damaged or forged", { author });
     case "keys":
+      if (notice.isInvitation) return t("Messages are now also encrypted for {names}", namesOf(entered));
       return [
         entered.length > 0 &&
           (isWarning

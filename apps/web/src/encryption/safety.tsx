@@ -24,11 +24,9 @@ function SafetyDialog({ account }: { account: string }) {
   const forget = () => attempt(client.acceptIdentity(account)).then(reload);
   return (
     <Dialog title={t("Safety number")}>
-      <div class="line verified">
+      <div class="line verified" role="status">
         <Person account={accountOf(account)} />
-        <span role="status">
-          {number && <span class="tag">{number.isVerified ? t("Verified") : t("Not verified")}</span>}
-        </span>
+        {number && !number.isVerified && <span class="tag">{t("Not verified")}</span>}
       </div>
       {!!error && (
         <p class="error" role="alert">

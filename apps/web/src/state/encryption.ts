@@ -11,6 +11,9 @@ export const encryption = signal<EncryptionState>();
 /** True if this device can post in encrypted conversations. */
 export const hasKeys = computed(() => ["on", "registering"].includes(encryption.value?.status ?? ""));
 
+/** Returns whether the user has verified the present keys of an account. */
+export const isVerified = (account: string): boolean => !!encryption.value?.verifiedAccounts?.includes(account);
+
 /** Keeps `encryption` up to date. Returns a function that stops. */
 export function followEncryption(): () => void {
   const feed = client.encryption();

@@ -1,8 +1,7 @@
 // Searches the members of the user's conversations while the user types.
 
 import { useEffect, useRef, useState } from "preact/hooks";
-import type { Account, FoundPerson } from "rove-client";
-import { ignore } from "./errors.ts";
+import type { Account, FoundPerson, RoveError } from "rove-client";
 import { client, connection } from "./session.ts";
 
 /** 200 ms: a pause in typing, so that not every letter asks the server. */
@@ -37,14 +36,18 @@ export function usePeople(text: string, { conversation, limit, version }: Option
     const mine = ++round.current;
     const known = earlier?.people ?? [];
     const mayBeHandle = !earlier && !conversation && !/\s/.test(text);
+    let namesake: unknown;
+    function noteNamesake(error: RoveError): undefined {
+      if (error.kind === "invalidInput") namesake = error;
+    }
     const [exact, page] = await Promise.all([
-      mayBeHandle ? client.findAccounts([text]).then(([account]) => account, ignore) : earlier?.exact,
+      mayBeHandle ? client.findAccounts([text]).then(([account]) => account, noteNamesake) : earlier?.exact,
       client.findPeople(text, { conversation, skip: known.length, limit }).then(
         ({ people, total }) => ({ people: [...known, ...people], total: people.length > 0 ? total : known.length }),
         (error: unknown) => ({ people: known, total: earlier?.total ?? 0, error }),
       ),
     ]);
-    if (mine === round.current) setAnswer({ text, exact, ...page });
+    if (mine === round.current) setAnswer({ text, exact, error: namesake, ...page });
   }
 
   const isConnected = connection.value.status === "connected";

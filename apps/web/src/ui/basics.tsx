@@ -5,6 +5,7 @@ import { useLayoutEffect, useRef } from "preact/hooks";
 import type { Account, ConversationSummary } from "rove-client";
 import { formatNumber, t } from "../base/language.ts";
 import { avatarUrl } from "../state/avatars.ts";
+import { isVerified } from "../state/encryption.ts";
 import { Icon, type IconName } from "./icon.tsx";
 
 export interface Parent {
@@ -103,6 +104,7 @@ export function Person({ account, detail, isOnline }: { account: Account; detail
           {detail && <bdi>{detail}</bdi>}
         </small>
       </span>
+      {isVerified(account.id) && <span class="tag">{t("Verified")}</span>}
     </>
   );
 }

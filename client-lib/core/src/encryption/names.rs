@@ -75,6 +75,12 @@ impl PinnedNames {
         }
     }
 
+    /// Frees the titles of a group that the user has left.
+    pub(crate) fn free_titles(&mut self, id: ConversationId) {
+        self.changed.extend(self.titles.iter().filter(|(_, group)| **group == id).map(|(title, _)| Row::Title(*title)));
+        self.titles.retain(|_, group| *group != id);
+    }
+
     /// Notes that the user means this encrypted group by a title, or with `None` no such group.
     pub(crate) fn move_title(&mut self, title: NameHash, group: Option<ConversationId>) {
         let old = match group {

@@ -218,7 +218,12 @@ fn changes(client: &Client, held: &Handle) -> Vec<Splice> {
         Kind::State => items.push(Show::<feeds::state>::show(&*client.state.borrow())),
         Kind::Encryption => {
             let core = client.core();
-            let state = (encryption::status(&core), core.changed_identities(), core.key_warning());
+            let state = (
+                encryption::status(&core),
+                core.changed_identities(),
+                core.key_warning(),
+                core.trust().verified_accounts(),
+            );
             items.push(Show::<feeds::encryption>::show(&state));
         }
         Kind::Foreground | Kind::Listening | Kind::Conversation(_) => return Vec::new(),

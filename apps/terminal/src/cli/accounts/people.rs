@@ -47,7 +47,7 @@ async fn list(client: &Client, args: &PeopleArgs) -> Result<(), Failure> {
     let last = loop {
         let page = client.find_people(&text, PeopleOptions::new(conversation, shown, limit - shown)).await?;
         for person in &page.people {
-            print(&person.info, conversation.map(|_| role_name(person.role)), args.json)?;
+            print(client, &person.info, conversation.map(|_| role_name(person.role)), args.json)?;
         }
         shown += page.people.len();
         if page.people.is_empty() || shown >= limit.min(page.total as usize) {
@@ -65,19 +65,26 @@ async fn list(client: &Client, args: &PeopleArgs) -> Result<(), Failure> {
     }
     let strangers = if conversation.is_none() { client.find_accounts(&[&text]).await? } else { Vec::new() };
     match strangers.first() {
-        Some(info) => print(info, None, args.json)?,
+        Some(info) => print(client, info, None, args.json)?,
         None if conversation.is_some() => note!("rove: no member has this name"),
         None => note!("rove: nobody in your conversations has this name; a stranger needs the whole handle"),
     }
     Ok(())
 }
 
-fn print(info: &AccountInfo, role: Option<&str>, as_json: bool) -> Result<(), Failure> {
+fn print(client: &Client, info: &AccountInfo, role: Option<&str>, as_json: bool) -> Result<(), Failure> {
+    let is_verified = client.verified_accounts().iter().any(|verified| verified.account == info.account);
     if as_json {
-        return print_json(
-            &json!({ "account": info.account.0, "handle": info.handle, "name": info.name, "role": role }),
-        );
+        return print_json(&json!({
+            "account": info.account.0,
+            "handle": info.handle,
+            "name": info.name,
+            "role": role,
+            "verified": is_verified,
+        }));
     }
     let role = role.map(|role| format!("{role:9}  ")).unwrap_or_default();
-    print_line(format!("{role}@{}  {}", clean_line(&info.handle), clean_line(&info.name)).trim_end())
+    // The mark precedes the handle, where a name cannot reach.
+    let mark = if is_verified { "[verified] " } else { "" };
+    print_line(format!("{role}{mark}@{}  {}", clean_line(&info.handle), clean_line(&info.name)).trim_end())
 }

@@ -7,7 +7,8 @@ use jiff::tz::TimeZone;
 use rove_client::ids::{AccountId, ConversationId, Seq};
 use rove_client::registry::{ContentType, EventKind, PostExtension};
 use rove_client::{
-    Client, Content, Conversation, EncryptionNotice, FileInfo, FileKind, Protection, SettingChange, StoredEvent,
+    Client, Content, Conversation, EncryptionNotice, FileInfo, FileKind, HistoryNote, Protection, SettingChange,
+    StoredEvent,
 };
 use rove_input::console;
 use rove_protocol::file::Attachments;
@@ -78,12 +79,26 @@ pub async fn print_event(
         super::data::load_author(client, event.author).await;
     }
     let (name, notice) = (author(client, event.author).await, notice(client, stored).await);
+    let note = client.history_note(conversation.id(), stored.seq);
+    if let Some(note) = &note
+        && !json
+    {
+        print_history_note(note, &name, event.time_ms, zone)?;
+    }
     if json {
         let value = event_json(conversation.id(), client.account(), &name, stored);
         let mut value = super::data::with_data(value, client, event.author, stored.event.extensions.data());
         if let Some((notice, text)) = notice {
             value["notice"] = notice_json(&notice, &text);
             value["notice"]["warning"] = json!(notice.is_warning());
+        }
+        if let Some(note) = note {
+            value["history"] = json!({
+                "warning": note.is_warning(),
+                "missing": note.missing,
+                "false_time_ms": note.false_time_ms,
+                "written_ms": note.written_ms,
+            });
         }
         print_json(&with_protection(value, protection))?;
     } else if let Some((notice, text)) = notice {
@@ -94,6 +109,19 @@ pub async fn print_event(
         print_line(&shown_text(conversation, &name, stored, protection, zone))?;
     }
     Ok(true)
+}
+
+/// Prints the lines that precede a message whose sender has sealed another history.
+fn print_history_note(note: &HistoryNote, author: &str, time_ms: u64, zone: &TimeZone) -> Result<(), Failure> {
+    let time = local(time_ms, zone);
+    let author = clean_line(author);
+    if note.is_warning() {
+        print_line(&format!("{time} ! Warning about the next message of {author}: {}", note.warning()))?;
+    }
+    if let Some(written_ms) = note.written_ms {
+        print_line(&format!("{time} * {author} wrote the next message at {} by their clock", local(written_ms, zone)))?;
+    }
+    Ok(())
 }
 
 /// Returns the notice about encryption that an event stands for, and its text.

@@ -157,6 +157,21 @@ pub async fn find(client: &Client, target: &str) -> Result<ConversationId, Failu
     }
 }
 
+/// Checks the conversation that `target` names for a new text. The server can give the title of an
+/// encrypted group to another group: this fails if that one is plain, and warns otherwise.
+pub fn check_title(client: &Client, target: &str, id: ConversationId) -> Result<(), Failure> {
+    let (Meaning::Title(name) | Meaning::Handle(name)) = meaning(target) else { return Ok(()) };
+    let Some(known) = client.group_known_as(&name).filter(|known| *known != id) else { return Ok(()) };
+    let is_group = |found: &ConversationSummary| found.kind != ConversationKind::Direct && !found.is_notes;
+    let Some(found) = client.summary(id).filter(is_group) else { return Ok(()) };
+    let change = format!("{name:?} has meant the encrypted group {known} so far, and now names another group");
+    if found.is_encrypted() {
+        note!("rove: Warning: {change}");
+        return Ok(());
+    }
+    Err(Failure::usage(format!("{change}, which is not encrypted; if you mean that one, send once to its id {id}")))
+}
+
 /// Returns the group that `target` names, after the search for the account `name` has failed.
 fn group_instead(
     target: &str,

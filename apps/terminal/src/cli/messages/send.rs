@@ -240,6 +240,9 @@ async fn carry_out(
         Command::Send { options, .. } if !options.is_reply() => target::find(client, &args.target).await?,
         _ => target::find_existing(client, &args.target).await?,
     };
+    if matches!(command, Command::Send { .. } | Command::Edit { .. }) {
+        target::check_title(client, &args.target, id)?;
+    }
     if matches!(command, Command::Edit { .. }) || text.contains(rove_text::AT) {
         // Only a session can look up handles, and load the message that an edit changes. Without
         // one, the post is still queued, and the wait for its outcome reports the problem.
@@ -276,6 +279,7 @@ async fn carry_out(
                 return Err(Failure::usage("the message was edited, and its new text is not available to you"));
             }
             conversation = client.open_conversation(target::find(client, to).await?).await?;
+            target::check_title(client, to, conversation.id())?;
             if conversation.forward_discloses(from.id()) {
                 crate::cli::common::question::warn_or_ask(
                     crate::encryption::FORWARD_WARNING,

@@ -178,7 +178,7 @@ impl App {
         let forbidden = open.conversation.explain_refusal(ErrorCode::Forbidden);
         let summary = open.conversation.summary();
         let caution = |item: &_| Caution::within(&self.client, summary.as_ref()?, item);
-        let items = view::items(
+        let mut items = view::items(
             &open.shown.items,
             self.state.me,
             &mut self.names,
@@ -186,6 +186,10 @@ impl App {
             &forbidden,
             &caution,
         );
+        for item in &mut items {
+            item.history =
+                item.seq.and_then(|seq| self.client.history_note(open.conversation.id(), seq)).unwrap_or_default();
+        }
         let typing = open.persons.iter().filter(|person| person.is_typing);
         let typing: Vec<String> = typing.map(|person| self.names.get(person.account)).collect();
         if let Some(pane) = &mut self.state.pane {

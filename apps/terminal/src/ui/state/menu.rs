@@ -76,7 +76,12 @@ impl State {
         let mut offered = BTreeSet::new();
         (people.map(|(handle, name)| (handle.as_str(), name.as_str())).chain(others))
             .filter(|(handle, _)| offered.insert(*handle))
-            .map(|(handle, about)| Completion { word: format!("@{handle}"), arguments: "", about: clean_line(about) })
+            .map(|(handle, about)| Completion {
+                word: format!("@{handle}"),
+                // A name can imitate the mark, but not its place.
+                arguments: if self.verified.contains(handle) { "[verified]" } else { "" },
+                about: clean_line(about),
+            })
             .collect()
     }
 

@@ -97,9 +97,11 @@ pub(crate) fn request_accepted(io: &mut Io, base: &mut Base, asked: &Asked, resp
         Method::ChangeMembers => {
             let request = ChangeMembers::decode_body(asked.body.clone()).ok();
             let ChangeMembers { conversation, changes } = request.filter(|it| base.table.opens(it.conversation))?;
+            let me = base.table.me().account;
             let keyring = base.table.keyring_mut()?;
             for change in changes.iter() {
                 match change.role {
+                    Role::None if change.account == me => keyring.names.free_titles(conversation),
                     Role::None => keyring.left(conversation, change.account),
                     _ => keyring.audience(conversation).chosen([change.account].into_iter(), false),
                 }

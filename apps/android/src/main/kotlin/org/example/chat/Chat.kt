@@ -52,6 +52,7 @@ fun caution(item: TimelineItem?, inEncrypted: Boolean): String = when {
     item == null -> ""
     item.notice?.isWarning == true -> "⚠ Warning\n"
     item.isUnverified -> "⚠ Unverified keys\n"
+    item.historyNote?.isWarning == true -> "⚠ ${item.historyNote?.warning}\n"
     inEncrypted && item.kind == ItemKind.MESSAGE && !item.isEncrypted -> "⚠ Not encrypted\n"
     else -> ""
 }
