@@ -35,11 +35,14 @@ fn old_packages_go_after_weeks_of_the_device_but_not_at_a_jump() {
 
 #[test]
 fn a_date_in_the_future_does_not_keep_a_disappearing_message() {
-    let (mut alice, mut bob) = pair();
-    let mut post = text(1, "hello");
-    post.extensions = post.extensions.with_expiry(Some(60));
-    let event = Event { time_ms: WEEK_MS, extensions: text(1, "").extensions, ..alice.seal(3, &post, None) };
-    assert_eq!(bob.read(&event).expires_ms(), Some(NOW_MS + 60_000));
+    for sender_ms in [NOW_MS, WEEK_MS] {
+        let (mut alice, mut bob) = pair();
+        alice.keyring.wall_ms = sender_ms;
+        let mut post = text(1, "hello");
+        post.extensions = post.extensions.with_expiry(Some(60));
+        let event = Event { time_ms: WEEK_MS, extensions: text(1, "").extensions, ..alice.seal(3, &post, None) };
+        assert_eq!(bob.read(&event).expires_ms(), Some(NOW_MS + 60_000));
+    }
 }
 
 #[test]
