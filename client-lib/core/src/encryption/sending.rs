@@ -15,7 +15,6 @@ use rove_protocol::message::{
 use super::group::{Group, Pending};
 use super::removed::Siblings;
 use super::{Keyring, MlsError, PublicKey, plaintext};
-use crate::outbox::LocalId;
 
 /// The next step after a look at the roster of the device's epoch.
 #[derive(Debug)]
@@ -78,11 +77,11 @@ impl Keyring {
         self.joined(id).is_some_and(|group| group.key_age_ms(now_ms, self.wall_ms) >= self.rules.reader_key_ms)
     }
 
-    /// Returns the epoch and the body of an encrypted post.
+    /// Returns the epoch and the body of an encrypted post. `local` is its id in the outbox.
     pub(crate) fn seal(
         &mut self,
         id: ConversationId,
-        local: LocalId,
+        local: u64,
         post: &Post,
         target: Option<PostTag>,
         now_ms: u64,

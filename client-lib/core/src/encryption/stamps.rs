@@ -10,7 +10,6 @@ use rove_protocol::registry::EventKind;
 
 use super::keyring::{Many, stored};
 use super::{DAY_MS, PublicKey};
-use crate::outbox::{LocalId, Outcome};
 
 /// How far two times may differ. 10 min: far more than the clocks of nodes do.
 pub(super) const TOLERANCE_MS: u64 = 600_000;
@@ -82,6 +81,7 @@ stored!(Stamp { device_ms, server_ms, device, since, posted, unanswered, previou
 
 #[derive(Debug, Clone, Copy)]
 struct UnansweredPost {
+    /// Its id in the outbox.
     local: u64,
     counts: PostCounts,
 }
@@ -108,20 +108,21 @@ impl OwnPosts {
     }
 
     /// Returns the stamp of the next post, without its times.
-    pub(super) fn stamp(&mut self, device: DeviceId, local: LocalId, post: &Post) -> Stamp {
+    pub(super) fn stamp(&mut self, device: DeviceId, local: u64, post: &Post) -> Stamp {
         let waiting = &mut self.unanswered.0;
         // After `WrongEpoch`, this post and all later ones are sealed again.
-        waiting.truncate(waiting.iter().position(|post| post.local == local.0).unwrap_or(UNANSWERED));
+        waiting.truncate(waiting.iter().position(|post| post.local == local).unwrap_or(UNANSWERED));
         let unanswered = waiting.iter().fold(PostCounts::default(), |sum, post| sum.plus(post.counts));
-        waiting.push(UnansweredPost { local: local.0, counts: PostCounts::of(post) });
+        waiting.push(UnansweredPost { local, counts: PostCounts::of(post) });
         let Self { since, posted, previous_ms, .. } = *self;
         Stamp { device, since, posted, unanswered, previous_ms, ..Stamp::default() }
     }
 
-    pub(crate) fn answered(&mut self, local: LocalId, outcome: Outcome) {
-        let Some(index) = self.unanswered.0.iter().position(|post| post.local == local.0) else { return };
+    /// Takes the outcome of a post: its seq and time, unless it was refused.
+    pub(crate) fn answered(&mut self, local: u64, posted: Option<(Seq, u64)>) {
+        let Some(index) = self.unanswered.0.iter().position(|post| post.local == local) else { return };
         let counts = self.unanswered.0.remove(index).counts;
-        if let Outcome::Posted { seq, time_ms, .. } = outcome {
+        if let Some((seq, time_ms)) = posted {
             self.posted = self.posted.plus(counts);
             self.last_seq = self.last_seq.max(seq);
             if counts.changes == 0 {

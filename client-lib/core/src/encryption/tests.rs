@@ -17,7 +17,7 @@ use rove_protocol::registry::{ContentType, EventKind, PostExtension};
 
 use super::{Check, Committed, EncryptionNotice, EncryptionStatus, Keyring, Plan, Reading, Rules, Secret, Wish};
 use crate::event_facts::{has_timer, without_facts};
-use crate::messages::timeline::{self, LocalId, Source};
+use crate::messages::timeline::{self, Source};
 
 const ROOM: ConversationId = ConversationId([7; 16]);
 const WRITER: WriterId = WriterId([1; 16]);
@@ -80,8 +80,7 @@ impl Device {
     }
 
     fn seal(&mut self, seq: u64, post: &Post, target: Option<PostTag>) -> Event {
-        let (crypto_epoch, body) =
-            self.keyring.seal(self.room, LocalId(seq), post, target, self.keyring.wall_ms).unwrap();
+        let (crypto_epoch, body) = self.keyring.seal(self.room, seq, post, target, self.keyring.wall_ms).unwrap();
         self.event(seq, Post { content_type: ContentType::Mls, crypto_epoch, body, ..post.clone() })
     }
 

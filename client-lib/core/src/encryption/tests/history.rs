@@ -2,13 +2,12 @@
 
 use proptest::prelude::*;
 use rove_protocol::message::Plaintext;
-use rove_protocol::registry::{ErrorCode, UnavailableReason};
+use rove_protocol::registry::UnavailableReason;
 
 use super::readers::restart;
 use super::*;
 use crate::encryption::stamps::OwnPosts;
 use crate::encryption::{DAY_MS, HistoryNote, plaintext};
-use crate::outbox::Outcome;
 
 const TODAY_MS: u64 = 1_000 * DAY_MS;
 
@@ -23,13 +22,9 @@ fn sealed(device: &mut Device, seq: u8, kind: EventKind) -> Event {
     Event { time_ms: TODAY_MS, ..device.seal(seq.into(), &Post { kind, ..text(seq, "hi") }, None) }
 }
 
-fn accepted(seq: Seq, time_ms: u64) -> Outcome {
-    Outcome::Posted { seq, message_id: MessageId(seq.0), time_ms }
-}
-
 fn posted(device: &mut Device, seq: u8, kind: EventKind) -> Event {
     let event = sealed(device, seq, kind);
-    device.keyring.group(device.room).own_posts.answered(LocalId(seq.into()), accepted(event.seq, TODAY_MS));
+    device.keyring.group(device.room).own_posts.answered(seq.into(), Some((event.seq, TODAY_MS)));
     event
 }
 
@@ -74,8 +69,8 @@ proptest! {
             }
             let event = sealed(&mut alice, seq, kind);
             let is_refused = fate == Fate::Refused;
-            let outcome = if is_refused { Outcome::Refused(ErrorCode::Forbidden) } else { accepted(event.seq, TODAY_MS) };
-            outcomes.push((LocalId(seq.into()), outcome));
+            let outcome = if is_refused { None } else { Some((event.seq, TODAY_MS)) };
+            outcomes.push((seq.into(), outcome));
             match fate {
                 Fate::Arrives => shown += note(&mut bob, &event).missing,
                 Fate::Erased => _ = bob.read(&event.stub().unwrap()),
@@ -159,7 +154,7 @@ fn rove_14_5_13_a_false_date_shows_and_a_wrong_clock_is_no_warning() {
         let (mut alice, mut bob) = pair();
         alice.keyring.wall_ms = device_ms;
         bob.keyring.wall_ms = reader_ms;
-        let (crypto_epoch, body) = alice.keyring.seal(ROOM, LocalId(1), &text(1, "hi"), None, server_ms).unwrap();
+        let (crypto_epoch, body) = alice.keyring.seal(ROOM, 1, &text(1, "hi"), None, server_ms).unwrap();
         let event = alice.event(3, Post { content_type: ContentType::Mls, crypto_epoch, body, ..text(1, "") });
         assert_eq!(bob.read(&Event { time_ms, ..event }).time_ms, shown_day * DAY_MS, "{days:?}");
         let note = bob.keyring.group(ROOM).notes.get(Seq(3)).unwrap_or_default();
@@ -173,10 +168,10 @@ fn rove_14_5_11_a_stamp_matches_its_vector_and_old_readers_skip_it() {
     let post = text(1, "hi");
     let mut own = OwnPosts::default();
     own.set_leaf(Some([1; 32]), 2);
-    own.stamp(DeviceId(4), LocalId(1), &post);
-    own.stamp(DeviceId(4), LocalId(2), &Post { kind: EventKind::Edit, ..post.clone() });
-    own.answered(LocalId(1), accepted(Seq(3), 20));
-    let mut stamp = own.stamp(DeviceId(4), LocalId(3), &post);
+    own.stamp(DeviceId(4), 1, &post);
+    own.stamp(DeviceId(4), 2, &Post { kind: EventKind::Edit, ..post.clone() });
+    own.answered(1, Some((Seq(3), 20)));
+    let mut stamp = own.stamp(DeviceId(4), 3, &post);
     stamp.device_ms = 30;
     stamp.server_ms = 31;
     let sealed = Bytes::from(plaintext::encode(&post, None, &stamp));

@@ -124,7 +124,7 @@ impl Encryption {
             let Ok(meant) = self.target_of(io, base, feeds, id, &post) else { break };
             let post = base.table.outbox(id).limit_lifetime(post, timer_s.or(meant.expires_s));
             let Some((epoch, body)) =
-                base.table.keyring_mut().and_then(|keyring| keyring.seal(id, local, &post, meant.tag, now_ms))
+                base.table.keyring_mut().and_then(|keyring| keyring.seal(id, local.0, &post, meant.tag, now_ms))
             else {
                 break;
             };
@@ -462,7 +462,8 @@ fn refuse_unsealed(io: &mut Io, base: &mut Base, id: ConversationId, code: Error
 pub(super) fn posts_answered(base: &mut Base, id: ConversationId, outcomes: &[(LocalId, Outcome)]) {
     if let Some(keyring) = base.table.keyring_mut().filter(|keyring| keyring.groups.contains_key(&id)) {
         for &(local, outcome) in outcomes {
-            keyring.group(id).own_posts.answered(local, outcome);
+            let posted = if let Outcome::Posted { seq, time_ms, .. } = outcome { Some((seq, time_ms)) } else { None };
+            keyring.group(id).own_posts.answered(local.0, posted);
         }
     }
 }
