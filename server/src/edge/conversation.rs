@@ -17,7 +17,8 @@ use rove_core::conversation::check::Question;
 use rove_core::fanout::Held;
 use rove_core::marks::Marks;
 use rove_core::streams::{
-    Confirmation, ConversationStream, EventRange, Events, Host, Live, Opening, Outcome, RETRY_AFTER_MS, Refusal,
+    Confirmation, ConversationStream, EventRange, Events, Host, Live, Opening, Outcome, QuotaClass, RETRY_AFTER_MS,
+    Refusal,
 };
 use rove_protocol::file::FileRef;
 use rove_protocol::ids::{AccountId, ConversationId, PostNo, Seq};
@@ -307,12 +308,18 @@ impl Host for Shell<'_> {
         self.received.push_back(std::time::Instant::now());
     }
 
-    fn admit_post(&mut self, bytes: usize, mentions: usize, follows_refused: bool) -> Result<(), Refusal> {
+    fn admit_post(
+        &mut self,
+        class: QuotaClass,
+        bytes: usize,
+        mentions: usize,
+        follows_refused: bool,
+    ) -> Result<(), Refusal> {
         let (edge, account) = (&self.session.edge, self.session.account());
         if follows_refused {
             edge.stats().refusals.unless_free(Limit::Posts, u64::from(RETRY_AFTER_MS))?;
         } else {
-            edge.hub.limits().post(account, self.id, bytes, edge.node.now_ms())?;
+            edge.hub.limits().append(account, Some(self.id), class, bytes, edge.node.now_ms())?;
         }
         if mentions > 0 {
             edge.hub.limits().mentioned(account, mentions, edge.node.now_ms());

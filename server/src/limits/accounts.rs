@@ -6,13 +6,15 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use rove_core::streams::QuotaClass;
 use rove_protocol::ids::{AccountId, ConversationId};
 
 use super::quotas::Quotas;
 use super::table::{
     APP_REQUESTS, ARCHIVE_PARTS, CALLS, CHANGED_MEMBERS, CHANGES, FILE_REQUESTS, KEY_CLAIMS, KEY_UPLOADS, NEW_UPLOADS,
-    PEOPLE_SEARCHES, POSTED_KIB, POSTS, POSTS_DURING_FLOOD, POSTS_IN_CONVERSATION, PROFILES, REPORTS, SEARCH_MS,
-    SEARCHED_PEOPLE, STRANGERS, TRANSFER_TOKENS, UNKNOWN_ACCOUNTS,
+    PEOPLE_SEARCHES, POSTED_KIB, POSTS, POSTS_DURING_FLOOD, POSTS_IN_CONVERSATION, PROFILES, REPORTS,
+    RETRACTIONS_OVER_QUOTA, SEALED_KIB_OVER_QUOTA, SEARCH_MS, SEARCHED_PEOPLE, STRANGERS, TRANSFER_TOKENS,
+    UNKNOWN_ACCOUNTS,
 };
 use super::{Buckets, Limit, Refusals, TooOften};
 
@@ -53,6 +55,8 @@ struct Tables {
     new_uploads: Buckets<AccountId>,
     transfer_tokens: Buckets<AccountId>,
     quotas: Quotas,
+    retractions_over_quota: Buckets<AccountId>,
+    sealed_kib_over_quota: Buckets<AccountId>,
 }
 
 impl AccountLimits {
@@ -78,6 +82,8 @@ impl AccountLimits {
             new_uploads: Buckets::new(NEW_UPLOADS),
             transfer_tokens: Buckets::new(TRANSFER_TOKENS),
             quotas: Quotas::default(),
+            retractions_over_quota: Buckets::new(RETRACTIONS_OVER_QUOTA),
+            sealed_kib_over_quota: Buckets::new(SEALED_KIB_OVER_QUOTA),
         };
         Self { enabled: AtomicBool::new(enabled), tables: Mutex::new(tables), refusals }
     }
@@ -86,7 +92,7 @@ impl AccountLimits {
         self.enabled.store(enabled, Ordering::Relaxed);
     }
 
-    /// Counts a post with a body of `bytes`.
+    /// Counts a message with a body of `bytes`.
     pub(crate) fn post(
         &self,
         account: AccountId,
@@ -94,18 +100,20 @@ impl AccountLimits {
         bytes: usize,
         now_ms: u64,
     ) -> Result<(), TooOften> {
-        self.append(account, Some(to), bytes, now_ms)
+        self.append(account, Some(to), QuotaClass::Content, bytes, now_ms)
     }
 
     /// Counts a commit like a post. Its conversation is not known yet.
     pub(crate) fn commit(&self, account: AccountId, bytes: usize, now_ms: u64) -> Result<(), TooOften> {
-        self.append(account, None, bytes.min(rove_protocol::limits::COMMIT), now_ms)
+        self.append(account, None, QuotaClass::PossibleRetraction, bytes.min(rove_protocol::limits::COMMIT), now_ms)
     }
 
-    fn append(
+    /// Counts a post of any kind, or a commit.
+    pub(crate) fn append(
         &self,
         account: AccountId,
         to: Option<ConversationId>,
+        class: QuotaClass,
         bytes: usize,
         now_ms: u64,
     ) -> Result<(), TooOften> {
@@ -113,7 +121,15 @@ impl AccountLimits {
             return Ok(());
         }
         let tables = &mut *self.tables.lock();
-        self.refusals.unless_free(Limit::PostedInDay, tables.quotas.wait(account, now_ms))?;
+        let quota_ms = tables.quotas.wait(account, now_ms);
+        let mut allowance = match class {
+            _ if quota_ms == 0 => None,
+            QuotaClass::Content => None,
+            QuotaClass::Retraction => Some(&mut tables.retractions_over_quota),
+            QuotaClass::PossibleRetraction => Some(&mut tables.sealed_kib_over_quota),
+        };
+        let wait_ms = allowance.as_mut().map_or(quota_ms, |buckets| buckets.wait(&account, now_ms).min(quota_ms));
+        self.refusals.unless_free(Limit::PostedInDay, wait_ms)?;
         let (posts, data) = (tables.posts.wait(&account, now_ms), tables.posted_kib.wait(&account, now_ms));
         self.refusals.unless_free(if posts >= data { Limit::Posts } else { Limit::PostedData }, posts.max(data))?;
         if let Some(to) = to {
@@ -123,9 +139,13 @@ impl AccountLimits {
             }
             tables.conversations.take(to, now_ms);
         }
+        let kib = (bytes as u64).div_ceil(1_024);
+        if let Some(buckets) = allowance {
+            buckets.take_many(account, kib, now_ms);
+        }
         tables.quotas.count(account, bytes as u64);
         tables.posts.take(account, now_ms);
-        tables.posted_kib.take_many(account, (bytes as u64).div_ceil(1_024), now_ms);
+        tables.posted_kib.take_many(account, kib, now_ms);
         Ok(())
     }
 
@@ -366,6 +386,24 @@ mod tests {
         assert_eq!((0..999).take_while(|_| limits.commit(ALICE, 500_000, NOW).is_ok()).count(), 9);
         assert!(limits.post(ALICE, CHAT, 1, NOW).is_err());
         assert_eq!(limits.take_posted(), [(ALICE, 9 * 500_128)]);
+    }
+
+    #[test]
+    fn retractions_pass_the_quota_but_cannot_fill_the_log() {
+        let limits = AccountLimits::new(true, Arc::default());
+        limits.set_over_quota(0, HashSet::from([ALICE]));
+        let hour_ms = 3_600_000;
+        let passed = |class, hour: u64| {
+            let times = (hour * hour_ms..(hour + 1) * hour_ms).step_by(20);
+            times.filter(|now_ms| limits.append(ALICE, Some(CHAT), class, 30, *now_ms).is_ok()).count() as u64
+        };
+        assert_eq!(passed(QuotaClass::Content, 0), 0);
+        for (class, rate, hour) in [
+            (QuotaClass::PossibleRetraction, SEALED_KIB_OVER_QUOTA, 1),
+            (QuotaClass::Retraction, RETRACTIONS_OVER_QUOTA, 2),
+        ] {
+            assert!(passed(class, hour).abs_diff(u64::from(rate.burst) + hour_ms / rate.every_ms) <= 1, "{class:?}");
+        }
     }
 
     #[test]

@@ -4,7 +4,8 @@
 //! 2. Once a minute, it reports the accounts that have posted much to the directory, which adds the
 //!    reports of all nodes.
 //! 3. Then it reads which accounts have reached their quota. All nodes refuse their posts until the
-//!    day ends.
+//!    day ends. Posts that take something back have an allowance instead: the node cannot tell
+//!    whether they erase anything.
 //!
 //! So an account can exceed its quota by what the rate limits allow in two minutes.
 

@@ -94,6 +94,11 @@ pub(crate) const POSTS_DURING_FLOOD: Rate = Rate { burst: 10, every_ms: 1_000 };
 /// What an account may post in a day, on all nodes together. 256 MiB are a million short messages,
 /// which no person writes. A program that needs more gets a quota of its own.
 pub(crate) const POSTED_A_DAY: u64 = 256 * 1_024 * 1_024;
+/// Deletions, removed reactions and cancellations of an account over its quota. The burst is years
+/// of a person's messages. The rate adds at most 21 MiB a day, less than [`REPORTED_BYTES`] allows.
+pub(crate) const RETRACTIONS_OVER_QUOTA: Rate = Rate { burst: 100_000, every_ms: 1_000 };
+/// KiB of its encrypted reactions and commits, by which it removes reactions: 8 MiB a day.
+pub(crate) const SEALED_KIB_OVER_QUOTA: Rate = Rate { burst: 4_096, every_ms: 10_000 };
 /// Accounts that post less than this in a minute are not counted: 70 short messages. In a day,
 /// these are 23 MiB for each node, a tenth of the quota.
 pub(crate) const REPORTED_BYTES: u64 = 16 * 1_024;
@@ -175,7 +180,7 @@ mod tests {
         let places = |count: &dyn std::fmt::Display| format!("{count} (prefix: ×{PLACES_OF_PREFIX})");
         let calls = format!("{}; each {CALL_BYTES} bytes count as one more, a page of an export as {EXPORT_CALLS}", rate(CALLS));
         let flood = format!("{}; beyond that for each account {}", rate(POSTS_IN_CONVERSATION), rate(POSTS_DURING_FLOOD));
-        let day = format!("{} MiB a day (UTC), or its own quota", POSTED_A_DAY >> 20);
+        let day = format!("{} MiB a day (UTC), or its own quota. Beyond it, deletions: {}; KiB of encrypted reactions and commits: {}", POSTED_A_DAY >> 20, rate(RETRACTIONS_OVER_QUOTA), rate(SEALED_KIB_OVER_QUOTA));
         let changes = format!("{}; each {CHANGED_MEMBERS} members count as one more", rate(CHANGES));
         let transfers = format!("`uploads_per_account` and `downloads_per_account`; {WAITING_DOWNLOADS} more downloads wait up to {} s", TRANSFER_WAIT.as_secs());
         let slowest = format!("at least {} KiB in {} s", SLOWEST.bytes >> 10, SLOWEST.within.as_secs());

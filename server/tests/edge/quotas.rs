@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use rove_core::apply_version::WITH_QUOTAS;
 use rove_core::directory::{DirectoryCommand, DirectoryOutcome};
-use rove_protocol::ids::WriterId;
+use rove_protocol::ids::{Seq, WriterId};
 use rove_protocol::limits;
-use rove_protocol::message::{ConversationDown, Open};
-use rove_protocol::registry::{ErrorCode, StreamType};
+use rove_protocol::message::{ConversationDown, Open, Post};
+use rove_protocol::registry::{ErrorCode, EventKind, StreamType};
 use rove_server::edge::EdgeConfig;
 
 use super::support::*;
@@ -45,6 +45,20 @@ async fn an_account_over_its_quota_posts_again_with_a_higher_one() {
     };
     soon("the end of the quota", flood).await;
     assert!(next > 3, "{next}");
+    for kind in [EventKind::Reaction, EventKind::Deletion] {
+        let retraction = Post { kind, refers_to: Seq(2), ..post(next, "") };
+        // The flood may also have reached a limit on bursts.
+        let accepted = async {
+            loop {
+                stream.send(&retraction).await;
+                if matches!(stream.answer().await, ConversationDown::Posted(_)) {
+                    return;
+                }
+            }
+        };
+        soon("a retraction over the quota", accepted).await;
+        next += 1;
+    }
     let mut at_bob = Stream::open(&b.connection, StreamType::Conversation).await;
     at_bob.send(&Open { writer: WriterId([8; 16]), ..open(conversation, 1) }).await;
     at_bob.opened().await;

@@ -85,7 +85,7 @@ impl Outbox {
         let code = refused.code;
         if code == ErrorCode::PostNoReused || code == ErrorCode::WriterTaken {
             let Some(entry) = index.and_then(|index| self.entries.get_mut(index)) else { return };
-            if entry.item.void.is_some() && !entry.as_it_was && code == ErrorCode::PostNoReused {
+            if entry.sends_void() && code == ErrorCode::PostNoReused {
                 // The void probably came too late, and the server has the post itself under this
                 // number. To send the post again is a repeat, which appends nothing.
                 entry.as_it_was = true;
@@ -98,8 +98,10 @@ impl Outbox {
         }
         if refused.consumed {
             if let Some(index) = index {
-                let code = self.entries[index].item.void.unwrap_or(code);
-                if code == ErrorCode::WrongEpoch {
+                let item = &self.entries[index].item;
+                let has_yielded = code == ErrorCode::Cancelled && item.void.is_none() && item.draft.state.is_yielding;
+                let code = item.void.unwrap_or(code);
+                if code == ErrorCode::WrongEpoch || has_yielded {
                     let entry = &mut self.entries[index];
                     (entry.is_stale, entry.unchecked) = (true, false);
                 } else if !self.upload_again(index, code, effects) {
@@ -124,6 +126,12 @@ impl Outbox {
         if let Some(index) = index {
             // The node may have passed the post on before it gave up.
             self.entries[index].may_arrive = true;
+        }
+        if let Some((sent, stream)) = answered.zip(self.stream.as_mut())
+            && stream.note_quota(sent, refused, now_ms, random)
+        {
+            self.rewind(now_ms);
+            return;
         }
         let mut wait_ms = u64::from(refused.retry_after_ms);
         match index {

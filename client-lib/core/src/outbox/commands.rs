@@ -1,8 +1,9 @@
 //! Queues, cancels and rewrites posts for the user.
 
 use rove_protocol::ids::PostTag;
-use rove_protocol::registry::{ErrorCode, PostExtension};
+use rove_protocol::registry::PostExtension;
 
+use super::outcomes::cancel_queued;
 use super::{Cancel, Change, Draft, Effects, Entry, Item, LocalId, Outbox, OutboxFull, Outcome};
 
 impl Outbox {
@@ -14,12 +15,18 @@ impl Outbox {
         now_ms: u64,
         effects: &mut Effects,
     ) -> Result<(), OutboxFull> {
-        if self.entries.len() + self.waiting.len() >= self.limit {
+        let mut queued = self.entries.len() + self.waiting.len();
+        if queued >= self.limit && draft.kind.retracts(&draft.body) {
+            // Retractions have a limit of their own, because a quota can keep the outbox full.
+            queued = self.entries.iter().filter(|entry| entry.item.takes_back()).count();
+        }
+        if queued >= self.limit {
             return Err(OutboxFull { limit: self.limit });
         }
         // The retry of a lost post is a new post.
         draft.state.is_acknowledged = false;
         draft.state.sealed = None;
+        draft.state.is_yielding = false;
         self.may_have_deferred |= draft.state.deferred.is_some();
         let (tag, writer) = (Some(tag), self.writer);
         let item = Item { local, tag, writer, number: None, draft, created_ms: now_ms, void: None };
@@ -40,22 +47,7 @@ impl Outbox {
             return Cancel::Done;
         }
         self.stop_waiting(local);
-        let Some(index) = self.entries.iter().position(|entry| entry.item.local == local) else {
-            return Cancel::TooLate;
-        };
-        if self.entries[index].item.number.is_none() && !self.entries[index].unchecked {
-            self.entries.remove(index);
-            effects.changes.push(Change::Cancel(local));
-            effects.resolved.push((local, Outcome::Refused(ErrorCode::Cancelled)));
-            return Cancel::Done;
-        }
-        let entry = &mut self.entries[index];
-        if entry.item.void.is_none() {
-            entry.item.void = Some(ErrorCode::Cancelled);
-            entry.void_stored = false;
-            effects.changes.push(Change::Put(entry.item.clone()));
-        }
-        Cancel::Requested
+        cancel_queued(&mut self.entries, local, effects)
     }
 
     /// Replaces the text, data and mentions of a post. Returns false if it has a number, or if

@@ -25,7 +25,8 @@
 //! A post with files gets its number only when the server has them. Later posts overtake it. In
 //! an encrypted conversation, a post is sealed when it gets its number (`sealing`). A post with
 //! unknown handles gets its number when they are looked up (`unresolved`). An edit or a reply gets
-//! its number when its message has a seq (`deferred`).
+//! its number when its message has a seq (`deferred`). Retractions overtake the posts that wait for
+//! the quota (`yielding`).
 //!
 //! # When the store is an old copy
 //!
@@ -104,6 +105,7 @@ mod sending;
 mod settling;
 mod unresolved;
 mod waiting;
+mod yielding;
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -155,7 +157,7 @@ struct Entry {
     /// The void came too late: the server has other bytes under this number, probably the post
     /// itself. So the post is sent again unchanged, to get its outcome.
     as_it_was: bool,
-    /// The server has answered `WrongEpoch`. The post needs a new number and new bytes.
+    /// The post has got `WrongEpoch`, or has yielded. It needs a new number and new bytes.
     is_stale: bool,
     /// The app knows that the post was refused. Only the number still has to be used up.
     reported: bool,
@@ -189,6 +191,7 @@ impl Entry {
         self.item.writer = writer;
         self.item.number = None;
         self.item.draft.state.sealed = None;
+        self.item.draft.state.is_yielding = false;
         self.is_stale = false;
         self.may_arrive = false;
         (self.unchecked, self.stored, self.disputed, self.as_it_was) = (false, false, false, false);
@@ -225,6 +228,8 @@ struct Stream {
     /// at the first unanswered one.
     rewinding: bool,
     retry_at_ms: u64,
+    /// Until then, only retractions and voids are sent.
+    quota_until_ms: Option<u64>,
     refusals: u32,
 }
 
@@ -233,6 +238,8 @@ struct InFlight {
     number: PostNo,
     /// The first unanswered number when this post was sent. The server had answered all lower ones.
     first: PostNo,
+    /// As the post was sent. A void may have replaced it since.
+    needs_quota: bool,
 }
 
 /// A pending post, as the timeline shows it.
@@ -302,7 +309,11 @@ impl Outbox {
         let reported = refused.is_some();
         let waits = item.number.is_none() && item.void.is_none() && item.draft.needs_upload();
         let entry = Entry { unchecked: true, stored: true, void_stored: true, reported, ..Entry::new(item) };
-        if waits { self.waiting.push(entry) } else { self.entries.push_back(entry) }
+        if waits {
+            self.waiting.push(entry);
+        } else {
+            self.entries.insert(yielding::restored_index(&self.entries, &entry.item), entry);
+        }
     }
 
     pub fn restore_number(&mut self, writer: WriterId, last: PostNo) {

@@ -1,8 +1,10 @@
 //! Gives a post its outcome, and keeps it for the app.
 
+use std::collections::VecDeque;
+
 use rove_protocol::registry::ErrorCode;
 
-use super::{Change, Effects, Kept, Outbox, Outcome, REFUSED_KEPT};
+use super::{Cancel, Change, Effects, Entry, Kept, LocalId, Outbox, Outcome, REFUSED_KEPT};
 
 impl Outbox {
     /// Reports a post as refused. Its number still has to be used up.
@@ -54,4 +56,24 @@ impl Outbox {
             }
         }
     }
+}
+
+/// Removes a post that was never sent, or replaces it by a void.
+pub(super) fn cancel_queued(entries: &mut VecDeque<Entry>, local: LocalId, effects: &mut Effects) -> Cancel {
+    let Some(index) = entries.iter().position(|entry| entry.item.local == local) else {
+        return Cancel::TooLate;
+    };
+    if entries[index].item.number.is_none() && !entries[index].unchecked {
+        entries.remove(index);
+        effects.changes.push(Change::Cancel(local));
+        effects.resolved.push((local, Outcome::Refused(ErrorCode::Cancelled)));
+        return Cancel::Done;
+    }
+    let entry = &mut entries[index];
+    if entry.item.void.is_none() {
+        entry.item.void = Some(ErrorCode::Cancelled);
+        entry.void_stored = false;
+        effects.changes.push(Change::Put(entry.item.clone()));
+    }
+    Cancel::Requested
 }

@@ -16,6 +16,7 @@ const ACKNOWLEDGED: u32 = u32::MAX - 1;
 const SEALED: u32 = u32::MAX - 2;
 const UNRESOLVED: u32 = u32::MAX - 4;
 const DEFERRED: u32 = u32::MAX - 5;
+const YIELDING: u32 = u32::MAX - 15;
 
 /// The facts about a post that are stored and never sent. Most posts have none.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -27,6 +28,8 @@ pub struct PostState {
     pub(crate) unresolved: Option<Unresolved>,
     /// The tag of the unposted message that the post edits or answers.
     pub(crate) deferred: Option<PostTag>,
+    /// A void uses up the number of the post, which then gets another one.
+    pub(super) is_yielding: bool,
 }
 
 /// The message from which the server copies the files of a post.
@@ -98,6 +101,7 @@ impl PostState {
             sealed: fact(&stored, SEALED).map(Box::new),
             unresolved: fact(&stored, UNRESOLVED),
             deferred: fact(&stored, DEFERRED),
+            is_yielding: stored.get(YIELDING).is_some(),
         };
         (state, Self::default().written_over(stored))
     }
@@ -110,6 +114,7 @@ impl PostState {
             (SEALED, self.sealed.as_deref().map(Wire::to_bytes)),
             (UNRESOLVED, self.unresolved.as_ref().map(Wire::to_bytes)),
             (DEFERRED, self.deferred.as_ref().map(Wire::to_bytes)),
+            (YIELDING, self.is_yielding.then(Bytes::new)),
         ];
         for (id, value) in facts {
             extensions = match value {
@@ -145,6 +150,7 @@ mod tests {
             sealed: Some(Box::new(SealedBody { epoch: 5, body: "hi".into(), target: None })),
             unresolved: Some(Unresolved { lacks_target: true, mentions_author: false, formatted: true, kept }),
             deferred: Some(PostTag([6; 16])),
+            is_yielding: false,
         };
         assert_eq!(state, expected);
         assert_eq!(extensions, Extensions::default().with_format(true));

@@ -6,6 +6,7 @@ use rove_protocol::ids::{PostNo, WriterId};
 use rove_protocol::limits;
 use rove_protocol::message::Post;
 
+use super::yielding::make_way;
 use super::{Change, Effects, Entry, InFlight, Item, Outbox, Privacy, Stream};
 
 impl Outbox {
@@ -29,6 +30,7 @@ impl Outbox {
             in_flight: VecDeque::new(),
             rewinding: false,
             retry_at_ms: 0,
+            quota_until_ms: None,
             refusals: 0,
         }));
     }
@@ -65,6 +67,9 @@ impl Outbox {
     /// Assigns numbers to as many posts as may be in flight. A post may be sent after its
     /// [`Change::Put`] is durable and was reported.
     pub fn number(&mut self, effects: &mut Effects) {
+        if self.stream.as_deref().is_some_and(Stream::is_over_quota) {
+            make_way(&mut self.entries, effects);
+        }
         while let Some(index) = self.next_to_number().filter(|index| !self.lacks_seal(&self.entries[*index].item)) {
             let last = self.last_numbers.entry(self.writer).or_default();
             *last = last.next();
@@ -80,10 +85,18 @@ impl Outbox {
         if !is_open || !self.verified || self.privacy == Privacy::Unknown {
             return None;
         }
-        let is_in_order = |entry: &&Entry| entry.item.writer == self.writer && !entry.disputed && !entry.is_stale;
+        let is_in_order = |entry: &&Entry| {
+            entry.item.writer == self.writer
+                && !entry.disputed
+                && !entry.is_stale
+                && !entry.item.draft.state.is_yielding
+        };
         let mut entries = self.entries.iter().take(self.window).take_while(is_in_order);
         let index = entries.position(|entry| entry.item.number.is_none())?;
         let entry = &self.entries[index];
+        if index > 0 && self.stream.as_deref().is_some_and(Stream::is_over_quota) && entry.needs_quota() {
+            return None;
+        }
         let is_complete = entry.item.draft.state.unresolved.is_none() && entry.item.draft.state.deferred.is_none();
         (!entry.unchecked && is_complete && !self.could_overtake(index)).then_some(index)
     }
@@ -110,7 +123,7 @@ impl Outbox {
         };
         if let Some(entry) = self.entries.iter_mut().find(is_it) {
             entry.stored |= item.number.is_some();
-            entry.void_stored |= item.void.is_some();
+            entry.void_stored |= item.void.is_some() || (item.draft.state.is_yielding && entry.item.void.is_none());
         } else if let Some(entry) = self.waiting.iter_mut().find(|entry| entry.item.local == item.local) {
             entry.stored = true;
         }
@@ -119,6 +132,7 @@ impl Outbox {
     /// Returns the next post, if one may be sent now. It counts as sent.
     pub fn next_to_send(&mut self, now_ms: u64) -> Option<Post> {
         let stream = self.stream.as_mut()?;
+        stream.quota_until_ms.take_if(|until_ms| *until_ms <= now_ms);
         if stream.rewinding || now_ms < stream.retry_at_ms || stream.in_flight.len() >= self.window {
             return None;
         }
@@ -143,20 +157,24 @@ impl Outbox {
                 continue;
             }
             let number = entry.item.number.filter(|_| entry.stored)?;
-            if undecided && number > last {
+            if (undecided && number > last) || (stream.is_over_quota() && entry.needs_quota()) {
                 return None;
             }
             // Still unchecked after the log was read: the server knows the number, and its answer
             // decides.
             undecided |= entry.unchecked;
-            let is_void = entry.item.void.is_some() && !entry.as_it_was;
+            let is_void = entry.sends_void();
             if is_void && !entry.void_stored {
                 // After a power failure, the next run would send the post itself.
                 return None;
             }
             if number >= stream.next {
                 stream.next = number.next();
-                stream.in_flight.push_back(InFlight { number, first: first.unwrap_or(number) });
+                stream.in_flight.push_back(InFlight {
+                    number,
+                    first: first.unwrap_or(number),
+                    needs_quota: entry.needs_quota(),
+                });
                 return Some(if is_void { entry.item.void(number) } else { entry.item.post(number) });
             }
         }
@@ -167,7 +185,8 @@ impl Outbox {
     /// milliseconds.
     pub fn retry_at_ms(&self, now_ms: u64) -> Option<u64> {
         let stream = self.stream.as_ref()?;
-        (!stream.rewinding && stream.retry_at_ms > now_ms && !self.entries.is_empty()).then_some(stream.retry_at_ms)
+        let at_ms = if stream.retry_at_ms > now_ms { stream.retry_at_ms } else { stream.quota_until_ms? };
+        (!stream.rewinding && at_ms > now_ms && !self.entries.is_empty()).then_some(at_ms)
     }
 
     /// Returns whether a post has to be sealed before it gets a number.
@@ -185,10 +204,13 @@ impl Outbox {
     /// Appends a post. If it can be sent at once, it gets its number here, so that one transaction
     /// stores both.
     pub(super) fn push(&mut self, entry: Entry, effects: &mut Effects) {
+        let local = entry.item.local;
         self.entries.push_back(entry);
         self.number(effects);
         // `number` stores the posts that it numbers.
-        if let Some(entry) = self.entries.back().filter(|entry| entry.item.number.is_none()) {
+        if let Some(entry) = self.entries.iter().rfind(|entry| entry.item.local == local)
+            && entry.item.number.is_none()
+        {
             effects.changes.push(Change::Put(entry.item.clone()));
         }
     }

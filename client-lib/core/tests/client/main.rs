@@ -38,6 +38,7 @@ mod outbox_sim;
 mod paths;
 mod pauses;
 mod profiles;
+mod quotas;
 mod read_back;
 mod reading;
 mod removals;

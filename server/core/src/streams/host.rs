@@ -5,7 +5,7 @@ use rove_protocol::file::FileRef;
 use rove_protocol::ids::{AccountId, Seq};
 use rove_protocol::registry::ErrorCode;
 
-use super::{Confirmation, EventRange, Live};
+use super::{Confirmation, EventRange, Live, QuotaClass};
 use crate::command::ConversationCommand;
 use crate::conversation::check::Question;
 use crate::fanout::Held;
@@ -92,7 +92,13 @@ pub trait Host {
 
     /// Counts a post against the rate limits. `follows_refused`: a limit has refused an earlier
     /// post, so this one must wait too. By default there are no limits.
-    fn admit_post(&mut self, _bytes: usize, _mentions: usize, _follows_refused: bool) -> Result<(), Refusal> {
+    fn admit_post(
+        &mut self,
+        _class: QuotaClass,
+        _bytes: usize,
+        _mentions: usize,
+        _follows_refused: bool,
+    ) -> Result<(), Refusal> {
         Ok(())
     }
 }

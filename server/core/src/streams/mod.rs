@@ -19,6 +19,7 @@ mod host;
 mod live;
 mod opening;
 mod posts;
+mod quota_class;
 mod reads;
 #[cfg(test)]
 mod tests;
@@ -29,4 +30,5 @@ pub use host::{Host, RETRY_AFTER_MS, Refusal};
 pub use live::{Live, Publication, Tail};
 pub use opening::{OpenQuery, OpenRows, Opening};
 pub use posts::{OPEN_QUESTIONS, Outcome};
+pub use quota_class::QuotaClass;
 pub use reads::{BEHIND_WAIT_MS, CONFIRM_EVERY_MS, Confirmation, EventRange, Events, Lookup};

@@ -12,7 +12,7 @@ use rove_protocol::ids::{AccountId, ConversationId, PostNo, WriterId};
 use rove_protocol::message::{Fence, Message as _, Open, Post, Posted, Refused};
 use rove_protocol::registry::{ErrorCode, EventKind};
 
-use super::{Host, Refusal};
+use super::{Host, QuotaClass, Refusal};
 use crate::apply_version::{WITH_FENCES, WITH_FILES};
 use crate::command::{Actor, ConversationCommand, ConversationOutcome, FileCheck, Verdict};
 use crate::conversation::check::{Question, needs_verdict, with_verdict};
@@ -155,8 +155,11 @@ impl<T> Posts<T> {
         if self.writer.is_derived() {
             return Err(ErrorCode::WriterTaken.into());
         }
-        let follows_refused = self.limited.is_some_and(|first| post.post_no > first);
-        if let Err(refusal) = host.admit_post(body.len(), post.mentions.len(), follows_refused) {
+        let class = QuotaClass::of(post, body.len());
+        // The log decides about a retraction: the refused post may have been a repeat, which never
+        // comes again.
+        let follows_refused = class == QuotaClass::Content && self.limited.is_some_and(|first| post.post_no > first);
+        if let Err(refusal) = host.admit_post(class, body.len(), post.mentions.len(), follows_refused) {
             self.limited.get_or_insert(post.post_no);
             return Err(refusal);
         }

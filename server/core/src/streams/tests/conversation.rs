@@ -127,6 +127,18 @@ fn posts_after_a_limited_one_are_refused_until_it_comes_again() {
 }
 
 #[test]
+fn a_deletion_does_not_wait_for_a_limited_repeat() {
+    let mut bob = Bob::behind(0);
+    let deletion = about(2, EventKind::Deletion, 2);
+    for (post, is_limited) in [(message(1, "one"), false), (message(1, "one"), true), (deletion, false)] {
+        bob.shell.is_limited = is_limited;
+        bob.sends(&post);
+        bob.complete_posts();
+        assert_eq!(bob.gets().contains("refused"), is_limited);
+    }
+}
+
+#[test]
 fn posts_keep_their_order_while_files_are_checked() {
     let with_file = |post: Post| {
         let file = FileRef { sha256: FileHash([1; 32]), size: 100 };

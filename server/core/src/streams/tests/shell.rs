@@ -15,7 +15,9 @@ use crate::conversation::check::Question;
 use crate::conversation::tests::support::{PARTITION, World, alice, bob, writer_of};
 use crate::fanout::Held;
 use crate::marks::Marks;
-use crate::streams::{Confirmation, ConversationStream, EventRange, Host, Live, Opening, Publication, Refusal};
+use crate::streams::{
+    Confirmation, ConversationStream, EventRange, Host, Live, Opening, Publication, QuotaClass, Refusal,
+};
 
 #[derive(Default)]
 pub(super) struct Shell {
@@ -109,7 +111,7 @@ impl Host for Shell {
         !self.hides_activity
     }
 
-    fn admit_post(&mut self, _: usize, _: usize, follows_refused: bool) -> Result<(), Refusal> {
+    fn admit_post(&mut self, _: QuotaClass, _: usize, _: usize, follows_refused: bool) -> Result<(), Refusal> {
         if self.is_limited || follows_refused { Err(ErrorCode::RateLimited.into()) } else { Ok(()) }
     }
 }

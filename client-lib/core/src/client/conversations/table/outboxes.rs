@@ -246,7 +246,9 @@ impl Table {
     /// Notes that a limit of the server, such as the daily quota, delays the posts of a
     /// conversation.
     pub(crate) fn posts_limited(&mut self, io: &mut Io, id: ConversationId, retry_after_ms: u32) {
-        self.all.edit(id).transit.limited_until_ms = io.now_ms() + u64::from(retry_after_ms);
+        // The posts after a refused one get only a short wait.
+        let until_ms = &mut self.all.edit(id).transit.limited_until_ms;
+        *until_ms = (*until_ms).max(io.now_ms() + u64::from(retry_after_ms));
         self.report_limit(io, id);
     }
 
@@ -264,8 +266,16 @@ impl Table {
     /// Tells the commands that wait for an outcome about a long limit. Their posts stay queued.
     fn report_limit(&mut self, io: &mut Io, id: ConversationId) {
         let Some(error) = self.post_limit(io, id) else { return };
-        for call in std::mem::take(&mut self.all.edit(id).calls).into_values().flatten() {
-            io.act(Action::Ended { call, outcome: Err(error.clone()) });
+        let conv = self.all.edit(id);
+        let exempt = conv.outbox.exempt_from_quota(io.now_ms() + LONG_LIMIT_MS);
+        for (local, calls) in std::mem::take(&mut conv.calls) {
+            if exempt.contains(&local) {
+                conv.calls.insert(local, calls);
+                continue;
+            }
+            for call in calls {
+                io.act(Action::Ended { call, outcome: Err(error.clone()) });
+            }
         }
     }
 
