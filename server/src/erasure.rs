@@ -1,5 +1,7 @@
 //! Background tasks that erase what is deleted or has expired: accounts, groups, messages, vaults.
 
+mod backlog;
+
 use std::collections::VecDeque;
 use std::time::Duration;
 
@@ -41,6 +43,7 @@ pub(crate) async fn watch(node: Node, within: EraseWithin, stop: CancellationTok
             erase_accounts(&node),
             erase_groups(&node),
             expire_messages(&node),
+            backlog::sweep(&node),
             advance_logs(&node, within.append_every())
         )
     })

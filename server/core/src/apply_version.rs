@@ -126,6 +126,9 @@ pub const WITH_LAST_NOTICE: u16 = 11;
 /// The first apply version in which a post carries only the extensions and types of its kind.
 pub const WITH_KIND_ROWS: u16 = 11;
 
+/// The first apply version that erases the texts which were replaced before [`WITH_JOURNAL`].
+pub const WITH_BACKLOG_SWEEP: u16 = 11;
+
 /// The apply version of an empty state. The nodes that form a cluster may have different binaries,
 /// so this is not the newest version: the log raises it later. Do not change it while a binary with
 /// this value may still take part.

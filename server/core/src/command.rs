@@ -292,6 +292,20 @@ pub enum ConversationCommand {
     /// Like `CreateDirect` or `CreateGroup`, also within other commands. If the command creates a
     /// conversation, this conversation belongs to the back end.
     OfBackend { backend: AccountId, command: Box<Self> },
+    /// Erases texts that earlier apply versions have left. The outcome is
+    /// [`ConversationOutcome::Done`], also if another step has come first.
+    SweepBacklog { step: BacklogStep },
+}
+
+/// A part of a partition's events, in the order of their keys.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct BacklogStep {
+    /// The event before the part. `None` in the first step.
+    pub after: Option<(ConversationId, Seq)>,
+    /// The edits, deletions and reactions of the part.
+    pub changes: Vec<(ConversationId, Seq)>,
+    /// The last event of the part. `None` in the last step.
+    pub last: Option<(ConversationId, Seq)>,
 }
 
 /// The voters' answer about the files of a command. Apply must not look at disks (D8),
@@ -416,6 +430,7 @@ impl ConversationCommand {
             | Self::CloseReport { .. }
             | Self::Expire { .. }
             | Self::Purge { .. }
+            | Self::SweepBacklog { .. }
             | Self::Audit { .. } => None,
         }
     }

@@ -72,6 +72,10 @@ metrics! {
         peer_messages_refused: Counter,
         /// Events appended to conversations: accepted posts, and changes of members.
         events_applied: Counter,
+        /// Partitions not yet swept for texts that were replaced under 0.1.0.
+        old_texts_partitions: Gauge,
+        /// Steps of that sweep at this node, each over at most 1 MiB.
+        old_texts_steps: Counter,
         /// Events that the webhooks of backends have accepted from this node.
         backend_events_delivered: Counter,
         /// Events that wait for a webhook, in the partitions that this node leads.

@@ -2,8 +2,8 @@
 
 use super::{ConversationCommand, Gate, VaultChange};
 use crate::apply_version::{
-    FIRST, WITH_BACKENDS, WITH_CONSENT, WITH_DELETION, WITH_ENCRYPTION, WITH_FENCES, WITH_FILES, WITH_MESSAGE_COUNTS,
-    WITH_RETENTION, WITH_SETTINGS, WITH_SHARED_HISTORY, WITH_THREADS, WITH_VERIFICATIONS,
+    FIRST, WITH_BACKENDS, WITH_BACKLOG_SWEEP, WITH_CONSENT, WITH_DELETION, WITH_ENCRYPTION, WITH_FENCES, WITH_FILES,
+    WITH_MESSAGE_COUNTS, WITH_RETENTION, WITH_SETTINGS, WITH_SHARED_HISTORY, WITH_THREADS, WITH_VERIFICATIONS,
 };
 
 impl ConversationCommand {
@@ -46,6 +46,7 @@ impl ConversationCommand {
                 VaultChange::Verifications { .. } => WITH_VERIFICATIONS,
             },
             Self::EventTable { .. } | Self::Group { .. } | Self::Audit { .. } | Self::App { .. } => WITH_BACKENDS,
+            Self::SweepBacklog { .. } => WITH_BACKLOG_SWEEP,
             Self::Ask { command, .. } => command.needs_version().max(WITH_CONSENT),
             Self::WithFiles { command, .. } => command.needs_version().max(WITH_FILES),
             Self::Limited { command, .. } => command.needs_version().max(WITH_RETENTION),

@@ -49,6 +49,7 @@ pub(super) mod table {
     pub(super) const EVENT_POINTER: u8 = 36;
     pub(in crate::conversation) const DELETING: u8 = 38;
     pub(in crate::conversation) const AUDIT: u8 = 39;
+    pub(super) const BACKLOG: u8 = 40;
     /// Describes one replica, so apply never writes it.
     pub(super) const MARK: u8 = 250;
 }
@@ -208,6 +209,11 @@ pub(crate) fn erased(partition: PartitionId, id: ConversationId, first: Seq) -> 
 /// Returns the key of the erasures of the change with this message id.
 pub(crate) fn journal(partition: PartitionId, id: ConversationId, change: MessageId) -> Vec<u8> {
     key(partition, table::JOURNAL, &[&id.0, &change.0.to_be_bytes()])
+}
+
+/// Returns the key of the row with the progress of the sweep for old texts.
+pub(crate) fn backlog(partition: PartitionId) -> Vec<u8> {
+    key(partition, table::BACKLOG, &[])
 }
 
 pub(crate) fn expiry(partition: PartitionId, Expiry { time_ms, conversation, seq }: Expiry) -> Vec<u8> {

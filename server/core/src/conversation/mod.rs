@@ -47,7 +47,9 @@ use crate::command::CommandError;
 use crate::store::StoreError;
 use crate::versioned::VersionedError;
 
-pub use erasure::{ErasureStep, PurgeCount, PurgeStep, blank, erasure_step, purge_step};
+pub use erasure::{
+    Backlog, ErasureStep, PurgeCount, PurgeStep, backlog, backlog_step, blank, erasure_step, purge_step,
+};
 pub(crate) use keys::is_member as is_member_key;
 pub use keys::{
     conversation_of_head_row, conversation_of_head_rows, history, partition as partition_key, partition_range,

@@ -30,7 +30,7 @@ use self::event_table::{EventPointerRow, EventTableRow};
 pub use self::files::FileRow;
 pub(crate) use self::files::{FreedRow, UsedRow};
 use self::first::{FirstConversationRow, FirstMemberRow};
-pub(crate) use self::journal::{Erased, Journal, JournalRow, SweepRow};
+pub(crate) use self::journal::{BacklogRow, Erased, Journal, JournalRow, SweepRow};
 use super::ReadError;
 use crate::apply_version::WITH_MESSAGE_COUNTS;
 pub use crate::command::{Consent, PrivacyRow};
@@ -552,6 +552,7 @@ rows! {
     WelcomeRow: "welcome",
     JournalRow: "journal",
     SweepRow: "sweep",
+    BacklogRow: "backlog",
     EventTableRow: "event table",
     EventPointerRow: "event pointer",
 }

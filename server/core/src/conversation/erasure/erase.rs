@@ -3,7 +3,7 @@
 //! The event stays, without its text ([`Event::erased`]): its seq must not be missing, and a repeat
 //! of the post gets the same answer. Each message has at most one edit with a text, the last one.
 //! So a deletion changes two events, however often the message was edited. Edits from before
-//! [`WITH_ERASURE`] are not found this way, and keep their text.
+//! [`WITH_ERASURE`] are not found this way, but by the [sweep](super::backlog).
 //!
 //! An edited message keeps its files ([`Event::replaced`]). An encrypted one stays whole: a device
 //! that has not read it yet needs it to show the edit.
@@ -69,7 +69,7 @@ impl<S: StateRead> Eraser<'_, '_, S> {
     }
 
     /// Removes the text of an edit's message, and the previews and mentions that went with it.
-    fn replace_text(&mut self, id: ConversationId, edit: &Event) -> Result<(), ReadError> {
+    pub(super) fn replace_text(&mut self, id: ConversationId, edit: &Event) -> Result<(), ReadError> {
         let row = self.tx.event(id, edit.refers_to)?;
         let (message, text) = (decoded(&row)?, content::text(edit).unwrap_or_default());
         let Some(mut rest) = message.replaced(&|link| text.is_empty() || text.contains(link)) else { return Ok(()) };
@@ -88,7 +88,7 @@ impl<S: StateRead> Eraser<'_, '_, S> {
     }
 
     /// Records the new edit of a message, and removes the text of the previous one.
-    fn set_last_edit(&mut self, id: ConversationId, message: Seq, last: Seq) -> Result<(), ReadError> {
+    pub(super) fn set_last_edit(&mut self, id: ConversationId, message: Seq, last: Seq) -> Result<(), ReadError> {
         if self.tx.version() >= WITH_ERASURE {
             self.erase_last_edit(id, message)?;
             self.tx.put_last_edit(id, message, last);

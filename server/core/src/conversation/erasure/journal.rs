@@ -43,6 +43,11 @@ impl<S: StateRead> Eraser<'_, '_, S> {
         if has_absent { self.tell_absent(id, seqs, AccountId(0)) } else { Ok(()) }
     }
 
+    /// Returns whether the erasures of the event with this id are recorded.
+    pub(super) fn is_recorded(&self, id: ConversationId, event: MessageId) -> Result<bool, ReadError> {
+        Ok(self.tx.appended_row(&keys::journal(self.tx.partition(), id, event))?.is_some())
+    }
+
     pub(crate) fn note_departure(&mut self, id: ConversationId, departure: Seq) -> Result<(), ReadError> {
         let Some(journal) = self.tx.conversation(id)?.journal() else { return Ok(()) };
         self.tx.change_conversation(id, |row| row.set_journal(Journal { departure, ..journal }))

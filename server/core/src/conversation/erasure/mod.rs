@@ -1,10 +1,12 @@
 //! Removes texts from the log, and tells devices to erase their copies.
 
+mod backlog;
 mod deleted_group;
 mod erase;
 mod erase_account;
 mod expiry;
 mod journal;
+mod old_changes;
 mod purge;
 mod reactions;
 mod stubs;
@@ -12,6 +14,7 @@ mod stubs;
 use super::state::Transaction;
 use crate::store::StateRead;
 
+pub use self::backlog::{Backlog, backlog, backlog_step};
 pub use self::deleted_group::blank;
 pub use self::erase_account::{ErasureStep, erasure_step};
 #[cfg(test)]

@@ -117,7 +117,7 @@ impl<'t, 'a, S: StateRead> Applier<'t, 'a, S> {
             Command::MarkRead { conversation, account, read } => {
                 Unread::new(self.tx).mark_read(conversation, account, read)?
             }
-            Command::Gate { gate: Gate::ApplyVersion(version), .. } => self.tx.raise(version, self.versions)?,
+            Command::Gate { gate: Gate::ApplyVersion(version), .. } => self.raise(version)?,
             Command::Gate { number, gate: Gate::Leaves { account, has_any } } => {
                 Rosters::new(self.tx, self.rosters).stamp_leaves(number, account, has_any)?
             }
@@ -155,6 +155,7 @@ impl<'t, 'a, S: StateRead> Applier<'t, 'a, S> {
             Command::EventTable { backend, change } => self.tx.change_event_table(backend, change)?,
             Command::Expire { due } => Eraser::new(self.tx).expire(&due)?,
             Command::Purge { before_ms, events } => Eraser::new(self.tx).purge(before_ms, &events)?,
+            Command::SweepBacklog { step } => Eraser::new(self.tx).sweep_backlog(&step)?,
             Command::Import { import, readers } => self.importer().import(*import, &readers, check)?,
             Command::Vault { actor, change } => Records::new(self.tx).change_vault(actor, change)?,
             Command::Group { conversation, change } => self.membership().change_group(conversation, change)?,
@@ -165,6 +166,13 @@ impl<'t, 'a, S: StateRead> Applier<'t, 'a, S> {
                 Records::new(self.tx).set_privacy(actor, presence, activity)?
             }
         })
+    }
+
+    fn raise(&mut self, version: u16) -> Result<ConversationOutcome, ApplyError> {
+        let before = self.tx.version();
+        let outcome = self.tx.raise(version, self.versions)?;
+        Eraser::new(self.tx).open_backlog(before);
+        Ok(outcome)
     }
 
     fn answer_to(&mut self, origin: Origin, outcome: ConversationOutcome) {

@@ -1,6 +1,6 @@
 //! The rows of a conversation's journal of erasures.
 
-use rove_protocol::ids::{AccountId, MessageId, Seq};
+use rove_protocol::ids::{AccountId, ConversationId, MessageId, Seq};
 use serde::{Deserialize, Serialize};
 
 use super::{ConversationRow, field, set_field};
@@ -65,4 +65,11 @@ pub(crate) enum SweepRow {
     Reactions { message: Seq, author: Option<AccountId>, within: (Seq, Seq) },
     /// Tell the accounts after this one that saw some of these seqs, and get no events any more.
     Absent { seqs: (Seq, Seq), after: AccountId },
+}
+
+/// The progress of the sweep for texts from before the journal. The last step removes the row.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct BacklogRow {
+    /// The last event that the sweep has passed.
+    pub(crate) after: Option<(ConversationId, Seq)>,
 }

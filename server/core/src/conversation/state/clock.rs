@@ -49,6 +49,11 @@ impl<S: StateRead> Transaction<'_, S> {
         }
     }
 
+    /// Returns false only if the partition has no event.
+    pub(crate) fn has_used_ids(&self) -> bool {
+        self.row.last_hi > 0
+    }
+
     /// Uses up the next message id.
     pub(crate) fn next_id(&mut self, shard: ShardId) -> MessageId {
         let (id, hi) = MessageId::mint(self.row.last_hi, self.row.last_time_ms, shard);

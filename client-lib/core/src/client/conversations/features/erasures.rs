@@ -18,7 +18,6 @@ use crate::client::conversations::table::erasing;
 use crate::client::conversations::table::{Changed, view};
 use crate::client::io::{Io, LinkEvent, ReadTicket};
 use crate::client::{Query, Rows};
-use crate::encryption::IS_BUILT;
 use crate::error::Error;
 use crate::messages::erasure::Erasure;
 use crate::outbox::Pending;
@@ -51,7 +50,8 @@ pub(crate) struct Erasures {
     /// The conversations in which a text was erased for an edit that the device lacks.
     edited: BTreeSet<ConversationId>,
     is_fetching: bool,
-    /// The encrypted edits of the last answer. Only their stored events prove them.
+    /// The edits of the last answer. Only their stored events prove the encrypted ones, and tell
+    /// which previews of web pages stay.
     unproven: Vec<(ConversationId, Seq)>,
     /// True once the first erasures of the session are done. `is_up_to_date` waits for it.
     is_done_once: bool,
@@ -63,8 +63,7 @@ impl Erasures {
     }
 
     pub(crate) fn advance(&mut self, io: &mut Io, base: &mut Base) {
-        if IS_BUILT
-            && !io.has_read(ReadTicket::Edit)
+        if !io.has_read(ReadTicket::Edit)
             && let Some((id, edit)) = self.unproven.pop()
         {
             io.read(ReadTicket::Edit, id, Query::After(Seq(edit.0.saturating_sub(1)), 1));
@@ -146,7 +145,7 @@ impl Erasures {
             (conv.row.held.cursor, conv.is_encrypted(), JournalProgress::of(&conv.row).done == after);
         let mut highest = Seq(0);
         for entry in page.erasures.iter() {
-            if IS_BUILT && is_encrypted && entry.kind == ErasureKind::Edited && entry.before <= cursor {
+            if entry.kind == ErasureKind::Edited && entry.before <= cursor {
                 self.unproven.push((id, entry.before));
             }
             let Some(erasure) = Erasure::of_journal(*entry, is_encrypted) else { continue };

@@ -18,7 +18,7 @@ fn entry(world: &World, id: ConversationId, who: Actor) -> Entry {
 }
 
 /// Follows a journal from its beginning to the end that the inbox entry names.
-fn told(world: &World, id: ConversationId, who: Actor) -> Vec<String> {
+pub(super) fn told(world: &World, id: ConversationId, who: Actor) -> Vec<String> {
     let (mut after, mut all) = (MessageId(0), Vec::new());
     while after < entry(world, id, who).line.journal().unwrap().newest {
         let found = read::erasures(&world.store, |_| PARTITION, who.account, &[JournalCursor::new(id, after)]);

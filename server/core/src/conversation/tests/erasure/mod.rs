@@ -1,5 +1,6 @@
 //! Tests of the removal of texts.
 
+mod backlog;
 mod deletion;
 mod erasing;
 mod journal;
