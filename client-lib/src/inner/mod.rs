@@ -218,6 +218,7 @@ impl Inner {
         inner.name_network();
         inner.spawn(keep_time(inner.clone()));
         inner.watch_network();
+        inner.resume_scrub();
         Ok(inner)
     }
 
@@ -313,6 +314,7 @@ impl Inner {
         let store = self.store.clone();
         let opened = tokio::task::spawn_blocking(move || store.resume()).await;
         opened.map_err(|error| Error::Store(error.to_string()))??;
+        self.resume_scrub();
         if self.network.resume()? {
             self.has_chosen_socket.store(false, Ordering::Relaxed);
         }

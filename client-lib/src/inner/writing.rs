@@ -42,13 +42,24 @@ impl Inner {
         None
     }
 
+    /// Repeats a scrub that a reader has stopped before the store was opened.
+    pub(super) fn resume_scrub(self: &Arc<Self>) {
+        if self.store.is_blocking() {
+            self.spawn_blocking(|inner| {
+                if inner.store.needs_scrub() {
+                    inner.plan_scrub();
+                }
+            });
+        }
+    }
+
     fn plan_scrub(self: &Arc<Self>) {
         if self.is_scrub_planned.swap(true, Ordering::SeqCst) {
             return;
         }
         let inner = self.clone();
         self.spawn(async move {
-            // A store that closes removes its WAL.
+            // A store that closes scrubs itself.
             if inner.stop.run_until_cancelled(tokio::time::sleep(SCRUB_AFTER)).await.is_some() {
                 inner.spawn_blocking(Self::scrub);
             }

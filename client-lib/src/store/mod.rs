@@ -162,6 +162,11 @@ impl Store {
         }
     }
 
+    /// Returns whether another process has stopped the last [`Store::scrub`].
+    pub(crate) fn needs_scrub(&self) -> bool {
+        matches!(self, Self::Sqlite(store) if store.needs_scrub())
+    }
+
     /// Closes the store's files until [`Store::resume`]. No other call may be in progress.
     pub(crate) fn pause(&self) {
         if let Self::Sqlite(store) = self {

@@ -5,12 +5,17 @@
 //! it, but rewrites the whole store. So the store runs each checkpoint itself, and then writes
 //! zeros into the gaps of the pages that the WAL names. SQLite never reads a gap, and the store's
 //! lock keeps other writers away.
+//!
+//! No checkpoint waits for a reader in another process. The store notes that old data is left, and
+//! tries again later, at the latest at its next start.
 
+use std::cell::Cell;
 use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::{self, Read as _, Seek as _, SeekFrom, Write as _};
 use std::ops::Range;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use rusqlite::Connection;
 
@@ -27,11 +32,20 @@ const FRAME_HEADER: u64 = 24;
 const PAGES: u64 = 2 << 24;
 /// The `application_id` of a store in which the pages of earlier releases are cleared too.
 const CLEARED: u32 = u32::from_be_bytes(*b"Rove");
+/// The `application_id` after a reader has stopped a scrub. If that reader closes the file last,
+/// it moves the pages without clearing them. So the next start clears all pages.
+const INTERRUPTED: u32 = u32::from_be_bytes(*b"Rov?");
+/// How long other statements wait for a lock: rusqlite's default. Readers do not delay them.
+const BUSY_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Must outlive the connection: closing any handle of a file ends all POSIX locks on it.
 pub(super) struct Checkpoints {
     database: File,
     wal: PathBuf,
+    /// The size of the WAL when a reader last stopped a checkpoint, or 0.
+    blocked_bytes: Cell<u64>,
+    /// The WAL names all pages that are not cleared, whatever the `application_id` says.
+    is_wal_enough: Cell<bool>,
 }
 
 /// Returns the unused middle of a page, if the page belongs to a tree.
@@ -51,10 +65,18 @@ fn read_at(mut file: &File, offset: u64, bytes: &mut [u8]) -> io::Result<()> {
     file.read_exact(bytes)
 }
 
-/// Runs a checkpoint. Returns false if a reader has stopped it.
+/// Runs a checkpoint without waiting. Returns false if a reader has stopped it.
 fn checkpoint(connection: &Connection, mode: &str) -> Result<bool, Error> {
-    let is_busy = connection.query_row(&format!("PRAGMA wal_checkpoint({mode})"), [], |row| row.get::<_, bool>(0));
-    is_busy.map(|is_busy| !is_busy).map_err(failed)
+    connection.busy_timeout(Duration::ZERO).map_err(failed)?;
+    let is_complete = connection.query_row(&format!("PRAGMA wal_checkpoint({mode})"), [], |row| {
+        let (is_busy, frames, moved): (bool, i64, i64) = row.try_into()?;
+        Ok(!is_busy && frames == moved)
+    });
+    connection.busy_timeout(BUSY_TIMEOUT).and(is_complete).map_err(failed)
+}
+
+fn number(connection: &Connection, pragma: &str) -> Result<u32, Error> {
+    connection.pragma_query_value(None, pragma, |row| row.get(0)).map_err(failed)
 }
 
 impl Checkpoints {
@@ -65,7 +87,7 @@ impl Checkpoints {
         // SQLite follows a symbolic link.
         let mut wal = path.canonicalize().unwrap_or_else(|_| path.to_owned()).into_os_string();
         wal.push("-wal");
-        Ok(Self { database, wal: wal.into() })
+        Ok(Self { database, wal: wal.into(), blocked_bytes: Cell::new(0), is_wal_enough: Cell::new(false) })
     }
 
     /// Turns off the checkpoints that SQLite would run by itself.
@@ -78,35 +100,54 @@ impl Checkpoints {
         std::fs::metadata(&self.wal).map_or(0, |file| file.len())
     }
 
-    /// Keeps the WAL small. After an error, the next write tries again.
+    /// Keeps the WAL small. After an error, the next write tries again. After a reader, a much
+    /// later one does, because each attempt sorts the whole WAL.
     pub(super) fn after_write(&self, connection: &Connection) {
-        if self.wal_bytes() > u64::from(WAL_BYTES) {
-            _ = self.run(connection, "PASSIVE");
+        if self.wal_bytes() > self.blocked_bytes.get() + u64::from(WAL_BYTES) {
+            _ = self.run(connection);
         }
+    }
+
+    /// Returns whether a reader has stopped the last scrub, also in an earlier run.
+    pub(super) fn is_interrupted(connection: &Connection) -> bool {
+        number(connection, "application_id").is_ok_and(|id| id == INTERRUPTED)
     }
 
     /// Empties the WAL. Returns false if another process still reads it.
     pub(super) fn scrub(&self, connection: &Connection) -> Result<bool, Error> {
-        if !self.run(connection, "FULL")? {
-            return Ok(false);
+        if self.run(connection)? {
+            // The cached pages would bring their gaps back into the WAL.
+            connection.execute_batch("PRAGMA shrink_memory").map_err(failed)?;
+            if checkpoint(connection, "TRUNCATE")? {
+                return Ok(true);
+            }
         }
-        // The cached pages would bring their gaps back into the WAL.
-        connection.execute_batch("PRAGMA shrink_memory").map_err(failed)?;
-        checkpoint(connection, "TRUNCATE")
+        let id = number(connection, "application_id")?;
+        if id != INTERRUPTED {
+            self.is_wal_enough.set(id == CLEARED);
+            connection.pragma_update(None, "application_id", INTERRUPTED).map_err(failed)?;
+        }
+        Ok(false)
     }
 
-    /// Runs a checkpoint, and clears the pages that it has written.
-    pub(super) fn run(&self, connection: &Connection, mode: &str) -> Result<bool, Error> {
-        let number = |name| connection.pragma_query_value(None, name, |row| row.get::<_, u32>(0)).map_err(failed);
-        let (is_complete, is_first) = (checkpoint(connection, mode)?, number("application_id")? != CLEARED);
-        // The store never has this setting, whose pages can look like those of trees.
-        if number("auto_vacuum")? == 0 {
-            self.clear(number("page_size")?, is_first).map_err(|error| disk_error(self.wal.display(), &error))?;
+    /// Runs a checkpoint, and clears the pages if it is complete. Until then, the WAL keeps them.
+    fn run(&self, connection: &Connection) -> Result<bool, Error> {
+        if !checkpoint(connection, "PASSIVE")? {
+            self.blocked_bytes.set(self.wal_bytes());
+            return Ok(false);
         }
-        if is_first {
+        self.blocked_bytes.set(0);
+        let was_cleared = number(connection, "application_id")? == CLEARED;
+        // The store never has this setting, whose pages can look like those of trees.
+        if number(connection, "auto_vacuum")? == 0 {
+            let all = !was_cleared && !self.is_wal_enough.get();
+            self.clear(number(connection, "page_size")?, all)
+                .map_err(|error| disk_error(self.wal.display(), &error))?;
+        }
+        if !was_cleared {
             connection.pragma_update(None, "application_id", CLEARED).map_err(failed)?;
         }
-        Ok(is_complete)
+        Ok(true)
     }
 
     fn clear(&self, page_bytes: u32, all: bool) -> io::Result<()> {

@@ -8,6 +8,8 @@ mod load;
 mod outbox;
 #[cfg(feature = "encryption")]
 mod peek;
+#[cfg(test)]
+mod reader_tests;
 mod schema;
 mod search;
 mod timeline;
@@ -131,7 +133,7 @@ impl SqliteStore {
         let inner = Inner { connection, checkpoints, sidecar, commits, writer, synchronous: None, _lock: lock };
         let store = Self { path: path.to_owned(), secrets, state: Mutex::new(State::Open(inner)) };
         store.load_secrets(&mut loaded)?;
-        if has_old_pages || !loaded.keys.is_empty() {
+        if has_old_pages || !loaded.keys.is_empty() || store.needs_scrub() {
             // A crash leaves the WAL behind. A full disk must not keep the store from opening.
             _ = store.scrub();
         }
@@ -227,6 +229,10 @@ impl SqliteStore {
         inner.checkpoints.scrub(&inner.connection)
     }
 
+    pub(in crate::store) fn needs_scrub(&self) -> bool {
+        self.inner().is_ok_and(|inner| Checkpoints::is_interrupted(&inner.connection))
+    }
+
     /// Deletes all data and leaves the store closed, so that remaining handles of the client cannot
     /// write to it.
     pub(in crate::store) fn wipe(&self) -> Result<(), Error> {
@@ -254,9 +260,9 @@ fn vacuum(connection: &Connection, checkpoints: &Checkpoints) -> Result<(), Erro
 
 impl Drop for Inner {
     fn drop(&mut self) {
-        // SQLite would run its own checkpoint when it closes.
+        // SQLite would run its own checkpoint when it closes, or leave the WAL to another process.
         if self.checkpoints.wal_bytes() > 0 {
-            _ = self.checkpoints.run(&self.connection, "PASSIVE");
+            _ = self.checkpoints.scrub(&self.connection);
         }
     }
 }
