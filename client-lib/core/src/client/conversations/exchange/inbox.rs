@@ -8,7 +8,7 @@ use rove_protocol::message::{InboxLine, InboxOpen, LineDetails, PartitionCursor}
 use rove_protocol::registry::ErrorCode;
 use rove_protocol::session::client as machines;
 
-use crate::client::conversations::table::{Changed, Table};
+use crate::client::conversations::table::{Changed, Conversation, Table};
 use crate::client::io::{Io, Kind};
 use crate::client::{Action, ConnectionId, StreamId};
 use crate::conversation::inbox::InboxCursors;
@@ -158,10 +158,9 @@ impl Inbox {
         self.know(line.partition, id);
     }
 
-    /// Notes what earlier sessions have brought. The inbox cursors may be older.
-    pub(super) fn session_begins(&mut self, table: &Table) {
-        self.known.clear();
-        for conv in table.iter().filter(|conv| conv.has_counts() && conv.row.partition != PartitionId(0)) {
+    /// Notes what the store or a stream has brought. The inbox cursors may be older.
+    pub(super) fn know_row(&mut self, conv: &Conversation) {
+        if conv.has_counts() && conv.row.partition != PartitionId(0) {
             self.know(conv.row.partition, conv.row.last_message_id);
         }
     }

@@ -64,6 +64,7 @@ impl Exchange {
         let mut new = Self { inbox: Inbox::new(cursors, was_welcomed), ..Self::default() };
         for conv in table.iter() {
             new.subscriptions.want(conv);
+            new.inbox.know_row(conv);
         }
         new
     }
@@ -112,7 +113,6 @@ impl Exchange {
         match *event {
             LinkEvent::Began(connection, inbox) => {
                 self.connection = Some(connection);
-                self.inbox.session_begins(table);
                 self.inbox.open(io, inbox);
                 self.subscriptions.connected();
             }
@@ -124,6 +124,9 @@ impl Exchange {
             // The next session repeats what was not answered.
             LinkEvent::Ended => {
                 (self.connection, self.session) = (None, None);
+                for conv in self.subscriptions.ids().filter_map(|id| table.get(id)) {
+                    self.inbox.know_row(conv);
+                }
                 self.inbox.session_over();
                 self.subscriptions.session_over(table);
                 self.requests.session_over();
