@@ -47,7 +47,9 @@ export function HistoryMarks({ note: { missing, falseTimeMs, writtenMs } }: { no
           {warning}
         </span>
       ))}
-      {writtenMs !== undefined && <small>{t("Written {time} by the sender's clock", { time: formatFull(writtenMs) })}</small>}
+      {writtenMs !== undefined && (
+        <small>{t("Written {time} by the sender's clock", { time: formatFull(writtenMs) })}</small>
+      )}
     </>
   );
 }
