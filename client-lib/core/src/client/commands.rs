@@ -82,17 +82,13 @@ impl Client {
             Command::FindUnread { feed, items, may_fetch } => {
                 return reading::find_unread(io, base, feeds, call, (feed, items, may_fetch));
             }
-            Command::Timeline(id, before, limit) => {
-                return pages.read_timeline(io, base, call, id, before, limit);
-            }
+            Command::Timeline(id, before, limit) => return pages.read_timeline(io, base, call, id, before, limit),
             Command::Message(id, seq) => return pages.load_message(io, base, call, id, seq),
             Command::SeqAt(id, time_ms) => return pages.find_time(io, base, call, id, time_ms),
             Command::Events(id, after, limit) => {
                 return io.read(ReadTicket::Rows(call), id, Query::After(after, limit));
             }
-            Command::FetchOlder(id, before, limit) => {
-                return pages.fetch_older(io, call, id, before, limit);
-            }
+            Command::FetchOlder(id, before, limit) => return pages.fetch_older(io, call, id, before, limit),
             Command::SaveDraft(id, text) => return posts::save_draft(io, base, call, id, text),
             Command::UpdateDraft(id, change) => return posts::update_draft(io, base, call, id, *change),
             Command::SetNotify(id, notify) => return preferences::set_notify(io, base, call, id, notify),
@@ -104,9 +100,7 @@ impl Client {
             Command::Upload(id, file) => return files.upload(io, call, id, file),
             Command::OpenFeed(feed, shows) => feeds.open(io, base, feed, shows),
             Command::OpenList(feed, query) => feeds.open_list(io, base, feed, *query),
-            Command::More(feed, end, items) => {
-                return pages.more(io, base, feeds, call, feed, (end, items));
-            }
+            Command::More(feed, end, items) => return pages.more(io, base, feeds, call, feed, (end, items)),
             Command::WatchMessages(feed, messages) => watches.open(base, feed, messages),
             Command::CloseFeed(feed) => conversations.close_feed(feed),
             Command::AwaitRead(id) => base.table.await_read(id),
