@@ -14,7 +14,7 @@ use rove_text::handle_key;
 use super::Table;
 use crate::accounts::people::{NAMESAKE_MARK, claimed_handle};
 use crate::client::io::Io;
-use crate::encryption::NameHash;
+use crate::encryption::{Keyring, NameHash};
 use crate::types::AccountInfo;
 
 fn hash(table: &Table, handle: &str) -> Option<NameHash> {
@@ -76,7 +76,7 @@ fn corrected_list<B: Body, T>(
 
 /// Returns the body of a response, with handles that agree with the pins.
 pub(crate) fn checked_answer(table: &mut Table, io: &mut Io, method: Method, body: Bytes) -> Bytes {
-    if !table.keyring().is_some_and(|keyring| keyring.has_keys()) {
+    if !table.keyring().is_some_and(Keyring::has_keys) {
         return body;
     }
     pin_known(table, io);
