@@ -61,6 +61,7 @@ export interface Calls {
   "verifyIdentity": { args: { account: string; digits: string }; result: void };
   "acceptIdentity": { args: { account: string }; result: void };
   "changedIdentities": { args: Record<never, never>; result: string[] };
+  "verifiedAccounts": { args: Record<never, never>; result: string[] };
   "createLinkCode": { args: Record<never, never>; result: string };
   "createLinkCodeForOldApp": { args: Record<never, never>; result: string };
   "sendHistory": { args: { code: string }; result: T.HistorySummary };

@@ -825,6 +825,14 @@ export class Client {
   }
 
   /**
+   * Returns the ids of the accounts whose present keys the user has verified. Mark them wherever
+   * the user chooses people.
+   */
+  async verifiedAccounts(): Promise<string[]> {
+    return this.#caller.call("verifiedAccounts", {});
+  }
+
+  /**
    * Returns a code for `useCode` on a new device. It works once, for 10 minutes, and replaces an
    * earlier one. Call `sendHistory` next.
    */

@@ -810,6 +810,27 @@ export interface TimelineItem {
    * beyond `stored`.
    */
   readonly tick?: Tick;
+  /**
+   * Present if the server's log differs from what the sender of an encrypted message has sealed.
+   */
+  readonly historyNote?: HistoryNote;
+}
+
+/** What the sender of an encrypted message has sealed, where the server's log differs from it. */
+export interface HistoryNote {
+  /** The number of earlier messages, edits and reactions of the sender that have not arrived. */
+  readonly missing: number;
+  /** The false time that the server has given to the message, which shows the sender's instead. */
+  readonly falseTimeMs?: number;
+  /**
+   * When the message was written by the sender's clock, if that is far from its time. It may have
+   * waited for a connection, or that clock may be wrong. This is no warning.
+   */
+  readonly writtenMs?: number;
+  /** True if the server has changed the history. Mark the message. */
+  readonly isWarning: boolean;
+  /** The warning in English; empty if there is none. */
+  readonly warning: string;
 }
 
 /**
@@ -845,6 +866,8 @@ export interface EncryptionNotice {
   readonly isWarning: boolean;
   /** The ids of the members that have no device that can open new messages. */
   readonly withoutDevice: readonly string[];
+  /** True if the user has invited the accounts of `entered`. The earlier readers stay. */
+  readonly isInvitation: boolean;
 }
 
 /**
@@ -879,6 +902,8 @@ export interface EncryptionState {
   readonly changedIdentities: readonly string[];
   /** The result of `Client.keyWarning`. */
   readonly keyWarning?: KeyWarning;
+  /** The result of `Client.verifiedAccounts`. */
+  readonly verifiedAccounts: readonly string[];
 }
 
 /** The number that two users compare, once for all their devices. */

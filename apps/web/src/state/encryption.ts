@@ -12,7 +12,7 @@ export const encryption = signal<EncryptionState>();
 export const hasKeys = computed(() => ["on", "registering"].includes(encryption.value?.status ?? ""));
 
 /** Returns whether the user has verified the present keys of an account. */
-export const isVerified = (account: string): boolean => !!encryption.value?.verifiedAccounts?.includes(account);
+export const isVerified = (account: string): boolean => !!encryption.value?.verifiedAccounts.includes(account);
 
 /** Keeps `encryption` up to date. Returns a function that stops. */
 export function followEncryption(): () => void {
