@@ -134,3 +134,21 @@ async fn a_restore_ends_no_timer_and_warns_of_a_removed_member() {
     let last = last_json(&alice, "history #Plans");
     assert!(last["text"] == "three" && last["expires_s"] == 3_600, "{last}");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_member_that_returns_seals_no_timer_that_has_ended() {
+    let world = World::start();
+    let [alice, bob] = keyed(&world, ["alice", "bob"]);
+    alice.prints("new-group Plans bob --encrypted");
+    alice.prints("settings #Plans --keep 1h");
+    bob.posts("send #Plans one");
+    alice.prints("members #Plans remove bob");
+    alice.prints("settings #Plans --keep off");
+    alice.prints("members #Plans add bob");
+    bob.prints("history #Plans");
+    bob.posts("send #Plans two");
+    assert_eq!(warnings(&alice, "send #Plans three"), "");
+    let history = alice.prints("history #Plans --json");
+    let two: Value = serde_json::from_str(history.lines().find(|line| line.contains(r#""two""#)).unwrap()).unwrap();
+    assert!(two["expires_s"].is_null() && two["history"].is_null(), "{two}");
+}

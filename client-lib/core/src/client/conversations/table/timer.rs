@@ -3,6 +3,7 @@
 //! An inbox entry can shorten the timer, but only the user or a line of the timeline can end it.
 
 use rove_protocol::ids::{ConversationId, Seq};
+use rove_protocol::registry::ConversationKind;
 
 use super::{Conversation, Table};
 use crate::encryption::{IS_BUILT, Keyring};
@@ -23,6 +24,14 @@ pub(crate) fn seconds(conv: &Conversation) -> Option<u64> {
 pub(crate) fn set(table: &mut Table, id: ConversationId, seq: Seq, seconds: u64) {
     if IS_BUILT && table.get(id).is_some_and(Conversation::is_encrypted) {
         table.all.edit(id).row.record.timer = Some(TimerChange { seq, seconds });
+    }
+}
+
+/// Takes the server's timer, because the timeline shows the user join a group. A former member has
+/// missed the changes, and may lack the right to end the timer.
+pub(crate) fn joined(table: &mut Table, id: ConversationId) {
+    if table.get(id).is_some_and(|conv| conv.row.kind != ConversationKind::Direct) {
+        table.all.edit(id).row.record.timer = None;
     }
 }
 

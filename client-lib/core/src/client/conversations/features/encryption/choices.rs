@@ -7,7 +7,7 @@ use rove_protocol::message::{
     Body as _, ChangeMembers, ChangeSettings, ConversationInfo, CreateGroup, CreateGroupWith, Created, Event,
     MembersChanged, Settings,
 };
-use rove_protocol::registry::{ConversationKind, EventKind, Method, Role, Setting};
+use rove_protocol::registry::{ConversationKind, EventKind, Method, PostExtension, Role, Setting};
 use rove_text::name_key;
 
 use super::WITH_ENCRYPTION;
@@ -148,6 +148,11 @@ pub(super) fn event_shown(io: &mut Io, base: &mut Base, id: ConversationId, even
         base.table.keyring_mut()?.audience(id).listed(members.iter().map(|member| member.account), true);
     } else if event.kind == EventKind::MembersChanged && base.table.opens(id) {
         let MembersChanged { changes } = MembersChanged::decode_body(event.body.clone()).ok()?;
+        let adds_me =
+            changes.iter().any(|change| change.account == base.table.me().account && change.role != Role::None);
+        if adds_me && !event.extensions.has(PostExtension::RolesChanged) {
+            timer::joined(&mut base.table, id);
+        }
         base.table.keyring_mut()?.members_changed(id, event, &changes.into_vec());
     } else if event.kind == EventKind::Commit {
         let title = group_title(base, id)?;
