@@ -50,6 +50,7 @@ mod store;
 mod system;
 #[cfg(test)]
 mod tests;
+mod uptime;
 
 /// Compiles the code blocks of the Rust guide as doc tests.
 #[cfg(doctest)]

@@ -37,6 +37,7 @@
 //! | [`receipts`], [`presence`], [`preference`] | small states of which the newest value wins |
 //! | [`http`], [`event_stream`] | the HTTP API, and server-sent events for notifications |
 //! | [`store`], [`erasure`] | the rows on disk, and the texts that leave them |
+//! | [`clock`] | the time by which messages are hidden, and the one by which they are erased |
 //! | [`first_page`] | the part of a large store that a phone loads first |
 //! | [`handover`], [`loss`] | when a log-in keeps a store, and what is lost if it is emptied |
 //! | [`types`], [`error`] | types that an app receives |
@@ -45,6 +46,7 @@ mod accounts;
 pub mod api;
 pub mod archive;
 pub mod client;
+pub mod clock;
 pub mod compose;
 mod connection;
 mod conversation;

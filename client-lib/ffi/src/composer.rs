@@ -15,6 +15,10 @@ impl ComposerMessage for TimelineItem {
     fn is_caption(&self) -> bool {
         self.files.iter().any(|file| file.kind != FileKind::Link)
     }
+
+    fn expires(&self) -> bool {
+        self.expires_ms.is_some()
+    }
 }
 
 /// The content of a `ComposerCore`.

@@ -131,7 +131,7 @@ impl Inner {
 
     /// Gives an event to the core of the first page, and drops its actions.
     fn show_only(&self, state: &mut State, event: Event) {
-        state.core.handle(event, self.now());
+        state.core.handle_with_uptime(event, self.now(), &crate::uptime::read);
         while state.core.poll_action().is_some() {}
         state.news.push_back(News::List);
     }

@@ -339,7 +339,7 @@ impl Inner {
     fn run(self: &Arc<Self>, state: &mut State, mut events: VecDeque<Event>) {
         while let Some(event) = events.pop_front() {
             let Some(event) = self.unless_loading(state, event) else { continue };
-            state.core.handle(event, self.now());
+            state.core.handle_with_uptime(event, self.now(), &crate::uptime::read);
             while let Some(action) = state.core.poll_action() {
                 events.extend(self.carry_out(state, action));
             }

@@ -155,6 +155,10 @@ async fn the_first_page_is_the_top_of_the_whole_list() {
     let fake = Fake::start();
     for seed in [1, 3, 5] {
         let (folder, _) = migrated(&fake, 300, seed).await;
+        let client = early(&folder).await;
+        let mut with_last = client.conversation_list();
+        with_last.retain(|summary| summary.last.is_some());
+        client.close().await;
         // These have expired since the last run.
         execute(
             &folder,
@@ -162,9 +166,16 @@ async fn the_first_page_is_the_top_of_the_whole_list() {
         );
         let client = early(&folder).await;
         let page = follow(&mut client.find_conversations(ConversationQuery::new("")), Vec::new()).await;
+        let without_last = page.iter().filter(|summary| summary.last.is_none()).map(|summary| summary.id);
+        let expired: Vec<_> = without_last.filter(|id| with_last.iter().any(|summary| summary.id == *id)).collect();
+        assert!(expired.len() < ROWS / 3);
         let page: Vec<_> = page.iter().map(|summary| entry(&client, summary)).collect();
         assert!(page.len() == ROWS && !has_loaded(&client));
-        let whole = client.conversation_list();
+        let mut whole = client.conversation_list();
+        for summary in whole.iter_mut().filter(|summary| expired.contains(&summary.id)) {
+            // The client may have read the message before the expired one by now.
+            summary.last = None;
+        }
         assert!(whole.len() > 2 * ROWS);
         for (early, summary) in page.iter().zip(&whole) {
             assert_eq!(*early, entry(&client, summary), "seed {seed}");

@@ -380,3 +380,24 @@ async fn the_terminal_links_a_device_and_recovers_the_history() {
     assert_eq!(json(&third, "encryption recovery status --json")["renewed_here"], true);
     assert_eq!(json(&third, "encryption recovery remove --yes --json")["exists"], false);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_archive_keeps_messages_that_have_only_the_servers_retention() {
+    let world = World::start_with(&[("ROVE_KEEP_DAYS", "30")]);
+    let alice = world.keyed("alice").await;
+    let bob = world.keyed("bob").await;
+    let (at_alice, at_bob) = encrypted_direct(&alice, &bob).await;
+    for (text, expires_s) in [("kept", None), ("short timer", Some(3_600)), ("long timer", Some(90 * 86_400))] {
+        let options = PostOptions { expires_s, ..PostOptions::default() };
+        let seq = posted(at_bob.post_with("first", options).await.unwrap()).await;
+        posted(at_bob.edit(seq, text).await.unwrap()).await;
+    }
+    shows(&at_alice, &["kept", "short timer", "long timer"]).await;
+
+    let phone = world.log_in("alice", "phone").await;
+    assert_eq!(link(&alice, &phone).await.1.messages, 1);
+    let at_phone = open(&phone, at_bob.id()).await;
+    assert_eq!(shown(&at_phone).await, ["kept"]);
+    let kept = posted_items(&at_phone).await.into_iter().find(|item| item.text().is_some()).unwrap();
+    assert_eq!(kept.expires_ms, Some(kept.time_ms + 30 * 86_400_000));
+}

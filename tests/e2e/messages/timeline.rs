@@ -205,7 +205,8 @@ async fn expiries_unread_threads_and_queued_replies_survive_a_restart() {
     let bob = open(store).await.open_conversation(alice.id()).await.unwrap();
     until("the erasure", async || bob.events_after(reply, 1).await.unwrap()[0].event.body.is_empty()).await;
     assert_eq!(bob.client().search(Wanted::new("secret")).await.unwrap(), []);
-    assert_eq!(bob.client().summary(bob.id()).unwrap().last, None);
+    let last = || bob.client().summary(bob.id()).unwrap().last.and_then(|last| last.seq);
+    until("the earlier message in the list", async || last() == Some(root)).await;
     assert!(bob.items(1).await.unwrap()[0].replies.unwrap().unread);
     Screen::new(bob.thread(root).await).shows(&["lunch?", "yes", "queued"]).await;
 }

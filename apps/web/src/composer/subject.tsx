@@ -13,7 +13,7 @@ import { Icon } from "../ui/icon.tsx";
 import { recentItems, save } from "./draft-store.ts";
 import { type Draft, draftOf } from "./draft.ts";
 import type { Editor } from "./editor.ts";
-import { removeSubject } from "./writing.ts";
+import { cancel, removeSubject } from "./writing.ts";
 
 /** Begins to edit the user's last message, also if it is unsent or the timeline shows older ones. */
 export async function editLast(editor: Editor): Promise<void> {
@@ -42,13 +42,19 @@ export async function sendEdit(
   if (delivery === "refused") await attempt(conversation.retry(id));
 }
 
-/** Takes the newest version of the subject, or nothing if it is gone. The user's text stays. */
+/** Takes the newest version of the subject, or nothing if it is gone. Only an expiry takes the user's text. */
 function update(draft: Draft, id: string, item?: TimelineItem): void {
   const { edit, editText, reply } = draft.content.peek();
   if ((edit ?? reply)?.id !== id) return;
+  const hasExpired = !item && draft.known.peek()?.expiresMs;
   draft.known.value = item && { ...item, id };
   // A reply goes on to a deleted message, which its quote shows.
   if (edit ? item?.kind === "message" : item) return;
+  if (edit && hasExpired) {
+    // The client erases the stored edit with its message. A wrong clock only hides both.
+    if (draft.base.edit?.id === id) draft.base = cancel(draft.base);
+    return draft.change(cancel(draft.content.peek()));
+  }
   if (editText) toast(t("The message is gone. Your text is now the draft of a new one."));
   draft.change(removeSubject(draft.content.peek(), id));
 }

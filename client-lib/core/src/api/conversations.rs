@@ -146,9 +146,9 @@ impl<S: Shell> Api<S> {
     /// Asks the server for a conversation, unless the account is known to take part in it, or the
     /// device keeps messages of it that the server has lost.
     pub async fn find_conversation(&self, id: ConversationId) -> Result<(), Error> {
-        let is_known = self.0.look(|core| {
-            core.conversation(id).is_some_and(|conv| !conv.is_placeholder()) || core.lost(id).next().is_some()
-        });
+        let is_known = self
+            .0
+            .look(|core| core.conversation(id).is_some_and(|conv| !conv.is_placeholder()) || core.lost(id).is_some());
         if !is_known {
             self.details(id, AccountId(0)).await?;
         }

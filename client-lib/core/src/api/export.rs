@@ -19,6 +19,7 @@ use crate::encryption::{IS_BUILT, Protection};
 use crate::error::Error;
 use crate::files::{Attachment, attachments};
 use crate::outbox::{Delivery, Draft, Pending};
+use crate::storage::lost::Lost;
 use crate::types::ExportPage;
 
 /// The cursors of the pages with lost messages begin with this. These follow the server's pages.
@@ -211,7 +212,7 @@ fn own_line(core: &Client, line: &impl Serialize, draft: &Draft) -> Option<Strin
 /// Returns a line for each text in the drafts of a conversation.
 fn draft_lines(conv: &Conversation, conversation: &str, title: &str) -> String {
     let mut lines = Vec::new();
-    for draft in conv.row.drafts.all(&conv.row.draft) {
+    for draft in conv.shown_drafts() {
         let (thread, edited) = (draft.thread.unwrap_or_default().0, draft.edit_text.unwrap_or_default());
         for (text, subject, edit) in [(&draft.text, draft.reply, false), (&edited, draft.edit, true)] {
             let refers_to = subject.and_then(|subject| subject.seq).unwrap_or_default().0;
@@ -271,7 +272,8 @@ fn with_unsent(core: &Client, mut lines: String, start: Option<(ConversationId, 
 
 /// Returns the page of lost messages after `skip` of them.
 fn lost_page(core: &Client, skip: usize) -> ExportPage {
-    let all = core.conversations().flat_map(|conv| core.lost(conv.row.id).map(move |one| (&conv.row, one)));
+    let shown = |id| core.lost(id).into_iter().flat_map(Lost::shown);
+    let all = core.conversations().flat_map(|conv| shown(conv.row.id).map(move |one| (&conv.row, one)));
     let (mut all, mut lines) = (all.skip(skip), Vec::new());
     for (row, one) in all.by_ref().take(LOST_LINES) {
         let line = LostLine {

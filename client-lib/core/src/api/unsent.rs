@@ -40,7 +40,7 @@ pub(super) fn title(core: &Client, conv: &Conversation) -> String {
 
 /// Returns all that the user has typed into the drafts of a conversation.
 pub(super) fn typed(conv: &Conversation) -> String {
-    let drafts = conv.row.drafts.all(&conv.row.draft);
+    let drafts = conv.shown_drafts();
     let texts = drafts.iter().flat_map(|draft| [draft.text.as_str(), draft.edit_text.as_deref().unwrap_or_default()]);
     texts.filter(|text| !text.is_empty()).collect::<Vec<_>>().join("\n")
 }
@@ -86,7 +86,7 @@ pub(super) fn loss(core: &Client) -> Loss {
 impl Client {
     /// Returns the drafts of a conversation and of its threads, without the empty ones.
     pub fn drafts(&self, id: ConversationId) -> Vec<SavedDraft> {
-        self.conversation(id).map(|conv| conv.row.drafts.all(&conv.row.draft)).unwrap_or_default()
+        self.conversation(id).map(Conversation::shown_drafts).unwrap_or_default()
     }
 
     /// Returns the edits that the server has refused, oldest first.

@@ -33,7 +33,7 @@ use crate::types::{Carrier, ConnectionState, DeviceDetails, ExportPage, StoredEv
 pub struct Now {
     /// Milliseconds of a monotonic clock. All decisions use this one.
     pub clock_ms: u64,
-    /// Milliseconds of the Unix epoch, for display and for expiries without a session.
+    /// Milliseconds of the Unix epoch, for display. [`clock`](crate::clock) has its role in expiry.
     pub wall_ms: u64,
     /// New random bytes for each event. Tags and writers are made of them.
     pub random: [u8; 32],

@@ -11,21 +11,22 @@ use crate::messages::timeline::TimelineItem;
 use crate::storage::lost::{Lost, LostMessage};
 
 impl Client {
-    /// Returns the lost messages of a conversation, newest first.
-    pub(crate) fn lost(&self, id: ConversationId) -> impl Iterator<Item = &LostMessage> {
-        lost::of(&self.conversations.base.table, id).into_iter().flat_map(Lost::newest)
+    /// Returns the lost messages of a conversation, if it has some.
+    pub(crate) fn lost(&self, id: ConversationId) -> Option<&Lost> {
+        lost::of(&self.conversations.base.table, id)
     }
 
     /// Returns the number of encrypted messages that the server has lost, and the device keeps.
+    /// It includes those beyond the 64 MiB that [`Self::lost_messages`] can return.
     pub fn lost_count(&self, id: ConversationId) -> usize {
-        lost::of(&self.conversations.base.table, id).map_or(0, Lost::count)
+        lost::of(&self.conversations.base.table, id).map_or(0, Lost::shown_count)
     }
 
     /// Returns lost messages, newest first: after `skip` of them, at most `limit` and [`LINES`].
     pub fn lost_messages(&self, id: ConversationId, skip: usize, limit: usize) -> Vec<TimelineItem> {
         let table = &self.conversations.base.table;
         let Some(all) = lost::of(table, id) else { return Vec::new() };
-        all.newest().skip(skip).take(limit.min(LINES)).map(|one| lost::shown(table, id, one)).collect()
+        all.shown().skip(skip).take(limit.min(LINES)).map(|one| lost::shown(table, id, one)).collect()
     }
 
     /// Adds the lost messages that match to the matches of a store, which descend by id.

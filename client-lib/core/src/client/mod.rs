@@ -51,6 +51,7 @@ use std::collections::VecDeque;
 use std::mem::take;
 
 pub use self::trust::Trust;
+use crate::clock::{self, Clock, Uptime};
 use crate::connection::carriers::Carriers;
 use crate::encryption::{Keyring, Mls, Rules};
 use crate::error::Error;
@@ -117,6 +118,9 @@ impl Client {
         let restore = loaded.inbox.iter().find(|(partition, _)| *partition == crate::storage::store::RESTORE);
         let mut io = Io::new(restore.map_or(0, |(_, time)| time.0));
         io.decisions = Decisions::decode(take(&mut loaded.decisions));
+        let newest = loaded.conversations.iter().map(|row| row.last_message_id).max();
+        io.clock = Clock::load(&loaded.inbox, newest.unwrap_or_default());
+        loaded.inbox.retain(|(partition, _)| !clock::CURSORS.contains(partition));
         for id in &loaded.outdated {
             io.write_row(*id);
         }
@@ -149,11 +153,21 @@ impl Client {
         self.io.merge_writes();
     }
 
+    /// Like [`Client::handle`], for a system that tells its uptime. Messages are then erased
+    /// offline also after a time in which the program did not run. `uptime` is rarely called.
+    pub fn handle_with_uptime(&mut self, event: Event, now: Now, uptime: &dyn Fn() -> Option<Uptime>) {
+        self.io.clock.offer_uptime(now.clock_ms, now.wall_ms, uptime);
+        self.handle(event, now);
+    }
+
     /// Handles an event. [`Client::poll_action`] returns the actions that follow from it.
     pub fn handle(&mut self, event: Event, now: Now) {
         let Self { io, link, account, conversations, .. } = self;
         let before = io.set_now(now);
         link.notice_sleep(io, before);
+        if matches!(event, Event::Command { command: Command::Close | Command::Pause, .. }) && !link.is_stopping() {
+            conversations.expiry.stop(io);
+        }
         match event {
             Event::Command { call, command } => self.command(call, command, None),
             Event::Dialing { connection } => link.dialing(io, connection),

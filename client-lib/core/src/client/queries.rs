@@ -123,7 +123,7 @@ impl Client {
 
     /// Prepares a match of a search for the app. Returns `None` if the message is hidden.
     pub fn found(&self, wanted: &Wanted, found: Found) -> Option<Found> {
-        view::found(self.table(), wanted, found, self.conversations.base.exchange.time_ms(&self.io))
+        view::found(self.table(), wanted, found, self.io.clock.hidden_ms())
     }
 
     /// Returns a number for each message, which changes when its text may have changed.

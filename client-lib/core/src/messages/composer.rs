@@ -21,6 +21,11 @@ pub trait ComposerMessage {
 
     /// Returns whether the text belongs to files, so that it may be empty.
     fn is_caption(&self) -> bool;
+
+    /// Returns whether the message has an expiry, which also covers the draft of its edit.
+    fn expires(&self) -> bool {
+        false
+    }
 }
 
 impl ComposerMessage for TimelineItem {
@@ -30,6 +35,10 @@ impl ComposerMessage for TimelineItem {
 
     fn is_caption(&self) -> bool {
         self.files.iter().any(|file| file.info.kind != FileKind::Link)
+    }
+
+    fn expires(&self) -> bool {
+        self.expires_ms.is_some()
     }
 }
 
@@ -220,7 +229,8 @@ impl<M: ComposerMessage> Composer<M> {
         self.forget_unused();
     }
 
-    /// Takes the newest version of a subject. `None` ends its reply or edit. The user's text stays.
+    /// Takes the newest version of a subject. `None` ends its reply or edit. The user's text stays,
+    /// unless it edits a message that has expired.
     pub fn follow_message(&mut self, id: ItemId, newest: Option<M>) {
         if let Some(newest) = newest {
             if self.message(id).is_none_or(|known| known.written_text() != newest.written_text()) {
@@ -228,7 +238,14 @@ impl<M: ComposerMessage> Composer<M> {
             }
             return;
         }
-        if is_about(self.draft.edit, id) {
+        if self.message(id).is_some_and(M::expires) {
+            // No save follows, so the client decides. It erases the stored edit with an expired
+            // message. After a deletion or a wrong clock, the edit returns from the store.
+            for draft in self.base.iter_mut().chain([&mut self.draft]).filter(|draft| is_about(draft.edit, id)) {
+                draft.edit = None;
+                draft.edit_text = None;
+            }
+        } else if is_about(self.draft.edit, id) {
             self.end_edit();
         }
         if is_about(self.draft.reply, id) {

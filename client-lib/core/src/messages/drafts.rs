@@ -216,6 +216,16 @@ impl Drafts {
         self.0.iter().flat_map(|draft| [draft.reply, draft.edit]).flatten()
     }
 
+    /// Removes the edits of expired messages, whose texts they repeat.
+    pub(crate) fn drop_edits(&mut self, has_expired: &dyn Fn(Seq) -> bool) {
+        for draft in &mut self.0 {
+            if draft.edit.take_if(|edit| edit.seq.is_some_and(has_expired)).is_some() {
+                draft.edit_text = None;
+            }
+        }
+        self.0.retain(|draft| !draft.is_empty() || draft.verbatim);
+    }
+
     /// Gives the subjects the seqs that `seq_of` knows.
     pub(crate) fn locate(&mut self, seq_of: &dyn Fn(ItemId) -> Option<Seq>) {
         for subject in self.0.iter_mut().flat_map(|draft| [&mut draft.reply, &mut draft.edit]).flatten() {

@@ -192,6 +192,11 @@ impl Unread {
         self.runs.iter().rev().take_while(|run| run.last > after).map(|run| run.after(after)).sum()
     }
 
+    /// Returns whether the message at `seq` counts.
+    pub(crate) fn has(&self, seq: Seq) -> bool {
+        self.find(seq).is_some_and(|at| !self.runs[at].is_hidden)
+    }
+
     fn find(&self, seq: Seq) -> Option<usize> {
         let at = self.runs.partition_point(|run| run.last < seq);
         self.runs.get(at).filter(|run| run.first <= seq).map(|_| at)

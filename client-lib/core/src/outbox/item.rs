@@ -99,18 +99,18 @@ impl Draft {
             content_type: ContentType::Text,
             body: if caption.is_empty() { first.url.clone() } else { caption }.into(),
             extensions: self.extensions.clone().with_files(&[]),
-            state: PostState::default(),
+            state: PostState { lifetime: self.state.lifetime.clone(), ..PostState::default() },
             ..self.clone()
         })
     }
 
     /// Returns the message from which the server copies the files, if they are forwarded.
     pub fn source(&self) -> Option<(ConversationId, Seq)> {
-        self.state.source.map(|source| (source.conversation, source.seq))
+        self.state.source.as_ref().map(|source| (source.conversation, source.seq))
     }
 
     pub(crate) fn with_source(mut self, conversation: ConversationId, seq: Seq) -> Self {
-        self.state.source = Some(ForwardedFiles { conversation, seq });
+        self.state.source = Some(Box::new(ForwardedFiles { conversation, seq }));
         self
     }
 

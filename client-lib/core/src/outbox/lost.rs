@@ -9,7 +9,7 @@ use rove_protocol::message::{Event, KnownEvent};
 use rove_protocol::registry::{ContentType, ErrorCode, EventKind, PostExtension};
 
 use super::{Change, Delivery, Draft, Effects, Item, Kept, LocalId, Outbox, Outcome, PostState};
-use crate::event_facts::without_facts;
+use crate::event_facts::{is_disappearing, without_facts};
 
 const LOST: Outcome = Outcome::Refused(ErrorCode::LogReplaced);
 
@@ -84,14 +84,25 @@ impl Outbox {
 
     /// Returns the number of refused messages that wait for a retry or a dismissal.
     pub fn refused_messages(&self) -> usize {
-        self.kept.values().filter(|kept| kept.event().is_none() && kept.item.draft.kind == EventKind::Message).count()
+        self.kept
+            .values()
+            .filter(|kept| kept.is_shown(self.hidden_ms))
+            .filter(|kept| kept.event().is_none() && kept.item.draft.kind == EventKind::Message)
+            .count()
     }
 
     /// Keeps a stored message that the server has lost, as a refused post. `tag` is used if the
     /// message has none.
     pub fn keep_lost(&mut self, (local, tag): (LocalId, PostTag), message: Event, effects: &mut Effects) {
         let (tag, created_ms) = (message.extensions.tag().or(Some(tag)), message.time_ms);
+        let expires_ms = message.expires_ms();
+        let has_timer = is_disappearing(&message);
         let (seq, mut draft) = (message.seq, Draft::of(message));
+        if !has_timer {
+            // A retry would seal the server's retention as the user's timer.
+            draft.extensions = draft.extensions.with_expiry(None);
+        }
+        draft.set_lifetime(expires_ms, None);
         // A retry must not post what the user has replaced or deleted since.
         for post in self.pending().iter().filter(|post| post.draft.refers_to == seq) {
             match post.draft.kind {

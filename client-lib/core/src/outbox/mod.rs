@@ -17,7 +17,7 @@
 //!    again after a backoff. If an answer is lost, the client learns the result from the post's
 //!    event in the log.
 //! 5. **Remove.** A post leaves the store in the transaction that moves the cursor past its event.
-//!    A post that was refused permanently stays until the user dismisses it.
+//!    A post that was refused permanently stays until the user dismisses it, or its timer ends.
 //!
 //! Numbers have no gaps. If a post is cancelled after it got a number, a *void* is sent instead: it
 //! uses up the number and appends nothing.
@@ -95,6 +95,7 @@ mod answers;
 mod commands;
 mod deferred;
 mod ending;
+mod expiring;
 mod item;
 mod lost;
 mod outcomes;
@@ -113,6 +114,7 @@ use rove_protocol::ids::{PostNo, PostTag, Seq, WriterId};
 use rove_protocol::limits;
 use rove_protocol::registry::ErrorCode;
 
+pub(crate) use expiring::RefusedTimers;
 pub use item::{Change, Delivery, Draft, Effects, Item, LocalId, Outcome};
 pub use post_state::PostState;
 pub(crate) use post_state::Unresolved;
@@ -205,6 +207,20 @@ struct Kept {
     outcome: Outcome,
 }
 
+impl Kept {
+    fn is_shown(&self, hidden_ms: u64) -> bool {
+        self.expires_ms().is_none_or(|at_ms| hidden_ms < at_ms)
+    }
+
+    /// Returns when a refused post disappears.
+    fn expires_ms(&self) -> Option<u64> {
+        match self.outcome {
+            Outcome::Refused(_) => self.item.draft.state.lifetime.as_ref()?.at_ms,
+            Outcome::Posted { .. } => None,
+        }
+    }
+}
+
 /// The conversation's current stream, as far as posts are concerned.
 #[derive(Debug, Clone)]
 struct Stream {
@@ -269,6 +285,8 @@ pub struct Outbox {
     /// Posts whose files the server may not have yet, ascending by local id.
     waiting: Vec<Entry>,
     kept: BTreeMap<LocalId, Kept>,
+    /// The app does not see the refused posts that expire up to this time.
+    hidden_ms: u64,
     /// Boxed, because few of an account's conversations have a stream.
     stream: Option<Box<Stream>>,
 }
@@ -287,6 +305,7 @@ impl Outbox {
             entries: VecDeque::new(),
             waiting: Vec::new(),
             kept: BTreeMap::new(),
+            hidden_ms: 0,
             stream: None,
         }
     }
@@ -362,7 +381,7 @@ impl Outbox {
             let delivery = if entry.item.number.is_some() { Delivery::Sent } else { Delivery::Queued };
             pending.push(item_view(&entry.item, delivery, None));
         }
-        for kept in self.kept.values() {
+        for kept in self.kept.values().filter(|kept| kept.is_shown(self.hidden_ms)) {
             let (delivery, seq) = match kept.outcome {
                 Outcome::Posted { seq, .. } => (Delivery::Posted, Some(seq)),
                 Outcome::Refused(code) => (Delivery::Refused(code), None),

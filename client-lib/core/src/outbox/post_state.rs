@@ -17,13 +17,15 @@ const SEALED: u32 = u32::MAX - 2;
 const UNRESOLVED: u32 = u32::MAX - 4;
 const DEFERRED: u32 = u32::MAX - 5;
 const YIELDING: u32 = u32::MAX - 15;
+const LIFETIME: u32 = u32::MAX - 9;
 
 /// The facts about a post that are stored and never sent. Most posts have none.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct PostState {
-    pub(crate) source: Option<ForwardedFiles>,
+    pub(crate) source: Option<Box<ForwardedFiles>>,
     pub(crate) is_acknowledged: bool,
+    pub(super) lifetime: Option<Box<Lifetime>>,
     pub(super) sealed: Option<Box<SealedBody>>,
     pub(crate) unresolved: Option<Unresolved>,
     /// The tag of the unposted message that the post edits or answers.
@@ -31,6 +33,15 @@ pub struct PostState {
     /// A void uses up the number of the post, which then gets another one.
     pub(super) is_yielding: bool,
 }
+
+/// When a post disappears if it is refused.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(super) struct Lifetime {
+    /// In milliseconds of the Unix epoch. `None` until the timer starts.
+    pub(super) at_ms: Option<u64>,
+    pub(super) timer_s: Option<u64>,
+}
+stored!(Lifetime { at_ms, timer_s });
 
 /// The message from which the server copies the files of a post.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -96,7 +107,8 @@ impl PostState {
     /// Divides a decoded column of [`PostState::encode`].
     pub fn split(stored: Extensions) -> (Self, Extensions) {
         let state = Self {
-            source: fact(&stored, SOURCE),
+            source: fact(&stored, SOURCE).map(Box::new),
+            lifetime: fact(&stored, LIFETIME).map(Box::new),
             is_acknowledged: stored.get(ACKNOWLEDGED).is_some(),
             sealed: fact(&stored, SEALED).map(Box::new),
             unresolved: fact(&stored, UNRESOLVED),
@@ -109,7 +121,8 @@ impl PostState {
     /// An absent fact removes its id, so no extension of a post comes back as a fact.
     fn written_over(&self, mut extensions: Extensions) -> Extensions {
         let facts = [
-            (SOURCE, self.source.as_ref().map(Wire::to_bytes)),
+            (LIFETIME, self.lifetime.as_deref().map(Wire::to_bytes)),
+            (SOURCE, self.source.as_deref().map(Wire::to_bytes)),
             (ACKNOWLEDGED, self.is_acknowledged.then(Bytes::new)),
             (SEALED, self.sealed.as_deref().map(Wire::to_bytes)),
             (UNRESOLVED, self.unresolved.as_ref().map(Wire::to_bytes)),
@@ -145,8 +158,9 @@ mod tests {
         let (state, extensions) = PostState::split(released_column());
         let kept = vec![AccountId(3), AccountId(4)];
         let expected = PostState {
-            source: Some(ForwardedFiles { conversation: ConversationId([7; 16]), seq: Seq(9) }),
+            source: Some(Box::new(ForwardedFiles { conversation: ConversationId([7; 16]), seq: Seq(9) })),
             is_acknowledged: true,
+            lifetime: None,
             sealed: Some(Box::new(SealedBody { epoch: 5, body: "hi".into(), target: None })),
             unresolved: Some(Unresolved { lacks_target: true, mentions_author: false, formatted: true, kept }),
             deferred: Some(PostTag([6; 16])),

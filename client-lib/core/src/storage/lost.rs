@@ -4,7 +4,9 @@
 //! [`Change::Keys`]: every store has these rows, loads them at its start, and leaves no trace of a
 //! deleted one. The author and the tag name a message, because the server cannot change these.
 //!
-//! Their number has no limit of its own. Each replaces a stored event, and is its only copy.
+//! Each is an only copy, so none is dropped. Above [`MEMORY_BYTES`], the oldest are *shelved*: they
+//! keep their rows, are counted and still expire, but memory has only their keys. A start shows
+//! them when the user has made room.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -28,6 +30,10 @@ pub const ROW: u8 = 0xf0;
 /// For 7 days after a loss, the same content from the same author counts as a repeat. A repeat has
 /// a new tag, and a "yes" in the next month is another message.
 const REPEAT_MS: u64 = 7 * 86_400_000;
+
+/// Limit of the encoded messages in memory, of all conversations. 64 MiB: more than fits into an
+/// archive, so the limit makes no archive smaller.
+pub(crate) const MEMORY_BYTES: usize = 64 << 20;
 
 type Key = (AccountId, PostTag);
 
@@ -154,6 +160,18 @@ impl TimelineItem {
     }
 }
 
+/// The fields of a [`LostMessage`] that its erasure needs.
+#[derive(Debug, Clone, Copy)]
+struct Shelved {
+    edit: MessageId,
+    place: Seq,
+    expires_ms: Option<u64>,
+}
+
+fn row_name(id: ConversationId, key: Key) -> Bytes {
+    [&[ROW][..], &id.0, &key.0.0.to_be_bytes(), &key.1.0].concat().into()
+}
+
 /// The lost messages of one conversation.
 #[derive(Debug, Default)]
 pub(crate) struct Lost {
@@ -163,11 +181,61 @@ pub(crate) struct Lost {
     expiring: BTreeSet<(u64, Key)>,
     /// The messages whose rows are outdated.
     changed: Vec<Key>,
+    /// The encoded size of `messages`.
+    bytes: usize,
+    shelved: BTreeMap<Key, Shelved>,
+    /// The app does not see the messages that expire up to this time.
+    hidden_ms: u64,
 }
 
 impl Lost {
     pub(crate) fn count(&self) -> usize {
-        self.messages.len()
+        self.messages.len() + self.shelved.len()
+    }
+
+    pub(crate) fn has_shelved(&self) -> bool {
+        !self.shelved.is_empty()
+    }
+
+    /// Like [`Lost::count`], without the messages that a doubtful clock hides.
+    pub(crate) fn shown_count(&self) -> usize {
+        self.count() - self.expiring.iter().take_while(|(at_ms, _)| *at_ms <= self.hidden_ms).count()
+    }
+
+    /// Like [`Lost::newest`], without the messages that a doubtful clock hides.
+    pub(crate) fn shown(&self) -> impl Iterator<Item = &LostMessage> {
+        self.newest().filter(|one| !timeline::has_expired(&one.event, self.hidden_ms))
+    }
+
+    /// Returns whether the app sees other messages now.
+    pub(crate) fn hide_until(&mut self, hidden_ms: u64) -> bool {
+        let before_ms = self.next_hiding_ms();
+        self.hidden_ms = hidden_ms;
+        before_ms != self.next_hiding_ms()
+    }
+
+    /// Returns when the next shown message expires, or `u64::MAX`.
+    pub(crate) fn next_hiding_ms(&self) -> u64 {
+        let first = (self.hidden_ms.saturating_add(1), (AccountId(0), PostTag([0; 16])));
+        self.expiring.range(first..).next().map_or(u64::MAX, |(at_ms, _)| *at_ms)
+    }
+
+    /// Takes the oldest message out of memory. No row may be outdated. Returns its row if that must
+    /// lose its place, which the next restore could not correct.
+    fn shelve_oldest(&mut self, id: ConversationId) -> Option<RowChange> {
+        let (_, key) = self.order.pop_first()?;
+        let message = self.messages.remove(&key)?;
+        self.bytes -= message.to_bytes().len();
+        let LostMessage { edit, place, .. } = message;
+        self.shelved.insert(key, Shelved { edit, place, expires_ms: message.event.expires_ms() });
+        (place > Seq(0)).then(|| (row_name(id, key), Some(LostMessage { place: Seq(0), ..message }.to_bytes())))
+    }
+
+    fn take_shelved(&mut self, is_meant: &dyn Fn(AccountId, Seq) -> bool) {
+        let meant = self.shelved.iter().filter(|(key, one)| is_meant(key.0, one.place));
+        for key in meant.map(|(key, _)| *key).collect::<Vec<_>>() {
+            self.take(key);
+        }
     }
 
     /// Returns the messages, newest first.
@@ -188,7 +256,11 @@ impl Lost {
     }
 
     pub(crate) fn authors(&self) -> impl Iterator<Item = AccountId> {
-        let from = |number| self.messages.range((AccountId(number), PostTag([0; 16]))..).next().map(|(key, _)| key.0);
+        let from = |number| {
+            let first = (AccountId(number), PostTag([0; 16]));
+            let loaded = self.messages.range(first..).next().map(|(key, _)| key.0);
+            self.shelved.range(first..).next().map(|(key, _)| key.0).into_iter().chain(loaded).min()
+        };
         std::iter::successors(from(0), move |author| from(author.0.checked_add(1)?))
     }
 
@@ -197,10 +269,14 @@ impl Lost {
         let key = key(&message.event);
         self.order.insert((message.event.message_id.0, key));
         self.expiring.extend(message.event.expires_ms().map(|at_ms| (at_ms, key)));
+        self.bytes += message.to_bytes().len();
         self.messages.insert(key, message);
     }
 
     pub(crate) fn keep(&mut self, message: LostMessage) {
+        if self.shelved.get(&key(&message.event)).is_some_and(|known| message.edit <= known.edit) {
+            return;
+        }
         let merged = match self.take(key(&message.event)) {
             Some(known) => known.merge(message),
             None => message,
@@ -211,7 +287,11 @@ impl Lost {
     /// Removes a message, and marks its row as outdated.
     fn take(&mut self, key: Key) -> Option<LostMessage> {
         self.changed.push(key);
+        if let Some(at_ms) = self.shelved.remove(&key).and_then(|one| one.expires_ms) {
+            self.expiring.remove(&(at_ms, key));
+        }
         let message = self.messages.remove(&key)?;
+        self.bytes -= message.to_bytes().len();
         self.order.remove(&(message.event.message_id.0, key));
         self.expiring.remove(&(message.event.expires_ms().unwrap_or(0), key));
         Some(message)
@@ -222,7 +302,7 @@ impl Lost {
         keys.into_iter().filter_map(|key| self.take(key)).collect()
     }
 
-    /// Removes one message, or all.
+    /// Removes one message, or all but the shelved ones, which the user has not seen.
     pub(crate) fn remove(&mut self, item: Option<ItemId>) {
         self.take_all(&|one| item.is_none_or(|item| item == ItemId::Post(key(&one.event).1)));
     }
@@ -235,10 +315,12 @@ impl Lost {
     /// Handles an entry of the server's journal.
     pub(crate) fn follow(&mut self, erasure: &Erasure) {
         self.take_all(&|one| one.place > Seq(0) && erasure.removes(one.place));
+        self.take_shelved(&|_, place| place > Seq(0) && erasure.removes(place));
     }
 
     pub(crate) fn erase_author(&mut self, author: AccountId) {
         self.take_all(&|one| one.event.author == author);
+        self.take_shelved(&|by, _| by == author);
     }
 
     /// Returns when the next message expires, or `u64::MAX`.
@@ -254,6 +336,9 @@ impl Lost {
 
     /// Handles the loss of the log after `common`.
     pub(crate) fn log_replaced(&mut self, common: Seq) {
+        for shelved in self.shelved.values_mut().filter(|one| one.place > common) {
+            shelved.place = Seq(0);
+        }
         for message in self.take_all(&|one| one.place > common) {
             self.load(LostMessage { place: Seq(0), ..message });
         }
@@ -280,6 +365,11 @@ impl Lost {
             if let Some(known) = self.take(key).filter(|_| stays) {
                 self.load(LostMessage { place, event: Event { kind, ..known.event }, ..known });
             }
+        } else if !is_edit && let Some(known) = self.shelved.get_mut(&key) {
+            known.place = event.seq;
+            if event.content_type == ContentType::Erased || (is_open && known.edit == MessageId(0)) {
+                self.take(key);
+            }
         } else if is_open && event.kind == EventKind::Message {
             let own = self.messages.range((event.author, PostTag([0; 16]))..=(event.author, PostTag([u8::MAX; 16])));
             let repeated = own.filter(|(_, one)| one.is_repeated_by(event)).min_by_key(|(_, one)| one.event.message_id);
@@ -291,12 +381,22 @@ impl Lost {
 
     /// Returns the rows that have changed since the last call.
     pub(crate) fn take_rows(&mut self, id: ConversationId) -> Vec<RowChange> {
-        let row = |key: Key| {
-            let name = [&[ROW][..], &id.0, &key.0.0.to_be_bytes(), &key.1.0].concat();
-            (name.into(), self.messages.get(&key).map(Wire::to_bytes))
-        };
+        let row = |key: Key| (row_name(id, key), self.messages.get(&key).map(Wire::to_bytes));
         std::mem::take(&mut self.changed).into_iter().map(row).collect()
     }
+}
+
+/// Shelves the oldest messages of the largest conversations, until all have at most `limit` bytes.
+/// Returns the rows to write.
+pub(crate) fn shelve(all: &mut BTreeMap<ConversationId, Lost>, limit: usize) -> Vec<RowChange> {
+    let mut rows = Vec::new();
+    while all.values().map(|lost| lost.bytes).sum::<usize>() > limit
+        && let Some((id, largest)) = all.iter_mut().max_by_key(|(_, lost)| lost.bytes)
+    {
+        rows.extend(largest.take_rows(*id));
+        rows.extend(largest.shelve_oldest(*id));
+    }
+    rows
 }
 
 #[cfg(test)]

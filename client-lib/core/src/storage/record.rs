@@ -16,6 +16,7 @@ const TIMER: u32 = u32::MAX - 13;
 const PROTECTION: u32 = u32::MAX - 15;
 const BACKDATED: u32 = u32::MAX - 31;
 const RETENTION: u32 = u32::MAX - 41;
+const SEEKS_LAST: u32 = u32::MAX - 43;
 
 /// The facts about a conversation that are stored and never sent.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -29,6 +30,8 @@ pub struct DeviceRecord {
     pub(crate) backdated: Option<BackdatedHead>,
     /// The seconds of the last opened message that had only the server's retention.
     pub(crate) retention_s: Option<u64>,
+    /// The last message has expired, and the store was not searched for an earlier one yet.
+    pub(crate) seeks_last: bool,
 }
 
 /// How far the device has followed the server's journal of erasures.
@@ -126,6 +129,7 @@ impl DeviceRecord {
             protection: fact(&stored, PROTECTION),
             backdated: fact(&stored, BACKDATED),
             retention_s: fact(&stored, RETENTION),
+            seeks_last: stored.get(Setting(SEEKS_LAST)).is_some(),
         };
         (record, Self::default().written_over(stored))
     }
@@ -133,6 +137,7 @@ impl DeviceRecord {
     /// An absent fact removes its id, so no setting of a server comes back as a fact.
     fn written_over(&self, settings: Settings) -> Settings {
         let facts = [
+            (SEEKS_LAST, self.seeks_last.then(|| true.to_bytes())),
             (RETENTION, self.retention_s.as_ref().map(Wire::to_bytes)),
             (BACKDATED, self.backdated.as_ref().map(Wire::to_bytes)),
             (PROTECTION, self.protection.as_ref().map(Wire::to_bytes)),

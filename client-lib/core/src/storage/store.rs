@@ -186,7 +186,7 @@ pub struct Loaded {
     /// In the order in which they were queued.
     pub outbox: Vec<OutboxRow>,
     pub numbers: Vec<(ConversationId, WriterId, PostNo)>,
-    /// The inbox cursors, [`RESTORE`] and [`AWAITS_LIST`].
+    /// The inbox cursors, [`RESTORE`], [`AWAITS_LIST`] and [`crate::clock::CURSORS`].
     pub inbox: Vec<(PartitionId, MessageId)>,
     pub names: Vec<NameRow>,
     /// The nodes of the cluster, best first.

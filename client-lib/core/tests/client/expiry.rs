@@ -1,10 +1,11 @@
 //! Disappearing messages.
 
 use rove_client_core::client::{Answer, Command, Event as Input, Shows};
+use rove_client_core::clock::CURSORS;
 use rove_client_core::feed::timeline::End;
 use rove_client_core::store::{Change, ConversationRow, Loaded};
 use rove_protocol::extension::Extensions;
-use rove_protocol::ids::Seq;
+use rove_protocol::ids::{MessageId, Seq};
 use rove_protocol::message::{Event, Welcome};
 use rove_protocol::registry::{EventKind, PostExtension, Setting, StreamType};
 
@@ -47,7 +48,8 @@ fn a_message_leaves_feed_list_numbers_and_store_at_its_time() {
     assert!(!erases_at(&mut world.shell, 1_099));
     assert_eq!((state(&mut world), world.shell.client.next_wake_ms()), ((2, true, Some(Seq(2)), 1, 1), Some(1_100)));
     assert!(erases_at(&mut world.shell, 1_100));
-    assert_eq!(state(&mut world), (1, false, None, 0, 0));
+    world.settle();
+    assert_eq!(state(&mut world), (1, false, Some(Seq(1)), 0, 0));
     let shown = world.run(Command::Timeline(ROOM, Seq(u64::MAX), 1));
     assert!(matches!(shown, Ok(Answer::Timeline(items)) if items[0].seq == Some(Seq(1))));
 }
@@ -64,7 +66,9 @@ fn a_message_that_is_not_stored_leaves_its_feed() {
 
 #[test]
 fn a_restarted_client_erases_without_a_connection() {
-    let mut shell = Shell::with(&["a"], Loaded { expiring: [(1_100, ROOM, Seq(1))].into(), ..Loaded::default() });
+    let inbox = CURSORS.into_iter().zip([500, 1, 500].map(MessageId)).collect();
+    let mut shell =
+        Shell::with(&["a"], Loaded { inbox, expiring: [(1_100, ROOM, Seq(1))].into(), ..Loaded::default() });
     assert_eq!([1_099, 1_100].map(|now_ms| erases_at(&mut shell, now_ms)), [false, true]);
 }
 

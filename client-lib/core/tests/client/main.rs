@@ -7,6 +7,7 @@ mod accounts;
 mod api;
 mod blocks;
 mod carriers;
+mod clocks;
 mod connections;
 mod consent;
 mod counts;

@@ -97,7 +97,12 @@ impl Disk {
         }
     }
 
-    fn load(&self) -> Loaded {
+    pub(crate) fn read(&self, id: ConversationId, query: Query) -> Rows {
+        let rows = self.before(id, Seq(u64::MAX), usize::MAX).into_iter();
+        super::rows(&rows.map(|(_, encoded)| LogEvent::decode_body(encoded).unwrap()).collect::<Vec<_>>(), query)
+    }
+
+    pub(crate) fn load(&self) -> Loaded {
         let unread = self.loaded.conversations.iter().map(|row| (row.id, row.counted().0)).collect();
         Loaded { unread, ..self.loaded.clone() }
     }
@@ -231,8 +236,7 @@ impl World {
             self.shell.handle(Event::Stored(Ok(())));
         } else if let Some(index) = self.shell.actions.iter().position(is_read) {
             let Action::Read { call, conversation, query } = self.shell.actions.remove(index) else { panic!() };
-            let Query::Before(before, limit) = query else { panic!("{query:?}") };
-            let rows = Ok(Rows::Events(self.disk.before(conversation, before, limit)));
+            let rows = Ok(self.disk.read(conversation, query));
             self.shell.handle(Event::Read { call, rows });
         } else if let Some((connection, ..)) = self.shell.connections.pop() {
             self.accept(connection);

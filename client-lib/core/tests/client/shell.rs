@@ -8,6 +8,7 @@ use rove_client_core::carriers::{Carriers, QUIC_RETRY_MS};
 use rove_client_core::client::{
     Action, Answer, CallId, Client, Command, ConnectionId, Event, Now, Options, Query, Rows, StreamId,
 };
+use rove_client_core::clock::Uptime;
 use rove_client_core::encryption::Rules;
 use rove_client_core::error::Error;
 use rove_client_core::http::{HttpFailure, HttpRequest};
@@ -33,6 +34,8 @@ pub(crate) const BOB: AccountId = AccountId(2);
 pub(crate) struct Shell {
     pub(crate) client: Client,
     pub(crate) now_ms: u64,
+    /// How far the device's clock is ahead of `now_ms`.
+    pub(crate) wall_lead_ms: u64,
     /// True if each event checks the updates for the app. Long runs save the time.
     pub(crate) checks_updates: bool,
     /// The list after the last event, and its time. The next event at that time begins with it.
@@ -107,6 +110,7 @@ impl Shell {
         Self {
             client: client(options, loaded),
             now_ms: 1_000,
+            wall_lead_ms: 0,
             checks_updates: true,
             last_shown: None,
             actions: Vec::new(),
@@ -133,7 +137,8 @@ impl Shell {
             Some((at_ms, shown)) if at_ms == self.now_ms => shown,
             _ => self.shown(),
         };
-        self.client.handle(event, Now { clock_ms: self.now_ms, wall_ms: self.now_ms, random });
+        let now = Now { clock_ms: self.now_ms, wall_ms: self.now_ms + self.wall_lead_ms, random };
+        self.client.handle_with_uptime(event, now, &|| Some(Uptime::new(1, now.clock_ms)));
         while let Some(action) = self.client.poll_action() {
             if let Action::Updated(id) = action {
                 untold.remove(&id);

@@ -10,6 +10,7 @@ use std::task::{Context, Poll};
 
 use rove_client_core::api::Shell;
 use rove_client_core::client::{Action, Answer, CallId, Client as Core, Command, Event, Now};
+use rove_client_core::clock::Uptime;
 use rove_client_core::error::Error;
 use rove_client_core::feed::Change;
 
@@ -63,7 +64,8 @@ impl Process {
 
     /// Like [`Process::handle`], with the clocks and the random bytes of the world.
     pub(crate) fn handle_at(&self, event: Event, now: Now) {
-        self.0.core.borrow_mut().handle(event, now);
+        // Programs restart, but their systems do not.
+        self.0.core.borrow_mut().handle_with_uptime(event, now, &|| Some(Uptime::new(1, now.clock_ms + 1)));
     }
 
     pub(crate) fn next_action(&self) -> Option<Action> {

@@ -73,6 +73,7 @@ pub async fn run(at: Option<&Path>, args: HistoryArgs) -> Result<(), Failure> {
             Some(which) => lost::remove(&conversation, which).await,
             None => crate::lost::all(&conversation).into_iter().try_for_each(print),
         };
+        lost::mention_unlisted(&conversation);
         client.close().await;
         return result;
     }

@@ -41,6 +41,14 @@ pub async fn remove(conversation: &Conversation, which: &str) -> Result<(), Fail
         crate::cli::common::question::warn_or_ask(&explain(count), "Delete this copy?", false)?;
     }
     conversation.remove_lost(item).await?;
-    print_line(&format!("lost messages deleted from this device: {}", item.map_or(count, |_| 1)))
-        .map_err(Failure::after_change)
+    let deleted = count.saturating_sub(conversation.client().lost_count(conversation.id()));
+    print_line(&format!("lost messages deleted from this device: {deleted}")).map_err(Failure::after_change)
+}
+
+/// Tells the user if the device has more lost messages than its memory holds.
+pub fn mention_unlisted(conversation: &Conversation) {
+    let last = conversation.client().lost_count(conversation.id()).checked_sub(1);
+    if last.is_some_and(|last| conversation.lost_messages(last, 1).is_empty()) {
+        rove_input::console::say("This device has older lost messages. They appear when the newer ones are deleted.");
+    }
 }

@@ -496,7 +496,7 @@ impl State {
                 }
             }
             None if selection.item.expires_ms.is_none_or(|end| end > self.now_ms) => self.leave_menu(),
-            _ => self.remove_selected(),
+            found => self.remove_selected(found.is_some()),
         }
     }
 
@@ -506,7 +506,7 @@ impl State {
             return;
         };
         let Some((item, text)) = newest.and_then(|item| Some((item, item.text()?))) else {
-            return self.remove_selected();
+            return self.remove_selected(newest.is_some());
         };
         let mut copy = selection.item.clone();
         (copy.body, copy.spans, copy.files) = (Body::Text(text.to_owned()), item.spans.clone(), item.files.clone());
@@ -514,11 +514,15 @@ impl State {
         selection.update(copy, &mut self.input);
     }
 
-    /// Ends the selection of a message that is gone. What the user has typed stays.
-    fn remove_selected(&mut self) {
+    /// Ends the selection of a message that is gone. What the user has typed stays, except for the
+    /// edit of a message that has expired.
+    fn remove_selected(&mut self, is_deleted: bool) {
         let Some(selection) = &mut self.selection else { return };
-        let is_changed = selection.has_typed(&self.input);
-        if let Some(draft) = selection.draft.as_mut().filter(|_| is_changed) {
+        let has_expired = !is_deleted && selection.item.expires_ms.is_some();
+        if !has_expired
+            && selection.has_typed(&self.input)
+            && let Some(draft) = &mut selection.draft
+        {
             draft.append(self.input.text());
         }
         self.deselect();

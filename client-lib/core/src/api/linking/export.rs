@@ -18,7 +18,7 @@ use crate::conversation::sync::Held;
 use crate::encryption::Secret;
 use crate::error::Error;
 use crate::messages::timeline::UnavailableRange;
-use crate::storage::lost::Kept;
+use crate::storage::lost::{Kept, Lost};
 
 /// The seqs of a chunk, apart from unavailable ones. Its events have at most 8 MiB.
 pub(super) const CHUNK_EVENTS: u32 = 256;
@@ -39,7 +39,7 @@ async fn lost_chunks<S: Shell>(api: &Api<S>, tally: &mut Tally) -> Result<Vec<Ch
     let all: Vec<_> = api.0.look(|core| encrypted(core).map(|conv| (conv.row.id, kept(conv))).collect());
     for (id, kept) in all {
         let messages = lasting::lost(api, id).await?;
-        tally.has_disappearing |= messages.len() < api.0.look(|core| core.lost(id).count());
+        tally.has_disappearing |= messages.len() < api.0.look(|core| core.lost(id).map_or(0, Lost::count));
         for some in messages.chunks(CHUNK_EVENTS as usize) {
             chunks.push(Chunk::of_lost(id, Kept { messages: some.to_vec(), ..kept.clone() }));
         }
@@ -113,7 +113,9 @@ impl<S: Shell> Api<S> {
         });
         let (mut done, total) = (0, queue.iter().map(|(_, held, _)| held.cursor.0 - held.floor.0).sum());
         let (mut sealer, mut index) = (Sealer::new(Secret(key), limits::ARCHIVE_PARTS), 0);
-        let mut summary = HistorySummary { is_complete: true, ..HistorySummary::default() };
+        let has_shelved =
+            |core: &Client| encrypted(core).filter_map(|conv| core.lost(conv.row.id)).any(Lost::has_shelved);
+        let mut summary = HistorySummary { is_complete: !self.0.look(has_shelved), ..HistorySummary::default() };
         let mut counted = None;
         for chunk in lost_chunks(self, &mut tally).await? {
             if !self.with_mls(|mls| Ok(sealer.add(mls, &chunk)?))? {

@@ -10,7 +10,7 @@ use crate::archive::{Chunk, LinkingCommand, is_readable, retention};
 use crate::client::{Answer, Command};
 use crate::error::Error;
 use crate::event_facts::{has_timer, is_disappearing};
-use crate::storage::lost::LostMessage;
+use crate::storage::lost::{Lost, LostMessage};
 
 /// Reads up to `limit` stored events, whatever the clock says.
 pub(super) async fn events_after<S: Shell>(
@@ -66,7 +66,8 @@ pub(super) async fn drop_disappearing<S: Shell>(api: &Api<S>, chunk: &mut Chunk)
 
 /// Returns the lost messages that do not disappear, newest first.
 pub(super) async fn lost<S: Shell>(api: &Api<S>, id: ConversationId) -> Result<Vec<LostMessage>, Error> {
-    let mut all: Vec<LostMessage> = api.0.look(|core| core.lost(id).cloned().collect());
+    let mut all: Vec<LostMessage> =
+        api.0.look(|core| core.lost(id).into_iter().flat_map(Lost::newest).cloned().collect());
     infer_retention(api, id, all.iter_mut().map(|one| &mut one.event).collect());
     let mut lasting = Vec::new();
     for one in all {

@@ -9,7 +9,7 @@ use super::Conversations;
 use super::exchange::{FetchTicket, Fetched, FetchedPage, RequestTicket, refusal_by_policy};
 use super::features::pages::LoadedMessage;
 use super::features::{erasures, healing, last_messages, shortcut};
-use super::table::{Changed, deleted, handles, view, witness};
+use super::table::{Changed, deleted, expiring, handles, view, witness};
 use crate::client::io::{Io, Read, ReadTicket, Waiting};
 use crate::client::{Answer, CallId, Rows};
 use crate::error::Error;
@@ -156,10 +156,14 @@ impl Conversations {
             witness::read(&mut self.base.table, read.conversation, rows);
         }
         match read.ticket {
-            ReadTicket::Rows(call) => {
+            ReadTicket::Rows(call) | ReadTicket::Archived(call) => {
                 let answer = rows.and_then(|rows| match rows {
                     Rows::Events(rows) => {
-                        view::stored_events(&self.base.table, read.conversation, rows).map(Answer::Events)
+                        let mut events = view::stored_events(&self.base.table, read.conversation, rows)?;
+                        if read.ticket == ReadTicket::Rows(call) {
+                            events = expiring::without_hidden(&self.base.table, io, read.conversation, events);
+                        }
+                        Ok(Answer::Events(events))
                     }
                     Rows::Unavailable(ranges) => Ok(Answer::Log(Vec::new(), ranges)),
                 });
@@ -170,6 +174,7 @@ impl Conversations {
                     self.message_loaded(io, call, message);
                 }
             }
+            ReadTicket::EarlierMessage => self.earlier_messages.read(io, &mut self.base, rows),
             ReadTicket::Comparison => self.healing.read(io, &mut self.base, rows),
             ReadTicket::LastMessage => last_messages::read(io, &mut self.base, read.conversation, rows),
             ReadTicket::Edit => erasures::edit_read(io, read.conversation, rows),

@@ -57,6 +57,8 @@ pub(super) struct Conversations {
     pub(super) files: features::files::Files,
     pub(super) encryption: features::encryption::Encryption,
     pub(super) linking: features::linking::Linking,
+    pub(super) expiry: features::expiry::Expiry,
+    earlier_messages: features::earlier_messages::EarlierMessages,
     healing: features::healing::Healing,
     calls: features::calls::Calls,
     resolving: features::resolving::Resolving,
@@ -83,7 +85,7 @@ impl Conversations {
     }
 
     /// Returns the features that react to changes, and what they work with.
-    fn features(&mut self) -> (&mut Base, [&mut dyn Feature; 18]) {
+    fn features(&mut self) -> (&mut Base, [&mut dyn Feature; 20]) {
         (
             &mut self.base,
             [
@@ -91,6 +93,8 @@ impl Conversations {
                 &mut self.pages,
                 &mut self.watches,
                 &mut self.files,
+                &mut self.expiry,
+                &mut self.earlier_messages,
                 &mut self.encryption,
                 &mut self.linking,
                 &mut self.healing,
@@ -128,6 +132,7 @@ impl Conversations {
 
     pub(super) fn is_up_to_date(&self) -> bool {
         self.counting.is_done_once()
+            && self.earlier_messages.is_done_once()
             && self.erasures.is_done_once()
             && self.last_messages.is_done_once()
             && self.base.exchange.doubts.is_empty()

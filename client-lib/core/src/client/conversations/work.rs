@@ -4,7 +4,6 @@ use rove_protocol::message::LineDetails;
 
 use super::Conversations;
 use super::exchange::RequestTicket;
-use super::features::expiry;
 use super::table::{Concern, Conversation};
 use crate::client::io::{Io, Session};
 use crate::client::{Answer, CallId};
@@ -17,7 +16,7 @@ impl Conversations {
         self.base.exchange.advance_inbox(io);
         self.base.exchange.subscriptions.repeat_marks(io, &mut self.base.table);
         self.replacements.advance(io, &mut self.base);
-        expiry::advance(io, &mut self.base, &mut self.feeds);
+        self.expiry.advance(io, &mut self.base, &mut self.feeds);
         self.react(io);
         while let Some(line) = self.healing.advance(io, &mut self.base) {
             let details = LineDetails::of(&line.extensions);
@@ -42,6 +41,7 @@ impl Conversations {
         self.deliveries.advance(io, &mut self.base, !self.settling.is_empty());
         self.erasures.advance(io, &mut self.base);
         self.last_messages.advance(io, &mut self.base);
+        self.earlier_messages.advance(io, &mut self.base);
         self.watches.advance(io, &mut self.base, &mut self.pages);
         self.pages.advance(io, &mut self.base, &mut self.feeds);
         self.posts.advance(io, &self.pages);

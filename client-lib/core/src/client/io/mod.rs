@@ -16,6 +16,7 @@ use rove_protocol::message::{DeviceTimes, Message, Policy};
 
 use super::trace::Trace;
 use super::{Action, Answer, CallId, ConnectionId, Note, Now, StreamId, TraceEntry, TraceEvent};
+use crate::clock::Clock;
 use crate::error::Error;
 use crate::requests::patience::Patience;
 use crate::storage::data::LoadedData;
@@ -48,6 +49,7 @@ pub(super) const DEVICE_CHECK: CallId = CallId(u64::MAX - 16);
 #[derive(Debug)]
 pub(super) struct Io {
     now: Now,
+    pub(super) clock: Clock,
     random: ChaCha12Rng,
     wake_ms: u64,
     last_id: u64,
@@ -75,6 +77,7 @@ impl Io {
             decisions: Decisions::default(),
             now: Now { clock_ms: 0, wall_ms: 0, random: [0; 32] },
             random: ChaCha12Rng::from_seed([0; 32]),
+            clock: Clock::default(),
             wake_ms: u64::MAX,
             last_id: 0,
             outputs: Vec::new(),
@@ -93,6 +96,7 @@ impl Io {
     /// Sets the time of an event, and returns that of the event before.
     pub(super) fn set_now(&mut self, now: Now) -> Now {
         self.random = ChaCha12Rng::from_seed(now.random);
+        self.clock.tick(now.clock_ms, now.wall_ms);
         std::mem::replace(&mut self.now, now)
     }
 

@@ -8,8 +8,12 @@ use crate::client::{Action, Answer, CallId, Query};
 /// Who has asked the store. The rows come back with this ticket.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum ReadTicket {
-    /// A command that wants the rows as they are.
+    /// A command that wants rows.
     Rows(CallId),
+    /// Like `Rows`, with the texts that a doubtful clock hides.
+    Archived(CallId),
+    /// The list, whose last message has expired.
+    EarlierMessage,
     /// A command that wants items.
     Lines(CallId),
     /// The comparison of a conversation with the server.
@@ -26,7 +30,8 @@ impl ReadTicket {
     /// Returns the id under which the shell knows the read. No command has the highest ids.
     fn id(self) -> CallId {
         match self {
-            Self::Rows(call) | Self::Lines(call) => call,
+            Self::Rows(call) | Self::Archived(call) | Self::Lines(call) => call,
+            Self::EarlierMessage => CallId(u64::MAX - 15),
             Self::Comparison => CallId(u64::MAX - 3),
             Self::Target => CallId(u64::MAX - 4),
             Self::LastMessage => CallId(u64::MAX - 5),

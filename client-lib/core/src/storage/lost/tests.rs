@@ -122,3 +122,29 @@ fn an_edit_with_unverified_keys_marks_its_lost_message() {
     let item = lost.newest().next().unwrap().item(AccountId(1));
     assert_eq!(lost.protection(&item), Some(Protection::Unverified));
 }
+
+#[test]
+fn messages_above_the_limit_keep_their_rows_and_still_expire() {
+    let id = ConversationId::default();
+    let mut lost = Lost::default();
+    for seq in 1..=10 {
+        let mut message = timeline::tests::event(seq, AccountId(2), EventKind::Message, 0, &"x".repeat(1_000));
+        message.time_ms = 0;
+        message.extensions = message.extensions.with_expiry(Some(seq));
+        lost.load(LostMessage::new(message, Seq(0), 0, String::new()));
+    }
+    let mut all = BTreeMap::from([(id, lost)]);
+    assert_eq!(shelve(&mut all, 3_500), []);
+    let lost = all.get_mut(&id).unwrap();
+    assert_eq!(lost.newest().map(|one| one.event.seq.0).collect::<Vec<_>>(), [10, 9, 8]);
+    for (hidden_ms, count, listed) in [(9_000, 1, 1), (0, 10, 3)] {
+        assert!(lost.hide_until(hidden_ms));
+        assert_eq!((lost.shown_count(), lost.shown().count()), (count, listed));
+    }
+    lost.expire_until(2_000);
+    assert_eq!((lost.take_rows(id).len(), lost.count()), (2, 8));
+    lost.remove(None);
+    assert_eq!((lost.take_rows(id).len(), lost.count(), lost.authors().count()), (3, 5, 1));
+    lost.erase_author(AccountId(2));
+    assert_eq!((lost.take_rows(id).len(), lost.next_expiry_ms()), (5, u64::MAX));
+}

@@ -93,8 +93,8 @@ impl Exchange {
         self.session.as_ref().map_or_else(Limits::default, |session| session.limits.clone())
     }
 
-    /// Returns the time for expiries, in milliseconds of the Unix epoch. A session uses the
-    /// server's clock: a device whose clock is ahead would erase messages as they arrive.
+    /// Returns the server's time in a session, and else the device's, in milliseconds of the Unix
+    /// epoch. Either may be wrong, so expiries follow the [clock](crate::clock).
     pub(crate) fn time_ms(&self, io: &Io) -> u64 {
         self.session.as_ref().filter(|session| session.server_time_ms > 0).map_or(io.wall_ms(), |session| {
             session.server_time_ms.saturating_add(io.now_ms().saturating_sub(session.welcomed_at_ms))
@@ -102,10 +102,13 @@ impl Exchange {
     }
 
     /// Moves the session's clock forwards, if both an event and the device's clock are ahead of it.
-    pub(crate) fn correct_time(&mut self, io: &Io, event_ms: u64) {
+    pub(crate) fn correct_time(&mut self, io: &mut Io, event_ms: u64) {
         let behind_ms = event_ms.min(io.wall_ms()).saturating_sub(self.time_ms(io));
-        if let Some(session) = &mut self.session {
+        if behind_ms > 0
+            && let Some(session) = &mut self.session
+        {
             session.server_time_ms = session.server_time_ms.saturating_add(behind_ms);
+            io.clock.set_server(self.time_ms(io));
         }
     }
 
@@ -118,6 +121,7 @@ impl Exchange {
             }
             LinkEvent::Welcomed(ref session) => {
                 self.session = Some(session.clone());
+                io.clock.set_server(self.time_ms(io));
                 self.inbox.welcomed(io);
                 self.subscriptions.welcomed();
             }
@@ -127,6 +131,7 @@ impl Exchange {
                 for conv in self.subscriptions.ids().filter_map(|id| table.get(id)) {
                     self.inbox.know_row(conv);
                 }
+                io.clock.end_session();
                 self.inbox.session_over();
                 self.subscriptions.session_over(table);
                 self.requests.session_over();

@@ -1,6 +1,6 @@
 //! The lists that an app shows. The app receives them as changes.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use rove_protocol::ids::{AccountId, ConversationId, Seq};
 use rove_protocol::message::{Event, Signal};
@@ -50,6 +50,8 @@ pub(crate) struct Feeds {
     people: BTreeMap<FeedId, People>,
     signals: Vec<(FeedId, ConversationId, VecDeque<Signal>)>,
     totals: Vec<(FeedId, Total)>,
+    /// The timelines that lack messages which a wrong clock has hidden.
+    incomplete: BTreeSet<FeedId>,
 }
 
 #[derive(Debug)]
@@ -153,6 +155,7 @@ impl Feeds {
     pub(crate) fn close(&mut self, feed: FeedId) {
         self.lists.remove(&feed);
         self.timelines.remove(&feed);
+        self.incomplete.remove(&feed);
         self.people.remove(&feed);
         self.signals.retain(|(of, ..)| *of != feed);
         self.totals.retain(|(of, _)| *of != feed);
@@ -327,6 +330,13 @@ impl Feeds {
         self.timelines.iter().filter(|(_, (of, _))| *of == id).map(|(feed, _)| *feed).collect()
     }
 
+    /// Empties a timeline that has to be loaded again, and returns it.
+    pub(crate) fn restart_incomplete(&mut self) -> Option<FeedId> {
+        let feed = self.incomplete.pop_first()?;
+        self.timelines.get_mut(&feed)?.1.restart();
+        Some(feed)
+    }
+
     /// Removes expired messages. Returns when the next one expires, or `u64::MAX`.
     pub(crate) fn expire(&mut self, io: &mut Io, base: &mut Base, now_ms: u64) -> u64 {
         let mut next_ms = u64::MAX;
@@ -339,7 +349,7 @@ impl Feeds {
             // Older servers count expired messages, which leave no item that the app could mark.
             let (row, held) = (&conv.row, conv.row.held);
             let is_counted = row.server_count.unheld > Some(0) && held.is_up_to_date() && row.read < held.cursor;
-            if is_counted && timeline.ends_by(row.read) {
+            if is_counted && now_ms <= io.clock.confirmed_ms() && timeline.ends_by(row.read) {
                 base.table.mark_read(io, *id, held.cursor);
             }
         }
@@ -366,6 +376,7 @@ impl Feature for Feeds {
             Changed::Event(event) if self.shows_authors(id) || event.extensions.has(PostExtension::Data) => {
                 base.table.profiles_mut().request_names(io, event);
             }
+            Changed::Revealed(_) => self.incomplete.extend(self.timelines(id)),
             Changed::Queued if self.shows_authors(id) => {
                 let me = base.table.me().account;
                 base.table.profiles_mut().request_name(io, me);

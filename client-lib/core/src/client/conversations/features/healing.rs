@@ -253,7 +253,8 @@ fn heal(io: &mut Io, base: &mut Base, id: ConversationId, difference: &Differenc
 }
 
 fn keep_lost_posts(io: &mut Io, base: &mut Base, id: ConversationId, common: Seq, difference: &Difference) {
-    let (now_ms, mut effects) = (base.exchange.time_ms(io), Effects::default());
+    let now_ms = io.clock.confirmed_ms();
+    let mut effects = Effects::default();
     for message in difference.own_messages().filter(|message| !has_expired(message, now_ms)) {
         let ids = (base.table.next_local(), PostTag(io.random_bytes()));
         base.table.edit(id).outbox.keep_lost(ids, message, &mut effects);

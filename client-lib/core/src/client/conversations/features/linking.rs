@@ -6,7 +6,7 @@ use rove_protocol::ids::{ConversationId, Seq};
 
 use super::Feature;
 use super::feeds::Feeds;
-use super::pages::Pages;
+use super::pages::{Pages, RELOADED_ITEMS};
 use crate::archive::{HistoryProgress, LinkingCommand};
 use crate::client::conversations::base::Base;
 use crate::client::conversations::table::Changed;
@@ -15,9 +15,6 @@ use crate::client::{Answer, CallId, Query};
 use crate::encryption::EncryptionStatus;
 use crate::feed::timeline::End;
 use crate::messages::erasure::Erasure;
-
-/// The items that an open timeline has after an import: several screens.
-const RELOADED_ITEMS: usize = 200;
 
 #[derive(Debug, Default)]
 pub(crate) struct Linking {
@@ -73,7 +70,9 @@ impl Linking {
                 base.exchange.subscriptions.wake(io, id);
                 io.done(call, Ok(Answer::Done));
             }
-            LinkingCommand::Events(id, after, limit) => io.read(ReadTicket::Rows(call), id, Query::After(after, limit)),
+            LinkingCommand::Events(id, after, limit) => {
+                io.read(ReadTicket::Archived(call), id, Query::After(after, limit));
+            }
             LinkingCommand::Ranges(id, from, to) => io.read(ReadTicket::Rows(call), id, Query::Unavailable(from, to)),
             LinkingCommand::Fetch(id, last, limit) => pages.fetch_page(io, base, call, id, last, limit),
             LinkingCommand::Write(merged) => {

@@ -26,12 +26,13 @@
 //! | `shortcut` | events that went to the old address of the session |
 //! | `erasures` | texts that were erased without an event for this device |
 //! | `replacements` | old texts that stay on the screen until their edits arrive |
-//! | `expiry` | disappearing messages |
+//! | `expiry`, `earlier_messages` | disappearing messages; the last message of a list after them |
 //! | `typing` | who is typing |
 
 pub(crate) mod calls;
 pub(crate) mod counting;
 pub(crate) mod deliveries;
+pub(crate) mod earlier_messages;
 pub(crate) mod encryption;
 pub(crate) mod erasures;
 pub(crate) mod expiry;

@@ -147,7 +147,7 @@ impl Watches {
         if self.entries.is_empty() || base.exchange.closed().is_some() {
             return;
         }
-        let time_ms = base.exchange.time_ms(io);
+        let time_ms = io.clock.hidden_ms();
         for entry in &mut self.entries {
             match entry.watch.expires_ms {
                 Some(expires_ms) if expires_ms <= time_ms => entry.show(&mut base.table, None),
@@ -234,6 +234,7 @@ impl Feature for Watches {
                 (ItemId::Event(seq), Changed::Event(event)) if event.refers_to == seq => {
                     entry.is_deleted |= Erasure::of(event).is_some_and(|erasure| erasure.removes(seq));
                 }
+                (ItemId::Event(seq), Changed::Revealed(revealed)) if *revealed == seq => entry.due_ms = Some(0),
                 (ItemId::Event(seq), Changed::Erased(erasure)) => entry.is_deleted |= erasure.removes(seq),
                 (ItemId::Post(_) | ItemId::Queued(_), Changed::Outbox(_) | Changed::Queued) => entry.due_ms = Some(0),
                 _ => {}

@@ -15,6 +15,10 @@ pub(crate) enum Changed {
     Event(Event),
     /// The log has seqs whose events the account may not see.
     Unavailable(UnavailableRange),
+    /// A stored message was hidden or erased at its time.
+    Expired,
+    /// This message is back, because the clock that has hidden it was wrong.
+    Revealed(Seq),
     /// Texts were erased without an event.
     Erased(Erasure),
     /// The store has lost a text for an edit that is on its way. [`Changed::Erased`] follows.

@@ -17,6 +17,7 @@ use crate::conversation::consent::Standing;
 use crate::conversation::preference::Flag;
 use crate::encryption::is_meant_for;
 use crate::event_facts::{set_shown_edit, shown_edit};
+use crate::messages::drafts::SavedDraft;
 use crate::messages::erasure::Erasure;
 use crate::messages::receipts::Receipts;
 use crate::messages::timeline::{self, LocalId, is_line};
@@ -54,6 +55,10 @@ pub(crate) struct Transit {
     pub(crate) pulls: bool,
     /// The last fence that the server has sent.
     pub(crate) fence: u64,
+    /// The stored events that have expired only by a doubtful clock.
+    pub(crate) hidden: BTreeSet<Seq>,
+    /// The event that the list shows while the last one is hidden.
+    pub(crate) earlier_last: Option<Box<Event>>,
     /// The cursor in the store.
     pub(crate) stored: Seq,
     /// The last seq that `MarkDelivered` has named in this session.
@@ -142,7 +147,39 @@ impl Conversation {
 
     /// Returns the event that the list shows.
     pub(crate) fn shown_last(&self) -> Option<&Event> {
-        self.outdated_last().or(self.last.as_ref())
+        let last = self.outdated_last().or(self.last.as_ref());
+        last.filter(|last| !self.hides(last.seq)).or(self.transit.earlier_last.as_deref())
+    }
+
+    /// Returns whether a message has expired only by a doubtful clock.
+    pub(crate) fn hides(&self, seq: Seq) -> bool {
+        self.transit.hidden.contains(&seq)
+    }
+
+    /// Returns the drafts that are not empty, without the edits of hidden messages.
+    pub(crate) fn shown_drafts(&self) -> Vec<SavedDraft> {
+        let mut drafts = self.row.drafts.clone();
+        drafts.drop_edits(&|seq| self.hides(seq));
+        drafts.all(&self.row.draft)
+    }
+
+    fn hidden_unread(&self) -> impl Iterator<Item = Seq> {
+        self.transit.hidden.range(self.row.read.next()..).copied().filter(|seq| self.unread.has(*seq))
+    }
+
+    /// Returns how far the user can have read up to `seq`. Hidden messages stay unread, unless the
+    /// user has read a later one.
+    pub(super) fn seen_until(&self, seq: Seq) -> Seq {
+        let mut hidden = self.hidden_unread().take_while(|hidden| *hidden <= seq);
+        let Some(first) = hidden.next() else { return seq };
+        let later = self.unread.count(first) - self.unread.count(seq);
+        if later > hidden.count() as u64 { seq } else { Seq(first.0 - 1) }
+    }
+
+    /// Returns whether the last event is an unread message that only the server counts.
+    pub(super) fn is_last_unheld(&self, me: AccountId) -> bool {
+        let is_unheld = |last: &Event| last.seq > self.row.read.max(self.row.held.cursor) && unread::counts(last, me);
+        self.row.server_count.unheld > Some(0) && self.last.as_ref().is_some_and(is_unheld)
     }
 
     /// Returns false if the account has left, or blocks the other one.
@@ -209,7 +246,10 @@ impl Conversation {
         // does not count as a message, it must not be counted among the missing ones.
         let is_none = |event: &Event| event.seq > read.max(cursor) && !unread::counts(event, me);
         let surplus = u64::from(self.last.as_ref().is_some_and(is_none));
-        self.row.server_count.count(self.unread.count(read), self.row.held.missing_after(read).saturating_sub(surplus))
+        let missing = self.row.held.missing_after(read).saturating_sub(surplus);
+        let hides_unheld = self.last.as_ref().is_some_and(|last| self.hides(last.seq)) && self.is_last_unheld(me);
+        let hidden = self.hidden_unread().count() as u64 + u64::from(hides_unheld);
+        self.row.server_count.count(self.unread.count(read), missing).saturating_sub(hidden)
     }
 
     pub(crate) fn has_unsent(&self) -> bool {

@@ -7,7 +7,7 @@ use rove_protocol::registry::ContentType;
 
 use super::changed::Changed;
 use super::lost;
-use super::{Table, erasing, timer, witness};
+use super::{Table, erasing, expiring, timer, witness};
 use crate::archive::{Merged, retention};
 use crate::client::ConnectionId;
 use crate::client::io::Io;
@@ -50,6 +50,7 @@ impl Table {
             Arrival::Append => {}
         }
         self.stats.events += 1;
+        io.clock.redate(&mut event);
         if IS_BUILT {
             retention::opened(&mut conv.row, &mut event);
         }
@@ -136,7 +137,8 @@ impl Table {
 
     /// Takes an event for the list: the head of an inbox entry, or its last message. It does not
     /// follow the cursor.
-    pub(crate) fn take_last(&mut self, io: &mut Io, id: ConversationId, event: Event) {
+    pub(crate) fn take_last(&mut self, io: &mut Io, id: ConversationId, mut event: Event) {
+        io.clock.redate(&mut event);
         let (event, opens) = (witness::without_keys(self, id, event), self.opens(id));
         let Some(conv) = self.all.edit_known(id) else { return };
         let (held, is_erased) = (conv.row.held, event.content_type == ContentType::Erased);
@@ -150,7 +152,7 @@ impl Table {
                 conv.newer(&event, self.me.account, &self.blocked, true);
             }
             self.erase_author(io, id, &event);
-            self.schedule_expiry(io, id, &event);
+            expiring::schedule(self, io, id, &event);
             self.all.edit(id).last = Some(event);
         } else if is_erased && !held.is_up_to_date() && conv.last.as_ref().is_some_and(|last| last.seq == event.seq) {
             // The device has the message, but not its deletion.
@@ -174,7 +176,7 @@ impl Table {
         }
         for run in merged.events.chunk_by(|event, next| event.seq.next() == next.seq) {
             let (from, to) = (run[0].seq, run[run.len() - 1].seq);
-            self.expiring.retain(|(_, of, seq)| *of != conversation || !(from..=to).contains(seq));
+            expiring::cancel(self, conversation, from..=to);
             io.write(Change::Remove { conversation, from, to });
         }
         for range in &merged.unavailable {
@@ -229,7 +231,7 @@ impl Table {
     fn store_event(&mut self, io: &mut Io, conversation: ConversationId, event: &Event) -> Bytes {
         let (encoded, refers_to) = (Bytes::from(event.encode_body()), timeline::target(event));
         io.write(Change::Event { conversation, seq: event.seq, refers_to, encoded: encoded.clone() });
-        self.schedule_expiry(io, conversation, event);
+        expiring::schedule(self, io, conversation, event);
         lost::change(self, io, conversation, |lost| lost.event(event));
         witness::shown(self, conversation, event);
         encoded
@@ -241,38 +243,6 @@ impl Table {
             io.write(Change::Erase { conversation: id, erasure: Erasure::Author(event.author) });
             self.profiles.store_name(io, AccountInfo::deleted(event.author));
         }
-    }
-
-    /// Schedules the erasure of a message or an edit that is being stored, if it has an expiry.
-    fn schedule_expiry(&mut self, io: &mut Io, conversation: ConversationId, event: &Event) {
-        if let Some(at_ms) = event.expires_ms() {
-            self.expiring.insert((at_ms, conversation, event.seq));
-            io.write(Change::Expires { conversation, seq: event.seq, at_ms });
-        }
-    }
-
-    /// Erases the stored messages that have expired. Returns when the next one does, or `u64::MAX`.
-    pub(crate) fn expire_until(&mut self, io: &mut Io, now_ms: u64) -> u64 {
-        while let Some((_, id, seq)) = self.expiring.first().copied().filter(|(at_ms, ..)| *at_ms <= now_ms) {
-            self.expiring.pop_first();
-            self.expire(io, id, seq);
-        }
-        self.expiring.first().map_or(u64::MAX, |(at_ms, ..)| *at_ms).min(lost::expire_until(self, io, now_ms))
-    }
-
-    fn expire(&mut self, io: &mut Io, conversation: ConversationId, seq: Seq) {
-        let conv = self.all.edit(conversation);
-        if conv.last.take_if(|last| last.seq == seq).is_some() {
-            conv.row.last_event = Bytes::new();
-        }
-        let threads = conv.row.server_count.threads.clone();
-        conv.unread.remove(seq);
-        conv.row.server_count.expired(seq);
-        self.threads_changed(conversation, &threads);
-        io.write(Change::Erase { conversation, erasure: Erasure::Deleted(seq) });
-        io.write(Change::Expired { conversation, seq });
-        lost::change(self, io, conversation, |lost| lost.erase(seq));
-        self.store_row(io, conversation);
     }
 
     /// Deletes all events, because the server has another log. Queued posts and the draft stay.
@@ -288,7 +258,7 @@ impl Table {
         (conv.unread, conv.listed) = (Unread::default(), Seq(0));
         conv.receipts.clear();
         conv.transit.erased_below.clear();
-        self.expiring.retain(|(_, of, _)| *of != id);
+        expiring::cancel(self, id, Seq(0)..=Seq(u64::MAX));
         self.own_messages.forget(id, Seq(0));
         witness::truncated(self, id, Seq(0));
         timer::truncated(self, id, Seq(0));
@@ -313,7 +283,7 @@ impl Table {
         conv.unread.truncate(last);
         conv.receipts.clear();
         conv.transit.erased_below.clear();
-        self.expiring.retain(|(_, of, seq)| *of != id || *seq <= last);
+        expiring::cancel(self, id, last.next()..=Seq(u64::MAX));
         self.own_messages.forget(id, last);
         witness::truncated(self, id, last);
         timer::truncated(self, id, last);

@@ -8,7 +8,7 @@ use super::{Conversation, Table, view};
 use crate::client::io::Io;
 use crate::encryption::IS_BUILT;
 use crate::messages::timeline::TimelineItem;
-use crate::storage::lost::{Kept, Lost, LostCommand, LostMessage, of_row};
+use crate::storage::lost::{Kept, Lost, LostCommand, LostMessage, MEMORY_BYTES, of_row, shelve};
 use crate::storage::store::Change;
 
 /// Takes the lost messages among the rows of the keys.
@@ -82,21 +82,33 @@ fn add_absent(table: &mut Table, io: &mut Io, id: ConversationId, kept: &Kept) {
     table.store_row(io, id);
 }
 
-/// Removes the messages that have expired, and those of erased accounts. Returns when the next one
-/// expires, or `u64::MAX`.
-pub(crate) fn expire_until(table: &mut Table, io: &mut Io, now_ms: u64) -> u64 {
-    let (mut next_ms, mut changed) = (u64::MAX, Vec::new());
-    for (id, lost) in table.lost.iter_mut().filter(|_| IS_BUILT) {
+/// Hides and removes the messages that have expired, and removes those of erased accounts. Returns
+/// the next expiry of any message, and that of a shown one; `u64::MAX` for none.
+pub(super) fn advance(table: &mut Table, io: &mut Io) -> [u64; 2] {
+    let mut next_ms = [u64::MAX; 2];
+    if !IS_BUILT {
+        return next_ms;
+    }
+    let mut changed = Vec::new();
+    for (id, lost) in &mut table.lost {
         let before = lost.count();
-        lost.expire_until(now_ms);
+        lost.expire_until(io.clock.confirmed_ms());
         for author in lost.authors().filter(|author| table.profiles.is_deleted(*author)).collect::<Vec<_>>() {
             lost.erase_author(author);
         }
-        next_ms = next_ms.min(lost.next_expiry_ms());
-        changed.extend((lost.count() < before).then_some(*id));
+        if lost.hide_until(io.clock.hidden_ms()) || lost.count() < before {
+            changed.push(*id);
+        }
+        next_ms = [next_ms[0].min(lost.next_expiry_ms()), next_ms[1].min(lost.next_hiding_ms())];
     }
-    for id in changed.into_iter().filter(|_| IS_BUILT) {
+    for id in changed {
         write(table, io, id);
+        table.show_again(id);
+        table.show_list_again();
+    }
+    let rows = shelve(&mut table.lost, MEMORY_BYTES);
+    if !rows.is_empty() {
+        io.write(Change::Keys { rows, is_durable: true });
     }
     next_ms
 }

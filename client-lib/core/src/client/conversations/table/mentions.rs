@@ -20,6 +20,7 @@ pub(crate) fn unread_mentions(table: &Table, conv: &Conversation) -> Vec<UnreadM
     let mentions = count.mentions.iter().map(|&(seq, author)| UnreadMention { seq, thread: Seq(0), author });
     let mut all: Vec<UnreadMention> = count.threads.iter().cloned().chain(mentions).collect();
     all.retain(|one| !table.hides(conv.row.id, one.author) && !table.profiles.is_deleted(one.author));
+    all.retain(|one| !conv.hides(one.seq));
     small::sort_short(&mut all, |one| one.seq);
     all
 }

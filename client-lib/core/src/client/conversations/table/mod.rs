@@ -11,6 +11,7 @@
 //! | `rows` | how inbox entries and answers change a row |
 //! | `log` | how events enter and leave the device's range |
 //! | `erasing` | how texts leave the store and the list |
+//! | `expiring` | the messages that are hidden or erased at their time |
 //! | `deleted` | how a deleted group leaves the device |
 //! | `lost` | the encrypted messages that the server has lost |
 //! | `outboxes` | queued posts, and the commands that wait for them |
@@ -28,6 +29,7 @@ mod concern;
 mod conversation;
 pub(crate) mod deleted;
 pub(crate) mod erasing;
+pub(crate) mod expiring;
 pub(crate) mod handles;
 mod log;
 pub(crate) mod lost;
@@ -96,6 +98,8 @@ pub(crate) struct Table {
     /// The accounts whose direct conversations have [`Standing::Blocked`].
     blocked: BTreeSet<AccountId>,
     expiring: Expiring,
+    /// The messages that have expired only by a doubtful clock.
+    hidden: Expiring,
     lost: BTreeMap<ConversationId, Lost>,
     own_messages: OwnMessages,
     /// The sent bytes of the posts that wait for their files.
@@ -127,6 +131,9 @@ impl Table {
             }
             if JournalProgress::of(&row).is_behind() {
                 new.record(row.id, Changed::Journal);
+            }
+            if row.record.seeks_last {
+                new.record(row.id, Changed::Expired);
             }
             if let Standing::Blocked(account) = row.standing {
                 new.blocked.insert(account);

@@ -1,10 +1,10 @@
 //! The queued posts of the conversations, and the commands that wait for their outcome.
 
 use rove_protocol::ids::{ConversationId, PostTag, Seq, WriterId};
-use rove_protocol::registry::ErrorCode;
+use rove_protocol::registry::{ErrorCode, EventKind};
 
 use super::changed::Changed;
-use super::{Concern, Table};
+use super::{Concern, Table, expiring, timer};
 use crate::client::io::{Io, Waiting};
 use crate::client::{Action, Answer, CallId, Note};
 use crate::error::{Error, describe_wait};
@@ -110,8 +110,10 @@ impl Table {
         call: CallId,
         id: ConversationId,
         tag: PostTag,
-        draft: Draft,
+        mut draft: Draft,
     ) -> Result<LocalId, Error> {
+        let at_ms = if draft.kind == EventKind::Edit { expiring::time_of(self, id, draft.refers_to) } else { None };
+        draft.set_lifetime(at_ms, self.get(id).and_then(timer::seconds));
         let (local, mut effects) = (LocalId(self.last_local + 1), Effects::default());
         let conv = self.all.untracked(id);
         if conv.is_dropped() {

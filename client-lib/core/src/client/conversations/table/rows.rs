@@ -195,9 +195,9 @@ impl Table {
 
     /// Moves the read position forwards. The user cannot have read events that the device lacks.
     pub(crate) fn mark_read(&mut self, io: &mut Io, id: ConversationId, seq: Seq) {
-        let row = &self.get_or_add(id).row;
-        let read = seq.min(row.held.cursor);
-        if read > row.read {
+        let conv = self.get_or_add(id);
+        let read = conv.seen_until(seq.min(conv.row.held.cursor));
+        if read > conv.row.read {
             self.edit(id).row.read = read;
             self.store_row(io, id);
             self.record(id, Changed::Sendable);

@@ -39,6 +39,9 @@ use loaded::{Arrived, FeedPage, More, Wanted};
 use older::{Ended, Older, Scroll};
 use reads::{Lines, Reads};
 
+/// The items of an open timeline that is loaded again: several screens.
+pub(super) const RELOADED_ITEMS: usize = 200;
+
 #[derive(Debug, Default)]
 pub(crate) struct Pages {
     reads: Reads,
@@ -214,7 +217,7 @@ impl Pages {
         let Some((_, timeline)) = feeds.timeline(feed) else {
             return io.done(call, Ok(Answer::End(true)));
         };
-        let items = cut(&mut page, wanted, base.exchange.time_ms(io));
+        let items = cut(&mut page, wanted, io.clock.hidden_ms());
         if thread.is_some() {
             timeline.cut_thread(&mut page, wanted.end, wanted.items);
         }
@@ -238,11 +241,11 @@ impl Pages {
     }
 
     pub(crate) fn advance(&mut self, io: &mut Io, base: &mut Base, feeds: &mut Feeds) {
-        if !self.older.has(FILL)
-            && !self.is_loading(io, FILL)
-            && let Some((feed, wanted)) = self.fills.next(base, feeds)
-        {
-            self.load(io, base, feeds, FILL, feed, wanted);
+        if !self.older.has(FILL) && !self.is_loading(io, FILL) {
+            let again = feeds.restart_incomplete().map(|feed| (feed, Wanted::new(End::Older, RELOADED_ITEMS)));
+            if let Some((feed, wanted)) = again.or_else(|| self.fills.next(base, feeds)) {
+                self.load(io, base, feeds, FILL, feed, wanted);
+            }
         }
         while let Some(ended) = self.older.advance(io, base) {
             self.scrolled(io, base, feeds, ended);

@@ -256,7 +256,7 @@ impl Reads {
             }
             Err(error) => Err(error),
         };
-        let now_ms = base.exchange.time_ms(io);
+        let now_ms = io.clock.hidden_ms();
         let query = match (events, read.query) {
             (Ok(events), Query::Referring(..)) => lines.referring(events, now_ms),
             (Ok(events), _) => lines.take(events, now_ms),
