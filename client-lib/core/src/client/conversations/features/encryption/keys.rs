@@ -194,16 +194,16 @@ impl Encryption {
             }
             Step::Asking(_) | Step::Storing(..) | Step::Putting(_) => {}
         }
-        self.forget_packages(base);
+        self.forget_packages(io, base);
     }
 
     /// Deletes old packages, once the device has read all commits from before its last look.
-    fn forget_packages(&mut self, base: &mut Base) {
+    fn forget_packages(&mut self, io: &Io, base: &mut Base) {
         let is_reading = !base.exchange.has_all_lines() || base.exchange.subscriptions.follows_keys();
         let Some(read_ms) = self.keys.forgets_after.take_if(|_| !is_reading) else { return };
         let has_hidden = encrypted(base).any(|conv| matches!(conv.row.standing, Standing::Blocked(_)));
         if let Some(keyring) = base.table.keyring_mut() {
-            keyring.forget_packages(read_ms, has_hidden);
+            keyring.forget_packages(read_ms.min(io.clock.confirmed_ms()), has_hidden);
         }
     }
 
