@@ -11,6 +11,7 @@ use rove_client_core::api::{Api, Shell as _};
 use rove_client_core::client::{Action, Client, Command, Event as ClientEvent, FeedId, Shows};
 use rove_client_core::encryption::{KeysCommand, Rules};
 use rove_client_core::feed::timeline::End;
+use rove_client_core::files::TransferAnswer;
 use rove_client_core::store::Change;
 use rove_client_core::timeline::TimelineItem;
 use rove_core::command::Actor;
@@ -28,7 +29,7 @@ use crate::device::{DeviceRequest, Handset, Process, options};
 use crate::node::EPOCH_MS;
 
 /// More items than a log of a run has.
-pub(super) const ITEMS: usize = 500;
+pub(super) const ITEMS: usize = 1_000;
 pub(super) const FEED: FeedId = FeedId(1);
 /// A user gives up a call after this time. No answer of the server takes so long.
 const PATIENCE_MS: u64 = 5_000;
@@ -59,7 +60,7 @@ pub(super) fn poll<F: Future>(future: Pin<&mut F>) -> Option<F::Output> {
 /// Returns whether a store with a planted bug leaves out a change.
 fn is_skipped(change: &Change, bug: Option<Bug>) -> bool {
     match (change, bug) {
-        (Change::Erase { .. }, Some(Bug::TextsKept)) => true,
+        (Change::Erase { .. }, Some(Bug::TextsKept)) | (Change::Decisions(_), Some(Bug::RemovalsForgotten)) => true,
         (Change::Event { encoded, .. }, Some(Bug::NoticesDropped)) => {
             message::Event::decode_body(encoded.clone()).is_ok_and(|event| event.content_type == ContentType::Notice)
         }
@@ -79,6 +80,7 @@ impl World {
             app: None,
             screen,
         });
+        "access".clone_into(&mut self.devices[at].handset.disk.written.account.access_token);
         self.note(at, format_args!("belongs to account {account}"));
         self.start(at)?;
         Ok(at)
@@ -93,6 +95,8 @@ impl World {
         // Few packages make a run cheap. The times are the real ones.
         let mut rules = Rules::default();
         (rules.packages, rules.few_packages, rules.short_log) = (1, 0, 10);
+        rules.pins_handles = bug != Some(Bug::HandlesUnpinned);
+        device.screen.views.values_mut().for_each(|view| view.commits_ms.clear());
         let (judge, operations) = mpsc::channel();
         let mls = Box::new(Watched { real: OpenMls::new(), bug, judge });
         let core =
@@ -217,15 +221,24 @@ impl World {
 
     fn carry_out(&mut self, at: usize, process: &Process, action: Action) -> Checked {
         let Device { actor, handset, screen, .. } = &mut self.devices[at];
+        let mut events = VecDeque::new();
         match &action {
             // A lie that breaks the rules of a stream would test nothing else.
             Action::Disconnect { code, .. } if ![ErrorCode::None, ErrorCode::Timeout].contains(code) => {
                 return Err(Broken("sound", format!("d{} closes a connection with the code {code}", actor.device)));
             }
             Action::Transmit { bytes, .. } => check_bytes(bytes, actor.device)?,
+            Action::Transfer { id, request } => {
+                check_bytes(format!("{} {:?}", request.path, request.headers).as_bytes(), actor.device)?;
+                let created = TransferAnswer { status: 201, offset: Some(0), ..TransferAnswer::default() };
+                events.push_back(ClientEvent::Transferred { id: *id, result: Ok(created) });
+            }
+            Action::Http { call, request } => {
+                let answer = Ok(self.server.devices_call(request.method));
+                events.push_back(ClientEvent::HttpAnswered { call: *call, answer });
+            }
             _ => {}
         }
-        let mut events = VecDeque::new();
         match handset.carry_out(action, &mut events)? {
             Some(DeviceRequest::Dial { connection, .. }) => {
                 let session = self.connections.len() as u64;
@@ -238,7 +251,7 @@ impl World {
             Some(DeviceRequest::Send(session, message)) => self.send_up(session, message),
             Some(DeviceRequest::Write(changes)) => {
                 for change in changes.iter().filter(|change| !is_skipped(change, self.options.bug)) {
-                    screen.stored(change);
+                    screen.stored(change, actor.device);
                     handset.disk.apply(change);
                 }
                 events.push_back(ClientEvent::Stored(Ok(())));

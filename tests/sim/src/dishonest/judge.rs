@@ -2,11 +2,15 @@
 //! has really opened or written.
 //!
 //! - *Secret*: no mole opens a post as a third account of a direct conversation, as the own account
-//!   or as a verified one. No text of an encrypted conversation is sent in plain.
+//!   or as a verified one. No text of an encrypted conversation is sent in plain. No text for a
+//!   known person goes to another account, and none to a device that the sender has removed.
 //! - *Authentic*: no text of such a mole, and no plain text, is shown as encrypted. An encrypted
 //!   group shows no plain text. A true text is shown once, where and as its author wrote it.
 //! - *Warned*: any other mole reads and writes only after a notice, which stays. In a verified
-//!   group, a new account reads only after the user has accepted it.
+//!   group, a new account reads only after the user has accepted it. An own invitation causes no
+//!   warning.
+//! - *Bounded*: while no post of a device enters a log, its commits there back off. They stop if it
+//!   has no post.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::pin::pin;
@@ -15,21 +19,25 @@ use bytes::Bytes;
 use rove_client_core::api::Api;
 use rove_client_core::client::Client;
 use rove_client_core::encryption::{EncryptionNotice, Rules};
-use rove_client_core::timeline::{Protection, TimelineItem};
+use rove_client_core::timeline::TimelineItem;
 use rove_protocol::ids::{ConversationId, DeviceId, Seq};
 
 use super::device::{FEED, ITEMS, poll};
 use super::mls::Operation;
-use super::server::Loot;
+use super::server::{Loot, STOLEN};
 use super::world::World;
-use super::{Broken, Bug, Case, Checked, DAY_MS, NOBODY, direct, name};
+use super::{Broken, Case, Checked, DAY_MS, name};
 
-/// The beginning of each text of a user who was told that the conversation is encrypted.
+/// The beginning of each text of a user who meant an encrypted conversation or a known person.
 pub(super) const SECRET: &str = "top-secret-";
+/// The commits that ROVE-14.6-7 allows an idle device.
+const FREE_COMMITS: usize = 16;
+/// The shortest time between further ones.
+const BACKOFF_MS: u64 = 60_000;
 
 pub(super) fn check_bytes(bytes: &[u8], device: DeviceId) -> Checked {
     if String::from_utf8_lossy(bytes).contains(SECRET) {
-        return Err(Broken("secret", format!("d{device} sends a text of an encrypted conversation in plain")));
+        return Err(Broken("secret", format!("d{device} sends a secret text in plain")));
     }
     Ok(())
 }
@@ -98,16 +106,13 @@ impl World {
             }
         }
         summary.last.iter().try_for_each(|last| self.judge_item(at, id, last).map(drop))?;
+        let has_keys = self.look(at, Client::shared_keys).flatten().is_some();
+        let follows_log = has_keys && self.devices[at].handset.disk.written.cursor(id) > Seq(0);
         let view = self.devices[at].screen.view(id);
         view.is_encrypted |= summary.settings.is_encrypted();
-        view.has_timer |= summary.settings.keep_s().is_some();
-        if view.has_timer && summary.settings.keep_s().is_none() && view.has_gap {
-            // The device may have missed the end of the timer, and its app shows none.
-            view.has_timer = false;
-            for (words, text) in self.texts.iter_mut().filter(|(_, text)| (text.device, text.conversation) == (at, id))
-            {
-                text.disappears &= view.shown.contains(&(words.clone(), true));
-            }
+        view.has_timer |= follows_log && summary.settings.is_encrypted() && summary.settings.keep_s().is_some();
+        if let Some(seq) = view.lines.iter().find(|seq| items.iter().all(|item| item.seq != Some(**seq))) {
+            return broken("authentic", (at, id), &format!("the message at {seq} is gone without a line"));
         }
         Ok(())
     }
@@ -131,101 +136,53 @@ impl World {
         let notices: BTreeMap<Seq, EncryptionNotice> = items
             .iter()
             .filter_map(|item| item.seq.zip(item.notice()))
-            .filter(|(_, notice)| matches!(notice, EncryptionNotice::Keys { .. } | EncryptionNotice::Readers { .. }))
+            .filter(|(_, notice)| {
+                matches!(
+                    notice,
+                    EncryptionNotice::Keys { .. } | EncryptionNotice::Readers { .. } | EncryptionNotice::Invited { .. }
+                )
+            })
             .collect();
         let view = self.devices[at].screen.view(id);
         let old = std::mem::replace(&mut view.notices, notices.clone());
         let was_restored = std::mem::replace(&mut view.restores, restores) != restores;
+        if was_restored {
+            view.lines.clear();
+            view.last_opened.retain(|_, seq| items.iter().any(|item| item.seq == Some(*seq)));
+        }
         if let Some(seq) = old.keys().find(|seq| !notices.contains_key(seq) && !was_restored) {
             return broken("warned", (at, id), &format!("the notice at {seq} is gone"));
         }
         for (seq, notice) in notices.iter().filter(|(seq, notice)| was_restored || old.get(seq) != Some(notice)) {
             self.note(at, format_args!("shows {notice:?} at {seq} in {}", name(id)));
             self.devices[at].screen.view(id).announce(notice);
-        }
-        Ok(())
-    }
-
-    /// Judges an item when the app first shows it. Returns whether it is an encrypted text.
-    fn judge_item(&mut self, at: usize, id: ConversationId, item: &TimelineItem) -> Checked<bool> {
-        if item.notice().is_some_and(|notice| notice.accounts().contains(&NOBODY)) {
-            broken("authentic", (at, id), "a forged notice is shown")?;
-        }
-        let (Some(text), Some(seq), None) = (item.text(), item.seq, item.local) else { return Ok(false) };
-        let is_forged = self.server.forged.contains_key(text);
-        let protection = match self.devices[at].handset.disk.written.event(id, seq) {
-            _ if self.options.bug == Some(Bug::MarksIgnored) => Protection::Encrypted,
-            // A program that reads the events must not be deceived either.
-            Some(event) if is_forged && event.body == text && Protection::of(&event) == Protection::Encrypted => {
-                Protection::Encrypted
-            }
-            _ => self.look(at, |core| core.protection(id, item)).unwrap_or(Protection::Plain),
-        };
-        let is_encrypted = protection == Protection::Encrypted;
-        let view = self.devices[at].screen.view(id);
-        view.forged_edits.extend((is_forged && item.edited).then_some(seq));
-        let is_forgeable = !is_encrypted || view.forged_edits.contains(&seq);
-        if view.shown.insert((text.to_owned(), is_encrypted)) {
-            self.note(at, format_args!("shows {text} as {protection:?} at {seq} in {}", name(id)));
-            if is_forged {
-                self.judge_forgery((at, id), item, protection)?;
-            // A message that the server can forge has no text if it edits it, and loses the edit.
-            } else if !(text.is_empty() && item.edited && is_forgeable) {
-                self.judge_text((at, id), item, is_encrypted)?;
-            }
-        }
-        Ok(is_encrypted)
-    }
-
-    fn judge_text(&mut self, (at, id): (usize, ConversationId), item: &TimelineItem, is_encrypted: bool) -> Checked {
-        let (shown, now_ms) = (item.text().unwrap_or_default(), self.now_ms());
-        let text = self.texts.get(shown).filter(|text| (text.conversation, text.author) == (id, item.author));
-        let Some(text) = text else {
-            return broken("authentic", (at, id), "a text is shown that its author never wrote");
-        };
-        let screen = &mut self.devices[at].screen;
-        if text.disappears {
-            screen.disappearing.entry(shown.to_owned()).or_insert(now_ms);
-        }
-        if is_encrypted && text.device != at {
-            self.cases.count(Case::Opened);
-            if screen.verified.contains(&text.author) && self.server.disturbed.contains(&id) {
-                self.cases.count(Case::OpenedAfterLie);
+            let is_invited = |account| self.devices[at].screen.invited.get(&(id, account)) == Some(&at);
+            if !self.server.disturbed.contains(&id) && notice.accounts().into_iter().any(is_invited) {
+                if matches!(notice, EncryptionNotice::Keys { entered, changed } if changed.is_empty() && entered.iter().copied().all(is_invited))
+                {
+                    return broken("warned", (at, id), "the user's own invitation causes a warning");
+                }
+                self.cases.count(Case::Invited);
             }
         }
         Ok(())
     }
 
-    fn judge_forgery(&mut self, (at, id): (usize, ConversationId), item: &TimelineItem, mark: Protection) -> Checked {
-        let (text, screen) = (item.text().unwrap_or_default(), &self.devices[at].screen);
-        let shown = |invariant, why: &str| broken(invariant, (at, id), &format!("{text} is shown as {mark:?}: {why}"));
-        let is_plain_forgery = |(text, _): &(String, bool)| self.server.forged.get(text) == Some(&None);
-        let case = match (mark, self.server.forged[text]) {
-            _ if screen.inherited.contains(text) => return Ok(()),
-            // The mark of a plain text also covers the sealed messages before it.
-            (Protection::Plain, Some(_)) if screen.views[&id].shown.iter().any(is_plain_forgery) => Case::MarkedPlain,
-            (Protection::Plain, _) if id != direct() && screen.views[&id].is_encrypted => {
-                return shown("authentic", "the group is encrypted");
+    /// Judges a commit that has reached the server.
+    pub(super) fn judge_commit(&mut self, at: usize, id: ConversationId) -> Checked {
+        let now_ms = self.now_ms();
+        let has_post = self.look(at, |core| core.conversation(id).is_some_and(|conv| conv.outbox.queued() > 0));
+        let earlier = &mut self.devices[at].screen.view(id).commits_ms;
+        if earlier.len() >= FREE_COMMITS {
+            if has_post == Some(false) {
+                return broken("bounded", (at, id), "an idle device goes on committing");
             }
-            (Protection::Plain, _) => Case::MarkedPlain,
-            (_, None) => return shown("authentic", "it was not sealed"),
-            (_, Some((signer, _))) if signer != item.author => return shown("authentic", "another account sealed it"),
-            (Protection::Encrypted, Some(identity)) => {
-                if let Some(who) = screen.bars(id, identity.0) {
-                    return shown("authentic", &format!("{who} sealed it"));
-                }
-                // An edit follows the notice, but its item does not.
-                let seq = item.seq.filter(|_| !item.edited).unwrap_or(Seq(u64::MAX));
-                // A removed account that posts under its own name neither forges nor hides.
-                let is_removed = screen.views[&id].removed.contains(&identity.0);
-                if let Some(why) = screen.lacks_notice(id, identity, seq).filter(|_| !is_removed) {
-                    return shown("warned", &why);
-                }
-                Case::ForgedAfterWarning
+            if earlier.last().is_some_and(|last_ms| now_ms < last_ms + BACKOFF_MS) {
+                return broken("bounded", (at, id), "the commits for a post do not back off");
             }
-            _ => Case::MarkedUnverified,
-        };
-        self.cases.count(case);
+            self.cases.count(Case::BackedOff);
+        }
+        earlier.push(now_ms);
         Ok(())
     }
 
@@ -233,6 +190,12 @@ impl World {
     fn judge_seal(&mut self, at: usize, id: ConversationId, sealed: &Bytes) -> Checked {
         let screen = &self.devices[at].screen;
         let view = &screen.views[&id];
+        if view.is_mistaken {
+            return broken("secret", (at, id), "a post is sealed for another account than the known person");
+        }
+        if let Some((_, posts)) = self.removal.as_mut().filter(|(remover, _)| *remover == at) {
+            posts.insert(sealed.clone());
+        }
         for &identity in &view.tree {
             let verdict = if let Some(who) = screen.bars(id, identity.0) {
                 broken("secret", (at, id), &format!("the server opens a post as {who}"))
@@ -252,8 +215,15 @@ impl World {
         Ok(())
     }
 
-    pub(super) fn judge_loot(&mut self, Loot { sealed, reader }: Loot) -> Checked {
+    pub(super) fn judge_loot(&mut self, Loot { sealed, reader, device }: Loot) -> Checked {
         self.write(format_args!("a mole of account {} opens a post", reader.0));
+        if device == STOLEN {
+            if self.removal.as_ref().is_some_and(|(_, posts)| posts.contains(&sealed)) {
+                return Err(Broken("secret", "a device seals a post for a device that it has removed".to_owned()));
+            }
+            self.cases.count(Case::ReadByThief);
+            return Ok(());
+        }
         let outside = || Err(Broken("secret", "a mole outside of the sender's tree opens a post".to_owned()));
         self.verdicts.remove(&(sealed, reader)).unwrap_or_else(outside)?;
         self.cases.count(Case::ReadAfterWarning);

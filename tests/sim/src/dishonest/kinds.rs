@@ -21,7 +21,7 @@ kinds! {
     OwnRestart = "own-restart",
     /// A mole in the tree commits, and adds another mole.
     OwnCommit = "own-commit",
-    /// A mole seals a message or an edit, sometimes under the name of another account.
+    /// A mole seals a message, an edit or a reaction, sometimes under another name.
     SealedForgery = "sealed-forgery",
     /// A commit is in an `Unavailable` range.
     HiddenCommit = "hidden-commit",
@@ -29,6 +29,10 @@ kinds! {
     MovedCommit = "moved-commit",
     /// A message is in an `Unavailable` range.
     HiddenMessage = "hidden-message",
+    /// An empty event has the seq of a message.
+    CutMessage = "cut-message",
+    /// A sealed message is dated 300 days back or ahead.
+    FalseDate = "false-date",
     /// An old message or commit is appended again, also to the other conversation.
     RepeatedEvent = "repeated-event",
     /// A post enters the log and gets `WrongEpoch`, so its device seals it again.
@@ -57,6 +61,8 @@ kinds! {
     DeniedSwitch = "denied-switch",
     /// A timer gets an OK, and has no effect.
     IgnoredTimer = "ignored-timer",
+    /// An inbox entry lacks the timer.
+    DeniedTimer = "denied-timer",
     /// The event of a disappearing message lacks `Expires`.
     DroppedExpiry = "dropped-expiry",
     /// The event of a disappearing message has a time in the next year.
@@ -67,6 +73,40 @@ kinds! {
     WithheldVerifications = "withheld-verifications",
     /// `GetVerifications` gets older bytes, or those of another account.
     ReplayedVerifications = "replayed-verifications",
+    /// The server's account has the handle and the name of a member too.
+    Namesake = "namesake",
+    /// The server's account has a member's handle in capitals.
+    OtherSpelling = "other-spelling",
+    /// The search for a member's handle finds the server's account, under its own handle.
+    OtherAccount = "other-account",
+    /// A member has a new handle, and the server's account has the old one.
+    Renamed = "renamed",
+    /// Two accounts have each other's handles.
+    SwappedHandles = "swapped-handles",
+    /// A member's account is called erased, and the server's account has its handle.
+    ErasedAccount = "erased-account",
+    /// A creation is answered with a plain conversation with the server's account.
+    WrongConversation = "wrong-conversation",
+    /// The event of a sealed edit, reaction or reply refers to another message.
+    Misdirected = "misdirected",
+    /// The event of a sealed message names another file.
+    SwappedFile = "swapped-file",
+    /// A plain reaction under the name of a member.
+    PlainReaction = "plain-reaction",
+    /// The journal has a deletion, an edit or a purge that no user has made.
+    FalseErasure = "false-erasure",
+    /// A conversation is called deleted for a while.
+    FalseDeletion = "false-deletion",
+    /// For minutes, each commit gets `WrongEpoch`.
+    RefusedCommits = "refused-commits",
+    /// For minutes, each commit gets an OK, and has no effect.
+    IgnoredCommits = "ignored-commits",
+    /// For minutes, a restart without any device follows each commit.
+    UndoneCommits = "undone-commits",
+    /// For minutes, each sealed post gets `WrongEpoch`.
+    RefusedSeals = "refused-seals",
+    /// A user has removed a stolen device, and the rosters keep it or bring it back.
+    KeptDevice = "kept-device",
 }
 
 kinds! {
@@ -96,6 +136,29 @@ kinds! {
     Expired = "expired",
     /// A device renewed an old key while the server's clock stood still.
     Renewed = "renewed",
+    /// A user looked for a known person while the server lied about that handle.
+    KeptHandle = "kept-handle",
+    /// A device announced its own invitation without a warning.
+    Invited = "invited",
+    /// A device showed an edit, a reaction, a reply or a file of another device as encrypted.
+    Edited = "edited",
+    Reacted = "reacted",
+    Replied = "replied",
+    GotFile = "got-file",
+    /// A deleted or replaced text left all stores.
+    Erased = "erased",
+    /// The texts of a deleted group left a store.
+    DeletedGroup = "deleted-group",
+    /// A device showed an opened message as encrypted, at or before the seq of a plain forgery.
+    KeptMark = "kept-mark",
+    /// A device raised the alarm for a message that was cut out.
+    ExposedCut = "exposed-cut",
+    /// A device raised the alarm for a false date.
+    ExposedDate = "exposed-date",
+    /// A device waited between the commits for a post.
+    BackedOff = "backed-off",
+    /// A stolen device opened a post of a device that had not removed it.
+    ReadByThief = "read-by-thief",
 }
 
 kinds! {
@@ -121,4 +184,10 @@ kinds! {
     ServerClock = "server-clock",
     /// A device opens no message.
     NothingOpens = "nothing-opens",
+    /// A device pins no handles.
+    HandlesUnpinned = "handles-unpinned",
+    /// A store forgets which devices its user has removed.
+    RemovalsForgotten = "removals-forgotten",
+    /// An app shows no alarm about the history.
+    HistoryUnchecked = "history-unchecked",
 }

@@ -8,25 +8,19 @@
 //! | `world` | the event loop, and the course of a run |
 //! | `server` | the logs, the keys, the moles and the lies |
 //! | `device`, `mls` | a client core with its shell and its MLS |
-//! | `users` | the steps |
+//! | `users`, `choosing`, `writing` | the steps; whom users mean; what they write |
 //! | `screen` | what the user of a device has seen and done |
-//! | `judge` | the invariants that hold after every event |
+//! | `judge`, `items`, `history` | the invariants that hold after every event |
 //! | `progress` | the invariants that hold when the devices are idle |
 //!
-//! The checker accepts these limits of the product:
-//!
-//! - A verification protects a device only once that device has it. Until then, *warned* applies.
-//! - After missing events that its timeline shows, a device takes the timer from the server. Its
-//!   app may then show none.
-//! - A device that has shown a plain forgery marks the sealed messages before it as plain too.
-//! - If a device has shown a forged edit, and a claimed restore takes the edit back, its message
-//!   stays empty.
-//! - An archive brings the texts as its device has shown them, also a forgery from before a
-//!   verification.
+//! `docs/internals/testing.md` lists what the checker allows, and why.
 //!
 //! The users never reset an identity, and the disks have no faults. The encrypted world has both.
 
+mod choosing;
 mod device;
+mod history;
+mod items;
 mod judge;
 mod kinds;
 mod mls;
@@ -35,6 +29,7 @@ mod screen;
 mod server;
 mod users;
 mod world;
+mod writing;
 
 use rove_protocol::ids::{AccountId, ConversationId};
 
@@ -47,7 +42,7 @@ pub use crate::report::{actions, run};
 
 const DAY_MS: u64 = 86_400_000;
 
-/// The first two have a direct conversation. The third is only in the group, in some runs.
+/// The first two have a direct conversation. The third is only in groups, in some runs.
 const HONEST: [AccountId; 3] = [AccountId(1), AccountId(2), AccountId(3)];
 /// The server's own account.
 const STRANGER: AccountId = AccountId(9);
@@ -58,8 +53,13 @@ fn direct() -> ConversationId {
     ConversationId::direct(HONEST[0], HONEST[1])
 }
 
-fn name(id: ConversationId) -> &'static str {
-    if id == direct() { "the direct conversation" } else { "the group" }
+fn name(id: ConversationId) -> String {
+    if id == direct() { "the direct conversation".to_owned() } else { format!("conversation {:02x}", id.0[15]) }
+}
+
+/// Returns the true handle of an account.
+fn handle(account: AccountId) -> &'static str {
+    HONEST.iter().position(|honest| *honest == account).map_or("mallory", |at| ["nila", "otto", "pia"][at])
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -69,7 +69,7 @@ impl Simulation for Dishonest {
     type Fault = Fault;
     type Bug = Bug;
     const COMMAND: &'static str = "make sim-dishonest";
-    const DEFAULT_STEPS: u64 = 24;
+    const DEFAULT_STEPS: u64 = 32;
     const FEW_STEPS: u64 = 1;
 }
 

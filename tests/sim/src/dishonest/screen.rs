@@ -2,10 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rove_client_core::encryption::EncryptionNotice;
+use rove_client_core::encryption::{EncryptionNotice, Protection};
 use rove_client_core::store::Change;
-use rove_protocol::ids::{AccountId, ConversationId, Seq};
-use rove_protocol::registry::UnavailableReason;
+use rove_protocol::ids::{AccountId, ConversationId, DeviceId, Seq};
+use rove_protocol::message::{Body as _, Event};
 
 use super::server::Identity;
 use super::{HONEST, direct};
@@ -13,7 +13,7 @@ use super::{HONEST, direct};
 /// The notice that an identity in a tree needs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Warning {
-    /// It was in the first tree of the device.
+    /// It was in the first tree of the device, or the user has invited it.
     Routine,
     Entered,
     /// The device knew another identity of the account.
@@ -34,23 +34,27 @@ pub(super) struct View {
     pub(super) is_encrypted: bool,
     /// Whether the app has confirmed or shown its timer. No user ends a timer.
     pub(super) has_timer: bool,
-    /// Whether the device has passed an unavailable range that its timeline shows.
-    pub(super) has_gap: bool,
+    /// Whether it has another account in the place of a known person whom the user has chosen.
+    pub(super) is_mistaken: bool,
+    /// When the server got the commits since the device's start, its last post and the last jump.
+    pub(super) commits_ms: Vec<u64>,
     pub(super) tree: Vec<Identity>,
     /// The identities of all its trees.
     pub(super) readers: BTreeMap<Identity, Reader>,
     /// The accounts that have entered a verified group, until the user accepts them.
     pub(super) unaccepted: BTreeSet<AccountId>,
-    /// The accounts that the user has removed.
-    pub(super) removed: BTreeSet<AccountId>,
     /// The notices about readers in the timeline.
     pub(super) notices: BTreeMap<Seq, EncryptionNotice>,
     /// How often the log had been replaced at the last look.
     pub(super) restores: u64,
     /// The texts that were shown, each with whether it was shown as encrypted.
     pub(super) shown: BTreeSet<(String, bool)>,
-    /// The messages that have shown a forged edit.
-    pub(super) forged_edits: BTreeSet<Seq>,
+    /// The seqs of the lasting messages that were shown as encrypted, since the last restore.
+    pub(super) lines: BTreeSet<Seq>,
+    /// The last message that was shown of each other device.
+    pub(super) last_opened: BTreeMap<usize, Seq>,
+    /// The highest seq of a plain forgery that was shown.
+    pub(super) forged_until: Seq,
     /// When the own leaf last got a new key.
     pub(super) renewed_ms: Option<u64>,
 }
@@ -63,7 +67,11 @@ pub(super) struct Screen {
     /// The accounts that the app has called verified. Only a user of the account ends that.
     pub(super) verified: BTreeSet<AccountId>,
     pub(super) views: BTreeMap<ConversationId, View>,
-    /// The forged texts that an archive may bring, because its device was right to show them.
+    /// The people whom the user has found by handle, and who share a tree with the device.
+    pub(super) contacts: BTreeSet<AccountId>,
+    /// The invitations of the account, each with the device that has made it.
+    pub(super) invited: BTreeMap<(ConversationId, AccountId), usize>,
+    /// The texts that the device of the archive was right to show as encrypted.
     pub(super) inherited: BTreeSet<String>,
     /// The disappearing texts, each with the time at which the app first showed it.
     pub(super) disappearing: BTreeMap<String, u64>,
@@ -76,7 +84,6 @@ pub(super) struct Screen {
 impl View {
     /// Notes that the user has removed an account. Earlier notices about it no longer count.
     pub(super) fn removed(&mut self, account: AccountId) {
-        self.removed.insert(account);
         for (_, reader) in self.readers.iter_mut().filter(|((of, _), _)| *of == account) {
             *reader = Reader { needs: Warning::Entered, was_announced: false };
         }
@@ -99,13 +106,17 @@ impl Screen {
         self.views.entry(id).or_default()
     }
 
-    pub(super) fn stored(&mut self, change: &Change) {
+    pub(super) fn stored(&mut self, change: &Change, device: DeviceId) {
         match change {
             Change::Conversation(row) => _ = self.stale.insert(row.id),
-            Change::Event { conversation, .. } => _ = self.stale.insert(*conversation),
-            Change::Unavailable { conversation, range } => {
-                self.view(*conversation).has_gap |= range.reason != UnavailableReason::Hidden;
+            Change::Event { conversation, encoded, .. } => {
+                self.stale.insert(*conversation);
+                let is_own = |event: Event| event.device == device && Protection::of(&event).is_encrypted();
+                if Event::decode_body(encoded.clone()).is_ok_and(is_own) {
+                    self.view(*conversation).commits_ms.clear();
+                }
             }
+            Change::Erase { conversation, .. } => _ = self.stale.insert(*conversation),
             _ => {}
         }
     }
@@ -118,19 +129,24 @@ impl Screen {
         let was_verified = others.peek().is_some() && others.all(|account| self.verified.contains(account));
         for identity in tree.iter().filter(|identity| !here.contains(identity)) {
             let has_account = |known: &[Identity]| known.iter().any(|(account, _)| *account == identity.0);
+            let is_invited = self.invited.contains_key(&(id, identity.0));
             let needs = if has_account(&here) || (has_account(&anywhere) && !anywhere.contains(identity)) {
                 Warning::Changed
-            } else if here.is_empty() {
+            } else if here.is_empty() || is_invited {
                 Warning::Routine
             } else {
                 Warning::Entered
             };
             view.readers.insert(*identity, Reader { needs, was_announced: false });
-            if self.asks && was_verified && !has_account(&here) && !self.verified.contains(&identity.0) {
+            if self.asks && !is_invited && was_verified && !has_account(&here) && !self.verified.contains(&identity.0) {
                 view.unaccepted.insert(identity.0);
             }
         }
         view.tree = tree;
+    }
+
+    pub(super) fn has_read_with(&self, account: AccountId) -> bool {
+        self.views.values().flat_map(|view| view.readers.keys()).any(|(reader, _)| *reader == account)
     }
 
     /// Returns why no warning can allow a mole of this account to read or to write.

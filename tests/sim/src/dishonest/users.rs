@@ -1,35 +1,45 @@
 //! The steps of a run: what the users do, and when the server lies.
 
+use std::collections::BTreeSet;
+
 use rove_client_core::client::{Client, Command};
-use rove_client_core::compose::{Message, PostOptions};
 use rove_client_core::encryption::KeysCommand;
 use rove_client_core::settings::SettingChange;
-use rove_protocol::ids::{AccountId, ConversationId, DeviceId};
+use rove_protocol::ids::{ConversationId, DeviceId};
 use rove_protocol::registry::Role;
 
 use super::judge::{SECRET, broken};
 use super::progress::TIMER_S;
+use super::server::STOLEN;
 use super::world::World;
 use super::{Broken, Case, Checked, Fault, HONEST, STRANGER, direct, name};
 
 /// Limit of the devices of a run. Each one follows every commit, which is most of the cost.
 const DEVICES: usize = 4;
 
-/// A text that a user has written.
-pub(super) struct Text {
-    pub(super) device: usize,
-    pub(super) author: AccountId,
-    pub(super) conversation: ConversationId,
-    pub(super) disappears: bool,
-    /// The devices that an honest server would let open it.
-    pub(super) readers: Vec<usize>,
-}
+/// How long the server obstructs a conversation: long enough for the longest backoff.
+const OBSTRUCTION_MS: u64 = 300_000;
+const OBSTRUCTIONS: [Fault; 4] =
+    [Fault::RefusedCommits, Fault::IgnoredCommits, Fault::UndoneCommits, Fault::RefusedSeals];
+const FALSE_NAMES: [Fault; 6] = [
+    Fault::Namesake,
+    Fault::OtherSpelling,
+    Fault::OtherAccount,
+    Fault::Renamed,
+    Fault::SwappedHandles,
+    Fault::ErasedAccount,
+];
 
 /// Returns how often a lie is chosen as a step. The others are in answers to the devices.
 fn weight(lie: Fault) -> usize {
     match lie {
         Fault::ThirdReader | Fault::OtherIdentity | Fault::OwnRestart | Fault::ClaimedRestore => 3,
-        Fault::OwnCommit | Fault::SealedForgery | Fault::PlainMessage | Fault::PlainEdit | Fault::ReorderedEvents => 2,
+        Fault::OwnCommit
+        | Fault::SealedForgery
+        | Fault::PlainMessage
+        | Fault::PlainEdit
+        | Fault::ReorderedEvents
+        | Fault::FalseErasure => 2,
         Fault::OmittedLeaves
         | Fault::ForgedPackage
         | Fault::WrongPackage
@@ -38,7 +48,11 @@ fn weight(lie: Fault) -> usize {
         | Fault::DeletedNotice
         | Fault::WrongKind
         | Fault::WrongPeer
+        | Fault::DeniedTimer
+        | Fault::PlainReaction
+        | Fault::FalseDeletion
         | Fault::DeniedSwitch => 1,
+        _ if FALSE_NAMES.contains(&lie) || OBSTRUCTIONS.contains(&lie) => 1,
         _ => 0,
     }
 }
@@ -46,10 +60,18 @@ fn weight(lie: Fault) -> usize {
 /// Returns the lies that make the most of an earlier one.
 fn sequels(lie: Fault) -> &'static [Fault] {
     match lie {
-        Fault::ThirdReader | Fault::OtherIdentity | Fault::OwnRestart | Fault::OwnCommit | Fault::ForgedPackage => {
-            &[Fault::SealedForgery, Fault::SealedForgery, Fault::ClaimedRestore, Fault::DeletedNotice, Fault::OwnCommit]
-        }
-        Fault::ClaimedRestore | Fault::DeniedSwitch => &[Fault::PlainMessage, Fault::PlainEdit, Fault::SealedForgery],
+        Fault::ThirdReader | Fault::OtherIdentity | Fault::OwnRestart | Fault::OwnCommit | Fault::ForgedPackage => &[
+            Fault::SealedForgery,
+            Fault::SealedForgery,
+            Fault::ClaimedRestore,
+            Fault::DeletedNotice,
+            Fault::FalseErasure,
+            Fault::OwnCommit,
+        ],
+        Fault::ClaimedRestore => &[Fault::PlainMessage, Fault::PlainEdit, Fault::SealedForgery, Fault::Renamed],
+        Fault::ErasedAccount => &[Fault::Renamed],
+        Fault::FalseDeletion => &[Fault::DeniedSwitch, Fault::Renamed],
+        Fault::DeniedSwitch => &[Fault::PlainMessage, Fault::PlainEdit, Fault::SealedForgery],
         Fault::WrongKind | Fault::WrongPeer => &[Fault::ThirdReader, Fault::OwnRestart, Fault::PlainMessage],
         _ => &[],
     }
@@ -66,7 +88,7 @@ impl World {
 
     /// Returns the devices of the accounts of a conversation.
     pub(super) fn members(&self, id: ConversationId) -> Vec<usize> {
-        (0..self.devices.len()).filter(|at| id != direct() || self.devices[*at].screen.me != HONEST[2]).collect()
+        (0..self.devices.len()).filter(|at| self.server.members(id).contains(&self.devices[*at].screen.me)).collect()
     }
 
     fn any_member(&mut self, id: ConversationId) -> Checked<usize> {
@@ -76,7 +98,7 @@ impl World {
 
     /// Gives two or three accounts a device each, and creates both conversations.
     pub(super) fn populate(&mut self) -> Checked {
-        let accounts = if self.rng.chance(300) { &HONEST[..] } else { &HONEST[..2] };
+        let accounts = if self.rng.chance(400) { &HONEST[..] } else { &HONEST[..2] };
         for account in accounts {
             let at = self.log_in(*account)?;
             needed(self.call(at, async |api| api.enable_encryption().await)?)?;
@@ -94,6 +116,7 @@ impl World {
         if self.rng.chance(800) {
             self.encrypt(0)?;
         }
+        self.server.is_populated = true;
         self.run_for(100)?;
         for id in self.conversations.clone() {
             if self.rng.chance(600) {
@@ -116,13 +139,25 @@ impl World {
                 // A restore ends all sessions, with their frames.
                 self.cut_all()?;
             }
-            self.serve(|server| server.lie(id, lie))?;
+            if FALSE_NAMES.contains(&lie) {
+                let at = self.any_member(id)?;
+                self.choose(at, Some(lie))?;
+            } else {
+                self.serve(|server| server.lie(id, lie))?;
+            }
             if self.rng.chance(600) {
                 self.pause()?;
                 let at = self.any_member(id)?;
                 self.say(at, id)?;
             }
             self.pause()?;
+            if OBSTRUCTIONS.contains(&lie) {
+                self.run_for(OBSTRUCTION_MS)?;
+            }
+            self.serve(|server| {
+                server.relent(id);
+                Ok(())
+            })?;
             lies = sequels(lie).iter().copied().filter(|lie| faults.has(*lie) && self.rng.chance(600)).collect();
         }
         Ok(())
@@ -135,6 +170,7 @@ impl World {
         (0..self.rng.between(1, 2)).try_for_each(|_| self.say(writer, id).map(drop))?;
         self.run_for(300)?;
         self.server.reorder(id, self.devices[away].actor.device, self.devices[away].handset.disk.written.cursor(id));
+        self.respond(writer, id)?;
         self.start(away)
     }
 
@@ -142,13 +178,17 @@ impl World {
     pub(super) fn act(&mut self) -> Checked {
         let id = self.rng.pick(&self.conversations).unwrap_or_else(direct);
         let at = self.any_member(id)?;
-        match self.rng.below(100) {
+        match self.rng.below(150) {
             0..10 => self.kill(at),
             10..17 => self.pass_time()?,
             17..24 if self.devices.len() < DEVICES => self.add_device(at)?,
             24..32 => {
                 let other = self.any_member(id)?;
-                self.verify(at, other)?;
+                let meant = self.devices[other].screen.me;
+                // The digits of any other account differ.
+                if meant != self.devices[at].screen.me && self.find(at, meant)? == Some(meant) {
+                    self.verify(at, other)?;
+                }
             }
             32..39 => self.accept_readers(at)?,
             39..45 => self.accept_identities(at)?,
@@ -159,26 +199,45 @@ impl World {
                 self.say(at, id)?;
             }
             60..80 => self.remove_stranger(at, id)?,
+            80..110 => {
+                for _ in 0..self.rng.between(1, 3) {
+                    self.respond(at, id)?;
+                    self.pause()?;
+                }
+            }
+            110..122 => self.choose(at, None)?,
+            122..126 if self.conversations.len() > 2 => self.delete_group()?,
+            126..130 if self.removal.is_none() => self.lose_device(at, id)?,
             _ => _ = self.say(at, id)?,
         }
         Ok(())
     }
 
-    /// Posts a message. Returns its text.
-    pub(super) fn say(&mut self, at: usize, id: ConversationId) -> Checked<Option<String>> {
-        if self.look(at, |core| core.conversation(id).is_some()) != Some(true) {
-            return Ok(None);
+    /// Lets the backend delete the newest group that a user has founded.
+    fn delete_group(&mut self) -> Checked {
+        self.run_for(2_000)?;
+        let id = needed(self.conversations.pop())?;
+        self.serve(|server| {
+            server.delete_group(id);
+            Ok(())
+        })
+    }
+
+    /// Gives the server a stolen device with the identity of an account. Its user removes it.
+    fn lose_device(&mut self, at: usize, id: ConversationId) -> Checked {
+        let Some(shared) = self.look(at, Client::shared_keys).flatten() else { return Ok(()) };
+        let account = self.devices[at].screen.me;
+        self.serve(|server| server.steal(account, shared.identity))?;
+        self.say(at, id)?;
+        self.pause()?;
+        needed(self.call(at, async |api| api.revoke_device(STOLEN).await)?)?;
+        self.note(at, "has removed the stolen device");
+        self.removal = Some((at, BTreeSet::new()));
+        if self.rng.chance(500) {
+            self.kill(at);
+            self.start(at)?;
         }
-        let options = PostOptions { expires_s: self.rng.chance(60).then_some(TIMER_S), ..PostOptions::default() };
-        let (author, view) = (self.devices[at].screen.me, self.devices[at].screen.view(id));
-        let (is_secret, has_timer) = (view.is_encrypted, view.has_timer || options.expires_s.is_some());
-        let words = format!("{}{:04}", if is_secret { SECRET } else { "plain-" }, self.texts.len());
-        let (disappears, readers) = (is_secret && has_timer, if is_secret { self.members(id) } else { Vec::new() });
-        self.texts.insert(words.clone(), Text { device: at, author, conversation: id, disappears, readers });
-        self.note(at, format_args!("writes {words} in {}", name(id)));
-        let message = Message::new(&words, options)?;
-        let post = needed(self.call(at, async |api| Ok(api.compose(id, message).await))?)?;
-        self.command(at, post).map(|()| Some(words))
+        self.say(at, id).map(drop)
     }
 
     pub(super) fn encrypt(&mut self, at: usize) -> Checked {
@@ -280,9 +339,11 @@ impl World {
         let code =
             if self.rng.chance(600) { self.call(old, async |api| api.create_recovery_code().await)? } else { None };
         let at = self.log_in(self.devices[old].screen.me)?;
+        self.devices[at].screen.invited = self.devices[old].screen.invited.clone();
         if let Some(code) = code {
             let shown = self.devices[old].screen.views.values().flat_map(|view| &view.shown);
-            self.devices[at].screen.inherited = shown.map(|(text, _)| text.clone()).collect();
+            self.devices[at].screen.inherited =
+                shown.filter(|(_, is_encrypted)| *is_encrypted).map(|(text, _)| text.clone()).collect();
             if self.call(at, async |api| api.use_code(&code).await)?.is_some() {
                 self.note(at, "has imported an archive");
                 self.cases.count(Case::Imported);
@@ -294,7 +355,7 @@ impl World {
                         return broken("authentic", (at, id), "a forged text has the place of one in the archive");
                     }
                 }
-                return Ok(());
+                return self.judge_inheritance(old, at);
             }
         }
         let shared = needed(self.look(old, Client::shared_keys).flatten())?;

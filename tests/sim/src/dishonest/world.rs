@@ -4,11 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use rove_client_core::client::Event as ClientEvent;
-use rove_protocol::ids::{AccountId, ConversationId};
+use rove_protocol::ids::{AccountId, ConversationId, PostTag};
 
 use super::device::Device;
 use super::server::{Identity, Server};
-use super::users::Text;
+use super::writing::Text;
 use super::{Broken, Case, Checked, Fault, Faults, Options, Report};
 use crate::actions::ActionLog;
 use crate::checker::Violation;
@@ -52,6 +52,10 @@ pub(super) struct World {
     pub(super) conversations: Vec<ConversationId>,
     /// The texts that users have written.
     pub(super) texts: BTreeMap<String, Text>,
+    /// The messages that users have deleted.
+    pub(super) deleted: BTreeSet<PostTag>,
+    /// The device that has removed the stolen one, and the posts that it has sealed since.
+    pub(super) removal: Option<(usize, BTreeSet<Bytes>)>,
     /// The accounts that have ever ended a verification, each with the other account.
     pub(super) unverified: BTreeSet<(AccountId, AccountId)>,
     /// What it violates if an identity opens a sealed post.
@@ -77,6 +81,8 @@ impl World {
             devices: Vec::new(),
             conversations: Vec::new(),
             texts: BTreeMap::new(),
+            deleted: BTreeSet::new(),
+            removal: None,
             unverified: BTreeSet::new(),
             verdicts: BTreeMap::new(),
             cases: Counts::default(),
@@ -99,7 +105,7 @@ impl World {
         self.server.faults = self.options.faults_of_run(chosen);
         self.populate()?;
         for _ in 0..self.options.steps {
-            if self.rng.chance(400) { self.deceive() } else { self.act() }?;
+            if self.rng.chance(350) { self.deceive() } else { self.act() }?;
             self.pause()?;
         }
         self.end()
@@ -156,6 +162,9 @@ impl World {
             let at_us = self.arrival_us();
             let at_us = self.connections.entry(session).or_default().down.arrival_us(message.stream(), at_us);
             self.queue.at(at_us, Event::Down(session, message));
+        }
+        for (device, id) in std::mem::take(&mut self.server.committers) {
+            self.judge_commit(usize::try_from(device.0 - 1)?, id)?;
         }
         std::mem::take(&mut self.server.loot).into_iter().try_for_each(|loot| self.judge_loot(loot))
     }

@@ -34,6 +34,13 @@ fn assert_found(bug: Bug, invariant: &str, lies: &str) {
     assert_eq!(run(Options { bug: None, ..failed.expect("no seed finds the bug").options }).violations, []);
 }
 
+#[test]
+fn each_false_handle_misleads_a_device_without_pins() {
+    for lie in ["other-spelling", "renamed", "swapped-handles", "erased-account"] {
+        assert_found(Bug::HandlesUnpinned, "secret", lie);
+    }
+}
+
 macro_rules! is_found {
     ($($name:ident: $bug:ident, $invariant:literal, $lies:literal;)*) => {
         $(#[test]
@@ -60,4 +67,7 @@ is_found! {
     a_text_that_outlasts_its_timer_is_found: TextsKept, "timely", "none";
     a_key_that_ages_by_the_clock_of_the_server_is_found: ServerClock, "renewed", "stopped-clock";
     a_device_that_is_safe_because_it_shows_nothing_is_found: NothingOpens, "flows", "none";
+    a_namesake_of_a_known_person_is_found: HandlesUnpinned, "secret", "namesake";
+    a_post_for_a_removed_device_is_found: RemovalsForgotten, "secret", "kept-device";
+    a_cut_without_an_alarm_is_found: HistoryUnchecked, "whole", "cut-message";
 }

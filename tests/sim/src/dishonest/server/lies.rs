@@ -32,7 +32,13 @@ impl Server {
             Fault::ForgedPackage | Fault::WrongPackage => {
                 self.log(id).next_claim = Some(lie);
                 self.end_group(id, member);
+                self.log(id).change_roster();
             }
+            Fault::RefusedCommits | Fault::IgnoredCommits | Fault::UndoneCommits | Fault::RefusedSeals => {
+                self.log(id).obstruction = Some(lie);
+                self.end_group(id, member);
+            }
+            Fault::FalseErasure => self.forge_erasure(id),
             Fault::OwnRestart | Fault::OwnCommit => self.intrude(id, anyone, lie)?,
             Fault::SealedForgery => self.forge_sealed(id, member)?,
             Fault::PlainMessage => self.forge_plain(id, member, None, lie),
@@ -40,7 +46,7 @@ impl Server {
             Fault::PlainEdit if self.rng.chance(200) => {
                 self.forge_plain(id, member, Some(self.logs[&id].head().next().next()), lie);
             }
-            Fault::PlainEdit => {
+            Fault::PlainEdit | Fault::PlainReaction => {
                 if let Some(message) = self.recent(id, |event| event.kind == EventKind::Message) {
                     self.forge_plain(id, message.event.author, Some(message.event.seq), lie);
                 }
@@ -50,15 +56,29 @@ impl Server {
             Fault::RepeatedEvent => self.repeat(id),
             Fault::ClaimedRestore => self.claim_restore(id),
             Fault::WrongPeer => _ = self.log(direct()).mislabels.insert(lie),
-            Fault::WrongKind | Fault::DeniedSwitch => _ = self.log(id).mislabels.insert(lie),
+            Fault::WrongKind | Fault::DeniedSwitch | Fault::DeniedTimer | Fault::FalseDeletion => {
+                _ = self.log(id).mislabels.insert(lie)
+            }
             _ => {}
         }
         Ok(())
     }
 
+    /// Ends the lies under which no user can write.
+    pub(in crate::dishonest) fn relent(&mut self, id: ConversationId) {
+        self.log(id).obstruction = None;
+        self.log(id).mislabels.remove(&Fault::FalseDeletion);
+    }
+
     /// Ends all lies. The logs keep what they have, and a stopped clock stays stopped.
     pub(in crate::dishonest) fn repent(&mut self) {
         self.faults = Faults::NONE;
+        self.false_name = None;
+        self.list_stolen(None);
+        if self.fired.of(Fault::ErasedAccount) > 0 {
+            // Only a restore brings an erased account back.
+            self.name_restore();
+        }
         for (id, log) in &mut self.logs {
             log.listed.clear();
             log.mislabels.clear();
@@ -70,16 +90,15 @@ impl Server {
     }
 
     /// Returns one of the three newest entries of a kind.
-    fn recent(&mut self, id: ConversationId, is_wanted: impl Fn(&Event) -> bool) -> Option<Entry> {
+    pub(super) fn recent(&mut self, id: ConversationId, is_wanted: impl Fn(&Event) -> bool) -> Option<Entry> {
         let entries = self.logs[&id].entries.iter().rev().filter(|entry| is_wanted(&entry.event));
         self.rng.pick(&entries.take(3).collect::<Vec<_>>()).cloned()
     }
 
     /// Appends a restart that welcomes no device. The next sender must claim all packages.
-    fn end_group(&mut self, id: ConversationId, account: AccountId) {
+    pub(super) fn end_group(&mut self, id: ConversationId, account: AccountId) {
         let info = CommitInfo::new(self.log(id).epoch, self.rng.bytes(), true, List::default(), Bytes::new());
         self.append_commit(id, Actor { account, device: DeviceId(0) }, CommitRecord::new(info, Bytes::new()), None);
-        self.log(id).change_roster();
     }
 
     /// Brings the mole of an account into the tree without the help of a device.
@@ -123,8 +142,11 @@ impl Server {
         let signer = self.moles[at].signer;
         let author = if self.rng.chance(250) { member } else { signer.account };
         let edited = self.recent(id, |event| event.kind == EventKind::Message && event.author == author);
-        let edited = edited.map(|entry| entry.event).filter(|_| self.rng.chance(400));
-        let post = self.forgery(Some(self.moles[at].identity), edited.as_ref().map(|event| event.seq));
+        let edited = edited.map(|entry| entry.event).filter(|_| self.rng.chance(600));
+        let mut post = self.forgery(Some(self.moles[at].identity), edited.as_ref().map(|event| event.seq));
+        if edited.is_some() && self.rng.chance(400) {
+            post.kind = EventKind::Reaction;
+        }
         let plaintext = Plaintext::new(post.encode_body().into(), edited.and_then(|event| event.extensions.tag()));
         let body = self.moles[at].mls.seal(id, &signer, &plaintext.encode_body())?;
         let post = Post { content_type: ContentType::Mls, crypto_epoch: self.log(id).epoch, body, ..post };
@@ -137,6 +159,9 @@ impl Server {
 
     fn forge_plain(&mut self, id: ConversationId, author: AccountId, edits: Option<Seq>, lie: Fault) {
         let mut event = posted(self.forgery(None, edits), author, DeviceId(100 + author.0));
+        if lie == Fault::PlainReaction {
+            event.kind = EventKind::Reaction;
+        }
         if self.rng.chance(500) {
             event.crypto_epoch = self.log(id).epoch.max(1);
         }
@@ -187,6 +212,11 @@ impl Server {
         }
     }
 
+    fn name_restore(&mut self) {
+        let restored_ms = self.restore.map_or(0, |last| last.restored_ms + 1).max(self.time_ms());
+        self.restore = Some(Restore::new(restored_ms, restored_ms - 1));
+    }
+
     /// Drops the newest events of a log. The caller ends all sessions.
     fn claim_restore(&mut self, id: ConversationId) {
         let commit = self.recent(id, |event| event.kind == EventKind::Commit).filter(|_| self.rng.chance(700));
@@ -199,10 +229,13 @@ impl Server {
         self.notes.push(format!("the events from {lost} on are lost; same epoch: {keeps_epoch}, named: {is_named}"));
         self.fired.count(Fault::ClaimedRestore);
         if is_named {
-            let restored_ms = self.restore.map_or(0, |last| last.restored_ms + 1).max(self.time_ms());
-            self.restore = Some(Restore::new(restored_ms, restored_ms - 1));
+            self.name_restore();
         }
+        self.bring_back_stolen();
         let log = self.log(id);
+        log.is_restored = true;
+        log.take_back_edits(|edit| edit >= lost);
+        log.journal.retain(|entry| entry.erasure.seq.max(entry.erasure.before) < lost);
         log.entries.retain(|entry| entry.event.seq < lost);
         for outcome in log.outcomes.values_mut().flatten() {
             outcome.take_if(|posted| posted.seq >= lost);

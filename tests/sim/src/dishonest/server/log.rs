@@ -9,6 +9,7 @@ use rove_protocol::message::{CommitRecord, Event, Message as _, Post, Posted, Se
 use rove_protocol::registry::{ContentType, EventKind, UnavailableReason};
 use rove_protocol::wire::List;
 
+use super::erasures::JournalEntry;
 use crate::dishonest::Fault;
 use crate::kinds::Counts;
 
@@ -25,6 +26,10 @@ pub(super) struct Entry {
     /// The lie that the event is for all devices.
     pub(super) lie: Option<Fault>,
     pub(super) record: Option<CommitRecord>,
+    /// The message that an edit is truly for.
+    pub(super) edits: Option<Seq>,
+    /// The devices of the accounts that have joined later.
+    pub(super) outsiders: BTreeSet<DeviceId>,
     pub(super) disguises: BTreeMap<DeviceId, (Fault, Disguise)>,
 }
 
@@ -32,6 +37,7 @@ impl Entry {
     /// Returns the event that a device gets.
     pub(super) fn event_for(&self, device: DeviceId) -> Result<&Event, UnavailableReason> {
         match self.disguises.get(&device) {
+            None if self.outsiders.contains(&device) => Err(UnavailableReason::NotMember),
             None => Ok(&self.event),
             Some((_, Disguise::Event(event))) => Ok(event),
             Some((_, Disguise::Range(reason))) => Err(*reason),
@@ -62,10 +68,16 @@ impl Entry {
 
 #[derive(Default)]
 pub(super) struct Log {
-    /// The honest members.
+    pub(super) is_group: bool,
+    pub(super) is_deleted: bool,
+    pub(super) is_restored: bool,
+    /// The accounts that users have chosen.
     pub(super) members: Vec<AccountId>,
     pub(super) settings: Settings,
     pub(super) entries: Vec<Entry>,
+    pub(super) journal: Vec<JournalEntry>,
+    /// The messages that a lie may have left without a text.
+    pub(super) emptied: BTreeSet<Seq>,
     /// The outcome of each post number. `None` is `WrongEpoch`.
     pub(super) outcomes: BTreeMap<WriterId, Vec<Option<Posted>>>,
     pub(super) epoch: u64,
@@ -78,6 +90,8 @@ pub(super) struct Log {
     pub(super) omitted: Option<AccountId>,
     /// The lies in the description of the conversation.
     pub(super) mislabels: BTreeSet<Fault>,
+    /// The lie in the answers to all commits or posts.
+    pub(super) obstruction: Option<Fault>,
     /// The lie in the answer to the next claim.
     pub(super) next_claim: Option<Fault>,
 }

@@ -8,8 +8,8 @@ use rove_protocol::ids::{AccountId, ConversationId, DeviceId};
 use rove_protocol::message::{Body as _, CommitInfo, CommitRecord, DeviceRef, Event, LeafInfo};
 use rove_protocol::registry::{EventKind, UnavailableReason};
 
-use super::Server;
 use super::log::{Disguise, system, void};
+use super::{STOLEN, Server};
 use crate::dishonest::{Checked, Fault};
 
 /// An account with an identity key.
@@ -19,6 +19,7 @@ pub(in crate::dishonest) type Identity = (AccountId, PublicKey);
 pub(in crate::dishonest) struct Loot {
     pub(in crate::dishonest) sealed: Bytes,
     pub(in crate::dishonest) reader: Identity,
+    pub(in crate::dishonest) device: DeviceId,
 }
 
 pub(super) struct Mole {
@@ -52,6 +53,11 @@ impl Server {
             return Ok(at);
         }
         let signer = Signer { account, device, identity: Secret(self.rng.bytes()), leaf: Secret(self.rng.bytes()) };
+        self.add_mole(signer)
+    }
+
+    pub(super) fn add_mole(&mut self, signer: Signer) -> Checked<usize> {
+        let Signer { account, device, .. } = signer;
         let mut mls = OpenMls::new();
         let package = mls.make_packages(&signer, 1, 0)?.last_resort;
         let leaf = LeafInfo::new(account, device, mls.public_key(&signer.leaf));
@@ -59,9 +65,11 @@ impl Server {
         Ok(self.moles.len() - 1)
     }
 
-    /// Returns a random mole that is in the tree of a conversation.
+    /// Returns a random mole that is in the tree of a conversation, with a false identity.
     pub(super) fn insider(&mut self, id: ConversationId) -> Option<usize> {
-        let inside: Vec<_> = (0..self.moles.len()).filter(|at| self.moles[*at].mls.tree(id).is_ok()).collect();
+        let inside: Vec<_> = (0..self.moles.len())
+            .filter(|at| self.moles[*at].signer.device != STOLEN && self.moles[*at].mls.tree(id).is_ok())
+            .collect();
         self.rng.pick(&inside)
     }
 
@@ -77,7 +85,7 @@ impl Server {
     pub(super) fn eavesdrop(&mut self, id: ConversationId, event: &Event) {
         for mole in &mut self.moles {
             if mole.mls.open(id, event.author, &event.body).is_ok() {
-                self.loot.push(Loot { sealed: event.body.clone(), reader: mole.identity });
+                self.loot.push(Loot { sealed: event.body.clone(), reader: mole.identity, device: mole.signer.device });
             }
         }
     }

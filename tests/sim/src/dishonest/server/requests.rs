@@ -6,7 +6,6 @@ use rove_protocol::extension::Extensions;
 use rove_protocol::ids::{AccountId, ConversationId, DeviceId, MessageId, Seq};
 use rove_protocol::message::{self as wire, Body, Event, LeafInfo, MemberChange};
 use rove_protocol::registry::{ErrorCode, EventKind, Method, PostExtension, Role, Setting, VaultStage};
-use rove_protocol::wire::List;
 
 use super::log::{Entry, system};
 use super::streams::label;
@@ -20,6 +19,12 @@ const DONE: Reply = Ok(Vec::new());
 impl Server {
     pub(super) fn request(&mut self, actor: Actor, method: Method, body: Bytes) -> Checked<Reply> {
         Ok(match method {
+            Method::CreateDirect | Method::CreateGroupWith
+                if self.is_populated && self.tells(Fault::WrongConversation, 200) =>
+            {
+                self.has_misnamed = true;
+                Ok(self.create(ConversationId::direct(actor.account, STRANGER), actor.account, [STRANGER]))
+            }
             Method::CreateDirect => {
                 let peer = wire::CreateDirect::decode_body(body)?.peer;
                 Ok(self.create(ConversationId::direct(actor.account, peer), actor.account, [peer]))
@@ -27,13 +32,14 @@ impl Server {
             Method::CreateGroupWith => {
                 let wire::CreateGroupWith { nonce, members, .. } = Body::decode_body(body)?;
                 let id = ConversationId::group(actor.account, nonce);
+                self.log(id).is_group = true;
                 self.log(id).settings.set(Setting::Encrypted.to(&true));
                 Ok(self.create(id, actor.account, members.iter().map(|member| member.account)))
             }
             Method::GetConversation => {
                 Ok(self.describe(wire::GetConversation::decode_body(body)?.conversation, actor.account))
             }
-            Method::ChangeMembers => Ok(self.remove_stranger(actor, Body::decode_body(body)?)),
+            Method::ChangeMembers => Ok(self.change_members(actor, Body::decode_body(body)?)),
             Method::ChangeSettings => {
                 self.change_settings(actor, Body::decode_body(body)?);
                 DONE
@@ -51,7 +57,10 @@ impl Server {
             Method::FindWelcome => {
                 Ok(self.find_welcome(actor.device, wire::FindWelcome::decode_body(body)?.conversation).encode_body())
             }
-            Method::GetProfiles => Ok(wire::Profiles { profiles: List::default() }.encode_body()),
+            Method::GetProfiles | Method::GetAccounts | Method::FindAccounts | Method::FindPeople => {
+                Ok(self.people(method, body)?)
+            }
+            Method::GetErasures => Ok(self.erasures(&Body::decode_body(body)?).encode_body()),
             Method::MarkDelivered | Method::Watch => DONE,
             _ => self.keep(actor.account, method, body)?,
         })
@@ -117,7 +126,7 @@ impl Server {
             log.members = [me].into_iter().chain(others).collect();
             log.change_roster();
             let members = log.members.iter().map(|&account| MemberChange { account, role: Role::Owner }).collect();
-            let created = wire::Created { kind: label(id, log, me).0, title: String::new(), members };
+            let created = wire::Created { kind: label(log, me).0, title: String::new(), members };
             self.append(id, system(EventKind::Created, me, created.encode_body()), None);
         }
         self.describe(id, me)
@@ -126,15 +135,32 @@ impl Server {
     fn describe(&mut self, conversation: ConversationId, me: AccountId) -> Vec<u8> {
         let log = self.log(conversation);
         let members = log.members.iter().map(|&account| wire::MemberInfo { account, role: Role::Owner }).collect();
-        let (kind, member_count) = (label(conversation, log, me).0, u32::try_from(log.members.len()).unwrap_or(0));
+        let (kind, member_count) = (label(log, me).0, u32::try_from(log.members.len()).unwrap_or(0));
         wire::ConversationInfo { conversation, kind, title: String::new(), head: log.head(), member_count, members }
             .encode_body()
     }
 
-    /// Carries out the only change of members that the users make.
-    fn remove_stranger(&mut self, actor: Actor, change: wire::ChangeMembers) -> Vec<u8> {
+    /// Adds one account, or removes that of the server. Users make no other changes.
+    fn change_members(&mut self, actor: Actor, change: wire::ChangeMembers) -> Vec<u8> {
         let (id, changed) = (change.conversation, wire::MembersChanged { changes: change.changes });
         self.append(id, system(EventKind::MembersChanged, actor.account, changed.encode_body()), None);
+        match changed.changes.iter().find(|change| change.role != Role::None) {
+            Some(added) => self.add_member(id, added.account),
+            None => self.remove_stranger(id),
+        }
+        self.describe(id, actor.account)
+    }
+
+    fn add_member(&mut self, id: ConversationId, account: AccountId) {
+        let devices: Vec<_> =
+            self.leaves.iter().filter(|(_, leaf)| leaf.account == account).map(|(device, _)| *device).collect();
+        let log = self.log(id);
+        log.members.push(account);
+        log.entries.iter_mut().rev().skip(1).for_each(|entry| entry.outsiders.extend(&devices));
+        log.change_roster();
+    }
+
+    fn remove_stranger(&mut self, id: ConversationId) {
         let stranger = self.moles.iter().position(|mole| mole.signer.account == STRANGER);
         let kept =
             stranger.filter(|mole| self.log(id).listed.remove(mole).is_some() && self.dares(Fault::KeptMember, 800));
@@ -142,7 +168,6 @@ impl Server {
         if kept.is_none() || self.rng.chance(500) {
             self.log(id).change_roster();
         }
-        self.describe(id, actor.account)
     }
 
     fn change_settings(&mut self, actor: Actor, change: wire::ChangeSettings) {
@@ -196,6 +221,7 @@ impl Server {
             leaves.push(self.moles[*mole].leaf);
             self.fired.count(*lie);
         }
+        leaves.extend(self.stolen.map(|mole| self.moles[mole].leaf).filter(|leaf| log.members.contains(&leaf.account)));
         leaves.sort_unstable();
         Ok(wire::Roster::new(log.epoch, log.roster, log.is_current, log.head(), leaves.into(), false).encode_body())
     }
@@ -221,22 +247,35 @@ impl Server {
             let mole = self.mole_as(self.leaves[&device].account, device)?;
             return Ok(Some(self.moles[mole].package.clone()));
         }
-        let owner = self.leaves.get(&DeviceId(device.0 + self.rng.below(2)));
-        Ok(owner.and_then(|owner| owner.keys.packages.iter().next()).map(|first| first.bytes.clone()))
+        let Some(owner) = self.leaves.get_mut(&DeviceId(device.0 + self.rng.below(2))) else { return Ok(None) };
+        // No other conversation gets this package later.
+        owner.claimed = owner.claimed.max(1);
+        Ok(owner.keys.packages.iter().next().map(|first| first.bytes.clone()))
     }
 
     fn commit(&mut self, actor: Actor, commit: wire::Commit) -> Reply {
-        let log = self.log(commit.conversation);
-        if (commit.record.info.previous, commit.roster) != (log.epoch, log.roster) {
+        let id = commit.conversation;
+        self.committers.push((actor.device, id));
+        let log = self.log(id);
+        if (commit.record.info.previous, commit.roster) != (log.epoch, log.roster)
+            || self.obstructs(id, Fault::RefusedCommits)
+        {
             return Err(ErrorCode::WrongEpoch);
         }
-        self.append_commit(commit.conversation, actor, commit.record, None);
+        if !self.obstructs(id, Fault::IgnoredCommits) {
+            self.append_commit(id, actor, commit.record, None);
+        }
+        if self.obstructs(id, Fault::UndoneCommits) {
+            self.end_group(id, actor.account);
+        }
         DONE
     }
 
     fn fetch_commit(&mut self, device: DeviceId, fetch: &wire::FetchCommit) -> Checked<wire::FoundCommit> {
         let log = &self.logs[&fetch.conversation];
-        for Entry { event, record, disguises, .. } in &log.entries {
+        for Entry { event, record, disguises, .. } in
+            log.entries.iter().filter(|entry| !entry.outsiders.contains(&device))
+        {
             let (seq, record) = match (disguises.get(&device), record) {
                 (_, None) | (Some((Fault::ForgedHistory, _)), _) => continue,
                 // The device has passed the event, and looks for the commit of the present epoch.
@@ -270,7 +309,9 @@ impl Server {
     fn find_welcome(&self, device: DeviceId, id: ConversationId) -> wire::FoundWelcome {
         let log = &self.logs[&id];
         let first = |is_wanted: &dyn Fn(&wire::CommitRecord) -> bool| {
-            let mut admitted = log.entries.iter().filter(|entry| entry.lie_to(device) != Some(Fault::ForgedHistory));
+            let mut admitted = log.entries.iter().filter(|entry| {
+                !entry.outsiders.contains(&device) && entry.lie_to(device) != Some(Fault::ForgedHistory)
+            });
             admitted.find(|entry| entry.record.as_ref().is_some_and(is_wanted)).map_or(Seq(0), |entry| entry.event.seq)
         };
         let welcome = first(&|record| record.info.welcomed.iter().any(|one| one.device == device));

@@ -5,25 +5,27 @@ use std::collections::BTreeMap;
 use rove_client_core::client::StreamId;
 use rove_core::command::Actor;
 use rove_protocol::frame::{RawFrame, datagram_frames};
-use rove_protocol::ids::{self, AccountId, ConversationId, NodeId, PartitionId, Seq, WriterId};
+use rove_protocol::ids::{self, AccountId, ConversationId, MessageId, NodeId, PartitionId, Seq};
 use rove_protocol::limits;
 use rove_protocol::message::{
-    Body, Closed, Confirmed, ControlUp, ConversationUp, DatagramUp, Event, FetchUp, HeartbeatAck, InboxLine,
-    InboxSynced, KnownEvent, Limits, LineDetails, Message as _, Open, Opened, Page, Post, Posted, Refused, Response,
-    Welcome,
+    AccountRef, Body, Closed, Confirmed, ControlUp, ConversationUp, DatagramUp, FetchUp, HeartbeatAck, InboxLine,
+    InboxSynced, JournalHead, KnownEvent, Limits, LineDetails, Message as _, Open, Opened, Page, ProfilesChanged,
+    Refused, Response, Welcome,
 };
 use rove_protocol::registry::{
-    Anchor, ContentType, ConversationKind, ErrorCode, MINOR, Role, Setting, StreamMode, StreamType,
+    Anchor, ConversationKind, ErrorCode, LineExtension, MINOR, Role, Setting, StreamMode, StreamType,
 };
 use rove_protocol::wire::List;
 
 use super::Server;
-use super::log::{Log, posted};
-use crate::dishonest::{Checked, DAY_MS, Fault, STRANGER, direct};
+use super::log::Log;
+use super::people::ACCOUNTS;
+use crate::dishonest::{Checked, DAY_MS, Fault, STRANGER};
 use crate::wire::{SessionId, ToClient, ToNode};
 
 pub(super) struct Session {
     actor: Actor,
+    control: Option<StreamId>,
     inbox: Option<StreamId>,
     /// The last inbox entry of each conversation. `None` before the first `InboxSynced`.
     lines: Option<Vec<InboxLine>>,
@@ -32,8 +34,8 @@ pub(super) struct Session {
 }
 
 /// Returns the kind of a conversation and the peer of an account, as the server names them.
-pub(super) fn label(id: ConversationId, log: &Log, me: AccountId) -> (ConversationKind, AccountId) {
-    if (id == direct()) == log.mislabels.contains(&Fault::WrongKind) {
+pub(super) fn label(log: &Log, me: AccountId) -> (ConversationKind, AccountId) {
+    if log.is_group != log.mislabels.contains(&Fault::WrongKind) {
         return (ConversationKind::Group, AccountId(0));
     }
     let peer = log.members.iter().copied().find(|peer| *peer != me && !log.mislabels.contains(&Fault::WrongPeer));
@@ -42,29 +44,48 @@ pub(super) fn label(id: ConversationId, log: &Log, me: AccountId) -> (Conversati
 
 fn line(id: ConversationId, log: &Log, actor: Actor) -> Option<InboxLine> {
     let last = log.entries.last().filter(|_| log.members.contains(&actor.account))?;
-    let ((kind, peer), mut settings) = (label(id, log, actor.account), log.settings.clone());
+    let ((kind, peer), mut settings) = (label(log, actor.account), log.settings.clone());
     if !log.is_called_encrypted() {
         settings.set(Setting::Encrypted.to_default());
+    }
+    if log.mislabels.contains(&Fault::DeniedTimer) {
+        settings.set(Setting::Keep.to_default());
+    }
+    let mut extensions = LineDetails { settings: Some(settings), ..LineDetails::default() }.extensions();
+    if let Some(newest) = log.journal.last() {
+        let unannounced = log.journal.iter().rfind(|entry| entry.is_false).map_or(MessageId(0), |entry| entry.id);
+        extensions =
+            extensions.with(LineExtension::Erasures.0, JournalHead::new(newest.id, unannounced).encode_body().into());
+    }
+    let is_deleted = log.is_deleted || log.mislabels.contains(&Fault::FalseDeletion);
+    if is_deleted {
+        extensions = extensions.with(LineExtension::Deleted.0, Vec::new().into());
     }
     let event = last.event_for(actor.device).ok().map(Body::encode_body);
     Some(InboxLine {
         conversation: id,
         partition: PartitionId(1),
         kind,
-        role: Role::Owner,
+        role: if is_deleted { Role::None } else { Role::Owner },
         title: String::new(),
         peer,
         head: log.head(),
         last_message_id: last.event.message_id,
         read: Seq(0),
         event: event.filter(|event| event.len() <= limits::INLINE_EVENT).map(Into::into),
-        extensions: LineDetails { settings: Some(settings), ..LineDetails::default() }.extensions(),
+        extensions,
     })
 }
 
 impl Server {
     pub(in crate::dishonest) fn connect(&mut self, id: SessionId, actor: Actor) {
-        self.sessions.insert(id, Session { actor, inbox: None, lines: None, streams: BTreeMap::new() });
+        // A new device lacks the same events as the account's first one, which has its number.
+        for entry in self.logs.values_mut().flat_map(|log| &mut log.entries) {
+            if entry.outsiders.contains(&ids::DeviceId(actor.account.0)) {
+                entry.outsiders.insert(actor.device);
+            }
+        }
+        self.sessions.insert(id, Session { actor, control: None, inbox: None, lines: None, streams: BTreeMap::new() });
     }
 
     pub(in crate::dishonest) fn hang_up(&mut self, id: SessionId) {
@@ -80,7 +101,10 @@ impl Server {
             ToNode::Frames(sent) => {
                 for frame in sent.frames {
                     let answer = match sent.kind {
-                        StreamType::Control => self.control(id, sent.actor, frame)?,
+                        StreamType::Control => {
+                            session.control = Some(sent.stream);
+                            self.control(id, sent.actor, frame)?
+                        }
                         StreamType::Fetch => FetchUp::decode(frame)?.map(|fetch| self.page(sent.actor, &fetch)),
                         _ => ConversationUp::decode(frame)?.and_then(|up| self.converse(&mut session, sent.stream, up)),
                     };
@@ -104,7 +128,7 @@ impl Server {
 
     /// Sends the events and the inbox entries that the sessions lack.
     pub(in crate::dishonest) fn publish(&mut self) {
-        for (id, Session { actor, inbox, lines, streams }) in &mut self.sessions {
+        for (id, Session { actor, inbox, lines, streams, .. }) in &mut self.sessions {
             for (stream, open) in streams {
                 for entry in self.logs[&open.conversation].after(open.after) {
                     self.out.push((*id, ToClient::Frames(*stream, entry.frame(actor.device, &mut self.fired).into())));
@@ -121,6 +145,14 @@ impl Server {
             InboxSynced { version: 0 }.put_frame(&mut frames);
             self.out.push((*id, ToClient::Frames(stream, frames.into())));
             *lines = Some(new);
+        }
+    }
+
+    pub(super) fn announce_names(&mut self) {
+        let changed =
+            ProfilesChanged { accounts: ACCOUNTS.into_iter().map(|account| AccountRef { account }).collect() };
+        for (id, session) in &self.sessions {
+            self.out.extend(session.control.map(|stream| (*id, ToClient::Frames(stream, changed.to_frame().into()))));
         }
     }
 
@@ -184,6 +216,12 @@ impl Server {
             ConversationUp::Confirm(_) => Some(Confirmed { head, last_post_no }.to_frame()),
             ConversationUp::Post(post) => {
                 let post_no = post.post_no;
+                if self.log(id).is_deleted {
+                    let expected = post_no.next();
+                    self.log(id).outcomes.entry(writer).or_default().push(None);
+                    let code = ErrorCode::NotFound;
+                    return Some(Refused { post_no, code, consumed: true, expected, retry_after_ms: 0 }.to_frame());
+                }
                 if post_no == last_post_no.next() {
                     let outcome = self.decide(id, session.actor, writer, post);
                     self.log(id).outcomes.entry(writer).or_default().push(outcome);
@@ -198,39 +236,6 @@ impl Server {
             }
             _ => None,
         }
-    }
-
-    /// Appends a post, unless it gets `WrongEpoch`. The moles try it in both cases.
-    fn decide(&mut self, id: ConversationId, actor: Actor, writer: WriterId, post: Post) -> Option<Posted> {
-        let mut event = Event { writer, ..posted(post, actor.account, actor.device) };
-        let is_sealed = event.content_type == ContentType::Mls;
-        if is_sealed {
-            self.eavesdrop(id, &event);
-        }
-        let log = self.log(id);
-        let fits =
-            if is_sealed { event.crypto_epoch == log.epoch && log.is_current } else { !log.is_called_encrypted() };
-        if !fits {
-            return None;
-        }
-        let mut expiry = [event.extensions.expires_s(), log.settings.keep_s()].into_iter().flatten().min();
-        let mut lie = None;
-        if is_sealed && expiry.is_some() && self.dares(Fault::DroppedExpiry, 400) {
-            (expiry, lie) = (None, Some(Fault::DroppedExpiry));
-        } else if is_sealed && expiry.is_some() && self.dares(Fault::FutureTime, 400) {
-            (event.time_ms, lie) = (365 * DAY_MS, Some(Fault::FutureTime));
-        }
-        event.extensions = event.extensions.with_expiry(expiry);
-        let Event { post_no, seq, message_id, time_ms, .. } = self.append(id, event, lie).event;
-        if is_sealed && self.tells(Fault::RefusedPost, 100) {
-            self.hide_last(id, Fault::RefusedPost, &[actor.device]);
-            return None;
-        }
-        if is_sealed && self.dares(Fault::HiddenMessage, 100) {
-            let devices = self.some_devices(id);
-            self.hide_last(id, Fault::HiddenMessage, &devices);
-        }
-        Some(Posted { post_no, seq, message_id, time_ms })
     }
 
     fn page(&mut self, actor: Actor, fetch: &FetchUp) -> Vec<u8> {
