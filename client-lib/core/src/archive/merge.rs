@@ -111,7 +111,9 @@ pub(crate) fn merge(chunk: &Chunk, own: &Chunk, later: &Later, epoch: u64) -> Me
             // After a restore of the cluster, the same seq may be another event.
             let is_same = own.message_id == event.message_id;
             let is_forged = is_plain_text(own) && Protection::of(event).is_encrypted();
-            is_forged || (is_same && ((is_closed(own) && tells_more) || (own.kind == EventKind::Void && warns(event))))
+            // The warning about a hidden commit may have the seq of another event.
+            let lacks_warning = own.kind == EventKind::Void && warns(event);
+            is_forged || lacks_warning || (is_same && is_closed(own) && tells_more)
         };
         if stored.get(&event.seq).is_none_or(is_better) {
             events.insert(event.seq, later.rest(event));

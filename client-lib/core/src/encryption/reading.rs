@@ -86,6 +86,10 @@ fn checked(group: &mut Group, mut opened: Event, Stamped { stamp, counts }: &Sta
     if is_message && note != HistoryNote::default() {
         group.notes.add(opened.seq, note);
     }
+    // A server whose clock has stopped must not let a message expire before it was written.
+    if opened.expires_ms().is_some() {
+        opened.time_ms = opened.time_ms.max(note.written_ms.unwrap_or(0));
+    }
     opened
 }
 

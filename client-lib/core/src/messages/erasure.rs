@@ -39,7 +39,9 @@ impl Erasure {
         match event.kind.relation() {
             EventRelation::Erases => Some(Self::Deleted(message)),
             EventRelation::Replaces if counts => Some(Self::Edit(Box::new(event.clone()))),
-            EventRelation::Annotates if counts && event.body.is_empty() => {
+            EventRelation::Annotates
+                if counts && event.body.is_empty() && Protection::of(event) != Protection::Unverified =>
+            {
                 Some(Self::Unreacted { message, before: event.seq, author: event.author })
             }
             EventRelation::Replaces | EventRelation::Annotates => None,

@@ -12,7 +12,7 @@ use rove_protocol::message::Event;
 use rove_protocol::registry::{ContentType, EventKind};
 
 use super::{TimelineItem, is_understood};
-use crate::encryption::is_meant_for;
+use crate::encryption::{Protection, is_meant_for};
 use crate::outbox::{Delivery, Pending};
 
 /// Limit of the accounts: the largest group, and as many former members. Later ones do not count.
@@ -81,7 +81,9 @@ impl MessageReactions {
         let fits = event.body.is_empty() || event.kind.row().fits(&event.body, &event.mentions, &event.extensions);
         let counts =
             fits && event.content_type != ContentType::Erased && is_understood(event) && is_meant_for(event, message);
-        let effect = if counts { ReactionEffect::of(&event.body) } else { ReactionEffect::Nothing };
+        // A reaction has no place for the mark of other keys than the verified ones.
+        let is_doubted = Protection::of(event) == Protection::Unverified;
+        let effect = if counts && !is_doubted { ReactionEffect::of(&event.body) } else { ReactionEffect::Nothing };
         let at = self.index_of(event.author).unwrap_or_else(|at| {
             self.0.insert(at, (event.author, AccountReactions::default()));
             at

@@ -59,7 +59,7 @@ fn change(table: &mut Table, id: ConversationId, change: &mut dyn FnMut(&mut See
 }
 
 /// Notes that the conversation is encrypted from now on.
-pub(super) fn switched(table: &mut Table, id: ConversationId) {
+pub(crate) fn switched(table: &mut Table, id: ConversationId) {
     change(table, id, &mut |seen| seen.is_guessed = false);
 }
 
@@ -121,7 +121,10 @@ pub(super) fn truncated(table: &mut Table, id: ConversationId, last: Seq) {
 /// Returns whether a plain text at this seq is forged. A group is encrypted from its creation.
 pub(crate) fn forbids_plain(table: &Table, id: ConversationId, seq: Seq) -> bool {
     let Some(Conversation { row, .. }) = table.get(id).filter(|conv| conv.is_encrypted()) else { return false };
-    (row.partition != PartitionId(0) && row.kind != ConversationKind::Direct)
+    let is_held = row.held.floor < seq && seq <= row.held.cursor;
+    let is_other_event = row.record.protection.as_ref().is_some_and(|seen| !seen.is_guessed && !seen.may_be_plain(seq));
+    (IS_BUILT && is_held && is_other_event)
+        || (row.partition != PartitionId(0) && row.kind != ConversationKind::Direct)
         || table.keyring().is_some_and(|keyring| keyring.forbids_plain(id, seq))
 }
 

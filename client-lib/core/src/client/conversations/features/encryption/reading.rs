@@ -34,8 +34,12 @@ impl Encryption {
         event: Event,
     ) -> Option<Event> {
         if event.kind == EventKind::Commit {
+            let was_encrypted = base.table.get_or_add(id).is_encrypted();
             base.table.edit(id).row.settings.set(Setting::Encrypted.to(&true));
             base.table.set_encrypted(id, true);
+            if !was_encrypted {
+                witness::switched(&mut base.table, id);
+            }
         }
         if !base.table.opens(id) {
             return Some(witness::without_keys(&mut base.table, id, event));
