@@ -126,7 +126,7 @@ impl Keyring {
         Reading::Stores(match stored {
             Ok((opened, stamped)) if group.is_repeat(&opened) => {
                 if let Some(Stamped { stamp, counts }) = stamped {
-                    group.seen_posts.opened(&opened, &stamp, counts, false);
+                    group.seen_posts.repeated(&opened, &stamp, counts);
                 }
                 plaintext::hidden(event)
             }

@@ -149,8 +149,10 @@ struct Sender {
     newest_ms: u64,
     /// False until the first stamp. The device may have posted before the reader began.
     has_stamp: bool,
+    /// True after an opened post that was no repeat.
+    has_new_post: bool,
 }
-stored!(Sender { account, device, counts, newest_ms, has_stamp });
+stored!(Sender { account, device, counts, newest_ms, has_stamp, has_new_post });
 
 /// The posts of other devices that this one has read without an honest gap between them.
 #[derive(Debug, Clone, Default)]
@@ -208,6 +210,17 @@ impl SeenPosts {
         }
     }
 
+    /// Counts a repeat only at the beginning of a device, which may have the queue of a former one.
+    /// Otherwise a post that the server has falsely refused would count twice, and cover a cut.
+    pub(super) fn repeated(&mut self, event: &Event, stamp: &Stamp, post: PostCounts) {
+        if !self.sender(event.author, stamp.device).is_some_and(|sender| sender.has_new_post) {
+            self.opened(event, stamp, post, false);
+            if let Some(sender) = self.sender(event.author, stamp.device) {
+                sender.has_new_post = false;
+            }
+        }
+    }
+
     /// Counts an opened post. If it `has_line` for a warning, returns how many earlier posts are
     /// missing. Otherwise the next message gets the warning.
     pub(super) fn opened(&mut self, event: &Event, stamp: &Stamp, post: PostCounts, has_line: bool) -> u64 {
@@ -226,6 +239,7 @@ impl SeenPosts {
             sender.counts = most;
             sender.newest_ms = time_ms.max(stamp.previous_ms);
         }
+        sender.has_new_post = true;
         let mut missing = 0;
         if has_line {
             let is_previous_backdated = sender.newest_ms.saturating_add(TOLERANCE_MS) < stamp.previous_ms;

@@ -112,7 +112,9 @@ impl World {
         let screen = &mut self.devices[at].screen;
         let fails = |invariant, why: &str| broken(invariant, (at, id), &format!("{words} is shown as {mark:?}: {why}"));
         let case = match (mark, self.server.forged[words]) {
-            (Protection::Plain, None) if id != direct() && screen.views[&id].is_encrypted => {
+            (Protection::Plain, None)
+                if id != direct() && screen.views[&id].is_encrypted && seq > screen.views[&id].plain_until =>
+            {
                 return fails("authentic", "the group is encrypted");
             }
             (Protection::Plain, _) => {

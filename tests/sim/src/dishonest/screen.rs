@@ -53,6 +53,8 @@ pub(super) struct View {
     pub(super) lines: BTreeSet<Seq>,
     /// The last message that was shown of each other device.
     pub(super) last_opened: BTreeMap<usize, Seq>,
+    /// The last seq that was stored before the app called the conversation encrypted.
+    pub(super) plain_until: Seq,
     /// The highest seq of a plain forgery that was shown.
     pub(super) forged_until: Seq,
     /// When the own leaf last got a new key.
@@ -109,7 +111,11 @@ impl Screen {
     pub(super) fn stored(&mut self, change: &Change, device: DeviceId) {
         match change {
             Change::Conversation(row) => _ = self.stale.insert(row.id),
-            Change::Event { conversation, encoded, .. } => {
+            Change::Event { conversation, seq, encoded, .. } => {
+                let view = self.view(*conversation);
+                if !view.is_encrypted {
+                    view.plain_until = view.plain_until.max(*seq);
+                }
                 self.stale.insert(*conversation);
                 let is_own = |event: Event| event.device == device && Protection::of(&event).is_encrypted();
                 if Event::decode_body(encoded.clone()).is_ok_and(is_own) {

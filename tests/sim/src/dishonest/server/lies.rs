@@ -213,6 +213,7 @@ impl Server {
     }
 
     fn name_restore(&mut self) {
+        self.logs.values_mut().for_each(|log| log.is_restored = true);
         let restored_ms = self.restore.map_or(0, |last| last.restored_ms + 1).max(self.time_ms());
         self.restore = Some(Restore::new(restored_ms, restored_ms - 1));
     }
