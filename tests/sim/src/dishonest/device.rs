@@ -73,7 +73,8 @@ impl World {
     pub(super) fn log_in(&mut self, account: AccountId) -> Checked<usize> {
         let at = self.devices.len();
         let actor = Actor { account, device: DeviceId(at as u64 + 1) };
-        let screen = Screen { me: account, asks: self.rng.chance(700), ..Screen::default() };
+        let screen =
+            Screen { me: account, asks: self.rng.chance(700), unconfirmed_ms: self.denied_ms, ..Screen::default() };
         self.devices.push(Device {
             actor,
             handset: Handset::new(actor, WriterId(self.rng.bytes())),

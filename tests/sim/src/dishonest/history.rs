@@ -37,7 +37,12 @@ impl World {
             return Ok(());
         }
         let date_ms = note.written_ms.unwrap_or(item.time_ms);
-        if text.device != at && !(text.written_ms - TOLERANCE_MS..=self.now_ms() + TOLERANCE_MS).contains(&date_ms) {
+        // A stopped clock may start a timer earlier, so the alarm alone tells.
+        let is_told = note.false_time_ms.is_some() && item.expires_ms.is_some();
+        if text.device != at
+            && !is_told
+            && !(text.written_ms - TOLERANCE_MS..=self.now_ms() + TOLERANCE_MS).contains(&date_ms)
+        {
             return broken("whole", (at, id), &format!("{words} has a false date"));
         }
         if note.false_time_ms.is_some() {

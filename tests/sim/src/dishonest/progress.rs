@@ -58,7 +58,8 @@ impl World {
     }
 
     fn check_timers(&mut self, at: usize) -> Checked {
-        let (now_ms, device) = (self.now_ms(), &mut self.devices[at]);
+        let now_ms = self.now_ms() - self.devices[at].screen.unconfirmed_ms;
+        let device = &mut self.devices[at];
         for (text, _) in device.screen.disappearing.extract_if(.., |_, shown_ms| *shown_ms + DAY_MS < now_ms) {
             if !self.texts[&text].disappears {
                 continue;

@@ -77,6 +77,8 @@ pub(super) struct Screen {
     pub(super) inherited: BTreeSet<String>,
     /// The disappearing texts, each with the time at which the app first showed it.
     pub(super) disappearing: BTreeMap<String, u64>,
+    /// How far the server's clock lagged at the device's login. No second clock confirms that time.
+    pub(super) unconfirmed_ms: u64,
     /// When the device last made key packages.
     pub(super) packages_ms: u64,
     /// The conversations that have changed in the store since the last look.

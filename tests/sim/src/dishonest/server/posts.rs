@@ -36,8 +36,8 @@ impl Server {
         let entry = self.append(id, event, lie);
         entry.edits = entry.edits.and(Some(target));
         let event = entry.event.clone();
-        if lie == Some(Fault::Misdirected) {
-            // The edit is erased with the other message.
+        if lie == Some(Fault::Misdirected) || (expiry == Some(1) && self.misdated.contains(&id)) {
+            // The edit is erased with the other message, or expires by the false date of its own.
             self.log(id).take_back_edits(|edit| edit == event.seq);
         }
         self.apply_change(id, &event);

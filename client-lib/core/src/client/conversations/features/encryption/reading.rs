@@ -18,6 +18,7 @@ use super::verifications::{WITH_VERIFICATIONS, take_record};
 use crate::client::conversations::base::Base;
 use crate::client::conversations::table::{Conversation, timer, witness};
 use crate::client::io::Io;
+use crate::clock::AGREE_MS;
 use crate::conversation::consent::Standing;
 use crate::encryption::{Committed, EncryptionNotice, Keyring, Protection, Reading, is_plain_text, unreadable};
 use crate::event_facts::received;
@@ -56,6 +57,7 @@ impl Encryption {
         let (me, now_ms) = (base.table.me().account, base.exchange.time_ms(io));
         let is_own = event.author == me && event.content_type == ContentType::Mls;
         let own = base.table.get(id).filter(|_| is_own).and_then(|conv| conv.outbox.plain_post_of(&event));
+        let is_sender = own.is_some();
         let timer_s = base.table.get(id).and_then(timer::seconds);
         let keyring = keyring_for(io, base, id)?;
         let epoch = keyring.epoch(id);
@@ -65,7 +67,12 @@ impl Encryption {
         }
         match reading {
             Reading::Unchanged => Some(event),
-            Reading::Stores(opened) => {
+            Reading::Stores(mut opened) => {
+                if opened.expires_ms().is_some() {
+                    let start_ms = if is_sender { own_timer_start_ms(io, base, id, &opened) } else { opened.time_ms };
+                    // A later start would show the message for longer than its timer.
+                    opened.time_ms = start_ms.min(io.clock.hidden_ms().max(now_ms).max(event.time_ms));
+                }
                 request_noted_names(io, base, &opened);
                 if Protection::of(&opened) == Protection::Unverified {
                     self.sharing.ask_soon(io);
@@ -268,6 +275,19 @@ pub(super) fn range_passed(base: &mut Base, id: ConversationId, reason: Unavaila
     let is_blocked = conv.row.kind == ConversationKind::Direct && is_blocked(conv);
     base.table.keyring_mut().filter(|keyring| keyring.has_keys())?.range_passed(id, reason, is_blocked);
     Some(())
+}
+
+/// Returns when the timer of an own post starts. The server may have stopped its clock, or may date
+/// the post before it was written.
+fn own_timer_start_ms(io: &Io, base: &Base, id: ConversationId, event: &Event) -> u64 {
+    let confirmed_ms = io.clock.confirmed_ms();
+    if confirmed_ms > base.exchange.time_ms(io).saturating_add(AGREE_MS) {
+        return io.clock.hidden_ms();
+    }
+    let pending = base.table.get(id).map(|conv| conv.outbox.pending()).unwrap_or_default();
+    let written_ms = pending.iter().find(|post| post.tag == event.extensions.tag()).map_or(0, |post| post.created_ms);
+    let later = event.time_ms.saturating_add(AGREE_MS)..confirmed_ms.saturating_add(AGREE_MS);
+    if later.contains(&written_ms) { written_ms } else { event.time_ms }
 }
 
 /// Appends the range after the cursor up to the notice about the commits that it hides, if any.
