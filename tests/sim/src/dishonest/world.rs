@@ -102,6 +102,8 @@ impl World {
         let permille = self.rng.pick(&[200, 500, 800]).unwrap_or_default();
         let chosen =
             Fault::ALL.iter().filter(|_| self.rng.chance(permille)).fold(Faults::NONE, |set, lie| set.with(*lie));
+        // Only conversations without lies show false alarms, and texts that outlast a deletion.
+        let chosen = if self.options.seed.is_multiple_of(10) { Faults::NONE } else { chosen };
         self.server.faults = self.options.faults_of_run(chosen);
         self.populate()?;
         for _ in 0..self.options.steps {
