@@ -175,8 +175,8 @@ impl Keyring {
         }
         (group.is_suspect, group.is_compared, group.has_marker) = (true, false, false);
         group.own_posts.log_replaced(common);
-        group.seen_posts.last_opened = group.seen_posts.last_opened.min(common);
-        group.notes.truncate(common);
+        group.seen_posts.log_replaced(common);
+        group.notes.log_replaced(common, &mut group.seen_posts);
         // An author may send a lost post again, but no post that the log still has.
         let (tags, seqs) = (&mut group.tags.0, &mut group.tag_seqs.0);
         tags.drain(..tags.len().saturating_sub(seqs.len()));

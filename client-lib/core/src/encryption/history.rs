@@ -1,9 +1,10 @@
 //! The messages at which the server's log contradicts what their senders have sealed.
 
-use rove_protocol::ids::Seq;
+use rove_protocol::ids::{AccountId, DeviceId, Seq};
+use rove_protocol::message::Event;
 
 use super::keyring::{Many, stored};
-use super::stamps::{Stamp, TOLERANCE_MS};
+use super::stamps::{SeenPosts, TOLERANCE_MS};
 
 /// Limit of the notes of a conversation. Those that are no warning go first, and then the oldest.
 const NOTES: usize = 256;
@@ -39,17 +40,17 @@ impl HistoryNote {
         [missing, date].into_iter().flatten().collect::<Vec<_>>().join(". ")
     }
 
-    /// Compares the time of an event with its stamp. One wrong clock of a device causes no warning.
-    pub(super) fn of_time(time_ms: u64, stamp: &Stamp, reader_ms: u64) -> Self {
+    /// Compares the time of an event with the sealed ones. One wrong clock causes no warning.
+    pub(super) fn of_time(time_ms: u64, device_ms: u64, server_ms: u64, reader_ms: u64) -> Self {
         let is_after = |later_ms: u64, earlier_ms: u64| later_ms > earlier_ms.saturating_add(TOLERANCE_MS);
-        let is_backdated = is_after(stamp.device_ms.min(stamp.server_ms), time_ms);
-        let is_in_future = is_after(time_ms, stamp.device_ms.max(stamp.server_ms).max(reader_ms));
-        if is_after(stamp.device_ms, reader_ms) || time_ms.abs_diff(stamp.device_ms) <= TOLERANCE_MS {
+        let is_backdated = is_after(device_ms.min(server_ms), time_ms);
+        let is_in_future = is_after(time_ms, device_ms.max(server_ms).max(reader_ms));
+        if is_after(device_ms, reader_ms) || time_ms.abs_diff(device_ms) <= TOLERANCE_MS {
             Self::default()
         } else if is_backdated || is_in_future {
             Self { false_time_ms: Some(time_ms), ..Self::default() }
         } else {
-            Self { written_ms: Some(stamp.device_ms), ..Self::default() }
+            Self { written_ms: Some(device_ms), ..Self::default() }
         }
     }
 }
@@ -57,9 +58,11 @@ impl HistoryNote {
 #[derive(Debug, Clone, Copy)]
 struct NotedMessage {
     seq: Seq,
+    author: AccountId,
+    device: DeviceId,
     note: HistoryNote,
 }
-stored!(NotedMessage { seq, note });
+stored!(NotedMessage { seq, author, device, note });
 
 /// The notes of a conversation, ascending by seq. They outlive the texts of their messages.
 #[derive(Debug, Clone, Default)]
@@ -74,16 +77,30 @@ impl HistoryNotes {
         all.binary_search_by_key(&seq, |noted| noted.seq).ok().map(|index| all[index].note)
     }
 
-    pub(super) fn add(&mut self, seq: Seq, note: HistoryNote) {
-        self.truncate(Seq(seq.0.saturating_sub(1)));
+    pub(super) fn add(&mut self, message: &Event, device: DeviceId, note: HistoryNote) {
         let all = &mut self.all.0;
-        all.push(NotedMessage { seq, note });
+        all.retain(|noted| noted.seq < message.seq);
+        all.push(NotedMessage { seq: message.seq, author: message.author, device, note });
         if all.len() > NOTES {
             all.remove(all.iter().position(|noted| !noted.note.is_warning()).unwrap_or(0));
         }
     }
 
-    pub(super) fn truncate(&mut self, last: Seq) {
-        self.all.0.retain(|noted| noted.seq <= last);
+    /// Corrects a false time of a message that this device has queued at `written_ms`. The other
+    /// two times are the present ones.
+    pub(crate) fn check_own(&mut self, message: &mut Event, written_ms: u64, wall_ms: u64, server_ms: u64) {
+        let by_server_ms = server_ms.saturating_sub(wall_ms.saturating_sub(written_ms));
+        let note = HistoryNote::of_time(message.time_ms, written_ms, by_server_ms, wall_ms.max(server_ms));
+        if note.is_warning() && written_ms <= wall_ms {
+            message.time_ms = written_ms;
+            self.add(message, message.device, note);
+        }
+    }
+
+    /// Removes the notes after `common`. Later messages repeat their warnings of missing posts.
+    pub(super) fn log_replaced(&mut self, common: Seq, seen: &mut SeenPosts) {
+        for noted in self.all.0.extract_if(.., |noted| noted.seq > common) {
+            seen.warn_again(noted.author, noted.device, noted.note.missing);
+        }
     }
 }

@@ -78,13 +78,13 @@ fn read_erased(group: &mut Group, event: &Event, shortest_s: u64) -> Reading {
 /// Compares an opened post with its stamp. A message with a false time gets that of its sender.
 fn checked(group: &mut Group, mut opened: Event, Stamped { stamp, counts }: &Stamped, wall_ms: u64) -> Event {
     let is_message = opened.kind == EventKind::Message;
-    let mut note = HistoryNote::of_time(opened.time_ms, stamp, wall_ms);
+    let mut note = HistoryNote::of_time(opened.time_ms, stamp.device_ms, stamp.server_ms, wall_ms);
     if note.false_time_ms.is_some() {
         opened.time_ms = stamp.device_ms;
     }
     note.missing = group.seen_posts.opened(&opened, stamp, *counts, is_message).try_into().unwrap_or(u32::MAX);
     if is_message && note != HistoryNote::default() {
-        group.notes.add(opened.seq, note);
+        group.notes.add(&opened, stamp.device, note);
     }
     // A server whose clock has stopped must not let a message expire before it was written.
     if opened.expires_ms().is_some() {
@@ -156,7 +156,7 @@ impl Keyring {
             group.is_suspect |= has_keys && !is_own;
             let is_first = !std::mem::replace(&mut group.has_marker, true);
             if !is_own {
-                group.seen_posts.honest_gap();
+                group.seen_posts.honest_gap(event.seq);
             }
             let marker = EncryptionNotice::BeforeDevice.encode();
             return Err(Box::new(plaintext::noted(event, if is_first { marker } else { Bytes::new() })));
@@ -191,12 +191,12 @@ impl Keyring {
     }
 
     /// Notes that the cursor passes an unavailable range.
-    pub(crate) fn range_passed(&mut self, id: ConversationId, reason: UnavailableReason, is_blocked: bool) {
+    pub(crate) fn range_passed(&mut self, id: ConversationId, from: Seq, reason: UnavailableReason, is_blocked: bool) {
         let peer = self.audiences.get(&id).and_then(|audience| audience.peer);
         let blocked_at = peer.and_then(|peer| self.actions.last(id, peer)?.head);
         let seen = &mut self.group(id).seen_posts;
         if reason != UnavailableReason::Hidden || is_blocked || blocked_at >= Some(seen.last_opened) {
-            seen.honest_gap();
+            seen.honest_gap(from);
         } else {
             seen.unexplained_gap();
         }

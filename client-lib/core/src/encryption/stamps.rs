@@ -19,6 +19,9 @@ pub(super) const RETENTION_S: u64 = DAY_MS / 1_000;
 const SENDERS: usize = 800;
 /// Limit of the sealed posts without an outcome: more than the window of a stream.
 const UNANSWERED: usize = 1_024;
+/// Limit of the own posts whose seqs are known. If a restore loses more, the earlier ones are no
+/// longer checked. 32: each write of the conversation's keys repeats them.
+const RECENT: usize = 32;
 
 /// Numbers of posts, by what an honest server may leave of them.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -56,6 +59,10 @@ impl PostCounts {
         self.zip(other, u64::saturating_add)
     }
 
+    fn minus(self, other: Self) -> Self {
+        self.zip(other, u64::saturating_sub)
+    }
+
     fn total(self) -> u64 {
         self.lasting.saturating_add(self.brief).saturating_add(self.changes)
     }
@@ -67,7 +74,7 @@ pub(super) struct Stamp {
     /// The time of sealing by the sender's own clock, and by the server's as the sender knows it.
     pub(super) device_ms: u64,
     pub(super) server_ms: u64,
-    device: DeviceId,
+    pub(super) device: DeviceId,
     /// The epoch in which the device began to count.
     since: u64,
     /// The earlier posts that the server has accepted.
@@ -76,8 +83,20 @@ pub(super) struct Stamp {
     unanswered: PostCounts,
     /// The time that the server has given to the last accepted message; 0 if there is none.
     previous_ms: u64,
+    /// Rises each time that the device begins to count.
+    round: u64,
+    /// The posts of the round before that a restore has left in the log.
+    kept: PostCounts,
 }
-stored!(Stamp { device_ms, server_ms, device, since, posted, unanswered, previous_ms });
+stored!(Stamp { device_ms, server_ms, device, since, posted, unanswered, previous_ms, round, kept });
+
+#[derive(Debug, Clone, Copy)]
+struct RecentPost {
+    seq: Seq,
+    /// The count up to this post.
+    posted: PostCounts,
+}
+stored!(RecentPost { seq, posted });
 
 #[derive(Debug, Clone, Copy)]
 struct UnansweredPost {
@@ -94,16 +113,19 @@ pub(crate) struct OwnPosts {
     since: u64,
     posted: PostCounts,
     previous_ms: u64,
-    last_seq: Seq,
+    round: u64,
+    kept: PostCounts,
+    recent: Many<RecentPost>,
     unanswered: Many<UnansweredPost>,
 }
-stored!(OwnPosts { leaf, since, posted, previous_ms, last_seq, unanswered });
+stored!(OwnPosts { leaf, since, posted, previous_ms, round, kept, recent, unanswered });
 
 impl OwnPosts {
     /// Begins to count again if the leaf is new: the store may be a copy, or another device.
     pub(super) fn set_leaf(&mut self, leaf: Option<PublicKey>, epoch: u64) {
         if self.leaf != leaf {
-            *self = Self { leaf, since: epoch, ..Self::default() };
+            let kept = if self.leaf.is_none() { self.kept } else { PostCounts::default() };
+            *self = Self { leaf, since: epoch, round: self.round + 1, kept, ..Self::default() };
         }
     }
 
@@ -114,8 +136,8 @@ impl OwnPosts {
         waiting.truncate(waiting.iter().position(|post| post.local == local).unwrap_or(UNANSWERED));
         let unanswered = waiting.iter().fold(PostCounts::default(), |sum, post| sum.plus(post.counts));
         waiting.push(UnansweredPost { local, counts: PostCounts::of(post) });
-        let Self { since, posted, previous_ms, .. } = *self;
-        Stamp { device, since, posted, unanswered, previous_ms, ..Stamp::default() }
+        let Self { since, posted, previous_ms, round, kept, .. } = *self;
+        Stamp { device, since, posted, unanswered, previous_ms, round, kept, ..Stamp::default() }
     }
 
     /// Takes the outcome of a post: its seq and time, unless it was refused.
@@ -124,17 +146,25 @@ impl OwnPosts {
         let counts = self.unanswered.0.remove(index).counts;
         if let Some((seq, time_ms)) = posted {
             self.posted = self.posted.plus(counts);
-            self.last_seq = self.last_seq.max(seq);
+            let recent = &mut self.recent.0;
+            let seq = recent.last().map_or(seq, |last| last.seq.max(seq));
+            recent.push(RecentPost { seq, posted: self.posted });
+            recent.drain(..recent.len().saturating_sub(RECENT));
             if counts.changes == 0 {
                 self.previous_ms = time_ms;
             }
         }
     }
 
-    /// Begins to count again if the server has lost a post. The user sees that post as not sent.
+    /// Begins to count again with the next post, if the server has lost one.
     pub(super) fn log_replaced(&mut self, common: Seq) {
-        if self.last_seq > common {
-            *self = Self::default();
+        // A reader may have counted a lost post whose answer has not arrived.
+        let may_have_lost = !self.unanswered.0.is_empty() || self.recent.0.last().is_some_and(|post| post.seq > common);
+        if may_have_lost || self.leaf.is_none() {
+            self.recent.0.retain(|post| post.seq <= common);
+            self.kept = self.recent.0.last().map(|post| post.posted).unwrap_or_default();
+            self.unanswered.0.clear();
+            self.leaf = None;
         }
     }
 }
@@ -151,8 +181,28 @@ struct Sender {
     has_stamp: bool,
     /// True after an opened post that was no repeat.
     has_new_post: bool,
+    round: u64,
+    /// The part of `counts` since the last stamp. It may belong to the next round.
+    unopened: PostCounts,
+    /// The missing posts that no message in the timeline warns of.
+    unreported: u64,
 }
-stored!(Sender { account, device, counts, newest_ms, has_stamp, has_new_post });
+stored!(Sender { account, device, counts, newest_ms, has_stamp, has_new_post, round, unopened, unreported });
+
+impl Sender {
+    /// Follows the device into the round of a stamp. Posts that a restore has lost cover no cut.
+    fn enter_round(&mut self, stamp: &Stamp) {
+        let before = std::mem::replace(&mut self.round, stamp.round);
+        if !self.has_stamp || before == stamp.round {
+            return;
+        }
+        if before.checked_add(1) == Some(stamp.round) {
+            self.unreported = self.unreported.saturating_add(stamp.kept.minus(self.counts).total());
+        }
+        // An earlier round comes from an old copy of the store.
+        self.counts = if before < stamp.round { self.unopened } else { stamp.posted.plus(stamp.unanswered) };
+    }
+}
 
 /// The posts of other devices that this one has read without an honest gap between them.
 #[derive(Debug, Clone, Default)]
@@ -164,8 +214,11 @@ pub(crate) struct SeenPosts {
     has_hidden: bool,
     /// The seq of the last opened post of another account.
     pub(super) last_opened: Seq,
+    /// Where the last honest gap begins, and the senders before it. A restore may remove its line.
+    gap: Seq,
+    before_gap: Many<Sender>,
 }
-stored!(SeenPosts { senders, after_epoch, has_hidden, last_opened });
+stored!(SeenPosts { senders, after_epoch, has_hidden, last_opened, gap, before_gap });
 
 impl SeenPosts {
     /// Notes that the device is in the tree of the epoch after `previous`.
@@ -174,8 +227,31 @@ impl SeenPosts {
     }
 
     /// Notes missing events that the timeline shows, or that the user's block explains.
-    pub(super) fn honest_gap(&mut self) {
-        *self = Self { last_opened: self.last_opened, ..Self::default() };
+    pub(super) fn honest_gap(&mut self, from: Seq) {
+        let senders = std::mem::take(&mut self.senders);
+        if senders.0.iter().any(|sender| sender.has_stamp) {
+            self.gap = from;
+            self.before_gap = senders;
+        }
+        self.after_epoch = None;
+        self.has_hidden = false;
+    }
+
+    /// Handles the loss of the events after `common`.
+    pub(super) fn log_replaced(&mut self, common: Seq) {
+        self.last_opened = self.last_opened.min(common);
+        if self.gap > common {
+            self.gap = Seq(0);
+            self.senders = std::mem::take(&mut self.before_gap);
+            self.after_epoch = None;
+        }
+    }
+
+    /// Lets the next message of a device repeat a warning that has left the timeline.
+    pub(super) fn warn_again(&mut self, account: AccountId, device: DeviceId, missing: u32) {
+        if let Some(sender) = self.sender(account, device) {
+            sender.unreported = sender.unreported.saturating_add(missing.into());
+        }
     }
 
     pub(super) fn unexplained_gap(&mut self) {
@@ -200,11 +276,13 @@ impl SeenPosts {
             self.after_epoch = None;
             return;
         };
-        sender.counts = sender.counts.plus(PostCounts {
+        let post = PostCounts {
             lasting: u64::from(is_message && has_line),
             brief: u64::from(is_message),
             changes: u64::from(!is_message),
-        });
+        };
+        sender.counts = sender.counts.plus(post);
+        sender.unopened = sender.unopened.plus(post);
         if is_message {
             sender.newest_ms = sender.newest_ms.max(event.time_ms);
         }
@@ -213,7 +291,10 @@ impl SeenPosts {
     /// Counts a repeat only at the beginning of a device, which may have the queue of a former one.
     /// Otherwise a post that the server has falsely refused would count twice, and cover a cut.
     pub(super) fn repeated(&mut self, event: &Event, stamp: &Stamp, post: PostCounts) {
-        if !self.sender(event.author, stamp.device).is_some_and(|sender| sender.has_new_post) {
+        if !self
+            .sender(event.author, stamp.device)
+            .is_some_and(|sender| sender.has_new_post && sender.round == stamp.round)
+        {
             self.opened(event, stamp, post, false);
             if let Some(sender) = self.sender(event.author, stamp.device) {
                 sender.has_new_post = false;
@@ -235,6 +316,8 @@ impl SeenPosts {
         // A refused post takes no seq, so it does not explain a hidden one.
         let least = if self.has_hidden { most } else { stamp.posted };
         let Some(sender) = self.sender(author, stamp.device) else { return 0 };
+        sender.enter_round(stamp);
+        sender.unopened = PostCounts::default();
         if !std::mem::replace(&mut sender.has_stamp, true) && !has_read_all {
             sender.counts = most;
             sender.newest_ms = time_ms.max(stamp.previous_ms);
@@ -243,7 +326,8 @@ impl SeenPosts {
         let mut missing = 0;
         if has_line {
             let is_previous_backdated = sender.newest_ms.saturating_add(TOLERANCE_MS) < stamp.previous_ms;
-            missing = least.zip(sender.counts, u64::saturating_sub).total().max(is_previous_backdated.into());
+            missing = least.minus(sender.counts).total().max(is_previous_backdated.into());
+            missing = missing.saturating_add(std::mem::take(&mut sender.unreported));
             sender.counts = sender.counts.zip(least, u64::max);
             sender.newest_ms = sender.newest_ms.max(stamp.previous_ms);
         }

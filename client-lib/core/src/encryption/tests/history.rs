@@ -116,7 +116,7 @@ fn only_a_line_or_a_block_of_the_user_explains_a_range() {
         bob.read(&posted(&mut alice, 3, EventKind::Message));
         bob.keyring.note_action(ROOM, AccountId(1), blocked_at.map(Seq));
         sealed(&mut alice, 4, EventKind::Message);
-        bob.keyring.range_passed(ROOM, reason, false);
+        bob.keyring.range_passed(ROOM, Seq(4), reason, false);
         assert_eq!(note(&mut bob, &sealed(&mut alice, 5, EventKind::Message)).missing, missing);
     }
 }
@@ -178,4 +178,51 @@ fn rove_14_5_11_a_stamp_matches_its_vector_and_old_readers_skip_it() {
     let released = Bytes::from(Plaintext::decode_body(sealed.clone()).unwrap().encode_body());
     assert_eq!(format!("{:x}", sealed.slice(released.len()..)), file["stamps"][0]["extension"]);
     assert_eq!(plaintext::decode(released), Some((post, None, None)));
+}
+
+#[test]
+fn a_claimed_restore_covers_no_cut() {
+    // The restore loses the post at 5. It may have reached the reader, or be shown as a gap.
+    for (cut, arrives, has_gap) in [(4, false, false), (4, true, false), (4, false, true), (6, true, false)] {
+        let (mut alice, mut bob) = pair_today();
+        for seq in 3..=7 {
+            let event = posted(&mut alice, seq, EventKind::Message);
+            if seq != cut && (seq != 5 || arrives) {
+                bob.read(&event);
+            }
+            if seq == 5 {
+                if has_gap {
+                    bob.keyring.range_passed(ROOM, Seq(5), UnavailableReason::NotMember, false);
+                }
+                alice.keyring.log_replaced(ROOM, Seq(4));
+                bob.keyring.log_replaced(ROOM, Seq(4));
+            }
+        }
+        let notes = (3..=7).filter_map(|seq| bob.keyring.group(ROOM).notes.get(Seq(seq)));
+        assert_eq!(notes.map(|note| note.missing).sum::<u32>(), 1, "{cut} {arrives} {has_gap}");
+    }
+}
+
+#[test]
+fn a_sender_notices_a_false_date_of_its_own_message() {
+    // The days of the event, the queueing, the device's clock and the server's.
+    for (days, shown_day) in [
+        ([200, 500, 500, 500], 500),
+        ([800, 500, 500, 500], 500),
+        ([503, 500, 509, 509], 503),
+        ([500, 900, 901, 501], 500),
+        ([500, 100, 101, 501], 500),
+        ([500, 900, 501, 501], 500),
+    ] {
+        let [time_ms, written_ms, wall_ms, server_ms] = days.map(|day: u64| day * DAY_MS);
+        let mut alice = Device::new(1, 1, 1);
+        let mut event = Event { time_ms, ..alice.event(3, text(1, "hi")) };
+        let notes = &mut alice.keyring.group(ROOM).notes;
+        notes.check_own(&mut event, written_ms, wall_ms, server_ms);
+        assert_eq!(
+            (event.time_ms / DAY_MS, notes.get(Seq(3)).is_some()),
+            (shown_day, shown_day != days[0]),
+            "{days:?}"
+        );
+    }
 }

@@ -213,7 +213,6 @@ impl Server {
     }
 
     fn name_restore(&mut self) {
-        self.logs.values_mut().for_each(|log| log.is_restored = true);
         let restored_ms = self.restore.map_or(0, |last| last.restored_ms + 1).max(self.time_ms());
         self.restore = Some(Restore::new(restored_ms, restored_ms - 1));
     }
@@ -234,7 +233,6 @@ impl Server {
         }
         self.bring_back_stolen();
         let log = self.log(id);
-        log.is_restored = true;
         log.take_back_edits(|edit| edit >= lost);
         log.journal.retain(|entry| entry.erasure.seq.max(entry.erasure.before) < lost);
         log.entries.retain(|entry| entry.event.seq < lost);

@@ -70,7 +70,6 @@ impl Entry {
 pub(super) struct Log {
     pub(super) is_group: bool,
     pub(super) is_deleted: bool,
-    pub(super) is_restored: bool,
     /// The accounts that users have chosen.
     pub(super) members: Vec<AccountId>,
     pub(super) settings: Settings,

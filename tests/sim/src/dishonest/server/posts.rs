@@ -58,8 +58,7 @@ impl Server {
         Some(Posted { post_no, seq, message_id, time_ms })
     }
 
-    /// Returns the seq of a post of `sender` that `reader` does not get. A restore starts the
-    /// counts of posts again, so a restored log has none.
+    /// Returns the seq of a post of `sender` that `reader` does not get.
     pub(in crate::dishonest) fn cut_message(
         &self,
         id: ConversationId,
@@ -67,7 +66,7 @@ impl Server {
         reader: DeviceId,
         seqs: Range<Seq>,
     ) -> Option<Seq> {
-        let log = self.logs.get(&id).filter(|log| !log.is_restored)?;
+        let log = self.logs.get(&id)?;
         let is_cut = |entry: &Entry| matches!(entry.lie_to(reader), Some(Fault::HiddenMessage | Fault::CutMessage));
         let is_missing = |post: &Event| {
             log.entries.iter().filter(|copy| copy.event.extensions.tag() == post.extensions.tag()).all(is_cut)

@@ -126,7 +126,7 @@ impl Feature for Encryption {
     fn changed(&mut self, io: &mut Io, base: &mut Base, id: ConversationId, changed: &Changed) {
         match *changed {
             Changed::Row => self.want_stream(base, id),
-            Changed::Unavailable(range) => _ = reading::range_passed(base, id, range.reason),
+            Changed::Unavailable(range) => _ = reading::range_passed(base, id, range),
             Changed::Outbox(ref outcomes) => {
                 sending::posts_answered(base, id, outcomes);
                 streams::note_queue(base, id);

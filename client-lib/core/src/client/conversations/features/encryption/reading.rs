@@ -68,6 +68,10 @@ impl Encryption {
         match reading {
             Reading::Unchanged => Some(event),
             Reading::Stores(mut opened) => {
+                if is_sender && opened.kind == EventKind::Message && opened.time_ms.abs_diff(now_ms) > AGREE_MS {
+                    let written_ms = queued_ms(base, id, &opened);
+                    base.table.keyring_mut()?.group(id).notes.check_own(&mut opened, written_ms, io.wall_ms(), now_ms);
+                }
                 if opened.expires_ms().is_some() {
                     let start_ms = if is_sender { own_timer_start_ms(io, base, id, &opened) } else { opened.time_ms };
                     // A later start would show the message for longer than its timer.
@@ -270,11 +274,22 @@ fn may_hide_block(base: &Base, id: ConversationId, range: &Unavailable) -> bool 
 }
 
 /// Handles a range that the log has got.
-pub(super) fn range_passed(base: &mut Base, id: ConversationId, reason: UnavailableReason) -> Option<()> {
+pub(super) fn range_passed(base: &mut Base, id: ConversationId, range: timeline::UnavailableRange) -> Option<()> {
     let conv = base.table.get(id).filter(|conv| conv.is_encrypted())?;
     let is_blocked = conv.row.kind == ConversationKind::Direct && is_blocked(conv);
-    base.table.keyring_mut().filter(|keyring| keyring.has_keys())?.range_passed(id, reason, is_blocked);
+    base.table.keyring_mut().filter(|keyring| keyring.has_keys())?.range_passed(
+        id,
+        range.from,
+        range.reason,
+        is_blocked,
+    );
     Some(())
+}
+
+/// Returns when the post of an own event was queued, by the device's clock.
+fn queued_ms(base: &Base, id: ConversationId, event: &Event) -> u64 {
+    let pending = base.table.get(id).map(|conv| conv.outbox.pending()).unwrap_or_default();
+    pending.iter().find(|post| post.tag == event.extensions.tag()).map_or(event.time_ms, |post| post.created_ms)
 }
 
 /// Returns when the timer of an own post starts. The server may have stopped its clock, or may date
@@ -284,8 +299,7 @@ fn own_timer_start_ms(io: &Io, base: &Base, id: ConversationId, event: &Event) -
     if confirmed_ms > base.exchange.time_ms(io).saturating_add(AGREE_MS) {
         return io.clock.hidden_ms();
     }
-    let pending = base.table.get(id).map(|conv| conv.outbox.pending()).unwrap_or_default();
-    let written_ms = pending.iter().find(|post| post.tag == event.extensions.tag()).map_or(0, |post| post.created_ms);
+    let written_ms = queued_ms(base, id, event);
     let later = event.time_ms.saturating_add(AGREE_MS)..confirmed_ms.saturating_add(AGREE_MS);
     if later.contains(&written_ms) { written_ms } else { event.time_ms }
 }
