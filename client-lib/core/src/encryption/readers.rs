@@ -77,6 +77,8 @@ pub(crate) struct Audience {
     /// True if the timeline has shown a new member that the user may have invited, until the next
     /// tree.
     pub(crate) awaits_invitation: bool,
+    /// True if the timeline shows that the own account has left the group.
+    pub(super) has_left: bool,
 
     /// The members for the next comparison with a tree, if the roster may lack some.
     pub(crate) members: Vec<AccountId>,
@@ -85,7 +87,7 @@ pub(crate) struct Audience {
 }
 stored!(Audience {
     peer, known, chosen, is_created_here, without_device, notices, listed
-} added { has_guarded_posts, departed, last_departure, awaits_invitation } ..Self::default());
+} added { has_guarded_posts, departed, last_departure, awaits_invitation, has_left } ..Self::default());
 
 impl Audience {
     /// Notes that the user has added these accounts on this device, or has created the group.
@@ -304,10 +306,12 @@ impl Keyring {
         self.audience(id).listed(changes.iter().map(|change| change.account), false);
         let is_own = event.author == self.account;
         for &MemberChange { account, role } in changes {
-            if role != Role::None {
+            if account == self.account && self.peer(id).is_none() {
+                self.audience(id).has_left = role == Role::None;
+            } else if role != Role::None {
                 // With consent, the line names the invited account as its author.
                 self.audience(id).awaits_invitation |= is_own || event.author == account;
-            } else if self.peer(id).is_none() && account != self.account {
+            } else if self.peer(id).is_none() {
                 self.left(id, account);
                 let audience = self.audience(id);
                 audience.last_departure = event.seq;

@@ -76,9 +76,9 @@ fn read_erased(group: &mut Group, event: &Event, shortest_s: u64) -> Reading {
 }
 
 /// Compares an opened post with its stamp. A message with a false time gets that of its sender.
-fn checked(group: &mut Group, mut opened: Event, Stamped { stamp, counts }: &Stamped, wall_ms: u64) -> Event {
+fn checked(group: &mut Group, mut opened: Event, Stamped { stamp, counts }: &Stamped, now_ms: u64) -> Event {
     let is_message = opened.kind == EventKind::Message;
-    let mut note = HistoryNote::of_time(opened.time_ms, stamp.device_ms, stamp.server_ms, wall_ms);
+    let mut note = HistoryNote::of_time(opened.time_ms, stamp.device_ms, stamp.server_ms, now_ms);
     if note.false_time_ms.is_some() {
         opened.time_ms = stamp.device_ms;
     }
@@ -121,7 +121,7 @@ impl Keyring {
         // MLS cannot open own messages.
         let opened = own.and_then(|(post, target)| plaintext::opened(event, post, target));
         let stored = opened.map_or_else(|| self.open(id, event, shortest_s), |own| Ok((own, None)));
-        let wall_ms = self.wall_ms;
+        let now_ms = now_ms.max(self.wall_ms);
         let group = self.group(id);
         Reading::Stores(match stored {
             Ok((opened, stamped)) if group.is_repeat(&opened) => {
@@ -130,8 +130,8 @@ impl Keyring {
                 }
                 plaintext::hidden(event)
             }
-            Ok((opened, None)) => plaintext::dated(opened, now_ms.max(wall_ms)),
-            Ok((opened, Some(stamp))) => plaintext::dated(checked(group, opened, &stamp, wall_ms), now_ms.max(wall_ms)),
+            Ok((opened, None)) => plaintext::dated(opened, now_ms),
+            Ok((opened, Some(stamp))) => plaintext::dated(checked(group, opened, &stamp, now_ms), now_ms),
             Err(instead) => {
                 if instead.kind == EventKind::Message || event.kind != EventKind::Message {
                     group.seen_posts.unopened(event, has_line(&instead, shortest_s));
@@ -194,8 +194,11 @@ impl Keyring {
     pub(crate) fn range_passed(&mut self, id: ConversationId, from: Seq, reason: UnavailableReason, is_blocked: bool) {
         let peer = self.audiences.get(&id).and_then(|audience| audience.peer);
         let blocked_at = peer.and_then(|peer| self.actions.last(id, peer)?.head);
-        let seen = &mut self.group(id).seen_posts;
-        if reason != UnavailableReason::Hidden || is_blocked || blocked_at >= Some(seen.last_opened) {
+        let has_left = self.audiences.get(&id).is_some_and(|audience| audience.has_left);
+        let group = self.group(id);
+        let is_outside = reason != UnavailableReason::Hidden && (has_left || group.leaf.is_none());
+        let seen = &mut group.seen_posts;
+        if is_outside || is_blocked || blocked_at >= Some(seen.last_opened) {
             seen.honest_gap(from);
         } else {
             seen.unexplained_gap();

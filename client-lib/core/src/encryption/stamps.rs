@@ -186,8 +186,21 @@ struct Sender {
     unopened: PostCounts,
     /// The missing posts that no message in the timeline warns of.
     unreported: u64,
+    /// Those that only a thread or a disappearing message warns of. A lasting one repeats that.
+    briefly_reported: u64,
 }
-stored!(Sender { account, device, counts, newest_ms, has_stamp, has_new_post, round, unopened, unreported });
+stored!(Sender {
+    account,
+    device,
+    counts,
+    newest_ms,
+    has_stamp,
+    has_new_post,
+    round,
+    unopened,
+    unreported,
+    briefly_reported
+});
 
 impl Sender {
     /// Follows the device into the round of a stamp. Posts that a restore has lost cover no cut.
@@ -328,6 +341,10 @@ impl SeenPosts {
             let is_previous_backdated = sender.newest_ms.saturating_add(TOLERANCE_MS) < stamp.previous_ms;
             missing = least.minus(sender.counts).total().max(is_previous_backdated.into());
             missing = missing.saturating_add(std::mem::take(&mut sender.unreported));
+            sender.briefly_reported = sender.briefly_reported.saturating_add(missing);
+            if post.lasting > 0 {
+                missing = std::mem::take(&mut sender.briefly_reported);
+            }
             sender.counts = sender.counts.zip(least, u64::max);
             sender.newest_ms = sender.newest_ms.max(stamp.previous_ms);
         }

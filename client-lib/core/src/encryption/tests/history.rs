@@ -106,16 +106,22 @@ fn no_event_without_a_line_takes_the_place_of_a_message() {
 }
 
 #[test]
-fn only_a_line_or_a_block_of_the_user_explains_a_range() {
-    let hidden = UnavailableReason::Hidden;
-    for (reason, blocked_at, missing) in
-        [(hidden, None, 1), (hidden, Some(2), 1), (hidden, Some(3), 0), (UnavailableReason::NotMember, None, 0)]
-    {
+fn only_a_departure_or_a_block_of_the_user_explains_a_range() {
+    for (reason, has_left, blocked_at, missing) in [
+        (UnavailableReason::Hidden, false, None, 1),
+        (UnavailableReason::Hidden, false, Some(2), 1),
+        (UnavailableReason::Hidden, false, Some(3), 0),
+        (UnavailableReason::NotMember, true, None, 0),
+        (UnavailableReason::NotMember, false, None, 1),
+        (UnavailableReason::Retention, false, None, 1),
+        (UnavailableReason::BeforeDevice, false, None, 1),
+    ] {
         let (mut alice, mut bob) = pair_today();
         bob.keyring.audience(ROOM).peer = Some(AccountId(1));
         bob.read(&posted(&mut alice, 3, EventKind::Message));
         bob.keyring.note_action(ROOM, AccountId(1), blocked_at.map(Seq));
         sealed(&mut alice, 4, EventKind::Message);
+        bob.keyring.audience(ROOM).has_left = has_left;
         bob.keyring.range_passed(ROOM, Seq(4), reason, false);
         assert_eq!(note(&mut bob, &sealed(&mut alice, 5, EventKind::Message)).missing, missing);
     }
@@ -192,6 +198,7 @@ fn a_claimed_restore_covers_no_cut() {
             }
             if seq == 5 {
                 if has_gap {
+                    bob.keyring.audience(ROOM).has_left = true;
                     bob.keyring.range_passed(ROOM, Seq(5), UnavailableReason::NotMember, false);
                 }
                 alice.keyring.log_replaced(ROOM, Seq(4));
@@ -225,4 +232,16 @@ fn a_sender_notices_a_false_date_of_its_own_message() {
             "{days:?}"
         );
     }
+}
+
+#[test]
+fn a_warning_at_a_disappearing_message_returns_at_a_lasting_one() {
+    let (mut alice, mut bob) = pair_today();
+    posted(&mut alice, 3, EventKind::Message);
+    let missing = [(4, Some(2)), (5, Some(2)), (6, None), (7, None)].map(|(seq, seconds)| {
+        let mut post = text(seq, "hi");
+        post.extensions = post.extensions.with_expiry(seconds);
+        note(&mut bob, &Event { time_ms: TODAY_MS, ..alice.seal(seq.into(), &post, None) }).missing
+    });
+    assert_eq!(missing, [1, 0, 1, 0]);
 }

@@ -100,6 +100,8 @@ impl Encryption {
 
     fn seal_posts(&mut self, io: &mut Io, base: &mut Base, feeds: &Feeds, id: ConversationId) {
         let (now_ms, mut effects) = (base.exchange.time_ms(io), Effects::default());
+        // A wrong clock of the device must not pass for the server's.
+        let server_ms = if base.exchange.session().is_some() { now_ms } else { io.clock.confirmed_ms() };
         base.table.outbox(id).number(&mut effects);
         while let Some((local, post)) = base.table.outbox(id).next_to_seal() {
             let epoch = base.table.keyring().map(|keyring| keyring.epoch(id));
@@ -124,7 +126,7 @@ impl Encryption {
             let Ok(meant) = self.target_of(io, base, feeds, id, &post) else { break };
             let post = base.table.outbox(id).limit_lifetime(post, timer_s.or(meant.expires_s));
             let Some((epoch, body)) =
-                base.table.keyring_mut().and_then(|keyring| keyring.seal(id, local.0, &post, meant.tag, now_ms))
+                base.table.keyring_mut().and_then(|keyring| keyring.seal(id, local.0, &post, meant.tag, server_ms))
             else {
                 break;
             };
