@@ -38,8 +38,14 @@ fn find_accounts(handles: &[&str]) -> Option<Command> {
 
 /// Returns the account that the device has pinned for a handle, if it has its names.
 fn pinned(core: &Client, handle: &str) -> Option<AccountInfo> {
-    let account = core.trust().pinned_account(bare_handle(handle))?;
-    core.names().get(&account).filter(|info| !info.is_deleted()).cloned()
+    let handle = bare_handle(handle);
+    let account = core.trust().pinned_account(handle)?;
+    let mut info = core.names().get(&account).filter(|info| !info.is_deleted())?.clone();
+    // A new device has only the hash of a handle that the server denies.
+    if handle_key(&info.handle) != handle_key(handle) {
+        handle.clone_into(&mut info.handle);
+    }
+    Some(info)
 }
 
 /// Selects the account of a handle from the server's answer. Fails for a namesake of a pinned one.

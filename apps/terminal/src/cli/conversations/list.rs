@@ -64,6 +64,11 @@ pub struct NewGroupArgs {
     pub json: bool,
 }
 
+async fn stored_last(client: &Client, id: rove_client::ids::ConversationId) -> Option<rove_client::TimelineItem> {
+    let items = client.open_conversation(id).await.ok()?.items(1).await.ok()?;
+    items.into_iter().rfind(|item| item.seq.is_some() && item.text().is_some())
+}
+
 pub async fn run(at: Option<&Path>, args: &ListArgs) -> Result<(), Failure> {
     let client = profile::open(at).await?;
     let synced = target::synced(&client, Limit::of(args.wait, WAIT)).await;
@@ -88,6 +93,10 @@ pub async fn run(at: Option<&Path>, args: &ListArgs) -> Result<(), Failure> {
     }
     let mut all_refused = 0;
     for mut summary in client.conversation_list_of(if args.archived { Filter::Archived } else { Filter::All }) {
+        if synced.is_err() && summary.last.is_none() && summary.unread > 0 {
+            // The last message has expired, and the client may still be reading the one before it.
+            summary.last = stored_last(&client, summary.id).await;
+        }
         load_names(&client, &mut summary).await;
         let refused = client.refused_messages(summary.id);
         all_refused += refused;

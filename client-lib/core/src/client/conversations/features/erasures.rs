@@ -40,6 +40,7 @@ struct Due {
     head: Seq,
     /// These events tell of all erasures after this one.
     unannounced: MessageId,
+    was_asked: bool,
 }
 
 #[derive(Debug, Default)]
@@ -101,10 +102,13 @@ impl Erasures {
                 erasing::followed(&mut base.table, io, *id, progress.newest);
                 return false;
             }
-            if progress.is_behind() && (has_events || !base.exchange.is_streamed(&base.table, *id)) {
+            // An app that waits for `is_up_to_date` must not show a text that no event erases.
+            let is_urgent = !self.is_done_once && !due.was_asked && progress.done < due.unannounced;
+            if progress.is_behind() && (has_events || is_urgent || !base.exchange.is_streamed(&base.table, *id)) {
                 if io.now_ms() < due.at_ms {
                     io.wake_at(due.at_ms);
                 } else if self.asked.len() < limits::JOURNALS {
+                    due.was_asked = true;
                     self.asked.push(JournalCursor::new(*id, progress.done));
                 }
             }
@@ -208,7 +212,7 @@ impl Feature for Erasures {
         let waits = self.is_done_once && row.member_count > limits::RECEIPT_MEMBERS;
         let at_ms = if waits { io.now_ms() + io.random() % (u64::from(row.member_count) * MEMBER_MS) } else { 0 };
         let at_ms = self.due.get(&id).map_or(at_ms, |due| due.at_ms);
-        self.due.insert(id, Due { at_ms, head: row.held.head, unannounced });
+        self.due.insert(id, Due { at_ms, head: row.held.head, unannounced, was_asked: false });
     }
 
     fn link_event(&mut self, _: &mut Io, _: &mut Base, event: &LinkEvent) {
