@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use clap::Args;
 use jiff::tz::TimeZone;
+use rove_client::ids::ConversationId;
 use rove_client::registry::{ConversationKind, NotifyLevel};
 use rove_client::{Client, ConversationSummary, Filter, Standing, TimelineItem};
 use serde_json::json;
@@ -64,7 +65,7 @@ pub struct NewGroupArgs {
     pub json: bool,
 }
 
-async fn stored_last(client: &Client, id: rove_client::ids::ConversationId) -> Option<rove_client::TimelineItem> {
+async fn stored_last(client: &Client, id: ConversationId) -> Option<TimelineItem> {
     let items = client.open_conversation(id).await.ok()?.items(1).await.ok()?;
     items.into_iter().rfind(|item| item.seq.is_some() && item.text().is_some())
 }
