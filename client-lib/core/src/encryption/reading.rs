@@ -194,11 +194,13 @@ impl Keyring {
     pub(crate) fn range_passed(&mut self, id: ConversationId, from: Seq, reason: UnavailableReason, is_blocked: bool) {
         let peer = self.audiences.get(&id).and_then(|audience| audience.peer);
         let blocked_at = peer.and_then(|peer| self.actions.last(id, peer)?.head);
+        // Without the account's present identity, the device cannot read the record of its blocks.
+        let may_be_blocked = is_blocked || (peer.is_some() && self.signer().is_none());
         let has_left = self.audiences.get(&id).is_some_and(|audience| audience.has_left);
         let group = self.group(id);
         let is_outside = reason != UnavailableReason::Hidden && (has_left || group.leaf.is_none());
         let seen = &mut group.seen_posts;
-        if is_outside || is_blocked || blocked_at >= Some(seen.last_opened) {
+        if is_outside || may_be_blocked || blocked_at >= Some(seen.last_opened) {
             seen.honest_gap(from);
         } else {
             seen.unexplained_gap();
