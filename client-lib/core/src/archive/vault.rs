@@ -12,7 +12,7 @@ use crate::encryption::{Many, Mls, MlsError, NameHash, Pin, PublicKey, Secret, S
 use crate::error::Error;
 
 const VERSION: u16 = 1;
-/// Limit of the encoded pins with their handles: about 600. The rest of a vault has less than 400 bytes.
+/// Limit of the pins with their handles: about 600. The rest of a vault has less than 400 bytes.
 const PIN_BYTES: usize = rove_protocol::limits::VAULT - 500;
 
 /// The name, the key and the length of an archive.

@@ -15,7 +15,7 @@
 //! | `reading` | how a commit or a message of the log changes it |
 //! | `sending` | when a device may seal a post, and what it commits before |
 //! | `plaintext` | the content of an MLS message, and the event that the store gets |
-//! | `stamps`, `history` | the sealed time and count of posts; the cuts and dates that they expose |
+//! | `stamps`, `history` | the sealed time and count of posts; the cuts and dates they expose |
 //! | `pins` | the identities of other accounts, and safety numbers |
 //! | `names` | the handles and titles that belong to these accounts and to groups |
 //! | `own_actions` | the user's invitations and blocks |

@@ -100,7 +100,7 @@ impl Keyring {
             if is_newer {
                 self.decide(*decision);
             }
-            // If the user has decided about two accounts with one handle, the later decision counts.
+            // If the user has decided about two accounts with one handle, the later one counts.
             let rank = |decision: Decision| (decision.number, decision.verified.is_some());
             if let Some(&Some(handle)) = theirs.handles.0.get(index)
                 && (is_newer || self.names.handle_of(decision.account).is_none())

@@ -1,6 +1,6 @@
 //! Decides which account a handle means, by the device's pins first (ROVE-14.8-8).
 //!
-//! Each answer of the server passes [`checked_answer`] before the store or the app gets it. A pinned
+//! Each answer passes [`checked_answer`] before the store or the app gets it. A pinned
 //! account keeps its handle there. Another account with that handle gets its id appended, as in
 //! `otto#1234`. So all code that compares handles finds the account that the user means.
 

@@ -90,7 +90,7 @@ impl Encryption {
         }
     }
 
-    /// Asks once for the user's actions on other devices, which may explain what follows the cursor.
+    /// Asks once for the user's actions on other devices, which may explain the next event.
     /// Returns whether the log has to wait for the answer.
     fn awaits_actions(&mut self, io: &mut Io, base: &mut Base, id: ConversationId) -> bool {
         let awaits = base.exchange.has_minor(WITH_VERIFICATIONS)
