@@ -143,7 +143,7 @@ async fn a_member_that_returns_seals_no_timer_that_has_ended() {
     alice.prints("settings #Plans --keep 1h");
     bob.posts("send #Plans one");
     alice.prints("members #Plans remove bob");
-    alice.prints("settings #Plans --keep off");
+    alice.prints("settings #Plans --keep forever");
     alice.prints("members #Plans add bob");
     bob.prints("history #Plans");
     bob.posts("send #Plans two");
