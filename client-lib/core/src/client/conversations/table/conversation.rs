@@ -79,6 +79,8 @@ pub(crate) struct Transit {
     /// The highest seq of a plain text that the app has got from the server in this run.
     pub(super) plain_until: Seq,
     pub(super) opened_texts: OpenedTexts,
+    /// True if the event of the user's return has overtaken the inbox entry with the settings.
+    pub(super) has_former_settings: bool,
     /// The timer of an own event that has overtaken the answer to its request.
     pub(crate) early_timer_s: Option<u64>,
     /// The last erasures below the range. A page that is on its way may still have their texts.

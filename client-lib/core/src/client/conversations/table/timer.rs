@@ -29,9 +29,11 @@ pub(crate) fn set(table: &mut Table, id: ConversationId, seq: Seq, seconds: u64)
 
 /// Takes the server's timer, because the timeline shows the user join a group. A former member has
 /// missed the changes, and may lack the right to end the timer.
-pub(crate) fn joined(table: &mut Table, id: ConversationId) {
+pub(crate) fn joined(table: &mut Table, id: ConversationId, seq: Seq) {
     if table.get(id).is_some_and(|conv| conv.row.kind != ConversationKind::Direct) {
-        table.all.edit(id).row.record.timer = None;
+        let conv = table.all.edit(id);
+        conv.row.record.timer = None;
+        conv.transit.has_former_settings = conv.listed < seq;
     }
 }
 
@@ -39,6 +41,7 @@ pub(crate) fn joined(table: &mut Table, id: ConversationId) {
 /// log gets the event of each true change.
 pub(super) fn keep_listed(table: &mut Table, id: ConversationId) {
     if table.keyring().is_some_and(Keyring::has_keys)
+        && !std::mem::take(&mut table.all.untracked(id).transit.has_former_settings)
         && let Some(conv) = table.get(id).filter(|conv| conv.row.held.cursor > Seq(0))
         && let Some(seconds) = seconds(conv)
     {

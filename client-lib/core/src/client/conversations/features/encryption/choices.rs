@@ -151,7 +151,7 @@ pub(super) fn event_shown(io: &mut Io, base: &mut Base, id: ConversationId, even
         let adds_me =
             changes.iter().any(|change| change.account == base.table.me().account && change.role != Role::None);
         if adds_me && !event.extensions.has(PostExtension::RolesChanged) {
-            timer::joined(&mut base.table, id);
+            timer::joined(&mut base.table, id, event.seq);
         }
         base.table.keyring_mut()?.members_changed(id, event, &changes.into_vec());
     } else if event.kind == EventKind::Commit {
