@@ -57,7 +57,7 @@ impl Server {
             Fault::ClaimedRestore => self.claim_restore(id),
             Fault::WrongPeer => _ = self.log(direct()).mislabels.insert(lie),
             Fault::WrongKind | Fault::DeniedSwitch | Fault::DeniedTimer | Fault::FalseDeletion => {
-                _ = self.log(id).mislabels.insert(lie)
+                self.log(id).mislabels.insert(lie);
             }
             _ => {}
         }
