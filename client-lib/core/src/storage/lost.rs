@@ -4,7 +4,7 @@
 //! [`Change::Keys`]: every store has these rows, loads them at its start, and leaves no trace of a
 //! deleted one. The author and the tag name a message, because the server cannot change these.
 //!
-//! Each is an only copy, so none is dropped. Above [`MEMORY_BYTES`], the oldest are *shelved*: they
+//! Each is an only copy, so none is dropped. Above `MEMORY_BYTES`, the oldest are *shelved*: they
 //! keep their rows, are counted and still expire, but memory has only their keys. A start shows
 //! them when the user has made room.
 
