@@ -816,7 +816,7 @@ export interface TimelineItem {
   readonly historyNote?: HistoryNote;
 }
 
-/** What the sender of an encrypted message has sealed, where the server's log differs from it. */
+/** A difference between the server's log and the history that the sender of a message sealed. */
 export interface HistoryNote {
   /** The number of earlier messages, edits and reactions of the sender that have not arrived. */
   readonly missing: number;

@@ -57,7 +57,7 @@ mod tests {
 
     #[test]
     fn only_an_expiry_without_any_timer_is_a_retention() {
-        // Whether a timer was sealed, the days of the expiry and of the conversation's timer.
+        // Columns: a sealed timer, the days of the expiry, those of the conversation's timer.
         for (sealed, days, timer_days, disappears) in [
             (Some(false), 7, 0, false),
             (Some(false), 7, 7, true),

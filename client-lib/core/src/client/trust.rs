@@ -1,4 +1,4 @@
-//! What the device knows about people and encrypted histories, whatever the server says.
+//! Reads the device's pinned names, verifications and notes about encrypted histories.
 
 use rove_protocol::ids::{AccountId, ConversationId, Seq};
 

@@ -110,7 +110,8 @@ impl Group {
     pub(super) fn is_repeat(&mut self, event: &Event) -> bool {
         let Some(tag) = event.extensions.tag() else { return false };
         let hash = event.author.0 ^ u64::from_le_bytes(std::array::from_fn(|at| tag.0[at] ^ tag.0[at + 8]));
-        let (tags, seqs) = (&mut self.tags.0, &mut self.tag_seqs.0);
+        let tags = &mut self.tags.0;
+        let seqs = &mut self.tag_seqs.0;
         if tags.contains(&hash) {
             return true;
         }

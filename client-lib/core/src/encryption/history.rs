@@ -9,7 +9,7 @@ use super::stamps::{SeenPosts, TOLERANCE_MS};
 /// Limit of the notes of a conversation. Those that are no warning go first, and then the oldest.
 const NOTES: usize = 256;
 
-/// What the sender of an encrypted message has sealed, where the server's log differs from it.
+/// A difference between the server's log and the history that the sender of a message sealed.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct HistoryNote {

@@ -104,7 +104,7 @@ pub struct Rules {
     pub adds_per_commit: usize,
     /// With more events in a log, a new device asks where its Welcome is.
     pub short_log: u64,
-    /// Whether the device pins handles and titles.
+    /// False turns off the pins of handles and titles, for a planted bug.
     pub pins_handles: bool,
 }
 

@@ -1,4 +1,4 @@
-//! What a sender seals about its earlier posts and the time, and how a reader checks that
+//! Stamps seal a sender's time and its count of earlier posts. Readers check them for cuts
 //! (ROVE-14.5-11 to 14.5-13).
 //!
 //! A post counts the device's earlier ones instead of naming the last. A chain of names would break
@@ -169,7 +169,7 @@ impl OwnPosts {
     }
 }
 
-/// What a reader has got from one device.
+/// The counts of the posts that a reader has got from one device.
 #[derive(Debug, Clone, Copy, Default)]
 struct Sender {
     account: AccountId,

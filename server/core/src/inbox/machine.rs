@@ -72,7 +72,7 @@ pub struct Inbox {
     last_read: Vec<Located>,
     /// The partitions in which the node is behind the client's cursor.
     lagging: Vec<PartitionId>,
-    /// Whether the groups must be counted again when no partition lags.
+    /// True if the inbox must count the groups again once no partition lags.
     owes_counts: bool,
     catch_up_at_ms: u64,
     refusals: u32,

@@ -21,7 +21,7 @@ struct ChangePasswordJson<'a> {
     log_out_others: bool,
 }
 
-/// What follows the answer to a call about devices.
+/// The step that follows the answer to a call about devices.
 #[derive(Debug)]
 pub(super) enum Sequel {
     /// The app gets the list, unless that has a removed device.

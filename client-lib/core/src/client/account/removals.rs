@@ -50,7 +50,7 @@ pub(super) fn review(io: &mut Io, listed: &[DeviceDetails], own: DeviceId) -> Ve
     io.decisions.returned(listed, own)
 }
 
-/// What a check needs next.
+/// The next step of a check of devices.
 #[derive(Debug)]
 pub(super) enum CheckStep {
     Revoke(DeviceId),

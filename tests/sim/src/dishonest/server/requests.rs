@@ -135,7 +135,8 @@ impl Server {
     fn describe(&mut self, conversation: ConversationId, me: AccountId) -> Vec<u8> {
         let log = self.log(conversation);
         let members = log.members.iter().map(|&account| wire::MemberInfo { account, role: Role::Owner }).collect();
-        let (kind, member_count) = (label(log, me).0, u32::try_from(log.members.len()).unwrap_or(0));
+        let kind = label(log, me).0;
+        let member_count = u32::try_from(log.members.len()).unwrap_or(0);
         wire::ConversationInfo { conversation, kind, title: String::new(), head: log.head(), member_count, members }
             .encode_body()
     }

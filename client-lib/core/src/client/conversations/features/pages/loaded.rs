@@ -98,7 +98,8 @@ impl LoadedMessage {
     /// Answers a command with the message's item.
     pub(crate) fn answer(self, io: &mut Io, base: &mut Base, call: CallId) {
         let Self { conversation: id, event, mut references } = self;
-        let (me, now_ms) = (base.table.me().account, io.clock.hidden_ms());
+        let me = base.table.me().account;
+        let now_ms = io.clock.hidden_ms();
         let mut items = Vec::new();
         if let Some(event) = event.filter(|event| !timeline::has_expired(event, now_ms)) {
             base.table.remember(id, &event);
