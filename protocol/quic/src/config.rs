@@ -158,9 +158,7 @@ pub fn accept_early_data(tls: &mut rustls::ServerConfig, sessions: Arc<crate::Se
 /// # Errors
 /// `tls` lacks TLS 1.3 or its first cipher suite, which QUIC needs.
 pub fn server_config(tls: rustls::ServerConfig) -> Result<ServerConfig, crate::errors::TlsError> {
-    let crypto = quinn::crypto::rustls::QuicServerConfig::try_from(tls)
-        .map_err(|error| crate::errors::TlsError::Config(error.to_string()))?;
-    let mut config = ServerConfig::with_crypto(Arc::new(crypto));
+    let mut config = ServerConfig::with_crypto(Arc::new(crate::handshake::ServerTls::new(tls)?));
     config
         .transport_config(Arc::new(server_transport()))
         .migration(true)

@@ -11,6 +11,7 @@ pub mod config;
 mod congestion;
 mod connection;
 mod errors;
+mod handshake;
 mod sessions;
 mod stream;
 pub mod tls;
