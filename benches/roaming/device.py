@@ -14,10 +14,7 @@ Events on standard output, each with the time of the monotonic clock in "at":
 
 Only the web chat has these:
 
-    {"do": "scroll"}                                  scrolls to the end of the loaded messages
-    {"do": "hide"}                                    a message then counts with its notification
-    {"do": "visit", "restarts": false}                opens the page again, in a new tab or browser
-    {"event": "hidden"}
+    {"do": "visit"}                                   opens the page again, in a new tab
     {"event": "posted", "text": "…"}                  the page has got the key that sends
     {"event": "listed", "navigated": 12.5}            the list is drawn; when its navigation began
 """

@@ -69,7 +69,7 @@ class Lane:
         self.has_session = False
         # The sessions of the preparation do not count.
         self.is_measuring = False
-        # The web chat's last events "hidden" and "listed".
+        # The web chat's last event "listed".
         self.page: dict[str, Event] = {}
         self.log = (directory / "events.log").open("a", buffering=1)
         self.began = now()
@@ -91,8 +91,7 @@ class Lane:
         await self.start_partner()
         await self.start_device()
         await self.connected(self.device)
-        # The web chat shows one conversation.
-        for conversation in range(1 if self.system.is_browser else conversations):
+        for conversation in range(conversations):
             self.post(is_up=True, conversation=conversation)
             self.post(is_up=False, conversation=conversation)
         if not await self.until(lambda: not self.undelivered):
@@ -208,7 +207,7 @@ class Lane:
         who = "device" if is_device else "partner"
         if event["event"] == "note":
             self.note(f"{who}: {event['text']}", event["at"])
-        elif event["event"] in ("hidden", "listed"):
+        elif event["event"] == "listed":
             self.note(f"{who}: {event['event']}", event["at"])
             self.page[event["event"]] = event
         elif event["event"] == "connected":

@@ -13,7 +13,6 @@ from pathlib import Path
 
 from device import BenchError
 from namespaces import isolated
-from plot import svg
 from results import Results
 from runner import Plan, Runner, jobs_of, minutes_of, say
 from scenarios import LIVELY, scenarios
@@ -51,7 +50,7 @@ def arguments() -> argparse.Namespace:
     add("--check", action="store_true", help="check the arguments and the tools, and exit")
     add("--repeats", type=positive, metavar="N", help="repeats of each scenario (default: more of the shorter ones)")
     add("--idle-seconds", type=positive, default=3600, metavar="N", help="the length of the idle hour")
-    add("--pause-seconds", type=positive, default=LIVELY, metavar="N", help="the shortest pause in nat and hidden")
+    add("--pause-seconds", type=positive, default=LIVELY, metavar="N", help="the shortest pause in nat-10s")
     add("--lanes", type=positive, default=12 * cores, metavar="N", help="lively lanes at once (default: 12 a core)")
     add("--browsers", type=positive, default=cores, metavar="N", help="lively browsers at once (default: 1 a core)")
     add("--lane-seconds", type=positive, default=300, metavar="N", help="longer work is divided into more lanes")
@@ -122,12 +121,8 @@ def check_machine(plan: Plan) -> None:
 
 
 def write(results: Results, out: Path) -> None:
-    for suffix, content in (("json", results.to_json()), ("md", markdown(results)), ("svg", svg(results))):
-        file = out / f"roaming.{suffix}"
-        if content is None:
-            file.unlink(missing_ok=True)
-        else:
-            file.write_text(content, encoding="utf-8")
+    (out / "roaming.json").write_text(results.to_json(), encoding="utf-8")
+    (out / "roaming.md").write_text(markdown(results), encoding="utf-8")
 
 
 def merge(files: Sequence[Path], out: Path) -> int:

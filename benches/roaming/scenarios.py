@@ -19,7 +19,8 @@ RATE = 4.0
 AFTERMATH = 2.0
 # The time after the last message in which a client may still check its path more often.
 LIVELY = 120.0
-ROUND_TRIPS = [(ms, Shape(round_trip=ms / 1000)) for ms in (50, 150, 300)]
+# The start of an app is not part of a measurement.
+SETTLE = 3.0
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -72,21 +73,6 @@ async def post_history(lane: Lane, count: int) -> list[Message]:
         if not await lane.until(lambda: history[-1].acknowledged < math.inf):
             raise BenchError("the server does not acknowledge the history")
     return history
-
-
-async def fill_store(lane: Lane, count: int) -> None:
-    """Gives the device `count` messages in the first conversation, and one in each other."""
-    for conversation in range(1, len(lane.conversations)):
-        lane.partner.send(do="post", conversation=conversation, text="unread", file=None)
-    history = await post_history(lane, count)
-    if lane.system.is_browser:
-        # A timeline does not follow a burst by itself.
-        for _ in range(0, count, 50):
-            lane.device.send(do="scroll")
-            await asyncio.sleep(0.5)
-    await lane.delivered(history)
-    # The start of the app, and these messages, are not part of the measurement.
-    await asyncio.sleep(3)
 
 
 def record_recovery(lane: Lane, probe: Message, since: float, usual: float) -> None:
@@ -178,9 +164,16 @@ class SwitchesInARow(Change):
 
 @dataclass(frozen=True, kw_only=True)
 class Rebinding(Change):
+    def span(self, system: System) -> float:
+        # The next post of a device that talks reveals the rebinding, long before a heartbeat.
+        return 2.0 if self.talks else super().span(system)
+
     def seconds(self, system: System) -> float:
-        # The next post of a device that talks reveals the rebinding.
-        return 0.5 + self.span(system) / 2 + AFTERMATH if self.talks else super().seconds(system)
+        return 2 + self.span(system) / 2 + AFTERMATH if self.talks else super().seconds(system)
+
+    async def before(self, lane: Lane) -> None:
+        # Rove backs off if a connection breaks within its first 2 s.
+        await asyncio.sleep(1.5)
 
     async def happen(self, lane: Lane) -> None:
         lane.network.forget()
@@ -254,37 +247,10 @@ class ForgetfulNat(Scenario):
     async def run(self, lane: Lane, phases: Sequence[float]) -> None:
         usual = await usual_delay(lane)
         for phase in phases:
-            lane.network.take_traffic()
-            pause = self.pause + phase * lane.system.heartbeat
-            await asyncio.sleep(pause)
-            count_traffic(lane, "idle", pause)
+            await asyncio.sleep(self.pause + phase * lane.system.heartbeat)
             probe = lane.post(is_up=False)
             await lane.delivered([probe])
             record_recovery(lane, probe, probe.posted, usual)
-            lane.record([probe], probe.posted)
-
-
-@dataclass(frozen=True, kw_only=True)
-class HiddenTab(Scenario):
-    """The connections of a hidden tab fall silent in a quiet chat, and then a message is posted."""
-
-    pause: float
-
-    def suits(self, system: System) -> bool:
-        return system.is_browser
-
-    def seconds(self, system: System) -> float:
-        return self.pause + 1.5 * system.heartbeat
-
-    async def run(self, lane: Lane, phases: Sequence[float]) -> None:
-        lane.device.send(do="hide")
-        await lane.page_event("hidden")
-        for phase in phases:
-            await asyncio.sleep(self.pause + phase * lane.system.heartbeat)
-            lane.note("the connections fall silent")
-            lane.network.cut()
-            probe = lane.post(is_up=False)
-            await lane.delivered([probe])
             lane.record([probe], probe.posted)
 
 
@@ -293,13 +259,12 @@ class Steady(Scenario):
     """Both sides talk, and the link stays as it is."""
 
     lasts: float = 15.0
-    history: int = 0
 
     def seconds(self, system: System) -> float:
         return self.lasts
 
     async def run(self, lane: Lane, phases: Sequence[float]) -> None:
-        await fill_store(lane, self.history)
+        await asyncio.sleep(SETTLE)
         for _ in phases:
             first, began = len(lane.messages), now()
             async with lane.chatting(RATE / 2, RATE / 2):
@@ -377,25 +342,21 @@ class ColdStart(Scenario):
 
 @dataclass(frozen=True, kw_only=True)
 class Visit(Scenario):
-    """The user opens the web chat again, and posts at once."""
-
-    # Whether the browser is a new process, without connections and without caches in memory.
-    restarts: bool = False
-    history: int = 0
+    """The user opens the web chat in a new tab, and posts at once."""
 
     def suits(self, system: System) -> bool:
         return system.is_browser
 
     def seconds(self, system: System) -> float:
-        return 6 if self.restarts else 4
+        return 4
 
     async def run(self, lane: Lane, phases: Sequence[float]) -> None:
-        await fill_store(lane, self.history)
+        await asyncio.sleep(SETTLE)
         for _ in phases:
             await asyncio.sleep(1)
             lane.page.clear()
             lane.device.started, lane.has_session = now(), False
-            lane.device.send(do="visit", restarts=self.restarts)
+            lane.device.send(do="visit")
             await self._measure(lane, lane.post(is_up=True))
 
     async def _measure(self, lane: Lane, message: Message) -> None:
@@ -447,70 +408,62 @@ class Idle(Scenario):
     async def run(self, lane: Lane, phases: Sequence[float]) -> None:
         for _ in phases:
             await usual_delay(lane)
-            # Acknowledgements and receipts belong to the last message.
-            await asyncio.sleep(1)
+            await asyncio.sleep(LIVELY)
             lane.network.take_traffic()
-            for name, seconds in (("lively", LIVELY), ("idle", self.lasts)):
-                await asyncio.sleep(seconds)
-                count_traffic(lane, name, seconds)
+            await asyncio.sleep(self.lasts)
+            traffic = lane.network.take_traffic()
+            lane.row.counts.update(idle_packets=traffic.packets, idle_bytes=traffic.bytes)
+            lane.row.counts["idle_seconds"] += round(self.lasts)
             # A client that has lost its connection would have the fewest packets.
             last = lane.post(is_up=False)
             await lane.delivered([last])
             lane.record([last], last.posted)
 
 
-def count_traffic(lane: Lane, name: str, seconds: float) -> None:
-    traffic = lane.network.take_traffic()
-    lane.row.counts[f"{name}_packets"] += traffic.packets
-    lane.row.counts[f"{name}_bytes"] += traffic.bytes
-    lane.row.counts[f"{name}_seconds"] += round(seconds)
+def changes() -> list[Change]:
+    def change(kind: type[Change], name: str, title: str, ways: Sequence[str], **more: Any) -> list[Change]:
+        return [
+            kind(name=f"{name}/{way}", title=f"{title}, {way}", is_reported=way == "reported", **more) for way in ways
+        ]
 
-
-def changes(is_reported: bool) -> list[Change]:
-    how = "reported" if is_reported else "unreported"
-
-    def change(kind: type[Change], name: str, title: str, **more: Any) -> Change:
-        return kind(name=f"{name}/{how}", title=f"{title}, {how}", is_reported=is_reported, **more)
-
-    return [
-        change(Switch, "switch-talk", "Wi-Fi to LTE, talking"),
-        change(Switch, "switch-listen", "Wi-Fi to LTE, listening", talks=False, most=100),
+    reported = ["reported"]
+    unreported = ["unreported"]
+    both = reported + unreported
+    far = [(ms, Shape(round_trip=ms / 1000)) for ms in (150, 300)]
+    groups = [
+        change(Switch, "switch-talk", "Wi-Fi to LTE, talking", reported),
+        change(Switch, "switch-listen", "Wi-Fi to LTE, listening", both, talks=False, most=100),
         *(
-            change(Switch, f"switch-{ms}ms", f"Wi-Fi to LTE, listening, {ms} ms", talks=False, shape=shape, least=4)
-            for ms, shape in ROUND_TRIPS[1:]
+            change(Switch, f"switch-{ms}ms", f"Wi-Fi to LTE, listening, {ms} ms", reported, talks=False, shape=shape)
+            for ms, shape in far
         ),
-        change(SwitchesInARow, "row-seen", "switches in a row, talking", is_seen=True, most=24),
-        change(SwitchesInARow, "row-unseen", "unseen switches in a row, talking", is_seen=False, most=24),
-        change(SwitchesInARow, "row-listen", "unseen switches in a row, listening", is_seen=False, talks=False),
-        change(Rebinding, "rebind-talk", "NAT rebinding, talking", least=6, most=10),
-        change(Rebinding, "rebind-listen", "NAT rebinding, listening", talks=False),
-        change(Tunnel, "tunnel-2s", "tunnel of 2 s, talking", lasts=2, most=10),
-        change(Tunnel, "tunnel-30s", "tunnel of 30 s, talking", lasts=30),
-        change(Tunnel, "tunnel-150s", "tunnel of 150 s, talking", lasts=150, least=4, per_lane=1, is_quiet=True),
-        change(Tunnel, "tunnel-10min", "tunnel of 10 min, talking", lasts=600, least=4, is_quiet=True),
-        change(Kill, "kill", "Wi-Fi to LTE, node killed", nodes=3, most=10),
+        change(SwitchesInARow, "row-seen", "switches in a row, talking", reported, is_seen=True, most=24),
+        change(SwitchesInARow, "row-unseen", "unseen switches in a row, talking", unreported, is_seen=False, most=24),
+        # The time depends on the moment of the device's next post, so few repeats miss the slow ones.
+        change(Rebinding, "rebind-talk", "NAT rebinding, talking", unreported, least=100, most=100),
+        change(Rebinding, "rebind-listen", "NAT rebinding, listening", unreported, talks=False),
+        change(Tunnel, "tunnel-2s", "tunnel of 2 s, talking", both, lasts=2, most=10),
+        change(Tunnel, "tunnel-30s", "tunnel of 30 s, talking", unreported, lasts=30),
+        change(Tunnel, "tunnel-10min", "tunnel of 10 min, talking", both, lasts=600, least=4, is_quiet=True),
+        change(Kill, "kill", "Wi-Fi to LTE, node killed", reported, nodes=3, most=10),
     ]
+    return [each for group in groups for each in group]
 
 
 def scenarios(idle_seconds: float = 3600, pause_seconds: float = LIVELY) -> list[Scenario]:
     """Returns all scenarios in the order of the tables."""
-    nats = [
-        ("nat-10s", "NAT forgets after 10 s", Shape(udp_mapping=10, tcp_mapping=10)),
-        ("nat-udp-10s", "NAT forgets only UDP after 10 s", Shape(udp_mapping=10)),
-    ]
     return [
-        *(each for pair in zip(changes(True), changes(False), strict=True) for each in pair),
-        *(
-            ForgetfulNat(name=name, title=title, shape=shape, pause=pause_seconds, least=12, per_lane=4, is_quiet=True)
-            for name, title, shape in nats
+        *changes(),
+        ForgetfulNat(
+            name="nat-10s",
+            title="NAT forgets after 10 s",
+            shape=Shape(udp_mapping=10, tcp_mapping=10),
+            pause=pause_seconds,
+            least=12,
+            per_lane=4,
+            is_quiet=True,
         ),
-        HiddenTab(name="hidden", title="unseen switch, quiet chat", pause=pause_seconds, per_lane=1, is_quiet=True),
-        *(
-            Steady(name=f"steady-{ms}ms", title=f"round trip of {ms} ms", shape=shape, least=2, most=2)
-            for ms, shape in ROUND_TRIPS
-        ),
-        Steady(name="steady-long", title="50 ms, after 1,000 messages", history=1000, least=2, most=2),
-        Steady(name="steady-lossy", title="5 % loss, one conversation", shape=Shape(loss=0.05), most=10),
+        Steady(name="steady", title="no loss", least=2, most=2),
         *(
             CatchUp(
                 name=f"loss-{percent}",
@@ -522,13 +475,8 @@ def scenarios(idle_seconds: float = 3600, pause_seconds: float = LIVELY) -> list
             )
             for percent in (1, 5, 20)
         ),
-        *(
-            ColdStart(name=f"cold-{ms}ms", title=f"round trip of {ms} ms", shape=shape, most=10)
-            for ms, shape in ROUND_TRIPS
-        ),
-        Visit(name="visit-tab", title="a new tab"),
-        Visit(name="visit-restart", title="a restarted browser", restarts=True),
-        Visit(name="visit-large", title="a new tab, 200 chats, 1,000 messages", conversations=200, history=1000),
+        ColdStart(name="cold", title="a new process", most=10),
+        Visit(name="visit", title="a new tab"),
         Upload(name="upload", title="upload at 1 Mbit/s", shape=Shape(rate_up=1e6, queue=1), least=4, most=4),
         Idle(name="idle", title="idle in the foreground", lasts=idle_seconds, least=1, most=1, is_quiet=True),
     ]

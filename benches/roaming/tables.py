@@ -4,19 +4,7 @@ from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 
 from results import Results, Row, percentile
-from scenarios import (
-    CatchUp,
-    Change,
-    ColdStart,
-    ForgetfulNat,
-    HiddenTab,
-    Idle,
-    Scenario,
-    Steady,
-    Upload,
-    Visit,
-    scenarios,
-)
+from scenarios import CatchUp, Change, ColdStart, ForgetfulNat, Idle, Scenario, Steady, Upload, Visit, scenarios
 from systems import SYSTEMS
 
 Column = tuple[str, Callable[[Scenario, Row], str]]
@@ -51,16 +39,13 @@ def count(name: str) -> Column:
     return name, lambda _, row: f"{row.counts[name]:,}"
 
 
-def traffic(name: str, seconds: int) -> Callable[[Scenario, Row], str]:
-    def show(_: Scenario, row: Row) -> str:
-        if not row.counts[f"{name}_seconds"]:
-            return MISSING
-        scale = seconds / row.counts[f"{name}_seconds"]
-        each = row.counts[f"{name}_seconds"] / max(1, row.counts["repeats"])
-        packets, size = row.counts[f"{name}_packets"] * scale, row.counts[f"{name}_bytes"] * scale
-        return f"{packets:,.0f} / {size / 1000:,.1f} kB" + (f" (scaled from {each:.0f} s)" if each < seconds else "")
-
-    return show
+def idle_hour(_: Scenario, row: Row) -> str:
+    seconds = row.counts["idle_seconds"]
+    if not seconds:
+        return MISSING
+    each = seconds / max(1, row.counts["repeats"])
+    packets, size = (row.counts[name] * 3600 / seconds for name in ("idle_packets", "idle_bytes"))
+    return f"{packets:,.0f} / {size / 1000:,.1f} kB" + (f" (scaled from {each:.0f} s)" if each < 3600 else "")
 
 
 def upload_rate(_: Scenario, row: Row) -> str:
@@ -71,7 +56,6 @@ def upload_rate(_: Scenario, row: Row) -> str:
 DELIVERY: Column = ("delivery p50 / p99", times("delivery", 0.5, 0.99))
 SILENCE: Column = ("longest silence", times("silence", 1))
 MESSAGES: Column = ("messages", lambda _, row: f"{len(row.samples.get('delivery', [])):,}")
-IDLE_HOUR = traffic("idle", 3600)
 FAULTS = [count("lost"), count("doubled"), count("reconnects")]
 
 TABLES: Sequence[tuple[str, tuple[type[Scenario], ...], Sequence[Column]]] = [
@@ -86,12 +70,7 @@ TABLES: Sequence[tuple[str, tuple[type[Scenario], ...], Sequence[Column]]] = [
             SILENCE,
         ],
     ),
-    (
-        "A message after a pause",
-        (ForgetfulNat,),
-        [count("repeats"), DELIVERY, ("packets / bytes in an hour of such pauses", IDLE_HOUR)],
-    ),
-    ("A hidden tab", (HiddenTab,), [count("repeats"), ("notification p50 / p99", times("delivery", 0.5, 0.99))]),
+    ("A message after a pause", (ForgetfulNat,), [count("repeats"), DELIVERY]),
     (
         "Delay and loss",
         (Steady, CatchUp),
@@ -128,7 +107,7 @@ TABLES: Sequence[tuple[str, tuple[type[Scenario], ...], Sequence[Column]]] = [
         (Upload,),
         [MESSAGES, ("delivery p50 / p99 / worst", times("delivery", 0.5, 0.99, 1)), ("upload p50", upload_rate)],
     ),
-    ("Idle", (Idle,), [("packets / bytes in the first 2 min", traffic("lively", 120)), ("in an idle hour", IDLE_HOUR)]),
+    ("Idle", (Idle,), [("packets / bytes in an hour", idle_hour)]),
 ]
 
 

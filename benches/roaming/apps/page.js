@@ -31,7 +31,7 @@ export function instrument() {
     new MutationObserver((changes) => {
         const ms = performance.now();
         const nodes = changes.flatMap((it) => (it.type === "attributes" ? it.target : [...it.addedNodes]));
-        for (const node of nodes.filter((it) => it instanceof Element && !document.hidden)) {
+        for (const node of nodes.filter((it) => it instanceof Element)) {
             for (const message of node.matches(POSTED) ? [node] : node.querySelectorAll(POSTED)) {
                 const text = message.querySelector(".text")?.textContent;
                 if (!text || shown.has(message.dataset.item)) continue;
@@ -40,12 +40,6 @@ export function instrument() {
             }
         }
     }).observe(document, { subtree: true, childList: true, attributeFilter: ["data-delivery"] });
-
-    const showNotification = Reflect.get(ServiceWorkerRegistration.prototype, "showNotification");
-    ServiceWorkerRegistration.prototype.showNotification = function (title, options) {
-        if (document.hidden) report("shown", options.body.replace(/^.*: /, ""));
-        return showNotification.call(this, title, options);
-    };
 
     // As with a user, the text is on the screen before Enter.
     window.send = async (text) => {

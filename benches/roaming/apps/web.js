@@ -10,7 +10,7 @@ import { instrument } from "./page.js";
 
 /** Time limit for a step, also while many browsers start on a busy machine. */
 const PATIENCE_MS = 180_000;
-/** 2 s: a new browser or tab has finished its own start before a visit begins. */
+/** 2 s: a new tab has finished its own start before a visit begins. */
 const SETTLE_MS = 2_000;
 const PHONE = { width: 390, height: 780 };
 /** It shows the list beside the conversation. */
@@ -40,8 +40,6 @@ async function launch() {
         timeout: PATIENCE_MS,
         defaultViewport: PHONE,
         networkEnabled: false,
-        // A hidden tab is slowed down as in a user's browser.
-        ignoreDefaultArgs: ["--disable-background-timer-throttling", "--disable-renderer-backgrounding"],
         args: [
             // Chromium does not start as root with its sandbox. It can reach only the benchmark's servers.
             "--no-sandbox",
@@ -82,7 +80,7 @@ async function watch(page) {
 }
 
 const isLoggedIn = existsSync(profile);
-let browser = await launch();
+const browser = await launch();
 let page = await watch((await browser.pages())[0]);
 await page.goto(address);
 if (!isLoggedIn) {
@@ -94,11 +92,7 @@ if (!isLoggedIn) {
     await page.evaluate(() => navigator.serviceWorker.ready.then(() => {}));
 }
 
-async function visit({ restarts }) {
-    if (restarts) {
-        await browser.close();
-        browser = await launch();
-    }
+async function visit() {
     const old = await browser.pages();
     page = await watch(await browser.newPage());
     await Promise.all(old.map((it) => it.close()));
@@ -107,23 +101,9 @@ async function visit({ restarts }) {
     await page.goto(address);
 }
 
-/** Turns the notifications on, and puts another tab in front. */
-async function hide() {
-    await browser.defaultBrowserContext().overridePermissions(settings.url, ["notifications"]);
-    await page.evaluate((key) => {
-        localStorage.setItem(key, JSON.stringify({ notifies: true }));
-        dispatchEvent(new StorageEvent("storage", { key }));
-    }, "/alerts");
-    await (await browser.newPage()).bringToFront();
-    await page.waitForFunction(() => document.hidden, { polling: 100 });
-    report("hidden");
-}
-
 await serve({
     post: (_, text) => (posted.add(text), page.evaluate((it) => window.send(it), text)),
     changed: () => page.evaluate(() => dispatchEvent(new Event("online"))),
-    scroll: () => page.$eval("main .scroller", (it) => it.scrollTo(0, it.scrollHeight)),
     visit,
-    hide,
     close: () => browser.close(),
 });
