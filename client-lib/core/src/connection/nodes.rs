@@ -175,6 +175,11 @@ impl Nodes {
         Attempt { node: order.swap_remove(0), wait_ms: self.backoff.next_ms(random) }
     }
 
+    /// Notes that the wait of the last attempt was skipped. It then lengthens no later wait.
+    pub(crate) fn skip_wait(&mut self) {
+        self.backoff.skip();
+    }
+
     /// Allows all nodes again and resets the backoff: the network has changed, or the app requests
     /// it.
     pub fn hurry(&mut self) {

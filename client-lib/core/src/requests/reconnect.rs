@@ -41,6 +41,11 @@ impl RetryWaits {
         std::mem::take(&mut self.floor_ms).saturating_add(random % bound)
     }
 
+    /// Takes back the last doubling of the bound, because its wait was skipped.
+    pub(crate) fn skip(&mut self) {
+        self.attempt = self.attempt.saturating_sub(1);
+    }
+
     /// Handles the end of a session that lasted `lived_ms` since `Welcome`.
     pub fn session_ended(&mut self, lived_ms: u64) {
         if lived_ms >= STABLE_MS {

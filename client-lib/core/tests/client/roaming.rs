@@ -332,6 +332,34 @@ fn resets_that_follow_heartbeats_on_a_websocket_show_a_lost_mapping() {
 }
 
 #[test]
+fn only_short_sessions_on_a_websocket_let_the_backoff_grow() {
+    // Returns the longer wait after two short sessions that follow other sessions.
+    let longest_wait = |sessions, lived_ms| {
+        let mut shell = Shell::with_carriers(&["a"], Loaded::default(), Carriers::Only(Carrier::WebSocket));
+        shell.command(0, Command::Start);
+        let mut world = World { shell, ..World::new() };
+        let mut wait_after = |lived_ms| {
+            world.pass(lived_ms);
+            let connection = world.shell.client.session_id().unwrap();
+            let lost_ms = world.shell.now_ms;
+            let attempts = world.attempts.len();
+            world.shell.handle(Event::ConnectionLost { connection, code: ErrorCode::Unavailable, by_peer: false });
+            world.pass_until(60_000, |world| world.attempts.len() > attempts);
+            world.attempts[attempts] - lost_ms
+        };
+        for _ in 0..sessions {
+            wait_after(lived_ms);
+        }
+        wait_after(1_000).max(wait_after(1_000))
+    };
+    for (lived_ms, grows) in [(3_000, false), (1_000, true)] {
+        // The waits are random.
+        let longest_ms = (3..=10).map(|sessions| longest_wait(sessions, lived_ms)).max().unwrap();
+        assert_eq!(longest_ms > 500, grows, "{longest_ms} ms after sessions of {lived_ms} ms");
+    }
+}
+
+#[test]
 fn messages_that_wait_for_a_heartbeat_show_a_lost_mapping() {
     for (age_ms, learns) in [(5_000, true), (100, false), (HOUR_MS, false)] {
         let mut world = World::new();

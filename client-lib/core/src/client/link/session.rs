@@ -288,6 +288,7 @@ impl Link {
             let has_worked = lost.welcome.is_some() && io.now_ms() >= lost.welcomed_at_ms + WORKED_MS;
             if has_worked && self.is_attentive() && !self.can_migrate(&lost) {
                 next.wait_ms %= TUNNEL_WAIT_MS;
+                self.connections.nodes.skip_wait();
             }
             if self.is_attentive()
                 && self.connections.portal_ms.is_some_and(|since_ms| io.now_ms() < since_ms + PORTAL_MS)
