@@ -1,52 +1,79 @@
 #!/usr/bin/env bash
-# `scripts/bench.sh WHAT [ARGUMENT…]` runs a measurement in a release build.
+# `scripts/bench.sh WHAT [ARGUMENT…]` runs a measurement in a release build. benches/README.md
+# describes the variables.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 . scripts/lib.sh
 
 what=${1:-}
 shift || true
+
+# `programs ARGUMENT…` builds rove-server and these targets of cargo, unless BENCH_BIN has the
+# programs. Sets $bin to their directory.
+programs() {
+    bin=${BENCH_BIN:-$(target_dir)/release}
+    [ -z "${BENCH_BIN:-}" ] || return 0
+    scripts/bootstrap.sh
+    cargo build --release --locked --workspace --bin rove-server "$@"
+}
+
+# Runs rove-bench with its data on a disk. The directory for temporary files may be in memory.
+bench() {
+    local dir=${BENCH_DIR:-$(target_dir)/bench-load}
+    mkdir -p "$dir"
+    "$bin/rove-bench" --dir "$dir" "$@"
+}
+
 case $what in
-    quick | real | backend | spread | import | start | trace | micro | load | peers) scripts/bootstrap.sh ;;
-esac
-case $what in
-    quick | real | load | instructions) "scripts/bench/$what.sh" "$@" ;;
-    failover | peers | roaming) "benches/$what/run.sh" "$@" ;;
-    micro) cargo bench --package rove-benches --features micro "$@" ;;
-    backend)
-        cargo build --release --locked --workspace --bin rove-server --bin rove-bench
-        dir=${BENCH_DIR:-$(target_dir)/tmp}
-        mkdir -p "$dir"
-        "$(target_dir)/release/rove-bench" --nodes 3 --dir "$dir" backend "$@"
+    instructions) scripts/bench/instructions.sh "$@" ;;
+    failover | roaming) "benches/$what/run.sh" "$@" ;;
+    peers)
+        programs --bin rove-bench
+        benches/peers/run.sh "$@"
+        ;;
+    real)
+        programs --bin rove-bench
+        scripts/bench/real.sh "$@"
+        ;;
+    quick)
+        programs --bin rove-bench
+        bench --turns "${BENCH_ROUNDS:-3}" quick ${BENCH_KEEP:+--keep} "$@"
+        ;;
+    load)
+        programs --bin rove-bench
+        bench "${@:-help}"
+        ;;
+    backend | overload | endurance)
+        programs --bin rove-bench
+        bench --nodes 3 "$what" "$@"
         ;;
     spread)
-        cargo build --release --locked --workspace --bin rove-server --bin rove-bench --example count-rows
-        dir=${BENCH_DIR:-$(target_dir)/tmp}
-        mkdir -p "$dir"
-        for nodes in 3 6 9; do "$(target_dir)/release/rove-bench" --nodes "$nodes" --dir "$dir" spread "$@"; done
+        programs --bin rove-bench --example count-rows
+        for nodes in 3 6 9; do bench --nodes "$nodes" spread "$@"; done
         ;;
     import)
-        cargo build --release --locked --workspace --bin rove-server
-        benches/import/run.py "$(target_dir)/release" "$@"
+        programs
+        benches/import/run.py "$bin" "$@"
         ;;
     start)
-        cargo build --release --locked --workspace --bin rove-server --bin rove-start
-        benches/start/run.py "$(target_dir)/release" "$@"
+        programs --bin rove-start
+        benches/start/run.py "$bin" "$@"
         ;;
     trace)
-        cargo build --release --locked --workspace --bin rove-server --bin rove-bench
-        benches/trace/run.py "$(target_dir)/release" "$@"
+        programs --bin rove-bench
+        benches/trace/run.py "$bin" "$@"
         ;;
     *)
         cat <<'END'
-usage: make bench WHAT=NAME [ARGS=…]     without WHAT, micro and load
+usage: make bench WHAT=NAME [ARGS=…]
 
   quick          check in a few minutes that nothing became much slower
-  instructions   check that a message does not need more instructions
-  micro          the micro benchmarks
-  load           a server under load: BENCH_SECONDS=10 for each kind of load
+  instructions   check that a message needs no more instructions, allocations, copies or keys
+  load           one load of rove-bench: ARGS="--nodes 3 posts"; without ARGS, their list
+  overload       three nodes get twice the posts that they can take
+  endurance      real clients come and go on three nodes for an hour: ARGS="--seconds 600"
   real           real clients, a large group and a large store
-  backend        an app's back end on three nodes: ARGS="--only table,check,webhooks"
+  backend        an app's back end on three nodes: ARGS="--only table,webhooks"
   spread         applies, rows and remote reads of 3, 6 and 9 nodes after `cluster spread`
   import         the import of a Slack export, up to a million messages
   start          the start of a phone app with 1,000 and 10,000 conversations

@@ -1,5 +1,6 @@
 //! A histogram of times, with bounded memory and three significant digits.
 
+use std::iter::Sum;
 use std::time::Duration;
 
 use hdrhistogram::Histogram as Hdr;
@@ -8,10 +9,8 @@ use hdrhistogram::Histogram as Hdr;
 const DIGITS: u8 = 3;
 /// One hour, in nanoseconds. Longer times are counted as one hour.
 const LONGEST_NS: u64 = 3_600_000_000_000;
-/// Points of a curve for each halving of the distance to 100 %.
-const POINTS: u32 = 5;
 
-/// A distribution of times. It is an HDR histogram, and takes 260 KB for any number of times.
+/// A distribution of times. It is an HDR histogram, which grows with the longest time to 260 KB.
 #[derive(Debug, Clone)]
 pub struct Histogram(Hdr<u64>);
 
@@ -25,19 +24,20 @@ impl Histogram {
     /// Returns an empty histogram.
     ///
     /// # Panics
-    /// Never: the bounds are valid constants.
-    #[expect(clippy::expect_used, reason = "the bounds are valid constants")]
+    /// Never: the precision is a valid constant.
+    #[expect(clippy::expect_used, reason = "the precision is a valid constant")]
     pub fn new() -> Self {
-        Self(Hdr::new_with_bounds(1, LONGEST_NS, DIGITS).expect("valid bounds"))
+        Self(Hdr::new(DIGITS).expect("a valid precision"))
     }
 
     pub fn record(&mut self, time: Duration) {
         let ns = u64::try_from(time.as_nanos()).unwrap_or(LONGEST_NS);
-        self.0.saturating_record(ns.clamp(1, LONGEST_NS));
+        // Cannot fail, because the histogram grows.
+        let _ = self.0.record(ns.clamp(1, LONGEST_NS));
     }
 
     pub fn add(&mut self, other: &Self) {
-        // Cannot fail, because the bounds are equal.
+        // Cannot fail, because the histogram grows.
         let _ = self.0.add(&other.0);
     }
 
@@ -71,18 +71,30 @@ impl Histogram {
     pub fn p50_p99(&self) -> String {
         format!("{} / {} ms", digits(self.percentile_ms(50.0)), digits(self.percentile_ms(99.0)))
     }
-
-    /// Returns the points of the percentile curve: a percentile, and its time in milliseconds. They
-    /// are denser near 100 %.
-    pub fn curve(&self) -> Vec<(f64, f64)> {
-        let points = self.0.iter_quantiles(POINTS);
-        points.map(|point| (point.quantile() * 100.0, point.value_iterated_to() as f64 / 1e6)).collect()
-    }
 }
 
 impl Extend<Duration> for Histogram {
     fn extend<T: IntoIterator<Item = Duration>>(&mut self, times: T) {
         times.into_iter().for_each(|time| self.record(time));
+    }
+}
+
+impl<'a> Sum<&'a Self> for Histogram {
+    fn sum<I: Iterator<Item = &'a Self>>(parts: I) -> Self {
+        let mut sum = Self::new();
+        parts.for_each(|part| sum.add(part));
+        sum
+    }
+}
+
+/// Returns the median, or NaN if there are no values.
+pub fn median(values: impl IntoIterator<Item = f64>) -> f64 {
+    let mut sorted: Vec<_> = values.into_iter().collect();
+    sorted.sort_by(f64::total_cmp);
+    match sorted.len() {
+        0 => f64::NAN,
+        odd if odd % 2 == 1 => sorted[odd / 2],
+        even => f64::midpoint(sorted[even / 2 - 1], sorted[even / 2]),
     }
 }
 
@@ -149,16 +161,12 @@ mod tests {
     fn an_empty_histogram_returns_zero() {
         let histogram = Histogram::new();
         assert!(histogram.is_empty() && histogram.percentile(99.0).is_zero());
-        assert!(histogram.max().is_zero() && histogram.mean().is_zero() && histogram.curve().is_empty());
+        assert!(histogram.max().is_zero() && histogram.mean().is_zero());
     }
 
     #[test]
-    fn a_curve_rises_to_the_longest_time() {
-        let curve = of(1..=1_000).curve();
-        assert!(curve.windows(2).all(|pair| pair[0].0 <= pair[1].0 && pair[0].1 <= pair[1].1), "{curve:?}");
-        let (percent, ms) = curve[curve.len() - 1];
-        assert!(near(percent, 100.0) && near(ms, 1_000.0), "{percent} {ms}");
-        assert!(curve.len() < 200);
+    fn an_outlier_does_not_move_the_median() {
+        assert!(near(median([0.9, 17.0, 1.0]), 1.0) && near(median([1.0, 3.0]), 2.0));
     }
 
     #[test]

@@ -49,7 +49,6 @@ impl Machine {
         })
     }
 
-    /// Returns the versions as JSON. The caller adds those of other systems.
     pub fn versions(&self) -> Value {
         json!({ "rove": self.rove, "rustc": self.rustc })
     }

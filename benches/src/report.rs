@@ -1,28 +1,15 @@
-//! The report of a measurement: a table and text for people, JSON for programs, and a picture.
+//! The report of a measurement: a table and text for people, and JSON for programs.
 
 use std::fmt;
 use std::io;
-use std::path::PathBuf;
+use std::path::Path;
 
 use serde_json::{Map, Value, json};
 
 use crate::histogram::{Histogram, digits, milliseconds};
 use crate::machine::{Machine, Others, rounded};
-use crate::svg::{self, Bar, Chart, Series};
 
 const PERCENTILES: [(&str, f64); 5] = [("p50", 50.0), ("p90", 90.0), ("p99", 99.0), ("p99.9", 99.9), ("p99.99", 99.99)];
-
-/// The output files of a report. Add them to a command's arguments with `#[command(flatten)]`.
-#[derive(Debug, Clone, Default, clap::Args)]
-pub struct Output {
-    /// Write the report as JSON to this file
-    #[arg(long, global = true, value_name = "FILE")]
-    pub json: Option<PathBuf>,
-
-    /// Write the charts as SVG to this file
-    #[arg(long, global = true, value_name = "FILE")]
-    pub svg: Option<PathBuf>,
-}
 
 /// The results of one measurement, added by chained calls. `Display` prints them for people.
 #[derive(Debug, Clone)]
@@ -32,10 +19,8 @@ pub struct Report {
     figures: Vec<Figure>,
     details: Map<String, Value>,
     distributions: Vec<Distribution>,
-    charts: Vec<Chart>,
     notes: Vec<String>,
     config: Map<String, Value>,
-    versions: Map<String, Value>,
     machine: Option<Machine>,
     others: Option<Others>,
 }
@@ -63,10 +48,8 @@ impl Report {
             figures: Vec::new(),
             details: Map::new(),
             distributions: Vec::new(),
-            charts: Vec::new(),
             notes: Vec::new(),
             config: Map::new(),
-            versions: Map::new(),
             machine: None,
             others: None,
         }
@@ -86,6 +69,11 @@ impl Report {
         self.figure(name, digits(value), key, rounded(value))
     }
 
+    #[must_use]
+    pub fn count(self, name: impl Into<String>, key: &str, count: u64) -> Self {
+        self.figure(name, count.to_string(), key, count)
+    }
+
     /// Adds a value to the JSON only.
     #[must_use]
     pub fn detail(mut self, key: &str, value: impl Into<Value>) -> Self {
@@ -93,31 +81,13 @@ impl Report {
         self
     }
 
-    /// Adds a distribution of times. The table shows `p50 / p99`, the text more percentiles, and
-    /// the JSON and the picture the whole curve.
+    /// Adds a distribution of times. The table shows `p50 / p99`, and the text and the JSON more
+    /// percentiles.
     #[must_use]
     pub fn times(mut self, name: impl Into<String>, key: &str, times: &Histogram) -> Self {
         let name = name.into();
         self.figures.push(Figure { name: format!("{name} p50 / p99"), text: times.p50_p99() });
         self.distributions.push(Distribution { name, key: key.to_owned(), times: times.clone() });
-        self
-    }
-
-    #[must_use]
-    pub fn bars(mut self, title: impl Into<String>, bars: Vec<Bar>) -> Self {
-        self.charts.push(Chart::Bars { title: title.into(), bars });
-        self
-    }
-
-    #[must_use]
-    pub fn lines(
-        mut self,
-        title: impl Into<String>,
-        x: impl Into<String>,
-        y: impl Into<String>,
-        series: Vec<Series>,
-    ) -> Self {
-        self.charts.push(Chart::Lines { title: title.into(), x: x.into(), y: y.into(), series });
         self
     }
 
@@ -134,19 +104,8 @@ impl Report {
         self
     }
 
-    /// Adds the version of another system.
-    #[must_use]
-    pub fn version(mut self, of: &str, version: impl Into<Value>) -> Self {
-        self.versions.insert(of.to_owned(), version.into());
-        self
-    }
-
-    /// Sets the machine, and adds the versions of Rove and of the compiler.
     #[must_use]
     pub fn machine(mut self, machine: Machine) -> Self {
-        if let Value::Object(versions) = machine.versions() {
-            self.versions.extend(versions);
-        }
         self.machine = Some(machine);
         self
     }
@@ -176,42 +135,21 @@ impl Report {
             "distributions": distributions,
             "notes": self.notes,
             "configuration": self.config,
-            "versions": self.versions,
+            "versions": self.machine.as_ref().map(Machine::versions),
             "machine": self.machine.as_ref().map(Machine::to_json),
             "others": self.others.as_ref().map(Others::to_json),
         })
     }
 
-    /// Draws the curves of all distributions, then the other charts, as SVG.
-    pub fn to_svg(&self) -> String {
-        let mut charts = Vec::new();
-        if !self.distributions.is_empty() {
-            let curve = |each: &Distribution| Series::new(&each.name, each.times.curve());
-            charts.push(Chart::Percentiles {
-                title: format!("{}: times, in ms", self.mode),
-                series: self.distributions.iter().map(curve).collect(),
-            });
-        }
-        charts.extend(self.charts.iter().cloned());
-        let below = [self.machine.as_ref().map(Machine::to_string), self.others.as_ref().map(Others::to_string)];
-        svg::draw(&format!("{}: {}", self.mode, self.what), &charts, &below.into_iter().flatten().collect::<Vec<_>>())
-    }
-
-    /// Writes the output files, then prints the report.
+    /// Writes the JSON to a file, if there is one, and then prints the report.
     ///
     /// # Errors
-    /// Fails if a file cannot be written.
-    pub fn emit(&self, output: &Output) -> io::Result<()> {
-        let named = |path: &PathBuf| {
-            let path = path.display().to_string();
-            move |error: io::Error| io::Error::new(error.kind(), format!("{path}: {error}"))
-        };
-        // Files come first, because stdout may be a closed pipe.
-        if let Some(path) = &output.json {
-            std::fs::write(path, format!("{:#}\n", self.to_json())).map_err(named(path))?;
-        }
-        if let Some(path) = &output.svg {
-            std::fs::write(path, self.to_svg()).map_err(named(path))?;
+    /// Fails if the file cannot be written.
+    pub fn emit(&self, json: Option<&Path>) -> io::Result<()> {
+        // The file comes first, because stdout may be a closed pipe.
+        if let Some(path) = json {
+            let named = |error: io::Error| io::Error::new(error.kind(), format!("{}: {error}", path.display()));
+            std::fs::write(path, format!("{:#}\n", self.to_json())).map_err(named)?;
         }
         print!("{self}");
         Ok(())
@@ -240,8 +178,8 @@ impl fmt::Display for Report {
                 .collect::<Vec<_>>()
                 .join(", ")
         };
-        if !self.versions.is_empty() {
-            writeln!(f, "{}", pairs(&self.versions))?;
+        if let Some(Value::Object(versions)) = self.machine.as_ref().map(Machine::versions) {
+            writeln!(f, "{}", pairs(&versions))?;
         }
         if self.config.is_empty() { Ok(()) } else { writeln!(f, "{}", pairs(&self.config)) }
     }
@@ -261,7 +199,6 @@ impl Distribution {
         }
         json.insert("mean_ms".to_owned(), json!(rounded(milliseconds(self.times.mean()))));
         json.insert("max_ms".to_owned(), json!(rounded(milliseconds(self.times.max()))));
-        json.insert("curve_percent_ms".to_owned(), json!(self.times.curve()));
         Value::Object(json)
     }
 }
@@ -293,11 +230,8 @@ mod tests {
             .note("a note")
             .config("window", 64)
             .config("mode", "closed")
-            .version("peer", "2.1")
             .machine(Machine::read(&std::env::temp_dir()))
             .others(Others { load_before: 0.5, ..Others::default() })
-            .bars("rates", vec![Bar::new("a & b", 3.0)])
-            .lines("over time", "s", "posts/s", vec![Series::new("one", vec![(0.0, 1.0), (1.0, 3.0)])])
     }
 
     #[test]
@@ -307,17 +241,9 @@ mod tests {
         assert_eq!(lines[0], "| posts | acknowledged/s | server CPU, s/100k | post → acknowledged p50 / p99 |");
         assert_eq!(lines[1], "|---|---|---|---|");
         assert!(lines[2].starts_with("| one node, 2 sessions | 1234 | 1.50 | 50."), "{}", lines[2]);
-        for words in [
-            "p99.9 ",
-            "longest ",
-            "a note",
-            "load average 0.5",
-            "peer 2.1",
-            "rove 0.",
-            "rustc ",
-            "window 64",
-            "mode closed",
-        ] {
+        for words in
+            ["p99.9 ", "longest ", "a note", "load average 0.5", "rove 0.", "rustc ", "window 64", "mode closed"]
+        {
             assert!(text.contains(words), "{words}: {text}");
         }
     }
@@ -328,30 +254,16 @@ mod tests {
         assert_eq!(json["figures"]["posts_per_second"], 1_234.5);
         assert_eq!(json["figures"]["posts"], 99);
         assert_eq!(json["distributions"]["acknowledged"]["count"], 100);
-        assert!(json["distributions"]["acknowledged"]["curve_percent_ms"].as_array().unwrap().len() > 5);
-        assert_eq!((&json["configuration"]["window"], &json["versions"]["peer"]), (&json!(64), &json!("2.1")));
+        assert!(json["configuration"]["window"] == 64 && json["versions"]["rove"].is_string());
         assert!(json["machine"]["cores"].is_u64() && json["others"]["load_average_before"].is_f64());
         assert_eq!(report().value("cpu_s_per_100k"), Some(1.5));
         assert_eq!(report().distribution("acknowledged").map(Histogram::count), Some(100));
     }
 
     #[test]
-    fn the_picture_has_the_curve_and_every_chart() {
-        let svg = report().to_svg();
-        for words in ["post → acknowledged", "rates", "a &amp; b", "over time", "one node, 2 sessions"] {
-            assert!(svg.contains(words), "{words}");
-        }
-    }
-
-    #[test]
-    fn output_files_are_written_and_errors_name_the_file() {
+    fn an_error_names_the_file_of_the_json() {
         let dir = tempfile::tempdir().unwrap();
-        let output = Output { json: Some(dir.path().join("a.json")), svg: Some(dir.path().join("a.svg")) };
-        report().emit(&output).unwrap();
-        let json: Value = serde_json::from_slice(&std::fs::read(dir.path().join("a.json")).unwrap()).unwrap();
-        assert_eq!(json["mode"], "posts");
-        assert!(std::fs::read_to_string(dir.path().join("a.svg")).unwrap().starts_with("<svg "));
-        let nowhere = Output { json: Some(dir.path().join("none/b.json")), svg: None };
-        assert!(report().emit(&nowhere).unwrap_err().to_string().contains("none/b.json"));
+        let error = report().emit(Some(&dir.path().join("none/b.json"))).unwrap_err();
+        assert!(error.to_string().contains("none/b.json"));
     }
 }

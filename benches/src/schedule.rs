@@ -9,32 +9,11 @@
 //! Then it includes every delay, such as a pause of the server or a full window.
 
 use std::io;
-use std::iter::FusedIterator;
 use std::time::{Duration, Instant};
-
-use rove_kit::random::Random;
 
 use crate::timer::Timer;
 
-/// The distribution of arrival times. The rate is the same for all.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub enum Arrivals {
-    /// At equal intervals. Work that takes longer than the interval shows at once, and runs are
-    /// easy to compare.
-    #[default]
-    Even,
-    /// At random times, as from many independent users. Several pieces may arrive together, so that
-    /// there are queues even if the server can do more than the rate.
-    ///
-    /// It is a Poisson process with a fixed number of arrivals: as many as at equal intervals, in
-    /// the same time.
-    Poisson {
-        /// The same seed gives the same times.
-        seed: u64,
-    },
-}
-
-/// The due times of a series of work, or of a share of it. The same arguments give the same times.
+/// The due times of a series of work at equal intervals, or of a share of it.
 #[derive(Debug, Clone)]
 pub struct Plan {
     start: Instant,
@@ -44,40 +23,9 @@ pub struct Plan {
     step: u64,
     /// Pieces of work, over all shares.
     total: u64,
-    /// `None` if the intervals are equal.
-    chance: Option<Chance>,
-}
-
-/// Generates random times in ascending order.
-#[derive(Debug, Clone)]
-struct Chance {
-    random: Random,
-    /// The last time, in seconds after the start.
-    last: f64,
 }
 
 /// Waits for the times of a [`Plan`].
-///
-/// ```no_run
-/// # async fn run() -> std::io::Result<()> {
-/// use std::time::{Duration, Instant};
-/// use rove_benches::{Arrivals, Histogram, Plan, Schedule, Span};
-///
-/// let start = Instant::now();
-/// let span = Span::new(start, Duration::from_secs(2), Duration::from_secs(10));
-/// let mut times = Histogram::new();
-/// // The share of the first of 4 writers, which together do 1,000 pieces a second.
-/// let plan = Plan::share(Arrivals::Even, start, 1_000.0, span.count_from(start, 1_000.0), 0, 4)?;
-/// let mut schedule = Schedule::of(plan)?;
-/// while let Some(due) = schedule.next().await {
-///     // … do the work, and when it is answered:
-///     if span.contains(due.at) {
-///         times.record(due.at.elapsed());
-///     }
-/// }
-/// # Ok(())
-/// # }
-/// ```
 #[derive(Debug)]
 pub struct Schedule {
     plan: std::iter::Peekable<Plan>,
@@ -99,24 +47,14 @@ impl Plan {
     ///
     /// # Errors
     /// Fails if `rate` is not a finite number above 0, or if `part` is not below `parts`.
-    pub fn share(arrivals: Arrivals, start: Instant, rate: f64, total: u64, part: u64, parts: u64) -> io::Result<Self> {
+    pub fn share(start: Instant, rate: f64, total: u64, part: u64, parts: u64) -> io::Result<Self> {
         if !(rate.is_finite() && rate > 0.0 && part < parts) {
             return Err(io::Error::new(
                 io::ErrorKind::InvalidInput,
                 "a schedule needs a rate above 0, and a part below the number of parts",
             ));
         }
-        let chance = match arrivals {
-            Arrivals::Even => None,
-            // Each share has its own random times. Together they are as random as those of one
-            // series.
-            Arrivals::Poisson { seed } => Some(Chance { random: Random::of(seed, part), last: 0.0 }),
-        };
-        Ok(Self { start, rate, next: part, step: parts, total, chance })
-    }
-
-    fn left(&self) -> u64 {
-        self.total.saturating_sub(self.next).div_ceil(self.step)
+        Ok(Self { start, rate, next: part, step: parts, total })
     }
 }
 
@@ -124,34 +62,10 @@ impl Iterator for Plan {
     type Item = Due;
 
     fn next(&mut self) -> Option<Due> {
-        let left = self.left();
-        if left == 0 {
-            return None;
-        }
-        let (number, length) = (self.next, self.total as f64 / self.rate);
+        let number = self.next;
         self.next = number.saturating_add(self.step);
-        let after = self.chance.as_mut().map_or(number as f64 / self.rate, |chance| chance.next(left, length));
-        Some(Due { number, at: self.start + Duration::from_secs_f64(after) })
-    }
-
-    fn size_hint(&self) -> (usize, Option<usize>) {
-        let left = usize::try_from(self.left());
-        (left.unwrap_or(usize::MAX), left.ok())
-    }
-}
-
-impl FusedIterator for Plan {}
-
-impl Chance {
-    /// Returns the earliest of `left` times that are uniformly distributed between the last one and
-    /// `end`. None of them is in the first part `x` of this interval with a probability of
-    /// `(1 - x)^left`.
-    fn next(&mut self, left: u64, end: f64) -> f64 {
-        // Solves that for `x`, with a random probability `p`: `x = 1 - p^(1 / left)`. `exp_m1`
-        // keeps the precision if `x` is small.
-        let x = -(self.random.share().ln() / left as f64).exp_m1();
-        self.last += (end - self.last) * x;
-        self.last
+        (number < self.total)
+            .then(|| Due { number, at: self.start + Duration::from_secs_f64(number as f64 / self.rate) })
     }
 }
 
@@ -161,12 +75,7 @@ impl Schedule {
     /// # Errors
     /// Fails if the system provides no timer, or if [`Plan::share`] fails.
     pub fn new(start: Instant, rate: f64, total: u64) -> io::Result<Self> {
-        Self::share(start, rate, total, 0, 1)
-    }
-
-    /// Schedules a share of such a series. See [`Plan::share`].
-    pub fn share(start: Instant, rate: f64, total: u64, part: u64, parts: u64) -> io::Result<Self> {
-        Self::of(Plan::share(Arrivals::Even, start, rate, total, part, parts)?)
+        Self::of(Plan::share(start, rate, total, 0, 1)?)
     }
 
     /// Schedules the times of `plan`.
@@ -242,8 +151,6 @@ impl Span {
 
 #[cfg(test)]
 mod tests {
-    use proptest::prelude::*;
-
     use super::*;
 
     #[tokio::test]
@@ -274,7 +181,7 @@ mod tests {
         let start = Instant::now().checked_sub(Duration::from_secs(2)).unwrap();
         let mut all = Vec::new();
         for part in 0..3 {
-            let mut share = Schedule::share(start, 10.0, 10, part, 3).unwrap();
+            let mut share = Schedule::of(Plan::share(start, 10.0, 10, part, 3).unwrap()).unwrap();
             while let Some(due) = share.next().await {
                 assert_eq!(due.at, start + Duration::from_millis(100 * due.number));
                 all.push(due.number);
@@ -296,10 +203,7 @@ mod tests {
     #[test]
     fn invalid_schedules_are_rejected() {
         for (rate, part, parts) in [(0.0, 0, 1), (-1.0, 0, 1), (f64::NAN, 0, 1), (f64::INFINITY, 0, 1), (1.0, 1, 1)] {
-            assert!(
-                Plan::share(Arrivals::Even, Instant::now(), rate, 1, part, parts).is_err(),
-                "{rate} {part} of {parts}"
-            );
+            assert!(Plan::share(Instant::now(), rate, 1, part, parts).is_err(), "{rate} {part} of {parts}");
         }
     }
 
@@ -313,71 +217,5 @@ mod tests {
         assert!(!span.contains(after(5_000)));
         assert_eq!((span.count_from(start, 10.0), span.count_from(start, 0.3)), (50, 2));
         assert!((span.per_second(30) - 10.0).abs() < f64::EPSILON);
-    }
-
-    /// Returns the times of all shares in ascending order, in seconds after the start.
-    fn seconds(arrivals: Arrivals, rate: f64, total: u64, parts: u64) -> Vec<f64> {
-        let start = Instant::now();
-        let share = |part| Plan::share(arrivals, start, rate, total, part, parts).unwrap();
-        let mut all: Vec<_> = (0..parts).flat_map(share).map(|due| (due.at - start).as_secs_f64()).collect();
-        all.sort_by(f64::total_cmp);
-        all
-    }
-
-    fn a_poisson_process() -> impl Strategy<Value = (Arrivals, f64, u64, u64)> {
-        let arrivals = any::<u64>().prop_map(|seed| Arrivals::Poisson { seed });
-        (arrivals, 1.0..100_000.0, 2_000_u64..5_000, 1_u64..20)
-    }
-
-    proptest! {
-        #[test]
-        fn random_arrivals_have_the_wanted_rate_and_repeat_for_a_seed(
-            (arrivals, rate, total, parts) in a_poisson_process(),
-        ) {
-            let times = seconds(arrivals, rate, total, parts);
-            prop_assert_eq!(times.len() as u64, total);
-            prop_assert!(times[0] >= 0.0 && times[times.len() - 1] <= total as f64 / rate);
-            prop_assert_eq!(&times, &seconds(arrivals, rate, total, parts));
-            let Arrivals::Poisson { seed } = arrivals else { unreachable!() };
-            let other = seconds(Arrivals::Poisson { seed: seed ^ 1 }, rate, total, parts);
-            prop_assert_ne!(times, other);
-        }
-
-        #[test]
-        fn random_arrivals_have_a_constant_rate((arrivals, rate, total, parts) in a_poisson_process()) {
-            let times = seconds(arrivals, rate, total, parts);
-            for quarter in 1..4_u32 {
-                let until = total as f64 / rate * f64::from(quarter) / 4.0;
-                let came = times.iter().filter(|time| **time < until).count() as f64;
-                let share = f64::from(quarter) / 4.0;
-                // Six standard deviations, exceeded once in some hundred million times.
-                let bound = 6.0 * (total as f64 * share * (1.0 - share)).sqrt();
-                prop_assert!((came - total as f64 * share).abs() < bound, "{came} of {total} by {quarter}/4");
-            }
-        }
-
-        #[test]
-        fn intervals_between_random_arrivals_are_exponential(
-            (arrivals, rate, total, parts) in a_poisson_process(),
-        ) {
-            let times = seconds(arrivals, rate, total, parts);
-            let distances = times.windows(2).map(|pair| (pair[1] - pair[0]) * rate);
-            // In an exponential distribution, a share of e^-1 exceeds the mean, and e^-3 exceeds
-            // three times the mean.
-            let longer = |than: f64| distances.clone().filter(|distance| *distance > than).count() as f64 / total as f64;
-            for than in [1.0_f64, 3.0] {
-                let share = (-than).exp();
-                let bound = 6.0 * (share * (1.0 - share) / total as f64).sqrt();
-                prop_assert!((longer(than) - share).abs() < bound, "{} of {than}", longer(than));
-            }
-        }
-
-        #[test]
-        fn the_times_of_each_share_are_ascending((arrivals, rate, total, parts) in a_poisson_process(), part in any::<u64>()) {
-            let plan = Plan::share(arrivals, Instant::now(), rate, total, part % parts, parts).unwrap();
-            let due: Vec<_> = plan.clone().collect();
-            prop_assert!(due.windows(2).all(|pair| pair[0].at <= pair[1].at && pair[0].number + parts == pair[1].number));
-            prop_assert_eq!(plan.size_hint(), (due.len(), Some(due.len())));
-        }
     }
 }

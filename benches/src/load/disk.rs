@@ -12,19 +12,6 @@ use crate::Histogram;
 /// Bytes of a write: a page, which is what the disk writes for a small log entry.
 const PAGE: usize = 4_096;
 
-/// Appends pages to a file in `dir` for this time, and syncs each of them. Blocks the thread.
-pub fn syncs(dir: &Path, time: Duration) -> io::Result<Histogram> {
-    let file: File = tempfile::tempfile_in(dir)?;
-    let (started, mut times) = (Instant::now(), Histogram::new());
-    while started.elapsed() < time {
-        let before = Instant::now();
-        (&file).write_all(&[7; PAGE])?;
-        file.sync_data()?;
-        times.record(before.elapsed());
-    }
-    Ok(times)
-}
-
 /// Appends a page to several files at once and syncs them, again and again for this time. Returns
 /// the times until a majority was synced. Blocks the thread.
 pub fn majority_syncs(dir: &Path, files: usize, time: Duration) -> io::Result<Histogram> {
@@ -74,13 +61,5 @@ mod tests {
         assert_eq!((times.count(), times.max().as_millis()), (1, 4));
         let dir = tempfile::tempdir().unwrap();
         assert!(!majority_syncs(dir.path(), 3, Duration::ZERO).unwrap().is_empty());
-    }
-
-    #[test]
-    fn syncs_take_time_and_need_a_directory() {
-        let dir = tempfile::tempdir().unwrap();
-        let times = syncs(dir.path(), Duration::from_millis(20)).unwrap();
-        assert!(!times.is_empty() && !times.max().is_zero());
-        assert!(syncs(&dir.path().join("none"), Duration::from_millis(1)).is_err());
     }
 }

@@ -80,31 +80,18 @@ pub struct EchoDialer {
     endpoint: Endpoint,
     config: quinn::ClientConfig,
     server: SocketAddr,
-    pin: [u8; 32],
-}
-
-fn client_config(pin: [u8; 32]) -> Result<quinn::ClientConfig, LoadError> {
-    rove_quic::client_tls(&Trust::Pins(vec![pin]), ALPN).map_err(|error| LoadError::Connect(error.to_string()))
 }
 
 impl EchoDialer {
     pub fn new(server: SocketAddr, pin: [u8; 32]) -> Result<Self, LoadError> {
-        Ok(Self { endpoint: socket::endpoint(None)?, config: client_config(pin)?, server, pin })
+        let config = rove_quic::client_tls(&Trust::Pins(vec![pin]), ALPN);
+        let config = config.map_err(|error| LoadError::Connect(error.to_string()))?;
+        Ok(Self { endpoint: socket::endpoint(None)?, config, server })
     }
 
-    /// Connects. Resumes the TLS session of an earlier connection if there was one.
     pub async fn connect(&self) -> Result<Echo, LoadError> {
-        self.connect_as(self.config.clone()).await
-    }
-
-    /// Connects as a new client, with a full handshake.
-    pub async fn connect_first(&self) -> Result<Echo, LoadError> {
-        self.connect_as(client_config(self.pin)?).await
-    }
-
-    async fn connect_as(&self, config: quinn::ClientConfig) -> Result<Echo, LoadError> {
         let failed = |error: &dyn std::fmt::Display| LoadError::Connect(error.to_string());
-        let connecting = self.endpoint.connect_with(config, self.server, "localhost");
+        let connecting = self.endpoint.connect_with(self.config.clone(), self.server, "localhost");
         let connection = Connection::from(connecting.map_err(|e| failed(&e))?.await.map_err(|e| failed(&e))?);
         let (send, recv) = connection.open().await?;
         Ok(Echo { _connection: connection, send, recv })

@@ -3,6 +3,8 @@
 use std::sync::Arc;
 use std::time::Instant;
 
+use tokio::sync::mpsc;
+
 use super::gate::Gate;
 use crate::Schedule;
 
@@ -18,6 +20,8 @@ pub enum Pace {
     Gated { until: Instant, gate: Arc<Gate> },
     /// When it is due, even if earlier work is unanswered.
     Due(Schedule),
+    /// When another task sends the time at which it was due. The work ends with the channel.
+    Fed(mpsc::Receiver<Instant>),
 }
 
 impl Pace {
@@ -30,6 +34,7 @@ impl Pace {
                 tokio::time::timeout_at((*until).into(), gate.pass()).await.ok().and_then(|()| at_once(*until))
             }
             Self::Due(schedule) => Some(schedule.next().await?.at),
+            Self::Fed(times) => times.recv().await,
         }
     }
 
@@ -39,12 +44,13 @@ impl Pace {
             Self::Full { until } => at_once(*until),
             Self::Gated { until, gate } => gate.try_pass().then(|| at_once(*until)).flatten(),
             Self::Due(schedule) => Some(schedule.overdue()?.at),
+            Self::Fed(times) => times.try_recv().ok(),
         }
     }
 
     /// Whether this is an open loop, in which times count from a schedule.
     pub fn is_open(&self) -> bool {
-        matches!(self, Self::Due(_))
+        matches!(self, Self::Due(_) | Self::Fed(_))
     }
 }
 

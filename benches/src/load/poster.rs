@@ -3,6 +3,8 @@
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
 
+use rove_kit::random::Random;
+use rove_protocol::backoff::Backoff;
 use rove_protocol::frame::RawFrame;
 use rove_protocol::ids::{PostNo, Seq};
 use rove_protocol::message::{Body as _, Closed, Message as _, Post, Posted, Refused};
@@ -13,7 +15,11 @@ use tokio::time::sleep_until;
 use super::error::LoadError;
 use super::pace::Pace;
 use super::session::{Conversation, Stream};
+use super::traffic::Traffic;
 use crate::{Histogram, Span, sample};
+
+/// The bounds of the random wait that the client core's outbox adds to the server's advice.
+const BACKOFF_MS: Backoff<u64> = Backoff::new(100, 10_000);
 
 /// The results of one writer.
 #[derive(Debug, Clone, Default)]
@@ -28,8 +34,6 @@ pub struct Outcome {
     pub acknowledged: u64,
     /// Posts that were rejected temporarily and sent again.
     pub refused: u64,
-    /// The longest time in the span without an acknowledgement.
-    pub silence: Duration,
 }
 
 /// What the server has confirmed to a writer.
@@ -67,8 +71,24 @@ pub struct Poster {
     known: Known,
     /// Silence after which a connection with unanswered posts is given up.
     patience: Option<Duration>,
-    last_answer: Option<Instant>,
     outcome: Outcome,
+    app: Option<AppLike>,
+}
+
+#[derive(Debug)]
+struct AppLike {
+    traffic: Traffic,
+    random: Random,
+    /// Rejected flights since the last acknowledgement.
+    refusals: u32,
+}
+
+impl AppLike {
+    fn backoff_ms(&mut self) -> u64 {
+        self.refusals += 1;
+        let half = BACKOFF_MS.delay(self.refusals) / 2;
+        half + self.random.number() % half
+    }
 }
 
 impl Poster {
@@ -87,8 +107,8 @@ impl Poster {
             ended: false,
             known: Known::NOTHING,
             patience: None,
-            last_answer: None,
             outcome: Outcome::default(),
+            app: None,
         }
     }
 
@@ -106,11 +126,16 @@ impl Poster {
         self
     }
 
-    /// Gives up a connection that is silent for this long while posts are unanswered.
+    /// Backs off after rejections as the client core does, and counts all posts in `traffic`.
     #[must_use]
-    pub fn give_up_after(mut self, patience: Duration) -> Self {
-        self.patience = Some(patience);
+    pub fn like_an_app(mut self, traffic: Traffic, random: &mut Random) -> Self {
+        self.app = Some(AppLike { traffic, random: Random::of(random.number(), 0), refusals: 0 });
         self
+    }
+
+    /// Gives up a connection that is silent for this long while posts are unanswered.
+    pub fn give_up_after(&mut self, patience: Duration) {
+        self.patience = Some(patience);
     }
 
     /// Posts until the pace ends and all posts are acknowledged.
@@ -122,10 +147,8 @@ impl Poster {
         let Stream { send, frames } = &mut conversation.stream;
         let mut quiet_since = Instant::now();
         while !self.is_done() {
-            if self.waiting.is_empty() {
-                quiet_since = Instant::now();
-            }
-            let gives_up = self.patience.map(|patience| quiet_since + patience);
+            let is_idle = self.waiting.is_empty();
+            let gives_up = if is_idle { None } else { self.patience.map(|patience| quiet_since + patience) };
             let has_space = self.retry.is_none() && self.waiting.len() < self.window;
             let retry_at = self.retry.filter(|_| self.waiting.is_empty()).map(|(_, at)| at);
             tokio::select! {
@@ -157,6 +180,9 @@ impl Poster {
                     Some(due) => send.write(self.fill(Some(due)).into()).await?,
                     None => self.ended = true,
                 },
+            }
+            if is_idle {
+                quiet_since = Instant::now();
             }
         }
         Ok(())
@@ -195,8 +221,7 @@ impl Poster {
         self.next - 1
     }
 
-    pub fn outcome(mut self) -> Outcome {
-        self.answered_at(self.span.until());
+    pub fn outcome(self) -> Outcome {
         self.outcome
     }
 
@@ -208,6 +233,7 @@ impl Poster {
     /// that is due already.
     fn fill(&mut self, first: Option<Instant>) -> Vec<u8> {
         let (mut out, mut first, now) = (Vec::new(), first, Instant::now());
+        let first_number = self.next;
         while self.waiting.len() < self.window {
             let to_repeat = self.to_repeat.pop_front();
             let Some(since) = to_repeat.or_else(|| first.take()).or_else(|| self.pace.at_once()) else { break };
@@ -221,6 +247,9 @@ impl Poster {
             self.template.put_frame(&mut out);
             self.waiting.push_back((self.next, since));
             self.next += 1;
+        }
+        if let Some(app) = &self.app {
+            app.traffic.count(|interval| interval.sent += self.next - first_number);
         }
         out
     }
@@ -241,8 +270,14 @@ impl Poster {
                 }
                 self.outcome.refused += 1;
                 self.to_repeat.push_back(since);
-                let pause = Duration::from_millis(u64::from(refused.retry_after_ms.max(1)));
-                self.retry.get_or_insert((refused.expected, Instant::now() + pause));
+                if let Some(app) = &self.app {
+                    app.traffic.count(|interval| interval.refused += 1);
+                }
+                if self.retry.is_none() {
+                    let backoff_ms = self.app.as_mut().map_or(0, AppLike::backoff_ms);
+                    let pause = Duration::from_millis(u64::from(refused.retry_after_ms.max(1)) + backoff_ms);
+                    self.retry = Some((refused.expected, Instant::now() + pause));
+                }
             }
             FrameType::Closed => {
                 return Err(LoadError::Refused {
@@ -257,6 +292,10 @@ impl Poster {
     }
 
     fn acknowledged(&mut self, since: Instant, now: Instant) {
+        if let Some(app) = &mut self.app {
+            app.refusals = 0;
+            app.traffic.count(|interval| interval.times.record(now.saturating_duration_since(since)));
+        }
         let counts = self.span.contains(now);
         if counts {
             self.outcome.acknowledged += 1;
@@ -264,12 +303,6 @@ impl Poster {
         if if self.pace.is_open() { self.span.contains(since) } else { counts } {
             self.outcome.times.record(now.saturating_duration_since(since));
         }
-        self.answered_at(now);
-    }
-
-    fn answered_at(&mut self, now: Instant) {
-        let last = self.last_answer.replace(now).unwrap_or(self.span.from()).max(self.span.from());
-        self.outcome.silence = self.outcome.silence.max(now.min(self.span.until()).saturating_duration_since(last));
     }
 
     /// Returns the time of the answered post. Answers come in the order of the posts.
@@ -287,7 +320,6 @@ impl Outcome {
         self.sending_delays.add(&other.sending_delays);
         self.acknowledged += other.acknowledged;
         self.refused += other.refused;
-        self.silence = self.silence.max(other.silence);
     }
 
     pub fn sum<'a>(outcomes: impl IntoIterator<Item = &'a Self>) -> Self {
@@ -362,6 +394,24 @@ mod tests {
     }
 
     #[test]
+    fn an_app_waits_longer_after_each_rejected_flight() {
+        let traffic = Traffic::default();
+        let mut poster = poster(2).like_an_app(traffic.clone(), &mut Random::of(0, 0));
+        for least_ms in [105, 205, 405] {
+            assert_eq!(numbers(&poster.fill(None)), [1, 2]);
+            let before = Instant::now();
+            poster.take(busy(1, 1)).unwrap();
+            poster.take(busy(2, 1)).unwrap();
+            let (expected, at) = poster.retry.take().unwrap();
+            let least = Duration::from_millis(least_ms);
+            assert!((before + least..Instant::now() + 2 * least).contains(&at), "{least_ms}");
+            poster.next = expected.0;
+        }
+        let interval = traffic.take();
+        assert_eq!((interval.sent, interval.refused), (6, 6));
+    }
+
+    #[test]
     fn after_a_lost_connection_only_missing_posts_are_repeated() {
         let mut poster = poster(4);
         assert_eq!(numbers(&poster.fill(None)), [1, 2, 3, 4]);
@@ -380,24 +430,6 @@ mod tests {
         assert_eq!(numbers(&poster.fill(None)), [7, 8, 9, 10]);
         poster.take(posted(7)).unwrap();
         assert!(matches!(poster.reopened(PostNo(6)), Err(LoadError::Lost(_))));
-    }
-
-    #[test]
-    fn silence_outside_of_the_span_does_not_count() {
-        let start = Instant::now();
-        let after = |ms| start + Duration::from_millis(ms);
-        let silent_for = |answers: &[u64]| {
-            let span = Span::new(start, Duration::from_millis(100), Duration::from_secs(1));
-            let mut poster = Poster::new(Pace::Full { until: span.until() }, span, 1);
-            for ms in answers {
-                poster.answered_at(after(*ms));
-            }
-            poster.outcome().silence.as_millis()
-        };
-        assert_eq!(silent_for(&[50, 400, 1_000]), 600, "between two answers");
-        assert_eq!(silent_for(&[50, 800, 1_000]), 700, "from the beginning of the span");
-        assert_eq!(silent_for(&[50, 200, 300, 5_000]), 800, "to the end of the span");
-        assert_eq!(silent_for(&[]), 1_000, "the whole span");
     }
 
     #[tokio::test]

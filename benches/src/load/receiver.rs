@@ -1,4 +1,4 @@
-//! The HTTPS server of a back end. It allows every post, and counts the events of webhooks.
+//! The HTTPS server of a back end. It counts the events of webhooks.
 
 use std::collections::HashMap;
 use std::io;
@@ -33,7 +33,6 @@ pub enum Answer {
 /// The calls that have arrived. A repeated event counts once.
 #[derive(Debug, Clone, Default)]
 pub struct Received {
-    pub checks: u64,
     pub messages: u64,
     /// The time from a message's timestamp to its arrival, for the arrivals in the span.
     pub delays: Histogram,
@@ -81,9 +80,8 @@ impl Receiver {
         format!("push = {{ key_file = {key}, allow = [\"{}\"], webhook = {webhook} }}", self.address.ip())
     }
 
-    /// Returns the URL for the hook `check` or `events`.
-    pub fn url(&self, hook: &str) -> String {
-        format!("https://{}/{hook}", self.address)
+    pub fn url(&self) -> String {
+        format!("https://{}/events", self.address)
     }
 
     pub fn set_answer(&self, answer: Answer) {
@@ -159,9 +157,6 @@ async fn serve(
         let answer = *answer.wait_for(|answer| *answer != Answer::Hold).await.map_err(io::Error::other)?;
         let response = if answer == Answer::Fail {
             "HTTP/1.1 503 Service Unavailable\r\ncontent-length: 0\r\n\r\n"
-        } else if head.starts_with("POST /check ") {
-            received.send_modify(|received| received.checks += 1);
-            "HTTP/1.1 200 OK\r\ncontent-length: 14\r\n\r\n{\"allow\":true}"
         } else {
             let batch: Value = serde_json::from_slice(&body)?;
             received.send_modify(|received| received.add(&batch));

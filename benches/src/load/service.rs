@@ -10,7 +10,6 @@ use tempfile::TempDir;
 use tokio::process::Command;
 
 use super::error::{LoadError, io};
-use super::leaders;
 use super::server::{Server, run};
 use crate::{Meter, process};
 
@@ -80,24 +79,6 @@ impl Service {
         Ok(())
     }
 
-    /// Returns the index of the node that leads most partitions.
-    ///
-    /// # Errors
-    /// Fails if no leader is known.
-    pub async fn busiest(&self) -> Result<usize, LoadError> {
-        if self.nodes.len() == 1 {
-            return Ok(0);
-        }
-        let output = self.cluster(&["status", "--json"]).await?;
-        let unknown = || LoadError::Server("no leader is known".to_owned());
-        let id = serde_json::from_str(&output).ok().and_then(|status| leaders::busiest(&status)).ok_or_else(unknown)?;
-        usize::try_from(id)
-            .ok()
-            .and_then(|id| id.checked_sub(1))
-            .filter(|node| *node < self.nodes.len())
-            .ok_or_else(unknown)
-    }
-
     /// Runs `rove-server admin` at the node with this index. Returns its output.
     pub async fn admin(&self, node: usize, arguments: &[&str]) -> Result<String, LoadError> {
         self.command(node, "admin", arguments).await
@@ -122,6 +103,15 @@ impl Service {
         let metrics = self.admin(node, &["metrics"]).await?;
         let found = metrics.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' ')?.parse().ok());
         found.ok_or_else(|| LoadError::Server(format!("there is no metric {name}")))
+    }
+
+    /// Returns the sum of a metric over its labels and over all nodes.
+    pub async fn total(&self, name: &str) -> Result<u64, LoadError> {
+        let metrics = try_join_all((0..self.nodes.len()).map(|node| self.admin(node, &["metrics"]))).await?;
+        let lines = metrics.iter().flat_map(|metrics| metrics.lines());
+        let series = lines.filter_map(|line| line.strip_prefix(name)).filter(|rest| rest.starts_with([' ', '{']));
+        let total = series.filter_map(|rest| rest.rsplit(' ').next()?.parse::<u64>().ok()).reduce(u64::saturating_add);
+        total.ok_or_else(|| LoadError::Server(format!("there is no metric {name}")))
     }
 
     pub fn homes(&self) -> &[PathBuf] {

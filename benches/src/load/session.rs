@@ -11,15 +11,12 @@ use rove_protocol::ids::{ConversationId, PostNo, RequestId, Seq, WriterId};
 use rove_protocol::limits;
 use rove_protocol::message::{
     Body, ChangeMembers, ControlDown, ConversationDown, ConversationInfo, CreateGroup, Fetch, Heartbeat, Hello,
-    InboxOpen, MemberChange, Message, Open, Post, Request, Welcome,
+    InboxOpen, MemberChange, Message, Open, Request, Welcome,
 };
 use rove_protocol::registry::{ALPN, ClientState, ErrorCode, Method, Role, StreamType};
 use rove_protocol::transport::{Connection as _, FrameReader, SendStream as _};
 use rove_protocol::wire::{List, put_varint};
 use rove_quic::{Connection, RecvStream, SendStream, Trust};
-use tokio::net::TcpStream;
-use tokio::task::JoinSet;
-use tokio_rustls::TlsConnector;
 
 use super::accounts::Credentials;
 use super::error::{LoadError, io};
@@ -44,26 +41,6 @@ pub struct Dialer {
     tally: OnceLock<Tally>,
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Handshake {
-    Full,
-    /// Resumes an earlier TLS session.
-    Resumed,
-    /// Resumes an earlier TLS session, and sends `Hello` in the first flight (0-RTT, D5).
-    Early,
-}
-
-/// A device that has reconnected. Dropping it closes the connection. A TLS ticket that has not
-/// arrived by then is lost.
-#[derive(Debug)]
-pub struct Reconnected {
-    /// The seq of its post.
-    pub seq: Seq,
-    /// Whether the connection used the requested handshake.
-    pub as_requested: bool,
-    _connection: Connection,
-}
-
 #[derive(Debug)]
 pub struct Stream {
     pub send: SendStream,
@@ -84,19 +61,16 @@ pub struct Conversation {
     pub stream: Stream,
     /// The number of the writer's last post.
     pub last_post_no: PostNo,
+    /// The last seq when the conversation was opened.
+    pub head: Seq,
 }
 
 impl Dialer {
     pub fn new(server: &Server) -> Result<Self, LoadError> {
-        Self::through(server, server.quic())
-    }
-
-    /// Creates a socket for a server at another address, the near end of a relay.
-    pub fn through(server: &Server, address: SocketAddr) -> Result<Self, LoadError> {
         let endpoint = socket::endpoint(None)?;
         let trust = server.trust().clone();
         let config = rove_quic::client_tls(&trust, ALPN).map_err(connect_error)?;
-        Ok(Self { endpoint, config, server: address, trust, tally: OnceLock::new() })
+        Ok(Self { endpoint, config, server: server.quic(), trust, tally: OnceLock::new() })
     }
 
     /// Adds later connections of apps and sessions to `tally`. Only the first call has an effect.
@@ -122,6 +96,14 @@ impl Dialer {
         self.endpoint.rebind(socket::bind()?).map_err(io("changing the socket"))
     }
 
+    /// Drops all packets from now until [`Dialer::rebind`], so the server gets no goodbye.
+    pub fn lose_signal(&self) -> Result<(), LoadError> {
+        let address = self.endpoint.local_addr().map_err(io("changing the socket"))?;
+        // The endpoint still reads its previous socket, so that one must be deaf too.
+        let unplug = |_| self.endpoint.rebind_abstract(Arc::new(socket::Unplugged(address)));
+        (0..2).try_for_each(unplug).map_err(io("changing the socket"))
+    }
+
     /// Opens a session. Sessions of one dialer resume each other's TLS session.
     ///
     /// # Errors
@@ -130,94 +112,10 @@ impl Dialer {
         hello(self.connect().await?, credentials).await
     }
 
-    /// Opens a session in a WebSocket, and adds the task that does its I/O to `drivers`.
-    pub async fn websocket(&self, credentials: &Credentials, drivers: &mut JoinSet<()>) -> Result<Session, LoadError> {
-        let stream = TcpStream::connect(self.server).await.map_err(connect_error)?;
-        stream.set_nodelay(true).map_err(connect_error)?;
-        let tls = rove_quic::rustls_config(&self.trust, b"http/1.1").map_err(connect_error)?;
-        let name = "localhost".try_into().map_err(connect_error)?;
-        let stream = TlsConnector::from(Arc::new(tls)).connect(name, stream).await.map_err(connect_error)?;
-        let upgraded = rove_quic::websocket::connect(stream, "localhost", self.server).await;
-        let (connection, driver) = upgraded.map_err(connect_error)?;
-        drivers.spawn(driver);
-        hello(connection, credentials).await
-    }
-
-    /// Returns the TLS state of a device that has never connected.
-    pub fn device(&self) -> Result<ClientConfig, LoadError> {
-        rove_quic::client_tls(&self.trust, ALPN).map_err(connect_error)
-    }
-
-    /// Opens a session with the TLS state of a device and the requested handshake. Also returns
-    /// whether this handshake was used, because a server may have forgotten the device.
-    pub async fn log_in(
-        &self,
-        device: &ClientConfig,
-        credentials: &Credentials,
-        handshake: Handshake,
-    ) -> Result<(Session, bool), LoadError> {
-        let (connection, as_requested) = self.begin(device, handshake).await?;
-        let session = hello(connection, credentials).await?;
-        Ok((session, as_requested.confirmed().await))
-    }
-
-    /// Reconnects a device and posts. `Hello`, the conversation's `Open` and the post go out in the
-    /// first flight that the handshake allows. Returns when the post is acknowledged.
-    ///
-    /// # Errors
-    /// Fails like [`Dialer::session`], and if the post is rejected.
-    pub async fn reconnect_and_post(
-        &self,
-        device: &ClientConfig,
-        credentials: &Credentials,
-        handshake: Handshake,
-        open: &Open,
-        post: &Post,
-    ) -> Result<Reconnected, LoadError> {
-        let (connection, as_requested) = self.begin(device, handshake).await?;
-        let hello = hello_message(credentials).to_frame();
-        // `Welcome` is not awaited.
-        let _control = Stream::open(&connection, StreamType::Control, &hello).await?;
-        let first = [open.to_frame(), post.to_frame()].concat();
-        let mut stream = Stream::open(&connection, StreamType::Conversation, &first).await?;
-        loop {
-            match stream.next(ConversationDown::decode, "the conversation").await? {
-                ConversationDown::Posted(posted) => {
-                    let as_requested = as_requested.confirmed().await;
-                    return Ok(Reconnected { seq: posted.seq, as_requested, _connection: connection });
-                }
-                ConversationDown::Refused(refused) => {
-                    return Err(LoadError::Refused { what: "Post", code: refused.code });
-                }
-                ConversationDown::Closed(closed) => {
-                    return Err(LoadError::Refused { what: "Open", code: closed.code });
-                }
-                _ => {}
-            }
-        }
-    }
-
-    /// Returns a connection as soon as it can send data.
-    async fn begin(&self, device: &ClientConfig, handshake: Handshake) -> Result<(Connection, AsRequested), LoadError> {
-        let connecting = self.connecting(device)?;
-        let begun = match handshake {
-            Handshake::Full => Err(connecting),
-            Handshake::Resumed | Handshake::Early => connecting.into_0rtt(),
-        };
-        match begun {
-            Err(connecting) => {
-                let connection = connecting.await.map_err(connect_error)?;
-                Ok((connection.into(), AsRequested::Known(handshake == Handshake::Full)))
-            }
-            Ok((connection, accepted)) if handshake == Handshake::Early => {
-                Ok((connection.into(), AsRequested::Open(accepted)))
-            }
-            Ok((connection, accepted)) => {
-                // The keys are known, but nothing is sent before the handshake is complete.
-                let resumed = accepted.await;
-                Ok((connection.into(), AsRequested::Known(resumed)))
-            }
-        }
+    /// Opens a session with a full handshake, as a device does that has never connected.
+    pub async fn first_session(&self, credentials: &Credentials) -> Result<Session, LoadError> {
+        let config = rove_quic::client_tls(&self.trust, ALPN).map_err(connect_error)?;
+        hello(self.connecting(&config)?.await.map_err(connect_error)?.into(), credentials).await
     }
 
     fn connecting(&self, config: &ClientConfig) -> Result<quinn::Connecting, LoadError> {
@@ -229,33 +127,14 @@ fn connect_error(error: impl std::fmt::Display) -> LoadError {
     LoadError::Connect(error.to_string())
 }
 
-/// Whether the connection uses the requested handshake. A server may have forgotten the device.
-enum AsRequested {
-    Known(bool),
-    Open(quinn::ZeroRttAccepted),
-}
-
-impl AsRequested {
-    async fn confirmed(self) -> bool {
-        match self {
-            Self::Known(is) => is,
-            Self::Open(accepted) => accepted.await,
-        }
-    }
-}
-
-fn hello_message(credentials: &Credentials) -> Hello {
-    Hello {
+async fn hello(connection: Connection, credentials: &Credentials) -> Result<Session, LoadError> {
+    let hello = Hello {
         device: credentials.device,
         secret: credentials.secret.clone(),
         minor: 0,
         state: ClientState::Foreground,
         client: "rove-bench".to_owned(),
-    }
-}
-
-async fn hello(connection: Connection, credentials: &Credentials) -> Result<Session, LoadError> {
-    let hello = hello_message(credentials);
+    };
     let mut control = Stream::open(&connection, StreamType::Control, &hello.to_frame()).await?;
     let welcome = match control.next(ControlDown::decode, "the control stream").await? {
         ControlDown::Welcome(welcome) => welcome,
@@ -422,7 +301,9 @@ impl Session {
         let open = Open::new(conversation, after, seen, writer);
         let mut stream = Stream::open(&self.connection, StreamType::Conversation, &open.to_frame()).await?;
         match stream.next(ConversationDown::decode, "the conversation").await? {
-            ConversationDown::Opened(opened) => Ok(Conversation { stream, last_post_no: opened.last_post_no }),
+            ConversationDown::Opened(opened) => {
+                Ok(Conversation { stream, last_post_no: opened.last_post_no, head: opened.head })
+            }
             ConversationDown::Closed(closed) => Err(LoadError::Refused { what: "Open", code: closed.code }),
             _ => Err(LoadError::Ended("the conversation")),
         }

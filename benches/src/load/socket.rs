@@ -1,9 +1,13 @@
 //! Sockets that many clients share.
 
-use std::net::{Ipv4Addr, UdpSocket};
+use std::io::{IoSliceMut, Result as IoResult};
+use std::net::{Ipv4Addr, SocketAddr, UdpSocket};
+use std::pin::Pin;
 use std::sync::Arc;
+use std::task::{Context, Poll};
 
-use quinn::{Endpoint, EndpointConfig, ServerConfig, TokioRuntime};
+use quinn::udp::{RecvMeta, Transmit};
+use quinn::{AsyncUdpSocket, Endpoint, EndpointConfig, ServerConfig, TokioRuntime, UdpPoller};
 use socket2::SockRef;
 
 use super::error::{LoadError, io};
@@ -28,4 +32,32 @@ pub(super) fn bind() -> Result<UdpSocket, LoadError> {
 pub(super) fn endpoint(server: Option<ServerConfig>) -> Result<Endpoint, LoadError> {
     let endpoint = Endpoint::new(EndpointConfig::default(), server, bind()?, Arc::new(TokioRuntime));
     endpoint.map_err(io("binding a socket"))
+}
+
+/// A socket that receives nothing, and loses all that it sends.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Unplugged(pub(super) SocketAddr);
+
+impl AsyncUdpSocket for Unplugged {
+    fn create_io_poller(self: Arc<Self>) -> Pin<Box<dyn UdpPoller>> {
+        Box::pin(*self)
+    }
+
+    fn try_send(&self, _: &Transmit<'_>) -> IoResult<()> {
+        Ok(())
+    }
+
+    fn poll_recv(&self, _: &mut Context<'_>, _: &mut [IoSliceMut<'_>], _: &mut [RecvMeta]) -> Poll<IoResult<usize>> {
+        Poll::Pending
+    }
+
+    fn local_addr(&self) -> IoResult<SocketAddr> {
+        Ok(self.0)
+    }
+}
+
+impl UdpPoller for Unplugged {
+    fn poll_writable(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<IoResult<()>> {
+        Poll::Ready(Ok(()))
+    }
 }

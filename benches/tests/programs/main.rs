@@ -4,9 +4,8 @@
 mod backend;
 mod backup;
 mod encryption;
-mod path;
+mod overload;
 mod real_use;
-mod recovery;
 mod report;
 mod signals;
 mod spread;

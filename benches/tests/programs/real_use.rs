@@ -54,9 +54,17 @@ fn a_filled_store_is_used_again_and_does_not_change() {
 
 #[test]
 fn the_table_of_aims_has_the_loads_that_ran() {
-    let report = report("aims --only connect,over-floor,idle --shrink 500 --seconds 1");
+    let report = report("--turns 1 aims --only connect,over-floor,idle --shrink 500 --seconds 1");
     let (figures, loads) = (&report["figures"], &report["figures"]["loads"]);
     assert_eq!(figures["measured"], 5, "{report:#}");
-    assert!(loads["connect"]["few_bytes"].as_f64() > Some(0.0), "{report:#}");
-    assert!(loads["over-floor"]["floor_ms"].as_f64() > Some(0.0), "{report:#}");
+    assert!(loads["connect.few_bytes"].as_f64() > Some(0.0), "{report:#}");
+    assert!(loads["over-floor.floor_ms"].as_f64() > Some(0.0), "{report:#}");
+}
+
+#[test]
+fn people_who_leave_or_vanish_get_every_text_after_their_return() {
+    let report = report("endurance --groups 1 --rate 20 --seconds 4");
+    for key in ["messages", "vanished", "memory_growth"] {
+        assert!(report["figures"][key].as_f64() > Some(0.0), "{key}: {report:#}");
+    }
 }

@@ -207,12 +207,12 @@ async fn post_while(authors: &mut [Author], rate: u32, goes_on: impl Fn() -> boo
     /// The time to open the conversations before the first post is due.
     const LEAD: Duration = Duration::from_millis(20);
 
-    let (mut all, rate, parts) = (Histogram::new(), f64::from(rate), authors.len().min(MEASURED) as u64);
+    let (mut all, parts) = (Histogram::new(), authors.len().min(MEASURED) as u64);
     loop {
         let start = Instant::now() + LEAD;
         let span = Span::new(start, Duration::ZERO, SLICE);
         let each = (0..parts).zip(authors.iter_mut()).map(async |(part, Author { session, groups })| {
-            let schedule = Schedule::share(start, rate, span.count_from(start, rate), part, parts);
+            let schedule = Schedule::of(run::plan(rate, start, span, part, parts)?);
             groups[0].post(session, schedule.map_err(io("making a schedule"))?, span).await
         });
         let slice = try_join_all(each).await?;

@@ -1,21 +1,19 @@
 //! Measures how fast a device reads what it missed while it was offline for long.
 //!
-//! The device connects, its inbox lists the conversations with new events, and it reads these
-//! events. It does this in both ways that clients have: it opens the conversations, which replays
-//! them, or it fetches pages of history. The time counts from the first packet until the newest
-//! event of every conversation has arrived.
+//! The device connects, its inbox lists the conversations with new events, and it opens them, which
+//! replays the events. The time counts from the first packet until the newest event of every
+//! conversation has arrived.
 
 use std::time::Instant;
 
 use futures::future::try_join_all;
 use rove_benches::load::error::io;
 use rove_benches::load::{Conversation, Credentials, Dialer, LoadError, Pace, Poster, Service, Session};
-use rove_benches::{Bar, Histogram, Progress, Report, Schedule, Span, Usage, digits, rounded, sample, say};
+use rove_benches::{Histogram, Progress, Report, Schedule, Span, sample, say};
 use rove_protocol::ids::{ConversationId, Seq, WriterId};
 use rove_protocol::limits;
-use rove_protocol::message::{Fetch, FetchDown, InboxDown, Message as _};
-use rove_protocol::registry::{Anchor, FrameType};
-use rove_protocol::transport::SendStream as _;
+use rove_protocol::message::InboxDown;
+use rove_protocol::registry::FrameType;
 
 use crate::run::{self, Setup};
 
@@ -42,13 +40,6 @@ pub(crate) struct Args {
     rounds: u16,
 }
 
-struct CaughtUp {
-    times: Histogram,
-    events: u64,
-    seconds: f64,
-    usage: Usage,
-}
-
 pub(crate) async fn run(setup: &Setup, args: &Args) -> Result<Report, LoadError> {
     let accounts = usize::from(args.devices) + 1;
     setup.with("", accounts, async |service, accounts| measure(service, &accounts, args).await).await
@@ -57,11 +48,33 @@ pub(crate) async fn run(setup: &Setup, args: &Args) -> Result<Report, LoadError>
 async fn measure(service: &Service, accounts: &[Credentials], args: &Args) -> Result<Report, LoadError> {
     let (writer, away) = accounts.split_first().ok_or(LoadError::Nothing("there is no account"))?;
     prepare(service, writer, away, args).await?;
-    let replayed =
-        reconnect_and_read(service, away, args, "replaying", async |session, lines| replay(session, lines).await)
-            .await?;
-    let fetched =
-        reconnect_and_read(service, away, args, "fetching", async |session, lines| fetch(session, lines).await).await?;
+    say(format_args!("replaying: {} times", args.rounds));
+    let dialers = run::dialers(service)?;
+    let (mut times, mut events, mut seconds, mut meter) = (Histogram::new(), 0, 0.0, None);
+    for round in 0..args.rounds {
+        if round == 1 {
+            meter = Some(service.meter()?);
+        }
+        let started = Instant::now();
+        let each = away.iter().zip(dialers.iter().cycle()).map(async |(account, dialer)| {
+            let session = dialer.session(account).await?;
+            let lines = inbox(&session).await?;
+            if lines.len() != usize::from(args.conversations) {
+                return Err(LoadError::Server(format!("the inbox has {} entries", lines.len())));
+            }
+            Ok((replay(&session, &lines).await?, started.elapsed()))
+        });
+        let done = try_join_all(each).await?;
+        if round > 0 {
+            seconds += started.elapsed().as_secs_f64();
+            events += done.iter().map(|(events, _)| events).sum::<u64>();
+            times.extend(done.iter().map(|(_, time)| *time));
+        }
+    }
+    let usage = meter
+        .ok_or(LoadError::Nothing("the only round was the warm-up"))?
+        .stop()
+        .map_err(io("measuring the servers"))?;
     let words = format!(
         "{}, {} device(s), {} conversations of {} events, {} bytes",
         service.words(),
@@ -70,24 +83,10 @@ async fn measure(service: &Service, accounts: &[Credentials], args: &Args) -> Re
         args.events,
         sample::TEXT
     );
-    let (mut report, mut bars) = (Report::new("catch-up", words), Vec::new());
-    for (name, measured) in [("replayed", replayed), ("fetched", fetched)] {
-        let (rate, cpu) = (measured.events as f64 / measured.seconds, measured.usage.cpu_per_100k(measured.events));
-        report = report
-            .figure(format!("{name}, events/s"), format!("{rate:.0}"), &format!("{name}_per_second"), rounded(rate))
-            .times(format!("{name}: total time,"), name, &measured.times)
-            .figure(format!("{name}: server CPU, s/100k"), digits(cpu), &format!("{name}_cpu_s_per_100k"), rounded(cpu))
-            .others(measured.usage.others);
-        bars.push(Bar::new(name, rate));
-    }
-    Ok(report
-        .number("server memory, MB", "resident_mb", service.resident()? as f64 / 1e6)
-        .bars("events/s", bars)
-        .config("conversations", args.conversations)
-        .config("events", args.events)
-        .config("devices", args.devices)
-        .config("rounds", args.rounds)
-        .config("bytes", sample::TEXT))
+    let report = Report::new("catch-up", words)
+        .number("replayed, events/s", "replayed_per_second", events as f64 / seconds)
+        .times("total time,", "replayed", &times);
+    Ok(run::usage(report, &usage, events).config("rounds", args.rounds))
 }
 
 /// Creates the conversations that the devices miss.
@@ -110,44 +109,6 @@ pub(crate) async fn fill(conversation: &mut Conversation, posts: u64) -> Result<
     let schedule = Schedule::new(start, run::AT_ONCE, posts).map_err(io("making a schedule"))?;
     let span = Span::new(start, std::time::Duration::ZERO, std::time::Duration::ZERO);
     Poster::new(Pace::Due(schedule), span, limits::UNANSWERED_POSTS).run(conversation).await
-}
-
-/// Reconnects all devices at the same time, several times, and reads with `read`.
-async fn reconnect_and_read(
-    service: &Service,
-    away: &[Credentials],
-    args: &Args,
-    what: &str,
-    read: impl AsyncFn(&Session, &[(ConversationId, Seq)]) -> Result<u64, LoadError>,
-) -> Result<CaughtUp, LoadError> {
-    say(format_args!("{what}: {} times", args.rounds));
-    let dialers = run::dialers(service)?;
-    let (mut times, mut events, mut seconds, mut meter) = (Histogram::new(), 0, 0.0, None);
-    for round in 0..args.rounds {
-        if round == 1 {
-            meter = Some(service.meter()?);
-        }
-        let started = Instant::now();
-        let each = away.iter().zip(dialers.iter().cycle()).map(async |(account, dialer)| {
-            let session = dialer.session(account).await?;
-            let lines = inbox(&session).await?;
-            if lines.len() != usize::from(args.conversations) {
-                return Err(LoadError::Server(format!("the inbox has {} entries", lines.len())));
-            }
-            Ok((read(&session, &lines).await?, started.elapsed()))
-        });
-        let done = try_join_all(each).await?;
-        if round > 0 {
-            seconds += started.elapsed().as_secs_f64();
-            events += done.iter().map(|(events, _)| events).sum::<u64>();
-            times.extend(done.iter().map(|(_, time)| *time));
-        }
-    }
-    let usage = meter
-        .ok_or(LoadError::Nothing("the only round was the warm-up"))?
-        .stop()
-        .map_err(io("measuring the servers"))?;
-    Ok(CaughtUp { times, events, seconds, usage })
 }
 
 /// Returns the conversations with new events, and their heads.
@@ -175,42 +136,4 @@ async fn replay(session: &Session, lines: &[(ConversationId, Seq)]) -> Result<u6
         Ok::<_, LoadError>(events)
     });
     Ok(try_join_all(each).await?.into_iter().sum())
-}
-
-/// Fetches all conversations page by page, with as many requests in flight as allowed. Returns the
-/// number of events.
-async fn fetch(session: &Session, lines: &[(ConversationId, Seq)]) -> Result<u64, LoadError> {
-    let mut pages = lines.iter().flat_map(|(conversation, head)| {
-        let firsts = (1..=head.0).step_by(limits::PAGE_EVENTS as usize);
-        firsts.map(|at| Fetch {
-            conversation: *conversation,
-            anchor: Anchor::Seq,
-            at,
-            backward: false,
-            limit: limits::PAGE_EVENTS,
-            seen: *head,
-        })
-    });
-    let Some(first) = pages.next() else { return Ok(0) };
-    let mut stream = session.open_fetch(&first).await?;
-    let (mut waiting, mut events) = (1, 0);
-    while waiting > 0 {
-        while waiting < limits::FETCHES_IN_FLIGHT
-            && let Some(page) = pages.next()
-        {
-            stream.send.write(page.to_frame().into()).await?;
-            waiting += 1;
-        }
-        let frame = stream.frames.next().await?.ok_or(LoadError::Ended("the fetch stream"))?;
-        match frame.frame_type {
-            FrameType::Event => events += 1,
-            FrameType::Page => waiting -= 1,
-            _ => {
-                if let Some(FetchDown::Closed(closed)) = FetchDown::decode(frame)? {
-                    return Err(LoadError::Refused { what: "Fetch", code: closed.code });
-                }
-            }
-        }
-    }
-    Ok(events)
 }

@@ -21,11 +21,11 @@ use crate::run::{self, Setup};
 pub(crate) struct Args {
     /// Conversations of the large account; the small one has 10
     #[arg(long, default_value_t = 10_000, value_parser = clap::value_parser!(u32).range(1..=100_000))]
-    pub(crate) conversations: u32,
+    conversations: u32,
 
     /// Seconds for which each account connects again and again
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u64).range(1..=3_600))]
-    pub(crate) seconds: u64,
+    seconds: u64,
 }
 
 const FEW: u32 = 10;

@@ -1,11 +1,12 @@
 //! Counts datagrams, thread switches and syncs. Counts vary less between machines than times do.
 
 use std::fmt::Write as _;
+use std::time::Instant;
 
 use futures::future::join_all;
 use rove_benches::load::error::io;
 use rove_benches::load::{LoadError, Service, Tally};
-use rove_benches::{Report, Span, ThreadUsage, Threads, process, rounded};
+use rove_benches::{Report, Span, ThreadUsage, Threads, digits, process, rounded};
 
 const SYNCS: &str = "rove_log_sync_duration_seconds_count";
 /// A thread has its own row if it has one in this many of the switches, or of the CPU time.
@@ -22,7 +23,6 @@ struct Counters {
     to_servers: u64,
     to_clients: u64,
     all_datagrams: u64,
-    threads: Threads,
     /// `None` if a server does not report them.
     syncs: Option<u64>,
 }
@@ -31,9 +31,8 @@ impl Counters {
     async fn read(service: &Service, tally: &Tally) -> Result<Self, LoadError> {
         let (to_servers, to_clients) = tally.datagrams();
         let all_datagrams = process::udp_sent().map_err(io("counting datagrams"))?;
-        let threads = Threads::read(&service.pids()).map_err(io("measuring the servers"))?;
         let syncs = join_all((0..service.nodes().len()).map(|node| syncs(service, node))).await.into_iter().sum();
-        Ok(Self { to_servers, to_clients, all_datagrams, threads, syncs })
+        Ok(Self { to_servers, to_clients, all_datagrams, syncs })
     }
 }
 
@@ -68,24 +67,45 @@ impl Counts {
         if let Some((before, after)) = before.syncs.zip(after.syncs) {
             report = report.number("syncs", "syncs", each(after.saturating_sub(before)));
         }
-        self.describe_threads(report, each)
+        report
+    }
+}
+
+/// The threads of the servers at the start and at the end of a span.
+pub(crate) struct ThreadCounts {
+    before: Threads,
+    after: Threads,
+}
+
+impl ThreadCounts {
+    pub(crate) async fn during(span: Span, pids: &[u32]) -> Result<Self, LoadError> {
+        let at = async |time: Instant| {
+            tokio::time::sleep_until(time.into()).await;
+            Threads::read(pids).map_err(io("measuring the servers"))
+        };
+        Ok(Self { before: at(span.from()).await?, after: at(span.until()).await? })
     }
 
-    fn describe_threads(&self, mut report: Report, each: impl Fn(u64) -> f64) -> Report {
-        let threads = self.after.threads.since(&self.before.threads);
+    /// Adds the switches and the CPU time of each kind of thread, for one message.
+    pub(crate) fn describe(&self, mut report: Report, messages: u64) -> Report {
+        let each = |count: u64| count as f64 / messages as f64;
+        let threads = self.after.since(&self.before);
         let sum = |of: fn(&ThreadUsage) -> u64| threads.values().map(of).sum::<u64>();
         let (voluntary, forced, cpu_ns) = (sum(|one| one.voluntary), sum(|one| one.forced), sum(|one| one.cpu_ns));
         let mut table =
-            "\n| thread, for one message | voluntary switches | forced | CPU, µs |\n|---|---|---|---|\n".to_owned();
+            "\n| thread, for one message | voluntary switches | forced | CPU, µs | share |\n|---|---|---|---|---|\n"
+                .to_owned();
         for (name, usage) in &threads {
             let (switches, cpu_us) = (usage.voluntary + usage.forced, each(usage.cpu_ns) / 1_000.0);
             if switches * SHOWN_SHARE > voluntary + forced || usage.cpu_ns * SHOWN_SHARE > cpu_ns {
                 // Writing to a `String` does not fail.
                 let _ = writeln!(
                     table,
-                    "| {name} | {:.2} | {:.2} | {cpu_us:.1} |",
+                    "| {name} | {:.3} | {:.3} | {} | {:.1} % |",
                     each(usage.voluntary),
-                    each(usage.forced)
+                    each(usage.forced),
+                    digits(cpu_us),
+                    usage.cpu_ns as f64 / cpu_ns as f64 * 100.0
                 );
                 report = report
                     .detail(&format!("thread_{name}_switches"), rounded(each(switches)))

@@ -14,7 +14,7 @@ use crate::run;
 /// Tasks that connect at the same time. With more, handshakes wait until clients give them up.
 pub(crate) const CONNECTING: usize = 32;
 /// Devices that share a socket. One packet for each of them fits into the smallest usual buffer.
-const DEVICES_PER_SOCKET: usize = 64;
+pub(crate) const DEVICES_PER_SOCKET: usize = 64;
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// Time limit for the next task to arrive. It is longer than that of a single wait of an app, whose
 /// error says more.

@@ -26,11 +26,11 @@ use crate::run::{self, Setup};
 pub(crate) struct Args {
     /// Members, with the author; each has an account and a device
     #[arg(long, default_value_t = limits::MEMBERS, value_parser = clap::value_parser!(u32).range(2..=i64::from(limits::MEMBERS)))]
-    pub(crate) members: u32,
+    members: u32,
 
     /// Measured posts; one more comes before them
     #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u16).range(1..=1_000))]
-    pub(crate) posts: u16,
+    posts: u16,
 }
 
 /// The pause after a post is in all lists. The acknowledgements of its packets arrive meanwhile.
@@ -116,7 +116,7 @@ async fn measure(service: &Service, accounts: &[Credentials], args: &Args) -> Re
         .times("post → in all lists", "in_all_lists", &in_all)
         .times("post → in all lists of the sample", "in_sample", &in_sample)
         .times("post → in a list", "in_a_list", &in_one)
-        .figure("reconnects", reconnects.to_string(), "reconnects", reconnects)
+        .count("reconnects", "reconnects", reconnects)
         .number("server CPU, ms/post", "cpu_ms_per_post", per_post(usage.cpu))
         .number("load CPU, ms/post", "load_cpu_ms_per_post", per_post(usage.load));
     Ok(run::usage(report, &usage, in_one.count())

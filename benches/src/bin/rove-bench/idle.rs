@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use rove_benches::load::error::io;
 use rove_benches::load::session::Stream;
 use rove_benches::load::{Credentials, LoadError, Service, Session};
-use rove_benches::{Bar, Progress, Report, Schedule, rounded, say};
+use rove_benches::{Progress, Report, Schedule, rounded, say};
 
 use crate::run::{self, Setup};
 
@@ -14,20 +14,15 @@ use crate::run::{self, Setup};
 #[command(after_help = "Examples:
   rove-bench idle                        500 sessions
   rove-bench idle --sessions 5000 --seconds 60
-  rove-bench idle --websocket
   rove-bench --nodes 3 idle")]
 pub(crate) struct Args {
     /// Sessions, each with its own account
     #[arg(long, default_value_t = 500, value_parser = clap::value_parser!(u32).range(1..=60_000))]
-    pub(crate) sessions: u32,
+    sessions: u32,
 
     /// Seconds for which CPU time is measured
     #[arg(long, default_value_t = 20, value_parser = clap::value_parser!(u64).range(1..=3_600))]
-    pub(crate) seconds: u64,
-
-    /// Use WebSockets instead of QUIC; each needs an open file (`ulimit -n`)
-    #[arg(long)]
-    pub(crate) websocket: bool,
+    seconds: u64,
 }
 
 /// Sessions that are opened before the first measurement of memory. What the server allocates once,
@@ -49,18 +44,13 @@ pub(crate) async fn run(setup: &Setup, args: &Args) -> Result<Report, LoadError>
 
 async fn measure(service: &Service, accounts: &[Credentials], args: &Args) -> Result<Report, LoadError> {
     let dialers = run::dialers(service)?;
-    let mut drivers = tokio::task::JoinSet::new();
     let (mut sessions, mut inboxes): (Vec<Session>, Vec<Stream>) = (Vec::new(), Vec::new());
     let (mut before, mut last_beat, mut progress) = (0, Instant::now(), Progress::new("opening sessions"));
     for ((number, credentials), dialer) in (0..).zip(accounts).zip(dialers.iter().cycle()) {
         if number == BEFORE {
             before = at_rest(service).await?;
         }
-        let session = if args.websocket {
-            dialer.websocket(credentials, &mut drivers).await?
-        } else {
-            dialer.session(credentials).await?
-        };
+        let session = dialer.session(credentials).await?;
         inboxes.push(session.open_inbox().await?);
         sessions.push(session);
         progress.at(sessions.len(), accounts.len());
@@ -74,7 +64,7 @@ async fn measure(service: &Service, accounts: &[Credentials], args: &Args) -> Re
     let usage = idle_for(service, &mut sessions, Duration::from_secs(args.seconds)).await?;
     // The sessions were open until here.
     let alive = sessions.iter().filter(|session| session.is_alive()).count();
-    drop((sessions, inboxes, drivers));
+    drop((sessions, inboxes));
     if alive < accounts.len() {
         return Err(LoadError::Server(format!(
             "{} of {} sessions were closed",
@@ -87,21 +77,17 @@ async fn measure(service: &Service, accounts: &[Credentials], args: &Args) -> Re
     let (before, after) = (before as f64 / 1e6, after as f64 / 1e6);
     // This includes the CPU time of the nodes themselves, which `rest` measures.
     let cpu = usage.cpu.as_secs_f64() / usage.elapsed.as_secs_f64() / alive as f64 * 1e6;
-    let carrier = if args.websocket { "WebSocket" } else { "QUIC" };
-    let what =
-        format!("{}, {} sessions over {carrier}, control and inbox streams open", service.words(), args.sessions);
+    let what = format!("{}, {} sessions, control and inbox streams open", service.words(), args.sessions);
     Ok(Report::new("idle", what)
         .figure("server memory each", format!("{:.1} kB", each / 1_000.0), "bytes_per_session", rounded(each))
         .figure("server memory before / after", format!("{before:.1} / {after:.1} MB"), "resident_before_mb", before)
         .detail("resident_after_mb", after)
         .figure("server CPU each", format!("{cpu:.1} µs/s"), "cpu_us_per_second_per_session", rounded(cpu))
-        .bars("memory of the servers, MB", vec![Bar::new("before", before), Bar::new("after", after)])
         .note(
             "The CPU time is that of all work of the nodes, and includes the heartbeats. \
              `rest` measures nodes without sessions.",
         )
         .config("sessions", args.sessions)
-        .config("carrier", carrier)
         .config("seconds", args.seconds)
         .others(usage.others))
 }

@@ -7,21 +7,19 @@
 use std::time::Instant;
 
 use rove_benches::load::poster::Outcome;
-use rove_benches::load::{Credentials, Dialer, LoadError, Poster, Service, listener};
-use rove_benches::{Histogram, Report, Span, Usage, rounded, sample};
+use rove_benches::load::{Credentials, LoadError, Poster, Service, listener};
+use rove_benches::{Histogram, Report, rounded, sample};
 use rove_protocol::ids::{PostNo, WriterId};
 use rove_protocol::limits;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
-use crate::run::{self, ArrivalArgs, Setup, Times};
+use crate::run::{self, Setup, Times};
 
 #[derive(Debug, Clone, clap::Args)]
 #[command(after_help = "Examples:
   rove-bench latency                                   100 posts/s to one other session
-  rove-bench latency --rate 1000 --svg latency.svg
   rove-bench latency --rate 20000 --writers 64
-  rove-bench latency --rate 1000 --arrivals poisson    at random times
   rove-bench --nodes 3 latency --rate 1000             to sessions on another node")]
 pub(crate) struct Args {
     /// Posts per second, over all writers
@@ -34,9 +32,6 @@ pub(crate) struct Args {
     /// quarter of a second.
     #[arg(long, value_parser = clap::value_parser!(u32).range(1..=5_000))]
     pub(crate) writers: Option<u32>,
-
-    #[command(flatten)]
-    pub(crate) arrivals: ArrivalArgs,
 
     #[command(flatten)]
     pub(crate) times: Times,
@@ -62,22 +57,10 @@ pub(crate) async fn run(setup: &Setup, args: &Args) -> Result<Report, LoadError>
     setup.with("", 2 * args.writers() as usize, async |service, accounts| measure(service, &accounts, args).await).await
 }
 
-/// The results of all writers and listeners.
-pub(crate) struct Results {
-    pub(crate) posted: Outcome,
-    pub(crate) delivered: Histogram,
-    usage: Usage,
-    span: Span,
-}
-
-/// Posts from sessions of `from` to conversations in which sessions of `to` listen. If there are
-/// several nodes, each listener is on the node after its writer's.
-pub(crate) async fn post_and_listen(
-    service: &Service,
-    (from, to): (&[Dialer], &[Dialer]),
-    accounts: &[Credentials],
-    args: &Args,
-) -> Result<Results, LoadError> {
+/// If there are several nodes, each listener is on the node after its writer's.
+async fn measure(service: &Service, accounts: &[Credentials], args: &Args) -> Result<Report, LoadError> {
+    // Writers and listeners have different sockets, as different people do.
+    let (from, to) = (run::dialers(service)?, run::dialers(service)?);
     let writers = args.writers();
     let mut ready = Vec::new();
     for (number, pair) in accounts.chunks_exact(2).enumerate() {
@@ -89,20 +72,19 @@ pub(crate) async fn post_and_listen(
         let (posting, listening) = (alice.open(group, writer).await?, bob.open(group, WriterId([255; 16])).await?);
         ready.push((alice, bob, writer, posting, listening));
     }
-    let (start, rate, parts) = (Instant::now(), f64::from(args.rate), u64::from(writers));
+    let start = Instant::now();
     let span = args.times.span(start);
-    let total = span.count_from(start, rate);
     let mut pairs = JoinSet::new();
     for (part, (alice, bob, writer, mut posting, mut listening)) in (0..).zip(ready) {
-        let plan = args.arrivals.share(start, rate, total, part, parts)?;
-        let mut poster = Poster::new(run::due(plan.clone())?, span, limits::UNANSWERED_POSTS);
+        let mut due_times = run::plan(args.rate, start, span, part, writers.into())?;
+        let pace = run::pace(Some(args.rate), start, span, part, writers.into())?;
+        let mut poster = Poster::new(pace, span, limits::UNANSWERED_POSTS);
+        let posts = due_times.clone().count() as u64;
         pairs.spawn(async move {
             // Dropping the sessions closes their connections.
             let _sessions = (alice, bob);
             let mut delivered = Histogram::new();
-            let posts = total.saturating_sub(part).div_ceil(parts);
             // All posts arrive, in the order in which they were due.
-            let mut due_times = plan;
             let each = |_: PostNo, now: Instant| {
                 if let Some(due) = due_times.next().filter(|due| span.contains(due.at)) {
                     delivered.record(now.saturating_duration_since(due.at));
@@ -117,21 +99,10 @@ pub(crate) async fn post_and_listen(
     }
     let (usage, results) = run::measure(&service.pids(), span, "posting and listening", pairs).await?;
     let posted = Outcome::sum(results.iter().map(|each| &each.posted));
-    let mut delivered = Histogram::new();
-    for each in &results {
-        delivered.add(&each.delivered);
-    }
+    let delivered: Histogram = results.iter().map(|each| &each.delivered).sum();
     if delivered.is_empty() {
         return Err(LoadError::Nothing("no post was due in the measured time"));
     }
-    Ok(Results { posted, delivered, usage, span })
-}
-
-pub(crate) async fn measure(service: &Service, accounts: &[Credentials], args: &Args) -> Result<Report, LoadError> {
-    // Writers and listeners have different sockets, as different people do.
-    let (from, to) = (run::dialers(service)?, run::dialers(service)?);
-    let Results { posted, delivered, usage, span } = post_and_listen(service, (&from, &to), accounts, args).await?;
-    let writers = args.writers();
     let to = if service.nodes().len() == 1 { "one other session" } else { "a session on another node" };
     let what = format!(
         "{}, {} posts/s by {writers} writer(s), {} bytes, each to {to}",
@@ -148,5 +119,5 @@ pub(crate) async fn measure(service: &Service, accounts: &[Credentials], args: &
         .config("rate", args.rate)
         .config("writers", writers)
         .config("bytes", sample::TEXT);
-    Ok(run::sending_delays(args.arrivals.describe(args.times.describe(report)), &posted.sending_delays))
+    Ok(run::sending_delays(args.times.describe(report), &posted.sending_delays))
 }

@@ -145,7 +145,7 @@ async fn measure(service: &Service, accounts: &[Credentials], logs: &[Log], rate
         .figure("deliveries", times.count().to_string(), "deliveries", times.count())
         .times("post → shown", "delivered", &times);
     Ok(run::load_cpu(run::usage(report, &usage, times.count()), &usage, times.count())
-        .figure("reconnects", reconnects.to_string(), "reconnects", reconnects)
+        .count("reconnects", "reconnects", reconnects)
         .note("The CPU times are for 100,000 deliveries.")
         .config("rate", rate))
 }

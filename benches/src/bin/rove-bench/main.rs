@@ -3,8 +3,7 @@
 //! 1. It starts one `rove-server`, or several as a cluster, in a new directory and on loopback.
 //!    Everything is on: TLS, and an fsync before every acknowledgement.
 //! 2. It puts one kind of load on the server. Each subcommand is one kind.
-//! 3. It stops the server, removes the directory, and reports the results as a table, JSON and a
-//!    picture.
+//! 3. It stops the server, removes the directory, and reports the results as a table and as JSON.
 //!
 //! SIGINT, SIGTERM and SIGHUP also stop the servers and remove the directory. Client and server
 //! share the machine's cores, so compare figures only with others from the same machine.
@@ -16,14 +15,13 @@
 mod aims;
 mod backend;
 mod backup;
-mod baseline;
 mod catch_up;
-mod compare;
 mod connect;
 mod counts;
 mod crowd;
 mod dialogue;
 mod encryption;
+mod endurance;
 mod fan_out;
 mod floor;
 mod group;
@@ -33,16 +31,15 @@ mod latency;
 mod library;
 mod logs;
 mod over_floor;
+mod overload;
 mod pairs;
-mod path;
 mod posts;
 mod quick;
-mod recovery;
 mod rest;
+mod rounds;
 mod run;
 mod search;
 mod spread;
-mod storm;
 
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -50,10 +47,11 @@ use std::process::ExitCode;
 use clap::{Parser, Subcommand};
 use rove_benches::load::error::io;
 use rove_benches::load::{LoadError, server};
-use rove_benches::{Machine, Output, Report};
+use rove_benches::{Machine, Report};
 
 use tokio::signal::unix::{SignalKind, signal};
 
+use rounds::Programs;
 use run::Setup;
 
 /// Measures a real Rove server under load
@@ -68,8 +66,12 @@ struct Args {
     #[arg(long, global = true, value_name = "FILE")]
     against: Option<PathBuf>,
 
-    /// Turns of each binary, with --against; the median counts
-    #[arg(long, global = true, default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..=99))]
+    /// Another rove-bench binary for the other side, which also compares the clients
+    #[arg(long, global = true, value_name = "FILE")]
+    against_bench: Option<PathBuf>,
+
+    /// Rounds of a comparison, of `aims` and of `quick`; the median of their ratios counts
+    #[arg(long, global = true, default_value_t = 5, value_parser = clap::value_parser!(u16).range(1..=99))]
     turns: u16,
 
     /// Where the server's directory is created; this selects the disk
@@ -84,8 +86,9 @@ struct Args {
     #[arg(long, global = true, default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..=256))]
     threads: u16,
 
-    #[command(flatten)]
-    output: Output,
+    /// Write the report as JSON to this file
+    #[arg(long, global = true, value_name = "FILE")]
+    json: Option<PathBuf>,
 
     #[command(subcommand)]
     mode: Mode,
@@ -94,9 +97,10 @@ struct Args {
 const EXAMPLES: &str = "Examples:
   rove-bench pairs                            messages per second between real clients
   rove-bench --against old/rove-server pairs  the same on two programs, in turns
+  rove-bench --against old/rove-server --against-bench old/rove-bench pairs
+                                              the same with the older clients too
   rove-bench posts                            how many posts per second one node acknowledges
-  rove-bench --nodes 3 latency --rate 2000    from a post to its delivery, through three nodes
-  rove-bench floor --json floor.json          what quinn and this machine can do
+  rove-bench --nodes 3 overload               twice the posts that three nodes can take
   rove-bench help posts                       the options of one kind, with examples";
 
 #[derive(Debug, Subcommand)]
@@ -119,28 +123,25 @@ enum Mode {
     Posts(posts::Args),
     /// Time from a post to its delivery, at any rate
     Latency(latency::Args),
-    /// Clients on a slow network with packet loss: reconnecting, delivery, and a change of network
-    Path(path::Args),
     /// Deliveries per second of posts to a group with many members
     FanOut(fan_out::Args),
     /// Memory and CPU time of idle sessions
     Idle(idle::Args),
-    /// Sessions opened per second, with full, resumed and early (0-RTT) handshakes
-    Storm(storm::Args),
     /// How fast a device reads what it missed while it was offline
     CatchUp(catch_up::Args),
     /// Time of searches in the whole history of an account, from a new device
     Search(search::Args),
     /// What encryption adds to a post, a catch-up and a change of members; MLS with 800 leaves
     Encryption(encryption::Args),
-    /// Cold starts, and the effects of a killed node: silent conversations, and the time until it
-    /// is ready again
-    Recovery(recovery::Args),
+    /// Twice the posts that the servers can acknowledge: throughput, elections and recovery
+    Overload(overload::Args),
+    /// Real clients who come and go for an hour: whether memory and latency level off
+    Endurance(endurance::Args),
     /// Time, memory and size of backups and of a restore, and the time of posts during a backup
     Backup(backup::Args),
     /// Applies, rows and remote reads of each node after `cluster spread`
     Spread(spread::Args),
-    /// The back end of an app: new conversations, webhooks, the check, and the event table
+    /// The back end of an app: new conversations, webhooks, and the event table
     Backend(backend::Args),
     /// CPU time and network traffic of nodes without clients
     Rest(rest::Args),
@@ -203,32 +204,34 @@ async fn run(args: Args) -> Result<ExitCode, LoadError> {
     let binary = args.server_binary.map_or_else(server::beside_this_program, Ok)?;
     let dir = std::path::absolute(args.dir).map_err(io("finding the directory"))?;
     let setup = Setup { binary, dir, nodes: args.nodes };
-    let finish = |report: Report| {
-        let report = report
-            .machine(Machine::read(&setup.dir))
-            .config("nodes", setup.nodes)
-            .config("client_threads", args.threads)
-            .config("dir", setup.dir.display().to_string());
-        report.emit(&args.output).map_err(io("writing the report"))?;
-        Ok(ExitCode::SUCCESS)
-    };
-    match (&args.mode, &args.against) {
-        (Mode::Quick(args), None) => {
-            let (report, worse) = Box::pin(quick::run(&setup, args)).await?;
-            finish(report)?;
-            if worse.0.is_empty() { Ok(ExitCode::SUCCESS) } else { Ok(ExitCode::FAILURE) }
-        }
-        (Mode::Aims(aims), other) => {
-            finish(Box::pin(aims::run(&setup, aims, other.as_deref().map(|other| (other, args.turns)))).await?)
-        }
-        (Mode::EchoServer, _) => floor::echo_server().await.map(|()| ExitCode::SUCCESS),
-        (mode, None) => finish(Box::pin(measure(&setup, mode)).await?),
-        (mode, Some(other)) => {
-            let load = async |setup: &Setup| Box::pin(measure(setup, mode)).await;
-            let figures = compare::in_turns(&setup, other, args.turns, load).await?;
-            finish(compare::report(&setup, other, args.turns, &figures))
-        }
+    let this = std::env::current_exe().map_err(io("finding this program"))?;
+    let mut sides = vec![Programs { bench: this.clone(), server: setup.binary.clone(), dir: setup.dir.clone() }];
+    if args.against.is_some() || args.against_bench.is_some() {
+        let server = args.against.unwrap_or_else(|| setup.binary.clone());
+        sides.push(Programs { bench: args.against_bench.unwrap_or(this), server, dir: setup.dir.clone() });
     }
+    let mut code = ExitCode::SUCCESS;
+    let report = match (&args.mode, &sides[..]) {
+        (Mode::EchoServer, _) => return floor::echo_server().await.map(|()| code),
+        (Mode::Aims(aims), _) => aims::run(&sides, aims, args.turns).await?,
+        (Mode::Quick(quick), [ours]) => {
+            let report = quick::run(ours, quick, args.turns).await?;
+            if report.value("worse") > Some(0.0) {
+                code = ExitCode::FAILURE;
+            }
+            report
+        }
+        (Mode::Quick(_), _) => return Err(LoadError::Nothing("`quick` does not work with --against")),
+        (mode, [_]) => Box::pin(measure(&setup, mode)).await?,
+        _ => rounds::compare(&sides, args.turns).await?,
+    };
+    let report = report
+        .machine(Machine::read(&setup.dir))
+        .config("nodes", setup.nodes)
+        .config("client_threads", args.threads)
+        .config("dir", setup.dir.display().to_string());
+    report.emit(args.json.as_deref()).map_err(io("writing the report"))?;
+    Ok(code)
 }
 
 async fn measure(setup: &Setup, mode: &Mode) -> Result<Report, LoadError> {
@@ -242,21 +245,18 @@ async fn measure(setup: &Setup, mode: &Mode) -> Result<Report, LoadError> {
         Mode::OverFloor(args) => over_floor::run(setup, args).await,
         Mode::Posts(args) => posts::run(setup, args).await,
         Mode::Latency(args) => latency::run(setup, args).await,
-        Mode::Path(args) => path::run(setup, args).await,
         Mode::FanOut(args) => fan_out::run(setup, args).await,
         Mode::Idle(args) => idle::run(setup, args).await,
-        Mode::Storm(args) => storm::run(setup, args).await,
         Mode::CatchUp(args) => catch_up::run(setup, args).await,
         Mode::Search(args) => search::run(setup, args).await,
         Mode::Encryption(args) => encryption::run(setup, args).await,
-        Mode::Recovery(args) => recovery::run(setup, args).await,
+        Mode::Overload(args) => overload::run(setup, args).await,
+        Mode::Endurance(args) => endurance::run(setup, args).await,
         Mode::Backup(args) => backup::run(setup, args).await,
         Mode::Spread(args) => spread::run(setup, args).await,
         Mode::Backend(args) => backend::run(setup, args).await,
         Mode::Rest(args) => rest::run(setup, args).await,
-        Mode::Floor(args) => floor::run(&setup.dir, args).await,
-        Mode::Aims(_) | Mode::Quick(_) | Mode::EchoServer => {
-            Err(LoadError::Nothing("this command does not work with --against"))
-        }
+        Mode::Floor(args) => floor::run(args).await,
+        Mode::Aims(_) | Mode::Quick(_) | Mode::EchoServer => Err(LoadError::Nothing("this command is not a load")),
     }
 }

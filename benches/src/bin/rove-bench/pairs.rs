@@ -7,16 +7,16 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use futures::future::{pending, try_join_all};
-use rove_benches::load::{App, Credentials, Dialer, LoadError, Pace, Service, Tally, app};
+use rove_benches::load::{App, Credentials, Dialer, LoadError, Service, Tally, app};
 use rove_benches::{Histogram, Report, Span, rounded, sample};
 use rove_client_core::client::{Answer, Command};
 use rove_protocol::ids::{ConversationId, Seq};
 use rove_protocol::message::{Body as _, ConversationInfo, CreateDirect};
 use rove_protocol::registry::{Method, PresenceStatus};
 
-use crate::counts::Counts;
+use crate::counts::{Counts, ThreadCounts};
 use crate::crowd::{self, Crowd, Ticket};
-use crate::run::{self, ArrivalArgs, Setup, Times};
+use crate::run::{self, Setup, Times};
 
 #[derive(Debug, Clone, clap::Args)]
 #[command(after_help = "Examples:
@@ -26,31 +26,19 @@ use crate::run::{self, ArrivalArgs, Setup, Times};
   rove-bench --against old/rove-server pairs       two programs in turns")]
 pub(crate) struct Args {
     /// Pairs of accounts, each with one device
-    #[arg(long, default_value_t = PAIRS, value_parser = clap::value_parser!(u32).range(1..=5_000))]
-    pub(crate) pairs: u32,
+    #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u32).range(1..=5_000))]
+    pairs: u32,
 
     /// Messages per second, over all pairs [default: everybody answers at once]
     #[arg(long, value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
-    pub(crate) rate: Option<u32>,
+    rate: Option<u32>,
 
     /// Send no typing notices
     #[arg(long)]
-    pub(crate) no_typing: bool,
+    no_typing: bool,
 
     #[command(flatten)]
-    pub(crate) arrivals: ArrivalArgs,
-
-    #[command(flatten)]
-    pub(crate) times: Times,
-}
-
-pub(crate) const PAIRS: u32 = 100;
-
-impl Args {
-    /// Returns the default load for these times.
-    pub(crate) fn lasting(times: Times) -> Self {
-        Self { pairs: PAIRS, rate: None, no_typing: false, arrivals: ArrivalArgs::default(), times }
-    }
+    times: Times,
 }
 
 pub(crate) struct Pair {
@@ -91,15 +79,13 @@ async fn measure(service: &Service, accounts: &[Credentials], args: &Args) -> Re
     crowd.gather("connecting pairs").await?;
     let span = args.times.span(crowd.release());
     let pids = service.pids();
-    let (counts, (usage, results)) = tokio::try_join!(
+    let (counts, threads, (usage, results)) = tokio::try_join!(
         Box::pin(Counts::during(span, service, &tally)),
+        ThreadCounts::during(span, &pids),
         run::measure(&pids, span, "talking", crowd.tasks)
     )?;
     let sum = |of: fn(&PairResult) -> u64| results.iter().map(of).sum::<u64>();
-    let mut times = Histogram::new();
-    for result in &results {
-        times.add(&result.times);
-    }
+    let times: Histogram = results.iter().map(|result| &result.times).sum();
     let arrived = sum(|result| result.arrived);
     if arrived == 0 {
         return Err(LoadError::Nothing("no message arrived in the measured time"));
@@ -112,14 +98,14 @@ async fn measure(service: &Service, accounts: &[Credentials], args: &Args) -> Re
         .figure("messages/s", format!("{rate:.0}"), "messages_per_second", rounded(rate))
         .times("post → shown", "delivered", &times);
     let report = run::load_cpu(run::usage(report, &usage, arrived), &usage, arrived)
-        .figure("reconnects", reconnects.to_string(), "reconnects", reconnects)
+        .count("reconnects", "reconnects", reconnects)
         .detail("typing_notices", sum(|result| result.typing_notices))
         .config("pairs", args.pairs)
         .config("rate", args.rate)
         .config("typing", !args.no_typing)
         .config("bytes", sample::TEXT);
-    let report = counts.describe(report, arrived);
-    Ok(args.times.describe(if args.rate.is_some() { args.arrivals.describe(report) } else { report }))
+    let report = threads.describe(counts.describe(report, arrived), arrived);
+    Ok(args.times.describe(report))
 }
 
 async fn talk(
@@ -133,12 +119,7 @@ async fn talk(
     drop(turn);
     let start = app::during(&mut pair.apps, ticket.meet()).await?;
     let span: Span = args.times.span(start);
-    let mut pace = match args.rate.map(f64::from) {
-        None => Pace::Full { until: span.until() },
-        Some(rate) => {
-            run::due(args.arrivals.share(start, rate, span.count_from(start, rate), part, args.pairs.into())?)?
-        }
-    };
+    let mut pace = run::pace(args.rate, start, span, part, args.pairs.into())?;
     let mut result = PairResult::default();
     loop {
         if !args.no_typing {

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use rove_benches::load::error::io;
 use rove_benches::load::{Accounts, Credentials, Dialer, LoadError, Pace, Provider, Service, Session};
 use rove_benches::{
-    Arrivals, Histogram, Meter, Plan, Progress, Report, Schedule, Span, Usage, digits, milliseconds, sample, say,
+    Histogram, Meter, Plan, Progress, Report, Schedule, Span, Usage, digits, milliseconds, sample, say,
 };
 use rove_protocol::ids::ConversationId;
 use rove_protocol::limits;
@@ -120,47 +120,15 @@ impl Times {
     }
 }
 
-/// Arguments of a command: the arrival times of work that has a rate.
-#[derive(Debug, Clone, Copy, Default, clap::Args)]
-pub(crate) struct ArrivalArgs {
-    /// Arrival times of work that has a rate
-    #[arg(long, value_enum, default_value_t)]
-    arrivals: Kind,
-
-    /// Seed of random arrival times; the same seed gives the same times
-    #[arg(long, default_value_t)]
-    seed: u64,
+/// Returns the times of one of `parts` equal shares of a rate, from `start` to the end of the span.
+pub(crate) fn plan(rate: u32, start: Instant, span: Span, part: u64, parts: u64) -> Result<Plan, LoadError> {
+    Plan::share(start, rate.into(), span.count_from(start, rate.into()), part, parts).map_err(io("making a schedule"))
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, clap::ValueEnum)]
-enum Kind {
-    /// At equal intervals
-    #[default]
-    Even,
-    /// At random times, as from many independent users
-    Poisson,
-}
-
-impl ArrivalArgs {
-    /// Returns the arrival times of one of `parts` equal shares.
-    pub(crate) fn share(self, start: Instant, rate: f64, total: u64, part: u64, parts: u64) -> Result<Plan, LoadError> {
-        let arrivals = match self.arrivals {
-            Kind::Even => Arrivals::Even,
-            Kind::Poisson => Arrivals::Poisson { seed: self.seed },
-        };
-        Plan::share(arrivals, start, rate, total, part, parts).map_err(io("making a schedule"))
-    }
-
-    pub(crate) fn describe(self, report: Report) -> Report {
-        match self.arrivals {
-            Kind::Even => report.config("arrivals", "even"),
-            Kind::Poisson => report.config("arrivals", "poisson").config("seed", self.seed),
-        }
-    }
-}
-
-pub(crate) fn due(plan: Plan) -> Result<Pace, LoadError> {
-    Schedule::of(plan).map(Pace::Due).map_err(io("making a schedule"))
+/// Returns the pace of such a share. Without a rate, the work is done as fast as possible.
+pub(crate) fn pace(rate: Option<u32>, start: Instant, span: Span, part: u64, parts: u64) -> Result<Pace, LoadError> {
+    let Some(rate) = rate else { return Ok(Pace::Full { until: span.until() }) };
+    Schedule::of(plan(rate, start, span, part, parts)?).map(Pace::Due).map_err(io("making a schedule"))
 }
 
 /// Returns an id for writer or group `number`, from 1. A writer's id must not be all zeros, which
@@ -284,13 +252,6 @@ pub(crate) fn check_number(text: &[u8], number: u64) -> Result<(), LoadError> {
     Err(LoadError::App(format!("a message is missing, doubled or changed: expected number {number}, got \"{text}\"")))
 }
 
-/// Returns the median of at least one value.
-pub(crate) fn median(mut values: Vec<f64>) -> f64 {
-    values.sort_by(f64::total_cmp);
-    let middle = values.len() / 2;
-    if values.len() % 2 == 1 { values[middle] } else { f64::midpoint(values[middle - 1], values[middle]) }
-}
-
 /// Adds the delays in an open-loop load to the report, so that they are not mistaken for the
 /// server's.
 pub(crate) fn sending_delays(report: Report, sending_delays: &Histogram) -> Report {
@@ -310,12 +271,6 @@ pub(crate) fn beat(sessions: &mut [Session]) {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn an_outlier_does_not_move_the_median() {
-        assert!((median(vec![0.9, 17.0, 1.0]) - 1.0).abs() < f64::EPSILON);
-        assert!((median(vec![1.0, 3.0]) - 2.0).abs() < f64::EPSILON);
-    }
 
     #[test]
     fn only_the_next_message_passes_the_check() {

@@ -8,14 +8,12 @@ use std::time::Instant;
 
 use futures::future::try_join_all;
 use rove_benches::load::{Credentials, Dialer, LoadError, Service, Session};
-use rove_benches::{Progress, Report};
-use rove_protocol::extension::Extensions;
-use rove_protocol::ids::{ConversationId, PostNo, Seq, WriterId};
+use rove_benches::{Progress, Report, median, sample};
+use rove_protocol::ids::{ConversationId, Seq, WriterId};
 use rove_protocol::limits;
 use rove_protocol::message::{Body as _, ConversationDown, Message as _, Post, Search, SearchPage};
-use rove_protocol::registry::{ContentType, EventKind, Method};
+use rove_protocol::registry::Method;
 use rove_protocol::transport::SendStream as _;
-use rove_protocol::wire::List;
 
 use crate::run::{self, Setup};
 
@@ -23,8 +21,7 @@ use crate::run::{self, Setup};
 #[command(after_help = "Examples:
   rove-bench search                                         100,000 messages in 100 conversations
   rove-bench search --messages 1000000
-  rove-bench search --messages 1000000 --conversations 10000
-  rove-bench search --cyrillic")]
+  rove-bench search --messages 1000000 --conversations 10000")]
 pub(crate) struct Args {
     /// Messages of the account
     #[arg(long, default_value_t = 100_000, value_parser = clap::value_parser!(u32).range(1..=100_000_000))]
@@ -33,10 +30,6 @@ pub(crate) struct Args {
     /// Conversations over which they are spread
     #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u32).range(1..=100_000))]
     conversations: u32,
-
-    /// Write the messages in Cyrillic letters, which are slower to compare than ASCII
-    #[arg(long)]
-    cyrillic: bool,
 
     /// Number of times that each search runs; the median counts
     #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u16).range(1..=1_000))]
@@ -52,8 +45,8 @@ const WORDS: [(&str, &str, u64); 3] =
 const SCREEN: usize = 50;
 
 /// Returns a message of 12 words. Only those of [`WORDS`] have the letters `h` and `s`.
-fn text(number: u64, cyrillic: bool) -> String {
-    let letters: Vec<char> = if cyrillic { "абвгдеиклмнопрту" } else { "abcdefgiklmnoprt" }.chars().collect();
+fn text(number: u64) -> String {
+    let letters: Vec<char> = "abcdefgiklmnoprt".chars().collect();
     let mut words: Vec<String> = (0..12)
         .map(|setup| {
             // A vocabulary of 4,096 words lets the files compress about as well as real text.
@@ -76,9 +69,7 @@ async fn measure(service: &mut Service, account: &Credentials, args: &Args) -> R
     fill(&Dialer::new(service.first())?, account, args).await?;
     service.restart().await?;
     service.ready().await?;
-    let script = if args.cyrillic { "Cyrillic" } else { "ASCII" };
-    let what =
-        format!("{}, {} messages in {} conversations, {script}", service.words(), args.messages, args.conversations);
+    let what = format!("{}, {} messages in {} conversations", service.words(), args.messages, args.conversations);
     let mut report = Report::new("search", what);
     for (name, word, every) in WORDS {
         let expected = usize::try_from(u64::from(args.messages) / every).unwrap_or(usize::MAX);
@@ -95,11 +86,10 @@ async fn measure(service: &mut Service, account: &Credentials, args: &Args) -> R
             requests = searched.requests;
         }
         if !first.is_empty() {
-            report =
-                report.number(format!("{name} word: first hit, ms"), &format!("{name}_first_ms"), run::median(first));
+            report = report.number(format!("{name} word: first hit, ms"), &format!("{name}_first_ms"), median(first));
         }
         let end = if wanted == SCREEN { format!("{SCREEN} hits") } else { "whole history".to_owned() };
-        report = report.number(format!("{name} word: {end}, ms"), &format!("{name}_all_ms"), run::median(all)).figure(
+        report = report.number(format!("{name} word: {end}, ms"), &format!("{name}_all_ms"), median(all)).figure(
             format!("{name} word: requests"),
             requests.to_string(),
             &format!("{name}_requests"),
@@ -110,7 +100,6 @@ async fn measure(service: &mut Service, account: &Credentials, args: &Args) -> R
         .number("server memory, MB", "resident_mb", service.resident()? as f64 / 1e6)
         .config("messages", args.messages)
         .config("conversations", args.conversations)
-        .config("cyrillic", args.cyrillic)
         .config("rounds", args.rounds))
 }
 
@@ -157,7 +146,7 @@ async fn fill(dialer: &Dialer, account: &Credentials, args: &Args) -> Result<(),
             let session = dialer.session(account).await?;
             let writes = batch.iter_mut().map(|(id, posted)| {
                 slot += 1;
-                write(&session, *id, posted, last_of(slot - 1) + 1..last_of(slot) + 1, args.cyrillic)
+                write(&session, *id, posted, last_of(slot - 1) + 1..last_of(slot) + 1)
             });
             try_join_all(writes).await?;
             progress.at(last_of(slot), messages);
@@ -172,7 +161,6 @@ async fn write(
     id: ConversationId,
     posted: &mut u64,
     mut numbers: std::ops::Range<u64>,
-    cyrillic: bool,
 ) -> Result<(), LoadError> {
     let head = Seq(*posted + 1);
     let mut stream = session.open_after(id, WriterId(run::name(1)), head, head).await?.stream;
@@ -180,17 +168,7 @@ async fn write(
         let (mut frames, mut unanswered) = (Vec::new(), 0);
         for number in numbers.by_ref().take(limits::UNANSWERED_POSTS) {
             (*posted, unanswered) = (*posted + 1, unanswered + 1);
-            let post = Post {
-                post_no: PostNo(*posted),
-                kind: EventKind::Message,
-                refers_to: Seq(0),
-                content_type: ContentType::Text,
-                crypto_epoch: 0,
-                mentions: List::default(),
-                body: text(number, cyrillic).into(),
-                extensions: Extensions::default(),
-            };
-            post.put_frame(&mut frames);
+            Post { body: text(number).into(), ..sample::post(*posted) }.put_frame(&mut frames);
         }
         stream.send.write(frames.into()).await?;
         while unanswered > 0 {

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use futures::future::try_join_all;
 use rove_benches::load::error::io;
 use rove_benches::load::{Credentials, Dialer, LoadError, Service};
-use rove_benches::{Histogram, Report, say};
+use rove_benches::{Histogram, Report, median, say};
 use rove_protocol::ids::{ConversationId, Seq, WriterId};
 use rove_protocol::message::{Fetch, FetchDown, Message as _};
 use rove_protocol::registry::Anchor;
@@ -229,7 +229,7 @@ async fn pages(
     let round_trips = round_trips.as_array().into_iter().flatten().filter_map(|node| node["rtt_us"].as_f64());
     let report = report
         .figure("remote reads to open and get two pages", most.to_string(), "page_reads", most)
-        .number("round trip between nodes, ms", "round_trip_ms", run::median(round_trips.collect()) / 1_000.0)
+        .number("round trip between nodes, ms", "round_trip_ms", median(round_trips) / 1_000.0)
         .times("an old page, whole", "whole_page", &whole);
     Ok(if thin.is_empty() { report } else { report.times("an old page, thin", "thin_page", &thin) })
 }

@@ -9,7 +9,7 @@
 mod network;
 mod store;
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::future::poll_fn;
 use std::pin::{Pin, pin};
 use std::sync::Arc;
@@ -41,6 +41,8 @@ const PATIENCE: Duration = Duration::from_secs(90);
 const LIST: FeedId = FeedId(0);
 /// Rows of the conversation list: a few screens.
 const LIST_ROWS: usize = 50;
+/// The shown events of a conversation that [`App::forget_old_events`] keeps: a few screens.
+const KEPT_EVENTS: u64 = 100;
 
 /// One device of one account. It connects by itself, and keeps its conversation list up to date.
 pub struct App {
@@ -60,6 +62,8 @@ pub struct App {
     list: Vec<ConversationSummary>,
     /// The conversation on the screen, and the last seq that [`App::next_message`] has passed.
     screen: (ConversationId, Seq),
+    /// The same for the conversations that were on the screen before.
+    left_at: BTreeMap<ConversationId, Seq>,
     typing_notices: u64,
 }
 
@@ -99,6 +103,7 @@ impl App {
             answer: None,
             list: Vec::new(),
             screen: (ConversationId([0; 16]), Seq(0)),
+            left_at: BTreeMap::new(),
             typing_notices: 0,
         };
         app.command(Command::OpenFeed(LIST, Shows::Conversations(Filter::All, LIST_ROWS)))?;
@@ -145,7 +150,8 @@ impl App {
 
     /// Puts a conversation on the screen. The next four functions work on it.
     pub fn open(&mut self, conversation: ConversationId) -> Result<(), LoadError> {
-        self.screen = (conversation, Seq(0));
+        self.left_at.insert(self.screen.0, self.screen.1);
+        self.screen = (conversation, self.left_at.remove(&conversation).unwrap_or(Seq(0)));
         self.command(Command::Open(conversation))
     }
 
@@ -180,6 +186,11 @@ impl App {
     /// Returns the seq up to which the device has all events.
     pub fn cursor(&self) -> Option<Seq> {
         self.core.conversation(self.screen.0).map(|conversation| conversation.row.held.cursor)
+    }
+
+    /// Frees old events of the conversation on the screen, so that a long load needs little memory.
+    pub fn forget_old_events(&mut self) {
+        self.store.forget_before(self.screen.0, Seq(self.screen.1.0.saturating_sub(KEPT_EVENTS)));
     }
 
     /// Waits for something from the network or for the timer, and handles it. Cancelling this loses

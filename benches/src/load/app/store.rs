@@ -34,6 +34,10 @@ impl Store {
         }
     }
 
+    pub(super) fn forget_before(&mut self, id: ConversationId, first: Seq) {
+        self.0.retain(|(of, seq), _| *of != id || *seq >= first);
+    }
+
     /// Returns the first event after `seq`.
     pub(super) fn after(&self, id: ConversationId, seq: Seq) -> Option<(Seq, Bytes)> {
         self.all_after(id, seq).next()

@@ -6,7 +6,7 @@ use futures::{StreamExt as _, stream};
 use rove_benches::load::backend::Backend;
 use rove_benches::load::error::io;
 use rove_benches::load::{LoadError, Service};
-use rove_benches::{Progress, Report, Series, say};
+use rove_benches::{Progress, Report, say};
 
 /// Requests in flight for each node: enough to share syncs, and fewer than a connection's streams.
 const AT_ONCE: usize = 32;
@@ -31,10 +31,10 @@ pub(super) async fn measure(service: &Service, owned: usize, report: Report) -> 
         let usage = meter.stop().map_err(io("measuring the servers"))?;
         let rate = step as f64 / usage.elapsed.as_secs_f64();
         say(format_args!("with {from} of {owned} conversations: {rate:.0} new ones a second"));
-        rates.push((from as f64, rate));
+        rates.push(rate);
         usages.push(usage);
     }
-    let [first, last] = [0, STEPS].map(|number| rates[number].1);
+    let [first, last] = [0, STEPS].map(|number| rates[number]);
     let cpu = [0, STEPS].map(|number| usages[number].cpu_per_100k(step as u64));
     Ok(report
         .number("conversations/s", "first_conversations_per_second", first)
@@ -42,7 +42,7 @@ pub(super) async fn measure(service: &Service, owned: usize, report: Report) -> 
         .number("ratio", "conversations_ratio", last / first)
         .number("ratio of CPU", "conversations_cpu_ratio", cpu[1] / cpu[0])
         .number("server memory, MB", "resident_mb", usages[STEPS].resident as f64 / 1e6)
-        .lines("new conversations", "conversations", "per second", vec![Series::new("created", rates)])
+        .detail("conversations_per_second", rates)
         .config("conversations", owned))
 }
 

@@ -15,11 +15,11 @@ use crate::run::{Setup, Times};
 #[derive(Debug, Clone, clap::Args)]
 #[command(after_help = "Examples:
   rove-bench --nodes 3 backend                                all parts, with a million conversations
-  rove-bench --nodes 3 backend --only table,check --rounds 7
+  rove-bench --nodes 3 backend --only table --rounds 7
   rove-bench --nodes 3 backend --only conversations --conversations 100000")]
 pub(crate) struct Args {
     /// The parts to run
-    #[arg(long, value_enum, value_delimiter = ',', default_value = "table,check,webhooks,conversations")]
+    #[arg(long, value_enum, value_delimiter = ',', default_value = "table,webhooks,conversations")]
     only: Vec<Part>,
 
     /// Conversations that the back end owns before the last measurement
@@ -34,12 +34,8 @@ pub(crate) struct Args {
     #[arg(long, default_value_t = 10_000, value_parser = clap::value_parser!(u32).range(1..=10_000_000))]
     rate: u32,
 
-    /// Posts per second while the check is measured
-    #[arg(long, default_value_t = 200, value_parser = clap::value_parser!(u32).range(1..=10_000_000))]
-    check_rate: u32,
-
-    /// Rounds with and without the event table or the check; the median counts
-    #[arg(long, default_value_t = 4, value_parser = clap::value_parser!(u16).range(1..=99))]
+    /// Rounds with and without the event table; the median counts
+    #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u16).range(1..=99))]
     rounds: u16,
 
     #[command(flatten)]
@@ -50,8 +46,6 @@ pub(crate) struct Args {
 enum Part {
     /// Posts per second in the conversations of a back end, and in ordinary groups
     Table,
-    /// The time that the check adds to a post, beyond its own round trip
-    Check,
     /// Events per second that webhooks deliver, live and from a backlog
     Webhooks,
     /// New conversations per second, at the start and with many
@@ -65,16 +59,10 @@ pub(crate) async fn run(setup: &Setup, args: &Args) -> Result<Report, LoadError>
         let keys = format!("max_connections_per_address = 100000\n{}", receiver.keys());
         let measured = setup.with(&keys, 1, async |service, accounts| match part {
             Part::Table => table::measure(service, &accounts[0], args, report).await,
-            Part::Check => hooks::check(service, &receiver, args, report).await,
             Part::Webhooks => hooks::webhooks(service, &receiver, args, report).await,
             Part::Conversations => conversations::measure(service, args.conversations as usize, report).await,
         });
         report = Box::pin(measured).await?;
     }
     Ok(args.times.describe(report).config("sessions", args.sessions).config("rounds", args.rounds))
-}
-
-/// Returns the order of the sides 0 and 1 in a round. It alternates, so that a drift favours none.
-fn sides(round: u16) -> [usize; 2] {
-    if round.is_multiple_of(2) { [0, 1] } else { [1, 0] }
 }

@@ -1,12 +1,12 @@
 //! The cost of the event table, which only the conversations of a back end write.
 
-use rove_benches::Report;
 use rove_benches::load::backend::Backend;
 use rove_benches::load::{Credentials, LoadError, Service};
+use rove_benches::{Report, median};
 
+use super::Args;
 use super::writers::Writers;
-use super::{Args, sides};
-use crate::run::{self, median};
+use crate::run;
 
 pub(super) async fn measure(
     service: &Service,
@@ -17,7 +17,8 @@ pub(super) async fn measure(
     let of_backend = Writers::create(&Backend::create(service).await?, args.sessions).await?;
     let mut writers = [of_backend.in_groups_of(service, owner).await?, of_backend];
     let (mut rates, mut cpu) = ([Vec::new(), Vec::new()], [Vec::new(), Vec::new()]);
-    for side in (0..args.rounds).flat_map(sides) {
+    // The order alternates, so that a drift favours no side.
+    for side in (0..args.rounds).flat_map(|round| if round.is_multiple_of(2) { [0, 1] } else { [1, 0] }) {
         // A side must not pay for the compactions of the other.
         run::at_rest(service).await?;
         let what = ["posting to ordinary groups", "posting to a back end's conversations"][side];

@@ -5,12 +5,12 @@ use std::time::Instant;
 use futures::future::try_join_all;
 use rove_benches::load::backend::Backend;
 use rove_benches::load::poster::{Known, Outcome};
-use rove_benches::load::{Credentials, LoadError, Pace, Poster, Service};
+use rove_benches::load::{Credentials, LoadError, Poster, Service};
 use rove_benches::{Span, Usage};
 use rove_protocol::ids::{ConversationId, WriterId};
 use tokio::task::JoinSet;
 
-use crate::run::{self, ArrivalArgs, Times};
+use crate::run::{self, Times};
 
 /// Unanswered posts of each session, as in `posts`.
 const WINDOW: usize = 32;
@@ -72,12 +72,7 @@ impl Writers {
         let span = times.span(start);
         begin(span);
         for (index, (session, mut conversation, known)) in ready.into_iter().enumerate() {
-            let share =
-                |rate| ArrivalArgs::default().share(start, rate, span.count_from(start, rate), index as u64, parts);
-            let pace = match rate {
-                None => Pace::Full { until: span.until() },
-                Some(rate) => run::due(share(f64::from(rate))?)?,
-            };
+            let pace = run::pace(rate, start, span, index as u64, parts)?;
             let mut poster = Poster::new(pace, span, WINDOW).resume_after(known);
             posters.spawn(async move {
                 // Dropping the session closes the connection.

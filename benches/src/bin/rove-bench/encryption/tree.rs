@@ -5,13 +5,11 @@
 
 use std::time::Instant;
 
-use rove_benches::{Report, milliseconds, sample};
+use rove_benches::{Report, median, milliseconds, sample};
 use rove_mls::OpenMls;
 use rove_mls::api::{Claimed, Mls, MlsError, Secret, Signer};
 use rove_protocol::ids::{AccountId, ConversationId, DeviceId};
 use rove_protocol::limits;
-
-use crate::run;
 
 const ID: ConversationId = ConversationId([1; 16]);
 /// Messages whose median counts.
@@ -92,8 +90,8 @@ pub(super) fn measure(mut report: Report, leaves: u16) -> Result<Report, MlsErro
         ("join, ms", "join_ms", join_ms),
         ("commit a removal, ms", "commit_ms", commit_ms),
         ("follow it, ms", "follow_ms", follow_ms),
-        ("seal, ms", "seal_ms", run::median(seal_ms)),
-        ("open, ms", "open_ms", run::median(open_ms)),
+        ("seal, ms", "seal_ms", median(seal_ms)),
+        ("open, ms", "open_ms", median(open_ms)),
         ("Welcome, kB", "welcome_kb", kilobytes(created.welcome.len())),
         ("commit, kB", "commit_kb", kilobytes(removal.commit.len())),
         ("state of a member, kB", "state_kb", kilobytes(state)),

@@ -26,22 +26,22 @@ use store::{Shape, Store};
 pub(crate) struct Args {
     /// Messages in the large store, 100 in each conversation
     #[arg(long, default_value_t = 10_000_000, value_parser = clap::value_parser!(u64).range(100..=1_000_000_000))]
-    pub(crate) messages: u64,
+    messages: u64,
 
     /// Keep the large store in this directory, and use it again; runs do not change it
     #[arg(long, value_name = "DIR")]
-    pub(crate) keep: Option<PathBuf>,
+    keep: Option<PathBuf>,
 
     /// The server's `cache_mib`; 0 lets the server choose. With 64, the load measures both
     #[arg(long, default_value_t = CACHE_MIB)]
-    pub(crate) cache_mib: u32,
+    cache_mib: u32,
 
     #[command(flatten)]
-    pub(crate) times: Times,
+    times: Times,
 }
 
 /// The cache of a small machine: a thirtieth of the default store.
-pub(crate) const CACHE_MIB: u32 = 64;
+const CACHE_MIB: u32 = 64;
 /// Conversations that a session has open at the same time: a quarter of the server's limit.
 const LANES: usize = 8;
 
