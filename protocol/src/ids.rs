@@ -50,10 +50,23 @@ macro_rules! int_id {
 macro_rules! bytes_id {
     ($(#[$meta:meta])* $name:ident) => {
         $(#[$meta])*
-        #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+        #[derive(Clone, Copy, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
         #[serde(transparent)]
         pub struct $name(pub [u8; 16]);
 
+        /// The order of the bytes. The derived one would call `memcmp` for each key of a map.
+        impl Ord for $name {
+            #[inline]
+            fn cmp(&self, other: &Self) -> std::cmp::Ordering {
+                u128::from_be_bytes(self.0).cmp(&u128::from_be_bytes(other.0))
+            }
+        }
+        impl PartialOrd for $name {
+            #[inline]
+            fn partial_cmp(&self, other: &Self) -> Option<std::cmp::Ordering> {
+                Some(self.cmp(other))
+            }
+        }
         impl fmt::Debug for $name {
             fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
                 write!(f, concat!(stringify!($name), "({})"), self)
@@ -308,6 +321,14 @@ mod tests {
     fn message_ids_fit_an_i64_for_41_bits_of_milliseconds() {
         let (id, _) = MessageId::mint(0, (1 << 41) - 1, ShardId(4_095));
         assert!(i64::try_from(id.0).is_ok());
+    }
+
+    proptest::proptest! {
+        #[test]
+        fn ids_have_the_order_of_their_bytes(one: [u8; 16], mut other: [u8; 16], common in 0..=16_usize) {
+            other[..common].copy_from_slice(&one[..common]);
+            proptest::prop_assert_eq!(ConversationId(one).cmp(&ConversationId(other)), one.cmp(&other));
+        }
     }
 
     #[test]

@@ -18,6 +18,13 @@ use crate::error::DecodeError;
 use crate::{limits, registry};
 use extensions::Extensions;
 
+/// Room for the numbers of a message, so that its buffer does not grow in small steps. Those of an
+/// event have about 50 bytes.
+pub(crate) const FIELD_BYTES: usize = 64;
+/// Room after a byte string for the tag of a post and the length of its frame, about 20 bytes.
+/// Without it, these would double the buffer.
+const TAIL_BYTES: usize = 32;
+
 /// Reads values from received bytes.
 #[derive(Debug, Clone)]
 pub struct Reader {
@@ -116,6 +123,18 @@ pub fn put_varint(out: &mut Vec<u8>, mut value: u64) {
     out.push((value & 0x7f) as u8);
 }
 
+/// Inserts the length of `out[start..]` before these bytes. So a value is encoded in its final
+/// buffer, although its length comes first.
+pub(crate) fn prefix_length(out: &mut Vec<u8>, start: usize) {
+    let end = out.len();
+    put_varint(out, (end - start) as u64);
+    let mut longest = [0; 10];
+    let length = &mut longest[..out.len() - end];
+    length.copy_from_slice(&out[end..]);
+    out.copy_within(start..end, start + length.len());
+    out[start..start + length.len()].copy_from_slice(length);
+}
+
 /// Returns the number of bytes that [`put_varint`] writes for `value`.
 pub fn varint_len(value: u64) -> usize {
     (64 - (value | 1).leading_zeros() as usize).div_ceil(7)
@@ -204,6 +223,9 @@ impl<const N: usize> Wire for [u8; N] {
 impl Wire for Bytes {
     fn put(&self, out: &mut Vec<u8>) {
         put_varint(out, self.len() as u64);
+        if out.capacity() - out.len() < self.len() {
+            out.reserve(self.len() + TAIL_BYTES);
+        }
         out.extend_from_slice(self);
     }
     fn take(reader: &mut Reader) -> Result<Self, DecodeError> {
@@ -299,13 +321,11 @@ impl<T> From<Vec<T>> for List<T> {
 impl<T: Wire> Wire for List<T> {
     fn put(&self, out: &mut Vec<u8>) {
         put_varint(out, self.items.len() as u64);
-        let mut scratch = Vec::new();
         for (item, extensions) in &self.items {
-            scratch.clear();
-            item.put(&mut scratch);
-            extensions.put(&mut scratch);
-            put_varint(out, scratch.len() as u64);
-            out.extend_from_slice(&scratch);
+            let start = out.len();
+            item.put(out);
+            extensions.put(out);
+            prefix_length(out, start);
         }
     }
     fn take(reader: &mut Reader) -> Result<Self, DecodeError> {
@@ -415,6 +435,16 @@ mod tests {
         let bytes = Bytes::from_static(&[0xff, 0xff, 0xff, 0xff, 0x0f, 1, 2]);
         assert_eq!(<Bytes as Wire>::take(&mut Reader::new(bytes.clone())), Err(DecodeError::Truncated));
         assert_eq!(String::take(&mut Reader::new(bytes)), Err(DecodeError::Truncated));
+    }
+
+    #[test]
+    fn a_length_is_inserted_between_earlier_bytes_and_its_value() {
+        for length in [0, 1, 127, 128, 16_383, 16_384] {
+            let value: Vec<u8> = (0..=250).cycle().take(length).collect();
+            let mut out = [&b"earlier"[..], &value].concat();
+            prefix_length(&mut out, 7);
+            assert_eq!(out, [&b"earlier"[..], &postcard::to_allocvec(&value).unwrap()].concat(), "{length}");
+        }
     }
 
     proptest! {

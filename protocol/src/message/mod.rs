@@ -33,9 +33,9 @@ use bytes::Bytes;
 
 use crate::error::DecodeError;
 use crate::extension::Extensions;
-use crate::frame::{RawFrame, put_frame};
+use crate::frame::RawFrame;
 use crate::registry::FrameType;
-use crate::wire::{Reader, Wire};
+use crate::wire::{FIELD_BYTES, Reader, Wire, prefix_length};
 
 pub use commit::{
     Commit, CommitInfo, CommitPart, CommitRecord, FetchCommit, FindWelcome, FoundCommit, FoundWelcome, GetRoster,
@@ -121,7 +121,7 @@ macro_rules! for_each_message {
 pub trait Body: Wire {
     /// Encodes the fields, without extensions.
     fn encode_body(&self) -> Vec<u8> {
-        let mut body = Vec::new();
+        let mut body = Vec::with_capacity(FIELD_BYTES);
         self.put(&mut body);
         body
     }
@@ -147,7 +147,11 @@ pub trait Message: Body {
     const TYPE: FrameType;
 
     fn put_frame(&self, out: &mut Vec<u8>) {
-        put_frame(Self::TYPE, &self.encode_body(), out);
+        let start = out.len();
+        out.reserve(FIELD_BYTES);
+        Self::TYPE.put(out);
+        self.put(out);
+        prefix_length(out, start);
     }
 
     fn to_frame(&self) -> Vec<u8> {

@@ -36,8 +36,15 @@ pub struct Candidate {
     pub is_likely: bool,
 }
 
+/// Returns whether a text has a sign of [`AT`]. A search for one sign reads many bytes at once, so
+/// three searches are much faster than one for any of the signs.
+pub fn has_at(text: &str) -> bool {
+    AT.iter().any(|at| text.contains(*at))
+}
+
 /// Returns each `@` of a text that may begin a mention.
 pub fn mentions(text: &str) -> impl Iterator<Item = Mention<'_>> {
+    let text = if has_at(text) { text } else { "" };
     text.match_indices(AT).filter(|(start, _)| may_begin_mention(&text[..*start])).map(|(start, at)| {
         let rest = text[start + at.len()..].trim_start_matches(|next| Class::of(next) == Class::Invisible);
         Mention { start, text, handle: text.len() - rest.len() }
