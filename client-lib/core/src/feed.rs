@@ -116,6 +116,50 @@ impl<I: Ord + Clone, P: Ord + Clone> Feed<I, P> {
     /// Returns the changes since the last call. `find` returns an item and its rank, or `None` if
     /// the item is not in the list.
     pub fn changes<T>(&mut self, mut find: impl FnMut(&I) -> Option<(P, T)>) -> Vec<Change<T>> {
+        if self.is_new || self.marked.len() > 1 {
+            return self.all_changes(find);
+        }
+        // Usually one item has changed, which needs no sorting.
+        let Some(item) = self.marked.pop_first() else { return Vec::new() };
+        let (rank, value) = find(&item).unzip();
+        let (from, to) = self.move_one(item, rank);
+        let removal = |at| Change::Splice { at, remove: 1, insert: Vec::new() };
+        let Some((at, value)) = to.zip(value) else { return from.map(removal).into_iter().collect() };
+        let insertion = Change::Splice { at, remove: usize::from(from == to), insert: vec![value] };
+        match from {
+            Some(from) if from < at => vec![removal(from), insertion],
+            Some(from) if from > at => vec![insertion, removal(from + 1)],
+            _ => vec![insertion],
+        }
+    }
+
+    /// Gives an item a rank, or removes it. Returns its index before and afterwards.
+    fn move_one(&mut self, item: I, rank: Option<P>) -> (Option<usize>, Option<usize>) {
+        let before = match &rank {
+            Some(rank) => self.ranks.insert(item.clone(), rank.clone()),
+            None => self.ranks.remove(&item),
+        };
+        let from = before.map(|before| self.index(&(before, item.clone())));
+        let entry = rank.map(|rank| (rank, item));
+        let to = entry.as_ref().map(|entry| self.index(entry));
+        let to = to.map(|to| to - usize::from(from.is_some_and(|from| from < to)));
+        match to.zip(entry) {
+            Some((at, entry)) if from == to => self.order[at] = entry,
+            moved => {
+                if let Some(from) = from {
+                    self.order.remove(from);
+                }
+                if let Some((at, entry)) = moved {
+                    self.order.insert(at, entry);
+                }
+            }
+        }
+        (from, to)
+    }
+
+    fn all_changes<T>(&mut self, mut find: impl FnMut(&I) -> Option<(P, T)>) -> Vec<Change<T>> {
+        // The items are large, so the map has only their indices.
+        let mut values = Vec::with_capacity(self.marked.len());
         // By index in the old list. An inserted item comes before the old item at its index.
         let mut removed = BTreeSet::new();
         let mut inserted = BTreeMap::new();
@@ -125,16 +169,18 @@ impl<I: Ord + Clone, P: Ord + Clone> Feed<I, P> {
             }
             if let Some((rank, value)) = find(&item) {
                 self.ranks.insert(item.clone(), rank.clone());
-                inserted.insert((rank, item), value);
+                inserted.insert((rank, item), values.len());
+                values.push(Some(value));
             }
         }
+        let inserted = inserted.into_iter().filter_map(|(rank, at)| Some((rank, values[at].take()?)));
         if std::mem::take(&mut self.is_new) {
-            let (order, items) = inserted.into_iter().unzip();
+            let (order, items) = inserted.unzip();
             self.order = order;
             return vec![Change::Reset(items)];
         }
         let mut splices: Vec<Splice<(P, I), T>> = Vec::new();
-        let mut inserted = inserted.into_iter().map(|(rank, item)| (self.index(&rank), rank, item)).peekable();
+        let mut inserted = inserted.map(|(rank, item)| (self.index(&rank), rank, item)).peekable();
         let mut removed = removed.into_iter().peekable();
         loop {
             let next_removed = removed.peek().copied();
@@ -269,6 +315,22 @@ mod tests {
     }
 
     proptest! {
+        #[test]
+        fn one_item_has_the_same_changes_on_the_short_path(
+            items in prop::collection::btree_map(0u8..8, 0u16..6, 0..8),
+            item in 0u8..8,
+            rank in prop::option::of(0u16..6),
+        ) {
+            let mut short = Feed::default();
+            items.keys().for_each(|item| short.mark(*item));
+            short.changes(|item| Some((items[item], ())));
+            short.mark(item);
+            let mut long = short.clone();
+            let find = |item: &u8| Some((rank?, *item));
+            prop_assert_eq!(short.changes(find), long.all_changes(find));
+            prop_assert_eq!((short.order, short.ranks, short.marked), (long.order, long.ranks, long.marked));
+        }
+
         #[test]
         fn the_app_has_the_list_after_any_changes(
             rounds in prop::collection::vec(

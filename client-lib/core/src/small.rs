@@ -1,7 +1,15 @@
-//! Replacements for two functions of `std` that need much code.
+//! Replacements for functions of `std` that need much code or time.
 //!
 //! Each sort of `std` adds 3 to 4 kB to the wasm, for each type and key. `collect` has such a sort
 //! when it builds a `BTreeMap` or a `BTreeSet`.
+
+use std::collections::BTreeSet;
+
+/// Removes the items of a set, ascending. Unlike `mem::take`, this keeps a node for the next items,
+/// and costs nothing for an empty set.
+pub(crate) fn drain<T: Ord>(set: &mut BTreeSet<T>) -> impl Iterator<Item = T> {
+    std::iter::from_fn(|| if set.is_empty() { None } else { set.pop_first() })
+}
 
 /// Collects into a `BTreeMap` or a `BTreeSet` by inserting one item at a time.
 pub(crate) fn tree<C: Default + Extend<T>, T>(items: impl IntoIterator<Item = T>) -> C {

@@ -3,7 +3,8 @@
 //! Any account can call itself "Alice". Handles are unique, so such a name is shown with the
 //! handle. Names are compared among all accounts that the device knows.
 
-use std::collections::BTreeSet;
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet};
 
 use rove_protocol::ids::AccountId;
 use rove_text::{AT, skeleton};
@@ -14,7 +15,13 @@ use crate::types::{AccountInfo, DELETED_ACCOUNT};
 pub(crate) struct LookAlikes {
     /// The looks of names and handles, each with its account.
     looks: BTreeSet<(String, AccountId)>,
+    /// The names that were shown since the last change, and whether each misleads. A look costs
+    /// more than all the rest of a shown message.
+    judged: RefCell<BTreeMap<AccountId, (String, bool)>>,
 }
+
+/// Limit of the judged names: the authors of several screens.
+const JUDGED: usize = 256;
 
 impl Default for LookAlikes {
     fn default() -> Self {
@@ -27,7 +34,7 @@ impl LookAlikes {
         let mut all = BTreeSet::new();
         all.insert((look(DELETED_ACCOUNT), AccountId(0)));
         all.extend(accounts.into_iter().flat_map(looks));
-        Self { looks: all }
+        Self { looks: all, judged: RefCell::default() }
     }
 
     pub(crate) fn clear(&mut self) {
@@ -41,6 +48,7 @@ impl LookAlikes {
             self.looks.remove(entry);
         }
         self.looks.extend(new.clone());
+        self.judged.get_mut().clear();
         // Among more than two accounts with one look, the others keep their labels.
         old.into_iter().chain(new).flat_map(|(look, _)| self.with(look).take(2)).collect()
     }
@@ -51,10 +59,22 @@ impl LookAlikes {
         if info.name.is_empty() || info.is_deleted() {
             return info.shown_name().to_owned();
         }
+        if self.misleads(info) { format!("@{} ({})", info.handle, info.name) } else { info.name.clone() }
+    }
+
+    fn misleads(&self, info: &AccountInfo) -> bool {
+        let mut judged = self.judged.borrow_mut();
+        if let Some((_, misleads)) = judged.get(&info.account).filter(|(name, _)| *name == info.name) {
+            return *misleads;
+        }
         let look = look(&info.name);
         // A name with an @ could imitate a label.
         let misleads = look.is_empty() || look.contains(AT) || self.with(look).any(|other| other != info.account);
-        if misleads { format!("@{} ({})", info.handle, info.name) } else { info.name.clone() }
+        if judged.len() == JUDGED {
+            judged.clear();
+        }
+        judged.insert(info.account, (info.name.clone(), misleads));
+        misleads
     }
 
     fn with(&self, look: String) -> impl Iterator<Item = AccountId> {
@@ -104,5 +124,6 @@ mod tests {
         assert_eq!(alikes.label(&alice), "@alice (Alice)");
         assert!(alikes.replace(Some(&eve), &info(2, "eve", "Eve")).contains(&alice.account));
         assert_eq!(alikes.label(&alice), "Alice");
+        assert_eq!(alikes.label(&info(1, "alice", "Eve")), "@alice (Eve)", "a name that is not stored yet");
     }
 }

@@ -16,8 +16,7 @@ impl Client {
     /// Passes on all outputs. The actions that follow from an event take its place in the order.
     pub(super) fn relay(&mut self) {
         self.conversations.react(&mut self.io);
-        let Some(outputs) = self.io.take_outputs() else { return };
-        for output in outputs {
+        while let Some(output) = self.io.next_output() {
             let Self { io, link, account, conversations, outages, actions } = self;
             match output {
                 Output::Action(Action::Done { call: RENEW, .. }) => conversations.files.token_renewed(io),
@@ -68,7 +67,7 @@ impl Client {
                     StoreEvent::NotWritten(waiting, error) => conversations.written(io, waiting, Err(error)),
                 },
             }
-            self.relay();
+            conversations.react(io);
         }
     }
 }

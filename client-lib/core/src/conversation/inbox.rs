@@ -57,6 +57,9 @@ impl InboxCursors {
     /// must not be stored before the entries.
     pub fn advance(&mut self, is_held: impl Fn(PartitionId) -> bool) -> Vec<(PartitionId, MessageId)> {
         let mut moved = Vec::new();
+        if self.complete.is_empty() {
+            return moved;
+        }
         for (partition, id) in std::mem::take(&mut self.complete) {
             if is_held(partition) {
                 self.complete.insert(partition, id);

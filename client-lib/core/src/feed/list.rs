@@ -29,6 +29,13 @@ impl List {
     /// Handles a change of a conversation. `newest` is its newest message, or `None` if the
     /// conversation does not match the list.
     pub fn update(&mut self, id: ConversationId, newest: Option<MessageId>) {
+        let rank = newest.map(|newest| Reverse((newest, id)));
+        if self.ranks.get(&id) == rank.as_ref() {
+            if rank.is_some_and(|rank| self.shown.contains(&rank)) {
+                self.feed.mark(id);
+            }
+            return;
+        }
         let last = self.shown.last().copied();
         if let Some(before) = self.ranks.remove(&id) {
             self.order.remove(&before);
@@ -36,8 +43,7 @@ impl List {
                 self.feed.mark(id);
             }
         }
-        if let Some(newest) = newest {
-            let rank = Reverse((newest, id));
+        if let Some(rank) = rank {
             self.ranks.insert(id, rank);
             self.order.insert(rank);
             if Some(rank) <= last {

@@ -511,7 +511,9 @@ impl Timeline {
                 changing.entry(pending.draft.refers_to).or_default().push(pending);
             }
         }
-        self.mark_outbox(&posts, &changing);
+        if !outbox.is_empty() || !self.pending.is_empty() || !self.changing.is_empty() {
+            self.mark_outbox(&posts, &changing);
+        }
         let (me, lines, tags) = (self.me, &self.lines, &self.tags);
         Some(self.feed.changes(|id| {
             let at = match id {

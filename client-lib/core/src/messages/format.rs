@@ -76,7 +76,7 @@ type Resolve<'a> = &'a mut dyn FnMut(Mention<'_>) -> Option<(usize, SpanKind)>;
 pub(crate) fn spans_with(text: &str, formatted: bool, resolve: Resolve<'_>) -> Vec<Span> {
     let mut spans = Spans(Vec::new(), resolve);
     if !formatted {
-        spans.tokens(tokens(text, false), Style::default());
+        spans.line(text, false, Style::default());
         return spans.0;
     }
     // Each line has the length of the longest closing fence after it.
@@ -103,7 +103,7 @@ pub(crate) fn spans_with(text: &str, formatted: bool, resolve: Resolve<'_>) -> V
             if let Some((indentation, _)) = item {
                 spans.push(&[indentation, BULLET].concat(), SpanKind::Text, style);
             }
-            spans.tokens(tokens(item.map_or(line, |(_, rest)| rest), true), style);
+            spans.line(item.map_or(line, |(_, rest)| rest), true, style);
         }
     }
     spans.0
@@ -150,9 +150,12 @@ impl Spans<'_> {
         }
     }
 
-    fn tokens(&mut self, tokens: Vec<Token<'_>>, mut style: Style) {
+    fn line(&mut self, line: &str, formatted: bool, mut style: Style) {
+        if is_plain(line, formatted) {
+            return self.text(line, style);
+        }
         let mut is_on = [false; MARKS.len()];
-        for token in tokens {
+        for token in tokens(line, formatted) {
             match token {
                 Token::Mark(mark) => {
                     is_on[mark] = !is_on[mark];
@@ -228,12 +231,16 @@ fn marked_link(text: &str, mut is_open: [bool; MARKS.len()]) -> Option<&str> {
     Some(found)
 }
 
+/// Returns true for most lines without a link, a mark or code, much faster than [`tokens`].
+fn is_plain(line: &str, formatted: bool) -> bool {
+    let has = |byte: &u8| line.as_bytes().contains(byte);
+    let may_have_link = has(&b':') && has(&b'/');
+    let may_have_mark = formatted && b"*_~`".iter().any(has);
+    !may_have_link && !may_have_mark
+}
+
 /// Finds the links of a line and, if it is formatted, its code and its pairs of marks.
 fn tokens(line: &str, formatted: bool) -> Vec<Token<'_>> {
-    // Most lines have neither a mark nor the colon of a link.
-    if !line.bytes().any(|byte| matches!(byte, b':' | b'*' | b'_' | b'~' | b'`')) {
-        return vec![Token::Part(line, SpanKind::Text)];
-    }
     let mut tokens = Vec::new();
     let mut open = [None::<Opening>; MARKS.len()];
     // `word` is the start of the last letter, link or code.
@@ -310,6 +317,12 @@ mod tests {
     }
 
     proptest! {
+        #[test]
+        fn a_plain_line_is_one_token(line in r"(https?://|HTTP:|[-*_~`:/@> .a田]){0,8}", formatted: bool) {
+            let is_one = matches!(tokens(&line, formatted)[..], [Token::Part(text, SpanKind::Text)] if text == line);
+            prop_assert!(is_one || !is_plain(&line, formatted));
+        }
+
         #[test]
         fn rove_6_13_1_a_text_without_the_format_keeps_every_character(text in TEXTS) {
             prop_assert_eq!(joined(&text, false), text);

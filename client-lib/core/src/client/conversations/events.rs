@@ -131,7 +131,6 @@ impl Conversations {
 
     /// Handles a frame of a conversation's stream. Returns whether the outbox has to be updated.
     pub(crate) fn conversation_frame(&mut self, io: &mut Io, id: ConversationId, frame: ConversationDown) -> bool {
-        let (now_ms, random) = (io.now_ms(), io.random());
         let mut effects = Effects::default();
         let is_dropped = deleted::is(&self.base.table, id);
         let (next, moved) = match frame {
@@ -165,7 +164,7 @@ impl Conversations {
                 (Next::Continue, !conv.gets_events())
             }
             ConversationDown::Refused(refused) => {
-                self.base.table.edit(id).outbox.refused(&refused, now_ms, random, &mut effects);
+                self.base.table.edit(id).outbox.refused(&refused, io.now_ms(), io.random(), &mut effects);
                 if refused.code == ErrorCode::WrongEpoch {
                     encryption::wrong_epoch(&mut self.base, id);
                 }

@@ -73,6 +73,23 @@ pub(super) struct Conversations {
     shortcut: features::shortcut::Shortcut,
 }
 
+/// Calls a method of [`Feature`] on all features that react to changes, in this order. Without
+/// trait objects, a feature that ignores a change costs almost nothing.
+macro_rules! each_feature {
+    ($all:ident, $method:ident $arguments:tt) => {
+        each_feature!($all, $method $arguments:
+            feeds pages watches files expiry earlier_messages encryption linking healing calls resolving names flags
+            preferences counting deliveries erasures replacements last_messages shortcut
+        )
+    };
+    ($all:ident, $method:ident $arguments:tt: $($feature:ident)*) => {{
+        $( each_feature!($all.$feature, $method $arguments); )*
+    }};
+    ($all:ident.$feature:ident, $method:ident($io:expr, $($argument:expr),*)) => {
+        Feature::$method(&mut $all.$feature, $io, &mut $all.base, $($argument),*)
+    };
+}
+
 impl Conversations {
     pub(super) fn new(options: &Options, mut loaded: Loaded) -> Self {
         let files = features::files::Files::new(&loaded);
@@ -84,44 +101,12 @@ impl Conversations {
         Self { base: Base { table, exchange }, files, ..Self::default() }
     }
 
-    /// Returns the features that react to changes, and what they work with.
-    fn features(&mut self) -> (&mut Base, [&mut dyn Feature; 20]) {
-        (
-            &mut self.base,
-            [
-                &mut self.feeds,
-                &mut self.pages,
-                &mut self.watches,
-                &mut self.files,
-                &mut self.expiry,
-                &mut self.earlier_messages,
-                &mut self.encryption,
-                &mut self.linking,
-                &mut self.healing,
-                &mut self.calls,
-                &mut self.resolving,
-                &mut self.names,
-                &mut self.flags,
-                &mut self.preferences,
-                &mut self.counting,
-                &mut self.deliveries,
-                &mut self.erasures,
-                &mut self.replacements,
-                &mut self.last_messages,
-                &mut self.shortcut,
-            ],
-        )
-    }
-
     /// Gives the changes of the table to the upper layers. Their reactions may add more.
     pub(super) fn react(&mut self, io: &mut Io) {
         while let Some((id, changed)) = self.base.table.next_change() {
             self.base.exchange.inbox.changed(&changed);
             self.base.exchange.subscriptions.changed(io, &mut self.base.table, id, &changed);
-            let (base, features) = self.features();
-            for feature in features {
-                feature.changed(io, base, id, &changed);
-            }
+            each_feature!(self, changed(io, id, &changed));
         }
     }
 
@@ -148,9 +133,6 @@ impl Conversations {
 
     pub(super) fn link_event(&mut self, io: &mut Io, event: &LinkEvent) {
         self.base.exchange.link_event(io, &mut self.base.table, event);
-        let (base, features) = self.features();
-        for feature in features {
-            feature.link_event(io, base, event);
-        }
+        each_feature!(self, link_event(io, event));
     }
 }

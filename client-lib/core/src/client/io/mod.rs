@@ -46,6 +46,9 @@ pub(super) const WATCH_FETCH: CallId = CallId(u64::MAX - 9);
 /// The calls with which the account removes devices again.
 pub(super) const DEVICE_CHECK: CallId = CallId(u64::MAX - 16);
 
+/// More outputs than one event usually causes.
+const USUAL_OUTPUTS: usize = 8;
+
 #[derive(Debug)]
 pub(super) struct Io {
     now: Now,
@@ -53,7 +56,9 @@ pub(super) struct Io {
     random: ChaCha12Rng,
     wake_ms: u64,
     last_id: u64,
+    /// A stack: the first `stacked` outputs are in reverse order, and newer ones follow in theirs.
     outputs: Vec<Output>,
+    stacked: usize,
     streams: BTreeMap<StreamId, Stream>,
     writes: Writes,
     /// At most one for each ticket.
@@ -81,6 +86,7 @@ impl Io {
             wake_ms: u64::MAX,
             last_id: 0,
             outputs: Vec::new(),
+            stacked: 0,
             streams: BTreeMap::new(),
             writes: Writes::default(),
             reads: Vec::new(),
@@ -162,8 +168,15 @@ impl Io {
         self.outputs.push(output);
     }
 
-    pub(super) fn take_outputs(&mut self) -> Option<Vec<Output>> {
-        (!self.outputs.is_empty()).then(|| std::mem::take(&mut self.outputs))
+    /// Returns the next output. Those that were emitted since the last call come first.
+    pub(super) fn next_output(&mut self) -> Option<Output> {
+        if self.outputs.is_empty() {
+            self.outputs.shrink_to(USUAL_OUTPUTS);
+            return None;
+        }
+        self.outputs[self.stacked..].reverse();
+        self.stacked = self.outputs.len() - 1;
+        self.outputs.pop()
     }
 
     pub(super) fn act(&mut self, action: Action) {

@@ -30,6 +30,7 @@ use crate::client::{Action, Answer, CallId};
 use crate::error::Error;
 use crate::messages::timeline::{ItemId, LocalId};
 use crate::outbox;
+use crate::small;
 use crate::storage::store::{AccountRow, Change, ConversationRow};
 
 /// Limit of event bytes that wait for the disk: some seconds of a slow disk. Above it, streams are
@@ -206,6 +207,9 @@ impl Io {
             self.wake_at(self.writes.retry_account_at_ms);
         }
         if self.writes.pending.is_empty() && self.writes.rows.is_empty() {
+            if self.writes.waiting.is_empty() {
+                return;
+            }
             self.written(false);
             if self.writes.account.is_none() {
                 self.written(true);
@@ -218,7 +222,7 @@ impl Io {
         } else {
             self.writes.merged_until_ms = None;
             let mut changes = std::mem::take(&mut self.writes.pending);
-            for row in std::mem::take(&mut self.writes.rows).into_iter().filter_map(row) {
+            for row in small::drain(&mut self.writes.rows).filter_map(row) {
                 changes.push(Change::Conversation(Box::new(row)));
             }
             let waiting = self.writes.take_waiting(false);

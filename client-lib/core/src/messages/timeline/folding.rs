@@ -19,6 +19,23 @@ use crate::small;
 /// Creates the items of a timeline: events and unavailable ranges by seq, then own pending posts in
 /// the order in which they were queued.
 pub fn fold(source: &Source<'_>) -> Vec<TimelineItem> {
+    // A feed folds each item by itself, and nothing changes most of them.
+    match source {
+        Source { events: [event], references: [], unavailable: [], pending: [], me }
+            if is_in_timeline(event) && event.content_type != ContentType::Files =>
+        {
+            vec![line(event, *me)]
+        }
+        Source { events: [], references: [], unavailable: [], pending: [post], me }
+            if post.draft.kind == EventKind::Message =>
+        {
+            vec![pending_line(post, *me)]
+        }
+        _ => fold_all(source),
+    }
+}
+
+pub(super) fn fold_all(source: &Source<'_>) -> Vec<TimelineItem> {
     let mut lines: BTreeMap<Seq, TimelineItem> = BTreeMap::new();
     let mut tags = BTreeSet::new();
     for event in source.events.iter().filter(|event| is_item(event)) {

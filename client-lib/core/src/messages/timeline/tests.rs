@@ -233,3 +233,29 @@ fn an_edit_that_the_server_has_applied_is_not_hidden_from_the_reader() {
         assert_eq!(items[0].text(), Some("a kind word"));
     }
 }
+
+proptest::proptest! {
+    #[test]
+    fn a_single_event_or_post_folds_alike_on_the_short_path(
+        kind in 0_u32..10,
+        content_type in 0_u32..6,
+        refers_to in 0_u64..3,
+        thread in proptest::option::of(1_u64..3),
+        is_mine: bool,
+        is_replaced: bool,
+    ) {
+        let tagged = Extensions::with_tag(Some(PostTag([1; 16])));
+        let event = Event {
+            content_type: ContentType(content_type),
+            extensions: tagged.with_thread(thread.map(Seq)).with_flag(PostExtension::Replaced, is_replaced),
+            ..event(2, if is_mine { ME } else { BOB }, EventKind(kind), refers_to, "text")
+        };
+        let draft = Draft::of(event.clone());
+        let delivery = Delivery::Queued;
+        let post = Pending { local: LocalId(1), tag: None, draft: &draft, created_ms: 1, delivery, seq: None };
+        let empty = Source { me: ME, events: &[], references: &[], unavailable: &[], pending: &[] };
+        for source in [Source { events: &[event], ..empty }, Source { pending: &[post], ..empty }] {
+            proptest::prop_assert_eq!(fold(&source), folding::fold_all(&source));
+        }
+    }
+}

@@ -26,7 +26,7 @@ use rove_protocol::registry::{ConversationKind, ErrorCode, Method};
 use super::table::{Conversation, Table, deleted};
 use crate::client::io::{Io, LinkEvent, Session};
 use crate::client::{Action, ConnectionId, Note};
-use crate::conversation::settings::{create_notes, notes_id};
+use crate::conversation::settings::create_notes;
 use crate::encryption::Keyring;
 use crate::outbox::Effects;
 pub(crate) use doubts::Doubt;
@@ -166,7 +166,7 @@ impl Exchange {
 
     /// Creates a lost direct conversation or the lost notes again, if posts are queued for it.
     pub(crate) fn create_again(&mut self, table: &mut Table, id: ConversationId) {
-        let is_notes = id == notes_id(table.me().account);
+        let is_notes = id == table.me().notes;
         let Some(conv) = table.get(id).filter(|_| !self.doubts.has(id)) else {
             return;
         };
@@ -190,13 +190,14 @@ impl Exchange {
         table: &mut Table,
         is_held: impl Fn(ConversationId) -> bool,
     ) -> Vec<ConversationId> {
-        let touched = self.subscriptions.take_touched();
-        if self.connection.is_none() {
-            return Vec::new();
+        let mut due = Vec::new();
+        if self.connection.is_some() {
+            self.subscriptions.select(io, table, self.limits().conversation_streams);
+            let is_held = |id| is_held(id) || table.get(id).is_some_and(|conv| self.holds_stream(conv));
+            due = self.subscriptions.due(io, is_held);
         }
-        self.subscriptions.select(io, table, self.limits().conversation_streams);
-        self.subscriptions
-            .due(io, &touched, |id| is_held(id) || table.get(id).is_some_and(|conv| self.holds_stream(conv)))
+        self.subscriptions.untouch_all();
+        due
     }
 
     /// Returns whether a conversation must not get a stream yet.

@@ -140,6 +140,9 @@ impl Requests {
     }
 
     pub(crate) fn time_out_calls(&mut self, io: &mut Io) {
+        if self.all.is_empty() {
+            return;
+        }
         let mut late = Vec::new();
         for (id, asked) in &self.all {
             if let RequestTicket::Call(call, deadline_ms) = asked.ticket

@@ -13,6 +13,7 @@ use crate::client::io::{ConversationsEvent, Io, Kind, Output, Question};
 use crate::client::{Action, ConnectionId, StreamId};
 use crate::conversation::streams::Streams;
 use crate::requests::reconnect::RetryWaits;
+use crate::small;
 
 /// More posts are added to a transmission until it has this many bytes.
 const SEND_BYTES: usize = limits::FRAME;
@@ -107,8 +108,9 @@ impl Subscriptions {
         self.touch_all();
     }
 
-    pub(super) fn take_touched(&mut self) -> BTreeSet<ConversationId> {
-        std::mem::take(&mut self.touched)
+    /// Forgets which conversations may have something to send.
+    pub(super) fn untouch_all(&mut self) {
+        small::drain(&mut self.touched).for_each(drop);
     }
 
     /// Notes that the app shows a conversation.
@@ -330,18 +332,13 @@ impl Subscriptions {
     }
 
     /// Returns the conversations that may send now, or get their stream unless they are held.
-    pub(super) fn due(
-        &self,
-        io: &mut Io,
-        touched: &BTreeSet<ConversationId>,
-        is_held: impl Fn(ConversationId) -> bool,
-    ) -> Vec<ConversationId> {
+    pub(super) fn due(&self, io: &mut Io, is_held: impl Fn(ConversationId) -> bool) -> Vec<ConversationId> {
         let now_ms = io.now_ms();
         let mut due = Vec::new();
         let mut next_ms = u64::MAX;
         for (id, subscription) in &self.all {
             let at_ms = match subscription.stream {
-                Ok(_) if touched.contains(id) => now_ms,
+                Ok(_) if self.touched.contains(id) => now_ms,
                 Ok(_) => subscription.look_at_ms.unwrap_or(u64::MAX),
                 Err(_) if is_held(*id) => u64::MAX,
                 Err(at_ms) => at_ms,

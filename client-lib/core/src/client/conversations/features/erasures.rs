@@ -72,7 +72,7 @@ impl Erasures {
         if !self.asked.is_empty() || io.has_read(ReadTicket::Edit) || !base.exchange.has_all_lines() {
             return;
         }
-        if base.exchange.has_minor(WITH_JOURNAL) {
+        if !self.due.is_empty() && base.exchange.has_minor(WITH_JOURNAL) {
             self.ask(io, base);
         }
         while !self.is_fetching

@@ -186,8 +186,7 @@ impl Feeds {
 
     /// Updates the feeds after changes of conversations and names.
     pub(crate) fn advance(&mut self, io: &mut Io, base: &mut Base) {
-        let changed = base.table.profiles_mut().take_outdated();
-        if !changed.is_empty() {
+        if let Some(changed) = base.table.profiles_mut().take_outdated() {
             let shows = |conv: &&Conversation| {
                 changed.contains(&conv.row.peer)
                     || conv.row.asking.iter().any(|account| changed.contains(account))
@@ -257,12 +256,12 @@ impl Feeds {
     fn end_typing(&mut self, io: &mut Io, base: &mut Base) {
         let now_ms = io.now_ms();
         for id in self.people.values().map(|people| people.conversation) {
-            while let Some(next_ms) = base.table.get(id).and_then(|conv| conv.typing.values().min().copied()) {
+            while let Some(next_ms) = base.table.get(id).and_then(|conv| conv.transit.typing.values().min().copied()) {
                 if now_ms < next_ms {
                     io.wake_at(next_ms);
                     break;
                 }
-                base.table.edit(id).typing.retain(|_, until_ms| now_ms < *until_ms);
+                base.table.edit(id).transit.typing.retain(|_, until_ms| now_ms < *until_ms);
             }
         }
     }

@@ -164,7 +164,9 @@ impl Files {
             self.session = session;
             self.uploads.interrupt();
         }
-        self.end_late_uploads(io, base);
+        if !self.calls.is_empty() {
+            self.end_late_uploads(io, base);
+        }
         self.take_outputs(io, base);
         while let Some(id) = self.changed.pop_first() {
             self.follow_outbox(io, base, id);
@@ -243,6 +245,9 @@ impl Files {
         let may_upload = !base.exchange.is_healing(id);
         let Some(conv) = base.table.get(id) else { return };
         let Self { uploads, sealed, posts, .. } = self;
+        if posts.is_empty() && conv.outbox.uploadable().next().is_none() {
+            return;
+        }
         let waiting: BTreeSet<LocalId> =
             small::tree(conv.outbox.uploadable().filter(|_| may_upload).map(|item| item.local));
         posts.retain(|local, post| {

@@ -41,7 +41,7 @@ impl Preferences {
     }
 
     pub(crate) fn advance(&mut self, io: &mut Io, base: &mut Base) {
-        if !base.exchange.inbox.is_synced() || self.is_sending {
+        if self.unsent.is_empty() || !base.exchange.inbox.is_synced() || self.is_sending {
             return;
         }
         if self.not_before_ms > io.now_ms() {

@@ -74,7 +74,7 @@ impl Resolving {
             return;
         }
         let (mut posts, mut handles) = (Vec::new(), Vec::new());
-        for (post, open) in base.table.outbox(id).to_resolve() {
+        for (post, open) in base.table.get_or_add(id).outbox.to_resolve() {
             if open.lacks_target {
                 let (seq, head) = (post.draft.refers_to, base.table.get_or_add(id).row.held.head);
                 base.exchange.fetches.fetch(FetchTicket::Target, events_from(id, seq, 1, seq.min(head)));

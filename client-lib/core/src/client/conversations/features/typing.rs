@@ -3,6 +3,7 @@
 use rove_protocol::ids::{AccountId, ConversationId};
 use rove_protocol::message::Typing;
 
+use crate::client::Action;
 use crate::client::conversations::base::Base;
 use crate::client::io::Io;
 
@@ -16,12 +17,14 @@ pub(crate) fn received(io: &mut Io, base: &mut Base, typing: &Typing) {
     }
     base.exchange.subscriptions.active(io, typing.conversation, 0);
     if base.table.get(typing.conversation).is_some() {
-        let conv = base.table.edit(typing.conversation);
+        let accounts = &mut base.table.transit(typing.conversation).typing;
         if typing.typing {
-            conv.typing.insert(typing.account, until_ms);
+            accounts.insert(typing.account, until_ms);
         } else {
-            conv.typing.remove(&typing.account);
+            accounts.remove(&typing.account);
         }
+        // Lists and timelines do not show typing, so their items stay as they are.
+        io.act(Action::Updated(typing.conversation));
     }
 }
 

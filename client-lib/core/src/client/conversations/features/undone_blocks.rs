@@ -41,7 +41,8 @@ pub(crate) fn decided(io: &mut Io, base: &mut Base, account: AccountId) {
 }
 
 pub(crate) fn advance(io: &mut Io, base: &mut Base) {
-    if !base.exchange.has_all_lines() {
+    let has_blocks = !io.decisions.doubted_blocks.0.is_empty() || !io.decisions.undone_blocks.0.is_empty();
+    if !has_blocks || !base.exchange.has_all_lines() {
         return;
     }
     let doubted = std::mem::take(&mut io.decisions.doubted_blocks.0);

@@ -10,6 +10,7 @@ use rove_protocol::message::{Body as _, Event, KnownEvent};
 use rove_protocol::registry::{ContentType, ConversationKind, EventKind, PostExtension, Role};
 
 use super::backdated;
+use super::concern::Concern;
 use super::marks::Marks;
 use super::opened_texts::OpenedTexts;
 use crate::client::{CallId, ConnectionId};
@@ -36,8 +37,6 @@ pub struct Conversation {
     pub last: Option<Event>,
     /// This account's read position at the server.
     pub read_confirmed: Seq,
-    /// Accounts that are typing, and when each entry expires.
-    pub(crate) typing: BTreeMap<AccountId, u64>,
     pub(crate) transit: Transit,
     pub(crate) unread: Unread,
     /// The head of the last inbox entry with the mentions. Older events do not change them.
@@ -46,6 +45,8 @@ pub struct Conversation {
     pub(super) calls: BTreeMap<LocalId, Vec<CallId>>,
     /// Retries that are not stored yet, each with the refused original.
     pub(super) retried: BTreeMap<LocalId, LocalId>,
+    /// For each [`Concern`], whether its index has the conversation.
+    pub(super) concerns: [bool; Concern::ALL.len()],
 }
 
 /// What is on its way between a conversation and the server or the disk.
@@ -66,6 +67,8 @@ pub(crate) struct Transit {
     /// The epoch of the log, a root, and the reply up to which the user has seen its thread.
     pub(crate) seen_reply: Option<(u64, Seq, Seq)>,
     pub(crate) typist: Typist,
+    /// Accounts that are typing, and when each entry expires.
+    pub(crate) typing: BTreeMap<AccountId, u64>,
     /// Whether the client has asked the server to create the conversation, since the last post.
     pub(crate) was_requested: bool,
     /// When the server accepts posts on the current stream again, after a rate limit.
@@ -224,11 +227,11 @@ impl Conversation {
             receipts: Receipts::default(),
             last,
             read_confirmed: Seq(0),
-            typing: BTreeMap::new(),
             unread: Unread::default(),
             listed: Seq(0),
             calls: BTreeMap::new(),
             retried: BTreeMap::new(),
+            concerns: Default::default(),
         }
     }
 
@@ -261,7 +264,7 @@ impl Conversation {
     }
 
     pub fn typing(&self, now_ms: u64) -> Vec<AccountId> {
-        self.typing.iter().filter(|(_, until_ms)| now_ms < **until_ms).map(|(account, _)| *account).collect()
+        self.transit.typing.iter().filter(|(_, until_ms)| now_ms < **until_ms).map(|(account, _)| *account).collect()
     }
 
     /// Returns whether the range may begin near the head of the log, without the older events.

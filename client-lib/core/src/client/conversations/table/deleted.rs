@@ -54,7 +54,7 @@ pub(crate) fn drop_all(table: &mut Table, io: &mut Io, line: &InboxLine) {
         conv.row.settings.set(Setting::Encrypted.to(&true));
     }
     erasing::listed(conv, MessageId(0));
-    conv.typing.clear();
+    conv.transit.typing.clear();
     conv.transit.marks.forget_stream();
     conv.transit.fence = 0;
     end_posts(table, io, id, true);

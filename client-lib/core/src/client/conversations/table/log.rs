@@ -56,7 +56,7 @@ impl Table {
         }
         let known = KnownEvent { seq: event.seq, message_id: event.message_id };
         conv.row.held.remember(known, session.is_some() && conv.transit.compared == session);
-        conv.typing.remove(&event.author);
+        conv.transit.typing.remove(&event.author);
         conv.receipts.note_members(&event);
         if event.seq > conv.row.read {
             conv.newer(&event, me, &self.blocked, was_counted);

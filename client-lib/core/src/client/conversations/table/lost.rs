@@ -86,7 +86,7 @@ fn add_absent(table: &mut Table, io: &mut Io, id: ConversationId, kept: &Kept) {
 /// the next expiry of any message, and that of a shown one; `u64::MAX` for none.
 pub(super) fn advance(table: &mut Table, io: &mut Io) -> [u64; 2] {
     let mut next_ms = [u64::MAX; 2];
-    if !IS_BUILT {
+    if !IS_BUILT || table.lost.is_empty() {
         return next_ms;
     }
     let mut changed = Vec::new();

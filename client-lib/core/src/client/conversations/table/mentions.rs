@@ -13,10 +13,10 @@ use crate::small;
 
 /// Returns the unread mentions, and the first unread reply of each followed thread, ascending.
 pub(crate) fn unread_mentions(table: &Table, conv: &Conversation) -> Vec<UnreadMention> {
-    if !conv.has_counts() {
+    let count = &conv.row.server_count;
+    if !conv.has_counts() || (count.mentions.is_empty() && count.threads.is_empty()) {
         return Vec::new();
     }
-    let count = &conv.row.server_count;
     let mentions = count.mentions.iter().map(|&(seq, author)| UnreadMention { seq, thread: Seq(0), author });
     let mut all: Vec<UnreadMention> = count.threads.iter().cloned().chain(mentions).collect();
     all.retain(|one| !table.hides(conv.row.id, one.author) && !table.profiles.is_deleted(one.author));
@@ -41,7 +41,7 @@ fn handle_of(table: &Table, account: AccountId) -> String {
 /// Returns the accounts on this device with the keys of their handles, if a text can mention
 /// any.
 pub(crate) fn handles_for(table: &Table, text: &str) -> Vec<(AccountId, String)> {
-    if !text.contains(rove_text::AT) {
+    if !rove_text::has_at(text) {
         return Vec::new();
     }
     table.profiles.names().values().map(|info| (info.account, rove_text::handle_key(&info.handle))).collect()
@@ -52,14 +52,13 @@ fn with_handles(table: &Table, accounts: &[AccountId]) -> Vec<(AccountId, String
 }
 
 /// Adds the spans of an item's text, and whether its thread is unread.
-pub(crate) fn with_spans(table: &Table, id: ConversationId, mut item: TimelineItem) -> TimelineItem {
+pub(crate) fn add_spans(table: &Table, id: ConversationId, item: &mut TimelineItem) {
     // A highlight promises a notification, so the text alone is not enough.
     let accounts = with_handles(table, &item.mentions);
     item.spans = mention::spans(item.text().unwrap_or_default(), item.formatted, &accounts, item.everyone);
     if let (Some(replies), Some(conv)) = (&mut item.replies, table.get(id)) {
         replies.unread = conv.row.server_count.threads.iter().any(|one| Some(one.thread) == item.seq);
     }
-    item
 }
 
 /// Returns the mentions that do not come from the text, such as the author that a reply answers.
@@ -97,7 +96,7 @@ pub(crate) fn with_mentions(table: &Table, message: &Draft, mut edit: Draft) -> 
         return edit;
     }
     let mut kept = beside_text(table, message);
-    if message.caption().contains(rove_text::AT) {
+    if rove_text::has_at(&message.caption()) {
         // Another device has named accounts that this one does not know. The new text decides about
         // them. The last mention of a reply is the author that it answers.
         let answered = message.mentions.last().filter(|_| message.refers_to > Seq(0));

@@ -56,6 +56,7 @@ use rove_protocol::registry::{ConversationKind, Role};
 use crate::client::io::Io;
 use crate::client::{Action, Options};
 use crate::conversation::consent::Standing;
+use crate::conversation::settings::notes_id;
 use crate::encryption::{EncryptionStatus, IS_BUILT, Keyring};
 use crate::messages::timeline::LocalId;
 use crate::storage::lost::Lost;
@@ -84,6 +85,8 @@ pub(crate) struct Me {
     pub(crate) account: AccountId,
     pub(crate) device: DeviceId,
     handle: String,
+    /// The id of the account's notes, which is a hash.
+    pub(crate) notes: ConversationId,
 }
 
 #[derive(Debug, Default)]
@@ -159,7 +162,7 @@ impl Table {
     }
 
     pub(crate) fn get_or_add(&mut self, id: ConversationId) -> &Conversation {
-        self.all.untracked(id)
+        self.all.read(id)
     }
 
     /// Returns all conversations, ascending by id. Work of each session uses [`Self::with`].
@@ -253,7 +256,8 @@ impl Table {
     }
 
     pub(crate) fn set_account(&mut self, row: &AccountRow) {
-        self.me = Me { account: row.account, device: row.device, handle: row.handle.clone() };
+        let notes = notes_id(row.account);
+        self.me = Me { account: row.account, device: row.device, handle: row.handle.clone(), notes };
         self.profiles.set_own(row.account);
         if let Some(keyring) = self.keyring_mut() {
             keyring.set_device(row.account, row.device);

@@ -217,8 +217,8 @@ impl Profiles {
         self.outdated.insert(account);
     }
 
-    pub(crate) fn take_outdated(&mut self) -> BTreeSet<AccountId> {
-        std::mem::take(&mut self.outdated)
+    pub(crate) fn take_outdated(&mut self) -> Option<BTreeSet<AccountId>> {
+        (!self.outdated.is_empty()).then(|| std::mem::take(&mut self.outdated))
     }
 
     /// Shows the account's new avatar at once. The server's report of the change may come later.

@@ -6,7 +6,6 @@ use rove_text::fold;
 
 use super::{Conversation, Filter, Table, mentions, view};
 use crate::conversation::consent::Standing;
-use crate::conversation::settings::notes_id;
 
 /// Selects among all conversations of the account. A conversation must meet every condition.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -65,7 +64,7 @@ impl Selection {
         // People write `#lunch` for a group, as they write `@bob` for a person.
         let names = fold(&match table.profiles.names().get(&row.peer) {
             Some(peer) => [peer.name.as_str(), " @", &peer.handle].concat(),
-            None if row.id == notes_id(table.me.account) => [self.0.notes_title.as_str(), " ", &row.title].concat(),
+            None if row.id == table.me.notes => [self.0.notes_title.as_str(), " ", &row.title].concat(),
             None => ["#", &row.title].concat(),
         });
         self.0.text.split(' ').all(|word| names.contains(word))

@@ -117,7 +117,7 @@ impl Table {
     pub(crate) fn session_lost(&mut self, id: ConversationId) {
         let conv = self.all.edit(id);
         conv.outbox.stream_lost();
-        conv.typing.clear();
+        conv.transit.typing.clear();
         conv.transit.marks.forget_stream();
     }
 

@@ -8,6 +8,7 @@ use rove_protocol::ids::{AccountId, ConversationId, WriterId};
 use super::concern::Concern;
 use super::conversation::Conversation;
 use crate::outbox::Outbox;
+use crate::small;
 use crate::storage::store::ConversationRow;
 
 #[derive(Debug, Default)]
@@ -44,13 +45,13 @@ impl Tracked {
     }
 
     pub(super) fn index(&mut self) {
-        while let Some(conv) = self.unindexed.pop_first().and_then(|id| self.all.get(&id)) {
+        for id in small::drain(&mut self.unindexed) {
+            let Some(conv) = self.all.get_mut(&id) else { continue };
             for concern in Concern::ALL {
-                let ids = &mut self.concerned[concern as usize];
-                if concern.applies(conv) {
-                    ids.insert(conv.row.id);
-                } else {
-                    ids.remove(&conv.row.id);
+                let applies = concern.applies(conv);
+                if std::mem::replace(&mut conv.concerns[concern as usize], applies) != applies {
+                    let ids = &mut self.concerned[concern as usize];
+                    _ = if applies { ids.insert(id) } else { ids.remove(&id) };
                 }
             }
         }
@@ -97,10 +98,22 @@ impl Tracked {
     /// Returns a conversation for a change that the app cannot see, or that the table records after
     /// it has succeeded. Adds an unknown one.
     pub(super) fn untracked(&mut self, id: ConversationId) -> &mut Conversation {
-        self.visit(1);
         self.unindexed.insert(id);
-        let outbox = || Outbox::new(self.writer, self.outbox_posts);
-        self.all.entry(id).or_insert_with(|| Box::new(Conversation::new(ConversationRow::new(id), outbox())))
+        self.get_or_add(id)
+    }
+
+    /// Adds an unknown conversation. A caller that changes it must mark it as unindexed.
+    fn get_or_add(&mut self, id: ConversationId) -> &mut Conversation {
+        self.visit(1);
+        self.all.entry(id).or_insert_with(|| {
+            self.unindexed.insert(id);
+            Box::new(Conversation::new(ConversationRow::new(id), Outbox::new(self.writer, self.outbox_posts)))
+        })
+    }
+
+    /// Returns a conversation. Adds an unknown one.
+    pub(super) fn read(&mut self, id: ConversationId) -> &Conversation {
+        self.get_or_add(id)
     }
 
     pub(super) fn show_again(&mut self, id: ConversationId) {
@@ -111,7 +124,7 @@ impl Tracked {
         self.updated.iter().filter_map(|id| self.get(*id))
     }
 
-    pub(super) fn take_updated(&mut self) -> BTreeSet<ConversationId> {
-        std::mem::take(&mut self.updated)
+    pub(super) fn take_updated(&mut self) -> impl Iterator<Item = ConversationId> {
+        small::drain(&mut self.updated)
     }
 }

@@ -13,12 +13,12 @@ use super::conversation::Conversation;
 use super::{Concern, Table, mentions, timer};
 use crate::conversation::consent::Standing;
 use crate::conversation::preference::{Flag, Preference};
-use crate::conversation::settings::{self, notes_id};
+use crate::conversation::settings;
 use crate::encryption::IS_BUILT;
 use crate::error::{Error, describe};
 use crate::files::Progress;
 use crate::messages::search::{Found, Wanted};
-use crate::messages::timeline::{self, Content, LocalId, TimelineItem};
+use crate::messages::timeline::{self, Content, TimelineItem};
 use crate::types::{ConversationSummary, NotifyPreference, StoredEvent, Unsent};
 
 /// Selects the conversations of a list. The first four leave out requests, and declined, blocked
@@ -93,7 +93,7 @@ pub(crate) fn summary(table: &Table, conv: &Conversation, wall_ms: u64) -> Conve
         favourite: row.flags.has(Flag::Favourite),
         marked_unread: row.flags.has(Flag::MarkedUnread),
         flags_unsent: row.flags.is_unsent(),
-        is_notes: row.role == Role::Owner && row.id == notes_id(me),
+        is_notes: row.role == Role::Owner && row.id == table.me.notes,
     }
 }
 
@@ -107,8 +107,10 @@ fn standing(table: &Table, conv: &Conversation) -> Standing {
 }
 
 /// Prepares an item for the app: adds names and spans, and hides what blocked accounts wrote.
-pub(crate) fn shown(table: &Table, id: ConversationId, item: TimelineItem) -> TimelineItem {
-    let mut item = mentions::with_spans(table, id, with_author_name(table, with_progress(table, id, item)));
+pub(crate) fn shown(table: &Table, id: ConversationId, mut item: TimelineItem) -> TimelineItem {
+    item.upload = progress(table, id, &item);
+    add_author(table, &mut item);
+    mentions::add_spans(table, id, &mut item);
     item.reactions.retain(|(account, _)| !table.hides(id, *account));
     let content = match item.content {
         // An open timeline still has the texts that were erased in the store.
@@ -122,24 +124,20 @@ pub(crate) fn shown(table: &Table, id: ConversationId, item: TimelineItem) -> Ti
     TimelineItem { refers_to: Seq(0), ..item }
 }
 
-fn with_author_name(table: &Table, item: TimelineItem) -> TimelineItem {
-    let author_name = match table.profiles.names().get(&item.author) {
+fn add_author(table: &Table, item: &mut TimelineItem) {
+    let info = table.profiles.names().get(&item.author);
+    item.author_name = match info {
         Some(info) => table.profiles.label(info),
         None if item.mine => table.me.handle.clone(),
         None => String::new(),
     };
-    let author_avatar = table.profiles.names().get(&item.author).and_then(|info| info.avatar);
-    TimelineItem { author_name, author_avatar, ..item }
+    item.author_avatar = info.and_then(|info| info.avatar);
 }
 
-/// Adds the progress to an item that waits for its files.
-fn with_progress(table: &Table, id: ConversationId, item: TimelineItem) -> TimelineItem {
-    let waits = |local: &LocalId| table.get(id).is_some_and(|conv| conv.outbox.waits_for_files(*local));
-    let upload = item
-        .local
-        .filter(waits)
-        .map(|local| Progress { sent: table.uploaded(local), total: item.files.iter().map(|one| one.file.size).sum() });
-    TimelineItem { upload, ..item }
+/// Returns the progress of an item that waits for its files.
+fn progress(table: &Table, id: ConversationId, item: &TimelineItem) -> Option<Progress> {
+    let local = item.local.filter(|local| table.get(id).is_some_and(|conv| conv.outbox.waits_for_files(*local)))?;
+    Some(Progress { sent: table.uploaded(local), total: item.files.iter().map(|one| one.file.size).sum() })
 }
 
 pub(crate) fn unsent(table: &Table) -> Unsent {

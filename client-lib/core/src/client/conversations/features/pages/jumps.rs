@@ -129,6 +129,9 @@ impl Jumps {
     }
 
     pub(super) fn advance(&mut self, io: &mut Io, base: &mut Base, feeds: &mut Feeds) {
+        if self.0.is_empty() {
+            return;
+        }
         let is_too_old = base.exchange.session().is_some() && !has_related(base);
         let now_ms = io.now_ms();
         for (call, mut jump) in std::mem::take(&mut self.0) {
