@@ -53,7 +53,7 @@ type Judged = (u64, Result<Verdict, ErrorCode>);
 type Questions = Option<FuturesUnordered<BoxFuture<'static, Judged>>>;
 
 pub(super) async fn serve(session: Arc<Session>, duplex: Box<Duplex>) -> Result<(), ReadError> {
-    let Duplex { mut incoming, mut outgoing, counted: _counted } = *duplex;
+    let Duplex { mut incoming, mut outgoing, counted: _counted } = duplex.unbox();
     let opening = loop {
         let Some(frame) = incoming.next().await? else { return Ok(()) };
         if let Some(opening) = Opening::new(session.actor(), &session.limits, frame)? {

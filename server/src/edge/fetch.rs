@@ -11,7 +11,7 @@ use super::session::Session;
 use super::view;
 
 pub(super) async fn serve(session: Arc<Session>, duplex: Box<Duplex>) -> Result<(), ReadError> {
-    let Duplex { mut incoming, mut outgoing, counted: _counted } = *duplex;
+    let Duplex { mut incoming, mut outgoing, counted: _counted } = duplex.unbox();
     let mut stream = FetchStream::default();
     loop {
         match stream.poll(outgoing.room()) {

@@ -144,6 +144,13 @@ pub(super) struct Duplex {
     pub(super) counted: Counted,
 }
 
+impl Duplex {
+    /// Frees the box. After `*duplex`, it would stay allocated until the stream ends.
+    pub(super) fn unbox(self: Box<Self>) -> Self {
+        *self
+    }
+}
+
 pub(super) struct Outgoing {
     stream: SendStream,
     /// The frames that are being written. Those before `at` are done.

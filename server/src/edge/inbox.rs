@@ -24,7 +24,7 @@ use crate::engine::CallError;
 const SHARED_ENTRIES: usize = 4;
 
 pub(super) async fn serve(session: Arc<Session>, duplex: Box<Duplex>) -> Result<(), ReadError> {
-    let Duplex { mut incoming, mut outgoing, counted: _counted } = *duplex;
+    let Duplex { mut incoming, mut outgoing, counted: _counted } = duplex.unbox();
     let mut machine = Machine::new();
     let mut stream = loop {
         let Some(frame) = incoming.next().await? else { return Ok(()) };

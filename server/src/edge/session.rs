@@ -301,7 +301,8 @@ fn welcome(edge: &Shared, subscriber: &Subscriber, minor: u16, limits: &Limits) 
 }
 
 async fn serve(greeted: Box<Greeted>) {
-    let Greeted { session, entry, confirm, control, mut incoming, mut outgoing, state } = *greeted;
+    // The braces free the box now, and not at the end of the session.
+    let Greeted { session, entry, confirm, control, mut incoming, mut outgoing, state } = *{ greeted };
     let edge = session.edge.clone();
     let _counted = edge.stats().count_session(session.account(), &session.connection);
     let mut main = Main::new(&session, control);
