@@ -41,7 +41,7 @@ pub(crate) struct Args {
     groups: u16,
 
     /// Messages per second, over all people; the times are random
-    #[arg(long, default_value_t = 40, value_parser = clap::value_parser!(u32).range(1..=100_000))]
+    #[arg(long, default_value_t = 20, value_parser = clap::value_parser!(u32).range(1..=100_000))]
     rate: u32,
 
     /// Seconds to run
