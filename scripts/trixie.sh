@@ -34,18 +34,21 @@ trixie_obstacle() {
     fi
 }
 
-# `trixie_download FOLDER PACKAGE…` downloads packages and their dependencies, with lists that the
-# system does not share.
+# `debian_apt SUITE FOLDER ARGUMENT…` runs apt-get for a suite of Debian, with lists that the system
+# does not share.
+debian_apt() {
+    mkdir -p "$2/lists/partial" "$2/archives/partial"
+    : >"$2/status"
+    echo "deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] $(debian_mirror) $1 main" >"$2/sources.list"
+    apt-get -qq -o "Dir::Etc::SourceList=$2/sources.list" -o Dir::Etc::SourceParts=- -o "Dir::Cache=$2" \
+        -o "Dir::State=$2" -o "Dir::State::Status=$2/status" -o Acquire::Languages=none \
+        -o Acquire::Retries=3 -o "APT::Sandbox::User=$(id -un)" "${@:3}"
+}
+
+# `trixie_download FOLDER PACKAGE…` downloads packages and their dependencies.
 trixie_download() {
-    local apt
-    mkdir -p "$1/lists/partial" "$1/archives/partial"
-    : >"$1/status"
-    echo "deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] $(debian_mirror) trixie main" >"$1/sources.list"
-    apt=(apt-get -qq -o "Dir::Etc::SourceList=$1/sources.list" -o Dir::Etc::SourceParts=- -o "Dir::Cache=$1"
-        -o "Dir::State=$1" -o "Dir::State::Status=$1/status" -o Acquire::Languages=none
-        -o Acquire::Retries=3 -o "APT::Sandbox::User=$(id -un)")
-    "${apt[@]}" update
-    "${apt[@]}" install --download-only --no-install-recommends --yes "${@:2}" dash coreutils
+    debian_apt trixie "$1" update
+    debian_apt trixie "$1" install --download-only --no-install-recommends --yes "${@:2}" dash coreutils
 }
 
 # `trixie_install FOLDER FINISH PACKAGE…` unpacks packages, unless the folder exists. It omits the

@@ -1,19 +1,33 @@
 #!/usr/bin/env bash
 # Measures Rove and other systems side by side. Installs the others from Debian's packages if
-# possible, builds, measures, and writes peers.md and peers.json. Arguments go to the program, for
-# example `--only nats,etcd --rounds 3`; see --help. BENCH_DIR is the directory for data and
-# results, and so selects the disk (default: in cargo's target directory). BENCH_BIN is a
-# directory with peers, rove-bench and rove-server; then nothing is built.
+# possible, builds `peers`, measures, and writes peers.md and peers.json. Arguments go to that
+# program; see --help. README.md and ../README.md describe the variables.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 . scripts/lib.sh
+. scripts/trixie.sh
 
 scripts/bench/install.sh "nats-server etcd ejabberd epmd mosquitto" \
     nats-server:nats-server etcd-server:etcd ejabberd:ejabberdctl erlang-p1-sqlite3: mosquitto:mosquitto strace:strace
 export PATH="$PATH:/usr/sbin:/sbin"
 
+# Debian 12 has NATS 2.9, which cannot sync each write. The server of Debian 14 needs only glibc
+# 2.34, so it runs from the cache.
+nats=${BENCH_NATS:-$(cache_dir)/nats-forky/usr/sbin/nats-server}
+unpack_nats() (
+    partial=$(mktemp -d "$(cache_dir)/nats.XXXXXX") && cd "$partial" || exit
+    trap 'rm -rf "$partial"' EXIT
+    debian_apt forky "$partial/apt" update && debian_apt forky "$partial/apt" download nats-server &&
+        dpkg-deb --extract nats-server_*.deb files && files/usr/sbin/nats-server --version &&
+        mv files "$(cache_dir)/nats-forky"
+)
+if [ -z "${BENCH_NATS:-}" ] && [ ! -x "$nats" ] && command -v apt-get >/dev/null; then
+    mkdir -p "$(cache_dir)"
+    step "a current NATS" unpack_nats </dev/null || true
+fi
+if [ -n "${BENCH_NATS:-}" ] || [ -x "$nats" ]; then set -- --current-nats "$nats" "$@"; fi
+
 if [ -z "${BENCH_BIN:-}" ]; then
-    cargo build --release --locked --workspace --bins
     cargo build --release --locked --manifest-path benches/peers/Cargo.toml --target-dir "$(target_dir)"
 fi
 

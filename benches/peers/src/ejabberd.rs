@@ -21,7 +21,7 @@ use crate::process::{POLL_INTERVAL, START_TIMEOUT, Server, free_ports, output, s
 use crate::results::{Results, Row};
 use crate::syncs;
 use crate::tls::{Stream, Tls};
-use crate::work::{self, Done, Plan, ReportedEvents};
+use crate::work::{self, Done, Plan};
 use crate::xmpp_pairs::{self, Person};
 
 const WITHOUT: Row = Row { id: "ejabberd", name: "ejabberd, no archive, TLS" };
@@ -115,8 +115,7 @@ async fn measure(plan: &Plan, results: &mut Results, row: Row, dir: &Path, tls: 
     // With an archive, ejabberd handles fewer than 1,000 messages a second. At this rate only the
     // growing queue would be measured.
     if !archive {
-        let reported = ReportedEvents { acknowledgements: false, deliveries: true };
-        results.add(plan, row, &work::deliveries(plan, what, pair(tls, at, 0).await?, reported, &[pid]).await?);
+        results.add(plan, row, &work::deliveries(plan, what, pair(tls, at, 0).await?, &[pid]).await?);
         let open = |number| session(tls, at, number % ACCOUNTS);
         results.add(plan, row, &work::connections(plan, what, open, pid).await?);
         results.add(plan, row, &work::idle(what, open, pid).await?);

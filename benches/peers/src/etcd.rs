@@ -33,7 +33,7 @@ pub(crate) async fn round(plan: &Plan, results: &mut Results) -> Result<()> {
     let version = output("etcd", &["--version"])?.lines().next().unwrap_or_default().to_owned();
     results.version("etcd", &version);
     let dir = work::fresh_dir(&plan.dir, "etcd")?;
-    let mut cluster = Cluster::start(dir.path()).await?;
+    let cluster = Cluster::start(dir.path()).await?;
     let servers = pids(&cluster.servers);
     let everywhere = [0, 1, 2];
     for (row, clients) in [(CLIENTS_64, 64), (CLIENTS_256, 256)] {
@@ -42,18 +42,11 @@ pub(crate) async fn round(plan: &Plan, results: &mut Results) -> Result<()> {
         let report = work::throughput(plan, row.name, vec![link], clients, Done::Acknowledged, &servers).await?;
         results.add(plan, row, &report);
     }
-    let leader = cluster.leader().await?;
-    let others = [(leader + 1) % 3, (leader + 2) % 3];
-    let row = CLIENTS_256;
-    let link = cluster.clients(&others, CLIENTS_EACH).await?;
-    results.add(plan, row, &work::acknowledgements(plan, row.name, link, &servers).await?);
     if plan.round == 1 {
-        let link = cluster.clients(&others, CLIENTS_EACH).await?;
-        results.fsync(row, syncs::count(link, Done::Acknowledged, &servers, dir.path()).await?);
+        let link = cluster.clients(&everywhere, CLIENTS_EACH).await?;
+        results.fsync(CLIENTS_256, syncs::count(link, Done::Acknowledged, &servers, dir.path()).await?);
         results.fsync(CLIENTS_64, Some("as below".to_owned()));
     }
-    let link = cluster.clients(&others, CLIENTS_EACH).await?;
-    results.add(plan, row, &work::silence(row.name, link, || cluster.servers[leader].kill()).await?);
     stop(cluster.servers).await;
     Ok(())
 }
@@ -116,17 +109,6 @@ impl Cluster {
         }
         Ok(Etcd { channels, puts: FuturesUnordered::new() })
     }
-
-    async fn leader(&self) -> Result<usize> {
-        for (node, at) in self.clients.into_iter().enumerate() {
-            let path = PathAndQuery::from_static("/etcdserverpb.Maintenance/Status");
-            let status: StatusResponse = call(connect(at).await?, path, StatusRequest {}).await?;
-            if status.header.is_some_and(|header| header.member_id == status.leader) {
-                return Ok(node);
-            }
-        }
-        bail!("no etcd server reports that it is the leader")
-    }
 }
 
 async fn connect(at: SocketAddr) -> Result<Channel> {
@@ -180,20 +162,3 @@ struct PutRequest {
 
 #[derive(Clone, Copy, PartialEq, prost::Message)]
 struct PutResponse {}
-
-#[derive(Clone, Copy, PartialEq, prost::Message)]
-struct StatusRequest {}
-
-#[derive(Clone, Copy, PartialEq, prost::Message)]
-struct StatusResponse {
-    #[prost(message, optional, tag = "1")]
-    header: Option<ResponseHeader>,
-    #[prost(uint64, tag = "4")]
-    leader: u64,
-}
-
-#[derive(Clone, Copy, PartialEq, prost::Message)]
-struct ResponseHeader {
-    #[prost(uint64, tag = "2")]
-    member_id: u64,
-}

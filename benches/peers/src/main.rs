@@ -13,13 +13,11 @@ mod link;
 mod mosquitto;
 mod nats;
 mod process;
-mod quic;
+mod ratios;
 mod results;
 mod rove;
 mod syncs;
-mod targets;
 mod tls;
-mod websocket;
 mod work;
 mod xmpp_pairs;
 
@@ -28,7 +26,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result};
-use clap::{Parser, Subcommand, ValueEnum};
+use clap::{Parser, ValueEnum};
 use rove_benches::{Machine, say};
 use tokio::signal::unix::{SignalKind, signal};
 
@@ -38,11 +36,7 @@ use work::Plan;
 
 /// Measures Rove and other systems, side by side
 #[derive(Debug, Parser)]
-#[command(args_conflicts_with_subcommands = true)]
 struct Args {
-    #[command(subcommand)]
-    server: Option<OwnServer>,
-
     /// Systems to measure, separated by commas
     #[arg(long, value_delimiter = ',', default_values_t = Peer::value_variants().to_vec())]
     only: Vec<Peer>,
@@ -52,12 +46,16 @@ struct Args {
     aims: bool,
 
     /// Number of rounds; each system has one turn in each round
-    #[arg(long, default_value_t = 3)]
+    #[arg(long, default_value_t = 5)]
     rounds: usize,
 
     /// Seconds of each measurement
     #[arg(long, default_value_t = 5)]
     seconds: u64,
+
+    /// A nats-server of version 2.10 or later, to measure with and without syncs
+    #[arg(long, value_name = "FILE")]
+    current_nats: Option<String>,
 
     /// Where the servers' data is created; this selects the disk
     #[arg(long, value_name = "DIR", default_value = "target/bench-peers")]
@@ -68,13 +66,6 @@ struct Args {
     out: PathBuf,
 }
 
-#[derive(Debug, Subcommand)]
-enum OwnServer {
-    /// The WebSocket echo
-    #[command(name = websocket::COMMAND, hide = true)]
-    WebSocket { port: u16, certificate: PathBuf, key: PathBuf },
-}
-
 /// The measured systems, in the order of their turns.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 enum Peer {
@@ -82,8 +73,6 @@ enum Peer {
     Etcd,
     Ejabberd,
     Mosquitto,
-    Websocket,
-    Quic,
     Rove,
 }
 
@@ -101,20 +90,18 @@ impl Peer {
             Self::Etcd => &["etcd"],
             Self::Ejabberd => &["erl", "ejabberdctl"],
             Self::Mosquitto => &["mosquitto"],
-            // These are part of this program, or built with it.
-            Self::Websocket | Self::Quic | Self::Rove => &[],
+            // It is built with this program.
+            Self::Rove => &[],
         }
     }
 
     /// Starts the system, runs all measurements of one round, and stops it.
-    async fn round(self, plan: &Plan, results: &mut Results) -> Result<()> {
+    async fn round(self, args: &Args, plan: &Plan, results: &mut Results) -> Result<()> {
         match self {
-            Self::Nats => nats::round(plan, results).await,
+            Self::Nats => nats::round(plan, args.current_nats.as_deref(), results).await,
             Self::Etcd => etcd::round(plan, results).await,
             Self::Ejabberd => ejabberd::round(plan, results).await,
             Self::Mosquitto => mosquitto::round(plan, results).await,
-            Self::Websocket => websocket::round(plan, results).await,
-            Self::Quic => quic::round(plan, results).await,
             Self::Rove => rove::round(plan, results).await,
         }
     }
@@ -127,23 +114,13 @@ const MEASUREMENTS: u32 = 20;
 
 fn main() -> ExitCode {
     let args = Args::parse();
-    let outcome = match args.server {
-        // As many threads as a server has.
-        Some(OwnServer::WebSocket { port, certificate, key }) => tokio::runtime::Builder::new_multi_thread()
-            .enable_all()
-            .build()
-            .map_err(Into::into)
-            .and_then(|runtime| runtime.block_on(websocket::serve(port, certificate, key)).map(|()| true)),
-        // One thread, which leaves the other cores to the servers.
-        None => {
-            tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(Into::into).and_then(|runtime| {
-                // A signal drops the run, and dropping a server kills its process.
-                runtime.block_on(async {
-                    tokio::select! { outcome = run(&args) => outcome, signal = stopped() => signal }
-                })
-            })
-        }
+    // One thread, which leaves the other cores to the servers.
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+    // A signal drops the run, and dropping a server kills its process.
+    let until_signal = async {
+        tokio::select! { outcome = run(&args) => outcome, signal = stopped() => signal }
     };
+    let outcome = runtime.map_err(Into::into).and_then(|runtime| runtime.block_on(until_signal));
     match outcome {
         Ok(true) => ExitCode::SUCCESS,
         Ok(false) => ExitCode::FAILURE,
@@ -183,7 +160,7 @@ async fn run(args: &Args) -> Result<bool> {
         plan.round = round;
         for peer in peers.iter().filter(|peer| missing(**peer).is_none()) {
             let limit = PATIENCE + (plan.seconds + plan.warm_up) * MEASUREMENTS;
-            let outcome = tokio::time::timeout(limit, peer.round(&plan, &mut results)).await;
+            let outcome = tokio::time::timeout(limit, peer.round(args, &plan, &mut results)).await;
             if let Err(error) = outcome.map_err(|_| anyhow::anyhow!("no result within {} s", limit.as_secs())).flatten()
             {
                 results.failed(format!("{peer}, round {round}: {error:#}"));

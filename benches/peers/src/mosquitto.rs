@@ -15,7 +15,7 @@ use crate::process::{Server, free_ports, output, stop};
 use crate::results::{Results, Row};
 use crate::syncs;
 use crate::tls::{Stream, Tls};
-use crate::work::{self, Done, Plan, ReportedEvents};
+use crate::work::{self, Done, Plan};
 
 const ROW: Row = Row { id: "mosquitto", name: "mosquitto, QoS 1, TLS" };
 
@@ -43,10 +43,7 @@ pub(crate) async fn round(plan: &Plan, results: &mut Results) -> Result<()> {
         pairs.push(pair(&tls, at, number).await?);
     }
     results.add(plan, ROW, &work::throughput(plan, what, pairs, WINDOW, Done::Delivered, &[pid]).await?);
-    let reported = ReportedEvents { acknowledgements: true, deliveries: true };
-    results.add(plan, ROW, &work::deliveries(plan, what, pair(&tls, at, 0).await?, reported, &[pid]).await?);
-    let link = pair(&tls, at, 0).await?;
-    results.add(plan, ROW, &work::acknowledgements(plan, what, link, &[pid]).await?);
+    results.add(plan, ROW, &work::deliveries(plan, what, pair(&tls, at, 0).await?, &[pid]).await?);
     if plan.round == 1 {
         let link = pair(&tls, at, 0).await?;
         results.fsync(ROW, syncs::count(link, Done::Acknowledged, &[pid], dir.path()).await?);

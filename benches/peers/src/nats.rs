@@ -18,45 +18,36 @@ use crate::link::{Codec, Event, MESSAGE, Pair, Wire, line, message, number};
 use crate::process::{POLL_INTERVAL, START_TIMEOUT, Server, free_ports, output, pids, stop};
 use crate::results::{Results, Row};
 use crate::syncs;
-use crate::work::{self, Done, Plan, ReportedEvents};
+use crate::work::{self, Done, Plan};
 
 const BY_DEFAULT: Row = Row { id: "jetstream", name: "JetStream R3, three servers" };
-const SYNC_ALWAYS: Row = Row { id: "jetstream-sync", name: "JetStream R3, `sync_interval: always`" };
+const CURRENT: Row = Row { id: "jetstream-current", name: "current JetStream R3" };
+const SYNC_ALWAYS: Row = Row { id: "jetstream-sync", name: "current JetStream R3, `sync_interval: always`" };
 
 /// Publications in flight.
 const WINDOW: usize = 256;
 
 const PROGRAM: &str = "nats-server";
 
-/// Measures the server with its default settings. If its version can sync before each
-/// acknowledgement, measures that too.
-pub(crate) async fn round(plan: &Plan, results: &mut Results) -> Result<()> {
-    let version = output(PROGRAM, &["--version"])?.trim().to_owned();
-    results.version("nats", &version);
-    let setting = can_sync(&plan.dir)?;
-    if !setting {
-        results.note(&format!(
-            "{version} does not have `sync_interval` (2.10 has it). It syncs every two minutes, \
-             and is measured only in this way."
-        ));
+/// Measures the installed server. Measures a `current` one too, as it is and with a sync of each
+/// write.
+pub(crate) async fn round(plan: &Plan, current: Option<&str>, results: &mut Results) -> Result<()> {
+    results.version("nats", output(PROGRAM, &["--version"])?.trim());
+    measure(plan, results, BY_DEFAULT, PROGRAM).await?;
+    let Some(current) = current else {
+        results.note("JetStream with syncs was skipped: there is no --current-nats.");
+        return Ok(());
+    };
+    results.version("nats-current", &format!("current {}", output(current, &["--version"])?.trim()));
+    for row in [CURRENT, SYNC_ALWAYS] {
+        measure(plan, results, row, current).await.context(row.name)?;
     }
-    measure(plan, results, BY_DEFAULT, false).await?;
-    if setting { measure(plan, results, SYNC_ALWAYS, true).await } else { Ok(()) }
+    Ok(())
 }
 
-/// Whether the server knows the setting `sync_interval`. It reports unknown settings when it checks
-/// a configuration.
-fn can_sync(dir: &Path) -> Result<bool> {
-    let dir = work::fresh_dir(dir, "nats")?;
-    let path = dir.path().join("sync.conf");
-    std::fs::write(&path, format!("jetstream {{ store_dir: \"{}\", sync_interval: always }}\n", dir.path().display()))?;
-    let output = output(PROGRAM, &["-t", "-c", &path.display().to_string()])?;
-    Ok(!output.contains("unknown field"))
-}
-
-async fn measure(plan: &Plan, results: &mut Results, row: Row, sync: bool) -> Result<()> {
+async fn measure(plan: &Plan, results: &mut Results, row: Row, program: &str) -> Result<()> {
     let dir = work::fresh_dir(&plan.dir, "nats")?;
-    let mut cluster = Cluster::start(dir.path(), sync).await?;
+    let cluster = Cluster::start(program, dir.path(), row == SYNC_ALWAYS).await?;
     let servers = pids(&cluster.servers);
     let what = row.name;
 
@@ -69,17 +60,11 @@ async fn measure(plan: &Plan, results: &mut Results, row: Row, sync: bool) -> Re
     }
     let [near, far] = cluster.followers();
     let pair = Pair { sender: cluster.publisher(near).await?, receiver: cluster.consumer(far).await? };
-    let reported = ReportedEvents { acknowledgements: true, deliveries: true };
-    results.add(plan, row, &work::deliveries(plan, what, pair, reported, &servers).await?);
-    let publisher = cluster.publisher(near).await?;
-    results.add(plan, row, &work::acknowledgements(plan, what, publisher, &servers).await?);
+    results.add(plan, row, &work::deliveries(plan, what, pair, &servers).await?);
     if plan.round == 1 {
         let publisher = cluster.publisher(near).await?;
         results.fsync(row, syncs::count(publisher, Done::Acknowledged, &servers, dir.path()).await?);
     }
-    let publisher = cluster.publisher(near).await?;
-    let leader = cluster.leader;
-    results.add(plan, row, &work::silence(what, publisher, || cluster.servers[leader].kill()).await?);
     stop(cluster.servers).await;
     Ok(())
 }
@@ -92,7 +77,7 @@ struct Cluster {
 }
 
 impl Cluster {
-    async fn start(dir: &Path, sync: bool) -> Result<Self> {
+    async fn start(program: &str, dir: &Path, sync: bool) -> Result<Self> {
         let ports = free_ports::<6>()?;
         let routes: Vec<_> = ports[3..].iter().map(|port| format!("nats-route://127.0.0.1:{port}")).collect();
         let mut servers = Vec::new();
@@ -111,7 +96,7 @@ impl Cluster {
                     ports[3 + node]
                 ),
             )?;
-            servers.push(Server::start(&name, PROGRAM, &["-c".to_owned(), config.display().to_string()], &[], dir)?);
+            servers.push(Server::start(&name, program, &["-c".to_owned(), config.display().to_string()], &[], dir)?);
         }
         let clients = [0, 1, 2].map(|node| SocketAddr::from((Ipv4Addr::LOCALHOST, ports[node])));
         for (server, at) in servers.iter_mut().zip(clients) {

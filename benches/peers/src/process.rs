@@ -91,13 +91,6 @@ impl Server {
         }
     }
 
-    /// Kills the server (SIGKILL). To the others this looks like a power failure of its machine.
-    pub(crate) fn kill(&mut self) -> Result<()> {
-        self.child.kill().with_context(|| format!("killing {}", self.name))?;
-        self.child.wait()?;
-        Ok(())
-    }
-
     fn end_of_log(&self) -> String {
         let log = std::fs::read_to_string(&self.log).unwrap_or_default();
         let lines: Vec<_> = log.lines().collect();

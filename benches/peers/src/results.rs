@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 use std::fmt::{self, Write as _};
 
-use rove_benches::{Machine, Report, digits, rounded};
+use rove_benches::{Machine, Report, digits, median, rounded};
 use serde_json::{Map, Value, json};
 
-use crate::targets;
+use crate::ratios;
 use crate::work::Plan;
 
 /// A measured system, with the setting that makes a difference. It is a row of the table.
@@ -21,60 +21,38 @@ pub(crate) struct Row {
 pub(crate) enum Column {
     PerSecond,
     Cpu,
-    AckP50,
-    AckP99,
     DeliverP50,
     DeliverP99,
-    Silence,
     Resident,
     Idle,
     Connections,
-    FanOut,
 }
 
 impl Column {
-    pub(crate) const ALL: [Self; 11] = [
-        Self::PerSecond,
-        Self::Cpu,
-        Self::AckP50,
-        Self::AckP99,
-        Self::DeliverP50,
-        Self::DeliverP99,
-        Self::Silence,
-        Self::Resident,
-        Self::Idle,
-        Self::Connections,
-        Self::FanOut,
-    ];
+    pub(crate) const ALL: [Self; 7] =
+        [Self::PerSecond, Self::Cpu, Self::DeliverP50, Self::DeliverP99, Self::Resident, Self::Idle, Self::Connections];
 
     pub(crate) fn key(self) -> &'static str {
         match self {
             Self::PerSecond => "per_second",
             Self::Cpu => "cpu_s_per_100k",
-            Self::AckP50 => "ack_p50_ms",
-            Self::AckP99 => "ack_p99_ms",
             Self::DeliverP50 => "deliver_p50_ms",
             Self::DeliverP99 => "deliver_p99_ms",
-            Self::Silence => "silence_ms",
             Self::Resident => "resident_mb",
             Self::Idle => "idle_kb",
             Self::Connections => "connections_per_second",
-            Self::FanOut => "fan_out_per_second",
         }
     }
 }
 
 /// The columns of the printed table. Two percentiles share one.
-const SHOWN: [(&str, &[Column]); 9] = [
+const SHOWN: [(&str, &[Column]); 6] = [
     ("messages/s", &[Column::PerSecond]),
     ("server CPU, s/100k", &[Column::Cpu]),
-    ("acknowledged at 200/s, p50 / p99 ms", &[Column::AckP50, Column::AckP99]),
     ("delivered at 1,000/s, p50 / p99 ms", &[Column::DeliverP50, Column::DeliverP99]),
-    ("silence after kill -9, ms", &[Column::Silence]),
     ("memory of a server, MB", &[Column::Resident]),
     ("memory of an idle connection, kB", &[Column::Idle]),
     ("connections/s", &[Column::Connections]),
-    ("fan-out, deliveries/s", &[Column::FanOut]),
 ];
 
 /// The value of a figure in each round.
@@ -152,7 +130,7 @@ impl Results {
         &mut self.rows[place].1
     }
 
-    /// Returns the table, and how Rove compares with the targets, as Markdown.
+    /// Returns the table, and Rove's ratios, as Markdown.
     pub(crate) fn to_markdown(&self, machine: &Machine, how: &str) -> String {
         let mut text = String::new();
         // Writing to a `String` does not fail.
@@ -175,7 +153,7 @@ impl Results {
             "\nMedians of the rounds{}.\n",
             if self.rounds() > 1 { ", minimum and maximum in brackets" } else { "" }
         )?;
-        text.push_str(&targets::to_markdown(self));
+        text.push_str(&ratios::to_markdown(self));
         for note in &self.notes {
             writeln!(text, "\n{note}")?;
         }
@@ -196,7 +174,7 @@ impl Results {
         let rows: Vec<_> = self.rows.iter().map(|(id, found)| found.to_json(id)).collect();
         json!({
             "how": how, "machine": machine.to_json(), "versions": self.versions, "rows": rows,
-            "targets": targets::to_json(self), "notes": self.notes, "failures": self.failures, "runs": self.runs,
+            "ratios": ratios::to_json(self), "notes": self.notes, "failures": self.failures, "runs": self.runs,
         })
     }
 }
@@ -224,21 +202,10 @@ impl Found {
     }
 }
 
-fn range(rounds: &Rounds) -> String {
+pub(crate) fn range(rounds: &Rounds) -> String {
     let least = rounds.values().copied().fold(f64::INFINITY, f64::min);
     let most = rounds.values().copied().fold(f64::NEG_INFINITY, f64::max);
     format!("{}-{}", digits(least), digits(most))
-}
-
-/// Returns the median. For an even number of values it is the mean of the two in the middle.
-pub(crate) fn median(values: impl Iterator<Item = f64>) -> f64 {
-    let mut sorted: Vec<_> = values.collect();
-    sorted.sort_by(f64::total_cmp);
-    match sorted.len() {
-        0 => f64::NAN,
-        odd if odd % 2 == 1 => sorted[odd / 2],
-        even => f64::midpoint(sorted[even / 2 - 1], sorted[even / 2]),
-    }
 }
 
 #[cfg(test)]
@@ -266,7 +233,6 @@ mod tests {
         let found = results.row(ROW);
         assert_eq!(found.cell(&[Column::PerSecond]), "200 (100-300)");
         assert_eq!(found.cell(&[Column::Idle]), "–");
-        assert!((median([4.0, 1.0, 2.0, 3.0].into_iter()) - 2.5).abs() < f64::EPSILON);
     }
 
     #[test]

@@ -3,15 +3,11 @@
 
 use std::collections::VecDeque;
 use std::path::PathBuf;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail};
-use futures::future::try_join_all;
-use nix::sys::signal::{Signal, kill};
-use nix::unistd::Pid;
-use rove_benches::load::session::Handshake;
-use rove_benches::load::{Accounts, Conversation, Credentials, Dialer, Pace, Poster, Service, Session};
-use rove_benches::{Report, Schedule, Span, milliseconds, sample};
+use rove_benches::load::{Accounts, Conversation, Dialer, Service};
+use rove_benches::{Report, sample};
 use rove_protocol::ids::{PostNo, WriterId};
 use rove_protocol::message::{ConversationDown, Message as _};
 use rove_protocol::transport::SendStream as _;
@@ -44,34 +40,19 @@ pub(crate) async fn round(plan: &Plan, results: &mut Results) -> Result<()> {
         return Ok(());
     }
     log_ins(plan, results).await?;
-    silence(plan, results).await?;
     for (row, nodes) in [(ONE, 1), (THREE, 3)] {
         results.add(plan, row, &posts(plan, row, nodes).await?);
-        let rate = async |rate: &str| bench(plan, nodes, "latency", &["--rate", rate]).await;
-        let json = rate("1000").await?;
-        let report = Report::new("deliveries", row.name);
-        results.add(
-            plan,
-            row,
-            &with_times(report, "deliver", &json["distributions"]["delivered"])?.detail("rove_bench", json),
-        );
-        let json = rate("200").await?;
-        let report = Report::new("acknowledgements", row.name);
-        results.add(
-            plan,
-            row,
-            &with_times(report, "ack", &json["distributions"]["acknowledged"])?.detail("rove_bench", json),
-        );
+        let json = bench(plan, nodes, "latency", &["--rate", "1000"]).await?;
+        let report = with_times(Report::new("deliveries", row.name), "deliver", &json["distributions"]["delivered"])?;
+        results.add(plan, row, &report.detail("rove_bench", json));
+        if plan.round == 1 {
+            results.fsync(row, count_syncs(plan, nodes).await?);
+        }
     }
     let json = bench(plan, 1, "idle", &["--sessions", "500"]).await?;
     let each = figure(&json, "bytes_per_session")? / 1e3;
     let report = Report::new("idle", ONE.name).number("memory of an idle session, kB", "idle_kb", each);
     results.add(plan, ONE, &report.detail("rove_bench", json));
-    if let Some(json) = fan_out(plan).await? {
-        let rate = figure(&json, "deliveries_per_second")?;
-        let report = Report::new("fan-out", ONE.name).number("deliveries/s", "fan_out_per_second", rate);
-        results.add(plan, ONE, &report.detail("rove_bench", json));
-    }
     Ok(())
 }
 
@@ -93,18 +74,8 @@ async fn pairs(plan: &Plan, row: Row, more: &[&str]) -> Result<Report> {
     Ok(with_times(report, "shown", &json["distributions"]["delivered"])?.detail("rove_bench", json))
 }
 
-/// Measures the fan-out to 100 members, because the bare echo has 100 connections. `None` if
-/// `rove-bench` does not have this mode.
-async fn fan_out(plan: &Plan) -> Result<Option<Value>> {
-    let modes = crate::process::output(&beside("rove-bench")?.display().to_string(), &["--help"])?;
-    if !modes.contains("fan-out") {
-        return Ok(None);
-    }
-    bench(plan, 1, "fan-out", &["--members", "100"]).await.map(Some)
-}
-
 /// Returns the path of a program that was built with this one.
-pub(crate) fn beside(program: &str) -> Result<PathBuf> {
+fn beside(program: &str) -> Result<PathBuf> {
     let path = std::env::current_exe()?.with_file_name(program);
     if !path.is_file() {
         bail!("{} does not exist: use benches/peers/run.sh, which builds it", path.display());
@@ -113,7 +84,7 @@ pub(crate) fn beside(program: &str) -> Result<PathBuf> {
 }
 
 /// Runs a mode of `rove-bench`. Returns its JSON report.
-pub(crate) async fn bench(plan: &Plan, nodes: u16, mode: &str, more: &[&str]) -> Result<Value> {
+async fn bench(plan: &Plan, nodes: u16, mode: &str, more: &[&str]) -> Result<Value> {
     let dir = work::fresh_dir(&plan.dir, "rove")?;
     let (program, json) = (beside("rove-bench")?, dir.path().join("report.json"));
     let seconds = |time: Duration| time.as_secs().to_string();
@@ -129,7 +100,7 @@ pub(crate) async fn bench(plan: &Plan, nodes: u16, mode: &str, more: &[&str]) ->
     Ok(serde_json::from_str(&std::fs::read_to_string(json)?)?)
 }
 
-pub(crate) fn figure(json: &Value, key: &str) -> Result<f64> {
+fn figure(json: &Value, key: &str) -> Result<f64> {
     json["figures"][key].as_f64().with_context(|| format!("the report of rove-bench has no {key}"))
 }
 
@@ -155,92 +126,28 @@ async fn log_ins(plan: &Plan, results: &mut Results) -> Result<()> {
     let dialer = Dialer::new(service.first())?;
     let open = async |number: usize| {
         let account = &accounts[number % ACCOUNTS];
-        Ok(dialer.log_in(&dialer.device()?, account, Handshake::Full).await?)
+        Ok(dialer.first_session(account).await?)
     };
     results.add(plan, ONE, &work::connections(plan, ONE.name, open, service.first().pid()).await?);
-    if plan.round == 1 {
-        let (_session, link) = Posts::open(&dialer, &accounts[0], 1).await?;
-        let dir = work::fresh_dir(&plan.dir, "strace")?;
-        results.fsync(ONE, syncs::count(link, Done::Acknowledged, &service.pids(), dir.path()).await?);
-    }
-    service.stop().await?;
-    Ok(())
+    Ok(service.stop().await?)
 }
 
-/// Conversations with posts while a node is killed: so many that the node leads at least one of
-/// them.
-const CONVERSATIONS: u32 = 12;
-/// Posts per second of each conversation. The 10 ms between them are the shortest possible silence.
-const PACE: u32 = 100;
-const EVEN: Duration = Duration::from_secs(2);
-/// Time after the kill: several times what the targets allow.
-const AFTER: Duration = Duration::from_secs(8);
-
-/// Kills a node that leads a third of the partitions, while posts go to every conversation through
-/// the two others. The result is the longest silence of any conversation.
-async fn silence(plan: &Plan, results: &mut Results) -> Result<()> {
-    let service = Service::start(&beside("rove-server")?, &plan.dir, 3, "").await?;
-    let accounts = Accounts::connect(service.first()).await?.sign_up(CONVERSATIONS as usize).await?;
-    let stay = [Dialer::new(&service.nodes()[1])?, Dialer::new(&service.nodes()[2])?];
-    if plan.round == 1 {
-        let (_session, link) = Posts::open(&stay[0], &accounts[0], 1).await?;
-        let dir = work::fresh_dir(&plan.dir, "strace")?;
-        results.fsync(THREE, syncs::count(link, Done::Acknowledged, &service.pids(), dir.path()).await?);
-    }
-    let mut open = Vec::new();
-    for (account, dialer) in accounts.iter().zip(stay.iter().cycle()) {
-        open.push(Posts::open(dialer, account, 2).await?);
-    }
-    let start = Instant::now();
-    let span = Span::new(start, EVEN, AFTER);
-    let (rate, parts) = (f64::from(CONVERSATIONS * PACE), u64::from(CONVERSATIONS));
-    let mut writers = Vec::new();
-    for (part, (session, posts)) in (0..).zip(open) {
-        let schedule = Schedule::share(start, rate, span.count_from(start, rate), part, parts)?;
-        writers.push(async move {
-            // Dropping the session closes the connection.
-            let _session = session;
-            let mut conversation = posts.conversation;
-            let mut poster = Poster::new(Pace::Due(schedule), span, rove_protocol::limits::UNANSWERED_POSTS);
-            poster.run(&mut conversation).await?;
-            anyhow::Ok(poster.outcome().silence)
-        });
-    }
-    let victim = Pid::from_raw(service.first().pid().cast_signed());
-    let killing = async {
-        tokio::time::sleep_until(span.from().into()).await;
-        kill(victim, Signal::SIGKILL).context("killing a node")
-    };
-    let all = async { tokio::try_join!(try_join_all(writers), killing) };
-    let (silences, ()) =
-        tokio::time::timeout(EVEN + AFTER * 3, all).await.context("posts were not acknowledged in time")??;
-    let of_each: Vec<_> = silences.iter().map(|silence| milliseconds(*silence)).collect();
-    let longest = silences.into_iter().max().unwrap_or_default();
-    let report = Report::new("silence", THREE.name)
-        .number("longest silence after kill -9, ms", "silence_ms", milliseconds(longest))
-        .detail("silence_ms_of_each_conversation", of_each)
-        .config("conversations", CONVERSATIONS)
-        .config("rate", PACE);
-    results.add(plan, THREE, &report);
-    // Dropping the service kills the other nodes. It cannot be stopped gracefully, because one node
-    // is dead.
-    Ok(())
+async fn count_syncs(plan: &Plan, nodes: u16) -> Result<Option<String>> {
+    let service = Service::start(&beside("rove-server")?, &plan.dir, nodes, "").await?;
+    let accounts = Accounts::connect(service.first()).await?.sign_up(1).await?;
+    let dialer = Dialer::new(service.first())?;
+    let mut session = dialer.session(&accounts[0]).await?;
+    let group = session.create_group([1; 16], []).await?;
+    let link = Posts { conversation: session.open(group, WriterId([1; 16])).await?, queued: VecDeque::new() };
+    let syncs = syncs::count(link, Done::Acknowledged, &service.pids(), service.dir()).await?;
+    service.stop().await?;
+    Ok(syncs)
 }
 
 /// Posts of one account to one conversation.
 struct Posts {
     conversation: Conversation,
     queued: VecDeque<u64>,
-}
-
-impl Posts {
-    /// Creates a group and opens it. Dropping the session closes the connection.
-    async fn open(dialer: &Dialer, account: &Credentials, nonce: u8) -> Result<(Session, Self)> {
-        let mut session = dialer.session(account).await?;
-        let group = session.create_group([nonce; 16], []).await?;
-        let conversation = session.open(group, WriterId([nonce; 16])).await?;
-        Ok((session, Self { conversation, queued: VecDeque::new() }))
-    }
 }
 
 impl Link for Posts {

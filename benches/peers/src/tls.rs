@@ -7,12 +7,11 @@ use std::sync::Arc;
 use anyhow::{Context as _, Result};
 use rcgen::{CertificateParams, KeyPair, date_time_ymd};
 use rustls::client::Resumption;
-use rustls::pki_types::pem::PemObject as _;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
-use rustls::{ClientConfig, RootCertStore, ServerConfig};
+use rustls::pki_types::ServerName;
+use rustls::{ClientConfig, RootCertStore};
 use tokio::net::TcpStream;
+use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
-use tokio_rustls::{TlsAcceptor, TlsConnector};
 
 /// A TLS connection. It is boxed, because each future that contains it would otherwise grow by a
 /// thousand bytes.
@@ -55,15 +54,4 @@ impl Tls {
         let stream = self.connector.connect(ServerName::try_from("localhost")?, stream).await;
         Ok(Box::new(stream.context("the TLS handshake")?))
     }
-}
-
-/// Creates the server's end, for the server in this program.
-pub(crate) fn acceptor(certificate: &Path, key: &Path) -> Result<TlsAcceptor> {
-    let certificates = CertificateDer::pem_file_iter(certificate)?.collect::<Result<Vec<_>, _>>()?;
-    let key = PrivateKeyDer::from_pem_file(key)?;
-    let config = ServerConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
-        .with_safe_default_protocol_versions()?
-        .with_no_client_auth()
-        .with_single_cert(certificates, key)?;
-    Ok(TlsAcceptor::from(Arc::new(config)))
 }

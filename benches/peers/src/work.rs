@@ -5,11 +5,11 @@ use std::future::Future;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use anyhow::{Context as _, Result, anyhow, bail};
+use anyhow::{Context as _, Result, bail};
 use futures::future::try_join_all;
 use futures::stream::{FuturesUnordered, TryStreamExt as _};
 use rove_benches::process::resident;
-use rove_benches::{Histogram, Meter, Report, Schedule, Span, Usage, milliseconds};
+use rove_benches::{Histogram, Meter, Report, Schedule, Span, Usage};
 use tokio::time::timeout;
 
 use crate::link::{Event, Link, Pending};
@@ -86,10 +86,7 @@ pub(crate) async fn throughput<L: Link>(
     let all = async { tokio::try_join!(loads, metered(span, servers)) };
     let (times, usage) =
         timeout(plan.warm_up + plan.seconds + PATIENCE, all).await.context("messages were not answered in time")??;
-    let mut sum = Histogram::new();
-    for each in &times {
-        sum.add(each);
-    }
+    let sum: Histogram = times.iter().sum();
     if sum.is_empty() {
         bail!("no message was {}", done.words());
     }
@@ -130,154 +127,47 @@ async fn keep_full<L: Link>(mut link: L, window: usize, done: Done, span: Span) 
     }
 }
 
-/// What a system reports about a message. Some do not acknowledge, and some do not deliver.
-#[derive(Debug, Clone, Copy)]
-pub(crate) struct ReportedEvents {
-    pub(crate) acknowledgements: bool,
-    pub(crate) deliveries: bool,
-}
+/// Messages per second whose deliveries are timed.
+const DELIVERY_RATE: u32 = 1_000;
 
-/// Sends 1,000 messages a second at even times, even if earlier ones are unanswered. The figure is
-/// the time to delivery.
-pub(crate) async fn deliveries<L: Link>(
-    plan: &Plan,
-    what: &str,
-    link: L,
-    reported: ReportedEvents,
-    servers: &[u32],
-) -> Result<Report> {
-    let Measured { acknowledged, delivered, usage } = at_rate(plan, link, 1_000.0, reported, servers).await?;
-    let report = with_times(Report::new("deliveries", what), "deliver", &delivered);
-    let report = if reported.acknowledgements {
-        report.times("sent → acknowledged", "acknowledged", &acknowledged)
-    } else {
-        report
-    };
-    Ok(report
-        .detail("cpu_s_per_100k_at_1000", usage.cpu_per_100k(delivered.count()))
-        .others(usage.others)
-        .config("rate", 1_000))
-}
-
-/// Sends 200 messages a second, so that the servers are idle in between. The figure is the time to
-/// acknowledgement.
-pub(crate) async fn acknowledgements<L: Link>(plan: &Plan, what: &str, link: L, servers: &[u32]) -> Result<Report> {
-    let reported = ReportedEvents { acknowledgements: true, deliveries: false };
-    let Measured { acknowledged, usage, .. } = at_rate(plan, link, 200.0, reported, servers).await?;
-    Ok(with_times(Report::new("acknowledgements", what), "ack", &acknowledged).others(usage.others).config("rate", 200))
-}
-
-struct Measured {
-    acknowledged: Histogram,
-    delivered: Histogram,
-    usage: Usage,
-}
-
-async fn at_rate<L: Link>(
-    plan: &Plan,
-    link: L,
-    rate: f64,
-    reported: ReportedEvents,
-    servers: &[u32],
-) -> Result<Measured> {
+/// Sends messages at even times, even if earlier ones are unanswered. The figure is the time from
+/// when each was due to its delivery.
+pub(crate) async fn deliveries<L: Link>(plan: &Plan, what: &str, link: L, servers: &[u32]) -> Result<Report> {
     let start = Instant::now();
     let span = plan.span(start);
-    let load = answered(link, start, span, rate, reported);
-    let all = async { tokio::try_join!(load, metered(span, servers)) };
-    let ((acknowledged, delivered), usage) =
-        timeout(plan.warm_up + plan.seconds + PATIENCE, all).await.context("messages were not answered in time")??;
-    Ok(Measured { acknowledged, delivered, usage })
+    let all = async { tokio::try_join!(at_rate(link, start, span), metered(span, servers)) };
+    let (times, usage) =
+        timeout(plan.warm_up + plan.seconds + PATIENCE, all).await.context("messages were not delivered in time")??;
+    Ok(Report::new("deliveries", what)
+        .times("sent → deliver", "deliver", &times)
+        .detail("deliver_p50_ms", times.percentile_ms(50.0))
+        .detail("deliver_p99_ms", times.percentile_ms(99.0))
+        .detail("cpu_s_per_100k_at_1000", usage.cpu_per_100k(times.count()))
+        .others(usage.others)
+        .config("rate", DELIVERY_RATE))
 }
 
-/// Sends at even times until the end of the span. Returns the times from when each message was due
-/// to its acknowledgement, and to its delivery.
-async fn answered<L: Link>(
-    mut link: L,
-    start: Instant,
-    span: Span,
-    rate: f64,
-    reported: ReportedEvents,
-) -> Result<(Histogram, Histogram)> {
-    let total = span.count_from(start, rate);
-    let mut schedule = Schedule::new(start, rate, total)?;
-    let mut acknowledged = (Pending::default(), Histogram::new(), if reported.acknowledgements { total } else { 0 });
-    let mut delivered = (Pending::default(), Histogram::new(), if reported.deliveries { total } else { 0 });
-    let mut sending = true;
-    while sending || acknowledged.2 > 0 || delivered.2 > 0 {
-        let event = tokio::select! {
-            due = schedule.next(), if sending => {
-                match due {
-                    Some(due) => {
-                        link.send(due.number)?;
-                        acknowledged.0.push(due.at);
-                        delivered.0.push(due.at);
-                    }
-                    None => sending = false,
-                }
-                continue;
-            }
-            event = link.next() => event?,
-        };
-        let now = Instant::now();
-        let ((pending, times, left), number) = match event {
-            Event::Acknowledged(number) => (&mut acknowledged, number),
-            Event::Delivered(number) => (&mut delivered, number),
-            Event::Refused(number) => bail!("message {number} was refused"),
-        };
-        if let Some(due) = pending.take(number) {
-            *left = left.saturating_sub(1);
-            if span.contains(due) {
-                times.record(now - due);
-            }
-        }
-    }
-    Ok((acknowledged.1, delivered.1))
-}
-
-/// Messages per second while a leader is killed. The time between them is the shortest possible
-/// silence.
-const PACE: f64 = 200.0;
-const EVEN: Duration = Duration::from_secs(2);
-/// A gap was the longest if acknowledgements have continued for this long after it.
-const GOES_ON: Duration = Duration::from_secs(3);
-/// A system that takes longer to continue has failed.
-const FOR_EVER: Duration = Duration::from_secs(40);
-
-/// Kills a leader, and measures the longest time without an acknowledgement. The load goes to the
-/// other servers.
-pub(crate) async fn silence<L: Link>(what: &str, mut link: L, kill: impl FnOnce() -> Result<()>) -> Result<Report> {
-    let start = Instant::now();
-    let total = Span::new(start, EVEN, FOR_EVER).count_from(start, PACE);
-    let mut schedule = Schedule::new(start, PACE, total)?;
-    let (mut last, mut kill, mut killed) = (start, Some(kill), None);
-    let (mut longest, mut longest_until) = (Duration::ZERO, start);
-    loop {
+async fn at_rate<L: Link>(mut link: L, start: Instant, span: Span) -> Result<Histogram> {
+    let mut left = span.count_from(start, DELIVERY_RATE.into());
+    let mut schedule = Schedule::new(start, DELIVERY_RATE.into(), left)?;
+    let mut pending = Pending::default();
+    let mut times = Histogram::new();
+    while left > 0 {
         tokio::select! {
-            due = schedule.next() => {
-                let due = due.ok_or_else(|| anyhow!("nothing was acknowledged for {} s", FOR_EVER.as_secs()))?;
+            Some(due) = schedule.next() => {
                 link.send(due.number)?;
-                if due.at >= start + EVEN && let Some(kill) = kill.take() {
-                    kill()?;
-                    killed = Some(Instant::now());
-                }
+                pending.push(due.at);
             }
             event = link.next() => {
-                if let Event::Acknowledged(_) = event? {
-                    let now = Instant::now();
-                    if killed.is_some() && now - last > longest {
-                        (longest, longest_until) = (now - last, now);
-                    }
-                    last = now;
+                let Some(due) = Done::Delivered.number(event?)?.and_then(|number| pending.take(number)) else { continue };
+                left -= 1;
+                if span.contains(due) {
+                    times.record(due.elapsed());
                 }
             }
         }
-        let goes_on = last.saturating_duration_since(longest_until) > GOES_ON;
-        if goes_on && killed.is_some_and(|at| last.saturating_duration_since(at) > GOES_ON) {
-            return Ok(Report::new("silence", what)
-                .number("longest silence after kill -9, ms", "silence_ms", milliseconds(longest))
-                .config("rate", PACE));
-        }
     }
+    Ok(times)
 }
 
 /// Idle connections whose memory is measured together: enough for little noise, and few enough to
@@ -375,13 +265,6 @@ pub(crate) fn with_usage(report: Report, usage: &Usage, count: u64, servers: usi
         .number("server CPU, s/100k", "cpu_s_per_100k", usage.cpu_per_100k(count))
         .number("memory of a server, MB", "resident_mb", usage.resident as f64 / 1e6 / servers as f64)
         .others(usage.others)
-}
-
-fn with_times(report: Report, key: &str, times: &Histogram) -> Report {
-    report
-        .times(format!("sent → {key}"), key, times)
-        .detail(&format!("{key}_p50_ms"), times.percentile_ms(50.0))
-        .detail(&format!("{key}_p99_ms"), times.percentile_ms(99.0))
 }
 
 /// Creates the directory for a server's data in one round.
