@@ -2,7 +2,7 @@
 # scripts/bootstrap.sh. CARGO_TARGET_DIR and all other variables of cargo work as usual.
 
 .DEFAULT_GOAL := help
-BENCHES := $(addprefix bench-,quick real instructions import start micro load peers roaming)
+BENCHES := $(addprefix bench-,quick real instructions import start load peers roaming)
 .PHONY: help run rides cluster build package sdk web docs test test-all conformance verify fix reference tools sim sim-encrypted sim-dishonest faults abuse fuzz bench
 .PHONY: bootstrap bootstrap-quick release sdk-encryption test-rest test-package test-install test-webkit test-arm64 trial-links $(BENCHES)
 MAKEFLAGS += --no-print-directory
@@ -94,7 +94,7 @@ fuzz: ## Fuzz each target for FUZZ_SECONDS=60 (needs nightly Rust and cargo-fuzz
 	@scripts/suites/fuzz.sh
 
 bench: ## Measure a release build; WHAT=help lists the measurements
-	@for what in $(or $(WHAT),micro load); do scripts/bench.sh $$what $(ARGS) || exit; done
+	@for what in $(or $(WHAT),help); do scripts/bench.sh $$what $(ARGS) || exit; done
 
 # Not listed: steps of other targets and of CI. docs/internals describes them.
 

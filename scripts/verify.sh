@@ -132,7 +132,7 @@ verify_sources() {
 
 verify_lints() {
     scripts/bootstrap.sh --quick
-    local all=(--workspace --features rove-benches/micro --locked --keep-going --quiet)
+    local all=(--workspace --locked --keep-going --quiet)
     check "lints" cargo clippy "${all[@]}" --all-targets -- -Dwarnings
     # With the two variables that `cargo clippy` sets, rustdoc uses the crates that it has checked.
     check "documentation" env RUSTC_WORKSPACE_WRAPPER="$(rustc --print sysroot)/bin/clippy-driver" \

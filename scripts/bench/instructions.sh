@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
-# Counts the instructions per message in the codec, apply, the fan-out and the client core with
-# valgrind, and compares them with benches/instructions.json. The exit code is 1 if a count is more
-# than 5 % higher. BENCH_KEEP=1 writes the file instead.
+# Counts the costs of a message in the codec, apply, the fan-out and the client core with valgrind,
+# and compares them with benches/instructions.json. The exit code is 1 if a count is more than 5 %
+# higher. BENCH_KEEP=1 writes the file instead. Arguments select pieces of work.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 . scripts/lib.sh
@@ -14,5 +14,5 @@ fi
 cargo build --release --locked --package rove-benches --no-default-features --features work --bin rove-instructions
 keep=()
 if [ -n "${BENCH_KEEP:-}" ]; then keep=(--keep); fi
-step "instructions per message" "$(target_dir)/release/rove-instructions" \
-    --kept benches/instructions.json ${keep[@]+"${keep[@]}"}
+step "costs per message" "$(target_dir)/release/rove-instructions" \
+    --kept benches/instructions.json ${keep[@]+"${keep[@]}"} "$@"

@@ -1,15 +1,14 @@
 //! Single pieces of the work that the server and the client library do for a message.
 //!
-//! Their cost is measured in time by criterion (`micro/`), and in instructions by
-//! `rove-instructions`. A piece panics if its result is not the expected one, because the cost of a
-//! rejected post says nothing about that of an accepted one.
+//! `rove-instructions` counts their costs. A piece panics if its result is not the expected one,
+//! because the cost of a rejected post says nothing about that of an accepted one.
 
 mod client;
 mod fan_out;
 mod frames;
 mod partition;
 
-pub use client::App;
+pub use client::{App, Person, ShellWork, Turn};
 pub use fan_out::FanOut;
 pub use frames::decode_all;
-pub use partition::{MANY, Partition};
+pub use partition::{Keys, LARGE_GROUP, Partition};

@@ -5,7 +5,7 @@ use std::ops::RangeInclusive;
 use rove_core::apply_version::ApplyVersions;
 use rove_core::command::{Actor, Batch, ConversationCommand, ConversationOutcome, Effect, Envelope, Gate, Origin};
 use rove_core::conversation::PartitionMachine;
-use rove_core::store::{StateStore, WriteBatch};
+use rove_core::store::{CountingStore, MemoryStore, StateStore as _};
 use rove_protocol::ids::{AccountId, ConversationId, DeviceId, NodeId, PartitionId, WriterId};
 use rove_protocol::limits;
 use rove_protocol::message::Body as _;
@@ -17,10 +17,19 @@ const OWNER: Actor = Actor { account: AccountId(1), device: DeviceId(1) };
 const WRITER: WriterId = WriterId([5; 16]);
 /// Members of a large group: as many as one request may add. Their number does not change the cost
 /// of applying a post, as nothing is written per member (D13).
-pub const MANY: u64 = limits::MEMBERS_PER_REQUEST as u64;
+pub const LARGE_GROUP: u64 = limits::MEMBERS_PER_REQUEST as u64;
 
-pub struct Partition<S> {
-    store: S,
+/// The keys of the state that apply has used.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Keys {
+    /// Look-ups, scans, and the rows of scans.
+    pub read: u64,
+    pub written: u64,
+}
+
+pub struct Partition {
+    store: MemoryStore,
+    keys: Keys,
     machine: PartitionMachine,
     group: ConversationId,
     index: u64,
@@ -29,23 +38,24 @@ pub struct Partition<S> {
 }
 
 #[expect(clippy::expect_used, reason = "a benchmark whose work fails must end")]
-impl<S: StateStore> Partition<S> {
+impl Partition {
     /// Creates a partition in an empty store, with a group of this number of members.
     ///
     /// # Panics
     /// If the store fails.
-    pub fn with_a_group_of(members: u64, store: S) -> Self {
+    pub fn with_a_group_of(members: u64) -> Self {
+        let store = MemoryStore::new();
         let machine = PartitionMachine::load(&store, PartitionId(1)).expect("an empty partition");
         let nonce = [3; 16];
         let group = ConversationId::group(OWNER.account, nonce);
-        let mut partition = Self { store, machine, group, index: 0, posts: 0, effects: Vec::new() };
+        let mut partition =
+            Self { store, keys: Keys::default(), machine, group, index: 0, posts: 0, effects: Vec::new() };
         let members = (2..=members).map(|account| (AccountId(account), Role::Member)).collect();
         let create = ConversationCommand::CreateGroup { actor: OWNER, nonce, title: "bench".to_owned(), members };
         // Every cluster raises the apply version in its first seconds.
         let raise = Gate::ApplyVersion(ApplyVersions::THIS.highest);
         let created = partition.entry(&[ConversationCommand::Gate { number: 1, gate: raise }, create]);
-        let batch = partition.apply(&created);
-        partition.write(&batch);
+        partition.apply(&created);
         partition
     }
 
@@ -81,23 +91,24 @@ impl<S: StateStore> Partition<S> {
         Batch { time_ms: sample::TIME_MS + self.index, commands }.encode()
     }
 
-    /// Applies the next entry. Returns the rows to write.
+    /// Applies the next entry, and writes its rows.
     ///
     /// # Panics
     /// If the store fails.
-    pub fn apply(&mut self, entry: &[u8]) -> WriteBatch {
+    pub fn apply(&mut self, entry: &[u8]) {
         self.index += 1;
         self.effects.clear();
-        self.machine.apply(&self.store, self.index, entry, &mut self.effects).expect("a valid entry");
-        self.machine.take_batch()
+        let store = CountingStore::new(&self.store);
+        self.machine.apply(&store, self.index, entry, &mut self.effects).expect("a valid entry");
+        let batch = self.machine.take_batch();
+        self.keys.read += store.rows();
+        self.keys.written += batch.ops.len() as u64;
+        self.store.write(&batch).expect("a successful write");
     }
 
-    /// Writes the rows of an entry.
-    ///
-    /// # Panics
-    /// If the store fails.
-    pub fn write(&self, batch: &WriteBatch) {
-        self.store.write(batch).expect("a successful write");
+    /// Returns the keys of all entries so far.
+    pub fn keys(&self) -> Keys {
+        self.keys
     }
 
     /// Returns how many posts the last entry appended, and how many it acknowledged. Repeated posts
@@ -105,7 +116,7 @@ impl<S: StateStore> Partition<S> {
     ///
     /// # Panics
     /// If a post was rejected.
-    pub fn outcome(&self) -> (usize, usize) {
+    pub fn outcome(&self) -> (u64, u64) {
         let events = self.effects.iter().filter(|effect| matches!(effect, Effect::Event { .. })).count();
         let answers = self.effects.iter().filter(|effect| match effect {
             Effect::Answer { outcome: ConversationOutcome::Posted(_), .. } => true,
@@ -114,25 +125,6 @@ impl<S: StateStore> Partition<S> {
             }
             _ => false,
         });
-        (events, answers.count())
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use rove_core::store::MemoryStore;
-
-    use super::*;
-
-    #[test]
-    fn repeated_posts_are_acknowledged_but_not_appended() {
-        let mut partition = Partition::with_a_group_of(MANY, MemoryStore::new());
-        let posts = partition.next_posts(5);
-        let batch = partition.apply(&posts);
-        partition.write(&batch);
-        assert_eq!(partition.outcome(), (5, 5));
-        let again = partition.last_posts(3);
-        partition.apply(&again);
-        assert_eq!(partition.outcome(), (0, 3));
+        (events as u64, answers.count() as u64)
     }
 }

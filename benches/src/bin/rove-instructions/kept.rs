@@ -1,9 +1,8 @@
-//! Counts of instructions in a file, and how new counts compare with them.
+//! The counts in a file, and how new counts compare with them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-use rove_benches::digits;
 use serde_json::{Value, json};
 
 /// 5 %. An unrelated change can move a count by a few percent, for example if another function is
@@ -11,17 +10,17 @@ use serde_json::{Value, json};
 /// every second change would have to update the file.
 const TOLERANCE: f64 = 1.05;
 
-const ABOUT: &str = "Instructions per message, counted by callgrind in a release build. \
+const ABOUT: &str = "The costs of a message, counted with valgrind in a release build. \
                      `make bench WHAT=instructions` fails if a count is more than 5 % above this file, \
                      unless the compiler is another one. With BENCH_KEEP=1 it writes the file. \
                      benches/src/bin/rove-instructions/ explains what is counted, and the 5 %.";
 
-/// Instructions per message of each piece of work.
+/// The counts per message of each piece of work.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct Counts {
     /// The compiler's version, and the architecture of the processor.
     pub(crate) compiler: String,
-    pieces: BTreeMap<String, f64>,
+    pieces: BTreeMap<String, BTreeMap<String, f64>>,
 }
 
 /// How a count compares with the one in the file.
@@ -37,7 +36,8 @@ pub(crate) enum Verdict {
 
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct Line {
-    name: String,
+    pub(crate) piece: String,
+    count: String,
     pub(crate) verdict: Verdict,
     before: Option<f64>,
     now: Option<f64>,
@@ -50,33 +50,35 @@ impl Counts {
         Self { compiler, pieces: BTreeMap::new() }
     }
 
-    pub(crate) fn set(&mut self, name: &str, instructions: f64) {
-        // Fractions are noise.
-        self.pieces.insert(name.to_owned(), instructions.round());
+    pub(crate) fn set(&mut self, piece: &str, count: &str, value: f64) {
+        // Further digits are noise.
+        let value = if value < 100.0 { (value * 100.0).round() / 100.0 } else { value.round() };
+        self.pieces.entry(piece.to_owned()).or_default().insert(count.to_owned(), value);
     }
 
     pub(crate) fn parse(text: &str) -> Option<Self> {
-        let json: Value = serde_json::from_str(text).ok()?;
-        let pieces = json["instructions"].as_object()?.iter();
-        Some(Self {
-            compiler: json["compiler"].as_str()?.to_owned(),
-            pieces: pieces.map(|(name, count)| Some((name.clone(), count.as_f64()?))).collect::<Option<_>>()?,
-        })
+        let mut json: Value = serde_json::from_str(text).ok()?;
+        let pieces = serde_json::from_value(json.get_mut("pieces")?.take()).ok()?;
+        Some(Self { compiler: json["compiler"].as_str()?.to_owned(), pieces })
     }
 
     pub(crate) fn to_text(&self) -> String {
-        let json = json!({ "about": ABOUT, "compiler": self.compiler, "instructions": self.pieces });
+        let json = json!({ "about": ABOUT, "compiler": self.compiler, "pieces": self.pieces });
         format!("{json:#}\n")
+    }
+
+    fn get(&self, piece: &str, count: &str) -> Option<f64> {
+        self.pieces.get(piece)?.get(count).copied()
     }
 
     /// Compares newer counts with these, by name.
     pub(crate) fn compare(&self, others: &Self) -> Vec<Line> {
-        let mut names: Vec<&String> = self.pieces.keys().chain(others.pieces.keys()).collect();
-        names.sort();
-        names.dedup();
-        let line = |name: &String| {
-            let (before, now) = (self.pieces.get(name).copied(), others.pieces.get(name).copied());
-            Line { name: name.clone(), verdict: verdict(before, now), before, now }
+        let both = self.pieces.iter().chain(&others.pieces);
+        let names: BTreeSet<_> = both.flat_map(|(piece, all)| all.keys().map(move |count| (piece, count))).collect();
+        let line = |(piece, count): (&String, &String)| {
+            let before = self.get(piece, count);
+            let now = others.get(piece, count);
+            Line { piece: piece.clone(), count: count.clone(), verdict: verdict(before, now), before, now }
         };
         names.into_iter().map(line).collect()
     }
@@ -99,14 +101,9 @@ impl fmt::Display for Line {
             Verdict::Less => "less: update the file",
             Verdict::Unknown => "missing on one side",
         };
-        let count = |count: Option<f64>| count.map_or_else(|| "-".to_owned(), digits);
-        let name = &self.name;
-        write!(
-            f,
-            "{name:16} {:>7} instructions per message, in the file {:>7}: {words}",
-            count(self.now),
-            count(self.before)
-        )
+        let Self { piece, count, before, now, .. } = self;
+        let [now, before] = [now, before].map(|value| value.map_or_else(|| "-".to_owned(), |value| value.to_string()));
+        write!(f, "{piece:17} {count:12} {now:>7} per message, in the file {before:>7}: {words}")
     }
 }
 
@@ -116,7 +113,7 @@ mod tests {
 
     fn counts(apply: f64) -> Counts {
         let mut counts = Counts::for_this_compiler();
-        counts.set("apply", apply);
+        counts.set("apply", "instructions", apply);
         counts
     }
 
@@ -130,13 +127,15 @@ mod tests {
         assert_eq!(judged(1_000.0, 1_049.0), Verdict::Same);
         assert_eq!(judged(1_000.0, 1_051.0), Verdict::More);
         assert_eq!(judged(1_000.0, 940.0), Verdict::Less);
+        assert_eq!(judged(0.0, 0.004), Verdict::Same);
+        assert_eq!(judged(0.0, 0.02), Verdict::More);
         assert!(counts(1_000.0).compare(&counts(2_000.0))[0].to_string().ends_with("in the file    1000: MORE"));
     }
 
     #[test]
     fn a_count_on_one_side_only_is_no_failure() {
         let mut now = counts(1_000.0);
-        now.set("new", 5.0);
+        now.set("apply", "keys_read", 5.0);
         let lines = counts(1_000.0).compare(&now);
         assert_eq!(lines.iter().map(|line| line.verdict).collect::<Vec<_>>(), [Verdict::Same, Verdict::Unknown]);
         assert!(lines[1].to_string().contains("missing on one side"));
@@ -146,7 +145,7 @@ mod tests {
     fn counts_round_trip_and_other_files_are_rejected() {
         let written = counts(123.4);
         assert_eq!(Counts::parse(&written.to_text()), Some(written));
-        for text in ["", "{}", r#"{"compiler": "rustc", "instructions": {"apply": "many"}}"#] {
+        for text in ["", "{}", r#"{"compiler": "rustc", "pieces": {"apply": {"instructions": "many"}}}"#] {
             assert_eq!(Counts::parse(text), None, "{text}");
         }
     }
@@ -154,8 +153,8 @@ mod tests {
     #[test]
     fn the_file_of_the_repository_has_every_piece() {
         let kept = Counts::parse(include_str!("../../../instructions.json")).unwrap();
-        for (name, _) in crate::pieces::names() {
-            assert!(kept.pieces.contains_key(name), "{name}");
+        for (piece, _) in crate::pieces::PIECES {
+            assert!(crate::valgrind::TOOLS.iter().all(|tool| kept.get(piece, tool.count).is_some()), "{piece}");
         }
     }
 }

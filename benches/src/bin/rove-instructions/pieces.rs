@@ -1,104 +1,141 @@
-//! The pieces of work whose instructions are counted. The micro benchmarks (`micro/`) measure those
-//! of the server too. Batches are those of a busy server.
+//! The pieces of work whose costs are counted. Batches are those of a busy server.
 
 use std::hint::black_box;
 
 use rove_benches::sample;
-use rove_benches::work::{App, FanOut, Partition, decode_all};
-use rove_core::store::MemoryStore;
-use rove_protocol::message::{ConversationDown, ConversationUp, Message as _};
+use rove_benches::work::{App, FanOut, Keys, LARGE_GROUP, Partition, Person, Turn, decode_all};
+use rove_protocol::message::{ConversationDown, ConversationUp, Message};
 
 /// Posts of an entry, and events of a packet.
 const BATCH: u64 = 64;
 const MEMBERS: u64 = 100;
+/// Messages of the two runs, in whole batches. The smaller number is enough to warm up: the
+/// allocator has its pages, and buffers have their size.
+pub(crate) const FEW: u64 = 4 * BATCH;
+pub(crate) const MANY: u64 = 12 * BATCH;
 
-/// A name, the number of messages in one repetition, and a function that repeats the work.
-type Piece = (&'static str, u64, fn(u64));
+/// The totals that a piece counts itself, by name.
+pub(crate) type Totals = Vec<(&'static str, u64)>;
 
-const PIECES: [Piece; 9] = [
-    ("post_encode", 1, post_encode),
-    ("post_decode", 1, post_decode),
-    ("event_decode", BATCH, event_decode),
-    ("apply", BATCH, apply),
-    ("dedup", BATCH, dedup),
-    ("fan_out_to_100", 1, fan_out),
-    ("client_post", 1, client_post),
-    ("client_receive", 1, |times| client_receive(times, 1)),
-    ("client_catch_up", BATCH, |times| client_receive(times, BATCH)),
+/// A name, and a function that does the work for a number of messages.
+pub(crate) type Piece = (&'static str, fn(u64) -> Totals);
+
+pub(crate) const PIECES: [Piece; 13] = [
+    ("post_encode", |messages| encode(&sample::post(1), messages)),
+    ("post_decode", post_decode),
+    ("event_encode", |messages| encode(&sample::event(1), messages)),
+    ("event_decode", event_decode),
+    ("apply", |messages| apply(2, BATCH, messages)),
+    ("apply_alone", |messages| apply(2, 1, messages)),
+    ("apply_large_group", |messages| apply(LARGE_GROUP, BATCH, messages)),
+    ("dedup", dedup),
+    ("fan_out_to_100", fan_out),
+    ("client_post", client_post),
+    ("client_receive", |messages| client_receive(1, messages)),
+    ("client_catch_up", |messages| client_receive(BATCH, messages)),
+    ("pair_turn", pair_turn),
 ];
 
-/// Returns the name of each piece, and the number of messages in one repetition.
-pub(crate) fn names() -> impl Iterator<Item = (&'static str, u64)> {
-    PIECES.into_iter().map(|(name, messages, _)| (name, messages))
+/// Returns the inputs for this many messages, one for each `batch` of them, numbered from 1. Both
+/// runs make the same inputs, so that their cost is not counted.
+fn inputs<T>(batch: u64, messages: u64, make: impl FnMut(u64) -> T) -> Vec<T> {
+    let mut all: Vec<T> = (1..=messages.max(MANY) / batch).map(make).collect();
+    all.truncate(usize::try_from(messages / batch).unwrap_or(usize::MAX));
+    all
 }
 
-/// Runs a piece. Returns `false` if there is none of this name.
-pub(crate) fn run(name: &str, times: u64) -> bool {
-    let piece = PIECES.into_iter().find(|(known, ..)| *known == name);
-    piece.map(|(_, _, work)| work(times)).is_some()
-}
-
-fn post_encode(times: u64) {
-    let (post, mut out) = (sample::post(1), Vec::with_capacity(1_024));
-    for _ in 0..times {
+fn encode(message: &impl Message, messages: u64) -> Totals {
+    let mut out = Vec::with_capacity(1_024);
+    for _ in 0..messages {
         out.clear();
-        black_box(&post).put_frame(&mut out);
+        black_box(message).put_frame(&mut out);
         black_box(&out);
     }
+    Totals::new()
 }
 
-fn post_decode(times: u64) {
+fn post_decode(messages: u64) -> Totals {
     let frame = sample::post(1).to_frame();
-    for _ in 0..times {
+    for _ in 0..messages {
         decode_all(black_box(&frame), ConversationUp::decode, |message| drop(black_box(message)));
     }
+    Totals::new()
 }
 
-fn event_decode(times: u64) {
-    let mut bytes = Vec::new();
-    (1..=BATCH).for_each(|seq| sample::event(seq).put_frame(&mut bytes));
-    for _ in 0..times {
+fn event_decode(messages: u64) -> Totals {
+    let bytes = Person::Bob.events(0, BATCH);
+    for _ in 0..messages / BATCH {
         decode_all(black_box(&bytes), ConversationDown::decode, |message| drop(black_box(message)));
     }
+    Totals::new()
 }
 
-fn apply(times: u64) {
-    let mut partition = Partition::with_a_group_of(2, MemoryStore::new());
-    // The number of entries does not depend on `times`, so that the cost of making them is not
-    // counted.
-    let entries: Vec<_> = (0..crate::MANY).map(|_| partition.next_posts(BATCH)).collect();
-    for entry in entries.iter().take(usize::try_from(times).unwrap_or(usize::MAX)) {
-        let batch = partition.apply(entry);
-        partition.write(&batch);
+fn apply(members: u64, batch: u64, messages: u64) -> Totals {
+    let mut partition = Partition::with_a_group_of(members);
+    for entry in inputs(batch, messages, |_| partition.next_posts(batch)) {
+        partition.apply(&entry);
     }
+    assert_eq!(partition.outcome(), (batch, batch), "every post was appended");
+    keys(&partition)
 }
 
-fn dedup(times: u64) {
-    let mut partition = Partition::with_a_group_of(2, MemoryStore::new());
+/// Repeats posts, as a writer does that has not received their acknowledgements.
+fn dedup(messages: u64) -> Totals {
+    let mut partition = Partition::with_a_group_of(2);
     let entry = partition.next_posts(BATCH);
-    let batch = partition.apply(&entry);
-    partition.write(&batch);
+    partition.apply(&entry);
     let again = partition.last_posts(BATCH);
-    for _ in 0..times {
-        let batch = partition.apply(&again);
-        partition.write(&batch);
+    for _ in 0..messages / BATCH {
+        partition.apply(&again);
     }
+    assert_eq!(partition.outcome(), (0, BATCH), "every post was only acknowledged");
+    keys(&partition)
 }
 
-fn fan_out(times: u64) {
+fn keys(partition: &Partition) -> Totals {
+    let Keys { read, written } = partition.keys();
+    vec![("keys_read", read), ("keys_written", written)]
+}
+
+fn fan_out(messages: u64) -> Totals {
     let mut conversation = FanOut::to(MEMBERS);
-    (0..times).for_each(|_| conversation.publish());
+    (0..messages).for_each(|_| conversation.publish());
+    Totals::new()
 }
 
-fn client_post(times: u64) {
-    let mut app = App::in_a_conversation();
-    (0..times).for_each(|_| app.post());
+fn client_post(messages: u64) -> Totals {
+    let mut app = App::of(Person::Alice).with_timeline();
+    for answer in inputs(1, messages, |seq| Person::Alice.answer(seq, seq)) {
+        app.post(answer);
+    }
+    Totals::new()
 }
 
-fn client_receive(times: u64, messages: u64) {
-    let mut app = App::in_a_conversation();
-    let packets: Vec<_> = (0..crate::MANY).map(|number| App::packet(number * messages, messages)).collect();
-    for packet in packets.into_iter().take(usize::try_from(times).unwrap_or(usize::MAX)) {
-        app.receive(packet, messages);
+fn client_receive(batch: u64, messages: u64) -> Totals {
+    let mut app = App::of(Person::Alice).with_timeline();
+    for events in inputs(batch, messages, |number| Person::Bob.events((number - 1) * batch, batch)) {
+        app.receive(events, batch);
+    }
+    Totals::new()
+}
+
+/// Counts the work of both clients.
+fn pair_turn(messages: u64) -> Totals {
+    let mut apps = [Person::Alice, Person::Bob].map(App::of);
+    for turn in inputs(1, messages, Turn::of) {
+        turn.take(&mut apps);
+    }
+    Totals::new()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_piece_gets_its_expected_result() {
+        for (_, work) in PIECES {
+            work(BATCH);
+        }
     }
 }
