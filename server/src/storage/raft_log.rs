@@ -8,6 +8,8 @@
 //! sync would succeed without them. The engine panics in this case. The panic becomes an error, and
 //! the node ends.
 
+mod files;
+
 use std::ops::RangeInclusive;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
@@ -21,6 +23,7 @@ use raft_engine::{Command, Config, Engine, LogBatch, MessageExt, ReadableSize, R
 use rove_core::raft::{ConfState, HardState, Kept, LogEntry, Persist, Recovered, Truncated, Truncation};
 use rove_protocol::ids::{NodeId, PartitionId};
 
+use self::files::LogFiles;
 use crate::panics::panic_text;
 
 /// The size of a log file. Files are purged as a whole, so small ones free disk space earlier.
@@ -184,7 +187,7 @@ impl LogWrite {
 
 /// The logs of all partitions. One thread writes; any thread may purge.
 pub struct RaftLog {
-    engine: Arc<Engine>,
+    engine: Arc<Engine<LogFiles>>,
     /// Held during a write, and during a purge. Parts of a scrub must not overlap with them.
     writing: Mutex<()>,
     purging: Mutex<()>,
@@ -213,7 +216,8 @@ impl RaftLog {
             enable_log_recycle: false,
             ..Config::default()
         };
-        let engine = Engine::open(config).map_err(|error| open_error(error.to_string()))?;
+        let engine = Engine::open_with_file_system(config, Arc::new(LogFiles));
+        let engine = engine.map_err(|error| open_error(error.to_string()))?;
         Ok(Self {
             engine: Arc::new(engine),
             writing: Mutex::default(),
@@ -386,7 +390,7 @@ impl RaftLog {
 
     /// Runs a change that can fail. After a failed sync the engine panics. Its drop would sync and
     /// panic again, so after any failure it is never dropped.
-    fn change<T>(&self, work: impl FnOnce(&Engine) -> raft_engine::Result<T>) -> Result<T, RaftLogError> {
+    fn change<T>(&self, work: impl FnOnce(&Engine<LogFiles>) -> raft_engine::Result<T>) -> Result<T, RaftLogError> {
         // A panic may leave the engine inconsistent, but the caller stops using it.
         let done = catch_unwind(AssertUnwindSafe(|| work(&self.engine)));
         let message = match done {
