@@ -39,6 +39,7 @@ use database::{Database, error};
 use generation::{Generations, Table};
 use heads::Heads;
 use history::Elsewhere;
+use options::CONVERSATION_PREFIX;
 use tracking::Tracking;
 
 use crate::storage::damaged::Damage;
@@ -47,6 +48,10 @@ pub use history::Remote;
 pub use options::StateOptions;
 pub use snapshot::{Capture, Staging};
 pub use tracking::BackupSnapshot;
+
+/// Bytes that a row takes in a batch of RocksDB besides its key and its value, at most. The batch's
+/// own header is smaller.
+const ROW_OVERHEAD: usize = 16;
 
 /// The conversation state of all partitions of this node.
 ///
@@ -77,7 +82,7 @@ impl StateDb {
     /// # Errors
     /// The directory is in use, cannot be read, is corrupt, or has an unknown layout.
     pub fn open(path: &Path, options: &StateOptions) -> Result<Self, StoreError> {
-        let db = DB::open(&options.database(), path).map_err(error)?;
+        let db = DB::open(&options.database().map_err(error)?, path).map_err(error)?;
         db.set_options(&options::AFTER_OPENING).map_err(error)?;
         let generations = Generations::open(&db, &unlogged())?;
         Ok(Self::new(db, generations, options.cache_scale))
@@ -201,7 +206,8 @@ impl StateRead for StateDb {
         }
         let read = |visit: &mut dyn FnMut(&[u8], &[u8]) -> bool| {
             // An iterator has its own snapshot.
-            let local = |table: &Table| rows(&self.db, ReadOptions::default(), table.range(from, to)?);
+            let local =
+                |table: &Table| scanned_rows(&self.db, ReadOptions::default(), table.range(from, to)?, descending);
             match self.generations.with(|table| (!table.lacks_some(from, to)).then(|| local(table))) {
                 Some(rows) => scan(&self.db, rows?, descending, visit),
                 None => self.thin().scan(from, to, descending, visit),
@@ -217,7 +223,8 @@ impl StateRead for StateDb {
 
 impl StateStore for StateDb {
     fn write(&self, batch: &WriteBatch) -> Result<(), StoreError> {
-        self.write_after(rocksdb::WriteBatch::default(), batch)
+        let bytes = batch.bytes() + (1 + batch.ops.len()) * ROW_OVERHEAD;
+        self.write_after(rocksdb::WriteBatch::with_capacity_bytes(bytes), batch)
     }
 }
 
@@ -284,7 +291,8 @@ impl StateRead for StateSnapshot<'_> {
         if self.table.lacks_some(from, to) {
             return self.thin(|thin| thin.scan(from, to, descending, visit));
         }
-        scan(self.db, rows(self.db, self.options(self.caches_scans), self.table.range(from, to)?)?, descending, visit)
+        let rows = scanned_rows(self.db, self.options(self.caches_scans), self.table.range(from, to)?, descending)?;
+        scan(self.db, rows, descending, visit)
     }
 
     fn is_thin(&self, partition: PartitionId) -> bool {
@@ -312,6 +320,18 @@ fn rows(db: &DB, mut options: ReadOptions, (from, to): (Vec<u8>, Vec<u8>)) -> Re
     options.set_iterate_lower_bound(from);
     options.set_iterate_upper_bound(to);
     Ok(db.raw_iterator_opt(options))
+}
+
+/// Like [`rows`], for one pass. An ascending pass within one conversation uses the filters.
+fn scanned_rows(
+    db: &DB,
+    mut options: ReadOptions,
+    (from, to): (Vec<u8>, Vec<u8>),
+    descending: bool,
+) -> Result<DBRawIterator<'_>, StoreError> {
+    let shares_prefix = from.get(..CONVERSATION_PREFIX).is_some_and(|prefix| to.starts_with(prefix));
+    options.set_prefix_same_as_start(shares_prefix && !descending);
+    rows(db, options, (from, to))
 }
 
 fn scan(

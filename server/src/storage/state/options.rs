@@ -1,7 +1,10 @@
 //! The settings of RocksDB.
 
-use rocksdb::{BlockBasedIndexType, BlockBasedOptions, Cache, DBCompressionType, LruCacheOptions, Options};
+use rocksdb::{
+    BlockBasedIndexType, BlockBasedOptions, Cache, DBCompressionType, LruCacheOptions, Options, SliceTransform,
+};
 
+use super::generation::PREFIX;
 use crate::storage::memory::SMALLEST_CACHE;
 
 /// The usual memory of a partition's full caches of decoded rows, for each step of their scale.
@@ -12,6 +15,10 @@ const LARGEST_SCALE: usize = 16;
 /// The smallest shard of the block cache. A block that is larger than a shard is never kept, and
 /// the files of earlier releases have filters of several MB in one block.
 const SHARD: usize = 16 << 20;
+
+/// The length of a key on disk up to the end of a conversation's id, which follows the table. The
+/// filters also have these beginnings, so a scan within one conversation skips files without it.
+pub(super) const CONVERSATION_PREFIX: usize = PREFIX + 1 + 16;
 
 /// Settings that the library has no function for. The blocks of a file leave the cache when the
 /// file is deleted. Otherwise each compaction would add to a large cache until it is full.
@@ -72,8 +79,10 @@ impl StateOptions {
         table
     }
 
-    pub(super) fn database(&self) -> Options {
-        let mut options = Options::default();
+    pub(super) fn database(&self) -> Result<Options, rocksdb::Error> {
+        // Without this, every iterator could skip rows beyond the prefix of its first key.
+        let mut options = Options::default().get_options_from_string("prefix_seek_opt_in_only=true")?;
+        options.set_prefix_extractor(SliceTransform::create_fixed_prefix(CONVERSATION_PREFIX));
         options.create_if_missing(true);
         options.set_block_based_table_factory(&self.table());
         options.set_compression_type(DBCompressionType::Lz4);
@@ -84,6 +93,8 @@ impl StateOptions {
         options.set_memtable_whole_key_filtering(true);
         options.set_level_compaction_dynamic_level_bytes(true);
         options.set_max_background_jobs(self.background_jobs.try_into().unwrap_or(i32::MAX));
+        // New files overlap all older ones, so their compaction is one job unless it is divided.
+        options.set_max_subcompactions((self.background_jobs / 2).try_into().unwrap_or(u32::MAX));
         // Syncs files while they are written, so that one large sync does not delay those of the
         // Raft log.
         options.set_bytes_per_sync(1 << 20);
@@ -95,6 +106,6 @@ impl StateOptions {
         options.set_max_open_files(1_024);
         options.set_keep_log_file_num(4);
         options.set_max_log_file_size(4 << 20);
-        options
+        Ok(options)
     }
 }

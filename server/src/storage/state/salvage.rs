@@ -23,7 +23,7 @@ impl StateDb {
     /// # Errors
     /// The damage affects files or rows that all partitions need.
     pub fn open_read_only(path: &Path) -> Result<Self, StoreError> {
-        let mut options = StateOptions::default().database();
+        let mut options = StateOptions::default().database().map_err(error)?;
         options.create_if_missing(false);
         let db = DB::open_for_read_only(&options, path, false).map_err(error)?;
         let generations = Generations::read(&db)?;

@@ -356,7 +356,7 @@ fn a_malformed_chunk_is_refused_and_not_written() {
 #[test]
 fn a_directory_without_generations_is_refused() {
     let directory = tempfile::tempdir().unwrap();
-    let db = DB::open(&StateOptions::default().database(), directory.path()).unwrap();
+    let db = DB::open(&StateOptions::default().database().unwrap(), directory.path()).unwrap();
     db.put([0, 3, 1], b"row").unwrap();
     drop(db);
     let refused = StateDb::open(directory.path(), &StateOptions::default());

@@ -37,9 +37,12 @@ fn bytes_to_miss(db: &StateDb, numbers: impl Iterator<Item = u32>) -> u64 {
     counts.metric(PerfMetric::BlockReadByte)
 }
 
-/// Opens a state as the release 5a9476a does: with one filter and one index for each file.
+/// Opens a state as the release 5a9476a does: with one filter and one index for each file, and
+/// no prefixes in the filter.
 fn open_as_released(path: &Path, cache: usize) -> StateDb {
-    let (mut options, mut table) = (StateOptions::default().database(), BlockBasedOptions::default());
+    let mut options = rocksdb::Options::default();
+    let mut table = BlockBasedOptions::default();
+    options.create_if_missing(true);
     table.set_block_cache(&Cache::new_lru_cache(cache));
     table.set_cache_index_and_filter_blocks(true);
     table.set_bloom_filter(10.0, false);
@@ -99,6 +102,59 @@ fn head_rows_are_read_from_the_files_once_until_a_snapshot() {
     assert_eq!(members(), (vec![1, 2], false));
     db.install(&db.stage(PARTITION).unwrap(), &install(1)).unwrap();
     assert!(members().0.is_empty());
+}
+
+/// Returns the key of an event.
+fn event(conversation: u8, seq: u8) -> Vec<u8> {
+    [&PARTITION.0.to_be_bytes()[..], &[7], &[conversation; 16], &[seq]].concat()
+}
+
+/// Writes a file with one event of each of these conversations.
+fn add_file(db: &StateDb, conversations: &[u8], seq: u8) {
+    db.db.set_options(&[("disable_auto_compactions", "true")]).unwrap();
+    let ops = conversations.iter().map(|conversation| Op::Put(event(*conversation, seq).into(), vec![seq].into()));
+    db.write(&WriteBatch { ops: ops.collect() }).unwrap();
+    db.flush().unwrap();
+}
+
+fn seqs(db: &impl StateRead, from: &[u8], to: &[u8], descending: bool) -> Vec<u8> {
+    let mut found = Vec::new();
+    let mut add = |_: &[u8], value: &[u8]| {
+        found.push(value[0]);
+        true
+    };
+    db.scan(from, to, descending, &mut add).unwrap();
+    found
+}
+
+#[test]
+fn a_scan_of_one_conversation_reads_only_its_files() {
+    let directory = tempfile::tempdir().unwrap();
+    let db = open(directory.path());
+    add_file(&db, &[1, 5, 9], 1);
+    (2..10).for_each(|seq| add_file(&db, &[1, 9], seq));
+    set_perf_stats(PerfStatsLevel::EnableCount);
+    let mut counts = PerfContext::default();
+    counts.reset();
+    assert_eq!(seqs(&db, &event(5, 0), &event(5, 99), false), [1]);
+    assert_eq!(counts.metric(PerfMetric::BlockReadCount), 1);
+}
+
+#[test]
+fn scans_find_all_rows_in_files_with_and_without_prefixes() {
+    let directory = tempfile::tempdir().unwrap();
+    add_file(&open_as_released(directory.path(), 8 << 20), &[1, 5], 1);
+    add_file(&open(directory.path()), &[5, 9], 2);
+    let check = |db: &dyn StateRead| {
+        assert_eq!(seqs(&db, &event(5, 0), &event(5, 99), false), [1, 2]);
+        assert_eq!(seqs(&db, &event(5, 0), &event(5, 99), true), [2, 1]);
+        // The range begins with a prefix that no file has.
+        assert_eq!(seqs(&db, &event(2, 0), &event(9, 99), false), [1, 2, 2]);
+        assert_eq!(seqs(&db, &event(1, 0), &event(8, 99), true), [2, 1, 1]);
+    };
+    check(&open(directory.path()));
+    check(&open(directory.path()).snapshot());
+    check(&open_as_released(directory.path(), 8 << 20));
 }
 
 #[test]
