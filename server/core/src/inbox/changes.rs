@@ -1,6 +1,6 @@
 //! Finds the changes of inboxes among the effects of applied entries.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use rove_protocol::ids::{AccountId, ConversationId, DeviceId, MessageId, Seq};
@@ -63,11 +63,13 @@ pub struct Changes {
 impl Changes {
     pub fn of(effects: &[Effect]) -> Self {
         let mut all = Self::default();
-        let read: BTreeSet<_> = effects.iter().filter_map(read_by_author).collect();
+        // The ids of a partition ascend.
+        let read: Vec<_> = effects.iter().filter_map(read_by_author).collect();
         for effect in effects {
             match effect {
                 Effect::Event { conversation, message_id, body, .. } => {
-                    all.for_members(*conversation, *message_id, Change::of_event(body, read.contains(message_id)));
+                    let is_read = read.binary_search(message_id).is_ok();
+                    all.for_members(*conversation, *message_id, Change::of_event(body, is_read));
                 }
                 Effect::Shared { conversation, changed } => all.for_members(*conversation, *changed, Change::Shared),
                 // A removed account is no longer among the members, but must be notified too.

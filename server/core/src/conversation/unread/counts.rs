@@ -136,11 +136,12 @@ impl<S: StateRead> Unread<'_, '_, S> {
             let searched = budget.min(last.0 + 1 - first.0);
             budget -= searched;
             for seq in last.0 + 1 - searched..=last.0 {
-                let event = read::EventPrefix::of(&self.tx.event(id, Seq(seq))?.body())?;
+                let row = self.tx.event(id, Seq(seq))?;
+                let event = read::EventPrefix::of(&row.body())?;
                 let is_own = event.kind.counts_as_unread() && event.author == account;
                 if is_own && (event.seq > last_erased || !self.erased(id, event.seq)?.has(event.seq)) {
                     // A reply in a thread has not raised the count.
-                    unread -= self.messages_up_to(id, Seq(seq))? - self.messages_up_to(id, Seq(seq - 1))?;
+                    unread -= row.messages(Seq(seq)) - self.messages_up_to(id, Seq(seq - 1))?;
                 }
             }
         }
