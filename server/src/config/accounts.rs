@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::{ConfigError, LONGEST_DAYS, wrong};
+use crate::engine::layout::available_cores;
 
 /// Who can create an account.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -35,10 +36,9 @@ pub struct HashLimits {
 
 impl Default for HashLimits {
     fn default() -> Self {
-        let cores = std::thread::available_parallelism().map_or(1, usize::from);
         Self {
             // Half of the cores, so that log-ins never take all of them from messages.
-            concurrent: (cores / 2).max(1),
+            concurrent: (available_cores() / 2).max(1),
             // About 10 s of work for one core. No log-in waits longer than that.
             queued: 256,
         }
@@ -143,7 +143,7 @@ impl Accounts {
     /// Returns how many searches may scan at once.
     pub fn searches(&self) -> usize {
         match self.search_concurrency {
-            0 => std::thread::available_parallelism().map_or(1, |cores| (cores.get() / 4).max(1)),
+            0 => (available_cores() / 4).max(1),
             set => set,
         }
     }

@@ -35,6 +35,7 @@ use rove_core::fanout::PullThreshold;
 use rove_protocol::ids::NodeId;
 use serde::{Deserialize, Serialize};
 
+use crate::engine::layout::available_cores;
 use crate::engine::{DEFAULT_PARTITIONS, EraseWithin, MAX_PARTITIONS};
 use crate::interconnect::TrustError;
 use crate::oidc::OidcSection;
@@ -68,6 +69,8 @@ pub const DEFAULT_PORT: u16 = 7_683;
 const DEFAULT_ADMIN_PORT: u16 = 7_685;
 /// The largest `disk_reserve`: 1 TiB. A larger value is probably in the wrong unit.
 const MAX_DISK_RESERVE: u64 = 1 << 20;
+/// The largest `cores`. Each costs a few threads.
+const MAX_CORES: usize = 1_024;
 /// The largest `cache_mib`: 1 TiB. A larger value is probably in the wrong unit.
 const MAX_CACHE_MIB: u64 = 1 << 20;
 /// The longest life of a refresh token: ten years. A larger value is probably in the wrong unit.
@@ -174,6 +177,8 @@ pub struct Config {
     pub quic_server_id: String,
     /// The number of partitions for conversations. It never changes for a data directory.
     pub partitions: u16,
+    /// The cores for which the node starts threads. 0 means all that it may use.
+    pub cores: usize,
     /// The cache of the conversations in MiB. 0 means an eighth of the memory.
     pub cache_mib: u64,
     pub flush_s: u64,
@@ -251,6 +256,7 @@ impl Default for Config {
             forwarding_proxies: Vec::new(),
             quic_server_id: String::new(),
             partitions: DEFAULT_PARTITIONS,
+            cores: 0,
             cache_mib: 0,
             flush_s: 30,
             erase_within_s: EraseWithin::default().0.as_secs(),
@@ -504,6 +510,9 @@ impl Config {
                 "the unit is MiB: use at most 1048576, or 0 for no reserve",
             ));
         }
+        if self.cores > MAX_CORES {
+            return Err(wrong("cores", &self.cores, "use at most 1024, or 0 for all cores"));
+        }
         if self.cache_mib > MAX_CACHE_MIB {
             return Err(wrong("cache_mib", &self.cache_mib, "use at most 1048576, or 0 for an eighth of the memory"));
         }
@@ -553,6 +562,11 @@ impl Config {
 
     pub fn notifications(&self) -> NotificationLimits {
         NotificationLimits { streams: self.notification_streams, previews: self.notification_previews }
+    }
+
+    /// Returns the number of cores from which the number of threads follows.
+    pub fn cores(&self) -> usize {
+        if self.cores == 0 { available_cores() } else { self.cores }
     }
 
     pub fn erase_within(&self) -> EraseWithin {
@@ -667,6 +681,7 @@ pub(crate) mod tests {
             ("heartbeat_s = 5", "heartbeat_s"),
             ("drain_s = 3600", "drain_s"),
             ("flush_s = 0", "flush_s"),
+            ("cores = 2000", "cores"),
             ("cache_mib = 67108864", "cache_mib"),
             ("keep_days = 86400", "keep_days"),
             ("keep_days = -1", "keep_days"),

@@ -44,7 +44,8 @@ pub struct NodeConfig {
     pub cores: usize,
     /// Bytes for the cached blocks of the state. The caches of decoded rows grow with it.
     pub cache_bytes: usize,
-    /// The most queued commands of a partition. Further commands are rejected with `Busy`.
+    /// The most queued commands of a partition, and fewer while it is overloaded. Further commands
+    /// are rejected with `Busy`.
     pub queue_commands: usize,
     pub queue_bytes: usize,
     /// The longest time between two flushes of the state. A restart replays the log from the last
@@ -79,7 +80,7 @@ impl NodeConfig {
             // An election starts 250 to 500 ms after the last heartbeat: long enough for a late
             // heartbeat, too short for users to notice.
             tick: Duration::from_millis(50),
-            cores: std::thread::available_parallelism().map_or(1, usize::from),
+            cores: super::layout::available_cores(),
             cache_bytes: SMALLEST_CACHE,
             // At 100,000 posts a second, this is 160 ms of work: about what an election at full
             // load delays. A longer queue would only add latency.

@@ -28,6 +28,7 @@ use super::handover::HandoverRequest;
 use super::linearizable::ReadRequest;
 use super::peers::Peers;
 use super::proposals::admission::Admission;
+use super::proposals::queue_limit::QueueLimit;
 use super::read_pool::Fetcher;
 use super::snapshots::{SnapshotEvent, SnapshotJobs, Staged};
 use super::stats::{PartitionStats, Role};
@@ -74,6 +75,8 @@ pub(super) struct Driver {
     pub(super) snapshots: SnapshotJobs,
     pub(super) fetcher: Fetcher,
     pub(super) waiting: Waiting,
+    /// By the number of the partition.
+    pub(super) queue_limits: Vec<QueueLimit>,
     /// Set when the node has stopped, has failed or was killed. No action follows.
     pub(super) end: Option<Result<(), FatalError>>,
     pub(super) started: Instant,
@@ -165,6 +168,9 @@ impl Driver {
             self.core.handle(order, self.now());
         }
         self.core.handle(Event::Tick, self.now());
+        for (limit, admission) in self.queue_limits.iter_mut().zip(&self.shared.admissions) {
+            admission.set_max_commands(limit.tick(self.started.elapsed(), admission.queued()));
+        }
         self.shared.stats.replica_ticks.inc();
         self.show_status();
     }
@@ -203,7 +209,10 @@ impl Driver {
             Action::SendForwardAck { to, ack } => self.peers.send_forward_ack(to, ack),
             Action::SendThin { to, message } => self.peers.send_thin(to, message),
             Action::FetchChunk { partition } => self.fetcher.fetch(partition),
-            Action::Release { partition, commands, bytes } => self.admission(partition).leave(commands, bytes),
+            Action::Release { partition, commands, bytes } => {
+                self.admission(partition).leave(commands, bytes);
+                self.queue_limits[usize::from(partition.0)].finished(commands);
+            }
             Action::GiveUp { partition, envelopes } => self.give_up(partition, &envelopes),
             // The caller may have given up.
             Action::ReadDone { id, current } => {

@@ -61,7 +61,6 @@ pub(super) struct Shared {
     pub(super) boot: u64,
     pub(super) partitions: u16,
     pub(super) shards: ShardMap,
-    pub(super) queue_commands: usize,
     pub(super) queue_bytes: usize,
     /// One for each partition, the directory first.
     pub(super) admissions: Box<[Admission]>,
@@ -157,7 +156,7 @@ impl Node {
         let (_, mail) = inbox();
         // The store id does not matter, since there are no peers.
         let alone = MemberMap::founded(&[(config.node_id, StoreId([0; 16]))].into(), config.partitions);
-        let runtime = ReplicaRuntime::start()?;
+        let runtime = ReplicaRuntime::start(1)?;
         let (node, mut runner) =
             Opened::open(config)?.alone()?.start(&alone, sinks, Arc::new(NoPeers), mail, runtime.handle())?;
         runner.runtime = Some(runtime);

@@ -1,11 +1,13 @@
 //! The tokio runtime of the replica thread. The transport between nodes runs on it as well.
 //!
-//! A peer's message is read, handled by its replica and answered on this one thread. Each post
-//! needs several such messages. At low rates, most of their cost is waking a thread, and this way
-//! only one wakes. Client sessions run on another runtime, so they cannot delay a heartbeat.
+//! A peer's message is read, handled by its replica and answered on one thread. Each post needs
+//! several such messages. At low rates, most of their cost is waking a thread, and this way only
+//! one wakes. A large machine has further threads, which share the connections under load. Client
+//! sessions run on another runtime, so they cannot delay a heartbeat.
 
 use std::io;
 use std::thread::{self, JoinHandle};
+use std::time::Duration;
 
 use tokio::runtime::{Builder, Handle};
 use tokio::sync::oneshot;
@@ -14,8 +16,11 @@ use super::error::StartError;
 
 const NAME: &str = "replicas";
 
-/// A thread with its own tokio runtime. Dropping it ends the thread and all tasks on it, so no task
-/// of the runtime may drop it.
+/// How long the end waits for other threads to drop their tasks, which takes milliseconds.
+const TASKS_END_WITHIN: Duration = Duration::from_secs(1);
+
+/// A tokio runtime with its own threads. Dropping it ends them and all tasks, so no task of the
+/// runtime may drop it.
 #[derive(Debug)]
 pub struct ReplicaRuntime {
     handle: Handle,
@@ -25,16 +30,18 @@ pub struct ReplicaRuntime {
 }
 
 impl ReplicaRuntime {
-    pub fn start() -> Result<Self, StartError> {
+    pub fn start(threads: usize) -> Result<Self, StartError> {
         let failed = |source: io::Error| StartError::Thread { name: NAME, source };
-        let runtime = Builder::new_current_thread().enable_all().build().map_err(failed)?;
+        let name = format!("rove-{NAME}");
+        let mut builder = if threads > 1 { Builder::new_multi_thread() } else { Builder::new_current_thread() };
+        let runtime = builder.worker_threads(threads).thread_name(&name).enable_all().build().map_err(failed)?;
         let handle = runtime.handle().clone();
         let (running, end) = oneshot::channel::<()>();
-        let thread = thread::Builder::new().name(format!("rove-{NAME}")).spawn(move || {
+        let thread = thread::Builder::new().name(name).spawn(move || {
             // No value is ever sent.
             let _ = runtime.block_on(end);
-            // Does not wait for name lookups. Their results are not needed.
-            runtime.shutdown_background();
+            // Waits for the tasks, which own sockets and stores, but not long for a name lookup.
+            runtime.shutdown_timeout(if threads > 1 { TASKS_END_WITHIN } else { Duration::ZERO });
         });
         Ok(Self { handle, running: Some(running), thread: Some(thread.map_err(failed)?) })
     }

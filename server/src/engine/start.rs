@@ -38,6 +38,7 @@ use super::linearizable::READS;
 use super::members::SharedMembers;
 use super::peers::{PeerMail, Peers};
 use super::proposals::admission::Admission;
+use super::proposals::queue_limit::QueueLimit;
 use super::proposals::retention::Retention;
 use super::proposals::tickets::TicketTable;
 use super::sinks::Sinks;
@@ -319,6 +320,7 @@ fn run(
         snapshots: snapshots.jobs,
         fetcher,
         waiting: Waiting::default(),
+        queue_limits: vec![QueueLimit::new(config.queue_commands); usize::from(config.partitions) + 1],
         end: None,
         started,
     };
@@ -357,9 +359,8 @@ fn shared(
         boot: identity.incarnation,
         partitions: config.partitions,
         shards: map.shards.clone(),
-        queue_commands: config.queue_commands,
         queue_bytes: config.queue_bytes,
-        admissions: (0..=config.partitions).map(|_| Admission::default()).collect(),
+        admissions: (0..=config.partitions).map(|_| Admission::new(config.queue_commands)).collect(),
         tickets: TicketTable::new(config.node_id, Life::new(rebuild_of(config, map), identity.incarnation)),
         stats: Arc::default(),
         phase: AtomicU8::new(Phase::Starting as u8),

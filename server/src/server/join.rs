@@ -21,6 +21,7 @@ use crate::backup::{HALF_DATA, Remembered};
 use crate::cluster::{MapKeeper, Nodes, confirmation, time};
 use crate::config::{ClusterSection, Config, ConfigError, Source};
 use crate::edge::{Hub, HubConfig, Refusals};
+use crate::engine::layout::replica_threads;
 use crate::engine::{EffectSink, Node, NodeConfig, NodeRunner, Opened, ReplicaRuntime, Sinks, StartError, inbox};
 use crate::interconnect::{self, Interconnect, InterconnectConfig, InterconnectRunner};
 use crate::invitations::Inviter;
@@ -110,6 +111,7 @@ pub(super) async fn join(
     let node_config = NodeConfig {
         partitions: config.partitions,
         flush_every: Duration::from_secs(config.flush_s),
+        cores: config.cores(),
         cache_bytes: crate::storage::memory::cache_bytes(config.cache_mib),
         erase_within: config.erase_within(),
         applies: config.release.applies,
@@ -184,7 +186,7 @@ async fn join_cluster(
         program: config.release.version,
         versions: config.release.speaks,
     };
-    let replicas = ReplicaRuntime::start()?;
+    let replicas = ReplicaRuntime::start(replica_threads(config.cores()))?;
     let (transport, runner) = {
         let _on = replicas.handle().enter();
         Interconnect::start(cluster_config, members.clone())?

@@ -119,7 +119,7 @@ pub(crate) fn run(config: &Config, start: Start) -> Result<(), RunError> {
     let (udp, tcp) = bind(config.listen_quic, config.listen_https)?;
     let admin = config.admin.as_ref().map(|admin| listen::bind_admin(admin.listen)).transpose()?;
     let acme = acme(config, &served)?;
-    let runtime = session_runtime().map_err(system("the runtime cannot start"))?;
+    let runtime = session_runtime(config.cores()).map_err(system("the runtime cannot start"))?;
     let result = runtime.block_on(async {
         let mut signals = Signals::new().map_err(system("signals cannot be handled"))?;
         // For `rove-server dev`, SIGHUP means that the terminal was closed, and stops the node.
@@ -192,11 +192,10 @@ pub(crate) fn run(config: &Config, start: Start) -> Result<(), RunError> {
     result
 }
 
-fn session_runtime() -> std::io::Result<Runtime> {
+fn session_runtime(cores: usize) -> std::io::Result<Runtime> {
     let mut builder = Builder::new_multi_thread();
     // Tokio reads this variable only if the program sets no number.
     if std::env::var_os("TOKIO_WORKER_THREADS").is_none() {
-        let cores = std::thread::available_parallelism().map_or(1, usize::from);
         builder.worker_threads(crate::engine::layout::session_threads(cores));
     }
     builder.enable_all().build()

@@ -42,10 +42,11 @@ pub(super) async fn leader(arena: &mut Arena, until: Instant) -> Result<Fired, S
     Ok(Fired::Times(fired))
 }
 
-/// Configures five times as many partitions as usual. The first one gets most of the posts.
+/// Configures the threads of a large machine, and five times as many partitions as usual. The first
+/// partition gets most of the posts.
 pub(super) fn many_partitions(nodes: &mut Nodes) -> Result<(), String> {
     nodes.partitions = 5 * PARTITIONS;
-    nodes.configure(&[("\n# partitions = 6\n", &format!("\npartitions = {}\n", nodes.partitions))])
+    nodes.configure(&[("\n# partitions = 6\n", &format!("\npartitions = {}\ncores = 16\n", nodes.partitions))])
 }
 
 /// F3, F34: kills all nodes at once and starts them again.

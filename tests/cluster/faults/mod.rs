@@ -164,7 +164,7 @@ pub(crate) const ALL: &[Fault] = &[
     fault!("F33", "a rolling upgrade to a new apply version", 1, upgrade::rolling),
     fault!(
         "F34",
-        "SIGKILL of all nodes with many partitions, one of them hot",
+        "SIGKILL of all nodes with many threads and partitions, one of them hot",
         1,
         kills::all,
         Some(kills::many_partitions)

@@ -1,6 +1,6 @@
 //! The keys before the first table.
 
-use super::columns::FirstRelease::{First, Second, V0_1_0, V0_1_1};
+use super::columns::FirstRelease::{First, Second, V0_1_0, V0_1_1, V0_1_2};
 use super::columns::OmissionRisk::{Change, Fall, Harmless, Rise};
 use super::columns::SettingScope::{Assigned, Copied, Local, Packed, Shared};
 use super::columns::TakesEffect::{Reload, ReloadOrSet, Restart};
@@ -80,6 +80,10 @@ pub(super) const NODE: SettingTable = SettingTable {
         topic(
             "The number of partitions (Raft groups) for conversations. Never change it for existing data.",
             &[row("partitions", Plain, Copied, Restart, Harmless, First).line(SettingLine::Carried)],
+        ),
+        topic(
+            "The CPU cores for which the node starts threads. 0 means all that the machine or the container has.",
+            &[row("cores", Plain, Local, Restart, Harmless, V0_1_2)],
         ),
         topic(
             "The cache for the files of conversations, in MiB. Decoded rows take up to half of it in

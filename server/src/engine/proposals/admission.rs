@@ -9,26 +9,30 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use crate::engine::error::ProposeError;
 
 /// The admission of one partition. It is open at first: commands wait until a leader is elected.
-#[derive(Default)]
 pub(in crate::engine) struct Admission {
     closed: AtomicBool,
     commands: AtomicUsize,
+    max_commands: AtomicUsize,
     bytes: AtomicUsize,
 }
 
 impl Admission {
+    pub(in crate::engine) fn new(max_commands: usize) -> Self {
+        Self { closed: false.into(), commands: 0.into(), max_commands: max_commands.into(), bytes: 0.into() }
+    }
+
+    /// Follows the partition's [`QueueLimit`](super::queue_limit::QueueLimit).
+    pub(in crate::engine) fn set_max_commands(&self, max_commands: usize) {
+        self.max_commands.store(max_commands, Ordering::Relaxed);
+    }
+
     /// Counts a command of `size` bytes, or returns why it is rejected. Each counted command must
     /// be released with [`Admission::leave`].
-    pub(in crate::engine) fn enter(
-        &self,
-        size: usize,
-        max_commands: usize,
-        max_bytes: usize,
-    ) -> Result<(), ProposeError> {
+    pub(in crate::engine) fn enter(&self, size: usize, max_bytes: usize) -> Result<(), ProposeError> {
         if self.closed.load(Ordering::Acquire) {
             return Err(ProposeError::NoLeader);
         }
-        if self.commands.fetch_add(1, Ordering::Relaxed) >= max_commands {
+        if self.commands.fetch_add(1, Ordering::Relaxed) >= self.max_commands.load(Ordering::Relaxed) {
             self.commands.fetch_sub(1, Ordering::Relaxed);
             return Err(ProposeError::Busy);
         }
@@ -69,21 +73,21 @@ mod tests {
 
     #[test]
     fn a_closed_admission_rejects_until_it_is_open_again() {
-        let admission = Admission::default();
+        let admission = Admission::new(1);
         admission.set_open(false);
-        assert_eq!((admission.enter(1, 1, 1), admission.is_open()), (Err(ProposeError::NoLeader), false));
+        assert_eq!((admission.enter(1, 1), admission.is_open()), (Err(ProposeError::NoLeader), false));
         admission.set_open(true);
-        assert_eq!((admission.enter(1, 1, 1), admission.is_open()), (Ok(()), true));
+        assert_eq!((admission.enter(1, 1), admission.is_open()), (Ok(()), true));
     }
 
     #[test]
     fn commands_and_bytes_are_limited_until_they_are_released() {
-        let admission = Admission::default();
-        assert_eq!(admission.enter(10, 2, 15), Ok(()));
-        assert_eq!(admission.enter(10, 2, 15), Err(ProposeError::Busy), "bytes");
-        assert_eq!(admission.enter(5, 2, 15), Ok(()));
-        assert_eq!(admission.enter(0, 2, 15), Err(ProposeError::Busy), "commands");
+        let admission = Admission::new(2);
+        assert_eq!(admission.enter(10, 15), Ok(()));
+        assert_eq!(admission.enter(10, 15), Err(ProposeError::Busy), "bytes");
+        assert_eq!(admission.enter(5, 15), Ok(()));
+        assert_eq!(admission.enter(0, 15), Err(ProposeError::Busy), "commands");
         admission.leave(2, 15);
-        assert_eq!((admission.queued(), admission.enter(15, 2, 15)), (0, Ok(())));
+        assert_eq!((admission.queued(), admission.enter(15, 15)), (0, Ok(())));
     }
 }

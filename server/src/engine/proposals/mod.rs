@@ -5,6 +5,7 @@
 //! Before [`Node::run`] refuses a command, it catches up with the leader (D11).
 
 pub(super) mod admission;
+pub(super) mod queue_limit;
 pub(super) mod retention;
 pub(super) mod tickets;
 
@@ -174,7 +175,7 @@ impl Node {
         }
         let admission =
             shared.admissions.get(usize::from(partition.0)).ok_or(ProposeError::UnknownPartition(partition))?;
-        admission.enter(size, shared.queue_commands, shared.queue_bytes).map_err(refused)?;
+        admission.enter(size, shared.queue_bytes).map_err(refused)?;
         let Some(origin) = shared.tickets.issue(waiter) else {
             admission.leave(1, size);
             return Err(refused(ProposeError::Busy));
