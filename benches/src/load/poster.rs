@@ -259,6 +259,7 @@ impl Poster {
             FrameType::Posted => {
                 let posted = Posted::decode_body(frame.body)?;
                 let since = self.answered(posted.post_no)?;
+                self.cancel_retry(posted.post_no);
                 self.known = Known { post_no: posted.post_no, seq: self.known.seq.max(posted.seq) };
                 self.acknowledged(since, Instant::now());
             }
@@ -289,6 +290,16 @@ impl Poster {
             _ => {}
         }
         Ok(())
+    }
+
+    /// Counts the rejected posts before an acknowledged one as acknowledged too. The log has no
+    /// gaps, so it has got them over an earlier connection.
+    fn cancel_retry(&mut self, posted: PostNo) {
+        let Some((rejected, _)) = self.retry.take() else { return };
+        for _ in rejected.0..posted.0 {
+            let Some(since) = self.to_repeat.pop_back() else { break };
+            self.acknowledged(since, Instant::now());
+        }
     }
 
     fn acknowledged(&mut self, since: Instant, now: Instant) {
@@ -391,6 +402,17 @@ mod tests {
         assert_eq!(numbers(&poster.fill(None)), [2, 3, 4]);
         assert_eq!(poster.waiting[0], (2, since));
         assert_eq!(poster.outcome.refused, 2);
+    }
+
+    #[test]
+    fn a_post_in_the_log_acknowledges_the_rejected_ones_before_it() {
+        let mut poster = poster(3);
+        assert_eq!(numbers(&poster.fill(None)), [1, 2, 3]);
+        poster.take(busy(1, 1)).unwrap();
+        poster.take(busy(2, 2)).unwrap();
+        poster.take(posted(3)).unwrap();
+        assert_eq!((poster.retry, poster.to_repeat.len(), poster.outcome.acknowledged), (None, 0, 3));
+        assert_eq!(numbers(&poster.fill(None)), [4, 5, 6]);
     }
 
     #[test]
