@@ -132,7 +132,10 @@ pub(crate) async fn measure(
     for (part, pair) in (0..).zip(pairs) {
         let pace = match rate.map(f64::from) {
             None => Pace::Full { until: span.until() },
-            Some(rate) => Pace::Due(Schedule::share(start, rate, span.count_from(start, rate), part, count)?),
+            Some(rate) => {
+                let times = rove_benches::Plan::share(start, rate, span.count_from(start, rate), part, count)?;
+                Pace::Due(Schedule::of(times)?)
+            }
         };
         talks.push(talk(pair, pace, span));
     }

@@ -322,7 +322,9 @@ mod tests {
             rank in prop::option::of(0u16..6),
         ) {
             let mut short = Feed::default();
-            items.keys().for_each(|item| short.mark(*item));
+            for item in items.keys() {
+                short.mark(*item);
+            }
             short.changes(|item| Some((items[item], ())));
             short.mark(item);
             let mut long = short.clone();

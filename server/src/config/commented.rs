@@ -98,7 +98,7 @@ mod tests {
         let all = uncommented(&text).replace("advertise = \"chat.example:7683\"", "advertise = \"\"");
         assert_eq!(load(&all).unwrap(), of_new_servers);
         let written: toml::Table = toml::from_str(&all).unwrap();
-        assert_eq!(written.len(), 36, "every key is written");
+        assert_eq!(written.len(), 37, "every key is written");
         assert_eq!(written["accounts"].as_table().unwrap().len(), 9);
         assert_eq!(written["policy"].as_table().unwrap().len(), 8);
         assert_eq!(written["media"].as_table().unwrap().len(), 13);

@@ -240,8 +240,8 @@ fn run(
 
     // Has room for all commands that admission accepts.
     let (proposals, proposed) = mpsc::channel((usize::from(config.partitions) + 1) * config.queue_commands);
-    let (linearizable, reads_asked) = mpsc::channel(READS);
-    let (handovers, handovers_asked) = mpsc::channel(HANDOVERS);
+    let (linearizable, to_read) = mpsc::channel(READS);
+    let (handovers, to_hand_over) = mpsc::channel(HANDOVERS);
     let appliers = Layout::of(config.cores, config.partitions).appliers;
     let (reports, reported) = mpsc::channel(room_for_reports(appliers));
     let turns = Arc::new(Turns::new(reports));
@@ -326,8 +326,7 @@ fn run(
     };
     // Callers may ask for the status before the first tick.
     driver.show_status();
-    let inputs =
-        Inputs { peers: mail.events, reads: reads_asked, handovers: handovers_asked, snapshots: snapshots.events };
+    let inputs = Inputs { peers: mail.events, reads: to_read, handovers: to_hand_over, snapshots: snapshots.events };
     supervisor.spawn_on(runtime, Stage::Pipeline, "replicas", ReplicaTask::new(turns, driver, inputs).run(config.tick));
     Ok((node, runner))
 }

@@ -83,7 +83,7 @@ pub(super) const NODE: SettingTable = SettingTable {
         ),
         topic(
             "The CPU cores for which the node starts threads. 0 means all that the machine or the container has.",
-            &[row("cores", Plain, Local, Restart, Harmless, V0_1_2)],
+            &[row("cores", Plain, Copied, Restart, Harmless, V0_1_2)],
         ),
         topic(
             "The cache for the files of conversations, in MiB. Decoded rows take up to half of it in

@@ -131,7 +131,7 @@ mod tests {
         let mut expected = Vec::new();
         let mut without_zeros = 0;
         for number in 0..RESERVED / 700 {
-            let bytes = vec![1 + (number % 200) as u8; 1 + number * 37 % 1_300];
+            let bytes = vec![1 + u8::try_from(number % 200).unwrap(); 1 + number * 37 % 1_300];
             let target = &appender.file.get_ref()[expected.len()..][..bytes.len()];
             without_zeros += usize::from(target.contains(&UNTOUCHED));
             appender.write_all(&bytes).unwrap();
