@@ -439,7 +439,7 @@ def changes() -> list[Change]:
         ),
         change(SwitchesInARow, "row-seen", "switches in a row, talking", reported, is_seen=True, most=24),
         change(SwitchesInARow, "row-unseen", "unseen switches in a row, talking", unreported, is_seen=False, most=24),
-        # The time depends on the moment of the device's next post, so few repeats miss the slow ones.
+        # The time depends on the device's next post, so few repeats miss the slow ones.
         change(Rebinding, "rebind-talk", "NAT rebinding, talking", unreported, least=100, most=100),
         change(Rebinding, "rebind-listen", "NAT rebinding, listening", unreported, talks=False),
         change(Tunnel, "tunnel-2s", "tunnel of 2 s, talking", both, lasts=2, most=10),

@@ -363,10 +363,6 @@ impl Outbox {
         !self.is_empty() || !self.kept.is_empty()
     }
 
-    pub(crate) fn has_refused(&self) -> bool {
-        self.kept.values().any(|kept| matches!(kept.outcome, Outcome::Refused(_)))
-    }
-
     /// Returns whether a post of an earlier run may already be in the log. The client must then
     /// read the log from its cursor, without skipping a part.
     pub fn is_unchecked(&self) -> bool {

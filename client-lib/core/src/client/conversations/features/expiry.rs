@@ -86,9 +86,6 @@ pub(super) fn wake_for_expiry(io: &mut Io, in_ms: u64) {
 impl Feature for Expiry {
     fn changed(&mut self, _: &mut Io, base: &mut Base, id: ConversationId, changed: &Changed) {
         let Changed::Outbox(resolved) = changed else { return };
-        if !base.table.get(id).is_some_and(|conv| conv.outbox.has_refused()) {
-            return;
-        }
         self.refusing.insert(id);
         for (local, outcome) in resolved {
             // The device may have learned of the timer after it queued the post.
