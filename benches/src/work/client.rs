@@ -121,7 +121,7 @@ fn tag(seq: u64) -> PostTag {
     PostTag(u128::from(seq).to_be_bytes())
 }
 
-/// What a core has asked of its shell. These counts are the same with every compiler.
+/// The counts of a core's actions for its shell. They are the same with every compiler.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct ShellWork {
     pub transactions: u64,

@@ -207,7 +207,8 @@ async fn post_while(authors: &mut [Author], rate: u32, goes_on: impl Fn() -> boo
     /// The time to open the conversations before the first post is due.
     const LEAD: Duration = Duration::from_millis(20);
 
-    let (mut all, parts) = (Histogram::new(), authors.len().min(MEASURED) as u64);
+    let mut all = Histogram::new();
+    let parts = authors.len().min(MEASURED) as u64;
     loop {
         let start = Instant::now() + LEAD;
         let span = Span::new(start, Duration::ZERO, SLICE);

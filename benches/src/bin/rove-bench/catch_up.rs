@@ -50,7 +50,10 @@ async fn measure(service: &Service, accounts: &[Credentials], args: &Args) -> Re
     prepare(service, writer, away, args).await?;
     say(format_args!("replaying: {} times", args.rounds));
     let dialers = run::dialers(service)?;
-    let (mut times, mut events, mut seconds, mut meter) = (Histogram::new(), 0, 0.0, None);
+    let mut times = Histogram::new();
+    let mut events = 0;
+    let mut seconds = 0.0;
+    let mut meter = None;
     for round in 0..args.rounds {
         if round == 1 {
             meter = Some(service.meter()?);

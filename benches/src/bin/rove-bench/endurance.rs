@@ -75,7 +75,7 @@ struct Room {
     posted: AtomicU64,
 }
 
-/// What one person has done in a room.
+/// The progress of one member in a conversation.
 struct Seat {
     room: Arc<Room>,
     posted: u64,

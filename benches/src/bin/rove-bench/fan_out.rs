@@ -66,7 +66,8 @@ async fn measure(service: &Service, accounts: &[Credentials], args: &Args) -> Re
     let (total, last) = watch::channel(u64::MAX);
     let mut tasks = JoinSet::new();
     for (session, mut conversation) in listening {
-        let (gate, last) = (gate.clone(), last.clone());
+        let gate = gate.clone();
+        let last = last.clone();
         tasks.spawn(async move {
             // Dropping the session closes the connection.
             let _session = session;

@@ -60,7 +60,8 @@ pub(crate) async fn run(setup: &Setup, args: &Args) -> Result<Report, LoadError>
 /// If there are several nodes, each listener is on the node after its writer's.
 async fn measure(service: &Service, accounts: &[Credentials], args: &Args) -> Result<Report, LoadError> {
     // Writers and listeners have different sockets, as different people do.
-    let (from, to) = (run::dialers(service)?, run::dialers(service)?);
+    let from = run::dialers(service)?;
+    let to = run::dialers(service)?;
     let writers = args.writers();
     let mut ready = Vec::new();
     for (number, pair) in accounts.chunks_exact(2).enumerate() {
