@@ -71,11 +71,13 @@ private class Reader(private val feed: TimelineFeed) {
     }
 }
 
+private fun List<TimelineItem>.messages() = filter { it.kind == ItemKind.MESSAGE }
+
 /** Waits until a conversation has exactly these messages, and returns them. */
 private suspend fun messages(chat: Conversation, expected: List<String>): List<TimelineItem> {
     var last = emptyList<TimelineItem>()
     val all = withTimeoutOrNull(30_000) {
-        chat.timeline(1_000).items.map { items -> items.filter { it.kind == ItemKind.MESSAGE } }.first { messages ->
+        chat.timeline(1_000).items.map { it.messages() }.first { messages ->
             last = messages
             messages.map { it.text }.sorted() == expected && messages.all { it.delivery == Delivery.POSTED }
         }
@@ -136,7 +138,8 @@ fun main(args: Array<String>) = runBlocking(Dispatchers.Default) {
     val expected = texts.values.sorted()
     val items = messages(chat, expected)
     messages(ben.createDirect("ann"), expected)
-    withTimeout(30_000) { while (reader.items.filter { it.kind == ItemKind.MESSAGE } != items) reader.read() }
+    // Ben's receipts still change the ticks, so each comparison needs the items of its moment.
+    withTimeout(30_000) { while (reader.items.messages() != chat.items(1_000).messages()) reader.read() }
     check(threads() > 0) { "the threads of the library are not found" }
     ann.shutdown()
     ben.shutdown()
