@@ -49,7 +49,7 @@ use super::turns::{Inputs, ReplicaTask, Turns};
 use super::workers::directory_writer::DirectoryWriter;
 use super::workers::flusher::Flusher;
 use super::workers::machine::{Applier, SqlDirectory};
-use super::workers::state_writer::{StateRound, StateWriter};
+use super::workers::state_writer::{StateRound, StateWriter, Unreported};
 use super::workers::{directory_checker, log_reader, log_writer, scrubber, watermark_writer};
 use super::{history, raft_logger, read_pool};
 use crate::storage::damaged::{Damage, Store, StoreFiles};
@@ -287,7 +287,7 @@ fn run(
         appliers: machines,
         sink: sinks.effects,
         reclaims: snapshots.reclaims,
-        halted: Vec::new(),
+        unreported: Unreported::default(),
     };
     start_appliers(supervisor, writer, to_state, &turns)?;
 

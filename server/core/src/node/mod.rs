@@ -12,11 +12,12 @@
 //!    each writer of the state, and each peer.
 //! 3. **Writers work in rounds.** A *round* is one batch of work for a writer: changes of the logs
 //!    to write ([`Action::WriteLog`]), or committed entries to apply ([`Action::Apply`]). It may
-//!    contain work of all partitions. The writer reports when a round is finished. Each writer has
-//!    at most [`ROUNDS`] rounds in progress. While a writer has that many, its work gathers in the
-//!    next round, and its partitions propose nothing new. All other partitions continue, and all
-//!    messages are sent: a slow disk must not silence the node. If the log is late, leaders propose
-//!    again, because their followers can commit without them.
+//!    contain work of all partitions. The writer reports when a round is finished, and its
+//!    progress within a long one. Each writer has at most [`ROUNDS`] rounds in progress. While a
+//!    writer has that many, its work gathers in the next round, and its partitions propose nothing
+//!    new. All other partitions continue, and all messages are sent: a slow disk must not silence
+//!    the node. If the log is late, leaders propose again, because their followers can commit
+//!    without them.
 //! 4. **[`Action::Fail`] is the last action.** The process ends, and the next start begins with
 //!    what is on disk.
 

@@ -69,3 +69,42 @@ async fn a_stalled_writer_stops_neither_the_ticks_nor_the_other_writers() {
     };
     assert_eq!(seq(answer).await, Seq(2));
 }
+
+/// Announces how many events a state writer publishes, and blocks it until the answer is dropped.
+struct Stepping(mpsc::UnboundedSender<(u64, Sender<()>)>);
+
+impl EffectSink for Stepping {
+    fn publish(&self, _partition: PartitionId, effects: &[Effect]) {
+        let events = effects.iter().filter(|effect| matches!(effect, Effect::Event { .. })).count();
+        let (hold, released) = bounded(0);
+        if events > 0 && self.0.send((events as u64, hold)).is_ok() {
+            _ = released.recv();
+        }
+    }
+
+    fn reset(&self, _partition: PartitionId, _last_hi: u64) {}
+}
+
+/// Without these reports, a writer with a backlog counts as a slow disk, and its node stops leading.
+#[tokio::test]
+async fn a_writer_with_a_backlog_reports_each_write() {
+    const POSTS: u64 = 15_000;
+    let dir = tempfile::tempdir().unwrap();
+    let (announce, writes) = mpsc::unbounded_channel();
+    let (node, _runner) =
+        start_with(dir.path(), Sinks { effects: Arc::new(Stepping(announce)), ..Sinks::none() }).await;
+    // Dropped before the runner, so that a failed test releases the writer.
+    let mut writes = writes;
+    let id = create(&node, ALICE, BOB).await;
+    let creation = writes.recv().await;
+    let _answers: Vec<_> = (1..=POSTS).map(|number| post(&node, id, ALICE, 1, number)).collect();
+    two_ticks(&node).await;
+    drop(creation);
+    let mut unwritten = POSTS;
+    while unwritten > 0 {
+        let (events, _hold) = timeout(PATIENCE, writes.recv()).await.unwrap().unwrap();
+        two_ticks(&node).await;
+        assert_eq!(node.stats().proposals_queued.get(), unwritten);
+        unwritten -= events;
+    }
+}

@@ -50,6 +50,20 @@ pub(in crate::engine) struct DirectoryWriter {
     pub(in crate::engine) halted: bool,
 }
 
+/// The bytes of entries at which a transaction ends: some hundred commands. Without a report after
+/// each, the node would take a backlog for a slow disk.
+const TRANSACTION_BYTES: usize = 64 << 10;
+
+/// Returns the entries of the next transaction, and the rest.
+fn split_transaction(entries: &[Committed]) -> (&[Committed], &[Committed]) {
+    let mut bytes = 0;
+    let last = entries.iter().position(|entry| {
+        bytes += entry.data.len();
+        bytes >= TRANSACTION_BYTES
+    });
+    entries.split_at(last.map_or(entries.len(), |last| last + 1))
+}
+
 impl DirectoryWriter {
     /// Runs until the driver has ended. Then makes everything durable, unless the node was killed.
     pub(in crate::engine) fn run(mut self, mut work: Receiver<DirectoryWork>) -> Result<(), FatalError> {
@@ -63,10 +77,8 @@ impl DirectoryWriter {
             }
             match work {
                 DirectoryWork::Apply(DirectoryRound { entries, install }) => {
-                    let applied = self.apply(&entries).map_err(failed)?;
-                    let partitions = applied.map(|applied| (DIRECTORY, applied)).into_iter().collect();
-                    // The core needs this report before that of the install.
-                    self.turns.report(Event::Applied { writer: DIRECTORY_WRITER, rounds: 1, partitions });
+                    // The core needs these reports before that of the install.
+                    self.apply_round(&entries).map_err(failed)?;
                     if self.halted {
                         self.turns.report(Event::Halted(DIRECTORY));
                     }
@@ -101,6 +113,20 @@ impl DirectoryWriter {
         let rows = self.directory.rows().outbox(GATES_AT_ONCE)?;
         self.turns.report(Event::Outbox(rows));
         Ok(())
+    }
+
+    /// Applies a round, and reports the progress after each transaction.
+    fn apply_round(&mut self, mut entries: &[Committed]) -> Result<(), DirectoryError> {
+        loop {
+            let (transaction, rest) = split_transaction(entries);
+            let partitions = self.apply(transaction)?.map(|applied| (DIRECTORY, applied)).into_iter().collect();
+            let rounds = usize::from(rest.is_empty());
+            self.turns.report(Event::Applied { writer: DIRECTORY_WRITER, rounds, partitions });
+            if rest.is_empty() {
+                return Ok(());
+            }
+            entries = rest;
+        }
     }
 
     /// Applies entries. Returns `None` if there are none.
@@ -208,5 +234,24 @@ impl DirectoryWriter {
     fn answer(&self, origin: Origin, outcome: DirectoryOutcome) {
         let answered = self.shared.tickets.answer_directory(origin, outcome);
         self.shared.stats.answers.inc_by(u64::from(answered));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_transaction_ends_with_the_entry_that_fills_it() {
+        let split = |sizes: &[usize]| {
+            let entry = |size: &usize| Committed { index: 1, term: 1, data: vec![0; *size].into() };
+            let entries: Vec<_> = sizes.iter().map(entry).collect();
+            let (transaction, rest) = split_transaction(&entries);
+            (transaction.len(), rest.len())
+        };
+        assert_eq!(split(&[]), (0, 0));
+        assert_eq!(split(&[0, 1, 2]), (3, 0));
+        assert_eq!(split(&[1, TRANSACTION_BYTES - 1, 1]), (2, 1));
+        assert_eq!(split(&[2 * TRANSACTION_BYTES, 1]), (1, 1));
     }
 }

@@ -1,6 +1,6 @@
 //! Applies committed entries to the conversation state.
 //!
-//! A state writer takes all waiting [rounds](rove_core::node) together. It:
+//! A state writer takes all waiting [rounds](rove_core::node) together, up to [`MAX_CHANGES`]. It:
 //!
 //! 1. applies their entries in memory;
 //! 2. writes all changed rows to RocksDB at once;
@@ -32,9 +32,10 @@ use crate::engine::sinks::EffectSink;
 use crate::engine::turns::Turns;
 use crate::storage::state::{Staging, StateDb};
 
-/// The most rows in one write. The row of a busy conversation is written once for many posts.
-/// Larger writes gain nothing more, and delay the answers.
-const MAX_ROWS: usize = 8_192;
+/// The number of rows and effects at which a write begins: about 1,300 posts. The row of a busy
+/// conversation is written once for many posts. Larger writes gain nothing more, and delay the
+/// answers. They also delay the report, without which the node takes a backlog for a slow disk.
+const MAX_CHANGES: usize = 4_096;
 
 /// Committed entries of any partitions, in the order of each log.
 #[derive(Default)]
@@ -59,8 +60,16 @@ pub(in crate::engine) struct StateWriter {
     pub(in crate::engine) sink: Arc<dyn EffectSink>,
     /// Partitions whose state was replaced. Another thread frees the disk space of the old state.
     pub(in crate::engine) reclaims: Sender<PartitionId>,
-    /// Partitions that have halted since the last report.
-    pub(in crate::engine) halted: Vec<PartitionId>,
+    pub(in crate::engine) unreported: Unreported,
+}
+
+/// The work of a writer since its last report.
+#[derive(Default)]
+pub(in crate::engine) struct Unreported {
+    since: Option<Instant>,
+    changes: usize,
+    finished_rounds: usize,
+    halted: Vec<PartitionId>,
 }
 
 /// Logs that this program cannot apply an entry.
@@ -84,7 +93,7 @@ impl StateWriter {
             appliers: Vec::new(),
             sink: Arc::clone(&self.sink),
             reclaims: self.reclaims.clone(),
-            halted: Vec::new(),
+            unreported: Unreported::default(),
         };
         let mut divided: Vec<Self> = (1..=writers).map(part).collect();
         for applier in self.appliers {
@@ -99,44 +108,26 @@ impl StateWriter {
         mut rounds: mpsc::Receiver<StateRound>,
         turns: &Turns,
     ) -> Result<(), FatalError> {
-        while let Some(first) = rounds.blocking_recv() {
+        while let Some(round) = self.next_round(&mut rounds, turns)? {
             if self.shared.killed.load(Ordering::Acquire) {
                 return Ok(());
             }
-            let begun = Instant::now();
-            let mut merged = 0;
-            let mut rows = 0;
-            let mut next = Some(first);
-            while let Some(round) = next {
-                merged += 1;
-                for (partition, entries) in &round.entries {
-                    rows = self.apply(*partition, entries, round.keeps_results, rows)?;
+            for (partition, entries) in &round.entries {
+                for entry in entries {
+                    self.step(turns, |writer| writer.apply(*partition, entry, round.keeps_results))?;
                 }
-                for (partition, work) in &round.copies {
-                    rows += self.copy(*partition, work)?;
-                }
-                if !round.installs.is_empty() {
-                    self.write_out()?;
-                    rows = 0;
-                    // The core needs this report before that of the install.
-                    turns.report(self.report(0));
-                    for (install, staging) in &round.installs {
-                        let (state_hash, holding) = self.install(install, staging)?;
-                        self.shared.crash_points.passed(Point::Installed);
-                        turns.report(Event::Installed { partition: staging.partition(), state_hash, holding });
-                    }
-                }
-                next = if rows < MAX_ROWS { rounds.try_recv().ok() } else { None };
             }
-            self.write_out()?;
-            let report = self.report(merged);
-            let took = begun.elapsed();
-            self.shared.stats.apply_time_seconds.inc_by(took.as_secs_f64());
-            self.shared.stats.apply_duration_seconds.observe(took);
-            turns.report(report);
-            for partition in self.halted.drain(..) {
-                turns.report(Event::Halted(partition));
+            for (partition, work) in &round.copies {
+                self.step(turns, |writer| writer.copy(*partition, work))?;
             }
+            for (install, staging) in &round.installs {
+                // The core needs this report before that of the install.
+                self.write_and_report(turns)?;
+                let (state_hash, holding) = self.install(install, staging)?;
+                self.shared.crash_points.passed(Point::Installed);
+                turns.report(Event::Installed { partition: staging.partition(), state_hash, holding });
+            }
+            self.unreported.finished_rounds += 1;
         }
         if !self.shared.killed.load(Ordering::Acquire) {
             self.state.flush().map_err(|error| FatalError::Flush(error.to_string()))?;
@@ -144,12 +135,50 @@ impl StateWriter {
         Ok(())
     }
 
-    /// Returns the report of `rounds` finished rounds, with the progress of each partition that has
-    /// changed.
-    fn report(&mut self, rounds: usize) -> Event {
+    /// Returns the next round. Finishes the earlier ones before it waits.
+    fn next_round(
+        &mut self,
+        rounds: &mut mpsc::Receiver<StateRound>,
+        turns: &Turns,
+    ) -> Result<Option<StateRound>, FatalError> {
+        if let Ok(round) = rounds.try_recv() {
+            return Ok(Some(round));
+        }
+        if self.unreported.finished_rounds > 0 {
+            self.write_and_report(turns)?;
+        }
+        Ok(rounds.blocking_recv())
+    }
+
+    /// Does a part of a round, which returns its number of changes. Writes if there are enough.
+    fn step(
+        &mut self,
+        turns: &Turns,
+        work: impl FnOnce(&mut Self) -> Result<usize, FatalError>,
+    ) -> Result<(), FatalError> {
+        self.unreported.since.get_or_insert_with(Instant::now);
+        self.unreported.changes += work(self)?;
+        if self.unreported.changes >= MAX_CHANGES {
+            self.write_and_report(turns)?;
+        }
+        Ok(())
+    }
+
+    /// Writes all changes, and reports the progress of each partition that has changed.
+    fn write_and_report(&mut self, turns: &Turns) -> Result<(), FatalError> {
+        self.write_out()?;
+        let Unreported { since, finished_rounds, halted, .. } = std::mem::take(&mut self.unreported);
         let news = self.appliers.iter_mut().filter(|applier| applier.has_news());
         let partitions = news.map(|applier| (applier.partition, applier.report())).collect();
-        Event::Applied { writer: self.number, partitions, rounds }
+        if let Some(took) = since.as_ref().map(Instant::elapsed) {
+            self.shared.stats.apply_time_seconds.inc_by(took.as_secs_f64());
+            self.shared.stats.apply_duration_seconds.observe(took);
+        }
+        turns.report(Event::Applied { writer: self.number, partitions, rounds: finished_rounds });
+        for partition in halted {
+            turns.report(Event::Halted(partition));
+        }
+        Ok(())
     }
 
     /// Replaces a partition's state with a staged one, durably, and resets its subscribers. Returns
@@ -175,37 +204,24 @@ impl StateWriter {
         Ok((hash, holding))
     }
 
-    /// Applies entries, and writes them whenever enough rows have gathered. Returns the number of
-    /// rows that are not written yet.
-    fn apply(
-        &mut self,
-        partition: PartitionId,
-        entries: &[Committed],
-        keeps_results: bool,
-        mut rows: usize,
-    ) -> Result<usize, FatalError> {
-        let failed = |message| FatalError::Apply { partition, message };
-        for entry in entries {
-            let position = self.position(partition)?;
-            let applier = &mut self.appliers[position];
-            if applier.halted {
-                break;
-            }
-            applier.keeps_result |= keeps_results;
-            let before = applier.machine.pending_rows();
-            let applied = applier.apply(self.state.as_ref(), self.shared.applies, entry);
-            if let Some(reason) = applied.map_err(|error| failed(error.to_string()))? {
-                log_halted(partition, entry.index, &reason);
-                self.halted.push(partition);
-            }
-            rows += applier.machine.pending_rows().saturating_sub(before);
-            self.shared.stats.log_entries_applied.inc();
-            if rows >= MAX_ROWS {
-                self.write_out()?;
-                rows = 0;
-            }
+    /// Applies an entry in memory. Returns the number of rows and effects that it adds to the next
+    /// write.
+    fn apply(&mut self, partition: PartitionId, entry: &Committed, keeps_results: bool) -> Result<usize, FatalError> {
+        let position = self.position(partition)?;
+        let applier = &mut self.appliers[position];
+        if applier.halted {
+            return Ok(0);
         }
-        Ok(rows)
+        applier.keeps_result |= keeps_results;
+        let changes = |applier: &Applier| applier.machine.pending_rows() + applier.effects.len();
+        let before = changes(applier);
+        let applied = applier.apply(self.state.as_ref(), self.shared.applies, entry);
+        if let Some(reason) = applied.map_err(|error| FatalError::Apply { partition, message: error.to_string() })? {
+            log_halted(partition, entry.index, &reason);
+            self.unreported.halted.push(partition);
+        }
+        self.shared.stats.log_entries_applied.inc();
+        Ok(changes(applier).saturating_sub(before))
     }
 
     fn position(&self, partition: PartitionId) -> Result<usize, FatalError> {
@@ -232,7 +248,7 @@ impl StateWriter {
             Err(error) => {
                 log_halted(partition, applier.applied() + 1, &error.to_string());
                 applier.halted = true;
-                self.halted.push(partition);
+                self.unreported.halted.push(partition);
                 return Ok(0);
             }
         };
