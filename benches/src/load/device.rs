@@ -116,7 +116,7 @@ impl Device {
             let opened = timeout(patience, self.open(WRITER, self.known.seq)).await;
             opened.map_err(|_| LoadError::Connect("the conversation was not opened in time".to_owned()))??
         };
-        poster.reopened(opened.last_post_no)?;
+        poster.reopened(opened.last_post_no, opened.head)?;
         poster.give_up_after(patience);
         poster.run(&mut opened).await
     }

@@ -41,7 +41,7 @@ pub struct Outcome {
 pub struct Known {
     /// The last acknowledged post.
     pub post_no: PostNo,
-    /// The highest seq of the writer's posts.
+    /// A seq up to which the log has all acknowledged posts.
     pub seq: Seq,
 }
 
@@ -188,18 +188,19 @@ impl Poster {
         Ok(())
     }
 
-    /// Continues on a new connection. The server has the writer's posts up to `last_post_no`, and
-    /// the others are sent again.
+    /// Continues on a new connection. Up to `head`, the log has the writer's posts up to
+    /// `last_post_no`. The others are sent again.
     ///
     /// # Errors
     /// Fails with [`LoadError::Lost`] if the server does not have an acknowledged post.
-    pub fn reopened(&mut self, last_post_no: PostNo) -> Result<(), LoadError> {
+    pub fn reopened(&mut self, last_post_no: PostNo, head: Seq) -> Result<(), LoadError> {
         let acknowledged = self.known.post_no;
         if last_post_no < acknowledged {
             let lost = format!("the server acknowledged post {acknowledged}, but its last one is {last_post_no}");
             return Err(LoadError::Lost(lost));
         }
-        self.known.post_no = last_post_no;
+        // Another replica may lack these posts, unless the next `Open` asks for this head.
+        self.known = Known { post_no: last_post_no, seq: self.known.seq.max(head) };
         let now = Instant::now();
         while self.waiting.front().is_some_and(|(number, _)| *number <= last_post_no.0) {
             let Some((_, since)) = self.waiting.pop_front() else { break };
@@ -438,20 +439,20 @@ mod tests {
         let mut poster = poster(4);
         assert_eq!(numbers(&poster.fill(None)), [1, 2, 3, 4]);
         poster.take(posted(1)).unwrap();
-        poster.reopened(PostNo(2)).unwrap();
+        poster.reopened(PostNo(2), Seq(2)).unwrap();
         assert_eq!(poster.outcome.acknowledged, 2);
         assert_eq!(numbers(&poster.fill(None)), [3, 4, 5, 6]);
-        assert_eq!(poster.known(), Known { post_no: PostNo(2), seq: Seq(1) });
+        assert_eq!(poster.known(), Known { post_no: PostNo(2), seq: Seq(2) });
     }
 
     #[test]
     fn a_missing_acknowledged_post_is_lost() {
         let mut poster = poster(4).resume_after(Known { post_no: PostNo(6), seq: Seq(9) });
-        assert!(matches!(poster.reopened(PostNo(5)), Err(LoadError::Lost(_))));
-        poster.reopened(PostNo(6)).unwrap();
+        assert!(matches!(poster.reopened(PostNo(5), Seq(9)), Err(LoadError::Lost(_))));
+        poster.reopened(PostNo(6), Seq(9)).unwrap();
         assert_eq!(numbers(&poster.fill(None)), [7, 8, 9, 10]);
         poster.take(posted(7)).unwrap();
-        assert!(matches!(poster.reopened(PostNo(6)), Err(LoadError::Lost(_))));
+        assert!(matches!(poster.reopened(PostNo(6), Seq(9)), Err(LoadError::Lost(_))));
     }
 
     #[tokio::test]
