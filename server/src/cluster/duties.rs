@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 use parking_lot::Mutex;
-use rove_core::cluster::duties::{ClockLook, Duties, HandOver, Trouble, View};
+use rove_core::cluster::duties::{ClockLook, Duties, HandOver, Indices, Trouble, View};
 use rove_core::cluster::health::{Activity, Health, LinkSample, Monitor, Part};
 use rove_core::raft::{Group, node_of};
 use rove_protocol::ids::{NodeId, PartitionId};
@@ -169,13 +169,15 @@ fn view(nodes: &Nodes, health: Health, disk: Option<(u64, u64)>, others_ahead_ms
     let has_ready_peer = nodes.has_ready_peer();
     let mut healths = nodes.reported_healths();
     healths.insert(node.id(), health);
+    let seen = nodes.seen();
     let voters = |group: Group| group.voters.into_iter().map(node_of).collect();
     View {
         voters: (0..).map(PartitionId).zip(node.groups().into_iter().map(voters)).collect(),
         health: healths,
         has_started: node.has_started(),
         leaders: own.keys().map(|partition| (*partition, node.leader(*partition))).collect(),
-        heirs: nodes.seen().into_iter().filter(Seen::may_lead).map(lacks).collect(),
+        replicas: seen.iter().filter_map(applying_replicas).collect(),
+        heirs: seen.into_iter().filter(Seen::may_lead).map(lacks).collect(),
         stalled: replicas.iter().filter(|replica| replica.stalled).map(|replica| replica.partition).collect(),
         // A node that copies its state should not lead: it cannot serve what it would decide.
         leaving: nodes.leaving().is_draining() || node.is_restoring() || is_damaged,
@@ -185,6 +187,14 @@ fn view(nodes: &Nodes, health: Health, disk: Option<(u64, u64)>, others_ahead_ms
         others_ahead_ms,
         disk,
     }
+}
+
+/// Returns the indices of a node's replicas that apply entries, unless its report is stale.
+fn applying_replicas(seen: &Seen) -> Option<(NodeId, BTreeMap<PartitionId, Indices>)> {
+    let report = seen.report.as_ref().filter(|_| seen.is_recent())?;
+    let applying = report.partitions.iter().filter(|one| !matches!(one.role(), Some(Role::Restoring | Role::Halted)));
+    let indices = applying.map(|one| (one.partition, Indices { committed: one.committed, applied: one.applied }));
+    Some((seen.node, indices.collect()))
 }
 
 async fn hand_over(nodes: &Nodes, HandOver { partition, heirs }: HandOver) {

@@ -85,7 +85,7 @@ impl Nodes {
             (Sickness::Slow(_), Some(slowest)) => format!("it {}", slowness(slowest)),
             (Sickness::Slow(part), None) => {
                 let what = if part.uses_disk() { "its disk" } else { "one of its threads" };
-                format!("{what} was slow a moment ago, and it waits whether the fault returns")
+                format!("{what} was slow a moment ago, and it catches up and waits whether the fault returns")
             }
         }
     }

@@ -93,6 +93,11 @@ pub struct Seen {
 }
 
 impl Seen {
+    /// Returns whether the node is connected, and its report is not stale.
+    pub(super) fn is_recent(&self) -> bool {
+        self.age <= STALE && self.link.as_ref().is_none_or(|link| link.connected)
+    }
+
     /// Lists the versions of the nodes, if they differ.
     pub fn mixed_versions(nodes: &[Self]) -> Option<String> {
         let mut versions: Vec<_> =
@@ -105,8 +110,7 @@ impl Seen {
     /// Returns whether the node may take over leaderships.
     pub(crate) fn may_lead(&self) -> bool {
         let takes = |report: &Report| !report.draining && report.more.may_lead;
-        let is_recent = self.age <= STALE && self.link.as_ref().is_none_or(|link| link.connected);
-        let is_able = is_recent && self.report.as_ref().is_some_and(|report| report.more.is_able_to_lead);
+        let is_able = self.is_recent() && self.report.as_ref().is_some_and(|report| report.more.is_able_to_lead);
         (self.healthy || is_able) && self.report.as_ref().is_some_and(takes)
     }
 

@@ -28,7 +28,7 @@ pub enum MoveError {
     UnknownPartition { partition: PartitionId, last: u16 },
     #[error(transparent)]
     Refused(#[from] HandoverError),
-    #[error("node {0} has not taken over in time; this node is still the leader")]
+    #[error("node {0} has not taken over in time")]
     NotTaken(NodeId),
     #[error("the node is stopping")]
     Stopping,
@@ -38,7 +38,7 @@ impl Node {
     /// Hands over the leadership of `partition` to node `to`. Returns when that node leads.
     ///
     /// # Errors
-    /// If node `to` has not taken over. If this node was the leader, it still is.
+    /// If node `to` has not taken over. This node then still leads, unless it has resigned.
     pub async fn hand_over(&self, partition: PartitionId, to: NodeId) -> Result<(), MoveError> {
         if partition.0 > self.partitions() {
             return Err(MoveError::UnknownPartition { partition, last: self.partitions() });

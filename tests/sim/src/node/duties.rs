@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rove_core::cluster::duties::{Duties, Sickness, View};
+use rove_core::cluster::duties::{Duties, Indices, Sickness, View};
 use rove_core::cluster::health::{Activity, Health, LinkSample, Monitor, Part};
 use rove_core::cluster::readiness::Facts;
 use rove_core::cluster::steady_clock::Others;
@@ -41,6 +41,8 @@ pub struct Report {
     time_ms: Option<u64>,
     /// The applied index of each partition in which the node votes.
     applied: BTreeMap<PartitionId, u64>,
+    /// The replicas that apply entries.
+    replicas: BTreeMap<PartitionId, Indices>,
     /// The present run of the node.
     pub(super) run: Option<Pulse>,
 }
@@ -92,6 +94,10 @@ impl Watch {
 impl Running {
     fn report(&self, clocks: Clocks, draining: bool, run: Option<Pulse>, now_us: u64) -> Report {
         let voters = self.core.statuses().filter(|(_, status)| status.replica.membership == Membership::Voter);
+        let applying = self.core.statuses().filter(|(_, status)| !status.restoring && !status.halted);
+        let replicas = applying.map(|(partition, status)| {
+            (partition, Indices { committed: status.replica.committed, applied: status.replica.applied })
+        });
         Report {
             may_lead: self.watch.may_lead
                 && !draining
@@ -102,6 +108,7 @@ impl Running {
             wall_ms: clocks.wall_ms(now_us),
             time_ms: self.now.time_ms,
             applied: voters.map(|(partition, status)| (partition, status.replica.applied)).collect(),
+            replicas: replicas.collect(),
             run,
         }
     }
@@ -179,13 +186,15 @@ impl Running {
         let recent = || self.watch.reports.iter().filter(|(_, (at_us, _))| now_us < at_us + STALE_US);
         let reports = recent().map(|(node, (_, report))| (*node, report));
         let healths = reports.clone().map(|(node, report)| (node, report.health.clone()));
+        let all = reports.chain([(self.id, own)]);
         let voters = |group: Group| group.voters.into_iter().map(node_of).collect();
         View {
             voters: self.core.groups().map(|(partition, group)| (partition, voters(group))).collect(),
             health: healths.chain([(self.id, health)]).collect(),
             has_started: self.has_caught_up,
             leaders: last.iter().map(|(partition, own)| (*partition, own.leader.map(node_of))).collect(),
-            heirs: reports.chain([(self.id, own)]).filter(|(_, report)| report.may_lead).map(lacks).collect(),
+            replicas: all.clone().map(|(node, report)| (node, report.replicas.clone())).collect(),
+            heirs: all.filter(|(_, report)| report.may_lead).map(lacks).collect(),
             stalled: self.stalled(),
             leaving: draining,
             others_ahead_ms: others.ahead_ms.clone(),

@@ -15,6 +15,7 @@
 
 mod clock;
 mod disk;
+mod lag;
 mod position;
 mod sickness;
 mod spreading;
@@ -29,6 +30,8 @@ use super::health::Health;
 pub use clock::ClockLook;
 use clock::ClockWatch;
 use disk::Reserve;
+pub use lag::Indices;
+use lag::LagWatch;
 use position::Advantage;
 pub use sickness::Sickness;
 use sickness::SicknessWatch;
@@ -65,6 +68,8 @@ pub struct View {
     /// The nodes that may take over leaderships, perhaps with this node. Each has the number of
     /// entries that it lacks, for the partitions in which it votes.
     pub heirs: BTreeMap<NodeId, BTreeMap<PartitionId, u64>>,
+    /// The replicas that apply entries, of this node and of those that have reported lately.
+    pub replicas: BTreeMap<NodeId, BTreeMap<PartitionId, Indices>>,
     /// The partitions that this node cannot apply at present, because their writer makes no
     /// progress.
     pub stalled: BTreeSet<PartitionId>,
@@ -132,6 +137,7 @@ pub struct Duties {
     me: NodeId,
     clock: ClockWatch,
     disk: Reserve,
+    lag: LagWatch,
     spreader: Spreader,
     sickness: SicknessWatch,
     cut_off: Since,
@@ -147,6 +153,7 @@ impl Duties {
             me,
             clock: ClockWatch::default(),
             disk: Reserve::default(),
+            lag: LagWatch::default(),
             spreader: Spreader::new(me, now_ms),
             sickness: SicknessWatch::default(),
             cut_off: Since::default(),
@@ -162,7 +169,8 @@ impl Duties {
             Some((free, reserve)) => self.disk.look(free, reserve),
             None => self.disk.is_low(),
         };
-        let sickness = self.sickness.look(view, self.me, now_ms);
+        let lagging = self.lag.look(&view.replicas, now_ms);
+        let sickness = self.sickness.look(view, self.me, lagging.contains(&self.me), now_ms);
         let move_sessions = self.trouble(view, sickness, disk_low, now_ms);
         // If a majority needs a slow disk, a handover interrupts the service for several syncs.
         let is_cheap = sickness::has_quick_heir(view, self.me) && !self.sickness.is_needed();
@@ -178,7 +186,8 @@ impl Duties {
         };
         let mut hand_over = self.give(view, gives);
         if is_cheap && hand_over.is_empty() && view.stalled.is_empty() {
-            hand_over.extend(spread);
+            // Nothing is proposed during a handover, and a node that lags takes long to take over.
+            hand_over.extend(spread.filter(|spread| !spread.heirs.iter().any(|heir| lagging.contains(heir))));
         }
         let avoided = sickness::avoided(view, self.me);
         Decision { hand_over, resign, sickness, avoided, move_sessions, clock, disk_low }

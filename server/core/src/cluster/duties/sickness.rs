@@ -58,8 +58,9 @@ pub(super) struct SicknessWatch {
 }
 
 impl SicknessWatch {
-    /// Returns the sickness for which the node gives up its duties now.
-    pub(super) fn look(&mut self, view: &View, me: NodeId, now_ms: u64) -> Option<Sickness> {
+    /// Returns the sickness for which the node gives up its duties now. After a symptom, it does so
+    /// while it `lags`: its clients would wait for the whole backlog.
+    pub(super) fn look(&mut self, view: &View, me: NodeId, lags: bool, now_ms: u64) -> Option<Sickness> {
         let own = view.health.get(&me)?;
         // Such a node hears nothing of the others, and serves nobody.
         if own.slowest.is_some_and(|slowest| slowest.part == Part::Replicas && slowest.waiting >= STUCK) {
@@ -71,7 +72,7 @@ impl SicknessWatch {
         let symptom = symptom(view, me, own).or(is_stranded.then_some(Sickness::PoorLinks));
         // The replay of a log keeps the state busy for long, but writes little to the log.
         let counts = view.has_started || matches!(symptom, Some(Sickness::Slow(Part::Log | Part::DataDir)));
-        self.note(if counts { symptom } else { None }, now_ms);
+        self.note(if counts { symptom } else { None }, lags, now_ms);
         let faster = if std::mem::take(&mut self.is_sick) { FASTER / 2 } else { FASTER };
         self.has_slow_log = self.symptom.is_some() && (self.has_slow_log || own.sync * FASTER >= SLOW);
         let is_only_slow = own.slowest.is_none_or(|slowest| slowest.part.uses_disk() && slowest.waiting < HANGS);
@@ -95,10 +96,10 @@ impl SicknessWatch {
         self.is_needed
     }
 
-    fn note(&mut self, symptom: Option<Sickness>, now_ms: u64) {
+    fn note(&mut self, symptom: Option<Sickness>, lags: bool, now_ms: u64) {
         let quiet_ms = self.seen_ms.map(|seen_ms| now_ms.saturating_sub(seen_ms));
         if symptom.is_none() {
-            self.symptom.take_if(|_| quiet_ms >= Some(self.wait_ms));
+            self.symptom.take_if(|_| !lags && quiet_ms >= Some(self.wait_ms));
             return;
         }
         if self.symptom.is_none() {

@@ -178,6 +178,43 @@ fn a_node_waits_twice_as_long_after_each_relapse() {
     assert_eq!([0, 0, 0, 0, 0, 0, 0, 400].map(&mut sick_for), [5, 10, 20, 40, 80, 160, 160, 5]);
 }
 
+/// Adds the replicas at this time, with ten entries a second. `node` has applied up to `applied_s`.
+fn behind(mut view: View, now_s: u64, node: NodeId, applied_s: u64) -> View {
+    for one in (1..=3).map(NodeId) {
+        let indices = Indices { committed: 10 * now_s, applied: 10 * if one == node { applied_s } else { now_s } };
+        view.replicas.insert(one, view.leaders.keys().map(|partition| (*partition, indices)).collect());
+    }
+    view
+}
+
+#[test]
+fn a_sick_node_returns_only_when_it_has_caught_up() {
+    // The disk hangs for 20 s, and then applies `speed` times as fast as entries come.
+    let returns_at = |speed: u64| {
+        let mut duties = Duties::new(ME, 0);
+        (0..1_000_u64).find(|&now_s| {
+            let view = slow([if now_s < 20 { 3 } else { 0 }, 0, 0]);
+            let applied_s = (speed * now_s.saturating_sub(20)).min(now_s);
+            duties.decide(&behind(view, now_s, ME, applied_s), now_s * 1_000).sickness.is_none()
+        })
+    };
+    assert_eq!([100, 2, 1].map(returns_at), [Some(24), Some(38), None]);
+}
+
+#[test]
+fn leaders_are_not_spread_to_a_node_that_lags() {
+    let spreads = |lag_s: u64| {
+        let mut duties = Duties::new(ME, 0);
+        (0..60).any(|now_s: u64| {
+            let view = behind(view(), now_s, NodeId(3), now_s.saturating_sub(lag_s));
+            let decision = duties.decide(&view, now_s * 1_000);
+            assert_eq!(decision.sickness, None, "a lag alone is no symptom");
+            !decision.hand_over.is_empty()
+        })
+    };
+    assert_eq!([0, 3, 4, 30].map(spreads), [true, true, false, false]);
+}
+
 #[test]
 fn leaders_move_to_the_node_that_reaches_both_ends_of_a_broken_link() {
     let view = placed([None, Some(1), Some(1)]);
