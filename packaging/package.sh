@@ -3,7 +3,7 @@
 # that derives from it, and neither root nor a container engine. The packages run on systems whose
 # glibc is not older than that of this machine.
 #
-#   --programs DIR   pack rove-server and rove from this directory, in place of `make build`
+#   --programs DIR   pack rove-server and rove from this directory, in place of scripts/tuned.sh
 #   --revision N     the revision of the deb (default: 1)
 #   --out DIR        where the packages go (default: package in cargo's target directory)
 #   --tag TAG        fail unless TAG is v and the version of the programs
@@ -35,8 +35,9 @@ need dpkg-deb:dpkg dpkg-shlibdeps:dpkg-dev objcopy:binutils xz:xz-utils curl:cur
 if [ -z "$programs" ]; then
     # Before the long build, which would only warn.
     if reason=$(web_tools_missing); then fail "the web chat cannot be built: $reason"; fi
-    make build
-    programs=$(target_dir)/release
+    scripts/web.sh
+    scripts/tuned.sh
+    programs=$(target_dir)/tuned
 fi
 for program in rove-server rove; do
     [ -x "$programs/$program" ] || fail "$programs has no program $program"

@@ -4,17 +4,15 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 . scripts/lib.sh
+. scripts/bench/lib.sh
 
 what=${1:-}
 shift || true
 
-# `programs ARGUMENT…` builds rove-server and these targets of cargo, unless BENCH_BIN has the
-# programs. Sets $bin to their directory.
+# `programs TARGET…` builds the programs, and sets $bin to their directory.
 programs() {
-    bin=${BENCH_BIN:-$(target_dir)/release}
-    [ -z "${BENCH_BIN:-}" ] || return 0
-    scripts/bootstrap.sh
-    cargo build --release --locked --workspace --bin rove-server "$@"
+    build_for_bench "$@"
+    bin=$(bench_bin)
 }
 
 # Runs rove-bench with its data on a disk. The directory for temporary files may be in memory.

@@ -24,7 +24,7 @@ jobs:
     runs-on: ${{ matrix.runner }}
     # Debian 12: the packages need the glibc of this system, or a newer one.
     container: rust:1-bookworm
-    timeout-minutes: 120
+    timeout-minutes: 180
     steps:
       - uses: actions/checkout@11bd71901bbe5b1630ceea73d27597364c9af683 # v4.2.2
       - uses: actions/setup-node@49933ea5288caeca8642d1e84afbd3f7d6820020 # v4.4.0

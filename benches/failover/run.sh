@@ -6,6 +6,7 @@ set -euo pipefail
 caller=$PWD
 cd "$(dirname "$0")/../.."
 . scripts/lib.sh
+. scripts/bench/lib.sh
 
 benches=$PWD/benches
 installs=yes builds=yes
@@ -19,10 +20,11 @@ done
 target=$(target_dir)
 # Paths in the arguments are relative to the caller's directory.
 benchmark() {
+    bin=$(bench_bin)
     cd "$caller"
     # The namespaces and the devices are those of the roaming benchmark.
     PYTHONPATH=$benches/roaming exec "$(python)" -B "$benches/failover/main.py" \
-        --bin-dir "$target/release" --out "${BENCH_DIR:-$target/bench-failover}" "$@"
+        --bin-dir "$bin" --out "${BENCH_DIR:-$target/bench-failover}" "$@"
 }
 
 if [ -n "$installs" ]; then
@@ -33,7 +35,6 @@ fi
 if [ -n "$builds" ]; then
     # Reports wrong arguments and missing tools before the long build.
     (benchmark --check "$@")
-    scripts/bootstrap.sh
-    cargo build --release --locked --workspace --bin rove-server --bin rove-device
+    build_for_bench --bin rove-device
 fi
 benchmark "$@"

@@ -5,6 +5,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 . scripts/lib.sh
+. scripts/bench/lib.sh
 . scripts/trixie.sh
 
 scripts/bench/install.sh "nats-server etcd ejabberd epmd mosquitto" \
@@ -39,4 +40,4 @@ if [ "$(stat --file-system --format %T "$dir")" = tmpfs ]; then
 fi
 # Servers inherit this limit of open files, and need it for the idle connections.
 ulimit -S -n "$(ulimit -H -n)"
-exec "${BENCH_BIN:-$(target_dir)/release}/peers" --dir "$dir" --out "$dir" "$@"
+exec "$(bench_bin)/peers" --dir "$dir" --out "$dir" "$@"

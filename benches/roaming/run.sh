@@ -6,6 +6,7 @@ set -euo pipefail
 caller=$PWD
 cd "$(dirname "$0")/../.."
 . scripts/lib.sh
+. scripts/bench/lib.sh
 
 here=$PWD/benches/roaming
 measures=yes builds=yes
@@ -24,8 +25,9 @@ fi
 target=$(target_dir)
 # Paths in the arguments are relative to the caller's directory.
 benchmark() {
+    bin=$(bench_bin)
     cd "$caller"
-    exec "$(python)" -B "$here/main.py" --bin-dir "$target/release" --out "${BENCH_DIR:-$target/bench-roaming}" "$@"
+    exec "$(python)" -B "$here/main.py" --bin-dir "$bin" --out "${BENCH_DIR:-$target/bench-roaming}" "$@"
 }
 
 if [ -n "$measures" ] && command -v npm >/dev/null && [ ! "$here/node_modules/.package-lock.json" -nt "$here/package-lock.json" ]; then
@@ -35,8 +37,7 @@ fi
 if [ -n "$builds" ]; then
     # Reports wrong arguments and missing tools before the long build.
     (benchmark --check "$@")
-    scripts/bootstrap.sh
     scripts/web.sh --if-possible
-    cargo build --release --locked --workspace --bin rove-server --bin rove-device
+    build_for_bench --bin rove-device
 fi
 benchmark "$@"

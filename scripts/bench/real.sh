@@ -4,11 +4,11 @@
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 . scripts/lib.sh
+. scripts/bench/lib.sh
 
 seconds=${BENCH_SECONDS:-4}
 rounds=${BENCH_ROUNDS:-5}
 dir=${BENCH_DIR:-$(target_dir)/bench-real}
-bin=${BENCH_BIN:-$(target_dir)/release}
 mkdir -p "$dir"
 
 peers=()
@@ -16,5 +16,5 @@ if [ "${BENCH_PEERS:-1}" != 0 ]; then
     step "ejabberd and JetStream" env BENCH_DIR="$dir" benches/peers/run.sh --aims --rounds "$rounds" --seconds "$seconds"
     peers=(--peers "$dir/peers.json")
 fi
-step "the loads of real use" "$bin/rove-bench" --dir "$dir" --json "$dir/aims.json" --turns "$rounds" \
+step "the loads of real use" "$(bench_bin)/rove-bench" --dir "$dir" --json "$dir/aims.json" --turns "$rounds" \
     aims --seconds "$seconds" --keep "$dir/large" ${peers[@]+"${peers[@]}"} "$@"
