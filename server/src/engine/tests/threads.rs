@@ -85,7 +85,7 @@ impl EffectSink for Stepping {
     fn reset(&self, _partition: PartitionId, _last_hi: u64) {}
 }
 
-/// Without these reports, a writer with a backlog counts as a slow disk, and its node stops leading.
+/// Without these reports, a backlog counts as a slow disk, and the node stops leading.
 #[tokio::test]
 async fn a_writer_with_a_backlog_reports_each_write() {
     const POSTS: u64 = 15_000;
