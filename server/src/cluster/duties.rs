@@ -191,7 +191,10 @@ fn view(nodes: &Nodes, health: Health, disk: Option<(u64, u64)>, others_ahead_ms
 
 /// Returns the indices of a node's replicas that apply entries, unless its report is stale.
 fn applying_replicas(seen: &Seen) -> Option<(NodeId, BTreeMap<PartitionId, Indices>)> {
-    let report = seen.report.as_ref().filter(|_| seen.is_recent())?;
+    if !seen.is_recent() {
+        return None;
+    }
+    let report = seen.report.as_ref()?;
     let applying = report.partitions.iter().filter(|one| !matches!(one.role(), Some(Role::Restoring | Role::Halted)));
     let indices = applying.map(|one| (one.partition, Indices { committed: one.committed, applied: one.applied }));
     Some((seen.node, indices.collect()))
