@@ -161,13 +161,15 @@ pub(super) fn within(frame_type: FrameType, found: usize, limit: usize, what: &'
     if found > limit { Err(FrameError::Limit(frame_type, limit, what)) } else { Ok(()) }
 }
 
-/// Encodes Raft messages as frames of at most `limit` bytes, usually one. Also returns the number
-/// of messages that were left out because they are too large or cannot be encoded.
-pub(super) fn raft_frames<'a>(
+/// Encodes Raft messages as frames of at most `limit` bytes, usually one, until `send` fails. Returns
+/// the number of messages that were left out because they are too large or cannot be encoded.
+pub(super) fn raft_frames<'a, E>(
     messages: impl Iterator<Item = &'a (PartitionId, PeerMessage)>,
     limit: usize,
-) -> (Vec<Bytes>, u64) {
-    let (mut frames, mut body, mut left_out) = (Vec::new(), Vec::new(), 0);
+    mut send: impl FnMut(Bytes) -> Result<(), E>,
+) -> Result<u64, E> {
+    let mut body = Vec::new();
+    let mut left_out = 0;
     // The type takes one byte.
     let room = limit - varint_len(u64::from(FrameType::RAFT.0));
     for (partition, message) in messages {
@@ -181,7 +183,7 @@ pub(super) fn raft_frames<'a>(
             continue;
         }
         if body.len() + length > room {
-            frames.push(frame(FrameType::RAFT, &body));
+            send(frame(FrameType::RAFT, &body))?;
             body.clear();
         }
         partition.put(&mut body);
@@ -189,9 +191,9 @@ pub(super) fn raft_frames<'a>(
         body.extend_from_slice(&bytes);
     }
     if !body.is_empty() {
-        frames.push(frame(FrameType::RAFT, &body));
+        send(frame(FrameType::RAFT, &body))?;
     }
-    (frames, left_out)
+    Ok(left_out)
 }
 
 /// Decodes the body of a frame from [`raft_frames`]: pairs of partition and message, up to its end.

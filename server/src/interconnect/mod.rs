@@ -430,11 +430,12 @@ impl Interconnect {
             }
             // The queue counts the messages that it rejects.
             let _ = self.queue(to, class, |queue| {
-                let (frames, left_out) = frame::raft_frames(of_class(), class.frame_limit());
+                let push = |frame| queue.push(frame).map_err(|_| SendError::Full);
+                let left_out = frame::raft_frames(of_class(), class.frame_limit(), push)?;
                 if left_out > 0 {
                     tracing::error!(node = %to, left_out, "Raft messages were dropped because they are too large");
                 }
-                frames.into_iter().try_for_each(|frame| queue.push(frame)).map_err(|_| SendError::Full)
+                Ok(())
             });
         }
     }

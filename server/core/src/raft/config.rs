@@ -45,12 +45,15 @@ pub(crate) const ELECTION_TICKS: u32 = 5;
 /// for a follower that lags. On a slow link, heartbeats still get through between two messages.
 pub const MAX_MESSAGE_BYTES: u64 = 1024 * 1024;
 
-/// The most unacknowledged messages with entries to one peer. Full ones are enough to keep a link
-/// with 100 ms latency and half a gigabit per second busy.
-const MAX_INFLIGHT: usize = 64;
+/// The most unacknowledged messages with entries to one peer.
+pub(super) const MAX_INFLIGHT: usize = 64;
+
+/// The same for a peer whose backlog fills them. They are encoded at once, while no heartbeat
+/// leaves, and the transport sends only one in each round trip.
+pub(super) const MAX_FULL_INFLIGHT: usize = 4;
 
 /// The most bytes of entries that are proposed and not committed. Over the limit, proposals are
-/// rejected. A quarter of the 64 MiB that can be in flight to one peer.
+/// rejected.
 const MAX_UNCOMMITTED_BYTES: u64 = 16 * 1024 * 1024;
 
 /// The most bytes of committed entries that are handed out at once. After a restart, the log is

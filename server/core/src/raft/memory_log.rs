@@ -243,6 +243,16 @@ impl MemoryLog {
         index
     }
 
+    /// Returns whether the entries in memory after `index` have more than `bytes` bytes.
+    pub(super) fn has_more_after(&self, index: u64, bytes: u64) -> bool {
+        let before = usize::try_from(index.saturating_sub(self.memory_begins().index)).unwrap_or(usize::MAX);
+        let mut total = 0;
+        self.entries.iter().skip(before).any(|entry| {
+            total += size(entry);
+            total > bytes
+        })
+    }
+
     /// Returns the last of the entries at the front of the memory that are from before a time.
     pub(super) fn last_before(&self, before_ms: u64) -> Option<u64> {
         let dated = self.entries.iter().filter_map(|entry| Some((entry.index, Batch::time_of(&entry.data)?)));

@@ -67,10 +67,30 @@ fn the_bytes_of_every_frame_are_pinned() {
     pinned(&one, &[&[16, 5, 3, 4, 2, 6, 1, 2, 6, 7][..], b"command"].concat());
 }
 
+fn all_raft_frames<'a>(
+    messages: impl Iterator<Item = &'a (PartitionId, PeerMessage)>,
+    limit: usize,
+) -> (Vec<Bytes>, u64) {
+    let mut frames = Vec::new();
+    let left_out = raft_frames(messages, limit, |frame| {
+        frames.push(frame);
+        Ok::<_, ()>(())
+    });
+    (frames, left_out.unwrap())
+}
+
+#[test]
+fn raft_messages_after_a_rejected_frame_are_not_encoded() {
+    let messages = vec![(PartitionId(1), message(1, 2, 3, 600)); 10];
+    let mut rest = messages.iter();
+    assert_eq!(raft_frames(&mut rest, 1_000, |_| Err("full")), Err("full"));
+    assert_eq!(rest.len(), 8);
+}
+
 #[test]
 fn raft_messages_are_pairs_of_partition_and_bytes() {
     let messages = vec![(PartitionId(0), message(1, 2, 3, 0)), (PartitionId(300), message(1, 2, 3, 10))];
-    let (frames, left_out) = raft_frames(messages.iter(), 1_000);
+    let (frames, left_out) = all_raft_frames(messages.iter(), 1_000);
     assert_eq!((frames.len(), left_out), (1, 0));
     let (frame_type, body) = split(&frames[0]);
     let encoded = messages[0].1.encode().unwrap();
@@ -88,13 +108,13 @@ fn raft_messages_are_pairs_of_partition_and_bytes() {
 #[test]
 fn raft_messages_that_do_not_fit_one_frame_are_in_several() {
     let messages: Vec<_> = (0..10).map(|partition| (PartitionId(partition), message(1, 2, 3, 300))).collect();
-    let (frames, left_out) = raft_frames(messages.iter(), 1_000);
+    let (frames, left_out) = all_raft_frames(messages.iter(), 1_000);
     assert!(left_out == 0 && frames.len() == 4, "{}", frames.len());
     let back: Vec<_> = frames.iter().flat_map(|frame| read_raft(split(frame).1).unwrap()).collect();
     assert_eq!(back, messages);
     assert!(frames.iter().all(|frame| split(frame).1.len() < 1_000));
     let large = [(PartitionId(1), message(1, 2, 3, 2_000)), (PartitionId(2), message(1, 2, 3, 0))];
-    let (frames, left_out) = raft_frames(large.iter(), 1_000);
+    let (frames, left_out) = all_raft_frames(large.iter(), 1_000);
     assert_eq!((frames.len(), left_out), (1, 1));
 }
 
@@ -145,7 +165,7 @@ fn frames_fit_the_limits_of_their_streams() {
     assert!(reason.to_frame().len() <= registry::REASON_BYTES + registry::FRAME_OVERHEAD);
     // The largest Raft message fits a frame alone.
     let largest = message(1, 2, 3, 3 * 1_024 * 1_024 - 64);
-    let (frames, left_out) = raft_frames([(PartitionId(256), largest)].iter(), registry::APPEND_FRAME);
+    let (frames, left_out) = all_raft_frames([(PartitionId(256), largest)].iter(), registry::APPEND_FRAME);
     assert_eq!((frames.len(), left_out), (1, 0));
 }
 

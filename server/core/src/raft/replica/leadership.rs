@@ -1,9 +1,10 @@
 //! Elections, handovers of leadership, and whether peers respond.
 
 use raft::ProgressState;
+use raft::eraftpb::Message;
 
 use super::Replica;
-use crate::raft::config::GroupMember;
+use crate::raft::config::{GroupMember, MAX_FULL_INFLIGHT, MAX_INFLIGHT, MAX_MESSAGE_BYTES};
 
 impl Replica {
     /// Returns whether this replica may take over the leadership.
@@ -62,6 +63,16 @@ impl Replica {
     pub(super) fn answers(&self, member: GroupMember) -> bool {
         let within = self.timeout_ticks();
         self.heard.get(&member).is_some_and(|at| self.ticks - at <= within)
+    }
+
+    /// Limits the bytes in flight to the sender of a response. Raft only counts messages.
+    pub(super) fn limit_in_flight(&mut self, response: &Message) {
+        if self.leads() && !response.reject {
+            let bytes = MAX_FULL_INFLIGHT as u64 * MAX_MESSAGE_BYTES;
+            let is_far_behind = self.raw.store().has_more_after(response.index, bytes);
+            let messages = if is_far_behind { MAX_FULL_INFLIGHT } else { MAX_INFLIGHT };
+            self.raw.raft.adjust_max_inflight_msgs(response.from, messages);
+        }
     }
 
     pub fn is_transferring(&self) -> bool {

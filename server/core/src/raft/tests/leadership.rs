@@ -176,6 +176,51 @@ fn a_leader_whose_disk_hangs_commits_with_its_followers_and_can_resign() {
 }
 
 #[test]
+fn entries_that_trickle_in_after_a_resignation_hold_up_no_election() {
+    let mut cluster = Cluster::new(3);
+    let leader = cluster.elect(&ALL);
+    let others: Vec<u64> = ALL.into_iter().filter(|id| *id != leader).collect();
+    let mut queued = Vec::new();
+    for _ in 0..60 {
+        cluster.propose(leader, "x").unwrap();
+        queued.push(cluster.replica(leader).outputs().unwrap().unwrap().messages);
+    }
+    cluster.replica(leader).resign();
+    cluster.isolate(leader);
+    let elected_after = queued.into_iter().position(|messages| {
+        for message in messages {
+            cluster.replica(message.to()).step(message).unwrap();
+        }
+        cluster.tick(5);
+        others.iter().any(|id| cluster.replica(*id).status().role == ReplicaRole::Leader)
+    });
+    assert!(elected_after.is_some_and(|messages| messages < 15), "{elected_after:?}");
+}
+
+#[test]
+fn a_follower_that_is_far_behind_gets_a_few_megabytes_at_a_time() {
+    let mut cluster = Cluster::new(3);
+    let leader = cluster.elect(&ALL);
+    let absent = ALL.into_iter().find(|id| *id != leader).unwrap();
+    cluster.isolate(absent);
+    for _ in 0..80 {
+        cluster.propose(leader, &"x".repeat(200_000)).unwrap();
+        cluster.settle();
+    }
+    cluster.heal();
+    cluster.slow_disk(absent, true);
+    let mut most_in_flight = 0;
+    cluster.tick(2);
+    while cluster.sync_one(absent) {
+        cluster.settle();
+        let received = cluster.replica(absent).status().last;
+        most_in_flight = most_in_flight.max(received - cluster.replica(leader).progress_of(absent).0);
+    }
+    assert_eq!(cluster.values(absent).len(), 80);
+    assert_eq!(most_in_flight, 20, "four messages with five entries each");
+}
+
+#[test]
 fn the_writes_that_wait_for_a_hanging_disk_have_a_limit() {
     let mut cluster = Cluster::new(3);
     let leader = cluster.elect(&ALL);
