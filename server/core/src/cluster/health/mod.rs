@@ -58,10 +58,10 @@ impl Health {
         self.slowest.map_or(Duration::ZERO, |slowest| slowest.delay)
     }
 
-    /// Returns the time of a write of the log, or that of the present write if it is slow.
+    /// Returns the time of a write of the log, or that of the present synced write if it is slow.
     pub fn sync_time(&self) -> Duration {
-        let of_log = self.slowest.filter(|slowest| slowest.part == Part::Log);
-        of_log.map_or(self.sync, |slowest| slowest.delay)
+        let synced = self.slowest.filter(|slowest| matches!(slowest.part, Part::Log | Part::DataDir));
+        synced.map_or(self.sync, |slowest| slowest.delay)
     }
 
     /// Returns whether one operation of the disk has not ended for seconds.
@@ -91,8 +91,15 @@ impl Monitor {
         let passed_ms = self.last_ms.replace(now_ms).map_or(0, |last_ms| now_ms.saturating_sub(last_ms));
         let passed = Duration::from_millis(passed_ms.min(LONGEST_LOOK_MS));
         self.stopwatches.resize_with(vitals.activities.len(), Stopwatch::default);
+        // The replica thread counts the work of the writers, so their time stands still with it.
+        let mut all = self.stopwatches.iter().zip(&vitals.activities);
+        let stands_still = all.any(|(stopwatch, one)| one.part == Part::Replicas && stopwatch.is_waiting(*one));
+        let passed_for = |part| match part {
+            Part::Log | Part::State if stands_still => Duration::ZERO,
+            _ => passed,
+        };
         let watched = self.stopwatches.iter_mut().zip(&vitals.activities);
-        let slow = watched.filter_map(|(stopwatch, activity)| stopwatch.look(*activity, passed));
+        let slow = watched.filter_map(|(stopwatch, activity)| stopwatch.look(*activity, passed_for(activity.part)));
         let slowest = slow.max_by_key(Slowness::severity);
         self.links.retain(|node, _| samples.contains_key(node));
         let link = |(node, sample): (&NodeId, &Option<LinkSample>)| {
@@ -108,5 +115,39 @@ impl Monitor {
         let pause = others.values().map(|health| health.pause).fold(own.pause, Duration::max);
         let other_syncs = others.iter().map(|(node, health)| (*node, health.sync_time())).collect();
         Delays { round_trips: own.links.keys().filter_map(latest).collect(), pause, sync: own.sync, other_syncs }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Looks four times a second at parts that are always busy. `finished` returns their counters.
+    /// Returns the health after each look.
+    fn watch<const N: usize>(parts: [Part; N], finished: impl Fn(u64) -> [u64; N]) -> Vec<Health> {
+        let mut monitor = Monitor::default();
+        let look = |number: u64| {
+            let counters = parts.into_iter().zip(finished(number));
+            let activities = counters.map(|(part, finished)| Activity { part, finished, is_busy: true }).collect();
+            monitor.look(&Vitals { activities, ..Vitals::default() }, &BTreeMap::new(), number * 250)
+        };
+        (0..40).map(look).collect()
+    }
+
+    #[test]
+    fn the_disk_is_not_blamed_for_a_replica_thread_that_stood_still() {
+        let healths = watch([Part::Replicas, Part::Log, Part::State], |look| [look.saturating_sub(20); 3]);
+        let mut blamed: Vec<Part> = healths.iter().filter_map(|health| Some(health.slowest?.part)).collect();
+        blamed.dedup();
+        assert_eq!(blamed, [Part::Replicas]);
+    }
+
+    #[test]
+    fn the_sync_time_shows_a_hanging_disk_whichever_write_began_first() {
+        for (log_until, data_dir_until) in [(0, 2), (2, 0)] {
+            let parts = [Part::Replicas, Part::Log, Part::DataDir];
+            let healths = watch(parts, |look| [look, look.min(log_until), look.min(data_dir_until)]);
+            assert!(healths[39].sync_time() > Duration::from_secs(9));
+        }
     }
 }

@@ -98,6 +98,11 @@ pub(super) struct Stopwatch {
 }
 
 impl Stopwatch {
+    /// Returns whether the thread is busy, and has finished nothing since the last look.
+    pub(super) fn is_waiting(&self, activity: Activity) -> bool {
+        activity.is_busy && activity.finished == self.finished
+    }
+
     /// Looks at the counter, `passed` after the last look. An operation begins and ends, on
     /// average, in the middle between two looks.
     pub(super) fn look(&mut self, activity: Activity, passed: Duration) -> Option<Slowness> {
