@@ -82,6 +82,10 @@ impl Nodes {
         let slowest = self.own_health().and_then(|health| health.slowest);
         match (sickness, slowest) {
             (Sickness::PoorLinks, _) => "its links to the other nodes are very slow, or lose many packets".to_owned(),
+            (Sickness::Lagging, _) => {
+                "it has fallen seconds behind the other nodes, and catches up; it may be short of CPU or bandwidth"
+                    .to_owned()
+            }
             (Sickness::Slow(_), Some(slowest)) => format!("it {}", slowness(slowest)),
             (Sickness::Slow(part), None) => {
                 let what = if part.uses_disk() { "its disk" } else { "one of its threads" };

@@ -1,5 +1,7 @@
 //! The options of a run, and the plan that follows from them.
 
+use std::time::Duration;
+
 use rove_core::thin::KEPT_RESULT_BYTES;
 use rove_protocol::ids::{AccountId, NodeId, PartitionId};
 
@@ -182,6 +184,8 @@ pub struct Plan {
     pub keep_for_peers: u64,
     /// Bytes of older entries that a node keeps on disk: none, too few for a long absence, or all.
     pub keep_log_bytes: u64,
+    /// Short, so that entries expire in a run. A slow node that must serve has eight of its writes.
+    pub keep_log_for: Duration,
     /// Bytes of results that a node keeps for thin replicas: all, or those of a few seconds.
     pub keep_result_bytes: usize,
 }
@@ -251,6 +255,7 @@ impl Plan {
                 1 => 20_000,
                 _ => 0,
             },
+            keep_log_for: Duration::from_secs(5),
             keep_result_bytes: 0,
         };
         if faults.has(Fault::Distance) {
@@ -261,6 +266,7 @@ impl Plan {
         if faults.has(Fault::NeededDisk) {
             // The slow node must serve, so the logs keep the entries of a few of its writes.
             plan.keep_for_peers = plan.keep_for_peers.max(1_200);
+            plan.keep_log_for = Duration::from_secs(40);
         }
         if faults.has(Fault::Lasting) {
             // The promise names a time, so the timeouts are those of the server.
@@ -268,6 +274,7 @@ impl Plan {
             plan.election_ticks[..3].rotate_left(usize::try_from(first).unwrap_or(0));
             // Some clusters have learners.
             plan.founders = &NODES[..rng.pick(&[3, 3, 4]).unwrap_or(3)];
+            plan.keep_log_for = plan.keep_log_for.max(Duration::from_secs(12));
         }
         if faults.iter().any(|fault| WITH_SPREAD.contains(&fault)) { plan.spread(&mut of_spread) } else { plan }
     }

@@ -262,8 +262,7 @@ impl Node {
             writers: usize::from(context.plan.partitions),
             flush_every: Duration::from_micros(context.plan.flush_every_us),
             flush_log_bytes: context.plan.keep_for_peers * ENTRY_BYTES,
-            // Short, so that entries expire in a run, but longer than a few slow writes.
-            keep_log_for: Duration::from_secs(if context.plan.faults.has(Fault::NeededDisk) { 40 } else { 5 }),
+            keep_log_for: context.plan.keep_log_for,
             keep_log_bytes: context.plan.keep_log_bytes,
             keep_result_bytes: context.plan.keep_result_bytes,
             stop_within: Duration::ZERO,

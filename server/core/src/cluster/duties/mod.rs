@@ -170,7 +170,7 @@ impl Duties {
             None => self.disk.is_low(),
         };
         let lagging = self.lag.look(&view.replicas, now_ms);
-        let sickness = self.sickness.look(view, self.me, lagging.contains(&self.me), now_ms);
+        let sickness = self.sickness.look(view, self.me, &lagging, now_ms);
         let move_sessions = self.trouble(view, sickness, disk_low, now_ms);
         // If a majority needs a slow disk, a handover interrupts the service for several syncs.
         let is_cheap = sickness::has_quick_heir(view, self.me) && !self.sickness.is_needed();
@@ -258,6 +258,8 @@ fn resign_after_ms(view: &View, me: NodeId, partition: PartitionId, sickness: Op
         // A handover over poor links takes longer than an election without this node.
         Some(Sickness::PoorLinks) => 0,
         Some(Sickness::Slow(_)) => RESIGN_MS,
+        // Such a leader still commits for the others.
+        Some(Sickness::Lagging) => u64::MAX,
         // A slow heir would win an election no sooner.
         None => {
             let best = heirs(&view.leaders, view, me, partition).first().and_then(|heir| view.health.get(heir));

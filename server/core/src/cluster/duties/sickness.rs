@@ -1,8 +1,8 @@
 //! Decides whether a node is so much worse than another one that it gives up all duties.
 //!
-//! A node is *sick* if a part of it is slow for seconds, or if its links to the voters are poor,
-//! and another node is better off. If all nodes are slow, or the node is alone, it keeps serving.
-//! So it does if its log is slow, and the others have no majority without it.
+//! A node is *sick* if a part of it is slow for seconds, if its links to the voters are poor, or if
+//! it lags for long, and another node is better off. If all nodes are slow, or the node is alone,
+//! it keeps serving. So it does if its log is slow, and the others have no majority without it.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -32,6 +32,9 @@ const HANGS: Duration = Duration::from_secs(10);
 /// The time within which a leader moves away from a poor link, if another voter is better placed.
 const LEADER_MOVES_MS: u64 = MISPLACED_MS + RESIGN_MS + 1_000;
 
+/// The time for which a node may lag. A burst of posts is applied sooner.
+const LAG_LASTS_MS: u64 = 7_000;
+
 /// The reason why a node gives up its duties.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Sickness {
@@ -39,6 +42,8 @@ pub enum Sickness {
     /// The node has only poor links to the other voters of some partition, or a poor link to a
     /// leader that does not move.
     PoorLinks,
+    /// The node applies the entries seconds after the others, and its clients wait for that.
+    Lagging,
 }
 
 #[derive(Debug, Default)]
@@ -48,6 +53,7 @@ pub(super) struct SicknessWatch {
     seen_ms: Option<u64>,
     wait_ms: u64,
     poor_link_to_leader: Since,
+    lag: Since,
     /// True if another node was healthier than this one at the last decision.
     is_sick: bool,
     /// True if the log has finished slow writes since the symptom began.
@@ -59,9 +65,16 @@ pub(super) struct SicknessWatch {
 
 impl SicknessWatch {
     /// Returns the sickness for which the node gives up its duties now. After a symptom, it does so
-    /// while it `lags`: its clients would wait for the whole backlog.
-    pub(super) fn look(&mut self, view: &View, me: NodeId, lags: bool, now_ms: u64) -> Option<Sickness> {
+    /// while it is one of the `lagging` nodes: its clients would wait for the whole backlog.
+    pub(super) fn look(
+        &mut self,
+        view: &View,
+        me: NodeId,
+        lagging: &BTreeSet<NodeId>,
+        now_ms: u64,
+    ) -> Option<Sickness> {
         let own = view.health.get(&me)?;
+        let lags = lagging.contains(&me);
         // Such a node hears nothing of the others, and serves nobody.
         if own.slowest.is_some_and(|slowest| slowest.part == Part::Replicas && slowest.waiting >= STUCK) {
             return Some(Sickness::Slow(Part::Replicas));
@@ -69,7 +82,17 @@ impl SicknessWatch {
         let is_poor = |leader: &NodeId| own.links.get(leader).is_some_and(|link| link.is_poor);
         let has_poor_link = view.leaders.values().flatten().any(is_poor);
         let is_stranded = self.poor_link_to_leader.lasts(has_poor_link, LEADER_MOVES_MS, now_ms);
-        let symptom = symptom(view, me, own).or(is_stranded.then_some(Sickness::PoorLinks));
+        let others = || view.heirs.keys().filter(|node| **node != me);
+        let keeps_up = |node: &NodeId| {
+            let slowest = view.health.get(node).and_then(|health| health.slowest);
+            !lagging.contains(node) && slowest.is_none_or(|slowest| !slowest.lasts)
+        };
+        let lags_alone = lags && others().any(keeps_up);
+        let is_behind = self.lag.lasts(lags_alone && view.has_started, LAG_LASTS_MS, now_ms)
+            && self.symptom.is_none_or(|earlier| earlier == Sickness::Lagging);
+        let symptom = symptom(view, me, own)
+            .or(is_stranded.then_some(Sickness::PoorLinks))
+            .or(is_behind.then_some(Sickness::Lagging));
         // The replay of a log keeps the state busy for long, but writes little to the log.
         let counts = view.has_started || matches!(symptom, Some(Sickness::Slow(Part::Log | Part::DataDir)));
         self.note(if counts { symptom } else { None }, lags, now_ms);
@@ -84,10 +107,10 @@ impl SicknessWatch {
         let is_better = |health: &Health| match sickness {
             Sickness::Slow(_) => health.delay().max(health.sync) * faster <= own.delay().max(SLOW),
             Sickness::PoorLinks => health.links.values().any(|link| !link.is_poor),
+            Sickness::Lagging => !lags,
         };
         // A node of an older release reports no health.
-        let mut others = view.heirs.keys().filter(|node| **node != me);
-        self.is_sick = others.any(|node| view.health.get(node).is_none_or(is_better));
+        self.is_sick = lags_alone || others().any(|node| view.health.get(node).is_none_or(is_better));
         self.is_sick.then_some(sickness)
     }
 

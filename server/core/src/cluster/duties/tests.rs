@@ -202,13 +202,45 @@ fn a_sick_node_returns_only_when_it_has_caught_up() {
 }
 
 #[test]
+fn a_sick_node_that_lags_stays_away_while_the_others_are_busy() {
+    let mut duties = Duties::new(ME, 0);
+    for now_s in 0..30 {
+        let mut view = slow([if now_s < 20 { 3 } else { 0 }, 0, 0]);
+        view.health.values_mut().for_each(|health| health.sync = Duration::from_millis(700));
+        assert!(duties.decide(&behind(view, now_s, ME, 0), now_s * 1_000).sickness.is_some(), "{now_s}");
+    }
+}
+
+#[test]
+fn a_node_that_lags_for_long_gives_up_its_duties_but_does_not_resign() {
+    // Up to the 30th second, these nodes apply only half of the entries.
+    let sick_during = |nodes: &[u64]| {
+        let mut duties = Duties::new(ME, 0);
+        let is_sick = |now_s: &u64| {
+            let mut view = behind(slow([0; 3]), *now_s, ME, if *now_s < 30 { now_s / 2 } else { *now_s });
+            for node in nodes {
+                view.replicas.insert(NodeId(*node), view.replicas[&ME].clone());
+            }
+            let decision = duties.decide(&view, now_s * 1_000);
+            assert_eq!(decision.resign, []);
+            decision.sickness.is_some() && decision.move_sessions.is_some() && decision.hand_over.len() == 4
+        };
+        let seconds: Vec<u64> = (0..60).filter(is_sick).collect();
+        seconds.first().copied().zip(seconds.last().copied())
+    };
+    assert_eq!(sick_during(&[1]), Some((15, 34)));
+    assert_eq!(sick_during(&[1, 2]), Some((15, 34)));
+    assert_eq!(sick_during(&[1, 2, 3]), None);
+}
+
+#[test]
 fn leaders_are_not_spread_to_a_node_that_lags() {
     let spreads = |lag_s: u64| {
         let mut duties = Duties::new(ME, 0);
         (0..60).any(|now_s: u64| {
             let view = behind(view(), now_s, NodeId(3), now_s.saturating_sub(lag_s));
             let decision = duties.decide(&view, now_s * 1_000);
-            assert_eq!(decision.sickness, None, "a lag alone is no symptom");
+            assert_eq!(decision.sickness, None);
             !decision.hand_over.is_empty()
         })
     };
