@@ -113,7 +113,11 @@ fn a_batch_of_seeds_holds_every_invariant() {
 
 #[test]
 fn many_more_seeds_hold_every_invariant() {
-    assert_busy(&checked(RUNS + 1..=ALL_RUNS, Faults::all(), |seed, _| Options::new(seed)));
+    // A needed disk is one of the lasting faults, and can take hundreds of seeds among all others.
+    assert_busy(&checked(RUNS + 1..=ALL_RUNS, Faults::all(), |seed, missing| {
+        let faults = if seed > ALL_RUNS && seed % 3 != 0 { missing.with(Fault::Lasting) } else { Faults::all() };
+        Options { faults, ..Options::new(seed) }
+    }));
 }
 
 #[test]
