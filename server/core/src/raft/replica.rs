@@ -242,7 +242,6 @@ impl Replica {
         let mut message = message.0;
         let last = self.raw.raft.raft_log.last_index();
         let current = message.term >= self.raw.raft.term;
-        let is_left_over = current && self.is_left_over(&message);
         if current && self.raw.raft.prs().get(message.from).is_some() {
             self.heard.insert(message.from, self.ticks);
             self.hear_thin(&mut message);
@@ -257,7 +256,7 @@ impl Replica {
             MessageType::MsgAppend if current && self.contradicts(&message) => {
                 return Err(ReplicaError::Contradicted { index: message.index }.into());
             }
-            MessageType::MsgAppend if is_left_over || self.asks_for_snapshot(&message) => return Ok(()),
+            MessageType::MsgAppend if self.asks_for_snapshot(&message) => return Ok(()),
             MessageType::MsgTimeoutNow if !self.may_lead() => return Ok(()),
             MessageType::MsgHeartbeatResponse if current => self.note_request(&mut message),
             MessageType::MsgReadIndex if !self.admits_read(&message)? => return Ok(()),

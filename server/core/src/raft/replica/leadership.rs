@@ -1,10 +1,11 @@
 //! Elections, handovers of leadership, and whether peers respond.
 
 use raft::ProgressState;
-use raft::eraftpb::Message;
+use raft::eraftpb::{Message, MessageType};
 
 use super::Replica;
 use crate::raft::config::{GroupMember, MAX_FULL_INFLIGHT, MAX_INFLIGHT, MAX_MESSAGE_BYTES};
+use crate::raft::message::PeerMessage;
 
 impl Replica {
     /// Returns whether this replica may take over the leadership.
@@ -42,6 +43,18 @@ impl Replica {
         }
         self.raw.transfer_leader(to);
         self.is_transferring()
+    }
+
+    /// Asks the follower with the longest log to start an election now. Its own timer would be late:
+    /// a slow leader has lengthened the timeout, and its queued entries keep restarting it.
+    pub(super) fn call_election(&mut self) {
+        let from = self.config.id;
+        let others = self.voters().into_iter().filter(|to| *to != from && !self.is_thin(*to) && self.answers(*to));
+        if let Some(to) = others.max_by_key(|to| self.progress_of(*to).0) {
+            let mut message = Message { from, to, term: self.raw.raft.term, ..Message::default() };
+            message.set_msg_type(MessageType::MsgTimeoutNow);
+            self.sendable.push(PeerMessage(message));
+        }
     }
 
     pub fn voters(&self) -> Vec<GroupMember> {

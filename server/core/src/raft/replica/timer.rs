@@ -10,10 +10,7 @@
 //!   slower than this node knows.
 //! - Without a leader, the timer stands still while the replica's own vote is being written. The
 //!   election has not begun for the others until then.
-//! - Entries that keep coming without heartbeats are dropped, so they do not restart the timer.
-//!   Heartbeats overtake entries, so these are left in the queue of a leader that has resigned.
 
-use raft::eraftpb::{Message, MessageType};
 use raft::{INVALID_ID, StateRole};
 use rove_protocol::backoff::Backoff;
 
@@ -26,8 +23,6 @@ const USUAL_ELECTIONS: u32 = 2;
 const MOST_GROWTH: u32 = 32;
 /// Timeouts for which a leader that has resigned starts no election. The others need at most two.
 const RESIGNED_TIMEOUTS: u64 = 3;
-/// Timeouts for which entries are accepted without a heartbeat, which may have been lost.
-const TIMEOUTS_WITHOUT_HEARTBEAT: u64 = 2;
 
 #[derive(Debug, Default)]
 pub(super) struct ElectionTimer {
@@ -41,8 +36,6 @@ pub(super) struct ElectionTimer {
     term: u64,
     /// The tick until which the timer stands still, unless there is a leader.
     resigned_until: u64,
-    /// The term and the tick since which entries have been coming without a heartbeat.
-    only_entries: Option<(u64, u64)>,
 }
 
 impl Replica {
@@ -62,9 +55,10 @@ impl Replica {
         configured * u64::from(ELECTION_TICKS + self.timer.extra_ticks) / u64::from(ELECTION_TICKS)
     }
 
-    /// Stops leading, without a write and without a successor. The other voters then elect one.
+    /// Stops leading, without a write. The other voters then elect a successor.
     pub fn resign(&mut self) {
         if self.leads() {
+            self.call_election();
             self.forget_leader();
             let timeout = self.timeout_ticks() + u64::from(self.timer.write_ticks);
             self.timer.resigned_until = self.ticks + RESIGNED_TIMEOUTS * timeout;
@@ -74,21 +68,6 @@ impl Replica {
     pub(super) fn forget_leader(&mut self) {
         let raft = &mut self.raw.raft;
         raft.become_follower(raft.term, INVALID_ID);
-    }
-
-    /// Notes a message, and returns whether it is an append of a leader whose heartbeats have ended.
-    pub(super) fn is_left_over(&mut self, message: &Message) -> bool {
-        let kind = message.get_msg_type();
-        if kind == MessageType::MsgHeartbeat {
-            self.timer.only_entries = None;
-        }
-        if kind != MessageType::MsgAppend {
-            return false;
-        }
-        let unbroken = self.timer.only_entries.filter(|(term, _)| *term == message.term && self.answers(message.from));
-        let since = unbroken.map_or(self.ticks, |(_, since)| since);
-        self.timer.only_entries = Some((message.term, since));
-        self.ticks - since > TIMEOUTS_WITHOUT_HEARTBEAT * self.timeout_ticks()
     }
 
     /// Returns whether the present tick counts for the election timer.

@@ -176,25 +176,23 @@ fn a_leader_whose_disk_hangs_commits_with_its_followers_and_can_resign() {
 }
 
 #[test]
-fn entries_that_trickle_in_after_a_resignation_hold_up_no_election() {
-    let mut cluster = Cluster::new(3);
-    let leader = cluster.elect(&ALL);
-    let others: Vec<u64> = ALL.into_iter().filter(|id| *id != leader).collect();
-    let mut queued = Vec::new();
-    for _ in 0..60 {
+fn the_follower_with_the_longest_log_takes_over_from_a_resigned_leader() {
+    for behind in 0..2 {
+        let mut cluster = Cluster::new(3);
+        let leader = cluster.elect(&ALL);
+        let others: Vec<u64> = ALL.into_iter().filter(|id| *id != leader).collect();
+        cluster.slow_disk(leader, true);
+        cluster.isolate(others[behind]);
         cluster.propose(leader, "x").unwrap();
-        queued.push(cluster.replica(leader).outputs().unwrap().unwrap().messages);
+        cluster.settle();
+        cluster.heal();
+        // No follower gets this entry, so a handover would wait.
+        cluster.propose(leader, "queued").unwrap();
+        cluster.replica(leader).outputs().unwrap();
+        cluster.replica(leader).resign();
+        cluster.settle();
+        assert_eq!(cluster.replica(others[1 - behind]).status().role, ReplicaRole::Leader, "without a tick");
     }
-    cluster.replica(leader).resign();
-    cluster.isolate(leader);
-    let elected_after = queued.into_iter().position(|messages| {
-        for message in messages {
-            cluster.replica(message.to()).step(message).unwrap();
-        }
-        cluster.tick(5);
-        others.iter().any(|id| cluster.replica(*id).status().role == ReplicaRole::Leader)
-    });
-    assert!(elected_after.is_some_and(|messages| messages < 15), "{elected_after:?}");
 }
 
 #[test]
