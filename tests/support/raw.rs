@@ -1,5 +1,7 @@
 //! A client that can send any bytes, valid or not.
 
+use std::net::SocketAddr;
+
 use bytes::Bytes;
 use quinn::Endpoint;
 use rove_protocol::ids::{ConversationId, DeviceId, RequestId, Seq, WriterId};
@@ -58,9 +60,14 @@ pub struct RawStream {
 impl Raw {
     /// Connects, but sends nothing.
     pub async fn connect(server: &Server) -> Self {
+        Self::connect_at(server, server.quic).await
+    }
+
+    /// Like [`Raw::connect`], through a relay at `address`.
+    pub async fn connect_at(server: &Server, address: SocketAddr) -> Self {
         let endpoint = Endpoint::client("0.0.0.0:0".parse().expect("an address")).expect("a socket");
         let config = client_tls(&server.address().trust, ALPN).expect("the pins are valid");
-        let connecting = endpoint.connect_with(config, server.quic, "localhost").expect("a valid name");
+        let connecting = endpoint.connect_with(config, address, "localhost").expect("a valid name");
         let connection = within_patience("the handshake", connecting).await.expect("the server accepts");
         Self { connection: connection.into(), _driver: JoinSet::new() }
     }

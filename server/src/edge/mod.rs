@@ -387,10 +387,14 @@ async fn accept(endpoint: quinn::Endpoint, shared: Arc<Shared>) {
         }
     };
     connections.close();
-    tokio::select! {
-        () = connections.wait() => {}
-        () = refusing => connections.wait().await,
-    }
+    let ended = async {
+        tokio::select! {
+            () = connections.wait() => {}
+            () = refusing => connections.wait().await,
+        }
+    };
+    // A client on a slow link may take much longer for its `Hello`.
+    let _ = tokio::time::timeout(drain.max(crate::http::DRAIN) + LINGER, ended).await;
 }
 
 /// Accepts a connection, asks the client to prove its address first, or refuses.
@@ -423,10 +427,11 @@ fn admit(incoming: quinn::Incoming, shared: &Arc<Shared>) {
 /// memory of the handshake is freed before the session starts.
 fn connection(incoming: quinn::Incoming, shared: Arc<Shared>, place: Place) -> impl Future<Output = ()> + Send {
     let counted = Counted::new(&shared.stats().connections);
-    let handshake = Box::pin(shake_hands(incoming, shared));
+    // A node that stops waits for no handshake: the client tries another node.
+    let handshake = Box::pin(shared.shutdown.clone().run_until_cancelled_owned(shake_hands(incoming, shared)));
     async move {
         let _held = (place, counted);
-        if let Some(serving) = handshake.await {
+        if let Some(serving) = handshake.await.flatten() {
             serving.await;
         }
     }

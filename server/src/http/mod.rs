@@ -71,7 +71,7 @@ pub use web::{EmbeddedPage, Files, LanguageError, Languages, Web};
 
 /// How long connections may take to finish their requests when the server stops: a little more than
 /// a full queue of password hashes.
-const DRAIN: Duration = Duration::from_secs(10);
+pub(crate) const DRAIN: Duration = Duration::from_secs(10);
 
 /// Limit of a request body, in bytes, except for files. Only a message has more than about 1 KiB.
 pub const BODY: usize = 16 * 1024;

@@ -9,15 +9,19 @@
 )]
 
 use std::io::ErrorKind;
+use std::net::SocketAddr;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use rove_protocol::transport::Connection as _;
 use rove_tests::people::{alice_and_bob, credentials};
 use rove_tests::raw::Raw;
 use rove_tests::server::binary;
 use rove_tests::talk::say;
 use rove_tests::{Server, http3, within_patience};
+use tokio::net::UdpSocket;
+use tokio::task::JoinSet;
 
 #[tokio::test]
 async fn sigterm_sends_go_away_and_exits_with_zero() {
@@ -32,6 +36,39 @@ async fn sigterm_sends_go_away_and_exits_with_zero() {
     let (status, mut server) = within_patience("the exit", stopped).await.unwrap();
     assert!(status.success(), "{status}\n{}", server.log());
     server.restart();
+}
+
+/// Lets a client begin its handshake with `server`, but not finish it.
+async fn relay_the_first_flight(socket: UdpSocket, server: SocketAddr) {
+    let mut packet = [0; 1_500];
+    let (length, client) = socket.recv_from(&mut packet).await.unwrap();
+    // The server sends at most three times as much as it has received.
+    for _ in 0..10 {
+        socket.send_to(&packet[..length], server).await.unwrap();
+    }
+    loop {
+        let (length, from) = socket.recv_from(&mut packet).await.unwrap();
+        if from == server {
+            socket.send_to(&packet[..length], client).await.unwrap();
+        }
+    }
+}
+
+#[tokio::test]
+async fn sigterm_does_not_wait_for_an_unfinished_handshake() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut server = Server::start(dir.path());
+    let credentials = credentials(&server, "alice").await;
+    let (session, _control) = Raw::welcomed(&server, &credentials).await;
+    let socket = UdpSocket::bind((server.quic.ip(), 0)).await.unwrap();
+    let address = socket.local_addr().unwrap();
+    let _relay = JoinSet::from_iter([relay_the_first_flight(socket, server.quic)]);
+    let stalled = Raw::connect_at(&server, address).await;
+    server.ask_to_stop();
+    within_patience("the end of the handshake", stalled.connection.closed()).await;
+    assert!(!session.connection.is_closed(), "a session has `drain_s` to move");
+    drop(session);
+    assert!(tokio::task::spawn_blocking(move || server.ended()).await.unwrap().success());
 }
 
 #[tokio::test]
