@@ -26,6 +26,7 @@ use crate::Span;
 
 /// How long a node may be silent. It begins with the core's shortest wait for a stalled node.
 const PATIENCE: Backoff<Duration> = Backoff::new(Duration::from_secs(3), Duration::from_secs(24));
+const READ_AGAIN_AFTER: Duration = Duration::from_millis(500);
 /// Time limit for reading a conversation. Millions of posts take less.
 const READ_WITHIN: Duration = Duration::from_secs(120);
 const WRITER: WriterId = WriterId([1; 16]);
@@ -94,7 +95,13 @@ impl Device {
         let posts = self.posts();
         let mut received = 0;
         let read = async {
-            let (_session, mut opened) = self.open(READER, Seq(0)).await?;
+            // The node may still catch up.
+            let (_session, mut opened) = loop {
+                match self.open(READER, Seq(0)).await {
+                    Err(error) if error.is_temporary() => sleep(READ_AGAIN_AFTER).await,
+                    opened => break opened?,
+                }
+            };
             receive_posts(&mut opened, WRITER, watch::channel(posts).1, |_, _| received += 1).await?;
             Ok::<_, LoadError>(opened.head)
         };
