@@ -273,8 +273,8 @@ fn show_stalled(before: &BTreeSet<PartitionId>, now: &BTreeSet<PartitionId>) {
     if now.difference(before).next().is_some() {
         tracing::warn!(
             partitions = ?now,
-            "the disk is too slow for the state of some partitions: other nodes take over as their \
-             leaders if they are better off. Check the load and the health of the disk"
+            "the disk is too slow for the state of some partitions, or the process has stood still: other \
+             nodes take over as their leaders if they are better off. Check the load and the health of the disk"
         );
     } else if now.is_empty() && !before.is_empty() {
         tracing::info!("the disk has caught up with the state of all partitions");

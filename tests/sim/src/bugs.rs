@@ -93,7 +93,7 @@ kinds! {
     WholeTakesThinSnapshot = "whole-takes-thin-snapshot",
     /// Timeouts do not follow the measured delays.
     FixedTimeouts = "fixed-timeouts",
-    /// Nothing watches whether the writer of the log makes progress.
+    /// Nothing watches whether the writer of the log makes progress, or whether its node lags.
     LogNotWatched = "log-not-watched",
     /// The nodes do not report their links to each other.
     LinksNotReported = "links-not-reported",

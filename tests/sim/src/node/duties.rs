@@ -231,7 +231,10 @@ impl Node {
         let own = running.report(self.clocks, self.draining, run, now_us);
         let others = running.map.all_present().map(|(node, _)| node).filter(|node| *node != self.id);
         context.actions.extend(others.map(|node| Action::Report(node, own.clone())));
-        let view = running.view(&own, health, &clocks, self.draining, now_us);
+        let mut view = running.view(&own, health, &clocks, self.draining, now_us);
+        if context.bug == Some(Bug::LogNotWatched) {
+            view.replicas.clear();
+        }
         // Other runs keep their timeouts, so that their short faults cause many elections.
         let has_delays = [Fault::Lasting, Fault::Distance].into_iter().any(|fault| context.plan.faults.has(fault));
         if has_delays && context.bug != Some(Bug::FixedTimeouts) {

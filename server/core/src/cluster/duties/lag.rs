@@ -4,7 +4,7 @@
 //! each node gets the newest committed entries as a target, and the time until it has applied them
 //! is its lag.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use rove_protocol::ids::{NodeId, PartitionId};
 
@@ -39,15 +39,17 @@ impl Target {
     }
 }
 
+/// The nodes that lag, each with the number of committed entries that it has not applied.
+pub(super) type Lagging = BTreeMap<NodeId, u64>;
+
 #[derive(Debug, Default)]
 pub(super) struct LagWatch(BTreeMap<NodeId, Target>);
 
 impl LagWatch {
-    /// Returns the nodes that lag.
-    pub(super) fn look(&mut self, nodes: &BTreeMap<NodeId, Replicas>, now_ms: u64) -> BTreeSet<NodeId> {
+    pub(super) fn look(&mut self, nodes: &BTreeMap<NodeId, Replicas>, now_ms: u64) -> Lagging {
         let mut committed = BTreeMap::new();
         for (partition, replica) in nodes.values().flatten() {
-            let highest = committed.entry(*partition).or_insert(0);
+            let highest = committed.entry(*partition).or_insert(0_u64);
             *highest = replica.committed.max(*highest);
         }
         let newest = |was_late| Target { indices: committed.clone(), since_ms: now_ms, was_late };
@@ -59,6 +61,9 @@ impl LagWatch {
             }
         }
         let lagging = self.0.iter().filter(|(_, target)| target.was_late || target.is_overdue(now_ms));
-        lagging.map(|(node, _)| *node).collect()
+        let lacks = |replicas: &Replicas| {
+            replicas.iter().map(|(partition, replica)| committed[partition].saturating_sub(replica.applied)).sum()
+        };
+        lagging.map(|(node, _)| (*node, lacks(&nodes[node]))).collect()
     }
 }

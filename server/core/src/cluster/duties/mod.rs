@@ -187,7 +187,7 @@ impl Duties {
         let mut hand_over = self.give(view, gives);
         if is_cheap && hand_over.is_empty() && view.stalled.is_empty() {
             // Nothing is proposed during a handover, and a node that lags takes long to take over.
-            hand_over.extend(spread.filter(|spread| !spread.heirs.iter().any(|heir| lagging.contains(heir))));
+            hand_over.extend(spread.filter(|spread| !spread.heirs.iter().any(|heir| lagging.contains_key(heir))));
         }
         let avoided = sickness::avoided(view, self.me);
         Decision { hand_over, resign, sickness, avoided, move_sessions, clock, disk_low }
@@ -257,9 +257,7 @@ fn resign_after_ms(view: &View, me: NodeId, partition: PartitionId, sickness: Op
     match sickness {
         // A handover over poor links takes longer than an election without this node.
         Some(Sickness::PoorLinks) => 0,
-        Some(Sickness::Slow(_)) => RESIGN_MS,
-        // Such a leader still commits for the others.
-        Some(Sickness::Lagging) => u64::MAX,
+        Some(Sickness::Slow(_) | Sickness::Lagging) => RESIGN_MS,
         // A slow heir would win an election no sooner.
         None => {
             let best = heirs(&view.leaders, view, me, partition).first().and_then(|heir| view.health.get(heir));

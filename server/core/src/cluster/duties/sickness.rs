@@ -10,6 +10,7 @@ use std::time::Duration;
 use rove_protocol::backoff::Backoff;
 use rove_protocol::ids::{NodeId, PartitionId};
 
+use super::lag::Lagging;
 use super::{MISPLACED_MS, RESIGN_MS, Since, View, position};
 use crate::cluster::health::{Health, Part, SLOW};
 
@@ -33,7 +34,7 @@ const HANGS: Duration = Duration::from_secs(10);
 const LEADER_MOVES_MS: u64 = MISPLACED_MS + RESIGN_MS + 1_000;
 
 /// The time for which a node may lag. A burst of posts is applied sooner.
-const LAG_LASTS_MS: u64 = 7_000;
+const LAG_LASTS_MS: u64 = 3_000;
 
 /// The reason why a node gives up its duties.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -66,15 +67,9 @@ pub(super) struct SicknessWatch {
 impl SicknessWatch {
     /// Returns the sickness for which the node gives up its duties now. After a symptom, it does so
     /// while it is one of the `lagging` nodes: its clients would wait for the whole backlog.
-    pub(super) fn look(
-        &mut self,
-        view: &View,
-        me: NodeId,
-        lagging: &BTreeSet<NodeId>,
-        now_ms: u64,
-    ) -> Option<Sickness> {
+    pub(super) fn look(&mut self, view: &View, me: NodeId, lagging: &Lagging, now_ms: u64) -> Option<Sickness> {
         let own = view.health.get(&me)?;
-        let lags = lagging.contains(&me);
+        let lags = lagging.contains_key(&me);
         // Such a node hears nothing of the others, and serves nobody.
         if own.slowest.is_some_and(|slowest| slowest.part == Part::Replicas && slowest.waiting >= STUCK) {
             return Some(Sickness::Slow(Part::Replicas));
@@ -82,12 +77,7 @@ impl SicknessWatch {
         let is_poor = |leader: &NodeId| own.links.get(leader).is_some_and(|link| link.is_poor);
         let has_poor_link = view.leaders.values().flatten().any(is_poor);
         let is_stranded = self.poor_link_to_leader.lasts(has_poor_link, LEADER_MOVES_MS, now_ms);
-        let others = || view.heirs.keys().filter(|node| **node != me);
-        let keeps_up = |node: &NodeId| {
-            let slowest = view.health.get(node).and_then(|health| health.slowest);
-            !lagging.contains(node) && slowest.is_none_or(|slowest| !slowest.lasts)
-        };
-        let lags_alone = lags && others().any(keeps_up);
+        let lags_alone = lags_alone(view, me, lagging);
         let is_behind = self.lag.lasts(lags_alone && view.has_started, LAG_LASTS_MS, now_ms)
             && self.symptom.is_none_or(|earlier| earlier == Sickness::Lagging);
         let symptom = symptom(view, me, own)
@@ -110,7 +100,8 @@ impl SicknessWatch {
             Sickness::Lagging => !lags,
         };
         // A node of an older release reports no health.
-        self.is_sick = lags_alone || others().any(|node| view.health.get(node).is_none_or(is_better));
+        let mut others = view.heirs.keys().filter(|node| **node != me);
+        self.is_sick = lags_alone || others.any(|node| view.health.get(node).is_none_or(is_better));
         self.is_sick.then_some(sickness)
     }
 
@@ -132,6 +123,18 @@ impl SicknessWatch {
         self.symptom = symptom;
         self.seen_ms = Some(now_ms);
     }
+}
+
+/// Returns whether `me` lags for a reason of its own: another node keeps up, and no leader lags more.
+/// The followers of such a leader get their entries late.
+fn lags_alone(view: &View, me: NodeId, lagging: &Lagging) -> bool {
+    let Some(own) = lagging.get(&me) else { return false };
+    let keeps_up = |node: &NodeId| {
+        let slowest = view.health.get(node).and_then(|health| health.slowest);
+        let is_far_ahead = lagging.get(node).is_none_or(|lacks| lacks * u64::from(FASTER) < *own);
+        is_far_ahead && slowest.is_none_or(|slowest| !slowest.lasts)
+    };
+    view.heirs.keys().any(keeps_up) && view.leaders.values().flatten().all(|leader| lagging.get(leader) <= Some(own))
 }
 
 /// Returns whether the other voters of some partition have no majority without `me`.

@@ -212,7 +212,7 @@ fn a_sick_node_that_lags_stays_away_while_the_others_are_busy() {
 }
 
 #[test]
-fn a_node_that_lags_for_long_gives_up_its_duties_but_does_not_resign() {
+fn a_node_that_lags_for_long_gives_up_its_duties() {
     // Up to the 30th second, these nodes apply only half of the entries.
     let sick_during = |nodes: &[u64]| {
         let mut duties = Duties::new(ME, 0);
@@ -222,15 +222,33 @@ fn a_node_that_lags_for_long_gives_up_its_duties_but_does_not_resign() {
                 view.replicas.insert(NodeId(*node), view.replicas[&ME].clone());
             }
             let decision = duties.decide(&view, now_s * 1_000);
-            assert_eq!(decision.resign, []);
+            assert!(*now_s != 13 || decision.resign.len() == decision.hand_over.len());
             decision.sickness.is_some() && decision.move_sessions.is_some() && decision.hand_over.len() == 4
         };
         let seconds: Vec<u64> = (0..60).filter(is_sick).collect();
         seconds.first().copied().zip(seconds.last().copied())
     };
-    assert_eq!(sick_during(&[1]), Some((15, 34)));
-    assert_eq!(sick_during(&[1, 2]), Some((15, 34)));
+    assert_eq!(sick_during(&[1]), Some((11, 34)));
+    assert_eq!(sick_during(&[1, 2]), Some((11, 34)));
     assert_eq!(sick_during(&[1, 2, 3]), None);
+}
+
+#[test]
+fn a_node_is_not_blamed_for_entries_that_a_lagging_leader_holds_back() {
+    let sick_with_leader = |leader| {
+        let mut duties = Duties::new(ME, 0);
+        (0..30).any(|now_s: u64| {
+            // Node 2 applies nothing. This node lacks one entry of partition 4.
+            let mut view = behind(slow([0; 3]), now_s, NodeId(2), 0);
+            view.leaders.insert(PartitionId(4), Some(NodeId(leader)));
+            for (node, replicas) in &mut view.replicas {
+                let applied = if *node == ME { 8 } else { 9 };
+                replicas.insert(PartitionId(4), Indices { committed: applied, applied });
+            }
+            duties.decide(&view, now_s * 1_000).sickness.is_some()
+        })
+    };
+    assert_eq!([2, 3].map(sick_with_leader), [false, true]);
 }
 
 #[test]
