@@ -105,6 +105,9 @@ const DIGEST_EVERY: Duration = Duration::from_secs(1);
 const NEWS_GATHER: Duration = Duration::from_millis(50);
 /// How long a closed endpoint may take to send its last packets.
 const LINGER: Duration = Duration::from_secs(1);
+/// How long HTTP connections may take to finish their requests when the server stops: a little more
+/// than a full queue of password hashes.
+pub(crate) const HTTP_DRAIN: Duration = Duration::from_secs(10);
 
 #[derive(Debug, Clone)]
 pub struct EdgeConfig {
@@ -394,7 +397,7 @@ async fn accept(endpoint: quinn::Endpoint, shared: Arc<Shared>) {
         }
     };
     // A client on a slow link may take much longer for its `Hello`.
-    let _ = tokio::time::timeout(drain.max(crate::http::DRAIN) + LINGER, ended).await;
+    let _ = tokio::time::timeout(drain.max(HTTP_DRAIN) + LINGER, ended).await;
 }
 
 /// Accepts a connection, asks the client to prove its address first, or refuses.

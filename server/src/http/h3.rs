@@ -84,7 +84,7 @@ async fn serve(
     unread: Duration,
 ) -> Result<Option<Carried>, ::h3::error::ConnectionError> {
     // A client can withhold the credit for SETTINGS and GOAWAY. That must not delay a shutdown.
-    let control = unread.min(super::DRAIN);
+    let control = unread.min(crate::edge::HTTP_DRAIN);
     let Ok(started) = tokio::time::timeout(control, start(connection.clone())).await else { return Ok(None) };
     let mut h3 = started?;
     let room = Arc::new(Semaphore::new(REQUESTS));
@@ -169,7 +169,7 @@ async fn drain(h3: &mut Http, requests: &mut JoinSet<Outcome>, connection: &quin
             }
         }
     };
-    if tokio::time::timeout(super::DRAIN, drained).await.is_ok() {
+    if tokio::time::timeout(crate::edge::HTTP_DRAIN, drained).await.is_ok() {
         // Closing now would discard data in flight.
         let _ = tokio::time::timeout(LINGER, connection.closed()).await;
     }

@@ -69,10 +69,6 @@ pub use starting::ApiSlot;
 pub use tcp::{TcpTls, serve_tcp};
 pub use web::{EmbeddedPage, Files, LanguageError, Languages, Web};
 
-/// How long connections may take to finish their requests when the server stops: a little more than
-/// a full queue of password hashes.
-pub(crate) const DRAIN: Duration = Duration::from_secs(10);
-
 /// Limit of a request body, in bytes, except for files. Only a message has more than about 1 KiB.
 pub const BODY: usize = 16 * 1024;
 /// Limit of the header fields of a request, in bytes.

@@ -145,7 +145,7 @@ async fn serve_patiently(
     }
     drop(listener);
     let finished = async { while connections.join_next().await.is_some() {} };
-    if tokio::time::timeout(super::DRAIN, finished).await.is_err() {
+    if tokio::time::timeout(crate::edge::HTTP_DRAIN, finished).await.is_err() {
         connections.shutdown().await;
     }
 }

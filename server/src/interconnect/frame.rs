@@ -161,8 +161,8 @@ pub(super) fn within(frame_type: FrameType, found: usize, limit: usize, what: &'
     if found > limit { Err(FrameError::Limit(frame_type, limit, what)) } else { Ok(()) }
 }
 
-/// Encodes Raft messages as frames of at most `limit` bytes, usually one, until `send` fails. Returns
-/// the number of messages that were left out because they are too large or cannot be encoded.
+/// Encodes Raft messages as frames of at most `limit` bytes, usually one, until `send` fails.
+/// Returns the number of messages that were left out as too large, or as impossible to encode.
 pub(super) fn raft_frames<'a, E>(
     messages: impl Iterator<Item = &'a (PartitionId, PeerMessage)>,
     limit: usize,

@@ -125,8 +125,8 @@ impl SicknessWatch {
     }
 }
 
-/// Returns whether `me` lags for a reason of its own: another node keeps up, and no leader lags more.
-/// The followers of such a leader get their entries late.
+/// Returns whether `me` lags for a reason of its own: another node keeps up, and no leader lags
+/// more. The followers of such a leader get their entries late.
 fn lags_alone(view: &View, me: NodeId, lagging: &Lagging) -> bool {
     let Some(own) = lagging.get(&me) else { return false };
     let keeps_up = |node: &NodeId| {

@@ -45,8 +45,8 @@ impl Replica {
         self.is_transferring()
     }
 
-    /// Asks the follower with the longest log to start an election now. Its own timer would be late:
-    /// a slow leader has lengthened the timeout, and its queued entries keep restarting it.
+    /// Asks the follower with the longest log to start an election now. Its timer would be late: a
+    /// slow leader has lengthened the timeout, and its queued entries keep restarting it.
     pub(super) fn call_election(&mut self) {
         let from = self.config.id;
         let others = self.voters().into_iter().filter(|to| *to != from && !self.is_thin(*to) && self.answers(*to));
