@@ -118,6 +118,10 @@ impl From<&ConnectionError> for Failure {
             ConnectionError::ConnectionClosed(close) if close.error_code == TransportErrorCode::CONNECTION_REFUSED => {
                 return quiet(0x3_0002, "it accepts no connections now, probably because it stops".to_owned());
             }
+            // During a handshake, QUIC replaces the code and reason of a close with this code.
+            ConnectionError::ConnectionClosed(close) if close.error_code == TransportErrorCode::APPLICATION_ERROR => {
+                return quiet(0x3_0003, "it gave up during the handshake".to_owned());
+            }
             ConnectionError::ApplicationClosed(close) => {
                 let code = CloseCode(u32::try_from(close.error_code.into_inner()).unwrap_or(u32::MAX));
                 let reason = printable(&close.reason);

@@ -138,6 +138,28 @@ async fn the_log_says_what_to_do_about_certificates_that_tls_rejects() {
 }
 
 #[tokio::test]
+async fn a_handshake_that_the_other_node_gave_up_is_no_warning() {
+    let (fixture, one, lines) = alone();
+    // The packets wait here, as they do in the socket of a frozen node.
+    let queue = tokio::net::UdpSocket::bind("127.0.0.1:0").await.unwrap();
+    let two = Stranger::new(&fixture.files(2));
+    let name = pki::node_name("chat", NodeId(1));
+    let connecting = two.endpoint.connect_with(two.client, queue.local_addr().unwrap(), &name).unwrap();
+    soon("the first packet", queue.peek_sender()).await.unwrap();
+    drop(connecting);
+    soon("the last packet", two.endpoint.wait_idle()).await;
+    let mut packet = [0; 2_048];
+    while let Ok(length) = queue.try_recv(&mut packet) {
+        queue.send_to(&packet[..length], fixture.addresses[&1]).await.unwrap();
+    }
+
+    let other = Fixture::new(2);
+    let foreign = Files { ca: fixture.files(1).ca, ..other.files(2) };
+    refused_by_tls(&fixture, &lines, Stranger::new(&foreign), 51, &["was refused"]).await;
+    one.stop().await;
+}
+
+#[tokio::test]
 async fn a_certificate_of_the_chat_port_is_refused() {
     let (fixture, one, lines) = alone();
     let chat = rcgen::generate_simple_self_signed(vec!["localhost".to_owned()]).unwrap();
