@@ -4,6 +4,7 @@
 
 use rove_client::ids::Seq;
 use rove_client::{Content, Conversation, TimelineItem};
+use rove_client_core::store::AWAITS_LIST;
 use rove_protocol::registry::PostExtension;
 use rove_tests::people::sign_up;
 use rove_tests::talk::{say, wait_for_events};
@@ -27,6 +28,10 @@ async fn history_that_the_device_lacks_is_an_error_without_the_server() {
     other.prints("list");
     let carla = Rove::sign_up(&server, dir.path(), "carla");
     server.kill();
+    // `sign-up` does not wait for the list, which may still have arrived before its end.
+    let store = rusqlite::Connection::open(carla.profile.join("rove.db")).unwrap();
+    store.execute("INSERT OR REPLACE INTO inbox VALUES (?1, 1)", [AWAITS_LIST.0]).unwrap();
+    drop(store);
     std::thread::scope(|scope| {
         scope.spawn(|| {
             carla.fails("list --wait 1", 4, "cannot load them");
