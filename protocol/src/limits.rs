@@ -175,3 +175,11 @@ pub const SIGNAL: usize = 1_000;
 pub const USER_ID: usize = 128;
 /// Profiles that fit into a frame with the longest texts and user ids.
 pub const PROFILES_WITH_IDS: usize = 40;
+/// Length of the key that a backend has for a conversation.
+pub const CONVERSATION_KEY: usize = 128;
+/// Length of the reason for which a backend's moderation refuses a post: two sentences.
+pub const REFUSAL_REASON: usize = 512;
+/// Messages that are streamed in one conversation at the same time.
+pub const STREAMED_MESSAGES: usize = 8;
+/// Time without a piece after which a streamed message is abandoned. A tool call may take long.
+pub const STREAMED_IDLE_MS: u64 = 60_000;

@@ -14,8 +14,8 @@ pub const ALPN: &[u8] = b"rove/1";
 
 /// The highest minor version of `rove/1` that this library supports. Since 1, servers answer
 /// [`FrameType::Confirm`]; since 2, [`FrameType::FetchRelated`]; since 3, [`Method::Search`] and
-/// [`Method::Commit`]; since 4, [`Method::GetVerifications`].
-pub const MINOR: u16 = 4;
+/// [`Method::Commit`]; since 4, [`Method::GetVerifications`]; since 5, [`Method::FindByKey`].
+pub const MINOR: u16 = 5;
 
 /// Returns whether `value` is grease: reserved, and without a meaning.
 pub const fn is_grease(value: u64) -> bool {
@@ -138,6 +138,14 @@ registry! {
         Page = 0x31,
         /// Client, fetch: requests the edits, reactions and threads of some messages.
         FetchRelated = 0x32,
+        /// Client, conversation: starts or stops receiving streamed messages.
+        WatchStreamed = 0x34,
+        /// Client, conversation: asks the backend to stop a streamed message.
+        StopStreamed = 0x36,
+        /// Server, conversation: all messages that are being streamed.
+        StreamedList = 0x38,
+        /// Server, conversation: a piece of the text of a streamed message.
+        StreamedText = 0x3a,
         /// Client, datagram: keeps the device online, and names the newest versions that it has
         /// seen.
         Heartbeat = 0x40,
@@ -244,6 +252,10 @@ registry! {
         FetchWelcome = 0x2f,
         /// Returns which texts were erased in some conversations.
         GetErasures = 0x30,
+        /// Returns the conversation to which the account's backend has given a key.
+        FindByKey = 0x31,
+        /// Finds users of the account's backend by their ids.
+        FindUsers = 0x32,
     }
 }
 
@@ -463,6 +475,15 @@ registry! {
 }
 
 registry! {
+    /// The extensions of `Refused`. A receiver skips unknown ids, and treats a value that does not
+    /// decode as absent.
+    RefusedExtension(u32) {
+        /// The backend's moderation has refused the post. The value is its reason: UTF-8.
+        Moderation = 0x02,
+    }
+}
+
+registry! {
     /// The extensions of `Heartbeat`.
     HeartbeatExtension(u32) {
         /// The client needs an answer only if the server has news. Empty.
@@ -508,7 +529,7 @@ registry! {
         Members = 0x20,
         /// The end of the journal of erased texts: a `JournalHead`.
         Erasures = 0x22,
-        /// The group was deleted. Empty.
+        /// The group was deleted, or its backend has withdrawn it from the account. Empty.
         Deleted = 0x24,
         /// The time of the event at the head, if it is much older than its id, as a varint.
         Backdated = 0x26,
@@ -617,6 +638,10 @@ registry! {
         Encrypted = 0x0d,
         /// Data of the app for a group: JSON.
         Data = 0x0e,
+        /// Only in an inbox entry: the byte 1 if members cannot edit or delete, or set a timer.
+        Preserve = 0x0f,
+        /// Only in an inbox entry: the key that the backend has given to the group: UTF-8.
+        Key = 0x10,
     }
 }
 

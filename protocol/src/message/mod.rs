@@ -10,6 +10,7 @@ mod datagram;
 mod delivery;
 mod erasures;
 mod event;
+mod external_ids;
 mod fetch;
 mod file_limits;
 mod find_people;
@@ -25,6 +26,7 @@ mod request;
 mod restore;
 mod search;
 mod settings;
+mod streamed;
 mod thread;
 mod vault;
 mod verifications;
@@ -47,6 +49,7 @@ pub use datagram::{Heartbeat, HeartbeatAck, Presence, PresenceItem, Typing};
 pub use delivery::{Delivered, MarkDelivered};
 pub use erasures::{Erasure, Erasures, GetErasures, JournalCursor, JournalHead, JournalPage};
 pub use event::{Created, Event, MemberChange, MembersChanged, SettingsChanged};
+pub use external_ids::{FindByKey, FindUsers, UserRef};
 pub use fetch::{Fetch, FetchRelated, Page};
 pub use file_limits::FileLimits;
 pub use find_people::{FindPeople, FoundPeople, FoundPerson};
@@ -70,6 +73,7 @@ pub use request::{
 pub use restore::{DeviceTimes, NewTokens, Restore, Tokens};
 pub use search::{Search, SearchHit, SearchPage};
 pub use settings::{Asking, ChangeSettings, Join, JoinLink, Joined, LinkPreview, PreviewLink, Right, Settings};
+pub use streamed::{StopStreamed, StreamedDown, StreamedInfo, StreamedList, StreamedText, StreamedUp, WatchStreamed};
 pub use thread::{GetThreads, MarkThread, ThreadInfo, ThreadState, Threads};
 pub use vault::{ArchivePart, GetArchive, GetVault, MarkVault, PutArchive, PutVault, Vault, VaultId};
 pub use verifications::{GetVerifications, PutVerifications, Verifications};
@@ -85,6 +89,7 @@ macro_rules! for_each_message {
                 Hello Welcome Request Response GoAway Suspend Closed InboxOpen InboxSynced
                 Opened Confirm Confirmed Fence Unavailable Posted Refused Mark Receipt Fetch Page
                 Heartbeat HeartbeatAck Presence Typing ProfilesChanged FetchRelated Signal
+                WatchStreamed StopStreamed StreamedList StreamedText
             }
             // Bodies of frames that keep unknown extensions.
             extended { Event Post InboxLine Open }
@@ -102,14 +107,14 @@ macro_rules! for_each_message {
                 PutKeys GetKeys AccountKeys ClaimKeys ClaimedKeys GetRoster Roster Commit CommitInfo
                 CommitRecord CommitPart FetchCommit FoundCommit FindWelcome FoundWelcome Plaintext
                 PutVault GetVault Vault MarkVault PutArchive GetArchive ArchivePart
-                GetVerifications Verifications PutVerifications
+                GetVerifications Verifications PutVerifications FindByKey FindUsers
             }
             // Items of lists.
             items {
                 Alternative PartitionCursor MemberChange MemberInfo AccountRef HandleRef
                 FoundPerson Delivered EventCopy JournalCursor JournalPage Erasure
                 AccountInfo PresenceItem UnreadMention Field EventRef Profile FileRef FileInfo ThreadInfo
-                SearchHit KeyPackage LeafInfo DeviceRef ClaimedKey
+                SearchHit KeyPackage LeafInfo DeviceRef ClaimedKey StreamedInfo UserRef
             }
             // Fields that are structs. They have no extensions.
             plain { Limits QuietHours Status }
@@ -166,9 +171,16 @@ pub(crate) fn within(holds: bool) -> Result<(), DecodeError> {
 }
 
 /// Skips a frame of an unknown even type. Any other frame that the stream does not carry is an
-/// error, except a [`Signal`]: programs from before it must still skip it.
+/// error, except those that are newer than the enums below: released programs must still skip them.
 fn not_carried(frame_type: FrameType) -> Result<(), DecodeError> {
-    if frame_type.name().is_some() && frame_type != FrameType::Signal {
+    const NEWER: [FrameType; 5] = [
+        FrameType::Signal,
+        FrameType::WatchStreamed,
+        FrameType::StopStreamed,
+        FrameType::StreamedList,
+        FrameType::StreamedText,
+    ];
+    if frame_type.name().is_some() && !NEWER.contains(&frame_type) {
         Err(DecodeError::FrameUnexpected(frame_type))
     } else if frame_type.0 % 2 == 1 {
         Err(DecodeError::UnknownFrame(frame_type))

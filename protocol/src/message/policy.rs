@@ -9,7 +9,7 @@ use crate::wire::{Reader, Wire as _};
 
 /// The actions that a server allows its users. It refuses the others, so an app can hide them.
 ///
-/// The default allows everything except signals.
+/// The default allows everything except signals and contact across backends.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 #[allow(clippy::struct_excessive_bools, reason = "the switches are independent")]
@@ -28,6 +28,8 @@ pub struct Policy {
     pub encryption: bool,
     /// Send a [`Signal`](super::Signal).
     pub signals: bool,
+    /// Find the users of another backend, and take part in conversations outside of the own one.
+    pub cross_backends: bool,
 }
 
 impl Default for Policy {
@@ -57,6 +59,7 @@ impl Policy {
             block_bots: is_default(5),
             encryption: is_default(6),
             signals: !is_default(7),
+            cross_backends: !is_default(8),
         }
     }
 
@@ -70,6 +73,7 @@ impl Policy {
             self.block_bots,
             self.encryption,
             !self.signals,
+            !self.cross_backends,
         ];
         let bits: u64 = defaults.into_iter().enumerate().map(|(bit, is_default)| u64::from(!is_default) << bit).sum();
         if bits == 0 { extensions } else { extensions.with(WelcomeExtension::Policy.0, bits.to_bytes()) }

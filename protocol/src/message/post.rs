@@ -7,8 +7,8 @@ use crate::extension::Extensions;
 use crate::ids::{MessageId, PostNo, Seq};
 use crate::limits;
 use crate::message::AccountRef;
-use crate::registry::{ContentType, ErrorCode, EventKind};
-use crate::wire::{List, wire_struct};
+use crate::registry::{ContentType, ErrorCode, EventKind, FrameType, RefusedExtension};
+use crate::wire::{List, Reader, Wire as _, prefix_length, wire_struct};
 
 wire_struct! {
     /// Appends an event. A repeated post must have the same bytes under the same number.
@@ -62,3 +62,25 @@ wire_struct! {
     }
 }
 message!(Refused);
+
+impl Refused {
+    /// Returns the frame of a refusal by the backend's moderation. The reason may be empty.
+    pub fn to_moderation_frame(&self, reason: &str) -> Vec<u8> {
+        let mut frame = Vec::new();
+        FrameType::Refused.put(&mut frame);
+        self.put(&mut frame);
+        let reason = Bytes::copy_from_slice(reason.as_bytes());
+        Extensions::default().with(RefusedExtension::Moderation.0, reason).put(&mut frame);
+        prefix_length(&mut frame, 0);
+        frame
+    }
+
+    /// Returns the reason in the body of a [`Refused`], if the backend's moderation has refused the
+    /// post. The reason may be empty.
+    pub fn moderation_reason(body: Bytes) -> Option<String> {
+        let mut reader = Reader::new(body);
+        let extensions = Self::take(&mut reader).and_then(|_| Extensions::take_rest(reader)).ok()?;
+        let reason = std::str::from_utf8(extensions.get(RefusedExtension::Moderation.0)?).ok()?;
+        (reason.len() <= limits::REFUSAL_REASON).then(|| reason.to_owned())
+    }
+}

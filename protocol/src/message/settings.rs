@@ -128,6 +128,18 @@ impl Settings {
         self.set(if shares { Setting::History.to(&true) } else { Setting::History.to_default() });
     }
 
+    /// Returns whether the backend forbids edits, deletions and timers. Only a server of minor
+    /// version 5 keeps members from writing this setting.
+    pub fn is_preserved(&self) -> bool {
+        self.get(Setting::Preserve).and_then(bool::from_bytes) == Some(true)
+    }
+
+    /// Returns the key that the backend has given to the group. Only a server of minor version 5
+    /// keeps members from writing this setting.
+    pub fn key(&self) -> Option<&str> {
+        std::str::from_utf8(self.get(Setting::Key)?).ok()
+    }
+
     pub fn link(&self) -> Option<JoinLink> {
         JoinLink::decode_body(self.get(Setting::Link)?.clone()).ok()
     }

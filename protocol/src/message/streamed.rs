@@ -1,0 +1,114 @@
+//! Streamed messages: texts that a backend sends in pieces, before it posts them as one message.
+//!
+//! Their frames travel on a conversation stream. [`ConversationUp`](super::ConversationUp) and
+//! [`ConversationDown`](super::ConversationDown) skip them, because a released enum cannot grow.
+
+use super::{Body, Message, body, message};
+use crate::error::DecodeError;
+use crate::frame::RawFrame;
+use crate::ids::{AccountId, Seq, WriterId};
+use crate::limits;
+use crate::wire::{List, sealed_wire_struct};
+
+sealed_wire_struct! {
+    /// Starts or stops the streamed messages on this stream. After a start, the server sends a
+    /// [`StreamedList`], and each text from its beginning.
+    pub struct WatchStreamed {
+        pub watch: bool,
+    }
+}
+message!(WatchStreamed);
+
+sealed_wire_struct! {
+    /// Asks the backend to stop a streamed message. The backend decides how the message ends.
+    pub struct StopStreamed {
+        pub writer: WriterId,
+    }
+}
+message!(StopStreamed);
+
+sealed_wire_struct! {
+    /// A message that is being streamed, without its text.
+    #[derive(Copy)]
+    pub struct StreamedInfo {
+        /// Identifies the message. Its event has the same writer.
+        pub writer: WriterId,
+        pub author: AccountId,
+        /// When the first piece arrived, in milliseconds of the Unix epoch.
+        pub time_ms: u64,
+        /// The message that this one answers, or 0.
+        pub refers_to: Seq,
+        /// The root of its thread, or 0.
+        pub thread: Seq,
+        /// True if the text has marks such as `**bold**`.
+        pub formatted: bool,
+        /// True if a member has sent [`StopStreamed`].
+        pub stopping: bool,
+    }
+}
+body!(StreamedInfo);
+
+sealed_wire_struct! {
+    /// All messages that are being streamed. Replaces the previous list.
+    pub struct StreamedList {
+        /// The messages that have left the list have their events up to this seq, or have none.
+        pub head: Seq,
+        /// Oldest first, at most [`limits::STREAMED_MESSAGES`].
+        pub messages: List<StreamedInfo>,
+    }
+}
+message!(StreamedList, |list| list.messages.len() <= limits::STREAMED_MESSAGES);
+
+sealed_wire_struct! {
+    /// A piece of the text of a streamed message.
+    pub struct StreamedText {
+        /// The position of the message in the last [`StreamedList`], from 0.
+        pub index: u32,
+        /// The bytes of the text before this piece.
+        pub offset: u32,
+        /// Ends at most at [`limits::BODY`].
+        pub text: String,
+    }
+}
+message!(StreamedText, |piece| {
+    (piece.index as usize) < limits::STREAMED_MESSAGES
+        && piece.text.len().saturating_add(piece.offset as usize) <= limits::BODY
+});
+
+/// A client's frame about streamed messages.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum StreamedUp {
+    /// See [`WatchStreamed`].
+    Watch(WatchStreamed),
+    /// See [`StopStreamed`].
+    Stop(StopStreamed),
+}
+
+impl StreamedUp {
+    /// Decodes a frame. Returns `None` if it has another type.
+    pub fn decode(frame: &RawFrame) -> Result<Option<Self>, DecodeError> {
+        Ok(of_frame(frame)?.map(Self::Watch).or(of_frame(frame)?.map(Self::Stop)))
+    }
+}
+
+/// A server's frame about streamed messages.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum StreamedDown {
+    /// See [`StreamedList`].
+    List(StreamedList),
+    /// See [`StreamedText`].
+    Text(StreamedText),
+}
+
+impl StreamedDown {
+    /// Decodes a frame. Returns `None` if it has another type.
+    pub fn decode(frame: &RawFrame) -> Result<Option<Self>, DecodeError> {
+        Ok(of_frame(frame)?.map(Self::List).or(of_frame(frame)?.map(Self::Text)))
+    }
+}
+
+fn of_frame<M: Message>(frame: &RawFrame) -> Result<Option<M>, DecodeError> {
+    (frame.frame_type == M::TYPE).then(|| <M as Body>::decode_body(frame.body.clone())).transpose()
+}
