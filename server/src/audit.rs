@@ -9,6 +9,7 @@ use std::fmt::Display;
 use std::hash::BuildHasher as _;
 use std::net::SocketAddr;
 use std::path::Path;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
@@ -141,7 +142,13 @@ impl Audit {
             action: format!("{} {route}", rove_text::cut(head.method.as_str(), TEXT)),
             ..AuditRecord::default()
         };
-        Trace { audit: self.clone(), kind, record: Mutex::new(record), skips_repeats: head.method.is_safe() }
+        Trace {
+            audit: self.clone(),
+            kind,
+            record: Mutex::new(record),
+            skips_repeats: head.method.is_safe(),
+            is_discarded: AtomicBool::new(false),
+        }
     }
 
     fn is_repeat(&self, record: &AuditRecord) -> bool {
@@ -161,6 +168,7 @@ pub(crate) struct Trace {
     kind: AuditKind,
     record: Mutex<AuditRecord>,
     skips_repeats: bool,
+    is_discarded: AtomicBool,
 }
 
 impl Trace {
@@ -173,6 +181,11 @@ impl Trace {
     /// Leaves out equal requests for a while, as for reads.
     pub(crate) fn skip_repeats(&mut self) {
         self.skips_repeats = true;
+    }
+
+    /// Leaves the request out, because another one stands for it.
+    pub(crate) fn discard(&self) {
+        self.is_discarded.store(true, Ordering::Relaxed);
     }
 
     /// Adds a detail. It must be neither a secret nor the text of a message.
@@ -200,6 +213,9 @@ impl Trace {
 
 impl Drop for Trace {
     fn drop(&mut self) {
+        if *self.is_discarded.get_mut() {
+            return;
+        }
         let record = std::mem::take(self.record.get_mut());
         if self.kind == AuditKind::FailedLogIn || !self.skips_repeats || !self.audit.is_repeat(&record) {
             self.audit.queue.lock().push(self.kind, AuditRecord { time_ms: self.audit.node.now_ms(), ..record });

@@ -44,6 +44,9 @@ pub struct DescribedFile {
     /// The summary of a web page.
     #[serde(default, skip_serializing_if = "is_default")]
     pub description: String,
+    /// Only for a backend: the id with which it downloads the file. It contains the key.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub id: String,
 }
 
 /// Returns whether JSON leaves a member out.
@@ -79,6 +82,7 @@ pub(crate) fn files(event: &Event) -> Vec<DescribedFile> {
         duration_ms: info.duration_ms,
         url: info.url,
         description: info.description,
+        id: String::new(),
     });
     described.collect()
 }
@@ -93,7 +97,7 @@ pub(crate) fn other_texts(event: &Event) -> Vec<String> {
     texts.filter(|text| !text.is_empty()).collect()
 }
 
-fn attachments(event: &Event) -> Option<Attachments> {
+pub(crate) fn attachments(event: &Event) -> Option<Attachments> {
     (event.content_type == ContentType::Files).then(|| Attachments::decode_body(event.body.clone()).ok())?
 }
 

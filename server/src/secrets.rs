@@ -4,7 +4,7 @@
 use std::fmt;
 
 use base64::Engine as _;
-use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
 use rand::TryRng as _;
 use rand::rngs::SysError;
 use rand::rngs::SysRng;
@@ -28,6 +28,11 @@ impl Secret {
 
     pub(crate) fn text(&self) -> String {
         URL_SAFE_NO_PAD.encode(self.0)
+    }
+
+    /// Returns the text in the form that the libraries of Standard Webhooks take.
+    pub(crate) fn webhook_text(&self) -> String {
+        format!("{}{}", rove_push::SECRET_PREFIX, STANDARD.encode(self.0))
     }
 
     pub(crate) fn digest(&self) -> Digest {

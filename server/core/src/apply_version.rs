@@ -132,6 +132,19 @@ pub const WITH_BACKLOG_SWEEP: u16 = 11;
 /// The first apply version in which a phone's push address belongs to its last account.
 pub const WITH_PUSH_CLAIMS: u16 = 11;
 
+/// The first apply version in which a backend can tag, preserve, hand over, withdraw and import its
+/// conversations, and gets their reports.
+pub const WITH_OVERSIGHT: u16 = 11;
+
+/// The first apply version in which all nodes share streamed messages.
+pub const WITH_STREAMED_MESSAGES: u16 = 11;
+
+/// The first apply version in which all nodes read a login token that names its API key.
+pub const WITH_KEYED_TOKENS: u16 = 11;
+
+/// The first apply version in which a webhook can be limited to some types of events.
+pub const WITH_EVENT_FILTERS: u16 = 11;
+
 /// The apply version of an empty state. The nodes that form a cluster may have different binaries,
 /// so this is not the newest version: the log raises it later. Do not change it while a binary with
 /// this value may still take part.

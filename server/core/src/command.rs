@@ -289,8 +289,8 @@ pub enum ConversationCommand {
     Audit { batch: AuditBatch },
     /// A request of the back end that `actor` names.
     App { actor: Actor, change: app::AppChange },
-    /// Like `CreateDirect` or `CreateGroup`, also within other commands. If the command creates a
-    /// conversation, this conversation belongs to the back end.
+    /// Like `CreateDirect`, `CreateGroup` or `Import`, also within other commands. If the command
+    /// creates or imports a conversation, this conversation belongs to the back end.
     OfBackend { backend: AccountId, command: Box<Self> },
     /// Erases texts that earlier apply versions have left. The outcome is
     /// [`ConversationOutcome::Done`], also if another step has come first.
@@ -366,9 +366,10 @@ impl ConversationCommand {
 
     fn adds_messages(&self) -> bool {
         match self {
-            Self::WithFiles { command, .. } | Self::WithHistory { command } | Self::Checked { command, .. } => {
-                command.adds_messages()
-            }
+            Self::WithFiles { command, .. }
+            | Self::WithHistory { command }
+            | Self::Checked { command, .. }
+            | Self::OfBackend { command, .. } => command.adds_messages(),
             _ => matches!(self, Self::Post { .. } | Self::FencedPost { .. } | Self::Import { .. }),
         }
     }

@@ -47,6 +47,7 @@ pub mod push;
 pub mod raft;
 pub mod request;
 pub mod store;
+pub mod streamed;
 pub mod streams;
 pub mod thin;
 pub mod versioned;

@@ -19,6 +19,8 @@ use crate::webhook::signed_headers;
 const IDLE: Duration = Duration::from_secs(50);
 /// Limit of the idle HTTP/1.1 connections to one host: the open checks of one back end.
 const IDLE_CONNECTIONS: usize = 256;
+/// The part of a reply that is read. It holds the longest message with every byte escaped in JSON.
+const MAX_REPLY: usize = 128 * 1_024;
 /// Interval and time-out of HTTP/2 pings. All calls to a host fail while its connection is dead.
 const PING: Duration = Duration::from_secs(5);
 
@@ -46,7 +48,7 @@ impl From<Failure> for CallError {
 #[derive(Debug)]
 pub struct Reply {
     pub status: StatusCode,
-    /// At most 8 KiB.
+    /// At most 128 KiB.
     pub body: Bytes,
     pub retry_after: Option<Duration>,
 }
@@ -109,7 +111,7 @@ impl Caller {
                 Err(error) if error.is_broken => send().await,
                 first => first,
             };
-            let answer = Answer::read(response.map_err(|error| error.failure)?).await;
+            let answer = Answer::read_up_to(response.map_err(|error| error.failure)?, MAX_REPLY).await;
             Ok(Reply { status: answer.status, retry_after: answer.retry_after(), body: answer.body })
         };
         let late = |_| Err(CallError::Failed(late(request.uri(), &format!("no answer within {within:?}"))));
@@ -153,7 +155,7 @@ mod tests {
             // A connection returns to the pool a moment after its response.
             assert!(hook.server.connections() < 10);
             let faults =
-                [(Fault::Hangup, 204, 0), (Fault::Redirect(hook.url()), 307, 0), (Fault::EndlessBody, 200, 8_192)];
+                [(Fault::Hangup, 204, 0), (Fault::Redirect(hook.url()), 307, 0), (Fault::EndlessBody, 200, MAX_REPLY)];
             for (fault, status, bytes) in faults {
                 hook.server.next(fault);
                 let reply = call(&caller, &target).await.unwrap();

@@ -3,19 +3,26 @@
 //! The header is `Rove-Signature: t=<seconds since 1970>,v1=<hex>`. `v1` is the HMAC-SHA256 of
 //! `<t>.<body>` with the receiver's secret. Retries have the same `id` in the body and a new
 //! signature.
+//!
+//! Each call also has the three headers of Standard Webhooks, so that its libraries verify it.
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
 use http::{HeaderMap, HeaderName, HeaderValue, header};
-use ring::hmac;
+use ring::{digest, hmac};
 
 use crate::gateway::{Gateway, Outcome};
 use crate::message::Message;
 use crate::net::{Client, Post};
 use crate::target::Target;
 use crate::web_push::{check_port, wrong_target};
+
+/// The beginning of a secret in the form of Standard Webhooks. Its key follows in base64.
+pub const SECRET_PREFIX: &str = "whsec_";
 
 /// Sends to users' own servers.
 pub(crate) struct Webhook {
@@ -43,10 +50,26 @@ pub(crate) fn signed_headers(secret: &[u8], now: u64, body: &str) -> HeaderMap {
     let mut headers = HeaderMap::new();
     headers.insert(header::CONTENT_TYPE, HeaderValue::from_static("application/json"));
     headers.insert(header::USER_AGENT, HeaderValue::from_static("rove"));
-    if let Ok(value) = HeaderValue::try_from(signature(secret, now, body)) {
-        headers.insert(HeaderName::from_static("rove-signature"), value);
+    // A retry with the same body has the same id.
+    let id = format!("msg_{}", hex::encode(&digest::digest(&digest::SHA256, body.as_bytes()).as_ref()[..16]));
+    for (name, value) in [
+        ("rove-signature", signature(secret, now, body)),
+        ("webhook-signature", standard_signature(secret, &id, now, body)),
+        ("webhook-timestamp", now.to_string()),
+        ("webhook-id", id),
+    ] {
+        if let Ok(value) = HeaderValue::try_from(value) {
+            headers.insert(HeaderName::from_static(name), value);
+        }
     }
     headers
+}
+
+/// A secret of another form is the key itself.
+fn standard_signature(secret: &[u8], id: &str, now: u64, body: &str) -> String {
+    let decoded = secret.strip_prefix(SECRET_PREFIX.as_bytes()).and_then(|key| STANDARD.decode(key).ok());
+    let key = hmac::Key::new(hmac::HMAC_SHA256, decoded.as_deref().unwrap_or(secret));
+    format!("v1,{}", STANDARD.encode(hmac::sign(&key, format!("{id}.{now}.{body}").as_bytes())))
 }
 
 fn signature(secret: &[u8], now: u64, body: &str) -> String {

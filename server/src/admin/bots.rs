@@ -165,7 +165,7 @@ async fn set_webhook(
         return Err(failure(StatusCode::CONFLICT, "webhooks are not enabled: see [push.webhook] in docs/sdk/bots.md"));
     };
     let actor = find_with_device(&api, &handle).await?;
-    let secret = Secret::draw().map_err(|error| ApiError::from(error).into_response())?.text();
+    let secret = Secret::draw().map_err(|error| ApiError::from(error).into_response())?.webhook_text();
     let target = Target::webhook(&url, &secret).map_err(invalid)?;
     let registered = push.register(actor, &Registration { target, options: PushOptions::default() }).await;
     registered.map_err(|error| failure(StatusCode::CONFLICT, error.message))?;

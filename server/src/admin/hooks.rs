@@ -6,6 +6,7 @@ use axum::extract::{Path, State};
 use axum::response::{IntoResponse as _, Response};
 use axum::{Json, Router};
 use http::StatusCode;
+use rove_core::apply_version::WITH_EVENT_FILTERS;
 use rove_core::directory::DirectoryCommand;
 use rove_core::directory::backends::{BackendChange, HOOKS, HookKind, HookRow};
 use rove_push::{CallError, Target};
@@ -13,8 +14,9 @@ use serde::{Deserialize, Serialize};
 
 use super::accounts::read;
 use super::bots::{WebhookSecret, find, invalid};
-use super::log::propose;
+use super::log::{needs, propose};
 use super::server::{Admin, failure};
+use crate::backend::event_types::EventFilter;
 use crate::http::{Api, ApiError};
 use crate::routing::{delete, get, put};
 use crate::secrets::Secret;
@@ -38,6 +40,9 @@ pub struct SetHook {
     pub secret: Option<String>,
     #[serde(default)]
     pub new_secret: bool,
+    /// The wanted types of events. An empty list means all.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub types: Option<Vec<String>>,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -51,6 +56,9 @@ pub struct Hook {
     pub problem: Option<String>,
     pub on_failure: Option<OnFailure>,
     pub since_ms: u64,
+    /// The types of events that the hook gets, if it has a filter.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub types: Option<Vec<String>>,
 }
 
 /// The answer to `GET /v1/hooks`.
@@ -63,14 +71,15 @@ impl fmt::Display for HookList {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let width = self.hooks.iter().map(|hook| hook.bot.chars().count()).max().unwrap_or(0).max(3);
         write!(f, "{:width$}  HOOK    ON FAILURE  HOST", "BOT")?;
-        self.hooks.iter().try_for_each(|Hook { bot, kind, host, problem, on_failure, .. }| {
+        self.hooks.iter().try_for_each(|Hook { bot, kind, host, problem, on_failure, types, .. }| {
             let on_failure = match on_failure {
                 Some(OnFailure::Hold) => "hold",
                 Some(OnFailure::Allow) => "allow",
                 None => "repeat",
             };
             let host = host.as_deref().or(problem.as_deref()).unwrap_or_default();
-            write!(f, "\n{bot:width$}  {kind:6}  {on_failure:10}  {host}")
+            write!(f, "\n{bot:width$}  {kind:6}  {on_failure:10}  {host}")?;
+            types.iter().try_for_each(|types| write!(f, "  (only {})", types.join(",")))
         })
     }
 }
@@ -105,6 +114,7 @@ fn describe(api: &Api, bot: String, row: &HookRow) -> Hook {
         problem: target.as_ref().err().map(ToString::to_string),
         on_failure: (row.kind == HookKind::Check).then_some(on_failure),
         since_ms: row.since_ms,
+        types: EventFilter(row.target_and_types().1).names(),
     }
 }
 
@@ -125,11 +135,19 @@ async fn list(State(Admin { api, .. }): State<Admin>) -> Result<Json<HookList>, 
 async fn set(
     State(Admin { api, .. }): State<Admin>,
     Path((handle, kind)): Path<(String, String)>,
-    Json(SetHook { url, on_failure, secret, new_secret }): Json<SetHook>,
+    Json(SetHook { url, on_failure, secret, new_secret, types }): Json<SetHook>,
 ) -> Result<Json<WebhookSecret>, Response> {
     let kind = kind_of(&kind).ok_or_else(unknown_kind)?;
     if on_failure.is_some() && kind != HookKind::Check {
         return Err(invalid("on_failure: only a check has it, because events are always repeated"));
+    }
+    if types.is_some() && kind != HookKind::Events {
+        return Err(invalid("types: only the webhook for events has a filter"));
+    }
+    let filter = types.map(|types| types.join(",").parse::<EventFilter>()).transpose();
+    let filter = filter.map_err(|error| invalid(format!("types: {error}")))?;
+    if filter.is_some_and(|filter| filter.0.is_some()) {
+        needs(api.node(), WITH_EVENT_FILTERS).await?;
     }
     if new_secret && secret.is_some() {
         return Err(invalid("give either secret or new_secret"));
@@ -145,13 +163,14 @@ async fn set(
     let secret = match (secret, kept.transpose().map_err(conflict)?) {
         (Some(given), _) => given,
         (None, Some(Target::Webhook { secret, .. })) => String::clone(&secret),
-        (None, _) => Secret::draw().map_err(|error| ApiError::from(error).into_response())?.text(),
+        (None, _) => Secret::draw().map_err(|error| ApiError::from(error).into_response())?.webhook_text(),
     };
     if secret.contains(char::is_control) {
         return Err(invalid("the secret must be one line without control characters"));
     }
     let target = Target::webhook(&url, &secret).map_err(invalid)?;
-    let address = api.hooks().seal(backend, &target).await.map_err(conflict)?;
+    let types = filter.map_or(old.and_then(|row| row.target_and_types().1), |filter| filter.0);
+    let address = HookRow::filtered(api.hooks().seal(backend, &target).await.map_err(conflict)?, types);
     let allows_on_failure =
         on_failure.map_or(old.is_some_and(|row| row.allows_on_failure), |it| it == OnFailure::Allow);
     let change = BackendChange::SetHook { kind, address, allows_on_failure };

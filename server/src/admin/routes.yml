@@ -221,6 +221,7 @@ sections:
         on_failure: Only for `check`. If the webhook fails, `hold` makes the post wait, and `allow` delivers it. The
           default is the previous choice, or else `hold`.
         secret: Your own secret for the signatures. By default, an existing secret stays.
+        types: Only for `events`. The types of events to send; an empty list means all. By default, a filter stays.
         new_secret: With `true`, the node creates a new secret. It cannot be combined with `secret`.
       response: The `secret` of the signatures.
     DELETE /v1/bots/{handle}/hooks/{kind}:

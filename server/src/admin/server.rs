@@ -147,7 +147,7 @@ pub(super) fn router(admin: Admin) -> Router {
     let accounts = accounts::router(admin.api.clone());
     let reports = reports::router(admin.api.clone());
     let metrics = http::metrics_router(admin.api.clone());
-    let import = import::router(admin.api.node().clone(), admin.media.clone());
+    let import = import::router(admin.api.node().clone(), admin.media.clone(), admin.api.hub().clone());
     let purge = purge::router(admin.api.node().clone());
     Router::new()
         .route("/v1/status", get(status))

@@ -11,8 +11,8 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
-use rove_core::command::{ConversationCommand, Verdict};
-use rove_core::conversation::check::{Question, needs_verdict, with_verdict};
+use rove_core::command::ConversationCommand;
+use rove_core::conversation::check::{Judgement, Question, needs_verdict};
 use rove_core::conversation::read;
 use rove_core::directory::backends::HookKind;
 use rove_protocol::ids::AccountId;
@@ -56,12 +56,12 @@ impl Checks {
         self.hooks.any(|row| (row.backend, row.kind) == (backend, HookKind::Check))
     }
 
-    /// Adds the verdict to a `Post`, if it needs one. Every error is temporary.
-    pub(crate) async fn checked(&self, command: ConversationCommand) -> Result<ConversationCommand, ErrorCode> {
-        Ok(match self.question(&command).await? {
-            Some(question) => with_verdict(command, self.ask(question).await?),
-            None => command,
-        })
+    /// Returns the judgement about a `Post`, if it needs one. Every error is temporary.
+    pub(crate) async fn judge(&self, command: &ConversationCommand) -> Result<Option<Judgement>, ErrorCode> {
+        match self.question(command).await? {
+            Some(question) => self.ask(question).await.map(Some),
+            None => Ok(None),
+        }
     }
 
     async fn question(&self, command: &ConversationCommand) -> Result<Option<Question>, ErrorCode> {
@@ -78,14 +78,15 @@ impl Checks {
     }
 
     /// Returns the verdict about a post. Every error is temporary.
-    pub(crate) async fn ask(&self, question: Question) -> Result<Verdict, ErrorCode> {
+    pub(crate) async fn ask(&self, question: Question) -> Result<Judgement, ErrorCode> {
         let (began, backend, author) = (Instant::now(), question.backend, question.actor.account);
         let (node, partition) = (self.node_for(author), self.node.partition_of(question.conversation));
         let read = node.read_both(move |state, directory| {
-            let row = question.read(state, partition).map_err(drop)?;
-            row.map(|row| Request::read(directory, &question, row.app_key()).map_err(drop)).transpose()
+            let rows = question.read(state, partition).map_err(drop)?;
+            rows.map(|rows| Request::read(directory, question, &rows).map_err(drop)).transpose()
         });
-        let Some(request) = found(read.await)? else { return Ok(Verdict::Unasked) };
+        let Some(request) = found(read.await)? else { return Ok(Judgement::Unasked) };
+        let is_repeat = request.is_repeat;
         let _place = self.calls.enter(backend, author).map_err(|limit| {
             self.node.stats().checks_busy.inc();
             self.warn(backend, &request.bot, "posts wait, because the check is overloaded", limit);
@@ -93,22 +94,23 @@ impl Checks {
         })?;
         let verdict = self.call(backend, request).await;
         self.node.stats().check_duration_seconds.observe(began.elapsed());
-        verdict
+        // The text of a refused post must not reach the log with its repeat.
+        verdict.map(|verdict| if is_repeat && verdict.delivers() { Judgement::Unasked } else { verdict })
     }
 
-    async fn call(&self, backend: AccountId, Request { bot, body }: Request) -> Result<Verdict, ErrorCode> {
+    async fn call(&self, backend: AccountId, Request { bot, body, post, .. }: Request) -> Result<Judgement, ErrorCode> {
         // If the check was just switched off, the repeat of the post needs none.
         let hook = self.hooks.get(backend, HookKind::Check).ok_or(ErrorCode::Unavailable)?;
         let (stats, began) = (self.node.stats(), Instant::now());
         let _open = Counted::new(&stats.check_calls);
-        let answer = async { exchange::allows(&self.hooks.call(&hook, body?, ANSWER_WITHIN).await?) }.await;
+        let answer = async { exchange::judgement(&self.hooks.call(&hook, body?, ANSWER_WITHIN).await?, &post) }.await;
         stats.check_call_duration_seconds.observe(began.elapsed());
         let (counter, verdict) = match answer {
-            Ok(true) => (&stats.checks_allowed, Ok(Verdict::Allowed)),
-            Ok(false) => (&stats.checks_refused, Ok(Verdict::Refused)),
+            Ok(judgement) if judgement.delivers() => (&stats.checks_allowed, Ok(judgement)),
+            Ok(judgement) => (&stats.checks_refused, Ok(judgement)),
             Err(CallError::Failed(cause)) if hook.allows_on_failure => {
                 self.warn(backend, &bot, "posts are delivered unchecked, because the check fails", &cause);
-                (&stats.checks_skipped, Ok(Verdict::Allowed))
+                (&stats.checks_skipped, Ok(Judgement::Allowed))
             }
             Err(CallError::Failed(cause) | CallError::Impossible(cause)) => {
                 self.warn(backend, &bot, "posts wait, because the check fails", &cause);

@@ -7,14 +7,16 @@ use std::time::Duration;
 use rove_core::cluster::placement::DIRECTORY;
 use rove_core::command::{ConversationCommand, ConversationOutcome};
 use rove_core::conversation::event_table::{Listed, trim_step};
-use rove_core::conversation::{ReadError, blank, read};
+use rove_core::conversation::{ReadError, ReportRow, blank, read};
 use rove_core::directory::DirectoryError;
+use rove_core::events::EventForm;
 use rove_core::store::StateRead;
-use rove_protocol::ids::{AccountId, ConversationId, PartitionId};
+use rove_protocol::ids::{AccountId, PartitionId, Seq};
 use rove_protocol::message::Event;
 use serde_json::value::{RawValue, to_raw_value};
 
-use super::json::{AppEvent, People, accounts_in};
+use super::event_types::{EventFilter, EventType};
+use super::json::{AppEvent, People, accounts_in, accounts_in_report};
 use crate::engine::{CallError, Node};
 
 /// How often a leader looks for expired rows: two reads for each back end and partition.
@@ -32,16 +34,51 @@ pub(crate) enum EventsError {
     Json(#[from] serde_json::Error),
 }
 
-/// Events from the store, each with the id and the key of its conversation.
+/// What a row of an event table points to.
+enum Subject {
+    Event(Event),
+    Report(ReportRow),
+}
+
+struct LoadedRow {
+    /// The position among the listed rows.
+    index: usize,
+    listed: Listed,
+    key: Option<String>,
+    kind: EventType,
+    subject: Subject,
+}
+
+/// The wanted events among some listed rows.
 #[derive(Default)]
-pub(crate) struct Loaded(Vec<(ConversationId, Option<String>, Event)>);
+pub(crate) struct Loaded {
+    rows: Vec<LoadedRow>,
+    /// How many of the listed rows were read.
+    examined: usize,
+}
+
+/// The JSON of events.
+pub(crate) struct Rendered {
+    pub(crate) events: Vec<Box<RawValue>>,
+    /// The row of each event.
+    pub(crate) listed: Vec<Listed>,
+    /// How many of the listed rows are among the events, or are not wanted.
+    pub(crate) passed: usize,
+}
 
 impl Loaded {
-    /// Reads the first of these events, until they exceed `bytes`.
-    pub(crate) fn read(store: &impl StateRead, listed: &[Listed], bytes: usize) -> Result<Self, ReadError> {
+    /// Reads the first of these events, until the wanted ones exceed `bytes` or reach `limit`.
+    pub(crate) fn read(
+        store: &impl StateRead,
+        listed: &[Listed],
+        filter: EventFilter,
+        (bytes, limit): (usize, usize),
+    ) -> Result<Self, ReadError> {
         let missing = || ReadError::Inconsistent("an event table points to a missing event");
-        let (mut events, mut conversations, mut size) = (Vec::new(), BTreeMap::new(), 0);
-        for Listed { partition, conversation, seq, .. } in listed.iter().copied() {
+        let mut loaded = Self::default();
+        let mut conversations = BTreeMap::new();
+        let mut size = 0;
+        for (index, listed @ Listed { partition, conversation, seq, position }) in listed.iter().copied().enumerate() {
             let (key, is_deleted) = match conversations.entry(conversation) {
                 Entry::Occupied(known) => known.into_mut(),
                 Entry::Vacant(entry) => {
@@ -49,15 +86,28 @@ impl Loaded {
                     entry.insert((row.app_key(), row.is_deleted()))
                 }
             };
-            let stored = read::event(store, partition, conversation, seq)?.ok_or_else(missing)?;
-            let event = stored.decode()?;
-            events.push((conversation, key.clone(), if *is_deleted { blank(&event) } else { event }));
-            size += stored.body.len();
-            if size > bytes {
+            let (kind, length, subject) = if seq == Seq(0) {
+                let report = read::report(store, partition, position.id)?.ok_or_else(missing)?;
+                (EventType::Report, report.events.iter().map(Vec::len).sum::<usize>() + 1, Subject::Report(report))
+            } else {
+                let stored = read::event(store, partition, conversation, seq)?.ok_or_else(missing)?;
+                let event = stored.decode()?;
+                let event = if *is_deleted { blank(&event) } else { event };
+                (EventType::of(&event), stored.body.len(), Subject::Event(event))
+            };
+            loaded.examined += 1;
+            let Some(kind) = filter.shown(kind) else { continue };
+            loaded.rows.push(LoadedRow { index, listed, key: key.clone(), kind, subject });
+            size += length;
+            if size > bytes || loaded.rows.len() == limit {
                 break;
             }
         }
-        Ok(Self(events))
+        Ok(loaded)
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.rows.is_empty()
     }
 
     /// Returns the JSON of the first event, and of further ones while all fit into `bytes`.
@@ -68,21 +118,33 @@ impl Loaded {
         node: &Node,
         backend: AccountId,
         bytes: usize,
-        truncates: bool,
-    ) -> Result<Vec<Box<RawValue>>, EventsError> {
+        form: EventForm,
+    ) -> Result<Rendered, EventsError> {
         let read = node.read_directory(move |directory| {
-            let (mut people, mut all, mut size) = (People::read(directory, backend, [])?, Vec::new(), 0);
-            for (conversation, key, event) in self.0 {
-                people.add(directory, accounts_in(&event))?;
-                let event = AppEvent::new(conversation, key, &event, &people);
-                let json = to_raw_value(&if truncates { event.truncate() } else { event })?;
+            let mut people = People::read(directory, backend, [])?;
+            let mut rendered = Rendered { events: Vec::new(), listed: Vec::new(), passed: self.examined };
+            let mut size = 0;
+            for LoadedRow { index, listed, key, kind, subject } in self.rows {
+                let event = match &subject {
+                    Subject::Event(event) => {
+                        people.add(directory, accounts_in(event))?;
+                        AppEvent::new(listed.conversation, key, event, &people)
+                    }
+                    Subject::Report(report) => {
+                        people.add(directory, accounts_in_report(report))?;
+                        AppEvent::of_report(listed.position.id, key, report, &people)
+                    }
+                };
+                let json = to_raw_value(&AppEvent { kind, ..event }.in_form(form))?;
                 size += json.get().len() + 1;
-                if size > bytes && !all.is_empty() {
+                if size > bytes && !rendered.events.is_empty() {
+                    rendered.passed = index;
                     break;
                 }
-                all.push(json);
+                rendered.events.push(json);
+                rendered.listed.push(listed);
             }
-            Ok(all)
+            Ok(rendered)
         });
         read.await?
     }

@@ -50,10 +50,10 @@ impl Hooks {
     /// Returns the URL and the secret of a hook.
     pub(crate) fn open(&self, hook: &HookRow) -> Result<Target, CallError> {
         let (_, seal) = self.means()?;
-        seal.open(&owner(hook.backend), &hook.address).map_err(|_| self.impossible(OTHER_KEY))
+        seal.open(&owner(hook.backend), hook.target_and_types().0).map_err(|_| self.impossible(OTHER_KEY))
     }
 
-    /// Returns the [`HookRow::address`] of a target, if this node may call it.
+    /// Returns a target for [`HookRow::filtered`], if this node may call it.
     pub(crate) async fn seal(&self, backend: AccountId, target: &Target) -> Result<Vec<u8>, CallError> {
         let (caller, seal) = self.means()?;
         if let Some(endpoint) = target.endpoint() {

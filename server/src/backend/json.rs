@@ -5,9 +5,11 @@ use std::collections::btree_map::Entry;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use rove_core::conversation::ReportRow;
 use rove_core::conversation::content::is_ciphertext;
 use rove_core::directory::{DirectoryError, DirectoryRead};
-use rove_protocol::ids::{AccountId, ConversationId, DeviceId};
+use rove_core::events::EventForm;
+use rove_protocol::ids::{AccountId, ConversationId, DeviceId, MessageId};
 use rove_protocol::message::{CustomData, Event, Field};
 use rove_protocol::registry::{ContentType, EventKind, PostExtension, Role, Setting};
 use serde::Serialize;
@@ -15,6 +17,8 @@ use serde_json::Value;
 use serde_json::value::{RawValue, to_raw_value};
 use utoipa::ToSchema;
 
+use super::event_types::EventType;
+use super::file_id::FileId;
 use crate::readable::{self, DescribedFile, fields};
 
 /// The ids that one back end has for some accounts.
@@ -151,7 +155,7 @@ pub(crate) struct Content {
 }
 
 impl Content {
-    pub(crate) fn of(event: &Event, people: &People) -> Self {
+    pub(crate) fn of(conversation: ConversationId, event: &Event, people: &People) -> Self {
         let (text, extensions) = (readable::text(event), &event.extensions);
         let is_opaque = text.is_none() && event.kind.is_posted() && !event.body.is_empty() && !is_ciphertext(event);
         let (data_type, json) = extensions.data().map(|data| (data.data_type, data.json)).unzip();
@@ -162,7 +166,7 @@ impl Content {
             text: text.filter(|text| !(text.is_empty() && (is_replaced || event.kind == EventKind::Deletion))),
             data_type,
             data: json.and_then(|json| RawValue::from_string(json).ok()),
-            files: readable::files(event),
+            files: files_with_ids(conversation, event),
             other_texts: readable::other_texts(event),
             body: is_opaque.then(|| URL_SAFE_NO_PAD.encode(&event.body)),
             mentions: event.mentions.iter().map(|one| people.person(one.account)).collect(),
@@ -177,37 +181,74 @@ impl Content {
     }
 }
 
-/// The kind of an event. `other` covers changes of encryption keys, and kinds of later releases.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, ToSchema)]
-#[serde(rename_all = "snake_case")]
-pub(crate) enum EventType {
-    Message,
-    Edit,
-    Deletion,
-    Reaction,
-    ConversationCreated,
-    MembersChanged,
-    SettingsChanged,
-    ConversationDeleted,
-    Other,
+fn files_with_ids(conversation: ConversationId, event: &Event) -> Vec<DescribedFile> {
+    let infos = readable::attachments(event).unwrap_or_default().files.into_vec();
+    let files = event.extensions.files().unwrap_or_default().into_iter().zip(infos);
+    let ids = files.map(|(file, info)| FileId::of_message(conversation, event.author, file, &info).to_string());
+    readable::files(event).into_iter().zip(ids).map(|(file, id)| DescribedFile { id, ..file }).collect()
 }
 
-impl EventType {
-    pub(crate) fn of(event: &Event) -> Self {
-        match event.kind {
-            EventKind::Message => Self::Message,
-            EventKind::Edit => Self::Edit,
-            EventKind::Deletion => Self::Deletion,
-            EventKind::Reaction => Self::Reaction,
-            EventKind::Created => Self::ConversationCreated,
-            EventKind::MembersChanged if event.extensions.has(PostExtension::ConversationDeleted) => {
-                Self::ConversationDeleted
-            }
-            EventKind::MembersChanged => Self::MembersChanged,
-            EventKind::SettingsChanged => Self::SettingsChanged,
-            _ => Self::Other,
+/// A user's report of another account, with copies of the messages that it names.
+#[derive(Debug, Serialize, ToSchema)]
+pub(crate) struct EventReport {
+    /// The reported user. Null unless it is a user of this backend.
+    #[schema(required)]
+    user: Option<String>,
+    /// The reported account.
+    account: String,
+    /// `spam`, `harassment`, `illegal`, `impersonation` or `other`.
+    reason: String,
+    comment: String,
+    /// The messages and their last edits at the time of the report, also if they are deleted since.
+    messages: Vec<ReportedMessage>,
+    /// True if an operator has closed the report, which removes its comment and its messages.
+    closed: bool,
+}
+
+/// The copy of an event in a report.
+#[derive(Debug, Serialize, ToSchema)]
+pub(crate) struct ReportedMessage {
+    #[serde(rename = "type")]
+    kind: EventType,
+    seq: u64,
+    /// In milliseconds of the Unix epoch.
+    time_ms: u64,
+    /// The author. Null unless it is a user of this backend.
+    #[schema(required)]
+    user: Option<String>,
+    /// The account of the author.
+    account: String,
+    /// True if the message is encrypted, so that its content is only the reporter's claim.
+    unproven: bool,
+    #[serde(flatten)]
+    content: Content,
+}
+
+impl EventReport {
+    fn of(report: &ReportRow, people: &People) -> Self {
+        let message = |event: Event| ReportedMessage {
+            kind: EventType::of(&event),
+            seq: event.seq.0,
+            time_ms: event.time_ms,
+            user: people.user(event.author),
+            account: event.author.to_string(),
+            unproven: ReportRow::is_unproven(&event),
+            content: Content::of(report.conversation, &event, people),
+        };
+        Self {
+            user: people.user(report.account),
+            account: report.account.to_string(),
+            reason: report.reason.name().unwrap_or("other").to_lowercase(),
+            comment: report.comment.clone(),
+            messages: report.decoded_events().map(message).collect(),
+            closed: report.closed,
         }
     }
+}
+
+/// Returns the accounts that the JSON of a report names.
+pub(super) fn accounts_in_report(report: &ReportRow) -> Vec<AccountId> {
+    report.decoded_events().flat_map(|event| accounts_in(&event)).chain([report.reporter, report.account]).collect()
 }
 
 /// An event of a conversation.
@@ -223,7 +264,7 @@ pub(crate) struct AppEvent {
     pub(crate) conversation: Option<String>,
     /// The id of the conversation in the SDKs, in hexadecimal.
     pub(crate) conversation_id: String,
-    /// The position in the conversation: 1, 2, 3, … without gaps.
+    /// The position in the conversation, from 1. Only imported history leaves gaps. 0 in a report.
     pub(crate) seq: u64,
     /// In milliseconds of the Unix epoch.
     pub(crate) time_ms: u64,
@@ -241,9 +282,12 @@ pub(crate) struct AppEvent {
     pub(crate) expires_ms: Option<u64>,
     pub(crate) members: Vec<EventMember>,
     /// The settings that the event changes, such as `title` and `data`. Null restores a default.
-    #[schema(value_type = Object)]
+    #[schema(value_type = BTreeMap<String, Value>)]
     pub(crate) settings: BTreeMap<String, Box<RawValue>>,
-    /// True if content, members and settings are left out, because the webhook has answered 413.
+    /// Null unless the event is a report by `user`.
+    #[schema(required)]
+    pub(crate) report: Option<EventReport>,
+    /// True if content, members and settings are left out, because the webhook has refused them.
     pub(crate) truncated: bool,
 }
 
@@ -260,19 +304,55 @@ impl AppEvent {
             user: people.user(event.author),
             account: event.author.to_string(),
             from_backend: people.is_backend(event),
-            content: Content::of(event, people),
+            content: Content::of(conversation, event, people),
             expires_ms: event.expires_ms(),
             members: members.iter().map(|one| people.member(one.account, one.role)).collect(),
             settings: settings(changed),
+            report: None,
             truncated: false,
         }
     }
 
-    /// Removes all parts that can be large.
-    pub(super) fn truncate(self) -> Self {
+    pub(super) fn of_report(number: MessageId, key: Option<String>, report: &ReportRow, people: &People) -> Self {
+        Self {
+            id: number.to_string(),
+            kind: EventType::Report,
+            conversation: key,
+            conversation_id: report.conversation.to_string(),
+            seq: 0,
+            time_ms: report.time_ms,
+            user: people.user(report.reporter),
+            account: report.reporter.to_string(),
+            from_backend: false,
+            content: Content::default(),
+            expires_ms: None,
+            members: Vec::new(),
+            settings: BTreeMap::new(),
+            report: Some(EventReport::of(report, people)),
+            truncated: false,
+        }
+    }
+
+    /// Removes the parts that a form lacks.
+    pub(super) fn in_form(mut self, form: EventForm) -> Self {
+        if form == EventForm::Whole {
+            return self;
+        }
         let Content { refers_to, thread, encrypted, erased, .. } = self.content;
-        let content = Content { refers_to, thread, encrypted, erased, ..Content::default() };
-        Self { content, members: Vec::new(), settings: BTreeMap::new(), truncated: true, ..self }
+        self.content = Content { refers_to, thread, encrypted, erased, ..Content::default() };
+        self.members.clear();
+        self.settings.clear();
+        self.truncated = true;
+        if let Some(report) = &mut self.report {
+            report.comment.clear();
+            report.messages.clear();
+        }
+        if form == EventForm::Bare {
+            self.conversation = None;
+            self.user = None;
+            self.report.iter_mut().for_each(|report| report.user = None);
+        }
+        self
     }
 }
 

@@ -2,16 +2,16 @@
 //!
 //! The leader of a partition has one task for each webhook, with one call in flight. The task
 //! stores its progress in the log, and the next leader continues there. So events may be repeated,
-//! but each arrives for the first time after all earlier ones of its partition.
+//! but each arrives for the first time after all earlier ones of its conversation.
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::time::Duration;
 
-use http::StatusCode;
+use rove_core::conversation::event_table::Listed;
 use rove_core::directory::AccountState;
 use rove_core::directory::backends::{HookKind, HookRow};
-use rove_core::events::{Answer, Due, Gap, Lag, Pace, Reader, Webhook};
+use rove_core::events::{Answer, Due, EventForm, Gap, Lag, Reader, Webhook};
 use rove_protocol::ids::{AccountId, PartitionId};
 use serde::Serialize;
 use serde_json::value::RawValue;
@@ -21,7 +21,8 @@ use tokio::time::{Instant, sleep, sleep_until};
 use tokio_util::sync::CancellationToken;
 use utoipa::ToSchema;
 
-use super::events::{EventsError, Loaded, led, propose, trim};
+use super::event_types::EventFilter;
+use super::events::{EventsError, Loaded, Rendered, led, propose, trim};
 use super::hooks::Hooks;
 use super::json::AppEvent;
 use crate::engine::Node;
@@ -117,9 +118,19 @@ async fn serve(node: Node, hooks: Hooks, hook: HookRow, partition: PartitionId) 
         sleep(RETRY).await;
     };
     let (arrivals, rows) = (node.listed_events(backend, Some(partition)), node.hooks());
-    let (pace, store_at) = (Pace::default(), Instant::now());
-    let mut task =
-        Task { node, hooks, backend, partition, webhook, pace, arrivals, rows, store_at, has_logged_gap: false };
+    let began = Instant::now();
+    let mut task = Task {
+        node,
+        hooks,
+        backend,
+        partition,
+        webhook,
+        arrivals,
+        rows,
+        began,
+        store_at: began,
+        has_logged_gap: false,
+    };
     loop {
         if let Err(error) = task.step().await {
             tracing::info!(%backend, %partition, %error, "the webhook for events continues later");
@@ -174,48 +185,71 @@ struct Task {
     backend: AccountId,
     partition: PartitionId,
     webhook: Webhook,
-    pace: Pace,
     arrivals: Receiver<()>,
     rows: Receiver<Vec<HookRow>>,
+    /// The origin of the times in `webhook`.
+    began: Instant,
     /// The earliest time for the next entry with the progress.
     store_at: Instant,
     has_logged_gap: bool,
 }
 
 impl Task {
+    fn now_ms(&self) -> u64 {
+        u64::try_from(self.began.elapsed().as_millis()).unwrap_or(u64::MAX)
+    }
+
     async fn step(&mut self) -> Result<(), EventsError> {
         self.store().await?;
         self.arrivals.mark_unchanged();
-        self.rows.mark_unchanged();
-        let (began, webhook, bytes) = (Instant::now(), self.webhook.clone(), self.pace.bytes());
+        if self.rows.borrow_and_update().has_changed() {
+            self.webhook.end_pauses();
+        }
+        let now_ms = self.now_ms();
+        let has_turn = self.webhook.take_turn(now_ms);
+        let next_turn = self.webhook.next_turn_ms(now_ms).map(|at_ms| self.began + Duration::from_millis(at_ms));
+        if !has_turn {
+            return self.wait(next_turn, false).await;
+        }
+        let began = Instant::now();
+        let hook = self.hooks.get(self.backend, HookKind::Events);
+        let filter = EventFilter(hook.and_then(|hook| hook.target_and_types().1));
+        let webhook = self.webhook.clone();
+        let bytes = webhook.pace().bytes();
         let read = self.node.read(move |state| {
             let state = state.snapshot();
             let due = webhook.due(&state)?;
-            let loaded =
-                if let Due::Events(listed) = &due { Loaded::read(&state, listed, bytes)? } else { Loaded::default() };
+            let listed = if let Due::Events(listed) = &due { &listed[..] } else { &[] };
+            let loaded = Loaded::read(&state, listed, filter, (bytes, usize::MAX))?;
             Ok::<_, EventsError>((due, loaded))
         });
         let (mut due, loaded) = read.await??;
-        if due == Due::Nothing {
-            return self.wait(None).await;
+        let skipped = match &due {
+            Due::Nothing => return self.wait(next_turn, true).await,
+            Due::Skipped(last) => Some(*last),
+            Due::Events(listed) if loaded.is_empty() => listed.last().map(|last| last.position),
+            Due::Events(_) | Due::Gap(_) => None,
+        };
+        if let Some(last) = skipped {
+            self.webhook.accepted(&Due::Skipped(last));
+            return Ok(());
         }
         // Also makes sure that a removed address gets no event from after its removal.
         self.node.catch_up_directory().await?;
-        let events = loaded.json(&self.node, self.backend, bytes, self.pace.truncates()).await?;
-        let (mut batch, mut is_full) = (EventBatch { events, gap: None }, false);
+        let Rendered { events, listed: sent, passed } =
+            loaded.json(&self.node, self.backend, bytes, self.webhook.pace().form()).await?;
+        let mut batch = EventBatch { events, gap: None };
+        let mut is_full = false;
         match &mut due {
             Due::Events(listed) => {
-                is_full = listed.len() > batch.events.len();
-                listed.truncate(batch.events.len());
+                is_full = listed.len() > passed;
+                listed.truncate(passed);
             }
             Due::Gap(gap) => batch.gap = Some(self.report(*gap)),
-            Due::Nothing => {}
+            Due::Nothing | Due::Skipped(_) => {}
         }
-        match self.send(&batch, &due).await? {
-            0 if is_full => Ok(()),
-            0 => self.wait(Some(began + GATHER)).await,
-            pause_ms => self.wait(Some(Instant::now() + Duration::from_millis(pause_ms))).await,
-        }
+        self.send(&batch, &due, &sent).await?;
+        if is_full { Ok(()) } else { self.wait(Some(began + GATHER), false).await }
     }
 
     fn report(&mut self, gap: Gap) -> EventGap {
@@ -231,8 +265,8 @@ impl Task {
         gap.into()
     }
 
-    /// Makes one call. Returns the pause before the next one, in milliseconds.
-    async fn send(&mut self, batch: &EventBatch, due: &Due) -> Result<u64, EventsError> {
+    /// Makes one call. `sent` has the row of each event of the batch.
+    async fn send(&mut self, batch: &EventBatch, due: &Due, sent: &[Listed]) -> Result<(), EventsError> {
         let (backend, partition, body) = (self.backend, self.partition, serde_json::to_string(batch)?);
         let (events, bytes, stats) = (batch.events.len(), body.len(), self.node.stats());
         let reply = match self.hooks.get(backend, HookKind::Events) {
@@ -242,37 +276,42 @@ impl Task {
             Some(_) => Err("the bot is suspended or removed".to_owned()),
             None => Err("the webhook was switched off".to_owned()),
         };
-        let answer = match &reply {
-            Ok(reply) if reply.status.is_success() => Answer::Accepted,
-            Ok(reply) if reply.status == StatusCode::PAYLOAD_TOO_LARGE => Answer::TooLarge,
-            Ok(reply) => Answer::Failed {
-                retry_after_ms: reply.retry_after.map_or(0, |time| time.as_secs().saturating_mul(1_000)),
-            },
-            Err(_) => Answer::Failed { retry_after_ms: 0 },
-        };
-        let pause_ms = self.pace.answered(answer, events, bytes);
+        let answer = reply.as_ref().map_or(Answer::Failed { retry_after_ms: 0 }, |reply| {
+            let retry_after_ms = reply.retry_after.map_or(0, |time| time.as_secs().saturating_mul(1_000));
+            Answer::of_status(reply.status.as_u16(), retry_after_ms)
+        });
         if answer == Answer::Accepted {
             stats.backend_events_delivered.inc_by(events as u64);
+            if let [event] = sent
+                && self.webhook.pace().form() != EventForm::Whole
+            {
+                let event = event.position.id;
+                tracing::warn!(%backend, %event, "the webhook has refused an event, and got it without its content");
+            }
             self.webhook.accepted(due);
             self.has_logged_gap = false;
         } else {
             stats.backend_event_calls_failed.inc();
             let error = reply.map_or_else(|error| error, |reply| format!("status {}", reply.status.as_u16()));
-            if pause_ms > 0 && self.webhook.failed(&error) {
+            let now_ms = self.now_ms();
+            if let Some(error) = self.webhook.failed((answer, &error), sent, bytes, now_ms) {
                 tracing::warn!(%backend, %partition, error, "a call with events has failed, and is repeated");
             }
         }
-        Ok(pause_ms)
+        Ok(())
     }
 
-    /// Waits until a time, or else for an event. A new address ends the wait too.
-    async fn wait(&mut self, until: Option<Instant>) -> Result<(), EventsError> {
+    /// Waits until a time, or for a new event. A new address ends the wait too.
+    async fn wait(&mut self, until: Option<Instant>, wants_events: bool) -> Result<(), EventsError> {
         loop {
             let has_news = self.webhook.unstored().is_some();
             tokio::select! {
                 () = sleep_until(until.unwrap_or(self.store_at)), if until.is_some() => return Ok(()),
-                _ = self.arrivals.changed(), if until.is_none() => return Ok(()),
-                _ = self.rows.changed() => return Ok(()),
+                _ = self.arrivals.changed(), if wants_events => return Ok(()),
+                _ = self.rows.changed() => {
+                    self.webhook.end_pauses();
+                    return Ok(());
+                }
                 () = sleep_until(self.store_at), if has_news => self.store().await?,
             }
         }

@@ -14,8 +14,14 @@ const SECRET_FILE: usize = 1_024;
 
 #[derive(Debug, Subcommand)]
 pub(super) enum HookCommand {
-    /// Send all events of a backend to a URL, and print the secret of their signatures
-    Events(HookArgs),
+    /// Send the events of a backend to a URL, and print the secret of their signatures
+    Events {
+        #[command(flatten)]
+        hook: HookArgs,
+        /// Send only these types of events, such as message,report [default: as before, or all]
+        #[arg(long, value_name = "TYPES")]
+        types: Vec<String>,
+    },
     /// Set the moderation webhook that allows or refuses each message, and print its secret
     Check {
         #[command(flatten)]
@@ -57,8 +63,8 @@ fn read_secret(path: &str) -> std::io::Result<String> {
 /// Runs a command, and returns its output.
 pub(super) fn manage(command: &HookCommand) -> Result<String, AdminCliError> {
     match command {
-        HookCommand::Events(hook) => change(hook, "events", None),
-        HookCommand::Check { hook, on_failure } => change(hook, "check", *on_failure),
+        HookCommand::Events { hook, types } => change(hook, "events", None, types),
+        HookCommand::Check { hook, on_failure } => change(hook, "check", *on_failure, &[]),
         HookCommand::Hooks { config, json: as_json } => {
             let hooks: HookList = asked(config, Method::GET, "/v1/hooks", None::<&()>)?;
             Ok(if *as_json { json(&hooks) } else { hooks.to_string() })
@@ -66,13 +72,19 @@ pub(super) fn manage(command: &HookCommand) -> Result<String, AdminCliError> {
     }
 }
 
-fn change(hook: &HookArgs, kind: &str, on_failure: Option<OnFailure>) -> Result<String, AdminCliError> {
+fn change(
+    hook: &HookArgs,
+    kind: &str,
+    on_failure: Option<OnFailure>,
+    types: &[String],
+) -> Result<String, AdminCliError> {
     let HookArgs { handle, url, new_secret, secret, config } = hook;
     let path = format!("/v1/bots/{}/hooks/{kind}", escaped(handle));
     if url.eq_ignore_ascii_case("off") {
         asked::<()>(config, Method::DELETE, &path, None::<&()>)?;
         return Ok(format!("the {kind} hook of {handle} is off"));
     }
-    let set = SetHook { url: url.clone(), on_failure, secret: secret.clone(), new_secret: *new_secret };
+    let types = (!types.is_empty()).then(|| types.to_vec());
+    let set = SetHook { url: url.clone(), on_failure, secret: secret.clone(), new_secret: *new_secret, types };
     Ok(asked::<WebhookSecret>(config, Method::PUT, &path, Some(&set))?.secret)
 }

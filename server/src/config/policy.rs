@@ -21,6 +21,7 @@ pub struct PolicySection {
     pub block_bots: bool,
     pub encryption: bool,
     pub signals: bool,
+    pub cross_backends: bool,
 }
 
 impl Default for PolicySection {
@@ -34,6 +35,7 @@ impl Default for PolicySection {
             block_bots: true,
             encryption: true,
             signals: false,
+            cross_backends: false,
         }
     }
 }
@@ -49,6 +51,7 @@ impl PolicySection {
         block_bots: false,
         encryption: false,
         signals: true,
+        cross_backends: false,
     };
 
     /// Applies the variables `ROVE_POLICY_…`, for a node that reads no other settings.
@@ -75,6 +78,7 @@ impl From<PolicySection> for Policy {
         policy.block_bots = section.block_bots;
         policy.encryption = section.encryption;
         policy.signals = section.signals;
+        policy.cross_backends = section.cross_backends;
         policy
     }
 }

@@ -12,16 +12,17 @@ use bytes::Bytes;
 use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
 use futures::{FutureExt as _, StreamExt as _};
-use rove_core::command::{ConversationCommand, ConversationOutcome, FileCheck, Verdict};
-use rove_core::conversation::check::Question;
+use rove_core::command::{ConversationCommand, ConversationOutcome, FileCheck};
+use rove_core::conversation::check::{Judgement, Question};
 use rove_core::fanout::Held;
 use rove_core::marks::Marks;
+use rove_core::streamed::StreamedReader;
 use rove_core::streams::{
     Confirmation, ConversationStream, EventRange, Events, Host, Live, Opening, Outcome, QuotaClass, RETRY_AFTER_MS,
     Refusal,
 };
 use rove_protocol::file::FileRef;
-use rove_protocol::ids::{AccountId, ConversationId, PostNo, Seq};
+use rove_protocol::ids::{AccountId, ConversationId, PostNo, Seq, WriterId};
 use rove_protocol::limits;
 use rove_protocol::registry::ErrorCode;
 use rove_protocol::transport::ReadError;
@@ -47,7 +48,7 @@ type Ticket = oneshot::Receiver<ConversationOutcome>;
 type Work<T> = Option<BoxFuture<'static, Result<T, ErrorCode>>>;
 
 /// The number of a question to the back end, and its result.
-type Judged = (u64, Result<Verdict, ErrorCode>);
+type Judged = (u64, Result<Judgement, ErrorCode>);
 
 /// The open questions. `None` before the first one, because the set allocates.
 type Questions = Option<FuturesUnordered<BoxFuture<'static, Judged>>>;
@@ -166,7 +167,7 @@ impl<'a> Stream<'a> {
                 }
                 check = result_of(&mut shell.check), if may_answer => machine.files_checked(check, shell),
                 // Always polled: a client that reads no answers must not let a call time out.
-                (number, verdict) = next_verdict(&mut shell.questions) => machine.judged(number, verdict, shell),
+                (number, verdict) = next_verdict(&mut shell.questions) => machine.judged(number, &verdict, shell),
                 read = result_of(&mut shell.confirmation), if may_answer => machine.confirmed(read, shell),
                 read = result_of(&mut shell.events) => {
                     shell.session.edge.stats().events_sent.inc_by(read.as_ref().map_or(0, |events| events.count));
@@ -301,6 +302,14 @@ impl Host for Shell<'_> {
 
     fn shows_activity(&self, member: AccountId) -> bool {
         self.session.edge.hub.shows_activity(member, self.session.account())
+    }
+
+    fn streamed_frames(&self, reader: &mut StreamedReader, head: Seq) -> Vec<u8> {
+        self.session.edge.hub.read_streamed(|table| reader.frames(table, self.id, head))
+    }
+
+    fn stop_streamed(&mut self, writer: WriterId) {
+        self.session.edge.hub.stop_streamed((self.id, writer), self.session.account());
     }
 
     fn post_arrived(&mut self) {

@@ -1,4 +1,5 @@
-//! Hides strangers from a user, if `policy.find_accounts` is off.
+//! Hides strangers from a user: all of them if `policy.find_accounts` is off, and otherwise other
+//! backends with their users.
 //!
 //! Every answer that names or confirms an account passes [`findable`]. A hidden account looks like
 //! one that does not exist.
@@ -6,7 +7,7 @@
 use std::collections::BTreeSet;
 
 use futures::future::try_join_all;
-use rove_core::directory::DirectoryError;
+use rove_core::directory::{DirectoryError, DirectoryRead};
 use rove_core::policy::{Action, FellowSearch};
 use rove_core::push::look::People as _;
 use rove_protocol::ids::{AccountId, PartitionId};
@@ -26,20 +27,26 @@ pub(crate) async fn findable(
     account: AccountId,
     wanted: BTreeSet<AccountId>,
 ) -> Result<BTreeSet<AccountId>, ErrorCode> {
-    if Action::FindStranger.is_allowed_by(hub.policy()) {
+    let policy = hub.policy();
+    let finds_strangers = Action::FindStranger.is_allowed_by(policy);
+    if finds_strangers && policy.cross_backends {
         return Ok(wanted);
     }
+    let all = wanted.clone();
     let read = node.read_directory(move |rows| -> Result<_, DirectoryError> {
-        Ok((rows.account(account)?.is_some_and(|row| row.is_bot()), rows.app_user_of(account)?.map(|row| row.backend)))
+        let backend = rows.app_user_of(account)?.map(|row| row.backend);
+        let public = match backend {
+            Some(backend) if finds_strangers => outside_other_backends(rows, backend, all)?,
+            // Bots are the operator's own programs.
+            None if finds_strangers || rows.account(account)?.is_some_and(|row| row.is_bot()) => all,
+            _ => BTreeSet::new(),
+        };
+        Ok((backend, public))
     });
-    let (is_bot, backend) = control::directory(read.await)?;
-    // Bots are the operator's own programs.
-    if is_bot {
-        return Ok(wanted);
-    }
+    let (backend, mut found) = control::directory(read.await)?;
     // A back end also acts in conversations of which it is no member. A block must be able to end.
     let is_known = |other: &AccountId| *other == account || Some(*other) == backend || hub.has_blocked(account, *other);
-    let mut found: BTreeSet<AccountId> = wanted.iter().copied().filter(is_known).collect();
+    found.extend(wanted.iter().copied().filter(is_known));
     let both = async move {
         found.extend(search(node, hub, account, &wanted - &found).await?);
         if found != wanted {
@@ -51,6 +58,23 @@ pub(crate) async fn findable(
         Ok(found)
     };
     Box::pin(tokio::time::timeout(ANSWER_WITHIN, both)).await.unwrap_or(Err(ErrorCode::Unavailable))
+}
+
+/// Returns the accounts that are neither another backend nor a user of one.
+fn outside_other_backends(
+    rows: &dyn DirectoryRead,
+    own: AccountId,
+    accounts: BTreeSet<AccountId>,
+) -> Result<BTreeSet<AccountId>, DirectoryError> {
+    let mut outside = BTreeSet::new();
+    for account in accounts {
+        let is_foreign = match rows.app_user_of(account)? {
+            Some(user) => user.backend != own,
+            None => account != own && !rows.app_keys(account)?.is_empty(),
+        };
+        outside.extend((!is_foreign).then_some(account));
+    }
+    Ok(outside)
 }
 
 /// Searches in short steps, between which other accounts have their turns.

@@ -6,7 +6,6 @@ use std::sync::Arc;
 use bytes::Bytes;
 use futures::TryStreamExt as _;
 use futures::future::BoxFuture;
-use ring::aead::{AES_256_GCM, Aad, LessSafeKey, Nonce, UnboundKey};
 use rove_core::command::FileCheck;
 use rove_core::conversation::read;
 use rove_protocol::file::{FileRef, GroupPicture, segments};
@@ -16,6 +15,7 @@ use rove_protocol::registry::ErrorCode;
 
 use super::requests::control::ANSWER_WITHIN;
 use super::session::Session;
+use crate::media::cipher::FileCipher;
 use crate::media::{Media, Scope};
 
 /// The service that stores uploads.
@@ -73,11 +73,10 @@ pub(super) async fn check(
 pub(super) async fn read_picture(session: &Session, id: ConversationId, picture: GroupPicture) -> Option<Vec<u8>> {
     let read = session.edge.config.uploads.as_ref()?.ciphertext(id, picture.file);
     let mut sealed = tokio::time::timeout(ANSWER_WITHIN, read).await.ok()??;
-    let key = LessSafeKey::new(UnboundKey::new(&AES_256_GCM, &picture.key.0).ok()?);
-    let (count, mut plain) = (segments::count(segments::plain_size(picture.file.size)?), Vec::new());
-    for (index, segment) in (0..).zip(sealed.chunks_mut(segments::SEGMENT + segments::TAG)) {
-        let nonce = Nonce::assume_unique_for_key(segments::nonce(index, index + 1 == count));
-        plain.extend_from_slice(key.open_in_place(nonce, Aad::empty(), segment).ok()?);
+    let cipher = FileCipher::new(picture.key, segments::plain_size(picture.file.size)?).ok()?;
+    let mut plain = Vec::new();
+    for (index, segment) in (0..).zip(sealed.chunks_mut(FileCipher::SEALED_SEGMENT)) {
+        plain.extend_from_slice(cipher.open(index, segment).ok()?);
     }
     Some(plain)
 }

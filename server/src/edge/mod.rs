@@ -85,6 +85,7 @@ pub(crate) use carriers::Admitted;
 pub use carriers::{Carried, Entrance};
 pub(crate) use fellows::findable;
 pub use files::Uploads;
+pub(crate) use hub::Quorum;
 pub use hub::{Hub, HubConfig, PresencePeers};
 pub use identity::EndpointSecret;
 pub(crate) use notifications::{Cursors, Feed, FeedItem, Notice, Person};
@@ -510,6 +511,7 @@ async fn send_to_peers(shared: Arc<Shared>) {
     };
     tokio::select! {
         () = telling => {}
+        () = shared.hub.tend_streamed() => {}
         () = shared.shutdown.cancelled() => {}
     }
 }

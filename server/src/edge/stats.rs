@@ -73,6 +73,12 @@ metrics! {
         datagrams: Counter,
         /// Datagrams dropped because a session exceeded its rate limit.
         datagrams_dropped: Counter,
+        /// Streamed messages that are open. Every node has those of the whole cluster.
+        streamed_messages: Gauge,
+        /// Streamed messages that ended without a message, because they got no more pieces.
+        streamed_messages_abandoned: Counter,
+        /// Pieces of streamed messages that this node accepted from backends.
+        streamed_pieces: Counter,
         /// Reads of a conversation's members that were not cached.
         member_loads: Counter,
         /// Requests that seem to come from a reverse proxy that is not in `forwarding_proxies`.

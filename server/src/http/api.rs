@@ -171,7 +171,7 @@ impl Api {
         self.node().for_account(account, self.hub().stats().refusals.clone())
     }
 
-    pub(crate) fn hub(&self) -> &Hub {
+    pub(crate) fn hub(&self) -> &Arc<Hub> {
         &self.0.hub
     }
 }

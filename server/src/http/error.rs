@@ -88,6 +88,11 @@ impl ApiError {
         Self::new(ErrorCode::Internal, "internal server error; try again later")
     }
 
+    /// Names the item of a list that the error is about.
+    pub(super) fn about(self, item: &str) -> Self {
+        Self { message: format!("{item}: {}", self.message), ..self }
+    }
+
     pub(super) fn with_status(self, status: StatusCode) -> Self {
         Self { status, ..self }
     }
@@ -102,6 +107,15 @@ impl ApiError {
 
     pub(super) fn with_suspect(self, handle: Option<String>) -> Self {
         Self { suspect: Some(Suspect(handle)), ..self }
+    }
+
+    pub(super) fn detail(&self) -> ErrorDetail {
+        ErrorDetail {
+            code: self.code.to_string(),
+            number: self.code.0,
+            message: self.message.clone(),
+            retry_after_ms: self.retry_after_ms,
+        }
     }
 
     pub fn code(&self) -> ErrorCode {
@@ -160,12 +174,7 @@ impl From<rand::rngs::SysError> for ApiError {
 
 impl IntoResponse for ApiError {
     fn into_response(self) -> Response {
-        let detail = ErrorDetail {
-            code: self.code.to_string(),
-            number: self.code.0,
-            message: self.message,
-            retry_after_ms: self.retry_after_ms,
-        };
+        let detail = self.detail();
         let field = self.field.map(|field| [field]);
         let mut response =
             (self.status, field, self.suspect.map(axum::Extension), Json(ErrorBody { error: detail })).into_response();

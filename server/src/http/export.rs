@@ -73,6 +73,8 @@ struct Page {
     bytes: usize,
     /// The last conversation or event among the lines.
     end: Option<Position>,
+    /// Present if the page has only the conversations of this backend.
+    backend: Option<AccountId>,
 }
 
 impl Page {
@@ -129,6 +131,9 @@ impl Page {
         after: Option<Seq>,
     ) -> Result<Option<Position>, ReadError> {
         let Some(row) = read::conversation(state, partition, id)? else { return Ok(None) };
+        if self.backend.is_some() && row.backend() != self.backend {
+            return Ok(None);
+        }
         let Some(member) = read::member(state, partition, id, account)? else { return Ok(None) };
         let member = row.effective(member);
         let mut last = after.unwrap_or_default();
@@ -242,15 +247,26 @@ pub(super) async fn export(
     Bearer(actor): Bearer,
     Parameters(query): Parameters<ExportQuery>,
 ) -> Result<Response, ApiError> {
-    let wrong = || ApiError::invalid("after: must be from the last line of a page, or missing");
     api.0.hub.limits().call(actor.account, EXPORT_CALLS, api.node().now_ms())?;
+    page(&api, actor, None, query).await
+}
+
+/// Returns a page of an account's export. A backend gets only its own conversations.
+pub(super) async fn page(
+    api: &Api,
+    actor: Actor,
+    backend: Option<AccountId>,
+    query: ExportQuery,
+) -> Result<Response, ApiError> {
+    let wrong = || ApiError::invalid("after: must be from the last line of a page, or missing");
     let mut position = query.after.as_deref().map(|after| Position::parse(after).ok_or_else(wrong)).transpose()?;
     let node = api.node_for(actor.account);
     let first = position.map_or(PartitionId(1), |position| node.partition_of(position.conversation));
     let partitions = (first.0..=node.partitions()).map(PartitionId);
     // This node may lack the newest conversations. All at once, because each takes round trips.
     try_join_all(partitions.clone().map(|partition| node.catch_up(partition))).await?;
-    let mut page = if position.is_none() { about(&api, actor).await? } else { Page::default() };
+    let mut page = if position.is_none() { about(api, actor).await? } else { Page::default() };
+    page.backend = backend;
     for partition in partitions {
         let from = position.take();
         let read = node.read(move |state| page.fill(state, partition, actor.account, from).map(|next| (page, next)));
@@ -261,7 +277,7 @@ pub(super) async fn export(
             break;
         }
     }
-    let lines = with_names(&api, actor.account, page.lines).await?;
+    let lines = with_names(api, actor.account, page.lines).await?;
     let lines = lines.iter().map(serde_json::to_string).collect::<Result<Vec<_>, _>>();
     let text = lines.map_err(|error| ApiError::internal(&error))?.join("\n") + "\n";
     Ok(([(header::CONTENT_TYPE, "application/x-ndjson")], text).into_response())

@@ -15,6 +15,7 @@ use rove_core::directory::{AccountState, DirectoryError};
 use rove_protocol::registry::ErrorCode;
 use serde::de::{self, DeserializeOwned};
 use serde::{Deserialize, Deserializer};
+use serde_json::value::RawValue;
 
 use super::api::Api;
 use super::error::ApiError;
@@ -29,16 +30,64 @@ impl<T: DeserializeOwned, S: Send + Sync> FromRequest<S> for Body<T> {
         let (parts, body) = request.into_parts();
         let bytes = Bytes::from_request(Request::from_parts(parts.clone(), body), state).await;
         let mut bytes = bytes.map_err(|rejection| refused(&rejection.into()))?;
+        refuse_compressed(&parts.headers, &bytes)?;
         // `curl --data-binary @FILE` sends a file as the editor has saved it.
         if bytes.iter().take(2).any(|byte| *byte == 0 || !byte.is_ascii()) {
             let text = rove_input::read_all(&bytes[..], 2 * bytes.len());
             bytes = text.map_err(|error| ApiError::new(ErrorCode::Malformed, error.to_string()))?.into();
+        }
+        if let Err(error) = std::str::from_utf8(&bytes) {
+            let at = error.valid_up_to();
+            let message =
+                format!("the body is not UTF-8 from byte {at} on; convert it from Latin-1 or its other encoding");
+            return Err(ApiError::new(ErrorCode::Malformed, message));
         }
         match Json::from_request(Request::from_parts(parts, bytes.into()), state).await {
             Ok(Json(value)) => Ok(Self(value)),
             Err(rejection) => Err(refused(&rejection)),
         }
     }
+}
+
+pub(super) fn refuse_compressed(headers: &HeaderMap, body: &[u8]) -> Result<(), ApiError> {
+    // Some clients name a character set in this header, and send plain JSON.
+    let declared = headers.get(header::CONTENT_ENCODING).and_then(|value| value.to_str().ok());
+    let encoding = match declared {
+        _ if body.starts_with(b"\x1f\x8b") => "gzip",
+        Some(declared @ ("deflate" | "br" | "zstd")) if std::str::from_utf8(body).is_err() => declared,
+        _ => return Ok(()),
+    };
+    Err(ApiError::invalid(format!("the body is compressed with {encoding}; send it without Content-Encoding")))
+}
+
+/// Reads a field for which libraries send `null` if it is not set. PHP sends an empty map as `[]`.
+pub(super) fn or_default<'de, D, T>(deserializer: D) -> Result<T, D::Error>
+where
+    D: Deserializer<'de>,
+    T: DeserializeOwned + Default,
+{
+    let json = Box::<RawValue>::deserialize(deserializer)?;
+    if is_unset(json.get().as_bytes()) {
+        return Ok(T::default());
+    }
+    // The position in the error would be that within the field.
+    serde_json::from_str(json.get())
+        .map_err(|error| de::Error::custom(error.to_string().split(" at line ").next().unwrap_or_default()))
+}
+
+/// Returns whether JSON is empty, `null` or `[]`.
+pub(super) fn is_unset(json: &[u8]) -> bool {
+    let marks: Vec<u8> = json.iter().copied().filter(|byte| !byte.is_ascii_whitespace()).take(5).collect();
+    matches!(&marks[..], b"" | b"null" | b"[]")
+}
+
+/// Parses a switch of a query, such as Python's `True` or PHP's `1`. An empty one is off.
+pub(super) fn switch<'de, D: Deserializer<'de>>(deserializer: D) -> Result<bool, D::Error> {
+    let text = String::deserialize(deserializer)?;
+    if text.is_empty() {
+        return Ok(false);
+    }
+    rove_input::switch(&text).ok_or_else(|| de::Error::custom("give true or false"))
 }
 
 pub(super) struct Parameters<T>(pub(super) T);
@@ -52,7 +101,7 @@ impl<T: DeserializeOwned, S: Sync> FromRequestParts<S> for Parameters<T> {
     }
 }
 
-/// Parses the cursor of a list. An empty one counts as missing, because a script sends
+/// Parses an optional parameter of a list. An empty one counts as missing, because a script sends
 /// `after=$CURSOR` also for its first page.
 pub(super) fn page_cursor<'de, D, T>(deserializer: D) -> Result<Option<T>, D::Error>
 where

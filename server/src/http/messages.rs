@@ -13,6 +13,7 @@ use axum::extract::{Path, Request, State};
 use http::StatusCode;
 use rove_core::apply_version::WITH_BOTS;
 use rove_core::command::{ConversationCommand, ConversationOutcome, PostedOutcome};
+use rove_core::conversation::check::Judgement;
 use rove_core::conversation::{ReadError, read};
 use rove_core::directory::{AccountRow, Digest, DirectoryError, HandleLookup};
 use rove_protocol::extension::Extensions;
@@ -27,7 +28,7 @@ use utoipa::ToSchema;
 
 use super::api::Api;
 use super::error::{ApiError, ErrorBody};
-use super::extract::{IdempotencyKey, authorise};
+use super::extract::{IdempotencyKey, authorise, or_default};
 
 /// A message to post.
 #[derive(Default, Deserialize, ToSchema)]
@@ -41,10 +42,10 @@ pub(super) struct NewMessage {
     /// The seq of the first message of a thread, to post in that thread.
     pub(super) thread: Option<u64>,
     /// The handles of at most 64 accounts to notify.
-    #[serde(default)]
+    #[serde(default, deserialize_with = "or_default")]
     pub(super) mentions: Vec<String>,
     /// True if the text has Markdown such as `**bold**`.
-    #[serde(default)]
+    #[serde(default, deserialize_with = "or_default")]
     pub(super) format: bool,
     /// The app's name for the sort of `data`: 1 to 64 bytes.
     pub(super) data_type: Option<String>,
@@ -126,8 +127,15 @@ pub(super) async fn post_message(
     api.hub().limits().mentioned(actor.account, mentioned, node.now_ms());
     let writer = key.map_or_else(|| WriterId(rand::random()), |key| writer_of(actor.device, &key));
     let command = ConversationCommand::Post { conversation, actor, writer, post: post.into() };
-    let command = api.checks().checked(command).await.map_err(refused)?;
-    let posted = accepted(node.run(&command).await?, refused)?;
+    let judgement = api.checks().judge(&command).await.map_err(refused)?;
+    let command = match &judgement {
+        Some(judgement) => judgement.add_to(command),
+        None => command,
+    };
+    let posted = accepted(node.run(&command).await?, |code| match judgement.as_ref().and_then(Judgement::reason) {
+        Some(reason) if code == ErrorCode::Forbidden => moderated(reason),
+        _ => refused(code),
+    })?;
     Ok((StatusCode::CREATED, Json(MessagePosted { seq: posted.seq.0, time_ms: posted.time_ms })))
 }
 
@@ -185,6 +193,11 @@ async fn find(api: &Api, account: AccountId, handles: &[String]) -> Result<List<
     accounts.collect()
 }
 
+fn moderated(reason: &str) -> ApiError {
+    let colon = if reason.is_empty() { "" } else { ": " };
+    ApiError::new(ErrorCode::Forbidden, format!("the app has refused the message{colon}{reason}"))
+}
+
 pub(super) fn refused(code: ErrorCode) -> ApiError {
     let message = match code {
         ErrorCode::PostNoReused | ErrorCode::WriterTaken => {
@@ -196,10 +209,7 @@ pub(super) fn refused(code: ErrorCode) -> ApiError {
             return ApiError::new(ErrorCode::Forbidden, message);
         }
         ErrorCode::NotFound => "the account is not in this conversation; a member must add it",
-        ErrorCode::Forbidden => {
-            "the account may not post here, or the app has refused the message; ask an admin, then use a new \
-             Idempotency-Key"
-        }
+        ErrorCode::Forbidden => "the account may not post here; ask an admin, then use a new Idempotency-Key",
         ErrorCode::InvalidArgument => "reply_to and thread must be the seqs of messages that the account can see",
         ErrorCode::Revoked => "the device was revoked or the account is suspended",
         ErrorCode::BodyTooLarge => "the text is too long; split it into several messages",

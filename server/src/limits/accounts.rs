@@ -12,8 +12,8 @@ use rove_protocol::ids::{AccountId, ConversationId};
 use super::quotas::Quotas;
 use super::table::{
     APP_REQUESTS, ARCHIVE_PARTS, CALLS, CHANGED_MEMBERS, CHANGES, FILE_REQUESTS, KEY_CLAIMS, KEY_UPLOADS, NEW_UPLOADS,
-    PEOPLE_SEARCHES, POSTED_KIB, POSTS, POSTS_DURING_FLOOD, POSTS_IN_CONVERSATION, PROFILES, REPORTS,
-    RETRACTIONS_OVER_QUOTA, SEALED_KIB_OVER_QUOTA, SEARCH_MS, SEARCHED_PEOPLE, STRANGERS, TRANSFER_TOKENS,
+    PEOPLE_SEARCHES, PIECES_PER_REQUEST, POSTED_KIB, POSTS, POSTS_DURING_FLOOD, POSTS_IN_CONVERSATION, PROFILES,
+    REPORTS, RETRACTIONS_OVER_QUOTA, SEALED_KIB_OVER_QUOTA, SEARCH_MS, SEARCHED_PEOPLE, STRANGERS, TRANSFER_TOKENS,
     UNKNOWN_ACCOUNTS,
 };
 use super::{Buckets, Limit, Refusals, TooOften};
@@ -39,6 +39,7 @@ struct Tables {
     posted_kib: Buckets<AccountId>,
     calls: Buckets<AccountId>,
     app_requests: Buckets<AccountId>,
+    streamed_pieces: Buckets<AccountId>,
     conversations: Buckets<ConversationId>,
     during_flood: Buckets<AccountId>,
     changes: Buckets<AccountId>,
@@ -66,6 +67,7 @@ impl AccountLimits {
             posted_kib: Buckets::new(POSTED_KIB),
             calls: Buckets::new(CALLS),
             app_requests: Buckets::new(APP_REQUESTS),
+            streamed_pieces: Buckets::new(APP_REQUESTS),
             conversations: Buckets::new(POSTS_IN_CONVERSATION),
             during_flood: Buckets::new(POSTS_DURING_FLOOD),
             changes: Buckets::new(CHANGES),
@@ -210,6 +212,11 @@ impl AccountLimits {
 
     pub(crate) fn app_request(&self, backend: AccountId, now_ms: u64) -> Result<(), TooOften> {
         self.take(Limit::AppRequests, |tables| &mut tables.app_requests, backend, 1, now_ms)
+    }
+
+    /// A bucket gains at most one token a millisecond, so this one has a faster clock.
+    pub(crate) fn streamed_piece(&self, backend: AccountId, now_ms: u64) -> Result<(), TooOften> {
+        self.take(Limit::StreamedPieces, |tables| &mut tables.streamed_pieces, backend, 1, now_ms * PIECES_PER_REQUEST)
     }
 
     pub(crate) fn file_request(&self, account: AccountId, now_ms: u64) -> Result<(), TooOften> {

@@ -45,6 +45,7 @@ limits! {
     PostedInDay = "posted_in_a_day",
     Calls = "calls",
     AppRequests = "app_requests",
+    StreamedPieces = "streamed_pieces",
     Reads = "reads",
     Searches = "searches",
     SearchTime = "search_time",

@@ -107,6 +107,9 @@ pub(crate) const CALLS: Rate = Rate { burst: 300, every_ms: 50 };
 /// Requests of a back end, in place of the limits of an account. With five requests for each
 /// conversation, one node admits 17 million conversations a day.
 pub(crate) const APP_REQUESTS: Rate = Rate { burst: 10_000, every_ms: 1 };
+/// Pieces of streamed messages for each token of [`APP_REQUESTS`], in a bucket of their own: 20,000
+/// a second, which are 1,000 messages of a fast model.
+pub(crate) const PIECES_PER_REQUEST: u64 = 20;
 /// How many requests a page of an export counts as. It reads up to 96 KiB, and asks the leader of
 /// each partition for its newest entry. So an account gets two pages a second, which is the rate at
 /// which it can post.
@@ -210,6 +213,10 @@ mod tests {
             Limit::PostedInDay => ("posted data, with commits", "account, cluster-wide", day, LIMITED),
             Limit::Calls => ("requests in a session", "account", calls, LIMITED),
             Limit::AppRequests => ("requests under `/v1/app/`", "backend", rate(APP_REQUESTS), "`429`"),
+            Limit::StreamedPieces => {
+                let per_second = PIECES_PER_REQUEST * 1_000 / APP_REQUESTS.every_ms;
+                ("pieces of streamed messages", "backend", format!("{per_second} a second"), "`429`")
+            }
             Limit::Reads => ("queued reads", "account", format!("{READS_PER_ACCOUNT}, of {READS} in all"), BUSY),
             Limit::Searches => ("pending message searches", "account", format!("{SEARCHES_PER_ACCOUNT}, for {SEARCHING_ACCOUNTS} accounts; `search_concurrency` run at once"), BUSY),
             Limit::SearchTime => ("search time", "account", rate_in(" ms", SEARCH_MS), LIMITED),

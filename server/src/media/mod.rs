@@ -15,6 +15,7 @@
 
 mod bucket;
 mod changes;
+pub(crate) mod cipher;
 mod copying;
 mod disk;
 mod peers;

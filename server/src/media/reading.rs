@@ -5,7 +5,7 @@ use std::ops::Range;
 use bytes::Bytes;
 use futures::StreamExt as _;
 use futures::stream::{self, BoxStream};
-use rove_core::media::{Question, Scope, Upload};
+use rove_core::media::{Holding, Question, Scope, Upload};
 use rove_protocol::file::FileRef;
 use rove_protocol::ids::NodeId;
 
@@ -39,10 +39,29 @@ impl Media {
         file: FileRef,
         range: Range<u64>,
     ) -> Result<BoxStream<'static, Result<Bytes, MediaError>>, MediaError> {
-        let left = range.start..range.end.min(file.size);
-        let hasher = (left == (0..file.size)).then(Hasher::default);
-        let upload = Upload::copy_of(scope, file);
-        let mut reader = Reader { media: self.clone(), upload, left, source: self.me(), object: None, hasher };
+        self.read_at(self.me(), Upload::copy_of(scope, file), range).await
+    }
+
+    /// Like [`Media::read`], for a whole upload. Returns `None` unless the upload is complete.
+    pub async fn read_upload(
+        &self,
+        upload: Upload,
+    ) -> Result<Option<BoxStream<'static, Result<Bytes, MediaError>>>, MediaError> {
+        match self.level(upload).await? {
+            (source, Holding::Complete) => self.read_at(source, upload, 0..upload.file.size).await.map(Some),
+            _ => Ok(None),
+        }
+    }
+
+    async fn read_at(
+        &self,
+        source: NodeId,
+        upload: Upload,
+        range: Range<u64>,
+    ) -> Result<BoxStream<'static, Result<Bytes, MediaError>>, MediaError> {
+        let left = range.start..range.end.min(upload.file.size);
+        let hasher = (left == (0..upload.file.size)).then(Hasher::default);
+        let mut reader = Reader { media: self.clone(), upload, left, source, object: None, hasher };
         // An error is of more use before the head of the response is sent.
         let first = reader.next().await?;
         let rest =
@@ -86,6 +105,8 @@ impl Reader {
     /// Finds another source, and reads the next chunk from it.
     async fn read_elsewhere(&mut self) -> Result<Bytes, MediaError> {
         let Upload { scope, file, .. } = self.upload;
+        // An upload may have been posted meanwhile.
+        self.upload = Upload::copy_of(scope, file);
         self.object = None;
         self.media.notice_missing(scope, file);
         let (nodes, has) = (self.media.nodes(), Question::Has { scope, file });

@@ -174,14 +174,24 @@ impl Media {
 
     /// Stores an avatar on a majority of the directory's voters. The caller then proposes its row.
     pub async fn put_avatar(&self, account: AccountId, jpeg: Bytes) -> Result<FileRef, MediaError> {
+        let upload = self.put(Scope::Avatar(account), account, jpeg).await?;
+        if self.hold_one(upload).await? { Ok(upload.file) } else { Err(MediaError::Unavailable) }
+    }
+
+    /// Uploads a file that is in memory, or the rest that an earlier attempt has left.
+    pub async fn put(&self, scope: Scope, account: AccountId, bytes: Bytes) -> Result<Upload, MediaError> {
         let mut hasher = Hasher::default();
-        hasher.update(&jpeg);
-        let file = FileRef { sha256: hasher.finish(), size: jpeg.len() as u64 };
-        let upload = Upload { scope: Scope::Avatar(account), file, account };
+        for chunk in bytes.chunks(CHUNK) {
+            hasher.update(chunk);
+            tokio::task::yield_now().await;
+        }
+        let file = FileRef { sha256: hasher.finish(), size: bytes.len() as u64 };
+        let upload = Upload { scope, file, account };
         let offset = self.level(upload).await?.1.offset(file.size);
-        let rest = jpeg.slice(usize::try_from(offset).unwrap_or_default().min(jpeg.len())..);
-        self.append(upload, offset, futures::stream::iter([Ok::<_, Infallible>(rest)])).await?;
-        if self.hold_one(upload).await? { Ok(file) } else { Err(MediaError::Unavailable) }
+        let starts = (usize::try_from(offset).unwrap_or_default()..bytes.len()).step_by(CHUNK);
+        let chunks = starts.map(|start| Ok::<_, Infallible>(bytes.slice(start..bytes.len().min(start + CHUNK))));
+        self.append(upload, offset, futures::stream::iter(chunks)).await?;
+        Ok(upload)
     }
 
     /// Makes a majority keep the uploads of an account as files of a conversation, because a post

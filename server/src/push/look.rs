@@ -69,7 +69,7 @@ pub(super) async fn look(push: &Push, partition: PartitionId, due: &Due, from: A
     let read = push.node.read_directory(move |directory| -> Result<_, DirectoryError> {
         let targets = accounts.iter().map(|account| targets(directory, *account, shares_tokens));
         let targets = targets.collect::<Result<Vec<_>, _>>()?;
-        let names = directory.accounts(&authors)?.into_iter().map(|row| (row.id, row));
+        let names = directory.accounts_shown_to(&accounts, &authors)?.into_iter().map(|row| (row.id, row));
         Ok((targets, names.collect::<BTreeMap<_, _>>()))
     });
     let (targets, names) = match read.await.ok()? {

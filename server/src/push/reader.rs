@@ -134,7 +134,7 @@ impl Push {
         events.retain(|event| !self.people.has_blocked(account, event.author));
         events.drain(..events.len().saturating_sub(MESSAGES));
         let authors: Vec<AccountId> = events.iter().map(|event| event.author).collect();
-        let names = self.node.read_directory(move |directory| directory.accounts(&authors)).await;
+        let names = self.node.read_directory(move |directory| directory.accounts_shown_to(&[account], &authors)).await;
         let names = names.map_err(CallError::code)?.unwrap_or_default();
         let messages = events.iter().map(|event| UnreadMessage {
             seq: event.seq,

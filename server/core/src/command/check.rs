@@ -16,7 +16,7 @@ pub enum Verdict {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PostCheck {
     pub verdict: Verdict,
-    /// The digest of a post that is not allowed. The command has a void in place of the post.
+    /// The digest of the client's post, if the command has a void or another text in its place.
     pub digest: Option<u64>,
 }
 

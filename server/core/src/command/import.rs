@@ -1,11 +1,11 @@
 //! The parts of the command that imports history from another chat system.
 
 use rove_protocol::file::FileRef;
-use rove_protocol::ids::{AccountId, WriterId};
+use rove_protocol::ids::{AccountId, ConversationId, WriterId};
 use rove_protocol::registry::{EventKind, Role};
 use serde::{Deserialize, Serialize};
 
-use crate::apply_version::{WITH_IMPORT, WITH_IMPORTED_FILES};
+use crate::apply_version::{WITH_IMPORT, WITH_IMPORTED_FILES, WITH_OVERSIGHT};
 
 /// Bytes of steps that fit into every command. They have room for the longest post. A command has
 /// at most 64 KiB, and the [`Readers`] of the largest group need 40 KiB.
@@ -19,7 +19,7 @@ pub const MOST_BYTES: usize = 56 * 1024;
 pub struct Import {
     /// Identifies the conversation of the other system.
     pub key: [u8; 16],
-    /// The first owner of a group, or one account of a direct conversation.
+    /// The first owner of a group, one account of a direct conversation, or the backend.
     pub creator: AccountId,
     pub target: Target,
     /// The time of the creation, and of the event that adds `members`.
@@ -33,8 +33,16 @@ pub struct Import {
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Target {
-    Direct { peer: AccountId },
-    Group { title: String },
+    Direct {
+        peer: AccountId,
+    },
+    Group {
+        title: String,
+    },
+    /// An existing conversation of a backend.
+    OfBackend {
+        conversation: ConversationId,
+    },
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -48,6 +56,23 @@ pub enum Step {
         files: Vec<FileRef>,
         body: Vec<u8>,
     },
+    /// A message from a backend.
+    Detailed {
+        post: ImportedPost,
+        details: Box<MessageDetails>,
+    },
+}
+
+/// The parts of a message that only a backend imports.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MessageDetails {
+    /// The writer of the message that this one answers.
+    pub reply_to: Option<WriterId>,
+    /// The type and the JSON of custom data.
+    pub data: Option<(String, String)>,
+    pub files: Vec<FileRef>,
+    /// As in [`Step::Files`]. Empty without files.
+    pub body: Vec<u8>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -117,6 +142,10 @@ impl Import {
     }
 
     pub(crate) fn first_version(&self) -> u16 {
+        let has_details = self.steps.iter().any(|step| matches!(step, Step::Detailed { .. }));
+        if has_details || matches!(self.target, Target::OfBackend { .. }) {
+            return WITH_OVERSIGHT;
+        }
         let has_files = self.steps.iter().any(|step| matches!(step, Step::Files { .. }));
         let is_large = self.steps.iter().map(Step::bytes).sum::<usize>() > STEP_BYTES;
         if has_files || is_large { WITH_IMPORTED_FILES } else { WITH_IMPORT }
@@ -158,7 +187,7 @@ impl Readers {
 impl Step {
     pub fn post(&self) -> Option<&ImportedPost> {
         match self {
-            Self::Post(post) | Self::Files { post, .. } => Some(post),
+            Self::Post(post) | Self::Files { post, .. } | Self::Detailed { post, .. } => Some(post),
             Self::Leave(_) => None,
         }
     }
@@ -166,6 +195,7 @@ impl Step {
     pub fn files(&self) -> &[FileRef] {
         match self {
             Self::Files { files, .. } => files,
+            Self::Detailed { details, .. } => &details.files,
             Self::Post(_) | Self::Leave(_) => &[],
         }
     }
@@ -174,7 +204,14 @@ impl Step {
     pub fn bytes(&self) -> usize {
         const FIXED_FIELDS: usize = 64;
         const FILE: usize = 48;
-        let body = if let Self::Files { body, .. } = self { body.len() } else { 0 };
+        const DETAILS: usize = 32;
+        let body = match self {
+            Self::Files { body, .. } => body.len(),
+            Self::Detailed { details, .. } => {
+                DETAILS + details.body.len() + details.data.as_ref().map_or(0, |data| data.0.len() + data.1.len())
+            }
+            Self::Post(_) | Self::Leave(_) => 0,
+        };
         let post = self.post().map_or(0, |post| post.text.len() + 10 * post.mentions.len());
         FIXED_FIELDS + post + body + FILE * self.files().len()
     }

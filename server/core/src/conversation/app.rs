@@ -14,8 +14,8 @@ use super::encryption::RosterNumbers;
 use super::membership::{Membership, SettingValues, is_account};
 use super::posts::Messages;
 use super::state::{End, Transaction, advance, decoded, failed, system_event};
-use super::{ConversationRow, MemberRow, ReadError};
-use crate::command::app::{AppChange, AppGroup};
+use super::{ConversationRow, Departure, MemberRow, ReadError, Tags};
+use crate::command::app::{AppChange, AppGroup, Oversight};
 use crate::command::{Actor, ConversationOutcome};
 use crate::store::StateRead;
 
@@ -78,20 +78,114 @@ impl<'t, 'a, S: StateRead> AppGroups<'t, 'a, S> {
             return Ok(failed(ErrorCode::Revoked));
         }
         let mut id = change.conversation(actor.account);
-        if matches!(change, AppChange::Put(_)) {
+        if change.has_key() {
             let first = self.tx.find_conversation(id)?;
             id = first.and_then(ConversationRow::successor).unwrap_or(id);
         }
         let row = self.tx.find_conversation(id)?.cloned();
         let is_taken = row.is_some();
         match (change, row.filter(|row| row.backend() == Some(actor.account) && !row.is_deleted())) {
+            (AppChange::PutWith(_, oversight) | AppChange::Oversee { oversight, .. }, _) if !oversight.is_valid() => {
+                Ok(failed(ErrorCode::InvalidArgument))
+            }
+            (AppChange::PutWith(group, oversight), _) => {
+                let outcome = self.change_for_app(actor, AppChange::Put(group))?;
+                if !matches!(outcome, ConversationOutcome::Failed(_)) {
+                    self.oversee(id, oversight)?;
+                }
+                Ok(outcome)
+            }
             (AppChange::Put(group), Some(row)) => self.update_for_app(actor, id, &row, *group),
             (AppChange::Put(group), None) if group.may_create && !is_taken => {
                 self.create_for_app(actor.account, id, *group)
             }
             (AppChange::DeleteMessage { seq, .. }, Some(row)) => self.delete_for_app(actor, id, End::of(&row), seq),
+            // The timers of encrypted messages are sealed.
+            (AppChange::Oversee { oversight, .. }, Some(row))
+                if oversight.preserve == Some(true) && row.is_encrypted() =>
+            {
+                Ok(failed(ErrorCode::WrongEpoch))
+            }
+            (AppChange::Oversee { oversight, .. }, Some(_)) => {
+                self.oversee(id, oversight).map(|()| ConversationOutcome::Done)
+            }
+            (AppChange::HandOver { account, role, .. }, Some(row)) => self.hand_over(actor, id, &row, (account, role)),
+            (AppChange::Withdraw { account, .. }, Some(row)) => self.withdraw(actor, id, &row, account),
             (_, None) => Ok(failed(ErrorCode::NotFound)),
         }
+    }
+
+    fn oversee(&mut self, id: ConversationId, Oversight { tags, preserve }: Oversight) -> Result<(), ReadError> {
+        let row = self.tx.conversation(id)?.clone();
+        if let Some(preserve) = preserve.filter(|preserve| *preserve != row.is_preserved()) {
+            self.tx.shared_change(id, |row| row.set_preserved(preserve))?;
+        }
+        let Some(names) = tags else { return Ok(()) };
+        if names.is_empty() {
+            return self.tx.index_tags(id, None);
+        }
+        let time_ms = match row.tags() {
+            Some(tags) => tags.time_ms,
+            None => decoded(&self.tx.event(id, row.last_message.max(Seq(1)))?)?.time_ms,
+        };
+        self.tx.index_tags(id, Some(&Tags { names, time_ms }))
+    }
+
+    fn set_role(
+        &mut self,
+        actor: Actor,
+        id: ConversationId,
+        row: &ConversationRow,
+        member: (AccountId, Role),
+    ) -> Result<ConversationOutcome, ReadError> {
+        self.update_for_app(actor, id, row, AppGroup { members: vec![member], ..AppGroup::default() })
+    }
+
+    /// Only a join changes the read position, so a repeat makes nothing unread again.
+    fn hand_over(
+        &mut self,
+        actor: Actor,
+        id: ConversationId,
+        row: &ConversationRow,
+        (account, role): (AccountId, Role),
+    ) -> Result<ConversationOutcome, ReadError> {
+        // The account has read up to its departure. `None` if it is a member.
+        let read = self.tx.find_member(id, account)?.map_or(Some(Seq(0)), |member| member.left);
+        let outcome = self.set_role(actor, id, row, (account, role))?;
+        let Some(read) = read else { return Ok(outcome) };
+        if outcome != ConversationOutcome::Done || role == Role::None {
+            return Ok(outcome);
+        }
+        let seen = if read == Seq(0) { 0 } else { self.tx.event(id, read)?.messages(read) };
+        self.tx.own_change(id, account, |member| {
+            member.set_shared(&[(Seq(1), row.head)]);
+            member.read = read;
+            member.seen = seen;
+        })
+    }
+
+    /// The row keeps its stays, because the erasure of the account finds its messages by them.
+    fn withdraw(
+        &mut self,
+        actor: Actor,
+        id: ConversationId,
+        row: &ConversationRow,
+        account: AccountId,
+    ) -> Result<ConversationOutcome, ReadError> {
+        let outcome = self.set_role(actor, id, row, (account, Role::None))?;
+        let member = self.tx.find_member(id, account)?.filter(|member| member.has_left() && !member.is_withdrawn());
+        let Some(left) = member.and_then(|member| member.left) else { return Ok(outcome) };
+        if outcome != ConversationOutcome::Done {
+            return Ok(outcome);
+        }
+        self.tx.own_change(id, account, |member| {
+            member.set_withdrawn(true);
+            member.hidden = vec![(Seq(1), Seq(left.0 - 1))];
+            member.mentions.clear();
+            member.preferences.clear();
+            let role = member.departure().map_or(Role::None, |departure| departure.role);
+            member.set_departure(Some(&Departure { role, title: String::new() }));
+        })
     }
 
     /// The first settings have no event, so the timeline begins without notices about them.

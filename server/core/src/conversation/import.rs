@@ -1,6 +1,7 @@
-//! Applies history that an operator imports from another chat system.
+//! Applies history that an operator or a backend imports from another chat system.
 //!
-//! 1. An import writes only to conversations that it has created under the same key.
+//! 1. An operator's import writes only to conversations that it has created under the same key. A
+//!    backend's import writes only to its own conversations.
 //! 2. Each imported post has a writer of its own, derived from its id in the other system. So a
 //!    repeat adds nothing, and a later export may overlap an earlier one.
 //! 3. Events get their original times, but times never decrease within a conversation. Message ids
@@ -11,10 +12,9 @@ use std::collections::BTreeMap;
 
 use rove_kinds::EventRelation;
 use rove_protocol::extension::Extensions;
-use rove_protocol::file::FileRef;
 use rove_protocol::ids::{AccountId, ConversationId, DeviceId, PostNo, Seq, WriterId};
 use rove_protocol::limits;
-use rove_protocol::message::{AccountRef, Body as _, Post, Right};
+use rove_protocol::message::{AccountRef, Body as _, CustomData, Event, Post, Right};
 use rove_protocol::registry::{ContentType, ConversationKind, ErrorCode, EventKind, PostExtension, Role};
 
 use super::encryption::RosterNumbers;
@@ -22,11 +22,24 @@ use super::files::Files;
 use super::membership::{Membership, is_account};
 use super::posts::{PostTerms, Posts, Writers};
 use super::rows::{ImportRow, Recorded, Row as _};
-use super::state::{End, RoleChange, Transaction, failed};
+use super::state::{End, RoleChange, Transaction, decoded, failed};
 use super::{Consent, ConversationRow, Mention, ReadError, keys};
-use crate::command::import::{Import, Imported, ImportedPost, MOST_BYTES, Readers, STEP_BYTES, Step, Target};
+use crate::apply_version::WITH_OVERSIGHT;
+use crate::command::import::{
+    Import, Imported, ImportedPost, MOST_BYTES, MessageDetails, Readers, STEP_BYTES, Step, Target,
+};
 use crate::command::{Actor, ConversationOutcome, FileCheck};
 use crate::store::StateRead;
+
+/// Limit of the notices that an import moves into the past: far more than a setup makes.
+const BACKDATED_NOTICES: Seq = Seq(64);
+
+impl ConversationRow {
+    /// Returns the earliest time that a message can have if a backend imports it now.
+    pub fn earliest_import_ms(&self) -> u64 {
+        if self.messages == 0 && self.head <= BACKDATED_NOTICES { 0 } else { self.last_event_time_ms }
+    }
+}
 
 impl Import {
     /// Returns the id of the conversation. There is no account 0, so no client can take the id of
@@ -35,6 +48,7 @@ impl Import {
         match self.target {
             Target::Direct { peer } => ConversationId::direct(self.creator, peer),
             Target::Group { .. } => ConversationId::group(AccountId(0), self.key),
+            Target::OfBackend { conversation } => conversation,
         }
     }
 
@@ -43,6 +57,7 @@ impl Import {
         let has_valid_target = match &self.target {
             Target::Direct { peer } => is_account(*peer) && *peer != self.creator && self.members.is_empty(),
             Target::Group { title } => title.len() <= limits::TITLE,
+            Target::OfBackend { .. } => self.members.is_empty(),
         };
         let is_valid_step = |step: &Step| match step {
             Step::Post(post) => match post.kind.relation() {
@@ -56,6 +71,11 @@ impl Import {
                     && post.mentions.len() <= limits::MENTIONS
                     && (1..=limits::FILES_PER_POST).contains(&files.len())
             }
+            Step::Detailed { post, details } => {
+                post.kind == EventKind::Message
+                    && post.mentions.len() <= limits::MENTIONS
+                    && details.files.len() <= limits::FILES_PER_POST
+            }
             Step::Leave(_) => true,
         };
         has_valid_target
@@ -67,13 +87,6 @@ impl Import {
                 .all(|(account, role)| is_account(*account) && role.may_post() && *role <= Role::Owner)
             && self.steps.iter().all(|step| is_valid_step(step) && step.bytes() <= STEP_BYTES)
     }
-}
-
-/// The files of an imported message.
-struct Attached {
-    files: Vec<FileRef>,
-    body: Vec<u8>,
-    check: FileCheck,
 }
 
 /// The unread state of a member before a command.
@@ -120,32 +133,25 @@ impl<'t, 'a, S: StateRead> Importer<'t, 'a, S> {
         {
             return Ok(failed(code));
         }
-        let marker = keys::import(self.tx.partition(), id);
-        let own = ImportRow { key: import.key };
-        if self.tx.find_conversation(id)?.is_none() {
-            self.tx.append_row(marker, own.encode(self.tx.version()));
-            self.backdated(id, import.time_ms, |this| this.create_imported(id, &import))?;
-        } else if self.tx.appended_row(&marker)?.map(|row| ImportRow::decode(&row)).transpose()? == Some(own) {
-            self.backdated(id, import.time_ms, |this| this.add_imported(id, &import))?;
-        } else if self.tx.conversation(id)?.consent.blocks() != Consent::NONE {
-            // After `NameTaken`, the two accounts would get a group, in which the block is void.
-            let refused = import.steps.iter().map(|step| u32::from(step.post().is_some())).sum();
-            return Ok(ConversationOutcome::Imported(Imported { refused, ..Imported::default() }));
-        } else {
-            return Ok(failed(ErrorCode::NameTaken));
+        if let Some(outcome) = self.prepare(id, &import)? {
+            return Ok(outcome);
         }
         let before = End::of(self.tx.conversation(id)?);
         let readers = self.readers(id, readers, before)?;
         let mut imported = Imported::default();
         for step in import.steps {
-            match step {
-                Step::Post(post) => self.import_post(id, post, None, import.append_late, &mut imported)?,
+            let (post, details) = match step {
+                Step::Post(post) => (post, MessageDetails::default()),
                 Step::Files { post, files, body } => {
-                    let attached = check.map(|check| Attached { files, body, check });
-                    self.import_post(id, post, attached, import.append_late, &mut imported)?;
+                    (post, MessageDetails { files, body, ..MessageDetails::default() })
                 }
-                Step::Leave(account) => self.remove_imported(id, account)?,
-            }
+                Step::Detailed { post, details } => (post, *details),
+                Step::Leave(account) => {
+                    self.remove_imported(id, account)?;
+                    continue;
+                }
+            };
+            self.import_post(id, (post, details), check, import.append_late, &mut imported)?;
         }
         let end = End::of(self.tx.conversation(id)?);
         for Reader { account, has_read_all, mentions } in readers.into_iter().filter(|_| end.head > before.head) {
@@ -157,6 +163,48 @@ impl<'t, 'a, S: StateRead> Importer<'t, 'a, S> {
             })?;
         }
         Ok(ConversationOutcome::Imported(imported))
+    }
+
+    /// Creates the conversation, or adds members to it. Returns the outcome if the import ends here.
+    fn prepare(&mut self, id: ConversationId, import: &Import) -> Result<Option<ConversationOutcome>, ReadError> {
+        let marker = keys::import(self.tx.partition(), id);
+        let own = ImportRow { key: import.key };
+        if matches!(import.target, Target::OfBackend { .. }) {
+            if self.tx.find_conversation(id)?.is_none_or(|row| row.backend() != Some(import.creator)) {
+                return Ok(Some(failed(ErrorCode::NotFound)));
+            }
+            self.backdate_notices(id, import.time_ms)?;
+        } else if self.tx.find_conversation(id)?.is_none() {
+            self.tx.append_row(marker, own.encode(self.tx.version()));
+            self.backdated(id, import.time_ms, |this| this.create_imported(id, import))?;
+        } else if self.tx.appended_row(&marker)?.map(|row| ImportRow::decode(&row)).transpose()? == Some(own) {
+            if self.tx.version() >= WITH_OVERSIGHT {
+                self.membership().adopt(id)?;
+            }
+            self.backdated(id, import.time_ms, |this| this.add_imported(id, import))?;
+        } else if self.tx.conversation(id)?.consent.blocks() != Consent::NONE {
+            // After `NameTaken`, the two accounts would get a group, in which the block is void.
+            let refused = import.steps.iter().map(|step| u32::from(step.post().is_some())).sum();
+            return Ok(Some(ConversationOutcome::Imported(Imported { refused, ..Imported::default() })));
+        } else {
+            return Ok(Some(failed(ErrorCode::NameTaken)));
+        }
+        Ok(None)
+    }
+
+    /// Moves the events of a conversation without messages back to a time, so that its history can
+    /// follow them.
+    fn backdate_notices(&mut self, id: ConversationId, time_ms: u64) -> Result<(), ReadError> {
+        let row = self.tx.conversation(id)?;
+        if !(row.earliest_import_ms()..row.last_event_time_ms).contains(&time_ms) {
+            return Ok(());
+        }
+        for seq in (1..=row.head.0).map(Seq) {
+            let stored = self.tx.event(id, seq)?;
+            let event = decoded(&stored)?;
+            self.tx.replace_event(id, &stored, &Event { time_ms: event.time_ms.min(time_ms), ..event });
+        }
+        self.tx.change_conversation(id, |row| row.last_event_time_ms = time_ms)
     }
 
     /// Runs `change` with the partition's clock set back to `time_ms`, but not to before the last
@@ -188,6 +236,7 @@ impl<'t, 'a, S: StateRead> Importer<'t, 'a, S> {
                 members.insert(creator, Role::Owner);
                 (ConversationRow { title: title.clone(), ..empty }, members.into_iter().collect())
             }
+            Target::OfBackend { .. } => return Ok(()),
         };
         self.membership().create(id, creator, row, members)
     }
@@ -242,8 +291,8 @@ impl<'t, 'a, S: StateRead> Importer<'t, 'a, S> {
     fn import_post(
         &mut self,
         id: ConversationId,
-        post: ImportedPost,
-        attached: Option<Attached>,
+        (post, details): (ImportedPost, MessageDetails),
+        check: Option<FileCheck>,
         append_late: bool,
         imported: &mut Imported,
     ) -> Result<(), ReadError> {
@@ -272,8 +321,10 @@ impl<'t, 'a, S: StateRead> Importer<'t, 'a, S> {
             imported.late += 1;
         } else {
             let actor = Actor { account: author, device: DeviceId(0) };
-            let check = attached.as_ref().map(|attached| attached.check);
-            let bytes = post_of(post, parent, attached).encode_body().into();
+            let reply_to = details.reply_to.map(|other| self.imported_seq(id, other)).transpose()?.flatten();
+            let member = self.tx.find_member(id, author)?;
+            let reply_to = reply_to.filter(|seq| member.is_some_and(|member| member.may_see(*seq)));
+            let bytes = post_of(post, details, parent, reply_to).encode_body().into();
             match self.backdated(id, time_ms, |this| this.posts().post(id, actor, writer, &bytes, u64::MAX, check))? {
                 ConversationOutcome::Posted(_) if is_message => imported.messages += 1,
                 ConversationOutcome::Posted(_) => imported.reactions += 1,
@@ -301,15 +352,15 @@ impl<'t, 'a, S: StateRead> Importer<'t, 'a, S> {
     }
 }
 
-fn post_of(post: ImportedPost, parent: Option<Seq>, attached: Option<Attached>) -> Post {
-    let (content_type, body, files) = match attached {
-        Some(Attached { files, body, .. }) => (ContentType::Files, body, files),
-        None => (ContentType::Text, post.text.into_bytes(), Vec::new()),
-    };
+fn post_of(post: ImportedPost, details: MessageDetails, parent: Option<Seq>, reply_to: Option<Seq>) -> Post {
+    let MessageDetails { data, files, body, .. } = details;
+    let data = data.map(|(data_type, json)| CustomData::new(data_type, json));
+    let content_type = if files.is_empty() { ContentType::Text } else { ContentType::Files };
+    let body = if files.is_empty() { post.text.into_bytes() } else { body };
     Post {
         post_no: PostNo(1),
         kind: post.kind,
-        refers_to: parent.unwrap_or_default(),
+        refers_to: reply_to.or(parent).unwrap_or_default(),
         content_type,
         crypto_epoch: 0,
         mentions: post.mentions.into_iter().map(|account| AccountRef { account }).collect(),
@@ -318,6 +369,7 @@ fn post_of(post: ImportedPost, parent: Option<Seq>, attached: Option<Attached>) 
             .with_thread(parent.filter(|_| post.kind == EventKind::Message))
             .with_format(post.is_formatted)
             .with_flag(PostExtension::Automatic, post.is_automatic)
+            .with_data(data.as_ref())
             .with_files(&files),
     }
 }

@@ -50,6 +50,7 @@ pub(super) mod table {
     pub(in crate::conversation) const DELETING: u8 = 38;
     pub(in crate::conversation) const AUDIT: u8 = 39;
     pub(super) const BACKLOG: u8 = 40;
+    pub(super) const TAGGED: u8 = 41;
     /// Describes one replica, so apply never writes it.
     pub(super) const MARK: u8 = 250;
 }
@@ -129,6 +130,24 @@ pub(crate) fn membership_range(partition: PartitionId, account: AccountId) -> (V
 /// Returns the key which records that a conversation belongs to a back end.
 pub(crate) fn of_backend(partition: PartitionId, backend: AccountId, id: ConversationId) -> Vec<u8> {
     key(partition, table::OF_BACKEND, &[&backend.0.to_be_bytes(), &id.0])
+}
+
+/// Returns the key which records that a conversation of a backend has a tag. The keys of a tag are
+/// in the order of the last messages.
+pub(crate) fn tagged(
+    partition: PartitionId,
+    backend: AccountId,
+    tag: &str,
+    (time_ms, id): (u64, ConversationId),
+) -> Vec<u8> {
+    let digest = ring::digest::digest(&ring::digest::SHA256, tag.as_bytes());
+    key(partition, table::TAGGED, &[&backend.0.to_be_bytes(), &digest.as_ref()[..16], &time_ms.to_be_bytes(), &id.0])
+}
+
+/// Returns the time and the conversation from the key of a tag.
+pub(crate) fn position_of_tagged(key: &[u8]) -> Option<(u64, ConversationId)> {
+    let (rest, id) = key.split_last_chunk()?;
+    Some((u64::from_be_bytes(*rest.last_chunk()?), ConversationId(*id)))
 }
 
 pub(crate) fn writer(partition: PartitionId, id: ConversationId, writer: WriterId) -> Vec<u8> {

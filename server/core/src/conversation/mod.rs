@@ -60,7 +60,7 @@ pub use posts::check;
 pub use records::{archive_part, audit, expired_vaults, vault, verifications};
 pub use rows::{
     Consent, ConversationRow, Departure, EARLIER_STAYS, FileRow, MemberRow, Mention, PartitionRow, PrivacyRow,
-    ReportRow, Standing,
+    ReportRow, Standing, Tags,
 };
 pub use services::{SERVICES, Services};
 pub use state::event_table;

@@ -21,6 +21,7 @@ use rove_protocol::ids::{AccountId, DeviceId, MessageId, PostNo, Seq};
 use rove_protocol::registry::{ConversationKind, ErrorCode, Role};
 use serde::{Deserialize, Serialize};
 
+pub use self::backend::Tags;
 pub(crate) use self::consent::BlockRow;
 pub use self::consent::ReportRow;
 pub(crate) use self::deletion::Deletion;
@@ -152,7 +153,7 @@ impl ConversationRow {
     const LAST_NOTICE: u32 = 20;
 
     /// Returns the newest change of members or settings that timelines show, or 0.
-    pub(crate) fn last_notice(&self) -> Seq {
+    pub fn last_notice(&self) -> Seq {
         field(&self.more, Self::LAST_NOTICE).unwrap_or_default()
     }
 

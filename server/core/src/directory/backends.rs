@@ -109,6 +109,10 @@ impl AppKeyRow {
         Self::id_of(&self.key)
     }
 
+    pub fn has_expired(&self, now_ms: u64) -> bool {
+        self.expires_ms.is_some_and(|end_ms| end_ms <= now_ms)
+    }
+
     pub fn id_of(key: &Digest) -> String {
         key.0[..6].iter().map(|byte| format!("{byte:02x}")).collect::<Vec<_>>().concat()
     }
@@ -136,12 +140,35 @@ pub enum HookKind {
 pub struct HookRow {
     pub backend: AccountId,
     pub kind: HookKind,
-    /// The URL and the secret of the signatures, encrypted like the address of a push target.
+    /// The URL and the secret of the signatures, encrypted like the address of a push target. A
+    /// filter may precede them: see [`HookRow::filtered`].
     pub address: Vec<u8>,
     /// Whether a post is delivered if its check gets no answer.
     pub allows_on_failure: bool,
     /// When the hook was switched on. Apply sets it, and a new address keeps it.
     pub since_ms: u64,
+}
+
+impl HookRow {
+    /// The first byte of an address with a filter. That of an encrypted target is a small version.
+    const FILTERED: u8 = 0xff;
+
+    /// Returns the [`HookRow::address`] for an encrypted target, and the wanted types of events as
+    /// bits. Without them, the hook gets all events.
+    pub fn filtered(target: Vec<u8>, types: Option<u32>) -> Vec<u8> {
+        match types {
+            Some(types) => [&[Self::FILTERED][..], &types.to_be_bytes(), &target].concat(),
+            None => target,
+        }
+    }
+
+    /// Returns the arguments of [`HookRow::filtered`].
+    pub fn target_and_types(&self) -> (&[u8], Option<u32>) {
+        match self.address.strip_prefix(&[Self::FILTERED]).and_then(<[u8]>::split_first_chunk) {
+            Some((types, target)) => (target, Some(u32::from_be_bytes(*types))),
+            None => (&self.address, None),
+        }
+    }
 }
 
 /// A change of a back end. The outcome is `Done` or `Gated`, or `NotFound` if the account is no bot

@@ -28,6 +28,22 @@ pub trait DirectoryRead {
     fn accounts(&self, ids: &[AccountId]) -> Result<Vec<AccountRow>, DirectoryError> {
         ids.iter().filter_map(|id| self.account(*id).transpose()).collect()
     }
+    /// As [`Self::accounts`], for notifications to `viewers`. A backend's user has a generated
+    /// handle, so its id stands in for a missing name if all viewers belong to that backend.
+    fn accounts_shown_to(&self, viewers: &[AccountId], ids: &[AccountId]) -> Result<Vec<AccountRow>, DirectoryError> {
+        let mut rows = self.accounts(ids)?;
+        for row in rows.iter_mut().filter(|row| row.name.is_empty()) {
+            let Some(user) = self.app_user_of(row.id)? else { continue };
+            let mut is_known = true;
+            for viewer in viewers {
+                is_known &= self.app_user_of(*viewer)?.is_some_and(|viewer| viewer.backend == user.backend);
+            }
+            if is_known {
+                row.name = user.id;
+            }
+        }
+        Ok(rows)
+    }
     /// Returns the accounts that `filter` selects, by ascending handle, at most `limit`. May read
     /// all accounts, so it is only for operators.
     fn list_accounts(&self, filter: &AccountFilter, limit: usize) -> Result<Vec<AccountRow>, DirectoryError>;

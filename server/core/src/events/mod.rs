@@ -5,10 +5,12 @@
 
 mod cursor;
 mod gap;
+mod pace;
 #[cfg(test)]
 mod tests;
 mod webhook;
 
 pub use cursor::{Cursor, Stale, Start};
 pub use gap::{Gap, Reader};
-pub use webhook::{Answer, Due, Lag, Pace, Webhook};
+pub use pace::{Answer, EventForm, Pace};
+pub use webhook::{Due, Lag, Webhook};

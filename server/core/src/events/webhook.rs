@@ -1,11 +1,16 @@
 //! Decides what the leader of a partition sends to the webhook of a back end, and when.
+//!
+//! The *main lane* sends the events of the table in order. If the receiver does not accept a single
+//! event, its conversation gets a lane of its own, which retries while the main lane goes on. That
+//! lane ends when it has caught up. The log stores only the position of the slowest lane, so a new
+//! leader repeats what the others have sent since.
 
-use rove_protocol::backoff::Backoff;
-use rove_protocol::ids::PartitionId;
+use rove_protocol::ids::{ConversationId, PartitionId, Seq};
 
 use super::gap::{Gap, Reader};
+use super::pace::{Answer, Pace};
 use crate::command::ConversationCommand;
-use crate::command::event_table::{EventTableChange, Progress};
+use crate::command::event_table::{EventTableChange, Position, Progress};
 use crate::conversation::ReadError;
 use crate::conversation::event_table::{EventTable, Listed};
 use crate::store::StateRead;
@@ -14,12 +19,10 @@ use crate::store::StateRead;
 const EVENTS: usize = 256;
 /// Limit of the characters of a stored error.
 const ERROR: usize = 200;
-/// The pause after a failure doubles from 0.25 s to 30 s. A receiver that is back waits no longer.
-const PAUSE_MS: Backoff<u64> = Backoff::new(250, 30_000);
-/// Calls that must succeed in a row before the size doubles again.
-const GROW_AFTER: u32 = 16;
-/// A receiver that refuses an event of this size has another problem than the size.
-const SMALL_EVENT: usize = 4_096;
+/// Limit of the lanes of conversations. A receiver that is down gets a call from each every 30 s.
+/// Beyond it, the main lane retries by itself.
+const SIDE_LANES: usize = 16;
+const MAIN: usize = 0;
 
 /// The content of the next call.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -27,6 +30,8 @@ pub enum Due {
     Nothing,
     Gap(Gap),
     Events(Vec<Listed>),
+    /// The rows up to here need no call from this lane.
+    Skipped(Position),
 }
 
 /// The backlog of a webhook in one partition.
@@ -40,6 +45,17 @@ pub struct Lag {
     pub error: Option<String>,
 }
 
+#[derive(Debug, Clone)]
+struct Lane {
+    /// `None` in the main lane.
+    conversation: Option<ConversationId>,
+    passed: Position,
+    pace: Pace,
+    /// The end of the pause, on the clock of the caller.
+    ready_ms: u64,
+    error: Option<String>,
+}
+
 /// A webhook in one partition. Each store that it reads must be a snapshot.
 #[derive(Debug, Clone)]
 pub struct Webhook {
@@ -47,6 +63,10 @@ pub struct Webhook {
     partition: PartitionId,
     progress: Progress,
     stored: Option<Progress>,
+    /// The main lane, and then the others, the oldest first.
+    lanes: Vec<Lane>,
+    /// The lane whose turn it is.
+    turn: usize,
 }
 
 impl Webhook {
@@ -64,7 +84,37 @@ impl Webhook {
             restored_ms: if reader.restored_ms() < reader.created_ms { reader.restored_ms() } else { 0 },
             error: None,
         });
-        Ok(Self { reader, partition, progress, stored: row.webhook })
+        let error = progress.error.clone();
+        let main = Lane { conversation: None, passed: progress.settled, pace: Pace::default(), ready_ms: 0, error };
+        Ok(Self { reader, partition, progress, stored: row.webhook, lanes: vec![main], turn: MAIN })
+    }
+
+    /// Gives the turn to a lane. Returns false if all of them pause. The main lane has every second
+    /// turn, so calls that hang cannot starve it.
+    pub fn take_turn(&mut self, now_ms: u64) -> bool {
+        let is_ready = |index: &usize| self.lanes[*index].ready_ms <= now_ms;
+        let side = (1..self.lanes.len()).filter(is_ready).min_by_key(|index| self.lanes[*index].ready_ms);
+        let main = Some(MAIN).filter(is_ready);
+        let next = if self.turn == MAIN { side.or(main) } else { main.or(side) };
+        self.turn = next.unwrap_or(MAIN);
+        next.is_some()
+    }
+
+    /// Returns when a lane of a conversation is ready, or when the pause of the main lane ends.
+    pub fn next_turn_ms(&self, now_ms: u64) -> Option<u64> {
+        let waiting = self.lanes.iter().filter(|lane| lane.conversation.is_some() || lane.ready_ms > now_ms);
+        waiting.map(|lane| lane.ready_ms).min()
+    }
+
+    /// Ends all pauses, because the receiver has a new address.
+    pub fn end_pauses(&mut self) {
+        for lane in &mut self.lanes {
+            lane.ready_ms = 0;
+        }
+    }
+
+    pub fn pace(&self) -> &Pace {
+        &self.lanes[self.turn].pace
     }
 
     pub fn due(&self, store: &impl StateRead) -> Result<Due, ReadError> {
@@ -75,26 +125,92 @@ impl Webhook {
         {
             return Ok(Due::Gap(gap));
         }
-        let events = table.after(settled.number, EVENTS)?;
-        Ok(if events.is_empty() { Due::Nothing } else { Due::Events(events) })
+        let lane = &self.lanes[self.turn];
+        let mut rows = table.after(lane.passed.number, EVENTS)?;
+        if self.turn != MAIN {
+            rows.retain(|row| row.position.number <= self.lanes[MAIN].passed.number);
+        }
+        let Some(last) = rows.last().map(|row| row.position) else { return Ok(Due::Nothing) };
+        rows.retain(|row| self.lane_of(row.conversation) == self.turn);
+        Ok(if rows.is_empty() { Due::Skipped(last) } else { Due::Events(rows) })
+    }
+
+    fn lane_of(&self, conversation: ConversationId) -> usize {
+        self.lanes.iter().position(|lane| lane.conversation == Some(conversation)).unwrap_or(MAIN)
     }
 
     /// Notes that the receiver has accepted a gap, or the first of the due events.
     pub fn accepted(&mut self, sent: &Due) {
-        let progress = &mut self.progress;
-        progress.error = None;
+        if matches!(sent, Due::Gap(_) | Due::Events(_)) {
+            self.lanes.iter_mut().for_each(|lane| lane.pace.other_accepted());
+            let lane = &mut self.lanes[self.turn];
+            lane.pace.answered(Answer::Accepted, 0, 0);
+            lane.error = None;
+        }
         match sent {
             Due::Nothing => {}
-            Due::Gap(Gap::Restored(restore)) => progress.restored_ms = restore.restored_ms,
-            Due::Gap(Gap::Expired { up_to, .. }) => progress.settled = *up_to,
-            Due::Events(events) => progress.settled = events.last().map_or(progress.settled, |last| last.position),
+            Due::Gap(Gap::Restored(restore)) => self.progress.restored_ms = restore.restored_ms,
+            Due::Gap(Gap::Expired { up_to, .. }) => {
+                for lane in self.lanes.iter_mut().filter(|lane| lane.passed.number < up_to.number) {
+                    lane.passed = *up_to;
+                    lane.pace.pass_event();
+                }
+            }
+            Due::Events(events) => {
+                let lane = &mut self.lanes[self.turn];
+                lane.passed = events.last().map_or(lane.passed, |last| last.position);
+            }
+            Due::Skipped(last) => self.lanes[self.turn].passed = *last,
         }
+        let front = self.lanes[MAIN].passed.number;
+        let lanes = self.lanes.len();
+        self.lanes.retain(|lane| lane.conversation.is_none() || lane.passed.number < front);
+        if self.lanes.len() < lanes {
+            self.turn = MAIN;
+        }
+        self.settle();
     }
 
-    /// Notes a failed call. Returns whether the last call had another result.
-    pub fn failed(&mut self, error: &str) -> bool {
-        let error = error.chars().filter(|letter| !letter.is_control()).take(ERROR).collect();
-        self.progress.error.replace(error) != self.progress.error
+    /// Notes a failed call with these events and bytes. Returns the error to log, unless the last
+    /// call of the lane had the same.
+    pub fn failed(
+        &mut self,
+        (answer, error): (Answer, &str),
+        sent: &[Listed],
+        bytes: usize,
+        now_ms: u64,
+    ) -> Option<String> {
+        let mut error: String = error.chars().filter(|letter| !letter.is_control()).take(ERROR).collect();
+        if let [event] = sent {
+            error = format!("{error}, for {}", name_of(event));
+        }
+        let has_room = self.lanes.len() <= SIDE_LANES;
+        let lane = &mut self.lanes[self.turn];
+        let pause_ms = lane.pace.answered(answer, sent.len(), bytes);
+        let ready_ms = now_ms + pause_ms;
+        lane.ready_ms = ready_ms;
+        if pause_ms == 0 {
+            return None;
+        }
+        let is_new = lane.error.replace(error.clone()).as_ref() != Some(&error);
+        if matches!(answer, Answer::Failed { retry_after_ms: 1.. }) {
+            self.lanes.iter_mut().for_each(|lane| lane.ready_ms = lane.ready_ms.max(ready_ms));
+        } else if let ([event], MAIN, true) = (sent, self.turn, has_room) {
+            let side = Lane { conversation: Some(event.conversation), error: lane.error.take(), ..lane.clone() };
+            lane.passed = event.position;
+            lane.pace.pass_event();
+            self.lanes.push(side);
+        }
+        self.settle();
+        is_new.then_some(error)
+    }
+
+    /// Makes the progress that of the slowest lane, with the oldest error.
+    fn settle(&mut self) {
+        let slowest = self.lanes.iter().map(|lane| lane.passed).min_by_key(|passed| passed.number);
+        self.progress.settled = slowest.unwrap_or(self.progress.settled);
+        let failing = self.lanes.iter().filter(|lane| lane.error.is_some());
+        self.progress.error = failing.min_by_key(|lane| lane.passed.number).and_then(|lane| lane.error.clone());
     }
 
     /// Returns the command that stores the progress, unless the log has it.
@@ -121,73 +237,9 @@ impl Webhook {
     }
 }
 
-/// The result of a call.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Answer {
-    Accepted,
-    /// Status 413.
-    TooLarge,
-    /// Any other status, or none. `retry_after_ms` is 0 unless the receiver names a time.
-    Failed {
-        retry_after_ms: u64,
-    },
-}
-
-/// The size of the calls to a receiver, and the pauses between them.
-///
-/// Every failure halves the size: a receiver may also time out or hang up because of it.
-#[derive(Debug, Clone)]
-pub struct Pace {
-    bytes: usize,
-    truncates: bool,
-    successes: u32,
-    pause_ms: u64,
-}
-
-impl Default for Pace {
-    fn default() -> Self {
-        Self { bytes: Self::BYTES, truncates: false, successes: 0, pause_ms: 0 }
-    }
-}
-
-impl Pace {
-    /// Limit of the events of a call, in bytes of JSON. Express accepts 100 kB by default.
-    pub const BYTES: usize = 96_000;
-
-    /// Returns the bytes for the events of the next call. Its first event may exceed them.
-    pub fn bytes(&self) -> usize {
-        if self.truncates { 0 } else { self.bytes }
-    }
-
-    /// Returns whether the next event must go without its content. Otherwise one large message
-    /// would hold up all later events.
-    pub fn truncates(&self) -> bool {
-        self.truncates
-    }
-
-    /// Notes the answer to a call with so many events and bytes. Returns the pause before the next
-    /// call, in milliseconds.
-    pub fn answered(&mut self, answer: Answer, events: usize, bytes: usize) -> u64 {
-        let least_ms = match answer {
-            Answer::Accepted => {
-                (self.truncates, self.pause_ms, self.successes) = (false, 0, (self.successes + 1) % GROW_AFTER);
-                if self.successes == 0 {
-                    self.bytes = (self.bytes * 2).min(Self::BYTES);
-                }
-                return 0;
-            }
-            Answer::TooLarge => 0,
-            Answer::Failed { retry_after_ms } => retry_after_ms,
-        };
-        self.successes = 0;
-        if events > 1 {
-            self.bytes = bytes / 2;
-        }
-        self.truncates = answer == Answer::TooLarge && events == 1 && bytes > SMALL_EVENT && !self.truncates;
-        if answer == Answer::TooLarge && (events > 1 || self.truncates) {
-            return 0;
-        }
-        self.pause_ms = PAUSE_MS.after(self.pause_ms).max(least_ms).min(PAUSE_MS.longest);
-        self.pause_ms
+fn name_of(Listed { position, conversation, seq, .. }: &Listed) -> String {
+    match seq {
+        Seq(0) => format!("the report {} in the conversation {conversation}", position.id),
+        _ => format!("the event {} at seq {seq} of the conversation {conversation}", position.id),
     }
 }

@@ -67,7 +67,7 @@ pub(super) fn line(
     if view.member.is_member() && view.row.kind == ConversationKind::Group {
         extensions = extensions.with(LineExtension::Members.0, view.row.member_count.to_bytes());
     }
-    if view.row.is_deleted() {
+    if view.row.is_deleted() || view.member.drops_group() {
         extensions = extensions.with(LineExtension::Deleted.0, Bytes::new());
     }
     if let Some(journal) = read::journal_head(view, last_message_id) {

@@ -7,6 +7,7 @@ mod fellows;
 #[cfg(test)]
 mod tests;
 
+use rove_protocol::ids::AccountId;
 use rove_protocol::message::{Field, Policy, SetProfile};
 use rove_protocol::registry::Setting;
 
@@ -62,4 +63,19 @@ impl Action {
         let has_status = change.status.as_ref().is_some_and(|status| !status.text.is_empty());
         (change.name.is_some() || has_status).then_some(Self::EditProfile)
     }
+}
+
+/// A conversation would have the users of a backend to which it does not belong.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct MixedBackends;
+
+/// Returns the backend of a conversation, given those of its accounts in the order of their claims.
+/// A backend must see and moderate all that its users write, unless the policy allows more.
+pub fn common_backend(
+    policy: Policy,
+    backends: impl IntoIterator<Item = Option<AccountId>>,
+) -> Result<Option<AccountId>, MixedBackends> {
+    let mut backends = backends.into_iter().flatten();
+    let first = backends.next();
+    if policy.cross_backends || backends.all(|other| Some(other) == first) { Ok(first) } else { Err(MixedBackends) }
 }

@@ -1,4 +1,5 @@
-//! The messages that nodes exchange about presence, typing, signals and deliveries.
+//! The messages that nodes exchange about presence, typing, signals, deliveries and streamed
+//! messages.
 //!
 //! A node reports only its own sessions. News, digests and pages describe the set of accounts that
 //! are online on the node at a [`Stamp`]. Receivers ignore messages that are older than the newest
@@ -11,6 +12,8 @@ use rove_protocol::ids::{AccountId, ConversationId, Seq};
 use rove_protocol::limits;
 use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::xxh3_64;
+
+use crate::streamed::StreamedNote;
 
 /// Limit of accounts in a [`PresenceMessage::Page`]. At ten bytes or less for each: 40 KiB of the
 /// 64 KiB that a message may have.
@@ -105,6 +108,8 @@ pub enum PresenceMessage {
         members: Vec<AccountId>,
         frame: Bytes,
     },
+    /// See [`crate::streamed`]. Nodes of older releases drop this message.
+    Streamed(Vec<StreamedNote>),
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -123,9 +128,12 @@ impl PresenceMessage {
     pub(super) fn stamp(&self) -> Option<Stamp> {
         match self {
             Self::News { stamp, .. } | Self::Digest { stamp, .. } | Self::Page { stamp, .. } => Some(*stamp),
-            Self::Want { .. } | Self::Typing(_) | Self::Attention { .. } | Self::Delivered(_) | Self::Signal { .. } => {
-                None
-            }
+            Self::Want { .. }
+            | Self::Typing(_)
+            | Self::Attention { .. }
+            | Self::Delivered(_)
+            | Self::Signal { .. }
+            | Self::Streamed(_) => None,
         }
     }
 

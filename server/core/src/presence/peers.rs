@@ -245,9 +245,10 @@ impl Peers {
                 }
                 Default::default()
             }
-            PresenceMessage::Typing(_) | PresenceMessage::Delivered(_) | PresenceMessage::Signal { .. } => {
-                Default::default()
-            }
+            PresenceMessage::Typing(_)
+            | PresenceMessage::Delivered(_)
+            | PresenceMessage::Signal { .. }
+            | PresenceMessage::Streamed(_) => Default::default(),
         }
     }
 

@@ -9,7 +9,7 @@ use rove_protocol::error::Violation;
 use rove_protocol::frame::RawFrame;
 use rove_protocol::ids::{AccountId, ConversationId, PostNo, Seq};
 use rove_protocol::limits;
-use rove_protocol::message::{Closed, Confirmed, ConversationUp, Fence, Mark, Message as _, Open, Receipt};
+use rove_protocol::message::{Closed, Confirmed, ConversationUp, Fence, Mark, Message as _, Open, Receipt, StreamedUp};
 use rove_protocol::registry::{ErrorCode, StreamMode};
 use rove_protocol::session::server::Conversation as Protocol;
 
@@ -17,10 +17,12 @@ use super::posts::{Posts, frame_of};
 use super::reads::{Next, next, unavailable};
 use super::{Confirmation, EventRange, Events, Host, Outcome, Refusal};
 use crate::apply_version::WITH_FENCES;
-use crate::command::{Actor, ConversationCommand, ConversationOutcome, FileCheck, Verdict};
+use crate::command::{Actor, ConversationCommand, ConversationOutcome, FileCheck};
+use crate::conversation::check::Judgement;
 use crate::conversation::{MemberRow, View};
 use crate::fanout::Held;
 use crate::marks::Marks;
+use crate::streamed::StreamedReader;
 
 /// The shell calls [`ConversationStream::advance`] after every other call, after a change of the
 /// [`Live`](super::Live), and when the stream has more room. `T` is [`Host::Ticket`].
@@ -51,6 +53,8 @@ pub struct ConversationStream<T> {
     /// The last mark since the account has left. It counts if a confirmation finds a return.
     early_mark: Option<Mark>,
     held: Held,
+    /// Present while the client watches streamed messages.
+    streamed: Option<StreamedReader>,
     has_input_ended: bool,
     end: End,
 }
@@ -98,6 +102,7 @@ impl<T> ConversationStream<T> {
                 _ => Held::Live,
             },
             member: view.member,
+            streamed: None,
             has_input_ended: false,
             end: End::Open,
         }
@@ -133,6 +138,13 @@ impl<T> ConversationStream<T> {
             self.has_input_ended = true;
             return Ok(());
         };
+        match StreamedUp::decode(&frame)? {
+            Some(StreamedUp::Watch(wish)) => self.streamed = wish.watch.then(StreamedReader::default),
+            Some(StreamedUp::Stop(stop)) if self.member.role.may_post() && self.member.gets_events() => {
+                host.stop_streamed(stop.writer);
+            }
+            _ => {}
+        }
         let body = frame.body.clone();
         let Some(frame) = ConversationUp::decode(frame)? else { return Ok(()) };
         match self.protocol.on_frame(frame)? {
@@ -199,7 +211,7 @@ impl<T> ConversationStream<T> {
     }
 
     /// Handles a result of [`Host::ask`]. An error leaves the number of the post free.
-    pub fn judged(&mut self, number: u64, result: Result<Verdict, ErrorCode>, host: &mut impl Host<Ticket = T>) {
+    pub fn judged(&mut self, number: u64, result: &Result<Judgement, ErrorCode>, host: &mut impl Host<Ticket = T>) {
         self.posts.judged(number, result, host);
     }
 
@@ -210,7 +222,7 @@ impl<T> ConversationStream<T> {
 
     /// Answers the post of [`ConversationStream::oldest_post`].
     pub fn answer(&mut self, outcome: &Outcome, host: &mut impl Host) {
-        let Some(post_no) = self.posts.pop() else { return };
+        let Some((post_no, reason)) = self.posts.pop() else { return };
         if let Ok(ConversationOutcome::Posted(posted)) = outcome
             && posted.read
         {
@@ -223,7 +235,7 @@ impl<T> ConversationStream<T> {
             }
         }
         if self.protocol.answered(post_no) {
-            host.send_answer(frame_of(post_no, outcome));
+            host.send_answer(frame_of(post_no, outcome, reason.as_deref()));
         }
     }
 
@@ -313,7 +325,7 @@ impl<T> ConversationStream<T> {
         Ok(())
     }
 
-    /// Queues the events after the cursor, then receipts, as far as the stream has room.
+    /// Queues the events after the cursor, then receipts and streamed messages, while there is room.
     fn fill(&mut self, host: &mut impl Host) {
         let live = host.live();
         if live.has_ended() {
@@ -334,6 +346,7 @@ impl<T> ConversationStream<T> {
             self.member.hidden = hidden;
         }
         if self.mode == StreamMode::Pull {
+            self.send_streamed(host);
             return self.check_left(host);
         }
         let end = self.member.end(self.head);
@@ -352,6 +365,22 @@ impl<T> ConversationStream<T> {
         }
         if self.receipts && host.room() > 0 && host.live().is_mutual() {
             self.send_receipts(host);
+        }
+        if self.cursor >= end {
+            self.send_streamed(host);
+        }
+    }
+
+    fn send_streamed(&mut self, host: &mut impl Host) {
+        if let Some(reader) = &mut self.streamed
+            && self.member.is_member()
+            && self.member.gets_events()
+            && host.room() > 0
+        {
+            let frames = host.streamed_frames(reader, self.head);
+            if !frames.is_empty() {
+                host.send(frames.into());
+            }
         }
     }
 

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use rove_protocol::file::FileRef;
-use rove_protocol::ids::{AccountId, Seq};
+use rove_protocol::ids::{AccountId, Seq, WriterId};
 use rove_protocol::registry::ErrorCode;
 
 use super::{Confirmation, EventRange, Live, QuotaClass};
@@ -10,6 +10,7 @@ use crate::command::ConversationCommand;
 use crate::conversation::check::Question;
 use crate::fanout::Held;
 use crate::marks::Marks;
+use crate::streamed::StreamedReader;
 
 /// Retry delay in milliseconds, sent with `Busy` and `Unavailable`. An election usually takes less
 /// than 1 s.
@@ -86,6 +87,14 @@ pub trait Host {
 
     /// Returns whether another member shows its receipts to this account.
     fn shows_activity(&self, member: AccountId) -> bool;
+
+    /// Returns the result of [`StreamedReader::frames`]. By default, nothing is streamed.
+    fn streamed_frames(&self, _reader: &mut StreamedReader, _head: Seq) -> Vec<u8> {
+        Vec::new()
+    }
+
+    /// Passes on the account's request to stop a streamed message.
+    fn stop_streamed(&mut self, _writer: WriterId) {}
 
     /// Notes the arrival of a post, for the metrics.
     fn post_arrived(&mut self) {}

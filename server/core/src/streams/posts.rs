@@ -14,8 +14,8 @@ use rove_protocol::registry::{ErrorCode, EventKind};
 
 use super::{Host, QuotaClass, Refusal};
 use crate::apply_version::{WITH_FENCES, WITH_FILES};
-use crate::command::{Actor, ConversationCommand, ConversationOutcome, FileCheck, Verdict};
-use crate::conversation::check::{Question, needs_verdict, with_verdict};
+use crate::command::{Actor, ConversationCommand, ConversationOutcome, FileCheck, RefusedOutcome};
+use crate::conversation::check::{Judgement, Question, needs_verdict};
 
 /// Limit of the open questions of a stream. A full outbox takes eight round trips to the back end.
 pub const OPEN_QUESTIONS: usize = 8;
@@ -35,7 +35,7 @@ pub(super) struct Posts<T> {
     /// the log would reject them as a gap.
     limited: Option<PostNo>,
     /// The posts that were proposed or refused, oldest first.
-    decided: VecDeque<(PostNo, Result<T, Refusal>)>,
+    decided: VecDeque<Decided<T>>,
     /// The posts after them, oldest first. The first one waits for its verdict or its files.
     held: VecDeque<(PostNo, Result<Proposal, Refusal>)>,
     backend: Option<AccountId>,
@@ -44,11 +44,19 @@ pub(super) struct Posts<T> {
 }
 
 #[derive(Debug)]
+struct Decided<T> {
+    post_no: PostNo,
+    ticket: Result<T, Refusal>,
+    /// Why the backend has refused the post.
+    reason: Option<String>,
+}
+
+#[derive(Debug)]
 struct Proposal {
     command: ConversationCommand,
     /// The files that must be checked first.
     files: Vec<FileRef>,
-    verdict: Option<Verdict>,
+    verdict: Option<Judgement>,
     wait: Wait,
 }
 
@@ -82,11 +90,12 @@ impl<T> Posts<T> {
     }
 
     pub(super) fn oldest(&mut self) -> Option<Result<&mut T, Refusal>> {
-        self.decided.front_mut().map(|(_, ticket)| ticket.as_mut().map_err(|refusal| *refusal))
+        self.decided.front_mut().map(|post| post.ticket.as_mut().map_err(|refusal| *refusal))
     }
 
-    pub(super) fn pop(&mut self) -> Option<PostNo> {
-        self.decided.pop_front().map(|(post_no, _)| post_no)
+    /// Removes the oldest post. Returns its number, and the backend's reason to refuse it.
+    pub(super) fn pop(&mut self) -> Option<(PostNo, Option<String>)> {
+        self.decided.pop_front().map(|post| (post.post_no, post.reason))
     }
 
     /// Adds a post, and proposes it as soon as its turn has come. A refusal leaves its number
@@ -133,16 +142,16 @@ impl<T> Posts<T> {
     pub(super) fn judged(
         &mut self,
         number: u64,
-        verdict: Result<Verdict, ErrorCode>,
+        verdict: &Result<Judgement, ErrorCode>,
         host: &mut impl Host<Ticket = T>,
     ) {
         for (_, held) in &mut self.held {
             let Ok(post) = held else { continue };
             let is_meant = matches!(post.wait, Wait::Verdict(open) if open == number);
             match verdict {
-                Ok(verdict) if is_meant => (post.verdict, post.wait) = (Some(verdict), Wait::Nothing),
+                Ok(verdict) if is_meant => (post.verdict, post.wait) = (Some(verdict.clone()), Wait::Nothing),
                 // The log would reject the later posts as a gap, so they cause no more calls.
-                Err(code) if is_meant || matches!(post.wait, Wait::Place(_)) => *held = Err(code.into()),
+                Err(code) if is_meant || matches!(post.wait, Wait::Place(_)) => *held = Err((*code).into()),
                 _ => {}
             }
         }
@@ -201,7 +210,7 @@ impl<T> Posts<T> {
     ) -> bool {
         match &mut held {
             Ok(post) if !matches!(post.wait, Wait::Nothing) => {}
-            Ok(post) if !post.files.is_empty() && matches!(post.verdict, None | Some(Verdict::Allowed)) => {
+            Ok(post) if !post.files.is_empty() && post.verdict.as_ref().is_none_or(Judgement::delivers) => {
                 host.check_files(std::mem::take(&mut post.files));
                 post.wait = Wait::Files;
             }
@@ -215,11 +224,13 @@ impl<T> Posts<T> {
     }
 
     fn decide(&mut self, post_no: PostNo, post: Result<Proposal, Refusal>, host: &mut impl Host<Ticket = T>) {
+        let reason = post.as_ref().ok().and_then(|post| post.verdict.as_ref()?.reason()).map(str::to_owned);
         let command = post.map(|post| match post.verdict {
-            Some(verdict) => with_verdict(post.command, verdict),
+            Some(verdict) => verdict.add_to(post.command),
             None => post.command,
         });
-        self.decided.push_back((post_no, command.and_then(|command| Ok(host.propose(&command)?))));
+        let ticket = command.and_then(|command| Ok(host.propose(&command)?));
+        self.decided.push_back(Decided { post_no, ticket, reason });
     }
 }
 
@@ -231,22 +242,21 @@ fn files_of(post: &Post, host: &impl Host) -> Vec<FileRef> {
     if is_checked { files } else { Vec::new() }
 }
 
-/// Returns the frame that answers a post.
-pub(super) fn frame_of(post_no: PostNo, outcome: &Outcome) -> Bytes {
+/// Returns the frame that answers a post. `reason` is present if the backend has refused it.
+pub(super) fn frame_of(post_no: PostNo, outcome: &Outcome, reason: Option<&str>) -> Bytes {
     let refused = |code, retry_after_ms| Refused { post_no, code, consumed: false, expected: post_no, retry_after_ms };
     let frame = match outcome {
         Ok(ConversationOutcome::Posted(posted)) => {
             Posted { post_no: posted.post_no, seq: posted.seq, message_id: posted.message_id, time_ms: posted.time_ms }
                 .to_frame()
         }
-        Ok(ConversationOutcome::Refused(outcome)) => Refused {
-            post_no: outcome.post_no,
-            code: outcome.code,
-            consumed: outcome.consumed,
-            expected: outcome.expected,
-            retry_after_ms: 0,
+        &Ok(ConversationOutcome::Refused(RefusedOutcome { post_no, code, consumed, expected })) => {
+            let refused = Refused { post_no, code, consumed, expected, retry_after_ms: 0 };
+            match reason {
+                Some(reason) if code == ErrorCode::Forbidden => refused.to_moderation_frame(reason),
+                _ => refused.to_frame(),
+            }
         }
-        .to_frame(),
         Ok(ConversationOutcome::Fenced(number)) => {
             [Fence { number: *number, raise: false }.to_frame(), refused(ErrorCode::Unavailable, 0).to_frame()].concat()
         }

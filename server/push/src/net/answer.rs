@@ -7,12 +7,12 @@ use http::{HeaderMap, Response, StatusCode, header};
 use http_body_util::BodyExt as _;
 use hyper::body::Incoming;
 
-/// The part of a body that is read: 8 KiB. Error messages and access tokens are shorter.
+/// The part of a push service's body that is read. Error messages and access tokens are shorter.
 const MAX_BODY: usize = 8 * 1_024;
 /// Time-out for the whole body: 5 s.
 const BODY_TIME: Duration = Duration::from_secs(5);
 
-/// Status, headers, and up to 8 KiB of the body.
+/// Status, headers, and the start of the body.
 #[derive(Debug)]
 pub(crate) struct Answer {
     pub(crate) status: StatusCode,
@@ -21,15 +21,19 @@ pub(crate) struct Answer {
 }
 
 impl Answer {
-    /// Reads up to 8 KiB of the body. An incomplete body is no error, because the status is the
-    /// result of the request.
-    pub(crate) async fn read(mut response: Response<Incoming>) -> Self {
+    pub(crate) async fn read(response: Response<Incoming>) -> Self {
+        Self::read_up_to(response, MAX_BODY).await
+    }
+
+    /// Reads up to `limit` bytes of the body. An incomplete body is no error, because the status is
+    /// the result of the request.
+    pub(crate) async fn read_up_to(mut response: Response<Incoming>, limit: usize) -> Self {
         let mut read = BytesMut::new();
         let reading = async {
             while let Some(Ok(frame)) = response.frame().await {
                 let data = frame.into_data().unwrap_or_default();
-                read.extend_from_slice(&data[..data.len().min(MAX_BODY - read.len())]);
-                if read.len() == MAX_BODY {
+                read.extend_from_slice(&data[..data.len().min(limit - read.len())]);
+                if read.len() == limit {
                     break;
                 }
             }

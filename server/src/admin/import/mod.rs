@@ -4,6 +4,7 @@
 pub(crate) mod earlier;
 mod parts;
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use axum::extract::State;
@@ -22,6 +23,7 @@ use tokio::time::Instant;
 pub(crate) use self::parts::{Added, FileLimit, Wanted};
 use super::log::needs;
 use super::server::failure;
+use crate::edge::Hub;
 use crate::engine::Node;
 use crate::media::Media;
 use crate::routing::{get, post, put};
@@ -68,7 +70,7 @@ pub(crate) struct Account {
 
 pub(super) type Attempt<T> = Result<T, Box<dyn std::error::Error + Send + Sync>>;
 
-pub(super) fn router(node: Node, media: Media) -> Router {
+pub(super) fn router(node: Node, media: Media, hub: Arc<Hub>) -> Router {
     let lookups = Router::new()
         .route(PERSON, get(find_person).merge(post(add_person)))
         .merge(earlier::routes())
@@ -79,7 +81,7 @@ pub(super) fn router(node: Node, media: Media) -> Router {
         .route(WANTED, get(parts::is_wanted))
         .route(FILES, get(parts::file_limit))
         .route("/v1/import/files/{conversation}/{account}/{sha256}/{size}/{offset}", put(parts::add_chunk))
-        .with_state(parts::Importer { node, media })
+        .with_state(parts::Importer { node, media, hub })
         .merge(lookups)
 }
 

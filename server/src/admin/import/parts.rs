@@ -1,6 +1,7 @@
 //! Adds imported messages and their files to a conversation.
 
 use std::convert::Infallible;
+use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::{Path, State};
@@ -8,9 +9,11 @@ use axum::response::Response;
 use bytes::Bytes;
 use http::StatusCode;
 use rove_core::apply_version::{WITH_IMPORT, WITH_IMPORTED_FILES, WITH_SHARED_HISTORY};
-use rove_core::command::import::{Import, Imported, Readers, Step};
+use rove_core::command::import::{Import, Imported, Readers, Step, Target};
 use rove_core::command::{ConversationCommand, ConversationOutcome, FileCheck};
 use rove_core::conversation::read;
+use rove_core::directory::DirectoryError;
+use rove_core::policy::{MixedBackends, common_backend};
 use rove_protocol::file::FileRef;
 use rove_protocol::ids::{AccountId, ConversationId, PostNo, WriterId};
 use rove_protocol::registry::ErrorCode;
@@ -19,6 +22,7 @@ use serde::{Deserialize, Serialize};
 use super::{Attempt, invalid, retried};
 use crate::admin::log::needs;
 use crate::admin::server::failure;
+use crate::edge::Hub;
 use crate::engine::Node;
 use crate::media::{Media, MediaError, Scope, Upload};
 
@@ -26,6 +30,7 @@ use crate::media::{Media, MediaError, Scope, Upload};
 pub(super) struct Importer {
     pub(super) node: Node,
     pub(super) media: Media,
+    pub(super) hub: Arc<Hub>,
 }
 
 /// The result of a request with an [`Import`].
@@ -97,11 +102,18 @@ async fn add_with(this: Importer, import: Import, is_shared: bool) -> Result<Jso
         return Err(invalid());
     }
     let (id, mut added) = (import.conversation(), Added::default());
+    let backend = retried(|| this.backend_of(&import)).await?.map_err(|MixedBackends| {
+        let why = "a conversation has the users of several backends; give `--same` the users of one backend, or set \
+                   policy.cross_backends";
+        failure(StatusCode::CONFLICT, why)
+    })?;
     let mut readers = retried(|| this.readers(id, None)).await?;
     for part in import.split(&readers.1, this.node.apply_version()) {
         let present = retried(|| this.readers(id, Some(&readers))).await?;
         readers = present;
-        let Some(posts) = retried(|| this.propose(&part, &readers.1, is_shared)).await? else { return Ok(Json(None)) };
+        let Some(posts) = retried(|| this.propose(&part, &readers.1, is_shared, backend)).await? else {
+            return Ok(Json(None));
+        };
         added.posts += posts;
         added.files += retried(|| this.end_uploads(&part)).await?;
     }
@@ -148,7 +160,29 @@ impl Importer {
         Ok((count, list.await??.into_iter().map(|(account, _)| account).collect()))
     }
 
-    async fn propose(&self, import: &Import, readers: &Readers, is_shared: bool) -> Attempt<Option<Imported>> {
+    /// Returns the backend whose users take part in the conversation.
+    async fn backend_of(&self, import: &Import) -> Attempt<Result<Option<AccountId>, MixedBackends>> {
+        let id = import.conversation();
+        let partition = self.node.partition_of(id);
+        let row = self.node.read(move |state| read::conversation(state, partition, id)).await??;
+        let mut accounts = vec![import.creator];
+        accounts.extend(if let Target::Direct { peer } = import.target { Some(peer) } else { None });
+        accounts.extend(import.members.iter().map(|(account, _)| *account));
+        self.node.catch_up_directory().await?;
+        let backends = self.node.read_directory(move |rows| -> Result<Vec<_>, DirectoryError> {
+            accounts.into_iter().map(|account| Ok(rows.app_user_of(account)?.map(|user| user.backend))).collect()
+        });
+        let owner = row.and_then(|row| row.backend());
+        Ok(common_backend(self.hub.policy(), std::iter::once(owner).chain(backends.await??)))
+    }
+
+    async fn propose(
+        &self,
+        import: &Import,
+        readers: &Readers,
+        is_shared: bool,
+        backend: Option<AccountId>,
+    ) -> Attempt<Option<Imported>> {
         let partition = self.node.partition_of(import.conversation());
         let mut command = ConversationCommand::Import { import: Box::new(import.clone()), readers: readers.clone() };
         if import.files().next().is_some() {
@@ -156,6 +190,9 @@ impl Importer {
         }
         if is_shared {
             command = ConversationCommand::WithHistory { command: Box::new(command) };
+        }
+        if let Some(backend) = backend {
+            command = ConversationCommand::OfBackend { backend, command: Box::new(command) };
         }
         match self.node.run_in(partition, &command).await? {
             ConversationOutcome::Imported(imported) => Ok(Some(imported)),

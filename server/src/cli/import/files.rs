@@ -7,7 +7,6 @@
 use std::io::{self, Read};
 
 use http::Method;
-use ring::aead::{AES_256_GCM, Aad, LessSafeKey, Nonce, UnboundKey};
 use ring::digest::{Context, SHA256};
 use ring::rand::{SecureRandom as _, SystemRandom};
 use rove_core::command::import::{Import, Step};
@@ -23,6 +22,7 @@ use super::planner::Piece;
 use super::{Admin, ImportError, Progress};
 use crate::admin::client::ask_with_bytes;
 use crate::admin::import::{FILES, FileLimit};
+use crate::media::cipher::FileCipher;
 
 /// Segments of one request. They stay below the 2 MB that the node accepts.
 const CHUNK_SEGMENTS: u64 = 30;
@@ -38,7 +38,7 @@ pub(super) struct Files<'a> {
 /// The ciphertext of a file, in chunks.
 struct Sealer {
     plain: Content,
-    cipher: LessSafeKey,
+    cipher: FileCipher,
     size: u64,
     /// The index of the next segment.
     next: u64,
@@ -140,7 +140,7 @@ fn failed(_: ring::error::Unspecified) -> io::Error {
 
 impl Sealer {
     fn new(plain: Content, info: &FileInfo) -> io::Result<Self> {
-        let cipher = LessSafeKey::new(UnboundKey::new(&AES_256_GCM, &info.key.0).map_err(failed)?);
+        let cipher = FileCipher::new(info.key, info.size).map_err(failed)?;
         Ok(Self { plain, cipher, size: info.size, next: 0, hash: Context::new(&SHA256) })
     }
 
@@ -167,10 +167,7 @@ impl Sealer {
             let (start, left) = (chunk.len(), self.size - index * SEGMENT as u64);
             chunk.resize(start + usize::try_from(left).map_or(SEGMENT, |left| left.min(SEGMENT)), 0);
             self.plain.read_exact(&mut chunk[start..])?;
-            let nonce = Nonce::assume_unique_for_key(segments::nonce(index, index + 1 == count));
-            let tag =
-                self.cipher.seal_in_place_separate_tag(nonce, Aad::empty(), &mut chunk[start..]).map_err(failed)?;
-            chunk.extend_from_slice(tag.as_ref());
+            self.cipher.seal(index, &mut chunk, start).map_err(failed)?;
         }
         self.next += CHUNK_SEGMENTS;
         self.hash.update(&chunk);

@@ -1,6 +1,6 @@
 //! The settings of accounts, of their rights and of the log-in.
 
-use super::columns::FirstRelease::{First, Second, V0_1_0, V0_1_1};
+use super::columns::FirstRelease::{First, Second, V0_1_0, V0_1_1, V0_1_2};
 use super::columns::OmissionRisk::{Change, Fall, Harmless, Rise};
 use super::columns::SettingScope::{Copied, Packed, Shared};
 use super::columns::TakesEffect::{ReloadOrSet, Restart};
@@ -96,6 +96,10 @@ pub(super) const POLICY: SettingTable = SettingTable {
         topic(
             "Clients may send signals, such as a live location. Signals are never stored, moderated or encrypted.",
             &[row("policy.signals", Plain, Shared, ReloadOrSet, Harmless, V0_1_1)],
+        ),
+        topic(
+            "Users of a backend may find those of other backends, and join conversations that their own does not see.",
+            &[row("policy.cross_backends", Plain, Shared, ReloadOrSet, Harmless, V0_1_2)],
         ),
     ],
 };

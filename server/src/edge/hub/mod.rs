@@ -29,6 +29,7 @@ mod notified;
 mod people;
 mod presence;
 mod registry;
+mod streamed;
 mod subscriber;
 
 use std::collections::HashMap;
@@ -57,12 +58,14 @@ use members::MemberCache;
 use notified::Notified;
 use people::People;
 use registry::Registry;
+use streamed::SharedStreamed;
 
 pub use presence::PresencePeers;
 
 pub(super) use members::{Group, Members};
 pub(crate) use notified::Full;
 pub(super) use people::PeopleRows;
+pub(crate) use streamed::Quorum;
 pub(super) use subscriber::{Link, Subscriber};
 
 /// Reads the state for the hub. Returns `None` on failure.
@@ -99,6 +102,7 @@ pub struct Hub {
     published: Arc<Published>,
     presence: Mutex<PresenceTable>,
     deliveries: Mutex<Deliveries>,
+    streamed: SharedStreamed,
     peers: OnceLock<Arc<dyn PresencePeers>>,
     /// Notified when there are presence changes for the other nodes.
     presence_news: Notify,
@@ -130,6 +134,7 @@ impl Hub {
             // The start time rises with each start of the node, as an incarnation must.
             presence: Mutex::new(PresenceTable::new(started_ms, heartbeat_ms)),
             deliveries: Mutex::default(),
+            streamed: SharedStreamed::new(started_ms),
             peers: OnceLock::new(),
             presence_news: Notify::new(),
             state: OnceLock::new(),
@@ -342,6 +347,7 @@ impl EffectSink for Hub {
             }
             publication.add(effect, |conversation| self.live(conversation));
         }
+        self.end_posted_streamed(effects);
         // The order matters: see the module's documentation.
         let changes = Changes::of(effects);
         let woken = self.mark(partition, &changes, &registry);

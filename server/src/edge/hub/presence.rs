@@ -66,6 +66,10 @@ impl Hub {
             self.delivered_elsewhere(all);
             return;
         }
+        if let PresenceMessage::Streamed(notes) = &message {
+            self.hear_streamed(from, notes);
+            return;
+        }
         let (watchers, answer) = self.presence.lock().hear(from, message, self.now_ms());
         self.wake(&watchers);
         if let (Some(peers), Some(answer)) = (self.peers.get(), answer) {

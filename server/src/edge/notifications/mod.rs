@@ -301,7 +301,7 @@ impl Feed {
         names.dedup();
         let people = patiently(account, || {
             let names = names.clone();
-            node.read_directory(move |directory| directory.accounts(&names))
+            node.read_directory(move |directory| directory.accounts_shown_to(&[account], &names))
         });
         let people = people.await.map_err(CallError::code)?;
         let people = people.map_err(|error| {

@@ -54,10 +54,7 @@ async fn check(session: &Arc<Session>, id: ConversationId, draft: &CommandDraft)
         Command::CreateDirect { peer, .. } => {
             policy::check_direct(session, id).await?;
             facts.strangers = people::strangers(session, id, draft).await?;
-            facts.backend = match policy::backend_of(session, me).await? {
-                None => policy::backend_of(session, *peer).await?,
-                own => own,
-            };
+            facts.backend = policy::backend_for(session, id, vec![*peer]).await?;
         }
         Command::CreateGroup { members, .. } => {
             session.check(Action::CreateConversation)?;
@@ -66,7 +63,7 @@ async fn check(session: &Arc<Session>, id: ConversationId, draft: &CommandDraft)
             }
             count_changes(members.len())?;
             facts.strangers = people::strangers(session, id, draft).await?;
-            facts.backend = policy::backend_of(session, me).await?;
+            facts.backend = policy::backend_for(session, id, draft.newcomers()).await?;
         }
         Command::ChangeMembers { changes, .. } => {
             policy::check_members(session, id, changes).await?;
@@ -75,6 +72,7 @@ async fn check(session: &Arc<Session>, id: ConversationId, draft: &CommandDraft)
                 count_changes(changes.len())?;
             }
             facts.strangers = people::strangers(session, id, draft).await?;
+            policy::check_newcomers(session, id, draft.newcomers()).await?;
         }
         Command::ChangeSettings { changes, .. } => {
             for action in changes.iter().filter_map(|field| Action::of_setting(&Field::from(field))) {
@@ -86,7 +84,7 @@ async fn check(session: &Arc<Session>, id: ConversationId, draft: &CommandDraft)
             }
         }
         Command::Join { .. } => {
-            session.check(Action::UseLink)?;
+            policy::check_link(session, id).await?;
             count_changes(1)?;
         }
         Command::Answer { accept: false, .. } => policy::check_decline(session, id).await?,

@@ -20,6 +20,7 @@ use rove_protocol::registry::{ErrorCode, Method};
 
 use super::changes;
 use super::deliveries;
+use super::external_ids;
 use super::find_people;
 use super::groups;
 use super::keys;
@@ -101,6 +102,8 @@ async fn dispatch(session: &Arc<Session>, request: Request) -> Reply {
         Method::GetThreads => groups::get_threads(session, Body::decode_body(body).map_err(code)?).await,
         Method::GetErasures => groups::get_erasures(session, Body::decode_body(body).map_err(code)?).await,
         Method::FindPeople => find_people::find(session, Body::decode_body(body).map_err(code)?).await,
+        Method::FindByKey => external_ids::find_by_key(session, Body::decode_body(body).map_err(code)?).await,
+        Method::FindUsers => external_ids::find_users(session, Body::decode_body(body).map_err(code)?).await,
         Method::MarkDelivered => deliveries::mark(session, Body::decode_body(body).map_err(code)?).await,
         Method::SetProfile => profiles::set(session, SetProfile::decode_body(body).map_err(code)?).await,
         Method::GetProfiles => profiles::get(session, GetProfiles::decode_body(body).map_err(code)?).await,

@@ -3,7 +3,6 @@
 use bytes::Bytes;
 use rove_core::conversation::ReadError;
 use rove_core::conversation::read::{self, ThreadCursor, ThreadSearch};
-use rove_core::policy::Action;
 use rove_core::push::look::People as _;
 use rove_protocol::ids::{ConversationId, PartitionId, Seq};
 use rove_protocol::limits;
@@ -11,6 +10,7 @@ use rove_protocol::message::{Body as _, GetErasures, GetThreads, Joined, Preview
 use rove_protocol::registry::ErrorCode;
 
 use super::control::{self, Reply};
+use super::policy;
 use crate::edge::files;
 use crate::edge::session::Session;
 use crate::edge::view::{View, view_at};
@@ -31,7 +31,7 @@ pub(super) async fn preview_link(
     session: &Session,
     PreviewLink { conversation, secret, offset, .. }: PreviewLink,
 ) -> Reply {
-    session.check(Action::UseLink)?;
+    policy::check_link(session, conversation).await?;
     let (node, account) = (&session.node, session.account());
     let (partition, now_ms) = (node.partition_of(conversation), node.now_ms());
     session.edge.hub.limits().change(account, 1, now_ms)?;

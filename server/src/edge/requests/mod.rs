@@ -3,6 +3,7 @@
 mod changes;
 pub(super) mod control;
 mod deliveries;
+mod external_ids;
 mod find_people;
 mod groups;
 mod keys;

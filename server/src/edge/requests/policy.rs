@@ -1,7 +1,7 @@
 //! Reads the facts that [`rove_core::policy`] needs for a request, and finds a user's back end.
 
 use rove_core::conversation::{ReadError, Standing, View, read};
-use rove_core::policy::Action;
+use rove_core::policy::{Action, common_backend};
 use rove_protocol::ids::{AccountId, ConversationId, Seq};
 use rove_protocol::registry::{ErrorCode, Role};
 
@@ -58,4 +58,70 @@ async fn view(session: &Session, id: ConversationId) -> Result<Option<View>, Err
 pub(super) async fn backend_of(session: &Session, account: AccountId) -> Result<Option<AccountId>, ErrorCode> {
     let user = session.node.read_directory(move |rows| rows.app_user_of(account));
     Ok(control::directory(user.await)?.map(|user| user.backend))
+}
+
+async fn backends_of(session: &Session, accounts: Vec<AccountId>) -> Result<Vec<Option<AccountId>>, ErrorCode> {
+    let backends = session.node.read_directory(move |rows| {
+        accounts.into_iter().map(|account| Ok(rows.app_user_of(account)?.map(|user| user.backend))).collect()
+    });
+    control::directory(backends.await)
+}
+
+/// Returns the backend of a new conversation of the session's account with these others.
+pub(super) async fn backend_for(
+    session: &Session,
+    id: ConversationId,
+    others: Vec<AccountId>,
+) -> Result<Option<AccountId>, ErrorCode> {
+    let backends = backends_of(session, [vec![session.account()], others].concat()).await?;
+    match common_backend(session.edge.hub.policy(), backends) {
+        Ok(backend) => Ok(backend),
+        // Clients also open an existing conversation with the request that creates it.
+        Err(_) => {
+            view(session, id).await?.filter(|view| view.row.head > Seq(0)).map(|_| None).ok_or(ErrorCode::Forbidden)
+        }
+    }
+}
+
+/// Returns whether one of these accounts is a user of a backend that the conversation does not
+/// belong to, and is no member yet.
+async fn leaves_backend(session: &Session, id: ConversationId, accounts: Vec<AccountId>) -> Result<bool, ErrorCode> {
+    if session.edge.hub.policy().cross_backends || accounts.is_empty() {
+        return Ok(false);
+    }
+    let backends = backends_of(session, accounts.clone()).await?;
+    let users: Vec<_> = accounts.into_iter().zip(backends).filter(|(_, backend)| backend.is_some()).collect();
+    if users.is_empty() {
+        return Ok(false);
+    }
+    let partition = session.node.partition_of(id);
+    session.node.catch_up(partition).await.map_err(CallError::code)?;
+    let leaves = session.node.read(move |state| -> Result<bool, ReadError> {
+        let Some(row) = read::conversation(state, partition, id)? else { return Ok(false) };
+        for (account, _) in users.into_iter().filter(|(_, backend)| *backend != row.backend()) {
+            if !read::member(state, partition, id, account)?.is_some_and(|member| member.is_member()) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    });
+    control::state(leaves.await)
+}
+
+/// Refuses to add the users of another backend. An outsider gets the same answer in any case.
+pub(super) async fn check_newcomers(
+    session: &Session,
+    id: ConversationId,
+    accounts: Vec<AccountId>,
+) -> Result<(), ErrorCode> {
+    if !leaves_backend(session, id, accounts).await? {
+        return Ok(());
+    }
+    Err(if view(session, id).await?.is_some() { ErrorCode::Forbidden } else { ErrorCode::NotFound })
+}
+
+/// Treats the link of a group outside of the account's backend as a wrong one.
+pub(super) async fn check_link(session: &Session, id: ConversationId) -> Result<(), ErrorCode> {
+    session.check(Action::UseLink)?;
+    if leaves_backend(session, id, vec![session.account()]).await? { Err(ErrorCode::NotFound) } else { Ok(()) }
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use parking_lot::Mutex;
-use rove_core::directory::{AccountRow, DirectoryCommand, DirectoryOutcome, StatusRow};
+use rove_core::directory::{AccountRow, DirectoryCommand, DirectoryError, DirectoryOutcome, DirectoryRead, StatusRow};
 use rove_core::policy::Action;
 use rove_protocol::ids::AccountId;
 use rove_protocol::limits;
@@ -68,10 +68,19 @@ pub(super) async fn set(session: &Session, set: SetProfile) -> Reply {
 }
 
 pub(super) async fn get(session: &Session, get: GetProfiles) -> Reply {
+    let ids: Vec<AccountId> = get.accounts.iter().map(|one| one.account).collect();
+    describe(session, ids.len(), move |directory| directory.accounts(&ids)).await
+}
+
+/// Returns the profiles of the accounts that [`control::search`] finds.
+pub(super) async fn describe(
+    session: &Session,
+    wanted: usize,
+    find: impl FnOnce(&dyn DirectoryRead) -> Result<Vec<AccountRow>, DirectoryError> + Clone + Send + 'static,
+) -> Reply {
     // Before the reads, so that the client misses no change.
     session.subscriber.profiles.accounts.lock().get_or_insert_default();
-    let ids: Vec<AccountId> = get.accounts.iter().map(|one| one.account).collect();
-    let rows = control::search(session, ids.len(), move |directory| directory.accounts(&ids)).await?;
+    let rows = control::search(session, wanted, find).await?;
     let backend = policy::backend_of(session, session.account()).await?;
     // The search for a present group with the back end could read all past ones of the user.
     let others = rows.iter().map(|row| row.id).filter(|id| Some(*id) != backend).collect();

@@ -1,12 +1,13 @@
 //! The conversations of a back end, by the app's own keys.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use axum::Json;
 use futures::future::try_join_all;
 use http::StatusCode;
-use rove_core::command::app::{AppChange, AppGroup};
+use rove_core::command::app::{AppChange, AppGroup, Oversight, TAG_BYTES, TAGS};
 use rove_core::command::{ConversationCommand, ConversationOutcome, GroupChange};
+use rove_core::conversation::read::app::{TagPosition, TagQuery};
 use rove_core::conversation::{ConversationRow, read};
 use rove_core::versioned::RowField;
 use rove_protocol::ids::{ConversationId, PartitionId};
@@ -18,13 +19,13 @@ use serde_json::value::RawValue;
 use utoipa::{IntoParams, ToSchema};
 
 use super::Backend;
-use super::input::{Object, Segments, check_id, page_size};
+use super::input::{ListOrder, Object, Segments, check_id, check_new_id, page_size};
 use super::members::MemberRole;
-use super::place::{IdPath, KeyPath, Place, no_conversation, parse_id};
+use super::place::{IdPath, KeyPath, Place, no_conversation, no_id, parse_id};
 use super::users::no_user;
 use crate::http::auth::accounts::short;
 use crate::http::error::{ApiError, ErrorBody};
-use crate::http::extract::{Parameters, page_cursor};
+use crate::http::extract::{Parameters, or_default, page_cursor};
 use crate::http::messages::data;
 
 /// The lowest role that has a right.
@@ -83,14 +84,39 @@ pub(super) struct PutConversation {
     #[schema(value_type = Value)]
     data: Option<Box<RawValue>>,
     /// The roles of at most 500 users, by their ids.
-    #[serde(default)]
+    #[serde(default, deserialize_with = "or_default")]
     members: BTreeMap<String, RoleOrNull>,
     /// Whether later members see what is written while this is true. The default is false.
     share_history: Option<bool>,
     /// The seconds after which new messages disappear. 0, the default, keeps them.
     disappear_after_s: Option<u32>,
-    #[serde(default)]
+    #[serde(default, deserialize_with = "or_default")]
     rights: Rights,
+    /// Replaces the tags, by which you list conversations. Members do not see them.
+    #[schema(max_items = 16, example = json!(["open"]))]
+    tags: Option<Vec<String>>,
+    /// True keeps members from editing and deleting messages, and switches timers off.
+    preserve: Option<bool>,
+}
+
+/// What a backend can change in any of its conversations. A field that is left out stays.
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub(super) struct PatchConversation {
+    /// Replaces the tags, by which you list conversations. Members do not see them.
+    #[schema(max_items = 16, example = json!(["dispute"]))]
+    tags: Option<Vec<String>>,
+    /// True keeps members from editing and deleting messages, and switches timers off.
+    preserve: Option<bool>,
+}
+
+fn oversight(tags: Option<Vec<String>>, preserve: Option<bool>) -> Result<Oversight, ApiError> {
+    tags.iter().flatten().try_for_each(|tag| check_new_id("tags", tag))?;
+    let oversight = Oversight { tags: tags.map(BTreeSet::from_iter), preserve };
+    if oversight.is_valid() {
+        return Ok(oversight);
+    }
+    Err(ApiError::invalid(format!("tags: give at most {TAGS}, each of 1 to {TAG_BYTES} bytes")))
 }
 
 /// A role. Null is the same as `none`.
@@ -110,6 +136,9 @@ impl PutConversation {
         // The OpenAPI document has only signed types.
         if self.disappear_after_s.is_some_and(|seconds| i32::try_from(seconds).is_err()) {
             return Err(ApiError::invalid(format!("disappear_after_s: at most {}", i32::MAX)));
+        }
+        if self.preserve == Some(true) && self.disappear_after_s.is_some_and(|seconds| seconds > 0) {
+            return Err(ApiError::invalid("disappear_after_s: a conversation with `preserve` has no timer"));
         }
         let unless = |is_default: bool, field: Field| if is_default { Setting(field.id).to_default() } else { field };
         let right = |right: Right, lowest: Option<LowestRole>| lowest.map(|lowest| right.setting().to(&lowest.role()));
@@ -151,6 +180,11 @@ pub(super) struct Conversation {
     last_seq: u64,
     /// The time of the newest event, in milliseconds of the Unix epoch.
     last_event_ms: u64,
+    tags: Vec<String>,
+    /// The time of the last message, or else of the creation. Null without tags.
+    #[schema(required)]
+    last_message_ms: Option<u64>,
+    preserve: bool,
 }
 
 impl Conversation {
@@ -163,18 +197,21 @@ impl Conversation {
             topic: settings.topic().to_owned(),
             data: settings.data().and_then(|json| RawValue::from_string(json.to_owned()).ok()),
             share_history: row.shares_history(),
-            disappear_after_s: settings.keep_s().unwrap_or_default(),
+            disappear_after_s: row.keep_s().unwrap_or_default(),
             rights: Rights { post, add_members, edit, mention_all },
             member_count: row.member_count.saturating_sub(key.is_some().into()),
             last_seq: row.head.0,
             last_event_ms: row.last_event_time_ms,
+            last_message_ms: row.tags().map(|tags| tags.time_ms),
+            tags: row.tags().into_iter().flat_map(|tags| tags.names).collect(),
+            preserve: row.is_preserved(),
             key,
             title: row.title,
         }
     }
 }
 
-/// A page of conversations. Their order is fixed, but has no meaning.
+/// A page of conversations. Without a tag, their order is fixed, but has no meaning.
 #[derive(Serialize, ToSchema)]
 pub(super) struct ConversationPage {
     conversations: Vec<Conversation>,
@@ -188,14 +225,38 @@ pub(super) struct ConversationPage {
 #[into_params(parameter_in = Query)]
 pub(super) struct ConversationQuery {
     /// The `next` of the previous page.
-    #[param(pattern = "^([0-9a-fA-F]{32})?$")]
+    #[param(pattern = "^(([0-9]+-)?[0-9a-fA-F]{32})?$")]
     #[serde(default, deserialize_with = "page_cursor")]
     after: Option<String>,
     #[param(minimum = 1, maximum = 1000, default = 100)]
+    #[serde(default, deserialize_with = "page_cursor")]
     limit: Option<u32>,
     /// Only the conversations of which the user with this id is a member.
     #[param(min_length = 1, max_length = 128)]
     user: Option<String>,
+    /// Only the conversations with this tag, in the order of their last messages.
+    #[param(min_length = 1, max_length = 160)]
+    tag: Option<String>,
+    /// Only with `tag`. The default is `oldest`.
+    #[param(inline)]
+    order: Option<ListOrder>,
+}
+
+fn parse_position(text: &str) -> Result<TagPosition, ApiError> {
+    let position = text.split_once('-').and_then(|(time_ms, id)| time_ms.parse().ok().zip(id.parse().ok()));
+    position.ok_or_else(|| ApiError::invalid("after: give the `next` of a page with the same tag"))
+}
+
+async fn tagged(backend: &Backend, query: TagQuery) -> Result<ConversationPage, ApiError> {
+    if !(1..=TAG_BYTES).contains(&query.tag.len()) {
+        return Err(ApiError::invalid(format!("tag: 1 to {TAG_BYTES} bytes are allowed")));
+    }
+    let node = backend.api.node();
+    let partitions = (1..=node.partitions()).map(PartitionId);
+    try_join_all(partitions.clone().map(|partition| node.catch_up(partition))).await?;
+    let page = backend.state(move |state| query.read(&state.snapshot(), partitions)).await?;
+    let conversations = page.found.into_iter().map(|(id, row)| Conversation::of(id, row)).collect();
+    Ok(ConversationPage { conversations, next: page.next.map(|(time_ms, id)| format!("{time_ms}-{id}")) })
 }
 
 /// Lists the conversations that the backend or its users have created.
@@ -206,8 +267,18 @@ pub(super) async fn list_conversations(
     Parameters(query): Parameters<ConversationQuery>,
 ) -> Result<Json<ConversationPage>, ApiError> {
     let (size, node) = (page_size(query.limit)?, backend.api.node());
+    let user = backend.accounts_of("user", query.user.as_slice()).await?.pop();
+    let order = query.order.unwrap_or_default();
+    if let Some(tag) = query.tag {
+        let after = query.after.as_deref().map(parse_position).transpose()?;
+        let query = TagQuery { backend: backend.account(), tag, user, order: order.into(), after, limit: size };
+        return tagged(&backend, query).await.map(Json);
+    }
+    if order != ListOrder::default() {
+        return Err(ApiError::invalid("order: only the conversations with a tag have an order; give `tag`"));
+    }
     let after = query.after.map(|after| parse_id("after", &after)).transpose()?;
-    let whose = (backend.account(), backend.accounts_of("user", query.user.as_slice()).await?.pop());
+    let whose = (backend.account(), user);
     let partitions = (after.map_or(1, |id| node.partition_of(id).0)..=node.partitions()).map(PartitionId);
     try_join_all(partitions.clone().map(|partition| node.catch_up(partition))).await?;
     let page = backend.state(move |state| read::app::conversations(state, partitions, whose, after, size)).await?;
@@ -229,7 +300,14 @@ pub(super) async fn put_conversation(
     Object(request): Object<PutConversation>,
 ) -> Result<(StatusCode, Json<Conversation>), ApiError> {
     check_id("key", &key)?;
+    if let Err(error) = check_new_id("key", &key) {
+        backend
+            .place(&key)
+            .await
+            .map_err(|failed| if failed.code() == ErrorCode::NotFound { error } else { failed })?;
+    }
     let settings = request.settings()?;
+    let oversight = oversight(request.tags, request.preserve)?;
     if request.members.len() > limits::MEMBERS_PER_REQUEST {
         return Err(ApiError::invalid(format!("members: at most {} in one request", limits::MEMBERS_PER_REQUEST)));
     }
@@ -244,8 +322,11 @@ pub(super) async fn put_conversation(
             None => return Err(no_user("members", id)),
         }
     }
-    let group = AppGroup { key: key.clone(), may_create: true, settings, members };
-    let outcome = backend.apply(AppChange::Put(Box::new(group)), no_conversation(&key)).await?;
+    let group = Box::new(AppGroup { key: key.clone(), may_create: true, settings, members });
+    // A cluster that is being upgraded still takes the plain command.
+    let change =
+        if oversight == Oversight::default() { AppChange::Put(group) } else { AppChange::PutWith(group, oversight) };
+    let outcome = backend.apply(change, no_conversation(&key)).await?;
     let Place { id, row, .. } = backend.place_here(&key).await?;
     let status = if outcome == ConversationOutcome::Done { StatusCode::OK } else { StatusCode::CREATED };
     Ok((status, Json(Conversation::of(id, row))))
@@ -259,6 +340,20 @@ pub(super) async fn get_conversation(
     Segments(KeyPath { key }): Segments<KeyPath>,
 ) -> Result<Json<Conversation>, ApiError> {
     backend.place(&key).await.map(|place| Json(Conversation::of(place.id, place.row)))
+}
+
+/// Changes the tags or the preservation of a conversation, also of one that a user has created.
+#[utoipa::path(patch, path = "/v1/app/conversations-by-id/{id}", security(("key" = ["conversations"])), params(IdPath),
+    request_body = PatchConversation,
+    responses((status = 200, description = "The conversation", body = Conversation)))]
+pub(super) async fn patch_conversation_by_id(
+    backend: Backend,
+    Segments(IdPath { id }): Segments<IdPath>,
+    Object(PatchConversation { tags, preserve }): Object<PatchConversation>,
+) -> Result<Json<Conversation>, ApiError> {
+    let change = AppChange::Oversee { conversation: parse_id("id", &id)?, oversight: oversight(tags, preserve)? };
+    backend.apply(change, no_id()).await?;
+    backend.place_by_id(&id).await.map(|place| Json(Conversation::of(place.id, place.row)))
 }
 
 /// Deletes a conversation with its messages and files, also on the devices.

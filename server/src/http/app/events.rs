@@ -9,7 +9,7 @@ use futures::future::join_all;
 use http::StatusCode;
 use http::request::Parts;
 use rove_core::conversation::event_table::Listed;
-use rove_core::events::{Cursor, Gap, Reader, Stale, Start};
+use rove_core::events::{Cursor, EventForm, Gap, Reader, Stale, Start};
 use rove_protocol::ids::PartitionId;
 use rove_protocol::registry::ErrorCode;
 use serde::{Deserialize, Serialize};
@@ -19,6 +19,7 @@ use utoipa::{IntoParams, ToSchema};
 
 use super::Backend;
 use super::input::page_size;
+use crate::backend::event_types::EventFilter;
 use crate::backend::events::{EventsError, Loaded};
 use crate::backend::json::AppEvent;
 use crate::engine::Node;
@@ -31,6 +32,10 @@ pub(in crate::http) const PATH: &str = "/v1/app/events";
 const WAIT_S: u32 = 30;
 /// Limit of the JSON of a page: 1,000 ordinary messages.
 const PAGE_BYTES: usize = 1 << 20;
+/// The rows that a filter examines at once: the largest page.
+const FILTERED_ROWS: usize = 1_000;
+/// How long a request passes over unwanted events after its wait. The guard allows 15 s.
+const SKIP_FOR: Duration = Duration::from_secs(10);
 
 #[derive(Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]
@@ -41,9 +46,15 @@ pub(super) struct EventQuery {
     after: Option<String>,
     /// How many seconds to wait if there is no event.
     #[param(minimum = 0, maximum = 30, default = 0)]
+    #[serde(default, deserialize_with = "page_cursor")]
     wait: Option<u32>,
     #[param(minimum = 1, maximum = 1000, default = 100)]
+    #[serde(default, deserialize_with = "page_cursor")]
     limit: Option<u32>,
+    /// Only these types of events, between commas, such as `message,report`.
+    #[param(value_type = Option<String>)]
+    #[serde(default, deserialize_with = "page_cursor")]
+    types: Option<EventFilter>,
 }
 
 /// A page of events, in the order of each conversation.
@@ -73,7 +84,7 @@ impl From<EventsError> for ApiError {
 pub(super) async fn list_events(
     backend: Backend,
     head: Parts,
-    Parameters(EventQuery { after, wait, limit }): Parameters<EventQuery>,
+    Parameters(EventQuery { after, wait, limit, types }): Parameters<EventQuery>,
 ) -> Result<Json<EventPage>, ApiError> {
     let (limit, wait, node) = (page_size(limit)?, wait.unwrap_or(0), backend.node());
     if wait > WAIT_S {
@@ -85,21 +96,29 @@ pub(super) async fn list_events(
     let lagging = catch_up(&node).await;
     let mut cursor = begin(&backend, after.as_deref(), &lagging).await?;
     let events = loop {
-        let (listed, loaded) = match read(&node, cursor.clone(), lagging.clone(), limit).await? {
-            Ok(found) => found,
-            // The oldest rows were trimmed in this moment.
-            Err(_) if after.is_none() => {
-                cursor = begin(&backend, None, &lagging).await?;
-                continue;
-            }
-            Err(stale) => return Err(gone(&node, stale)),
-        };
-        if !listed.is_empty() {
+        let (listed, loaded) =
+            match read(&node, cursor.clone(), lagging.clone(), limit, types.unwrap_or_default()).await? {
+                Ok(found) => found,
+                // The oldest rows were trimmed in this moment.
+                Err(_) if after.is_none() => {
+                    cursor = begin(&backend, None, &lagging).await?;
+                    continue;
+                }
+                Err(stale) => return Err(gone(&node, stale)),
+            };
+        if !loaded.is_empty() {
             // The key may have been revoked meanwhile. This also catches up with the directory.
             Backend::of(&backend.api, &head).await?;
-            let events = loaded.json(&node, backend.account(), PAGE_BYTES, false).await?;
-            cursor.pass(&listed[..events.len()]);
-            break events;
+            let rendered = loaded.json(&node, backend.account(), PAGE_BYTES, EventForm::Whole).await?;
+            cursor.pass(&listed[..rendered.passed]);
+            break rendered.events;
+        }
+        if !listed.is_empty() {
+            cursor.pass(&listed);
+            if Instant::now() < until + SKIP_FOR {
+                continue;
+            }
+            break Vec::new();
         }
         // An empty page says that there is nothing to get, and invites the next request at once.
         if !lagging.is_empty() || (wait > 0 && *draining.borrow()) {
@@ -143,11 +162,12 @@ async fn read(
     cursor: Cursor,
     lagging: Vec<PartitionId>,
     limit: usize,
+    filter: EventFilter,
 ) -> Result<Result<(Vec<Listed>, Loaded), Stale>, EventsError> {
     let read = node.read(move |state| {
         let state = state.snapshot();
-        let listed = cursor.next(&state, &lagging, limit)?;
-        let loaded = Loaded::read(&state, listed.as_deref().unwrap_or_default(), PAGE_BYTES)?;
+        let listed = cursor.next(&state, &lagging, if filter.0.is_some() { FILTERED_ROWS } else { limit })?;
+        let loaded = Loaded::read(&state, listed.as_deref().unwrap_or_default(), filter, (PAGE_BYTES, limit))?;
         Ok(listed.map(|listed| (listed, loaded)))
     });
     read.await?

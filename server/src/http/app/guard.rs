@@ -19,13 +19,28 @@ use crate::http::api::{Api, Peer};
 use crate::http::auth::accounts;
 use crate::http::error::ApiError;
 use crate::http::extract::{active, bearer};
+use crate::http::files::plain;
 use crate::http::{admitted, admitted_within, request};
+use crate::limits::AccountLimits;
 use crate::secrets::{KEY_PREFIX, digest_of};
 
 /// Limit of a body, in bytes. It holds an avatar, or a message with every character escaped.
 const BODY: usize = 256 * 1_024;
+/// Limit of a file, in bytes. It is in memory twice while it is encrypted.
+pub(super) const FILE: usize = 25 << 20;
+/// Limit of a batch of imported messages, in bytes.
+const BATCH: usize = 1 << 20;
 /// Time limit for a handler: the longest wait for events, and 15 s. Proxies usually wait 60 s.
 const DEADLINE: Duration = Duration::from_secs(45);
+
+/// What the requests of a route carry, which decides their limits.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Load {
+    Json,
+    Piece,
+    Batch,
+    File,
+}
 
 /// The back end that sends a request.
 #[derive(Clone)]
@@ -33,14 +48,14 @@ pub(super) struct Backend {
     pub(super) api: Api,
     /// The bot with its only device, which all of its keys share.
     pub(super) actor: Actor,
-    key: AppKeyRow,
+    pub(super) key: AppKeyRow,
     handle: String,
     /// `None` if the audit log leaves the request out.
     trace: Option<Arc<Trace>>,
 }
 
 pub(super) async fn guard(
-    State((api, scope)): State<(Api, Scope)>,
+    State((api, scope, load)): State<(Api, Scope, Load)>,
     Peer(from): Peer,
     request: Request,
     next: Next,
@@ -56,24 +71,37 @@ pub(super) async fn guard(
             return request::refuse(head, body, error).await;
         }
     };
-    if let Err(error) = api.hub().limits().app_request(backend.account(), api.node().now_ms()) {
+    let limits = api.hub().limits();
+    let count = if load == Load::Piece { AccountLimits::streamed_piece } else { AccountLimits::app_request };
+    if let Err(error) = count(limits, backend.account(), api.node().now_ms()) {
         return request::refuse(head, body, error.into()).await;
     }
     if !head.method.is_safe() || matches!(scope, Scope::Read | Scope::Events) || !backend.key.scopes.has(scope) {
         let trace = api.audit().trace(AuditKind::Key, &head).by(Some(backend.handle.clone()), Some(backend.key.id()));
-        trace.note_path(&mut head, &[]).await;
+        // The id of a file has its key.
+        trace.note_path(&mut head, &["file"]).await;
         backend.trace = Some(Arc::new(trace));
     }
     let trace = backend.trace.clone();
-    let response = if let Err(error) = backend.needs(scope) {
-        request::refuse(head, body, error).await
-    } else {
-        head.extensions.insert(backend);
-        match request::whole(head, body, BODY).await {
-            Ok(request) => {
-                admitted_within(&api, from, DEADLINE, async { Ok(next.run(request).await) }).await.into_response()
+    let place = async {
+        backend.needs(scope)?;
+        if load == Load::File { plain::upload_place(&api, backend.account(), from).await.map(Some) } else { Ok(None) }
+    };
+    let response = match place.await {
+        Err(error) => request::refuse(head, body, error).await,
+        Ok(_place) => {
+            head.extensions.insert(backend);
+            let limit = match load {
+                Load::Json | Load::Piece => BODY,
+                Load::Batch => BATCH,
+                Load::File => FILE,
+            };
+            match request::whole(head, body, limit).await {
+                Ok(request) => {
+                    admitted_within(&api, from, DEADLINE, async { Ok(next.run(request).await) }).await.into_response()
+                }
+                Err(response) => response,
             }
-            Err(response) => response,
         }
     };
     if let Some(trace) = trace {
@@ -101,7 +129,7 @@ impl Backend {
             Ok(bot.map(|(account, device)| (key, account, device.id)))
         });
         let (key, bot, device) = found.await?.ok_or_else(|| refused("the key is unknown or revoked"))?;
-        if key.expires_ms.is_some_and(|end_ms| end_ms <= api.node().now_ms()) {
+        if key.has_expired(api.node().now_ms()) {
             return Err(refused("the key has expired"));
         }
         active(bot.state)?;
@@ -127,6 +155,13 @@ impl Backend {
     pub(super) fn note(&self, name: &str, value: &str) {
         if let Some(trace) = &self.trace {
             trace.note(name, &value);
+        }
+    }
+
+    /// Leaves the request out of the audit log.
+    pub(super) fn skip_audit(&self) {
+        if let Some(trace) = &self.trace {
+            trace.discard();
         }
     }
 

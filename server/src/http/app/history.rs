@@ -3,12 +3,12 @@
 use axum::Json;
 use rove_core::conversation::read;
 use rove_core::conversation::read::app::Present;
-use rove_protocol::ids::Seq;
+use rove_protocol::ids::{ConversationId, Seq};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
 use super::Backend;
-use super::input::{Segments, page_size};
+use super::input::{ListOrder, Segments, page_size};
 use super::place::{IdPath, KeyPath, Place};
 use crate::backend::json::{Content, People, accounts_in};
 use crate::http::error::ApiError;
@@ -39,7 +39,7 @@ pub(super) struct Message {
 }
 
 impl Message {
-    fn of(Present { message, edited_ms }: &Present, people: &People) -> Self {
+    fn of(conversation: ConversationId, Present { message, edited_ms }: &Present, people: &People) -> Self {
         Self {
             seq: message.seq.0,
             id: message.message_id.0.to_string(),
@@ -49,12 +49,12 @@ impl Message {
             from_backend: people.is_backend(message),
             edited_ms: *edited_ms,
             expires_ms: message.expires_ms(),
-            content: Content::of(message, people),
+            content: Content::of(conversation, message, people),
         }
     }
 }
 
-/// A page of messages, the oldest first. It ends after about 1 MiB of stored events.
+/// A page of messages. It ends after about 1 MiB of stored events.
 #[derive(Serialize, ToSchema)]
 pub(super) struct MessagePage {
     messages: Vec<Message>,
@@ -67,12 +67,17 @@ pub(super) struct MessagePage {
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
 pub(super) struct MessageQuery {
-    /// Only the messages after this seq.
+    /// Only the messages that follow this seq in the order of the list.
     #[param(minimum = 0)]
     #[serde(default, deserialize_with = "page_cursor")]
     after: Option<i64>,
     #[param(minimum = 1, maximum = 1000, default = 100)]
+    #[serde(default, deserialize_with = "page_cursor")]
     limit: Option<u32>,
+    /// `newest` reads backwards from the last message. The default is `oldest`.
+    #[param(inline)]
+    #[serde(default)]
+    order: ListOrder,
 }
 
 /// Lists the messages of a conversation, with replies in threads, and without deleted ones.
@@ -101,10 +106,18 @@ async fn page(backend: &Backend, place: Place, query: MessageQuery) -> Result<Js
     let (size, now_ms) = (page_size(query.limit)?, backend.api.node().now_ms());
     let after =
         u64::try_from(query.after.unwrap_or_default()).map_err(|_| ApiError::invalid("after: give a seq, or 0"))?;
-    let (located, seqs) = ((place.partition, place.id), (Seq(after), place.row.head));
-    let page = backend.state(move |state| read::app::messages(state, located, seqs, size, now_ms)).await?;
+    let located = (place.partition, place.id);
+    let head = place.row.head;
+    let page = backend.state(move |state| match query.order {
+        ListOrder::Oldest => read::app::messages(state, located, (Seq(after), head), size, now_ms),
+        ListOrder::Newest => {
+            let before = if after == 0 { head.next() } else { Seq(after).min(head.next()) };
+            read::app::messages_before(state, located, before, size, now_ms)
+        }
+    });
+    let page = page.await?;
     let accounts = page.found.iter().flat_map(|present| accounts_in(&present.message)).collect();
     let people = backend.people_among(accounts).await?;
-    let messages = page.found.iter().map(|present| Message::of(present, &people)).collect();
+    let messages = page.found.iter().map(|present| Message::of(place.id, present, &people)).collect();
     Ok(Json(MessagePage { messages, next: page.next.map(|seq| seq.0) }))
 }

@@ -4,13 +4,16 @@ use axum::body::Bytes;
 use axum::extract::{FromRequest, FromRequestParts, Path, Request};
 use http::request::Parts;
 use http::{HeaderValue, header};
-use serde::de::DeserializeOwned;
+use rove_core::conversation::read::app::Order;
+use serde::de::{self, DeserializeOwned};
+use serde::{Deserialize, Deserializer};
+use utoipa::ToSchema;
 
 use crate::http::error::ApiError;
-use crate::http::extract::Body;
+use crate::http::extract::{Body, is_unset, refuse_compressed};
 
 /// Limit of the id of a user and of the key of a conversation, in bytes: three UUIDs and a prefix.
-const ID: usize = 128;
+const ID: usize = rove_protocol::limits::USER_ID;
 /// The usual and the largest number of objects in a page.
 const PAGE: u32 = 100;
 const LARGEST_PAGE: u32 = 1_000;
@@ -21,6 +24,43 @@ pub(super) fn check_id(field: &str, id: &str) -> Result<(), ApiError> {
         return Ok(());
     }
     Err(ApiError::invalid(format!("{field}: 1 to {ID} bytes are allowed, and this has {}", id.len())))
+}
+
+/// Checks an id that does not exist yet. A list from a file would otherwise make a second user for
+/// an id with a line ending or a byte order mark.
+pub(super) fn check_new_id(field: &str, id: &str) -> Result<(), ApiError> {
+    match id.chars().find(|letter| letter.is_control() || *letter == '\u{feff}') {
+        Some(letter) => Err(ApiError::invalid(format!(
+            "{field}: {id:?} has the invisible character U+{:04X}; remove line endings and byte order marks",
+            u32::from(letter)
+        ))),
+        None => Ok(()),
+    }
+}
+
+/// The order of a list.
+#[derive(Clone, Copy, Default, PartialEq, Eq, ToSchema)]
+#[schema(rename_all = "snake_case")]
+pub(super) enum ListOrder {
+    #[default]
+    Oldest,
+    Newest,
+}
+
+impl<'de> Deserialize<'de> for ListOrder {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        match String::deserialize(deserializer)?.to_ascii_lowercase().as_str() {
+            "" | "oldest" | "asc" => Ok(Self::Oldest),
+            "newest" | "desc" => Ok(Self::Newest),
+            _ => Err(de::Error::custom("give oldest or newest")),
+        }
+    }
+}
+
+impl From<ListOrder> for Order {
+    fn from(order: ListOrder) -> Self {
+        if order == ListOrder::Oldest { Self::OldestFirst } else { Self::NewestFirst }
+    }
 }
 
 /// Returns the size of a page for the parameter `limit`.
@@ -43,16 +83,19 @@ impl<T: DeserializeOwned + Send, S: Send + Sync> FromRequestParts<S> for Segment
     }
 }
 
-/// A JSON object. An empty body counts as `{}`. The content type is ignored, because `curl -d`
-/// declares a form.
+/// A JSON object. An empty body, `null` and `[]` count as `{}`. The content type is ignored,
+/// because `curl -d` declares a form.
 pub(super) struct Object<T>(pub(super) T);
 
 impl<T: DeserializeOwned, S: Send + Sync> FromRequest<S> for Object<T> {
     type Rejection = ApiError;
 
     async fn from_request(request: Request, state: &S) -> Result<Self, ApiError> {
-        let bytes = Bytes::from_request(request, state).await.map_err(|error| ApiError::invalid(error.body_text()))?;
-        let bytes = if bytes.is_empty() { Bytes::from_static(b"{}") } else { bytes };
+        let (head, body) = request.into_parts();
+        let bytes =
+            axum::body::to_bytes(body, usize::MAX).await.map_err(|error| ApiError::invalid(error.to_string()))?;
+        refuse_compressed(&head.headers, &bytes)?;
+        let bytes = if is_unset(&bytes) { Bytes::from_static(b"{}") } else { bytes };
         // Serde would also fill a struct from an array.
         if bytes.iter().find(|byte| byte.is_ascii_graphic()) != Some(&b'{') {
             return Err(ApiError::invalid("the body must be a JSON object"));

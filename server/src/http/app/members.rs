@@ -15,7 +15,7 @@ use super::place::{KeyPath, Place, no_conversation};
 use super::users::UserPath;
 use crate::backend::json::{EventMember, People};
 use crate::http::error::{ApiError, ErrorBody};
-use crate::http::extract::{Parameters, page_cursor};
+use crate::http::extract::{Parameters, or_default, page_cursor, switch};
 
 /// The role to give a user. `none` removes it from the conversation.
 #[derive(Clone, Copy, Default, Deserialize, ToSchema)]
@@ -43,8 +43,20 @@ impl MemberRole {
 #[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(super) struct PutMember {
-    #[serde(default)]
+    #[serde(default, deserialize_with = "or_default")]
     role: MemberRole,
+    /// If the user joins with this request, it sees the whole history, and all messages from its
+    /// absence are unread.
+    #[serde(default, deserialize_with = "or_default")]
+    handover: bool,
+}
+
+#[derive(Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub(super) struct RemovalQuery {
+    /// Also remove the conversation and its history from the user's list and devices.
+    #[serde(default, deserialize_with = "switch")]
+    withdraw: bool,
 }
 
 /// A member of a conversation.
@@ -81,6 +93,7 @@ pub(super) struct MemberQuery {
     #[serde(default, deserialize_with = "page_cursor")]
     after: Option<u64>,
     #[param(minimum = 1, maximum = 1000, default = 100)]
+    #[serde(default, deserialize_with = "page_cursor")]
     limit: Option<u32>,
 }
 
@@ -113,29 +126,45 @@ pub(super) async fn put_member(
     backend: Backend,
     Segments(KeyPath { key }): Segments<KeyPath>,
     UserPath { id: user }: UserPath,
-    Object(PutMember { role }): Object<PutMember>,
+    Object(PutMember { role, handover }): Object<PutMember>,
 ) -> Result<Json<Member>, ApiError> {
-    let account = set_role(&backend, &key, &user, role.role()).await?;
+    let role = role.role();
+    let account = change(&backend, &key, &user, |key, account| {
+        if handover { AppChange::HandOver { key, account, role } } else { with_role(key, account, role) }
+    })
+    .await?;
     let Place { partition, id, .. } = backend.place_here(&key).await?;
     let row = backend.state(move |state| read::member(state, partition, id, account)).await?;
     Ok(Json(Member::of(&backend.people_among(vec![account]).await?, account, row.as_ref())))
 }
 
-/// Removes a user from a conversation. The user can still read the earlier messages.
+/// Removes a user from a conversation. Without `withdraw`, it can still read the earlier messages.
 #[utoipa::path(delete, path = "/v1/app/conversations/{key}/members/{id}", security(("key" = ["conversations"])),
-    params(KeyPath, UserPath), responses((status = 204, description = "The user is not a member any more")))]
+    params(KeyPath, UserPath, RemovalQuery), responses((status = 204, description = "The user is not a member any more")))]
 pub(super) async fn delete_member(
     backend: Backend,
     Segments(KeyPath { key }): Segments<KeyPath>,
     UserPath { id }: UserPath,
+    Parameters(RemovalQuery { withdraw }): Parameters<RemovalQuery>,
 ) -> Result<StatusCode, ApiError> {
-    set_role(&backend, &key, &id, Role::None).await.map(|_| StatusCode::NO_CONTENT)
+    let removal = |key, account| {
+        if withdraw { AppChange::Withdraw { key, account } } else { with_role(key, account, Role::None) }
+    };
+    change(&backend, &key, &id, removal).await.map(|_| StatusCode::NO_CONTENT)
 }
 
-/// Returns the account of the user.
-async fn set_role(backend: &Backend, key: &str, user: &str, role: Role) -> Result<AccountId, ApiError> {
+fn with_role(key: String, account: AccountId, role: Role) -> AppChange {
+    AppChange::Put(Box::new(AppGroup { key, members: vec![(account, role)], ..AppGroup::default() }))
+}
+
+/// Applies the change for a key and the account of a user. Returns that account.
+async fn change(
+    backend: &Backend,
+    key: &str,
+    user: &str,
+    change: impl FnOnce(String, AccountId) -> AppChange,
+) -> Result<AccountId, ApiError> {
     check_id("key", key)?;
     let account = backend.user(user).await?.account;
-    let group = AppGroup { key: key.to_owned(), members: vec![(account, role)], ..AppGroup::default() };
-    backend.apply(AppChange::Put(Box::new(group)), no_conversation(key)).await.map(|_| account)
+    backend.apply(change(key.to_owned(), account), no_conversation(key)).await.map(|_| account)
 }

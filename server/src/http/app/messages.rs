@@ -6,7 +6,7 @@
 use axum::Json;
 use http::StatusCode;
 use rove_core::command::app::AppChange;
-use rove_core::command::{Actor, ConversationCommand, PostedOutcome};
+use rove_core::command::{Actor, ConversationCommand, FileCheck, PostedOutcome};
 use rove_core::conversation::read;
 use rove_core::directory::Digest;
 use rove_core::directory::backends::Scope;
@@ -19,11 +19,12 @@ use serde_json::value::RawValue;
 use utoipa::{IntoParams, ToSchema};
 
 use super::Backend;
+use super::files::Attached;
 use super::input::{Object, Segments};
 use super::place::{IdPath, KeyPath, Place};
 use super::users::unavailable;
 use crate::http::error::{ApiError, ErrorBody};
-use crate::http::extract::IdempotencyKey;
+use crate::http::extract::{IdempotencyKey, or_default};
 use crate::http::messages::{NewMessage, accepted, refused};
 
 #[derive(Deserialize, IntoParams)]
@@ -37,9 +38,14 @@ pub(super) struct SeqPath {
 #[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(super) struct SendMessage {
-    /// At most 16 KiB, and not only white space.
-    #[schema(min_length = 1, max_length = 16384, example = "Your driver has arrived.")]
+    /// At most 16 KiB, and not only white space. The caption of `files` may be empty.
+    #[serde(default, deserialize_with = "or_default")]
+    #[schema(max_length = 16384, example = "Your driver has arrived.")]
     text: String,
+    /// The ids from `POST /v1/app/conversations/{key}/files`.
+    #[serde(default, deserialize_with = "or_default")]
+    #[schema(max_items = 16)]
+    files: Vec<String>,
     /// The app's name for the sort of `data`: 1 to 64 bytes.
     #[schema(min_length = 1, max_length = 64)]
     data_type: Option<String>,
@@ -55,11 +61,11 @@ pub(super) struct SendMessage {
     /// The seq of the first message of a thread, to post in that thread.
     thread: Option<u64>,
     /// The ids of users to notify.
-    #[serde(default)]
+    #[serde(default, deserialize_with = "or_default")]
     #[schema(max_items = 64)]
     mentions: Vec<String>,
     /// True if the text has Markdown such as `**bold**`.
-    #[serde(default)]
+    #[serde(default, deserialize_with = "or_default")]
     format: bool,
 }
 
@@ -86,15 +92,27 @@ pub(super) struct EditMessage {
 #[derive(Serialize, ToSchema)]
 pub(super) struct MessageSent {
     /// The position of the message in the conversation.
-    seq: u64,
+    pub(super) seq: u64,
     /// The id of its event.
     id: String,
     /// When the server accepted the message, in milliseconds of the Unix epoch.
     time_ms: u64,
 }
 
+impl From<&Event> for MessageSent {
+    fn from(event: &Event) -> Self {
+        Self { seq: event.seq.0, id: event.message_id.0.to_string(), time_ms: event.time_ms }
+    }
+}
+
+impl From<PostedOutcome> for MessageSent {
+    fn from(posted: PostedOutcome) -> Self {
+        Self { seq: posted.seq.0, id: posted.message_id.0.to_string(), time_ms: posted.time_ms }
+    }
+}
+
 /// Returns the account in whose name the back end posts.
-async fn author(backend: &Backend, user: Option<String>) -> Result<AccountId, ApiError> {
+pub(super) async fn author(backend: &Backend, user: Option<String>) -> Result<AccountId, ApiError> {
     let Some(user) = user else { return Ok(backend.account()) };
     backend.note("as", &user);
     backend.needs(Scope::Act)?;
@@ -102,32 +120,63 @@ async fn author(backend: &Backend, user: Option<String>) -> Result<AccountId, Ap
 }
 
 /// Checks a message before the log does, so that a mistake does not use up the idempotency key.
-async fn post_of(backend: &Backend, message: NewMessage) -> Result<Post, ApiError> {
-    if message.text.trim().is_empty() || message.text.len() > limits::BODY {
+pub(super) async fn post_of(backend: &Backend, message: NewMessage, files: &Attached) -> Result<Post, ApiError> {
+    if (message.text.trim().is_empty() && files.is_empty()) || message.text.len() > limits::BODY {
         return Err(ApiError::invalid(format!("text: give 1 to {} bytes, not only white space", limits::BODY)));
     }
     if message.mentions.len() > limits::MENTIONS {
         return Err(ApiError::invalid(format!("mentions: at most {} users", limits::MENTIONS)));
     }
     let mentioned = backend.accounts_of("mentions", &message.mentions).await?;
-    message.into_post(mentioned.into_iter().map(|account| AccountRef { account }).collect())
+    let body = files.body(&message.text)?;
+    let post = message.into_post(mentioned.into_iter().map(|account| AccountRef { account }).collect())?;
+    let Some(body) = body else { return Ok(post) };
+    Ok(Post {
+        content_type: ContentType::Files,
+        body: body.into(),
+        extensions: post.extensions.with_files(&files.refs()),
+        ..post
+    })
+}
+
+/// Checks the messages that a new one answers.
+pub(super) async fn check_targets(
+    backend: &Backend,
+    &Place { partition, id, .. }: &Place,
+    reply_to: Option<u64>,
+    thread: Option<u64>,
+) -> Result<(), ApiError> {
+    for (field, seq) in [("reply_to", reply_to), ("thread", thread)] {
+        let Some(seq) = seq.filter(|seq| *seq > 0) else { continue };
+        let target = backend
+            .state(move |state| read::event(state, partition, id, Seq(seq))?.map(|one| one.decode()).transpose());
+        if target.await?.is_none_or(|event| event.kind != EventKind::Message) {
+            return Err(ApiError::invalid(format!("{field}: the conversation has no message at {seq}")));
+        }
+    }
+    Ok(())
 }
 
 /// Returns the writer of an author's post. Requests may be repeated after an upgrade, so the result
 /// never changes.
-fn writer_of(backend: &Backend, author: AccountId, purpose: &str, key: &[u8]) -> WriterId {
+pub(super) fn writer_of(backend: &Backend, author: AccountId, purpose: &str, key: &[u8]) -> WriterId {
     let (bot, author) = (backend.account().0.to_be_bytes(), author.0.to_be_bytes());
     WriterId::derived(&Digest::of_parts(&[purpose.as_bytes(), &bot, &author, key]).0)
 }
 
-async fn append(
+pub(super) async fn append(
     backend: &Backend,
     conversation: ConversationId,
     (account, writer): (AccountId, WriterId),
     post: &Post,
+    files: Option<FileCheck>,
 ) -> Result<PostedOutcome, ApiError> {
     let (actor, post) = (Actor { account, ..backend.actor }, post.encode_body().into());
-    let command = ConversationCommand::Post { conversation, actor, writer, post }.allowed();
+    let mut command = ConversationCommand::Post { conversation, actor, writer, post };
+    if let Some(check) = files {
+        command = ConversationCommand::WithFiles { check, command: Box::new(command) };
+    }
+    let command = command.allowed();
     let is_user = account != backend.account();
     accepted(backend.api.node().run(&command).await?, |code| match code {
         ErrorCode::NotFound | ErrorCode::Forbidden if is_user => ApiError::new(
@@ -159,36 +208,38 @@ pub(super) async fn send_message(
     IdempotencyKey(idempotency): IdempotencyKey,
     Object(request): Object<SendMessage>,
 ) -> Result<(StatusCode, Json<MessageSent>), ApiError> {
-    let SendMessage { text, data_type, data, user, reply_to, thread, mentions, format } = request;
+    let SendMessage { text, files, data_type, data, user, reply_to, thread, mentions, format } = request;
     let author = author(&backend, user).await?;
-    let Place { partition, id, .. } = backend.place(&key).await?;
-    for (field, seq) in [("reply_to", reply_to), ("thread", thread)] {
-        let Some(seq) = seq.filter(|seq| *seq > 0) else { continue };
-        let target = backend
-            .state(move |state| read::event(state, partition, id, Seq(seq))?.map(|one| one.decode()).transpose());
-        if target.await?.is_none_or(|event| event.kind != EventKind::Message) {
-            return Err(ApiError::invalid(format!("{field}: the conversation has no message at {seq}")));
-        }
-    }
+    let place @ Place { partition, id, .. } = backend.place(&key).await?;
+    check_targets(&backend, &place, reply_to, thread).await?;
+    let files = Attached::parse(&backend, id, &files)?;
     let message = NewMessage { text, reply_to, thread, mentions, format, data_type, data };
     let unique = idempotency.map_or_else(|| rand::random::<[u8; 16]>().to_vec(), String::into_bytes);
     let writer = writer_of(&backend, author, "app post", &unique);
-    let posted = async { append(&backend, id, (author, writer), &post_of(&backend, message).await?).await };
-    let (seq, message_id, time_ms) = match posted.await {
-        Ok(posted) => (posted.seq, posted.message_id, posted.time_ms),
+    let first = || backend.state(move |state| read::app::only_post(state, (partition, id), writer));
+    let posted = async {
+        let post = post_of(&backend, message, &files).await?;
+        let check = files.hold(&backend, &place).await?;
+        // The uploads of a repeat have ended with its first post.
+        if check.is_some_and(|check| !check.stored) && first().await?.is_none() {
+            return Err(Attached::missing());
+        }
+        append(&backend, id, (author, writer), &post, check).await
+    };
+    let sent = match posted.await {
+        Ok(posted) => posted.into(),
         // The log cannot answer a repeat if the author was suspended since, a mentioned user was
         // erased, or the bot has got a new device.
         Err(error) => {
-            let first = backend.state(move |state| read::app::only_post(state, (partition, id), writer)).await?;
             let has_changed = |first: &Event| match error.code() {
                 ErrorCode::PostNoReused => first.device != backend.actor.device,
                 code => [ErrorCode::Revoked, ErrorCode::NotFound].contains(&code),
             };
-            let first = first.filter(has_changed).ok_or(error)?;
-            (first.seq, first.message_id, first.time_ms)
+            MessageSent::from(&first().await?.filter(has_changed).ok_or(error)?)
         }
     };
-    Ok((StatusCode::CREATED, Json(MessageSent { seq: seq.0, id: message_id.0.to_string(), time_ms })))
+    files.end_uploads(&backend, id).await;
+    Ok((StatusCode::CREATED, Json(sent)))
 }
 
 /// Replaces the text and the data of a message. Its files stay.
@@ -210,7 +261,7 @@ pub(super) async fn edit_message(
     let author = author(&backend, user).await?;
     let (has_mentions, mentions) = (mentions.is_some(), mentions.unwrap_or_default());
     let content = NewMessage { text: text.clone(), mentions, data_type, data, ..NewMessage::default() };
-    let content = post_of(&backend, content).await?;
+    let content = post_of(&backend, content, &Attached::default()).await?;
     let Place { partition, id, row } = backend.place(&key).await?;
     let now_ms = backend.api.node().now_ms();
     let present = backend.state(move |state| read::app::message(state, (partition, id), Seq(seq), now_ms)).await?;
@@ -227,7 +278,7 @@ pub(super) async fn edit_message(
         // Equal requests that have read the same log make one edit.
         None => writer_of(&backend, author, &format!("app edit after {}", row.head.0), &edit.encode_body()),
     };
-    match append(&backend, id, (author, writer), &edit).await {
+    match append(&backend, id, (author, writer), &edit, None).await {
         // The bytes of a repeat differ if the edit has removed the preview of a web page.
         Err(error) if is_done && error.code() == ErrorCode::PostNoReused => Ok(StatusCode::NO_CONTENT),
         outcome => outcome.map(|_| StatusCode::NO_CONTENT),

@@ -6,12 +6,15 @@
 
 mod conversations;
 pub(super) mod events;
+mod files;
 mod guard;
 mod history;
+mod import;
 mod input;
 mod members;
 mod messages;
 mod place;
+mod streams;
 pub(super) mod tokens;
 mod unread;
 mod users;
@@ -23,7 +26,7 @@ use utoipa::OpenApi;
 use utoipa::openapi::path::Operation;
 use utoipa::openapi::{Content, Ref, ResponseBuilder};
 
-use self::guard::Backend;
+use self::guard::{Backend, Load};
 use super::api::Api;
 use crate::routing::{delete, get, patch, post, put};
 
@@ -40,6 +43,7 @@ pub(super) fn routes(api: &Api) -> Router<Api> {
         ("users/{id}/restore", Scope::Users, post(users::restore_user)),
         ("users/{id}/log-out", Scope::Users, post(users::log_out_user)),
         ("users/{id}/token", Scope::Tokens, post(tokens::create_token)),
+        ("users/{id}/export", Scope::Read, get(users::export_user)),
         ("conversations", Scope::Conversations, get(conversations::list_conversations)),
         (
             "conversations/{key}",
@@ -61,14 +65,30 @@ pub(super) fn routes(api: &Api) -> Router<Api> {
             Scope::Post,
             delete(messages::delete_message).merge(patch(messages::edit_message)),
         ),
-        ("conversations-by-id/{id}", Scope::Conversations, delete(conversations::delete_conversation_by_id)),
+        (
+            "conversations-by-id/{id}",
+            Scope::Conversations,
+            delete(conversations::delete_conversation_by_id).merge(patch(conversations::patch_conversation_by_id)),
+        ),
         ("conversations-by-id/{id}/messages", Scope::Read, get(history::list_messages_by_id)),
         ("conversations-by-id/{id}/messages/{seq}", Scope::Post, delete(messages::delete_message_by_id)),
+        ("files/{file}", Scope::Read, get(files::download_file)),
         ("unread", Scope::Read, post(unread::count_unread)),
         ("events", Scope::Events, get(events::list_events)),
     ];
-    table.into_iter().fold(Router::new(), |router, (path, scope, methods)| {
-        let guard = middleware::from_fn_with_state((api.clone(), scope), guard::guard);
+    let posting = [
+        (
+            "conversations/{key}/streams/{id}",
+            Load::Piece,
+            post(streams::stream_message).merge(delete(streams::discard_stream)),
+        ),
+        ("conversations/{key}/files", Load::File, post(files::upload_file)),
+        ("conversations/{key}/import", Load::Batch, post(import::import_messages)),
+    ];
+    let plain = table.into_iter().map(|(path, scope, methods)| (path, scope, Load::Json, methods));
+    let all = plain.chain(posting.map(|(path, load, methods)| (path, Scope::Post, load, methods)));
+    all.fold(Router::new(), |router, (path, scope, load, methods)| {
+        let guard = middleware::from_fn_with_state((api.clone(), scope, load), guard::guard);
         router.route(&format!("/v1/app/{path}"), methods.route_layer(guard))
     })
 }
@@ -90,12 +110,14 @@ pub(super) fn routes(api: &Api) -> Router<Api> {
         users::suspend_user,
         users::restore_user,
         users::log_out_user,
+        users::export_user,
         tokens::create_token,
         conversations::list_conversations,
         conversations::put_conversation,
         conversations::get_conversation,
         conversations::delete_conversation,
         conversations::delete_conversation_by_id,
+        conversations::patch_conversation_by_id,
         members::list_members,
         members::put_member,
         members::delete_member,
@@ -105,6 +127,11 @@ pub(super) fn routes(api: &Api) -> Router<Api> {
         messages::edit_message,
         messages::delete_message,
         messages::delete_message_by_id,
+        streams::stream_message,
+        streams::discard_stream,
+        files::upload_file,
+        files::download_file,
+        import::import_messages,
         unread::count_unread,
         events::list_events,
     )
@@ -134,7 +161,8 @@ pub(super) fn document() -> utoipa::openapi::OpenApi {
 }
 
 /// The operations whose body has no required field. An empty body counts as `{}`.
-const OPTIONAL_BODIES: [&str; 4] = ["put_user", "create_token", "put_conversation", "put_member"];
+const OPTIONAL_BODIES: [&str; 6] =
+    ["put_user", "create_token", "put_conversation", "patch_conversation_by_id", "put_member", "stream_message"];
 
 fn complete(operation: &mut Operation) {
     operation.tags = Some(vec!["app".to_owned()]);

@@ -47,6 +47,10 @@ pub(super) fn no_conversation(key: &str) -> ApiError {
     ApiError::new(ErrorCode::NotFound, message)
 }
 
+pub(super) fn no_id() -> ApiError {
+    ApiError::new(ErrorCode::NotFound, "id: this back end has no such conversation")
+}
+
 impl Backend {
     /// Reads the conversations on this node, which may lag.
     pub(super) async fn state<T: Send + 'static>(
@@ -77,13 +81,15 @@ impl Backend {
 
     /// Like [`Backend::place`], also for the conversations that users have created.
     pub(super) async fn place_by_id(&self, id: &str) -> Result<Place, ApiError> {
-        let (backend, id) = (self.account(), parse_id("id", id)?);
+        self.place_of(parse_id("id", id)?).await?.ok_or_else(no_id)
+    }
+
+    pub(super) async fn place_of(&self, id: ConversationId) -> Result<Option<Place>, ApiError> {
+        let backend = self.account();
         let partition = self.api.node().partition_of(id);
         self.api.node().catch_up(partition).await?;
         let row = self.state(move |state| read::app::owned(state, (partition, id), backend)).await?;
-        let row =
-            row.ok_or_else(|| ApiError::new(ErrorCode::NotFound, "id: this back end has no such conversation"))?;
-        Ok(Place { partition, id, row })
+        Ok(row.map(|row| Place { partition, id, row }))
     }
 
     /// Returns the app's ids of accounts that a conversation names.
@@ -115,6 +121,7 @@ impl Backend {
                 let message = format!("members: a conversation has at most {}, with the back end", limits::MEMBERS);
                 ApiError::new(ErrorCode::LimitExceeded, message)
             }
+            ErrorCode::WrongEpoch => ApiError::invalid("preserve: the conversation is encrypted end to end"),
             ErrorCode::Revoked | ErrorCode::Forbidden => ApiError::new(code, "the bot is suspended or removed"),
             _ => ApiError::new(code, "the change cannot be made now; repeat the request"),
         })

@@ -1,11 +1,18 @@
 //! One-time tokens with which the users of a back end log in.
 //!
 //! An app sends such a token in the place of an ID token, so released SDKs need no change.
+//!
+//! A token has the form `rove_token_<secret>.<id of its API key>`, and ends with that key. The
+//! directory keeps the digest of both parts. Earlier apply versions issue tokens without a key.
 
 use std::net::IpAddr;
 
 use axum::Json;
-use rove_core::directory::{AccountRow, CodePurpose, Digest, DirectoryCommand, NewCode};
+use rove_core::apply_version::WITH_KEYED_TOKENS;
+use rove_core::directory::{
+    AccountRow, AccountState, CodePurpose, Digest, DirectoryCommand, DirectoryError, DirectoryRead, NewCode,
+};
+use rove_protocol::ids::AccountId;
 use rove_protocol::registry::ErrorCode;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -59,9 +66,34 @@ pub(super) async fn create_token(
         return Err(unavailable("id: the user is suspended or deleted; restore it first"));
     }
     let (secret, lifetime_ms) = (Secret::draw()?, u64::from(expires_in_s) * 1_000);
-    let code = NewCode { code: secret.digest(), purpose: CodePurpose::LogIn, account: user.account, lifetime_ms };
+    let mut token = format!("{PREFIX}{}", secret.text());
+    if backend.api.node().apply_version() >= WITH_KEYED_TOKENS {
+        token = format!("{token}.{}", backend.key.id());
+    }
+    let (code, _) = parse(&token).ok_or_else(|| ApiError::internal(&"a new token is malformed"))?;
+    let code = NewCode { code, purpose: CodePurpose::LogIn, account: user.account, lifetime_ms };
     backend.propose(&id, DirectoryCommand::AddCodes { codes: vec![code] }).await?;
-    Ok(Json(UserToken { token: format!("{PREFIX}{}", secret.text()), expires_in_s }))
+    Ok(Json(UserToken { token, expires_in_s }))
+}
+
+/// Returns the digest of a token, and the id of its API key.
+fn parse(token: &str) -> Option<(Digest, Option<String>)> {
+    let rest = token.strip_prefix(PREFIX)?;
+    let Some((secret, key)) = rest.split_once('.') else { return Some((digest_of(rest)?, None)) };
+    Some((Digest::of_parts(&[b"keyed token", &digest_of(secret)?.0, key.as_bytes()]), Some(key.to_owned())))
+}
+
+/// Returns whether the backend of a user could still issue a token with this API key.
+fn may_issue(
+    directory: &dyn DirectoryRead,
+    user: AccountId,
+    key: Option<&str>,
+    now_ms: u64,
+) -> Result<bool, DirectoryError> {
+    let Some(backend) = directory.app_user_of(user)?.map(|row| row.backend) else { return Ok(false) };
+    let is_active = directory.account(backend)?.is_some_and(|row| row.state == AccountState::Active);
+    let keys = directory.app_keys(backend)?;
+    Ok(is_active && keys.iter().any(|row| !row.has_expired(now_ms) && key.is_none_or(|key| key == row.id())))
 }
 
 /// Returns whether a back end has issued an ID token, and not an OpenID provider.
@@ -70,7 +102,9 @@ pub(in crate::http) fn is_token(text: &str) -> bool {
 }
 
 pub(in crate::http) fn invalid(refusal: ErrorCode) -> ApiError {
-    ApiError::new(refusal, "the token is wrong, was used before, or has expired; get a new one from the app's server")
+    let message = "the token is wrong, was used before, or has expired or ended with its API key; get a new one from \
+                   the app's server";
+    ApiError::new(refusal, message)
 }
 
 /// Returns the digest and the account of a token, or `refusal`. A used token passes only in the
@@ -84,14 +118,18 @@ pub(in crate::http) async fn verified(
 ) -> Result<(Digest, AccountRow), ApiError> {
     let now_ms = api.node().now_ms();
     let found = async {
-        let Some(code) = token.strip_prefix(PREFIX).and_then(digest_of) else { return Ok(None) };
+        let Some((code, key)) = parse(token) else { return Ok(None) };
         api.node().catch_up_directory().await?;
         let found = read(api, move |directory| {
             let unused =
                 directory.code(&code)?.filter(|row| row.purpose == CodePurpose::LogIn && row.expires_ms > now_ms);
             let first = idempotency.map_or(Ok(None), |key| directory.idempotency(&key))?;
-            let account = unused.map(|row| row.account).or(first.map(|row| row.account));
-            Ok(account.map_or(Ok(None), |account| directory.account(account))?.map(|row| (code, row)))
+            match unused.map(|row| row.account).or(first.map(|row| row.account)) {
+                Some(account) if may_issue(directory, account, key.as_deref(), now_ms)? => {
+                    Ok(directory.account(account)?.map(|row| (code, row)))
+                }
+                _ => Ok(None),
+            }
         });
         found.await
     };

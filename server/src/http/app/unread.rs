@@ -14,6 +14,7 @@ use utoipa::ToSchema;
 use super::Backend;
 use super::input::Object;
 use crate::http::error::ApiError;
+use crate::http::extract::or_default;
 
 /// Limits of the users in a request, and of the conversations that are named for each. The response
 /// then has about 200 kB at most.
@@ -26,6 +27,7 @@ const NAMED: usize = 10;
 pub(super) struct UnreadRequest {
     /// The ids of at most 100 users.
     #[schema(max_items = 100, example = json!(["rider-7"]))]
+    #[serde(deserialize_with = "or_default")]
     users: Vec<String>,
 }
 

@@ -3,9 +3,11 @@
 use axum::Json;
 use axum::body::Bytes;
 use axum::extract::FromRequestParts;
+use axum::response::Response;
 use http::StatusCode;
 use http::request::Parts;
-use rove_core::directory::backends::{AppUserRow, BackendChange};
+use rove_core::command::Actor;
+use rove_core::directory::backends::{AppUserRow, BackendChange, Scope};
 use rove_core::directory::{AccountState, DirectoryCommand, DirectoryError, DirectoryOutcome, DirectoryRead, Handle};
 use rove_protocol::ids::AccountId;
 use rove_protocol::message::AvatarId;
@@ -14,10 +16,11 @@ use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
 use super::Backend;
-use super::input::{Object, Segments, check_id, page_size};
+use super::input::{Object, Segments, check_id, check_new_id, page_size};
 use crate::http::auth::accounts::{short, unexpected};
 use crate::http::error::{ApiError, ErrorBody};
-use crate::http::extract::Parameters;
+use crate::http::export::{self, ExportLine, ExportQuery};
+use crate::http::extract::{Parameters, page_cursor, switch};
 use crate::http::files::avatars;
 
 #[derive(Deserialize, IntoParams)]
@@ -107,6 +110,7 @@ pub(super) struct UserQuery {
     /// The `next` of the previous page.
     after: Option<String>,
     #[param(minimum = 1, maximum = 1000, default = 100)]
+    #[serde(default, deserialize_with = "page_cursor")]
     limit: Option<u32>,
 }
 
@@ -115,7 +119,8 @@ pub(super) struct UserQuery {
 #[into_params(parameter_in = Query)]
 pub(super) struct DeleteQuery {
     /// Erase at once, and not after `accounts.erase_after_days`.
-    now: Option<bool>,
+    #[serde(default, deserialize_with = "switch")]
+    now: bool,
 }
 
 /// A JPEG of at most 128 KiB.
@@ -216,6 +221,9 @@ pub(super) async fn put_user(
     Object(PutUser { name }): Object<PutUser>,
 ) -> Result<(StatusCode, Json<User>), ApiError> {
     name.iter().try_for_each(|name| short("name", name))?;
+    if let Err(error) = check_new_id("id", &id) {
+        backend.find_users("id", std::slice::from_ref(&id)).await?.pop().flatten().ok_or(error)?;
+    }
     // The handle is random, so no other account can take it first, and it tells nothing of the id.
     let handle =
         Handle::parse(&format!("u{:016x}", rand::random::<u64>())).map_err(|error| ApiError::internal(&error))?;
@@ -232,6 +240,22 @@ pub(super) async fn get_user(backend: Backend, UserPath { id }: UserPath) -> Res
     backend.user(&id).await.map(Json)
 }
 
+/// Returns a page of a user's account, devices, and conversations of this backend.
+///
+/// Needs the scopes `users` and `read`. The lines are those of `GET /v1/export`.
+#[utoipa::path(get, path = "/v1/app/users/{id}/export", security(("key" = ["read", "users"])),
+    params(UserPath, ("after" = Option<String>, Query, description = "The place from the last line of the previous page")),
+    responses((status = 200, description = "A page", body = ExportLine, content_type = "application/x-ndjson")))]
+pub(super) async fn export_user(
+    backend: Backend,
+    UserPath { id }: UserPath,
+    Parameters(query): Parameters<ExportQuery>,
+) -> Result<Response, ApiError> {
+    backend.needs(Scope::Users)?;
+    let actor = Actor { account: backend.user(&id).await?.account, ..backend.actor };
+    export::page(&backend.api, actor, Some(backend.account()), query).await
+}
+
 /// Logs a user out for good, and erases it with its messages at `erase_at_ms`.
 ///
 /// Until then, `restore` cancels the deletion. Afterwards the id is free again.
@@ -243,7 +267,7 @@ pub(super) async fn delete_user(
     Parameters(DeleteQuery { now }): Parameters<DeleteQuery>,
 ) -> Result<Json<User>, ApiError> {
     let (user, api) = (backend.user(&id).await?, &backend.api);
-    let wanted_ms = if now == Some(true) { api.node().clock().earliest_ms() } else { api.erase_at_ms() };
+    let wanted_ms = if now { api.node().clock().earliest_ms() } else { api.erase_at_ms() };
     // A repeat must not delay the erasure.
     let erase_at_ms = user.erase_at_ms.map_or(wanted_ms, |planned_ms| planned_ms.min(wanted_ms));
     backend.propose(&id, DirectoryCommand::DeleteAccount { account: user.account, owner: None, erase_at_ms }).await?;

@@ -42,6 +42,17 @@ pub(in crate::http) struct SignedInAs {
     signed_in: SignedIn,
     /// The handle of the account.
     handle: String,
+    /// The id that a backend has for the account, if any.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    user_id: Option<String>,
+}
+
+impl SignedInAs {
+    async fn of(api: &Api, signed_in: SignedIn) -> Result<Self, ApiError> {
+        let account = signed_in.account;
+        let (row, user) = read(api, move |rows| Ok((rows.account(account)?, rows.app_user_of(account)?))).await?;
+        Ok(Self { signed_in, handle: row.map(|row| row.handle).unwrap_or_default(), user_id: user.map(|user| user.id) })
+    }
 }
 
 /// Logs in a new device with an ID token. The first login of an identity creates its account.
@@ -82,9 +93,7 @@ pub(in crate::http) async fn log_in_oidc(
         idempotency: idempotency("log-in/oidc", &identity.subject, key),
     };
     let signed_in = signed_in(&api, propose_log_in(&api, &command, &secrets).await?, &secrets)?;
-    let account = signed_in.account;
-    let handle = read(&api, move |directory| directory.account(account)).await?.map(|row| row.handle);
-    Ok(Json(SignedInAs { signed_in, handle: handle.unwrap_or_default() }))
+    SignedInAs::of(&api, signed_in).await.map(Json)
 }
 
 /// Signs in a new device with a token of a back end.
@@ -102,7 +111,7 @@ async fn log_in_user(
     let device = NewDevice { name, credentials: secrets.credentials(api.lifetimes()) };
     match propose_log_in(api, &DirectoryCommand::LogInCode { code, device, idempotency }, &secrets).await? {
         DirectoryOutcome::Failed(code @ ErrorCode::Unauthenticated) => Err(tokens::invalid(code)),
-        outcome => Ok(SignedInAs { signed_in: signed_in(api, outcome, &secrets)?, handle: account.handle }),
+        outcome => SignedInAs::of(api, signed_in(api, outcome, &secrets)?).await,
     }
 }
 

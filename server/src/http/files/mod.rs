@@ -7,12 +7,13 @@
 //! 2. The transfer. It has a place of its own ([`places`]) and no deadline. It ends if it is too
 //!    slow, or if its device is revoked ([`token`]). So long transfers never delay a log-in.
 //!
-//! No body is ever in memory as a whole, except that of an avatar.
+//! No body is ever in memory as a whole, except that of an avatar, and a backend's upload.
 
 pub(super) mod avatars;
 pub(super) mod downloads;
 mod incoming;
 mod places;
+pub(super) mod plain;
 mod range;
 pub(super) mod token;
 pub(super) mod uploads;

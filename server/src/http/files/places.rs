@@ -44,7 +44,7 @@ struct Ticket {
 }
 
 /// The place of a transfer. Its drop frees the place.
-pub(super) struct Transfer {
+pub(in crate::http) struct Transfer {
     _held: (Place, OwnedSemaphorePermit),
     ticket: Ticket,
 }

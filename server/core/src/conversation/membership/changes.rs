@@ -67,8 +67,20 @@ impl<S: StateRead> Membership<'_, '_, S> {
         }
     }
 
-    /// Removes a deleted conversation from the index of its back end, if it has one.
+    /// Gives an existing conversation to the back end of the command, unless it has one.
+    pub(crate) fn adopt(&mut self, id: ConversationId) -> Result<(), ReadError> {
+        let row = self.tx.conversation(id)?;
+        if self.creates_for.is_some() && row.backend().is_none() {
+            let mut row = row.clone();
+            self.enlist(id, &mut row);
+            self.tx.put_conversation(id, row);
+        }
+        Ok(())
+    }
+
+    /// Removes a deleted conversation from the indexes of its back end, if it has one.
     pub(super) fn unlist(&mut self, id: ConversationId) -> Result<(), ReadError> {
+        self.tx.index_tags(id, None)?;
         if let Some(backend) = self.tx.conversation(id)?.backend() {
             self.tx.delete_row(keys::of_backend(self.tx.partition(), backend, id));
         }
@@ -134,6 +146,12 @@ impl<S: StateRead> Membership<'_, '_, S> {
             return Ok(());
         }
         Admissions::new(self.tx).end_asking(id, change.account)?;
+        if change.new != Role::None && self.tx.find_member(id, change.account)?.is_some_and(MemberRow::is_withdrawn) {
+            self.tx.own_change(id, change.account, |row| {
+                row.set_withdrawn(false);
+                row.hidden.clear();
+            })?;
+        }
         let departure = Departure { role: change.old, title: self.tx.conversation(id)?.title.clone() };
         let row = self.tx.member_mut(id, change.account)?;
         if let Some(left) = row.left.take() {

@@ -12,7 +12,9 @@ use rove_protocol::registry::{ContentType, ConversationKind, ErrorCode, EventKin
 use rove_protocol::wire::Wire as _;
 
 use super::Membership;
-use crate::apply_version::{WITH_BACKENDS, WITH_ENCRYPTION, WITH_FILES, WITH_SETTINGS, WITH_SHARED_HISTORY};
+use crate::apply_version::{
+    WITH_BACKENDS, WITH_ENCRYPTION, WITH_FILES, WITH_OVERSIGHT, WITH_SETTINGS, WITH_SHARED_HISTORY,
+};
 use crate::command::{Actor, ConversationOutcome, FileCheck};
 use crate::conversation::encryption::Rosters;
 use crate::conversation::erasure::Eraser;
@@ -41,6 +43,13 @@ impl ConversationRow {
         settings.set_pins(&pins);
         settings.set_shares_history(self.shares_history());
         settings.set(self.encrypted_setting());
+        settings.set(Setting::Key.to_text(&self.app_key().unwrap_or_default()));
+        if self.is_preserved() {
+            settings.set(Setting::Preserve.to(&true));
+            settings.set(Setting::Keep.to_default());
+        } else {
+            settings.set(Setting::Preserve.to_default());
+        }
         settings
     }
 
@@ -73,6 +82,11 @@ impl ConversationRow {
 
     fn may_set(&self, account: AccountId, role: Role, field: &Field, apply: u16) -> bool {
         let setting = Setting(field.id);
+        let is_for_backend = apply >= WITH_OVERSIGHT && matches!(setting, Setting::Preserve | Setting::Key);
+        let loses_evidence = matches!(setting, Setting::Keep | Setting::Encrypted) && self.is_preserved();
+        if is_for_backend || loses_evidence {
+            return false;
+        }
         if self.kind == ConversationKind::Direct {
             // The first message of a request can be encrypted too.
             if is_encryption(setting, apply) {

@@ -1,10 +1,14 @@
-//! The check before delivery: a back end allows or refuses the posts of its conversations.
+//! The check before delivery: a backend allows, rewrites or refuses the posts of its conversations.
 //!
 //! Apply makes no call (D8). The proposer asks the back end, and proposes the verdict with the
 //! post. A verdict counts only for a new post, so the first one in the log is final.
+//!
+//! The reason for a refusal may quote the post, so it is not stored. If the answer to a refused
+//! post is lost, the backend is asked again, only for its reason.
 
 use bytes::Bytes;
 use rove_protocol::extension::Extensions;
+use rove_protocol::file::{Attachments, FileKind, text_of};
 use rove_protocol::ids::{AccountId, ConversationId, PartitionId, Seq, WriterId};
 use rove_protocol::message::{Body as _, Event, Post};
 use rove_protocol::registry::{ContentType, ErrorCode, EventKind};
@@ -13,8 +17,8 @@ use rove_protocol::wire::List;
 use super::Posts;
 use super::post::{event_of, post_no_of};
 use crate::command::{Actor, ConversationCommand, PostCheck, Verdict};
-use crate::conversation::rows::Digest;
-use crate::conversation::{ConversationRow, ReadError, View, keys, read};
+use crate::conversation::rows::{Digest, PAGE, Recorded, WriterPageRow, WriterRow};
+use crate::conversation::{ConversationRow, ReadError, View, content, keys, read};
 use crate::store::StateRead;
 
 /// Returns whether a post needs a verdict while the check of `backend` is on.
@@ -28,7 +32,7 @@ pub fn needs_verdict(backend: AccountId, author: AccountId, post: &Post) -> bool
 /// digest reach the log.
 pub fn with_verdict(mut command: ConversationCommand, verdict: Verdict) -> ConversationCommand {
     let mut digest = None;
-    if let ConversationCommand::Post { post, .. } | ConversationCommand::FencedPost { post, .. } = &mut command
+    if let Some(post) = post_in(&mut command)
         && verdict != Verdict::Allowed
     {
         digest = Some(Digest::of(post).as_u64());
@@ -47,6 +51,84 @@ pub fn with_verdict(mut command: ConversationCommand, verdict: Verdict) -> Conve
     ConversationCommand::Checked { check: PostCheck { verdict, digest }, command: Box::new(command) }
 }
 
+/// The answer of a backend about a post.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Judgement {
+    Allowed,
+    /// This post takes the place of the client's.
+    Replaced(Box<Post>),
+    /// The reason is for the sender, and may be empty.
+    Refused(String),
+    /// See [`Verdict::Unasked`].
+    Unasked,
+}
+
+impl Judgement {
+    /// Returns the judgement that gives a post another text, or `None` if the post has no text that
+    /// the server can read. The previews of web pages go too, because they repeat their links.
+    pub fn of_text(post: &Post, text: String) -> Option<Self> {
+        let mut new = post.clone();
+        let content_type = content::shown_type(post.kind, post.content_type, &post.body);
+        if text_of(content_type, &post.body).as_ref() == Some(&text) {
+            return Some(Self::Allowed);
+        }
+        match content_type {
+            ContentType::Text => new.body = text.into(),
+            ContentType::Files => {
+                let mut infos = Attachments::decode_body(post.body.clone()).ok()?.files.into_vec();
+                // An edit must name the files of its message, which has passed the check.
+                if post.kind == EventKind::Message {
+                    let all = infos.into_iter().zip(post.extensions.files().ok()?);
+                    let files: Vec<_>;
+                    (infos, files) = all.filter(|(info, _)| info.kind != FileKind::Link).unzip();
+                    new.extensions = new.extensions.with_files(&files);
+                }
+                if infos.is_empty() {
+                    new.content_type = ContentType::Text;
+                    new.body = text.into();
+                } else {
+                    new.body = Attachments { caption: text, files: infos.into() }.encode_body().into();
+                }
+            }
+            _ => return None,
+        }
+        Some(Self::Replaced(Box::new(new)))
+    }
+
+    pub fn delivers(&self) -> bool {
+        matches!(self, Self::Allowed | Self::Replaced(_))
+    }
+
+    /// Returns the reason of a refusal.
+    pub fn reason(&self) -> Option<&str> {
+        if let Self::Refused(reason) = self { Some(reason) } else { None }
+    }
+
+    /// Adds the verdict to the command of a post, with or without files.
+    pub fn add_to(&self, mut command: ConversationCommand) -> ConversationCommand {
+        let verdict = match self {
+            Self::Allowed => Verdict::Allowed,
+            Self::Refused(_) => Verdict::Refused,
+            Self::Unasked => Verdict::Unasked,
+            Self::Replaced(new) => {
+                let sent = post_in(&mut command).map(|post| std::mem::replace(post, new.encode_body().into()));
+                let check =
+                    PostCheck { verdict: Verdict::Allowed, digest: sent.map(|post| Digest::of(&post).as_u64()) };
+                return ConversationCommand::Checked { check, command: Box::new(command) };
+            }
+        };
+        with_verdict(command, verdict)
+    }
+}
+
+fn post_in(command: &mut ConversationCommand) -> Option<&mut Bytes> {
+    match command {
+        ConversationCommand::Post { post, .. } | ConversationCommand::FencedPost { post, .. } => Some(post),
+        ConversationCommand::WithFiles { command, .. } => post_in(command),
+        _ => None,
+    }
+}
+
 /// A post that needs a verdict.
 #[derive(Debug, Clone)]
 pub struct Question {
@@ -57,14 +139,40 @@ pub struct Question {
     pub post: Post,
 }
 
+/// The facts for a call to the backend.
+#[derive(Debug, Clone)]
+pub struct QuestionRows {
+    pub row: ConversationRow,
+    /// True if the log has refused the post before. Only a reason counts then.
+    pub is_repeat: bool,
+}
+
 impl Question {
-    /// Returns the row of the conversation, or `None` if the verdict is [`Verdict::Unasked`].
-    pub fn read(&self, store: &impl StateRead, partition: PartitionId) -> Result<Option<ConversationRow>, ReadError> {
-        if self.post.post_no <= read::last_post_no(store, partition, self.conversation, self.writer)? {
+    /// Returns `None` if the verdict is [`Verdict::Unasked`].
+    pub fn read(&self, store: &impl StateRead, partition: PartitionId) -> Result<Option<QuestionRows>, ReadError> {
+        let recorded = self.recorded(store, partition)?;
+        if recorded.is_some_and(|recorded| recorded != Recorded::Refused(ErrorCode::Forbidden)) {
             return Ok(None);
         }
         let view = View::read(store, partition, self.conversation, self.actor.account)?;
-        Ok(view.filter(|view| view.member.role.may_post() && !view.row.is_deleted()).map(|view| view.row))
+        let view = view.filter(|view| view.member.role.may_post() && !view.row.is_deleted());
+        Ok(view.map(|view| QuestionRows { row: view.row, is_repeat: recorded.is_some() }))
+    }
+
+    /// Returns the outcome of the post's number, if that is used up.
+    fn recorded(&self, store: &impl StateRead, partition: PartitionId) -> Result<Option<Recorded>, ReadError> {
+        let writer: Option<WriterRow> = read::row(store, &keys::writer(partition, self.conversation, self.writer))?;
+        let Some(writer) = writer.filter(|writer| self.post.post_no <= writer.last) else { return Ok(None) };
+        let index = self.post.post_no.0.saturating_sub(1);
+        let outcomes = if index / PAGE == writer.last.0 / PAGE {
+            writer.open
+        } else {
+            let key = keys::writer_page(partition, self.conversation, self.writer, index / PAGE);
+            read::row::<WriterPageRow>(store, &key)?.map(|page| page.outcomes).unwrap_or_default()
+        };
+        let found =
+            outcomes.get((index % PAGE) as usize).ok_or(ReadError::Inconsistent("the outcome of a post is missing"))?;
+        Ok(Some(found.recorded))
     }
 
     /// Returns the post as an event without seq, id and time.

@@ -69,6 +69,7 @@ impl<S: StateRead> Posts<'_, '_, S> {
         };
         let (end, backend) = (End::of(row), row.backend());
         let is_deleted = row.is_deleted();
+        let is_preserved = row.is_preserved();
         let lacks_consent = row.lacks_consent(actor.account, post.kind);
         let encryption = row.encryption().filter(|_| post.kind.is_encrypted());
         // The first post of the asked account accepts the request.
@@ -91,7 +92,7 @@ impl<S: StateRead> Posts<'_, '_, S> {
             return Ok(ConversationOutcome::Fenced(raised));
         }
 
-        let refusal = if is_deleted {
+        let refusal = if is_deleted || (is_preserved && self.loses_evidence(conversation, writer, &post)?) {
             Some(ErrorCode::Forbidden)
         } else if let Some(code) = self.check_refusal(conversation, backend, actor.account, &post)? {
             Some(code)

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use rove_kinds::{EventRelation, EventSender};
 use rove_protocol::extension::Extensions;
 use rove_protocol::file::text_of;
-use rove_protocol::ids::{AccountId, ConversationId, Seq};
+use rove_protocol::ids::{AccountId, ConversationId, Seq, WriterId};
 use rove_protocol::limits;
 use rove_protocol::message::{Post, Right};
 use rove_protocol::registry::{ContentType, ErrorCode, EventKind, PostExtension, Role};
@@ -21,6 +21,21 @@ use crate::conversation::{MemberRow, ReadError, content, read};
 use crate::store::StateRead;
 
 impl<S: StateRead> Posts<'_, '_, S> {
+    /// Returns whether a post would let the text of a message vanish. Only the backend's posts
+    /// have derived writers and can do that.
+    pub(super) fn loses_evidence(&self, id: ConversationId, writer: WriterId, post: &Post) -> Result<bool, ReadError> {
+        Ok(match post.kind.relation() {
+            _ if writer.is_derived() => false,
+            EventRelation::Item => post.extensions.expires_s().is_some(),
+            EventRelation::Replaces => true,
+            EventRelation::Erases => match self.tx.find_event(id, post.refers_to)? {
+                Some(target) => read::EventPrefix::of(&target.body())?.kind == EventKind::Message,
+                None => false,
+            },
+            EventRelation::Annotates => false,
+        })
+    }
+
     /// Returns whether a post takes back a text of its author, which needs no right. A deletion and
     /// an empty reaction keep only their tag, so that they cannot carry a text.
     pub(super) fn takes_back(
@@ -118,6 +133,7 @@ impl<S: StateRead> Posts<'_, '_, S> {
         let row = self.tx.conversation(id)?;
         let is_message = post.kind == EventKind::Message;
         let settings = row.settings();
+        let timer_s = if row.is_preserved() { None } else { settings.keep_s() };
         let allows = |right| settings.allows(right, role, row.kind, row.member_count);
         if (post.kind.needs_right_to_post() || (has_words && !row.is_encrypted())) && !allows(Right::Post) {
             return Ok(Some(ErrorCode::Forbidden));
@@ -128,7 +144,7 @@ impl<S: StateRead> Posts<'_, '_, S> {
         let everyone = mentions_all && is_message && target.is_none();
         let expiry = match post.kind.relation() {
             _ if !post.kind.expires() => None,
-            EventRelation::Item => asked.expires_s().into_iter().chain(settings.keep_s()).chain(keep_s).min(),
+            EventRelation::Item => asked.expires_s().into_iter().chain(timer_s).chain(keep_s).min(),
             EventRelation::Replaces | EventRelation::Erases | EventRelation::Annotates => {
                 self.remaining_s(id, post.refers_to)?
             }

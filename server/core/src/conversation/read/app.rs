@@ -6,7 +6,7 @@ use rove_protocol::ids::{AccountId, ConversationId, PartitionId, Seq, WriterId};
 use rove_protocol::message::{Body as _, Event};
 use rove_protocol::registry::{ContentType, EventKind, PostExtension};
 
-use super::{conversation, event, events, last_edit, member, memberships_after};
+use super::{StoredEvent, conversation, event, events, last_edit, member, memberships_after};
 use crate::conversation::rows::{Recorded, WriterRow};
 use crate::conversation::{ConversationRow, ReadError, content, keys};
 use crate::store::StateRead;
@@ -15,6 +15,8 @@ use crate::store::StateRead;
 const PAGE_BYTES: usize = 1 << 20;
 /// Limit of the memberships of a user that one page examines: some 10 ms.
 const PAGE_MEMBERSHIPS: usize = 4_096;
+/// Events that a backward page reads at once: at most half of [`PAGE_BYTES`].
+const BACKWARD_STEP: u64 = 16;
 
 /// A page of a list. It may be short or empty although more follows.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -93,6 +95,77 @@ fn indexed(
         ids.len() < limit
     })?;
     Ok(ids)
+}
+
+/// The position of a conversation in the list of a tag: the time of its last message, and its id.
+pub type TagPosition = (u64, ConversationId);
+
+/// The order of a list.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Order {
+    OldestFirst,
+    NewestFirst,
+}
+
+/// Asks for a page of the conversations with a tag.
+#[derive(Debug, Clone)]
+pub struct TagQuery {
+    pub backend: AccountId,
+    pub tag: String,
+    /// Leaves out the conversations of which this account is no member.
+    pub user: Option<AccountId>,
+    pub order: Order,
+    pub after: Option<TagPosition>,
+    pub limit: usize,
+}
+
+impl TagQuery {
+    /// Reads one page of keys in each partition, and then the rows of the first of them. The store
+    /// must be a snapshot.
+    pub fn read(
+        &self,
+        store: &impl StateRead,
+        partitions: impl Iterator<Item = PartitionId>,
+    ) -> Result<Page<(ConversationId, ConversationRow), TagPosition>, ReadError> {
+        let mut all = Vec::new();
+        for partition in partitions {
+            all.extend(self.scan(store, partition)?.into_iter().map(|position| (position, partition)));
+        }
+        all.sort_unstable();
+        if self.order == Order::NewestFirst {
+            all.reverse();
+        }
+        let next = (all.len() > self.limit).then(|| all[self.limit - 1].0);
+        let mut found = Vec::new();
+        for ((_, id), partition) in all.into_iter().take(self.limit) {
+            if let Some(user) = self.user
+                && !member(store, partition, id, user)?.is_some_and(|row| row.is_member())
+            {
+                continue;
+            }
+            found.extend(owned(store, (partition, id), self.backend)?.map(|row| (id, row)));
+        }
+        Ok(Page { found, next })
+    }
+
+    fn scan(&self, store: &impl StateRead, partition: PartitionId) -> Result<Vec<TagPosition>, ReadError> {
+        let key = |position| keys::tagged(partition, self.backend, &self.tag, position);
+        let mut from = key((0, ConversationId([0; 16])));
+        let mut to = key((u64::MAX, ConversationId([0xff; 16])));
+        match (self.after, self.order) {
+            (Some(after), Order::OldestFirst) => from = [key(after), vec![0]].concat(),
+            (Some(after), Order::NewestFirst) => to = key(after),
+            (None, _) => {}
+        }
+        let mut found = Vec::new();
+        if from < to {
+            store.scan(&from, &to, self.order == Order::NewestFirst, &mut |key, _| {
+                found.extend(keys::position_of_tagged(key));
+                found.len() <= self.limit
+            })?;
+        }
+        Ok(found)
+    }
 }
 
 /// A message with the text, the data, the mentions and the device of its last edit.
@@ -183,8 +256,7 @@ pub fn messages(
         }
         for stored in part {
             let present = Present::of(store, (partition, id), stored.decode()?, now_ms)?;
-            let edited = present.as_ref().filter(|present| present.edited_ms.is_some());
-            bytes += edited.map_or(stored.body.len(), |present| present.message.encode_body().len());
+            bytes += bytes_read(&stored, present.as_ref());
             after = stored.seq;
             found.extend(present);
             if bytes >= PAGE_BYTES {
@@ -193,4 +265,35 @@ pub fn messages(
         }
     }
     Ok(Page { found, next: (after < head).then_some(after) })
+}
+
+/// Like [`messages`], for those before `before`, the newest first.
+pub fn messages_before(
+    store: &impl StateRead,
+    (partition, id): (PartitionId, ConversationId),
+    mut before: Seq,
+    limit: usize,
+    now_ms: u64,
+) -> Result<Page<Present, Seq>, ReadError> {
+    let mut found = Vec::new();
+    let mut bytes = 0;
+    while before > Seq(1) && found.len() < limit && bytes < PAGE_BYTES {
+        let from = Seq(before.0.saturating_sub(BACKWARD_STEP.min((limit - found.len()) as u64)).max(1));
+        let part = events(store, partition, id, from, Seq(before.0 - 1), usize::MAX)?;
+        if part.len() as u64 != before.0 - from.0 {
+            return Err(ReadError::Inconsistent("an event is missing"));
+        }
+        for stored in part.into_iter().rev() {
+            let present = Present::of(store, (partition, id), stored.decode()?, now_ms)?;
+            bytes += bytes_read(&stored, present.as_ref());
+            found.extend(present);
+        }
+        before = from;
+    }
+    Ok(Page { found, next: (before > Seq(1)).then_some(before) })
+}
+
+fn bytes_read(stored: &StoredEvent, present: Option<&Present>) -> usize {
+    let edited = present.filter(|present| present.edited_ms.is_some());
+    edited.map_or(stored.body.len(), |present| present.message.encode_body().len())
 }

@@ -1,4 +1,4 @@
-//! Applies reports to the operators, and the privacy settings of accounts.
+//! Applies reports to the operators and to backends, and the privacy settings of accounts.
 
 use bytes::Bytes;
 use rove_protocol::file::FileRef;
@@ -8,9 +8,10 @@ use rove_protocol::message::{Body as _, Event};
 use rove_protocol::registry::{Audience, ContentType, ErrorCode, ReportReason};
 
 use super::Records;
-use crate::apply_version::WITH_READABLE_POSTS;
+use crate::apply_version::{WITH_OVERSIGHT, WITH_READABLE_POSTS};
 use crate::command::{Actor, ConversationOutcome, Effect};
 use crate::conversation::files::{Files, files_of, total_size};
+use crate::conversation::rows::event_table::EventPointerRow;
 use crate::conversation::rows::{PrivacyRow, ReportRow, Row as _};
 use crate::conversation::state::{decoded, failed};
 use crate::conversation::{MemberRow, ReadError, content, keys, read};
@@ -42,7 +43,8 @@ impl ReportRow {
         total_size(&own.flat_map(|event| files_of(&event)).collect::<Vec<_>>())
     }
 
-    fn decoded_events(&self) -> impl Iterator<Item = Event> {
+    /// Returns the copies of the reported events.
+    pub fn decoded_events(&self) -> impl Iterator<Item = Event> {
         self.events.iter().filter_map(|body| Event::decode_body(Bytes::copy_from_slice(body)).ok())
     }
 }
@@ -91,6 +93,11 @@ impl<S: StateRead> Records<'_, '_, S> {
         Files::new(self.tx).change_used(report.reporter, report.own_bytes(), u64::saturating_add)?;
         let number = self.tx.next_change_id(id);
         self.tx.append_row(keys::report(partition, number), report.encode(self.tx.version()));
+        if self.tx.version() >= WITH_OVERSIGHT
+            && let Some(backend) = self.tx.conversation(id)?.backend()
+        {
+            self.tx.list_event(backend, EventPointerRow { id: number, conversation: id, seq: Seq(0) })?;
+        }
         Ok(ConversationOutcome::Done)
     }
 

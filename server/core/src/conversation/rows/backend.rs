@@ -1,12 +1,28 @@
-//! The part of a conversation's row that ties it to a back end.
+//! The parts of the rows of a conversation and its members that belong to a back end.
+
+use std::collections::BTreeSet;
 
 use rove_protocol::ids::AccountId;
+use serde::{Deserialize, Serialize};
 
-use super::{ConversationRow, field, set_field};
+use super::{ConversationRow, MemberRow, Standing, field, set_field};
 
 /// The ids in [`ConversationRow::more`].
 const BACKEND: u32 = 9;
 const APP_KEY: u32 = 10;
+const TAGS: u32 = 21;
+const PRESERVED: u32 = 22;
+/// The id in [`MemberRow::more`].
+const WITHDRAWN: u32 = 6;
+
+/// The tags of a conversation, and its position in their lists.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Tags {
+    /// Never empty.
+    pub names: BTreeSet<String>,
+    /// The time of the last message, or else of the creation.
+    pub time_ms: u64,
+}
 
 impl ConversationRow {
     /// Returns the back end that gets the events and checks the posts. It has created the
@@ -23,5 +39,43 @@ impl ConversationRow {
     pub(crate) fn set_backend(&mut self, backend: AccountId, key: Option<&str>) {
         set_field(&mut self.more, BACKEND, Some(&backend));
         set_field(&mut self.more, APP_KEY, key.as_ref());
+    }
+
+    pub fn tags(&self) -> Option<Tags> {
+        field(&self.more, TAGS)
+    }
+
+    pub(crate) fn set_tags(&mut self, tags: Option<&Tags>) {
+        set_field(&mut self.more, TAGS, tags);
+    }
+
+    /// Returns whether the backend keeps members from editing, deleting, and setting timers.
+    pub fn is_preserved(&self) -> bool {
+        self.more.iter().any(|field| field.id == PRESERVED)
+    }
+
+    pub(crate) fn set_preserved(&mut self, is_preserved: bool) {
+        set_field(&mut self.more, PRESERVED, is_preserved.then_some(&()));
+    }
+
+    /// Returns the seconds after which new messages disappear. Preservation overrides the setting.
+    pub fn keep_s(&self) -> Option<u64> {
+        if self.is_preserved() { None } else { self.settings().keep_s() }
+    }
+}
+
+impl MemberRow {
+    /// Returns whether the backend has hidden the group from this former member.
+    pub(crate) fn is_withdrawn(&self) -> bool {
+        self.more.iter().any(|field| field.id == WITHDRAWN)
+    }
+
+    /// Returns whether the account's devices must drop the group. An invitation shows it again.
+    pub(crate) fn drops_group(&self) -> bool {
+        self.is_withdrawn() && self.standing == Standing::Joined
+    }
+
+    pub(crate) fn set_withdrawn(&mut self, is_withdrawn: bool) {
+        set_field(&mut self.more, WITHDRAWN, is_withdrawn.then_some(&()));
     }
 }

@@ -20,5 +20,6 @@ pub struct EventTableRow {
 pub struct EventPointerRow {
     pub id: MessageId,
     pub conversation: ConversationId,
+    /// 0 for a report, whose number is `id`.
     pub seq: Seq,
 }

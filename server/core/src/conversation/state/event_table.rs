@@ -23,8 +23,8 @@ pub const TRIM_STEP_MS: u64 = 600_000;
 pub const TRIMMED_AT_ONCE: usize = 1_024;
 
 impl<S: StateRead> Transaction<'_, S> {
-    /// Adds a new event to the table of its conversation's back end.
-    pub(super) fn list_event(&mut self, backend: AccountId, pointer: EventPointerRow) -> Result<(), ReadError> {
+    /// Adds a new event or a report to the table of its conversation's back end.
+    pub(crate) fn list_event(&mut self, backend: AccountId, pointer: EventPointerRow) -> Result<(), ReadError> {
         let mut table = self.event_table(backend)?;
         table.last = Position { number: table.last.number + 1, id: pointer.id };
         let key = keys::event_pointer(self.rows.partition, backend, table.last.number);
@@ -86,6 +86,7 @@ pub struct Listed {
     pub partition: PartitionId,
     pub position: Position,
     pub conversation: ConversationId,
+    /// 0 for a report, whose number is the id of the position.
     pub seq: Seq,
 }
 

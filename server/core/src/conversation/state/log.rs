@@ -10,7 +10,7 @@ use rove_protocol::wire::List;
 
 use super::Transaction;
 use super::conversations::End;
-use crate::apply_version::{FIRST, WITH_LAST_NOTICE, WITH_THREADS};
+use crate::apply_version::{FIRST, WITH_LAST_NOTICE, WITH_OVERSIGHT, WITH_THREADS};
 use crate::command::Effect;
 use crate::conversation::rows::event::EventRow;
 use crate::conversation::rows::event_table::EventPointerRow;
@@ -29,6 +29,9 @@ pub(crate) struct Draft {
     /// The author, if the event counts as a message.
     message_of: Option<AccountId>,
     is_notice: bool,
+    kind: EventKind,
+    /// True for imported history, which would delay a backend's live events.
+    is_unlisted: bool,
 }
 
 impl Draft {
@@ -59,7 +62,10 @@ impl<S: StateRead> Transaction<'_, S> {
         let is_notice = self.row.apply_version >= WITH_LAST_NOTICE
             && matches!(event.kind, EventKind::MembersChanged | EventKind::SettingsChanged)
             && !event.changes_only_data();
-        Draft { seq: event.seq, message_id, hi, row, message_of, is_notice }
+        let is_unlisted = self.row.apply_version >= WITH_OVERSIGHT
+            && event.device == DeviceId(0)
+            && matches!(event.kind, EventKind::Message | EventKind::Reaction);
+        Draft { seq: event.seq, message_id, hi, row, message_of, is_notice, kind: event.kind, is_unlisted }
     }
 
     /// Appends an event to the log. The caller must also update the conversation's row with
@@ -68,7 +74,14 @@ impl<S: StateRead> Transaction<'_, S> {
         let row = self.conversation(conversation)?;
         let peers = row.peers;
         if let Some(backend) = row.backend() {
-            self.list_event(backend, EventPointerRow { id: draft.message_id, conversation, seq: draft.seq })?;
+            if draft.kind == EventKind::Message
+                && let Some(tags) = row.tags()
+            {
+                self.move_tags(conversation, tags)?;
+            }
+            if !draft.is_unlisted {
+                self.list_event(backend, EventPointerRow { id: draft.message_id, conversation, seq: draft.seq })?;
+            }
         }
         self.row.last_hi = draft.hi;
         let key = Bytes::from(keys::event(self.rows.partition, conversation, draft.seq));

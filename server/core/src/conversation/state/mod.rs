@@ -10,6 +10,7 @@ mod gates;
 mod hash;
 mod log;
 mod references;
+mod tags;
 
 use std::collections::BTreeMap;
 

@@ -8,7 +8,7 @@ use rove_protocol::registry::{ContentType, ErrorCode, EventKind, Role, StreamMod
 
 use super::shell::Bob;
 use crate::command::{ConversationCommand, ConversationOutcome, FileCheck, Gate, Verdict};
-use crate::conversation::check::{Question, with_verdict};
+use crate::conversation::check::{Judgement, Question, with_verdict};
 use crate::conversation::read;
 use crate::conversation::tests::support::{
     PARTITION, World, about, alice, bob, found, message, post_command, posted, refusal, refused_permanently, writer_of,
@@ -88,7 +88,7 @@ fn a_checked_post_obeys_the_limit_of_its_life_and_its_fence() {
     this.world.run(ConversationCommand::RaiseFence { conversation: this.id, account: bob().account });
     for (number, verdict) in [(1, Verdict::Allowed), (2, Verdict::Refused)] {
         this.sends(&message(2, "late"));
-        this.stream.judged(number, Ok(verdict), &mut this.shell);
+        this.stream.judged(number, &Ok(verdict), &mut this.shell);
         this.complete_posts();
         assert_eq!(this.gets(), "fence 1, refused 2 Unavailable");
     }
@@ -150,9 +150,9 @@ proptest! {
                     continue;
                 }
                 let (number, question) = this.questions().remove(at);
-                let verdict = if question.post.body == "fine" { Verdict::Allowed } else { Verdict::Refused };
+                let verdict = if question.post.body == "fine" { Judgement::Allowed } else { Judgement::Refused(String::new()) };
                 has_failed |= die < 10;
-                this.stream.judged(number, if die < 10 { Err(ErrorCode::Busy) } else { Ok(verdict) }, &mut this.shell);
+                this.stream.judged(number, &if die < 10 { Err(ErrorCode::Busy) } else { Ok(verdict) }, &mut this.shell);
                 assert!(!has_failed || this.questions().len() < open, "no new call follows a failure");
             }
             this.complete_posts();

@@ -6,8 +6,8 @@ use std::rc::{Rc, Weak};
 
 use bytes::Bytes;
 use rove_core::apply_version::ApplyVersions;
-use rove_core::command::{ConversationCommand, Effect, Verdict};
-use rove_core::conversation::check::Question;
+use rove_core::command::{ConversationCommand, Effect};
+use rove_core::conversation::check::{Judgement, Question};
 use rove_core::directory::DirectoryRead as _;
 use rove_core::fanout::Held;
 use rove_core::marks::Marks;
@@ -196,13 +196,13 @@ impl<'a, 'b> Shell<'a, 'b> {
             Err(ErrorCode::Unavailable)
         } else if self.context.rng.chance(250) {
             self.context.fired.count(Fault::Check);
-            Ok(Verdict::Refused)
+            Ok(Judgement::Refused(String::new()))
         } else {
             self.context.record(Record::Allowed { conversation: self.io.id, digest });
-            Ok(Verdict::Allowed)
+            Ok(Judgement::Allowed)
         };
         let delay_us = self.context.rng.below(20_000);
-        self.later(delay_us, move |machine, shell| machine.judged(number, verdict, shell));
+        self.later(delay_us, move |machine, shell| machine.judged(number, &verdict, shell));
     }
 
     /// Carries out a step of the confirmation with this number, unless a newer one has begun.
@@ -314,7 +314,7 @@ impl Host for Shell<'_, '_> {
         self.node.read(self.context, read, move |node, found, context| {
             node.drive(key, context, |machine, shell| match found {
                 Ok(Some(_)) => shell.call_backend(number, digest),
-                other => machine.judged(number, other.map(|_| Verdict::Unasked), shell),
+                other => machine.judged(number, &other.map(|_| Judgement::Unasked), shell),
             })
         });
     }

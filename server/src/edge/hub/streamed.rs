@@ -1,0 +1,226 @@
+//! Shares streamed messages with the other nodes, and wakes their readers.
+//! [`rove_core::streamed`] has the rules.
+
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use rove_core::command::Effect;
+use rove_core::presence::PresenceMessage;
+use rove_core::streamed::{Extent, Piece, PieceError, StreamedKey, StreamedNote, StreamedTable};
+use rove_protocol::ids::{AccountId, ConversationId, NodeId, Seq};
+use rove_protocol::message::{Body as _, Event};
+use tokio::sync::{Notify, watch};
+use tokio::time::{MissedTickBehavior, timeout};
+
+use super::Hub;
+
+/// A node asks again after this time: more than a round trip between continents.
+const ASK_AGAIN: Duration = Duration::from_millis(500);
+const ASKS: usize = 6;
+/// How long the end of a message waits for the other nodes after a majority has answered. One of
+/// that majority may have restarted, and lost the last pieces.
+const STRAGGLERS: Duration = Duration::from_millis(300);
+const TICK: Duration = Duration::from_millis(500);
+/// Limit of the notes in one message between nodes, in bytes, without the last note.
+const MESSAGE_BYTES: usize = 40 * 1_024;
+/// Limit of the notes that wait for one node: two for each message. Later ones are dropped.
+const WAITING_NOTES: usize = 2 * rove_core::streamed::OF_NODE;
+
+/// The nodes whose answers an exchange waits for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Quorum {
+    Majority,
+    /// A majority, and the others if they answer soon.
+    Most,
+}
+
+#[derive(Default)]
+pub(super) struct SharedStreamed {
+    table: Mutex<StreamedTable>,
+    /// What each waiting request needs of a node, and the nodes that have it.
+    rounds: Mutex<HashMap<u64, (Extent, watch::Sender<BTreeSet<NodeId>>)>>,
+    last_round: AtomicU64,
+    outbox: Mutex<BTreeMap<NodeId, Vec<StreamedNote>>>,
+    queued: Notify,
+}
+
+impl SharedStreamed {
+    /// The rounds of an earlier run have lower numbers, so their late replies confirm nothing.
+    pub(super) fn new(started_ms: u64) -> Self {
+        Self { last_round: AtomicU64::new(started_ms << 16), ..Self::default() }
+    }
+}
+
+/// Removes a round when its request ends.
+struct Round<'a>(&'a SharedStreamed, u64);
+
+impl Drop for Round<'_> {
+    fn drop(&mut self) {
+        self.0.rounds.lock().remove(&self.1);
+    }
+}
+
+impl Hub {
+    /// Reads the streamed messages that this node knows. `read` must be quick.
+    pub(crate) fn read_streamed<T>(&self, read: impl FnOnce(&StreamedTable) -> T) -> T {
+        read(&self.streamed.table.lock())
+    }
+
+    /// Adds a piece on this node. [`Hub::share_streamed`] must follow.
+    pub(crate) fn append_streamed(&self, key: StreamedKey, piece: Piece<'_>) -> Result<(), PieceError> {
+        self.streamed.table.lock().append(key, piece, self.now_ms())?;
+        self.stats.streamed_pieces.inc();
+        self.wake_readers(key.0);
+        Ok(())
+    }
+
+    /// Ends a message with the event at `seq`, or discards it with 0.
+    pub(crate) fn end_streamed(&self, key: StreamedKey, seq: Seq) {
+        self.streamed.table.lock().end(key, seq, self.now_ms());
+        self.tell_of(key);
+    }
+
+    pub(in crate::edge) fn stop_streamed(&self, key: StreamedKey, by: AccountId) {
+        let is_first = self.streamed.table.lock().stop(key, by);
+        if is_first {
+            self.tell_of(key);
+        }
+    }
+
+    fn tell_of(&self, key: StreamedKey) {
+        let note = self.streamed.table.lock().ask(key, usize::MAX, 0, self.now_ms());
+        self.queue_notes(&self.other_nodes(), &[note]);
+        self.wake_readers(key.0);
+    }
+
+    /// Sends the text from `offset` on to the other nodes, and takes what they have beyond it.
+    /// Returns false if too few of them confirm it in time.
+    pub(crate) async fn share_streamed(&self, key: StreamedKey, offset: usize, quorum: Quorum) -> bool {
+        let nodes = self.other_nodes();
+        if nodes.is_empty() {
+            return true;
+        }
+        let round = Round(&self.streamed, self.streamed.last_round.fetch_add(1, Ordering::Relaxed) + 1);
+        let (sender, mut confirmed) = watch::channel(BTreeSet::new());
+        let wanted = self.read_streamed(|table| table.extent(key));
+        self.streamed.rounds.lock().insert(round.1, (wanted, sender));
+        for _ in 0..ASKS {
+            let note = self.streamed.table.lock().ask(key, offset, round.1, self.now_ms());
+            self.queue_notes(&nodes, &[note]);
+            let majority = confirmed.wait_for(|others| others.len() >= nodes.len().div_ceil(2));
+            if timeout(ASK_AGAIN, majority).await.is_ok() {
+                if quorum == Quorum::Most {
+                    _ = timeout(STRAGGLERS, confirmed.wait_for(|others| others.len() >= nodes.len())).await;
+                }
+                return true;
+            }
+        }
+        false
+    }
+
+    pub(super) fn hear_streamed(&self, from: NodeId, notes: &[StreamedNote]) {
+        let mut responses = Vec::new();
+        for note in notes {
+            let heard = self.streamed.table.lock().hear(note, self.now_ms());
+            responses.extend(heard.response);
+            if heard.has_changed {
+                self.wake_readers(note.key.0);
+            }
+            if let Some(extent) = heard.confirms
+                && let Some((wanted, confirmed)) = self.streamed.rounds.lock().get(&note.round)
+                && extent >= *wanted
+            {
+                confirmed.send_if_modified(|nodes| nodes.insert(from));
+            }
+        }
+        self.queue_notes(&[from], &responses);
+    }
+
+    /// Ends the messages whose events are among the effects. The caller wakes their readers.
+    pub(super) fn end_posted_streamed(&self, effects: &[Effect]) {
+        let mut table = self.streamed.table.lock();
+        if table.is_empty() {
+            return;
+        }
+        for effect in effects {
+            if let Effect::Event { conversation, seq, body, .. } = effect
+                && table.of(*conversation).next().is_some()
+                && let Ok(event) = Event::decode_body(body.clone())
+                && table.get((*conversation, event.writer)).is_some()
+            {
+                table.end((*conversation, event.writer), *seq, self.now_ms());
+            }
+        }
+    }
+
+    /// Sends the queued notes, ends abandoned messages, and asks about quiet ones. Never returns.
+    pub(in crate::edge) async fn tend_streamed(&self) {
+        let mut ticks = tokio::time::interval(TICK);
+        ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        loop {
+            tokio::select! {
+                () = self.streamed.queued.notified() => self.send_notes(),
+                _ = ticks.tick() => self.tick_streamed(),
+            }
+        }
+    }
+
+    fn tick_streamed(&self) {
+        let mut table = self.streamed.table.lock();
+        let abandoned = table.expire(self.now_ms());
+        let notes = table.ask_about_quiet(self.now_ms());
+        self.stats.streamed_messages.set(table.len() as u64);
+        drop(table);
+        self.stats.streamed_messages_abandoned.inc_by(abandoned.len() as u64);
+        for conversation in abandoned {
+            self.wake_readers(conversation);
+        }
+        if !notes.is_empty() {
+            self.queue_notes(&self.other_nodes(), &notes);
+        }
+    }
+
+    fn other_nodes(&self) -> Vec<NodeId> {
+        self.peers.get().map(|peers| peers.nodes()).unwrap_or_default()
+    }
+
+    /// Notes wait for one task, which sends many in one message.
+    fn queue_notes(&self, nodes: &[NodeId], notes: &[StreamedNote]) {
+        if nodes.is_empty() || notes.is_empty() {
+            return;
+        }
+        let mut outbox = self.streamed.outbox.lock();
+        for node in nodes {
+            let waiting = outbox.entry(*node).or_default();
+            waiting.extend(notes.iter().take(WAITING_NOTES - waiting.len()).cloned());
+        }
+        self.streamed.queued.notify_one();
+    }
+
+    fn send_notes(&self) {
+        let Some(peers) = self.peers.get() else { return };
+        let outbox = std::mem::take(&mut *self.streamed.outbox.lock());
+        for (node, notes) in outbox {
+            let mut notes = notes.into_iter().peekable();
+            while notes.peek().is_some() {
+                let mut bytes = 0;
+                let mut part = Vec::new();
+                while bytes < MESSAGE_BYTES
+                    && let Some(note) = notes.next()
+                {
+                    bytes += note.bytes();
+                    part.push(note);
+                }
+                peers.send_presence(node, PresenceMessage::Streamed(part).encode().into());
+            }
+        }
+    }
+
+    fn wake_readers(&self, conversation: ConversationId) {
+        if let Some(live) = self.live(conversation) {
+            live.wake();
+        }
+    }
+}
