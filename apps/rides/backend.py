@@ -1,4 +1,4 @@
-"""The chat of a ride-hailing back end. `rove_api` is generated from the server's /openapi.json."""
+"""The chat of a ride-hailing backend. `rove_api` is generated from the server's /openapi.json."""
 
 import json
 import logging
@@ -8,6 +8,7 @@ import time
 from contextlib import closing, suppress
 from pathlib import Path
 from typing import Any, TypeVar, cast
+from urllib.parse import quote
 
 import httpx
 from rove_api import AuthenticatedClient, models
@@ -23,10 +24,10 @@ from rove_api.api.app import (
 )
 
 T = TypeVar("T")
-PHONE_NUMBER = re.compile(r"(\d[ ()/-]{0,2}){9}")
+PHONE_NUMBER = re.compile(r"\+?\d([ ()/-]{0,2}\d){8,}")
 
 
-class Rides:
+class Backend:
     def __init__(self, url: str, key: str) -> None:
         self.rove = AuthenticatedClient(
             url,
@@ -36,13 +37,23 @@ class Rides:
             httpx_args={"transport": Retrying()},
         )
 
+    def get(self, *path: str, **query: str) -> bytes:
+        """Reads a route that does not answer with one JSON value."""
+        url = "/v1/app/" + "/".join(quote(part, safe="") for part in path)
+        return self.rove.get_httpx_client().get(url, params=query).raise_for_status().content
+
+    def download(self, file: models.DescribedFile) -> bytes:
+        return self.get("files", str(file.id))
+
+
+class Rides(Backend):
     def log_in(self, user: str, name: str) -> str:
-        """Returns a token for the app. Call this after your own log-in has verified the user."""
+        """Returns a token for the app. Call this after your own login has verified the user."""
         ok(put_user.sync(user, client=self.rove, body=models.PutUser(name=name)))
         return ok(create_token.sync(user, client=self.rove, body=models.NewUserToken())).token
 
     def start_ride(self, ride: int, rider: str, driver: str, pickup: str) -> str:
-        """Returns the id with which the apps open the ride's conversation."""
+        """Creates the conversation that the apps open as `ride-81`, for example. Returns its id."""
         members = models.PutConversationMembers.from_dict({rider: "member", driver: "member"})
         body = models.PutConversation(title=f"Ride {ride}", data={"ride": ride, "pickup": pickup}, members=members)
         return ok(put_conversation.sync(f"ride-{ride}", client=self.rove, body=body)).id
@@ -77,14 +88,22 @@ class Rides:
     def delete_user(self, user: str) -> None:
         ok(delete_user.sync(user, client=self.rove, now=True))
 
+    def check(self, request: dict[str, Any]) -> dict[str, Any]:
+        """Decides about a post before any member gets it."""
+        post = models.CheckRequest.from_dict(request)
+        if reason := self.objection(post):
+            return models.CheckAnswer(allow=False, reason=reason).to_dict()
+        return models.CheckAnswer(allow=True, text=PHONE_NUMBER.sub("***", post.text or "")).to_dict()
 
-def check(request: dict[str, Any]) -> dict[str, Any]:
-    """Decides about a post before any member gets it."""
-    post = models.CheckRequest.from_dict(request)
-    # Users of this app send only text. Files, data and other content could hide a number.
-    is_text = not (post.files or post.data_type or post.body or post.encrypted)
-    has_number = any(PHONE_NUMBER.search(text) for text in [post.text or "", *post.other_texts])
-    return models.CheckAnswer(allow=is_text and not has_number).to_dict()
+    def objection(self, post: models.CheckRequest) -> str | None:
+        if "without the app" in (post.text or ""):
+            return "Please book rides in the app."
+        # Only the text can be replaced, and other content could hide a number.
+        if post.data_type or post.body or post.encrypted or any(map(PHONE_NUMBER.search, post.other_texts)):
+            return "Please send only text and files, without phone numbers."
+        if any(self.download(file).startswith(b"MZ") for file in post.files):
+            return "Please send no programs."
+        return None
 
 
 class Archive:

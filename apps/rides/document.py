@@ -1,6 +1,6 @@
-"""Prints the part of a server's OpenAPI document that a back end needs: `document.py URL`.
+"""Prints the part of a server's OpenAPI document that a backend needs: `document.py URL`.
 
-The other routes have uploads and streams, about which a generator would warn.
+The other routes and the export have bodies about which a generator would warn.
 """
 
 import json
@@ -16,6 +16,7 @@ def references(value: object) -> list[str]:
 
 document = httpx.get(f"{sys.argv[1]}/openapi.json").raise_for_status().json()
 document["paths"] = {path: item for path, item in document["paths"].items() if path.startswith("/v1/app/")}
+del document["paths"]["/v1/app/users/{id}/export"]
 wanted = ["EventBatch", "CheckRequest", "CheckAnswer", *references(document["paths"])]
 schemas = {}
 while wanted:

@@ -1,30 +1,18 @@
-"""The HTTPS server that Rove calls. In your back end, these are two routes of its web framework."""
+"""The HTTPS server that Rove calls. In your backend, these are two routes of its web framework."""
 
-import hmac
 import json
-import re
 import ssl
-import time
 from collections.abc import Callable
 from contextlib import suppress
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from typing import Any
 
+from standardwebhooks import Webhook, WebhookVerificationError
+
 Hook = Callable[[dict[str, Any]], object]
-# Limits the replay of a recorded call, and allows for clocks that differ.
-OLDEST_SIGNATURE_S = 300
 # Well above the largest batch of events.
 LARGEST_BODY = 8 << 20
-
-
-def is_signed(secret: str, header: str, body: bytes) -> bool:
-    """Verifies `Rove-Signature` against the bytes of the body, before they are parsed."""
-    parts = re.fullmatch(r"t=([0-9]{1,12}),v1=([0-9a-f]{64})", header)
-    if not parts or abs(time.time() - int(parts[1])) > OLDEST_SIGNATURE_S:
-        return False
-    expected = hmac.new(secret.encode(), f"{parts[1]}.".encode() + body, "sha256")
-    return hmac.compare_digest(expected.hexdigest(), parts[2])
 
 
 class Receiver(ThreadingHTTPServer):
@@ -49,10 +37,12 @@ class Handler(BaseHTTPRequestHandler):
         if self.path not in self.server.hooks or not 0 < length <= LARGEST_BODY:
             return self.send_error(400)
         secret, hook = self.server.hooks[self.path]
-        body = self.rfile.read(length)
-        if not is_signed(secret, self.headers.get("Rove-Signature", ""), body):
+        try:
+            # The signature covers the raw body and the time, which limits the replay of a call.
+            request = Webhook(secret).verify(self.rfile.read(length), dict(self.headers))
+        except WebhookVerificationError:
             return self.send_error(401)
-        answer = json.dumps(hook(json.loads(body))).encode()
+        answer = json.dumps(hook(request)).encode()
         self.send_response(200)
         self.send_header("Content-Length", str(len(answer)))
         self.end_headers()

@@ -2,7 +2,8 @@
 # Demo: runs the ride-hailing sample of apps/rides against a temporary server.
 #
 #   scripts/demo/rides.sh [--check]    --check also checks its types against the generated client
-#                                      and the npm package, with the tools of `make tools`
+#                                      and the npm package, with the tools of `make tools`, and
+#                                      runs the requests of docs/backend
 #
 # With ROVE_BIN, the directory of rove-server, it builds neither the server nor the npm package.
 set -euo pipefail
@@ -31,7 +32,18 @@ check() {
     MYPYPATH=$scratch "${mypy[@]}" --python-executable "$venv/python3" apps/rides/*.py &&
         "$tools/tsc" --project apps/rides && "$tools/prettier" --tab-width 2 --print-width 120 --check apps/rides/*.mjs
 }
+# Runs the blocks of the guide that use its function `app`, as another backend.
+guide() {
+    awk '/^```sh$/ { block = ""; next }
+        /^```$/ && block ~ /(^|\n)app / { printf "%s", block }
+        /^```/ { block = ""; next }
+        !/^export / { sub(/create rides/, "create guide"); block = block $0 "\n" }' \
+        docs/backend/{README,streams,queue,migration}.md | ROVE=$url bash -eu >"$scratch/guide" ||
+        { tail -n 1 "$scratch/guide" >&2 && return 1; }
+    grep -q '"text":"Thanks!"' "$scratch/guide"
+}
 
 step "a Python client from the OpenAPI document" generate
 step "one ride" play
+[ $# -eq 0 ] || step "the requests of the guide" guide
 [ $# -eq 0 ] || step "types and format" check
