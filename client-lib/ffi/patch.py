@@ -127,10 +127,11 @@ def python(code: Code) -> None:
     explain_members(code)
     code.names("RoveError.{}".format, capitals, str)
     # Makes feeds asynchronous iterators, and clients asynchronous context managers.
-    code.complete("import asyncio\n", "import asyncio\nfrom ._lists import Closes, Items, Lists\n")
+    code.complete("import asyncio\n", "import asyncio\nfrom ._lists import Closes, Items, Lists\nfrom ._users import LogsInUsers\n")
     inherited = {"ConversationFeed": "Lists[ConversationSummary]", "TimelineFeed": "Lists[TimelineItem]", "PeopleFeed": "Lists[Person]"}
     inherited.update(UnreadFeed="Lists[TotalUnread]", MessageFeed="Lists[WatchedMessage]", Signals="Items[Signal]")
-    for name, base in {**inherited, "Client": "Closes"}.items():
+    inherited.update(StreamedFeed="Lists[StreamedMessage]")
+    for name, base in {**inherited, "Client": "Closes, LogsInUsers"}.items():
         code.complete(f"class {name}({name}Protocol):", f"class {name}({name}Protocol, {base}):")
     # If a call is cancelled when its result is ready, UniFFI drops the result without freeing it.
     # A client that the call has opened would keep its store locked until the process ends.
@@ -177,7 +178,7 @@ def swift(code: Code) -> None:
     # so that a message in progress is sent.
     waits = ["next", "stateAfter", "presenceAfter", "connected", "synced", "posted", "outdated"]
     waits += ["preview", "readFile", "saveFile", "picture", "avatar"]
-    feeds = 6
+    feeds = 7
     # Matches the rest of the function, up to the `}` at the start of a line. Each feed has a
     # `next`.
     code.replace(

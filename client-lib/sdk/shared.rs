@@ -26,6 +26,7 @@ pub(crate) use rove_client_core::search::{
     Found, Part, Partial, SearchDate, SearchQuery, SearchResults, TypedSearch, Wanted,
 };
 pub(crate) use rove_client_core::settings::{History, SettingChange};
+pub(crate) use rove_client_core::streamed::StreamedMessage;
 pub(crate) use rove_client_core::threads::FollowedThread;
 pub(crate) use rove_client_core::timeline::{Content, Delivery, ItemId, Protection, Replies, TimelineItem};
 pub(crate) use rove_client_core::types::*;
@@ -56,6 +57,13 @@ pub(crate) fn each_with<'a, T>(
     client: &'a Source,
 ) -> Each<impl Iterator<Item = (&'a T, &'a Source)> + Clone> {
     Each(all.iter().map(move |it| (it, client)))
+}
+
+fn moderation_reason(client: &Source, conversation: ConversationId, item: &TimelineItem) -> Option<String> {
+    if item.delivery != Delivery::Refused(ErrorCode::Forbidden) {
+        return None;
+    }
+    reason_of(client, conversation, item.id)
 }
 
 /// The core has 0 for a time, a position or a limit that is absent.

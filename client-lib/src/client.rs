@@ -19,6 +19,7 @@ mod push;
 mod requests;
 mod search;
 mod unsent;
+pub(crate) mod users;
 mod watches;
 
 use std::fmt;

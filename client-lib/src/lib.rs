@@ -101,12 +101,13 @@ pub use rove_client_core::push::{PushRegistration, PushTarget};
 pub use rove_client_core::receipts::Tick;
 pub use rove_client_core::search::{Found, Part, Partial, SearchDate, SearchQuery, SearchResults, TypedSearch, Wanted};
 pub use rove_client_core::settings::{History, SettingChange, describe_seconds};
+pub use rove_client_core::streamed::StreamedMessage;
 pub use rove_client_core::threads::FollowedThread;
 pub use rove_client_core::timeline::{Content, Delivery, ItemId, LocalId, Replies, TimelineItem};
 pub use rove_client_core::types::{
     AccountInfo, Carrier, ClientStats, ConnectionState, ConversationDetails, ConversationSummary, DELETED_ACCOUNT,
     DeviceDetails, DeviceInfo, ExportPage, NotifyPreference, Person, PresenceInfo, PresenceMap, Profile, StoredEvent,
-    TotalUnread, Unsent, Version,
+    TotalUnread, Unsent, Version, is_generated_handle,
 };
 pub use rove_protocol::file::{FileInfo, FileKind};
 pub use rove_protocol::ids;

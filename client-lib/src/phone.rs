@@ -8,6 +8,7 @@ mod outdated;
 mod push;
 mod suspension;
 mod unreadable;
+mod users;
 
 use std::fmt;
 use std::sync::Arc;
@@ -92,14 +93,14 @@ impl Phone {
         password: &str,
         invitation: Option<String>,
     ) -> Result<Client, Error> {
-        let options = self.shared.options_now();
+        let options = self.shared.options_now()?;
         let options = Options { invitation: invitation.or_else(|| options.invitation.clone()), ..options };
         self.enter(options.foreground, Client::sign_up(server, handle, password, options).boxed()).await
     }
 
     /// Adds this device to an account, like [`Client::log_in`].
     pub async fn log_in(&self, server: &ServerAddress, handle: &str, password: &str) -> Result<Client, Error> {
-        let options = self.shared.options_now();
+        let options = self.shared.options_now()?;
         self.enter(options.foreground, Client::log_in(server, handle, password, options).boxed()).await
     }
 
@@ -110,13 +111,13 @@ impl Phone {
         id_token: &str,
         handle: Option<&str>,
     ) -> Result<Client, Error> {
-        let options = self.shared.options_now();
+        let options = self.shared.options_now()?;
         self.enter(options.foreground, Client::log_in_with_id_token(server, id_token, handle, options).boxed()).await
     }
 
     /// Logs in, and never empties the store, like [`Client::log_in_again`].
     pub async fn log_in_again(&self, server: &ServerAddress, handle: &str, proof: Proof) -> Result<Client, Error> {
-        let options = self.shared.options_now();
+        let options = self.shared.options_now()?;
         self.enter(options.foreground, Client::log_in_again(server, handle, proof, options).boxed()).await
     }
 

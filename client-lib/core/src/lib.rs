@@ -32,7 +32,8 @@
 //! | [`feed`] | lists that an app receives as changes |
 //! | [`files`], [`download`] | uploads, checks of received files, and retries of downloads |
 //! | [`search`], [`mention`] | messages by their words, and the accounts that a text mentions |
-//! | [`people`] | accounts by their names |
+//! | [`people`], [`users`] | accounts by their names, and by the ids of a backend |
+//! | [`streamed`] | messages that a backend sends in pieces |
 //! | [`mod@format`] | the styles, links and mentions of a text |
 //! | [`receipts`], [`presence`], [`preference`] | small states of which the newest value wins |
 //! | [`http`], [`event_stream`] | the HTTP API, and server-sent events for notifications |
@@ -40,6 +41,7 @@
 //! | [`clock`] | the time by which messages are hidden, and the one by which they are erased |
 //! | [`first_page`] | the part of a large store that a phone loads first |
 //! | [`handover`], [`loss`] | when a log-in keeps a store, and what is lost if it is emptied |
+//! | [`user_store`] | whether a store is that of a backend's user |
 //! | [`types`], [`error`] | types that an app receives |
 
 mod accounts;
@@ -65,9 +67,9 @@ mod storage;
 pub mod types;
 
 // The folders group the modules by subject. Their public paths have no folder.
-pub use accounts::{people, presence};
+pub use accounts::{people, presence, users};
 pub use connection::{address, carriers, failover, heartbeat, knock, lifecycle, nodes, path};
 pub use conversation::{consent, inbox, join, preference, settings, streams, sync};
-pub use messages::{composer, drafts, erasure, format, mention, receipts, search, threads, timeline, unread};
+pub use messages::{composer, drafts, erasure, format, mention, receipts, search, streamed, threads, timeline, unread};
 pub use requests::{download, event_stream, http, patience, push, reconnect};
-pub use storage::{handover, loss, lost, store};
+pub use storage::{handover, loss, lost, store, user_store};

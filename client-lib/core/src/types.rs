@@ -17,6 +17,21 @@ use crate::messages::timeline::TimelineItem;
 /// Counts the changes of a value. If it is higher than before, the value has changed.
 pub type Version = u64;
 
+/// Separates a handle that the device refuses from the id of its account. No handle has it.
+pub(crate) const NAMESAKE_MARK: char = '#';
+
+/// Returns the handle that the server names for an account.
+pub(crate) fn claimed_handle(handle: &str) -> &str {
+    handle.split_once(NAMESAKE_MARK).map_or(handle, |(claimed, _)| claimed)
+}
+
+/// Returns whether a handle has the form that the server generates: `u` and 16 hex digits.
+pub fn is_generated_handle(handle: &str) -> bool {
+    let is_digit = |digit: u8| matches!(digit, b'0'..=b'9' | b'a'..=b'f');
+    let digits = claimed_handle(handle).strip_prefix('u');
+    digits.is_some_and(|digits| digits.len() == 16 && digits.bytes().all(is_digit))
+}
+
 /// The transport of a session.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Carrier {
@@ -69,7 +84,7 @@ pub const DELETED_ACCOUNT: &str = "Deleted account";
 pub struct AccountInfo {
     pub account: AccountId,
     pub handle: String,
-    /// The display name; may be empty.
+    /// The display name; may be empty. A backend's user without a name has its user id here.
     pub name: String,
     /// See [`avatar_path`](crate::files::avatar_path).
     pub avatar: Option<AvatarId>,
@@ -90,6 +105,14 @@ impl AccountInfo {
     /// and no handle. An account that is not loaded yet has neither.
     pub fn is_deleted(&self) -> bool {
         self.handle.is_empty() && !self.name.is_empty()
+    }
+
+    /// Gives a user without a name its user id as the name, so that no generated handle is shown.
+    pub(crate) fn or_named(mut self, user_id: Option<&str>) -> Self {
+        if self.name.is_empty() && is_generated_handle(&self.handle) {
+            self.name.push_str(user_id.unwrap_or_default());
+        }
+        self
     }
 
     /// Returns the name, or the handle of an account without a name.
@@ -117,7 +140,7 @@ impl Profile {
     pub(crate) fn with_user_ids(profiles: message::Profiles) -> impl Iterator<Item = (Self, Option<String>)> {
         profiles.into_user_ids().map(|(message::Profile { account, handle, name, status }, extras, user_id)| {
             let info = AccountInfo { avatar: extras.avatar, ..message::AccountInfo { account, handle, name }.into() };
-            (Self { info, status, is_bot: extras.is_bot }, user_id)
+            (Self { info: info.or_named(user_id.as_deref()), status, is_bot: extras.is_bot }, user_id)
         })
     }
 }
@@ -183,6 +206,11 @@ impl ConversationSummary {
     /// Returns whether the conversation is encrypted end to end.
     pub fn is_encrypted(&self) -> bool {
         self.settings.is_encrypted()
+    }
+
+    /// Returns the key that the app's backend has given to the conversation.
+    pub fn key(&self) -> Option<&str> {
+        self.settings.key()
     }
 
     /// Returns whether this account has a right. Use it to disable buttons: the server decides.

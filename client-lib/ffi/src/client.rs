@@ -135,6 +135,22 @@ impl Client {
         run(client.map_err(move |error| RoveError::entering(error, &address))).await.map(Self::new)
     }
 
+    /// Makes one attempt of `log_in_as_user`, which apps call instead. It fails with
+    /// `RoveError::LoggedOut` if the user has to log in and there is no token.
+    #[uniffi::constructor]
+    pub async fn open_as_user(
+        server: String,
+        user_id: String,
+        token: Option<String>,
+        options: Options,
+    ) -> Result<Self, RoveError> {
+        let server = server.parse::<ServerAddress>()?;
+        let options = options.try_into()?;
+        let address = server.nodes().join(", ");
+        let client = async move { RustClient::open_as_user(&server, &user_id, token, options).await };
+        run(client.map_err(move |error| RoveError::entering(error, &address))).await.map(Self::new)
+    }
+
     /// Opens the store of a device that is logged in, with or without a network. Call it when the
     /// app starts. It fails with `RoveError::LoggedOut` if the store has no account.
     ///
@@ -241,7 +257,14 @@ impl Client {
         self.opened(move |_| async move { Ok(id) }).await
     }
 
-    /// Opens the direct conversation with the account of this handle. Creates it if there is none.
+    /// Opens the conversation to which the app's backend has given a key. If it is on this device,
+    /// no connection is needed. It fails with `RoveError::NotFound` for one who was never a member.
+    pub async fn conversation_by_key(&self, key: String) -> Result<Arc<Conversation>, RoveError> {
+        self.opened(|client| async move { Ok(client.conversation_by_key(&key).await?.id()) }).await
+    }
+
+    /// Opens the direct conversation with the account of this handle or user id. Creates it if
+    /// there is none.
     pub async fn create_direct(&self, handle: String) -> Result<Arc<Conversation>, RoveError> {
         self.opened(|client| async move { client.create_direct(&handle).await }).await
     }

@@ -8,7 +8,7 @@ use rove_client::registry::ErrorCode as Registered;
 use rove_client::{Conversation as RustConversation, Error, Outcome, PostHandle, PostOptions, describe};
 
 use crate::error::RoveError;
-use crate::feed::{PeopleFeed, TimelineFeed};
+use crate::feed::{PeopleFeed, StreamedFeed, TimelineFeed};
 use crate::runtime::{run, wait};
 use crate::signals::Signals;
 use crate::slot::Slot;
@@ -86,12 +86,11 @@ impl Conversation {
     ) -> Result<Arc<Post>, RoveError> {
         let data = custom_data(data_type.as_deref(), data.as_deref())?;
         let conversation = self.get()?;
-        let sent = Sent::message(&conversation);
         let options =
             PostOptions { formatted, automatic, quiet_reply, ..post_options(reply_to, thread, keep_seconds)? };
         run(async move { conversation.post_data(&text, data.as_ref(), options).await })
             .await
-            .map(|post| Post::new(post, sent))
+            .map(|post| Post::new(post, Sent::Message))
     }
 
     /// Sends the `text` of another message to this conversation, marked as forwarded. The copy does
@@ -100,8 +99,9 @@ impl Conversation {
     #[uniffi::method(default(formatted = false))]
     pub async fn forward(&self, text: String, formatted: bool) -> Result<Arc<Post>, RoveError> {
         let conversation = self.get()?;
-        let sent = Sent::message(&conversation);
-        run(async move { conversation.forward(&text, formatted).await }).await.map(|post| Post::new(post, sent))
+        run(async move { conversation.forward(&text, formatted).await })
+            .await
+            .map(|post| Post::new(post, Sent::Message))
     }
 
     /// Replaces the text of an own message, or the caption of its files.
@@ -144,8 +144,9 @@ impl Conversation {
     /// Sends a refused message again, as the newest one.
     pub async fn retry(&self, item: String) -> Result<Arc<Post>, RoveError> {
         let conversation = self.get()?;
-        let sent = Sent::message(&conversation);
-        run(async move { conversation.retry(take::<_, ItemId>(&item)?).await }).await.map(|post| Post::new(post, sent))
+        run(async move { conversation.retry(take::<_, ItemId>(&item)?).await })
+            .await
+            .map(|post| Post::new(post, Sent::Message))
     }
 
     /// Returns the timeline of the conversation as a feed, with the oldest item first. At first
@@ -189,6 +190,13 @@ impl Conversation {
         Ok(PeopleFeed::new(conversation.people(), conversation.client().clone(), ()))
     }
 
+    /// Returns the messages that the app's backend is still writing, oldest first. Show them after
+    /// the timeline. A message leaves this feed when the timeline gets its item.
+    pub fn streamed_messages(&self) -> Result<Arc<StreamedFeed>, RoveError> {
+        let conversation = self.get()?;
+        Ok(StreamedFeed::new(conversation.streamed_messages(), conversation.client().clone(), ()))
+    }
+
     /// Returns the signals of the other members from now on.
     pub fn signals(&self) -> Result<Arc<Signals>, RoveError> {
         Ok(Arc::new(Signals::new(self.get()?.signals())))
@@ -230,30 +238,22 @@ pub(crate) fn post_options(
 
 /// What a post does, for the text of its error.
 pub(crate) enum Sent {
-    /// With the meaning of `Forbidden` in its conversation.
-    Message {
-        forbidden: String,
-    },
+    Message,
     Edit,
     Deletion,
     Reaction,
 }
 
 impl Sent {
-    pub(crate) fn message(conversation: &RustConversation) -> Self {
-        Self::Message { forbidden: conversation.explain_refusal(Registered::Forbidden) }
-    }
-
     /// Explains why the server refuses the post.
-    fn refusal(&self, code: Registered) -> String {
+    fn refusal(&self, code: Registered, explanation: Option<String>) -> String {
         let what = match self {
-            Self::Message { .. } => "the message",
+            Self::Message => "the message",
             Self::Edit => "the edit",
             Self::Deletion => "the deletion",
             Self::Reaction => "the reaction",
         };
-        let reason = match (self, code) {
-            (Self::Message { forbidden }, Registered::Forbidden) => forbidden.clone(),
+        let reason = explanation.unwrap_or_else(|| match (self, code) {
             (Self::Reaction, Registered::Forbidden) => {
                 "this account is not a member of the conversation, or may only read it".to_owned()
             }
@@ -263,10 +263,12 @@ impl Sent {
             }
             (_, Registered::InvalidArgument) => "the item is not a message".to_owned(),
             (_, code) => describe(code),
-        };
+        });
         format!("the server refuses {what}: {reason}")
     }
 }
+
+type ExplainedOutcome = (Outcome, Option<String>);
 
 /// A message that is being sent, or a change of one.
 #[derive(uniffi::Object)]
@@ -274,12 +276,12 @@ pub struct Post {
     sent: Sent,
     item: String,
     /// Shared, because the app may ask several times and may stop waiting.
-    outcome: Shared<BoxFuture<'static, Result<Outcome, Error>>>,
+    outcome: Shared<BoxFuture<'static, Result<ExplainedOutcome, Error>>>,
 }
 
 impl Post {
     pub(crate) fn new(post: PostHandle, sent: Sent) -> Arc<Self> {
-        Arc::new(Self { sent, item: post.item().to_string(), outcome: post.outcome().boxed().shared() })
+        Arc::new(Self { sent, item: post.item().to_string(), outcome: post.explained_outcome().boxed().shared() })
     }
 }
 
@@ -298,9 +300,10 @@ impl Post {
     pub async fn posted(&self) -> Result<i64, RoveError> {
         let outcome = self.outcome.clone();
         match wait(async move { Ok(outcome.await?) }).await? {
-            Outcome::Posted { seq, .. } => Ok(seq.show()),
-            Outcome::Refused(code) => {
-                Err(RoveError::Refused { code: code.show(), reason: self.sent.refusal(code), retry_after_ms: 0 })
+            (Outcome::Posted { seq, .. }, _) => Ok(seq.show()),
+            (Outcome::Refused(code), explanation) => {
+                let reason = self.sent.refusal(code, explanation);
+                Err(RoveError::Refused { code: code.show(), reason, retry_after_ms: 0 })
             }
         }
     }

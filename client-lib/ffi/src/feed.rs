@@ -18,7 +18,7 @@ use tokio_util::sync::CancellationToken;
 use crate::error::RoveError;
 use crate::runtime::{run, wait};
 use crate::slot::Slot;
-use crate::types::app::{ConversationSummary, Person, TimelineItem, TotalUnread, WatchedMessage};
+use crate::types::app::{ConversationSummary, Person, StreamedMessage, TimelineItem, TotalUnread, WatchedMessage};
 use crate::types::{ConversationId, Show, entry, take};
 
 /// A feed, with the changes that the app may not have applied yet.
@@ -265,6 +265,12 @@ feed! {
     /// The watched messages that were loaded or are gone.
     MessageFeed, MessageChanges, MessageChange, WatchedMessage, (),
     |client: &Client, (), message: rove_client::WatchedMessage| (&message, client).show()
+}
+
+feed! {
+    /// The messages that the app's backend is still writing, oldest first.
+    StreamedFeed, StreamedChanges, StreamedChange, StreamedMessage, (),
+    |_, (), message: rove_client::StreamedMessage| message.show()
 }
 
 #[uniffi::export]

@@ -254,18 +254,18 @@ impl Conversation {
             quiet_reply,
             ..post_options(reply_to, thread, keep_seconds)?
         };
-        let sent = Sent::message(&conversation);
         run(async move { conversation.send_files_data(files, &caption, data.as_ref(), options).await })
             .await
-            .map(|post| Post::new(post, sent))
+            .map(|post| Post::new(post, Sent::Message))
     }
 
     /// Sends a copy of a message of `source` to this conversation, with its files and its caption.
     /// The server copies the files, so nothing is uploaded.
     pub async fn forward_files(&self, source: Arc<Conversation>, item: String) -> Result<Arc<Post>, RoveError> {
         let (conversation, source, item) = (self.get()?, source.get()?, take::<_, ItemId>(&item)?);
-        let sent = Sent::message(&conversation);
-        run(async move { conversation.forward_files(&source, item).await }).await.map(|post| Post::new(post, sent))
+        run(async move { conversation.forward_files(&source, item).await })
+            .await
+            .map(|post| Post::new(post, Sent::Message))
     }
 
     /// Returns the preview of the file at `index` in `files` of an item, if it has a valid one.

@@ -128,6 +128,16 @@ impl Phone {
         .await
     }
 
+    /// Makes one attempt of `log_in_as_user`, like `Client::open_as_user`.
+    pub async fn open_as_user(
+        &self,
+        server: String,
+        user_id: String,
+        token: Option<String>,
+    ) -> Result<Arc<Client>, RoveError> {
+        self.entered(&server, |phone, server| async move { phone.open_as_user(&server, &user_id, token).await }).await
+    }
+
     /// Logs in, and never empties the store, like `Client::log_in_again`.
     #[uniffi::method(default(password = None, id_token = None))]
     pub async fn log_in_again(

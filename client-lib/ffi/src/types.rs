@@ -156,8 +156,22 @@ impl HasSource for Client {
     }
 }
 
+impl HasSource for rove_client::Conversation {
+    fn source(&self) -> &Source {
+        self.client()
+    }
+}
+
 fn look(client: &Source) -> &Client {
     client
+}
+
+fn mention_of(client: &Source, account: &AccountInfo) -> String {
+    client.mention_of(account)
+}
+
+fn reason_of(client: &Source, conversation: ConversationId, item: ItemId) -> Option<String> {
+    client.moderation_reason(conversation, item)
 }
 
 /// Completes the values of [`app::ConversationSummary`].

@@ -13,6 +13,8 @@ use rove_sdk::Platform::{self, Native, Web};
 const DIFFERENCES: &[(Platform, &str, &str, &str)] = &[
     (Native, "Client", "pause resume", "a browser suspends a page without its help"),
     (Native, "Client", "stateAfter watchPresence presenceAfter", "UniFFI has no generators and no generic feeds"),
+    (Native, "Client", "openAsUser", "UniFFI takes no functions"),
+    (Web, "Client", "logInAsUser", "the native packages build it from `openAsUser`"),
     (Web, "Client", "states", "the native packages build it from `stateAfter`"),
     (Web, "Client", "encryption", "another tab can change the keys; a native app makes all calls itself"),
     (Native, "Client", "askAboutReaders", "each new engine needs it before its first post, so the web has an option"),

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use rove_client_core::api::{Api, Reply};
 use rove_client_core::client::{Command, Credentials, IdTokenLogIn, LogInMethods, PasswordChange, Proof};
-use rove_client_core::handover::{Handover, other_account};
-use rove_client_core::store::{Change, Loaded};
+use rove_client_core::handover::{Handover, Kept, other_account};
+use rove_client_core::store::{AccountRow, Change, Loaded};
 use rove_client_core::types::ExportPage;
 use rove_protocol::ids::WriterId;
 
@@ -18,7 +18,7 @@ use crate::system::random_bytes;
 use crate::{Error, Loss, Options, ServerAddress, StoreLocation};
 
 /// Makes the call that brings an account into the store.
-type Enter = Box<dyn FnOnce(&Api<Native>) -> Reply<Done, ()> + Send>;
+pub(super) type Enter = Box<dyn FnOnce(&Api<Native>) -> Reply<Done, ()> + Send>;
 
 /// What a log-in does with the store of another account.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -27,7 +27,7 @@ enum Foreign {
     Refuse,
 }
 
-fn device_name(options: &Options) -> String {
+pub(super) fn device_name(options: &Options) -> String {
     options.device_name.clone().unwrap_or_else(|| options.name.clone())
 }
 
@@ -77,7 +77,8 @@ impl Client {
 
     /// Logs in with an ID token of the server's OIDC issuer or a token from your backend, and
     /// connects. The first login with OIDC creates the account, and only then `handle` is used.
-    /// [`Client::handle`] returns the actual handle.
+    /// [`Client::handle`] returns the actual handle. With a backend, prefer
+    /// [`Client::log_in_as_user`].
     ///
     /// # Errors
     /// - [`Error::Server`] with `Unauthenticated` if the server rejects the token.
@@ -180,7 +181,7 @@ impl Client {
     }
 
     /// Logs in with an empty store. The client has no session yet.
-    async fn enter_empty(
+    pub(super) async fn enter_empty(
         (store, loaded): (Store, Loaded),
         server: &ServerAddress,
         enter: Enter,
@@ -223,6 +224,16 @@ impl Client {
             store.wipe().await?;
             store = open_store(&options).await?.0;
         }
+        Self::open_as_device(store, kept, account, options).await
+    }
+
+    /// Gives a store to the device that has logged in without one, and opens it.
+    pub(super) async fn open_as_device(
+        store: Store,
+        kept: Option<Kept>,
+        account: AccountRow,
+        options: Options,
+    ) -> Result<Self, Error> {
         let (changes, revokes) = kept.map(|kept| (kept.changes, kept.revokes)).unwrap_or_default();
         blocking(move || {
             let written = store.write(&changes).and_then(|()| store.write(&[Change::Account(Box::new(account))]));

@@ -4,10 +4,10 @@ mod files;
 mod threads;
 
 use std::fmt;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 use rove_client_core::api::Api;
-use rove_client_core::client::{self as core, Command, ItemChange, Shows};
+use rove_client_core::client::{self as core, BackendView, Command, ItemChange, Shows};
 use rove_client_core::compose::{Message, PostOptions, forwarded};
 use rove_client_core::outbox::{Cancel, Outcome};
 use rove_client_core::timeline::{ItemId, LocalId, TimelineItem};
@@ -16,7 +16,7 @@ use rove_protocol::registry::ErrorCode;
 use tokio::sync::{oneshot, watch};
 
 use super::unsent::Composing;
-use super::{Client, Feed};
+use super::{Client, Feed, Guard};
 use crate::Error;
 use crate::inner::Native;
 use rove_client_core::types::{ConnectionState, Person, StoredEvent, Version};
@@ -338,6 +338,9 @@ pub struct PostHandle {
     item: ItemId,
     pub(crate) local: LocalId,
     outcome: oneshot::Receiver<Result<Outcome, Error>>,
+    conversation: ConversationId,
+    /// A handle must not keep its client open.
+    client: Weak<Guard>,
 }
 
 impl PostHandle {
@@ -358,12 +361,32 @@ impl PostHandle {
     pub async fn outcome(self) -> Result<Outcome, Error> {
         self.outcome.await.unwrap_or(Err(Error::Closed(ErrorCode::None)))
     }
+
+    /// Like [`PostHandle::outcome`], and explains a refusal with `Forbidden` to the user, such as
+    /// one by the moderation of the app's backend. An edit, a deletion or a reaction has an
+    /// explanation only if the backend is the cause.
+    pub async fn explained_outcome(self) -> Result<(Outcome, Option<String>), Error> {
+        let Self { item, outcome, conversation, client, .. } = self;
+        let outcome = outcome.await.unwrap_or(Err(Error::Closed(ErrorCode::None)))?;
+        let explanation = match (outcome, client.upgrade()) {
+            (Outcome::Refused(ErrorCode::Forbidden), Some(client)) => {
+                BackendView::of(&client.api.0.0.client()).explain_forbidden(conversation, item)
+            }
+            _ => None,
+        };
+        Ok((outcome, explanation))
+    }
 }
 
 /// Gives the post to the core before this function returns. The future waits until the post is
 /// stored.
 fn queue(client: &Client, command: Command) -> impl Future<Output = Result<PostHandle, Error>> + Send + use<> {
     let (sender, outcome) = oneshot::channel();
+    let conversation = match command {
+        Command::Post(id, _) | Command::Change(id, ..) => id,
+        _ => ConversationId::default(),
+    };
     let queued = Api::<Native>::queued(client.inner.post(command, sender));
-    async move { queued.await.map(|(item, local)| PostHandle { item, local, outcome }) }
+    let client = Arc::downgrade(&client.guard);
+    async move { queued.await.map(|(item, local)| PostHandle { item, local, outcome, conversation, client }) }
 }

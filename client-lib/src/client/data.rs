@@ -1,11 +1,15 @@
-//! Calls for apps with a back end: custom data, user ids, signals, the policy and the badge.
+//! Calls for apps with a backend: custom data, user ids, keys, verdicts, streamed messages,
+//! signals, the policy and the badge.
 
-use rove_client_core::client::Shows;
+use rove_client_core::client::{BackendView, Command, Shows, streamed_changes};
 use rove_client_core::compose::Message;
 use rove_protocol::ids::{AccountId, ConversationId};
 
 use super::{Client, Conversation, Feed, PostHandle};
-use crate::{Change, CustomData, Error, ItemId, Policy, PostOptions, Signal, TimelineItem, TotalUnread};
+use crate::{
+    AccountInfo, Change, CustomData, Error, ItemId, Policy, PostOptions, Signal, StreamedMessage, TimelineItem,
+    TotalUnread,
+};
 
 fn as_list<T>(item: Option<T>) -> Vec<Change<T>> {
     item.map(|item| Change::Reset(vec![item])).into_iter().collect()
@@ -32,6 +36,41 @@ impl Client {
     /// [`Client::profile`], or when a feed has loaded the account's name.
     pub fn user_id(&self, account: AccountId) -> Option<String> {
         self.inner.client_naming(account).user_id(account)
+    }
+
+    /// Finds users of the app's backend by their ids. The result omits ids that no visible user
+    /// has. Works offline if the device knows all of them.
+    pub async fn find_users(&self, user_ids: &[&str]) -> Result<Vec<AccountInfo>, Error> {
+        self.api().find_users(user_ids).await
+    }
+
+    /// Returns the text that mentions an account: `@` and its handle, or the id of a backend's
+    /// user. An id that is not like a handle is in quotes: `@"anna@example.org"`.
+    pub fn mention_of(&self, account: &AccountInfo) -> String {
+        BackendView::of(&self.inner.client_naming(account.account)).mention_of(account)
+    }
+
+    /// Opens the conversation to which the app's backend has given a key. Works offline if the
+    /// conversation is on this device.
+    ///
+    /// # Errors
+    /// [`Error::Server`] with `NotFound` if there is none, or this account was never a member, and
+    /// with `Unsupported` if the server is too old.
+    pub async fn conversation_by_key(&self, key: &str) -> Result<Conversation, Error> {
+        self.inner.loaded().await?;
+        self.open_conversation(self.api().conversation_by_key(key).await?).await
+    }
+
+    /// Returns the reason, if the moderation of the app's backend has refused this post. The reason
+    /// may be empty. The code of such a refusal is `Forbidden`.
+    pub fn moderation_reason(&self, conversation: ConversationId, item: impl Into<ItemId>) -> Option<String> {
+        BackendView::of(&self.inner.client_listing(conversation)).moderation_reason(conversation, item.into())
+    }
+
+    /// Explains the refusal of a post, if the cause is the backend's moderation, or that it
+    /// preserves the conversation. [`Conversation::explain_refusal`] explains the others.
+    pub fn explain_backend_refusal(&self, conversation: ConversationId, item: impl Into<ItemId>) -> Option<String> {
+        BackendView::of(&self.inner.client_listing(conversation)).explain_backend_refusal(conversation, item.into())
     }
 
     /// Returns what the server lets its users do. `None` if the client has had no session since its
@@ -100,6 +139,19 @@ impl Conversation {
     ///   the account may not post, and with `TooManyMembers` for more than 100 members.
     pub fn signal(&self, data_type: &str, json: &str) -> Result<bool, Error> {
         self.api().signal(self.id(), data_type, json)
+    }
+
+    /// Returns a feed of the messages that the app's backend is still writing, oldest first. Show
+    /// them after the timeline. A message leaves this feed when the timeline gets its item.
+    pub fn streamed_messages(&self) -> Feed<StreamedMessage> {
+        let command = |feed| Command::WatchStreamed(feed, self.id());
+        Feed::open_with(self.client(), command, self.updates(), Some(self.clone()), streamed_changes)
+    }
+
+    /// Asks the backend to stop a streamed message. The backend decides how the message ends.
+    /// Without a connection, the request waits while the message is in a feed.
+    pub async fn stop_streamed(&self, id: &str) -> Result<(), Error> {
+        self.api().stop_streamed(self.id(), id).await
     }
 
     /// Returns the signals of the other members from now on.

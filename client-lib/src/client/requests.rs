@@ -8,8 +8,8 @@ use super::Client;
 use crate::Error;
 
 impl Client {
-    /// Returns the direct conversation with the account of this handle. Creates it if there is
-    /// none. Works offline if the conversation is on this device.
+    /// Returns the direct conversation with the account of this handle or user id. Creates it if
+    /// there is none. Works offline if the conversation is on this device.
     ///
     /// # Errors
     /// [`Error::NotFound`] if there is no such account.

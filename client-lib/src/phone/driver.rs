@@ -14,8 +14,9 @@ use super::push::Push;
 use super::{PhoneSystem, millis};
 use crate::log_outs::LogOuts;
 use crate::store::Extent;
+use crate::store::users::current_store;
 use crate::system::instant;
-use crate::{Client, Error, Options, Unsent};
+use crate::{Client, Error, Options, StoreLocation, Unsent};
 
 /// The shortest time between two looks at the queue. A burst of changes shares one look.
 const LOOK_EVERY: Duration = Duration::from_millis(50);
@@ -141,8 +142,18 @@ impl Shared {
         self.wait_for(|state, _| state.client.clone().filter(|_| state.lifecycle.is_running())).await
     }
 
-    /// Returns the options for a client that is opened now.
-    pub(super) fn options_now(&self) -> Options {
+    /// Returns the options for a client that is opened now, with the store of the present user.
+    pub(super) fn options_now(&self) -> Result<Options, Error> {
+        let mut options = self.named_options();
+        if let StoreLocation::File(store) = &mut options.store {
+            // The file is small and local, so reading it here is cheaper than a separate thread.
+            *store = current_store(store)?;
+        }
+        Ok(options)
+    }
+
+    /// Like [`Shared::options_now`], with the store that the app has named.
+    pub(super) fn named_options(&self) -> Options {
         Options { foreground: self.state.lock().lifecycle.is_on_screen(), ..self.options.clone() }
     }
 
@@ -192,7 +203,7 @@ impl Shared {
             let failure = state.failure.clone().filter(|_| state.lifecycle.is_blocked(self.now_ms()));
             return failure.map_or(Ok(Some(client)), Err);
         }
-        let options = self.options_now();
+        let options = self.options_now()?;
         let (foreground, extent) = (options.foreground, self.state.lock().extent);
         let client = match Box::pin(Client::start(options, extent)).await {
             Err(Error::NotLoggedIn) => return Ok(None),

@@ -8,6 +8,7 @@ use rove_client_core::lifecycle::Event;
 use super::Phone;
 use super::driver::Shared;
 use crate::files::blocking;
+use crate::store::users::current_store;
 use crate::store::{pushes_of, secrets_failed};
 use crate::{Client, Error, Notification, PushRegistration, SecretStore, StoreLocation, read_notification};
 
@@ -47,6 +48,11 @@ impl Shared {
         let is_done = failure.is_none();
         self.push.lock().failure = failure;
         self.report(Event::PushRegistered(is_done));
+    }
+
+    /// Returns false if this device is certainly not registered.
+    pub(super) async fn has_push(&self) -> bool {
+        self.options.secrets.is_some() && !matches!(self.with_secrets(|secrets| secrets.get(ACCESS)).await, Ok(None))
     }
 
     pub(super) async fn forget_push(&self) -> Result<(), Error> {
@@ -98,6 +104,7 @@ impl Phone {
             _ = tokio::time::timeout(timeout, self.shared.finish_log_outs()).await;
             return Err(Error::NotLoggedIn);
         };
+        let store = &current_store(store)?;
         // An update of the app may have moved its files since the registration.
         let access = String::from_utf8_lossy(&access).parse::<crate::NotificationAccess>()?.with_store(store);
         read_notification(&access, payload, &pushes_of(store), timeout).await

@@ -8,6 +8,7 @@ use rove_client_core::lifecycle::Lifecycle;
 use super::Phone;
 use crate::StoreLocation;
 use crate::store::locked_stores;
+use crate::store::users::named_store;
 
 impl Phone {
     /// Waits until the phone is busy, or with `false` until it is not. Keep the system from
@@ -22,7 +23,9 @@ impl Phone {
         };
         let mut locked = locked_stores();
         loop {
-            let is_open = path.as_ref().is_some_and(|path| locked.borrow_and_update().contains(path));
+            let is_open = path
+                .as_ref()
+                .is_some_and(|path| locked.borrow_and_update().iter().any(|store| named_store(store) == *path));
             let is_so = |phone: &Lifecycle, now_ms| {
                 let has_time = phone.is_on_screen() || phone.runs_job();
                 is_busy == (!has_time && (is_open || !phone.is_asleep(now_ms)))

@@ -35,7 +35,7 @@ impl Hold<'_> {
 impl Shared {
     /// Opens a store that has no client, without connecting. Returns `None` if it has no account.
     pub(super) async fn open_for_log_out(&self) -> Result<Option<Client>, Error> {
-        let options = self.options_now();
+        let options = self.options_now()?;
         let secrets = options.secrets.clone().map(|secrets| Arc::new(Unreadable(secrets)) as Arc<dyn SecretStore>);
         match Box::pin(Client::open_logged_out(options.clone())).await {
             Err(error) if is_secrets_failure(&error) => {

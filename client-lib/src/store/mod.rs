@@ -9,6 +9,7 @@ mod memory;
 mod secrets;
 mod sidecar;
 mod sqlite;
+pub(crate) mod users;
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -34,7 +35,8 @@ pub enum StoreLocation {
     /// A SQLite database, which is created if it does not exist. Only its owner can read it. The
     /// files `FILE.writer` and `FILE.lock` are beside it. So is the folder `FILE.files`, which has
     /// encrypted attachments and does not belong in a backup. A logout without a network leaves the
-    /// folder `FILE.logouts`.
+    /// folder `FILE.logouts`. [`Client::log_in_as_user`](crate::Client::log_in_as_user) keeps a
+    /// store for each user in the folder `FILE.users`.
     File(PathBuf),
     /// In memory, for tests and for replaying logs. All data is lost when the client ends.
     /// Encrypted attachments are in a temporary folder until then.
@@ -66,9 +68,10 @@ pub(crate) fn pushes_of(path: &Path) -> PathBuf {
     sidecar::beside(path, "pushes")
 }
 
-/// Returns the folder for the unfinished logouts of the database at `path`.
+/// Returns the folder for the unfinished logouts of the database at `path`. The stores of a
+/// backend's users share it, so that each user finishes the logouts of the others.
 pub(crate) fn log_outs_of(path: &Path) -> PathBuf {
-    sidecar::beside(path, "logouts")
+    sidecar::beside(&users::named_store(path), "logouts")
 }
 
 /// Adds the path of the database to an error of the disk, unless the text names it already.

@@ -59,6 +59,7 @@ fn logged_in(server: &ServerAddress, options: Options) -> Client {
         secret: vec![1; 32].into(),
         access_token: String::new(),
         refresh_token: "refresh".to_owned(),
+        user_id: None,
     };
     store.write(&[Change::Account(Box::new(account.clone()))]).unwrap();
     loaded.account = Some(account);

@@ -23,6 +23,7 @@ export interface Calls {
   "hasMarks": { args: { text: string }; result: boolean };
   "findAuthor": { args: { name: string; local?: boolean }; result: string | undefined };
   "findAccounts": { args: { handles: readonly string[] }; result: T.Account[] };
+  "findUsers": { args: { userIds: readonly string[] }; result: T.Account[] };
   "findPeople": { args: T.PeopleOptions & { text: string }; result: T.FoundPeople };
   "accountInfo": { args: { account: string }; result: T.Account };
   "profile": { args: { account: string }; result: T.Profile };
@@ -98,6 +99,7 @@ export interface Calls {
   "setTopic": { args: { text: string } & { conversation: string }; result: void };
   "setData": { args: { data?: unknown } & { conversation: string }; result: void };
   "signal": { args: { dataType: string; data: unknown } & { conversation: string }; result: boolean };
+  "stopStreamed": { args: { id: string } & { conversation: string }; result: void };
   "setRight": { args: { right: T.Right; role?: T.Role } & { conversation: string }; result: void };
   "setKeep": { args: { seconds?: number } & { conversation: string }; result: void };
   "setHistory": { args: { history: T.History } & { conversation: string }; result: void };
@@ -116,6 +118,9 @@ export interface Calls {
   "signUp": { args: LogIn & { handle: string; password: string }; result: Attached };
   "logIn": { args: LogIn & { handle: string; password: string }; result: Attached };
   "logInWithIdToken": { args: LogIn & { idToken: string; handle?: string }; result: Attached };
+  /** Fails with `loggedOut` if the store needs a login, and `forbidden` if it is not the user's. */
+  "openAsUser": { args: LogIn & { userId: string }; result: Attached };
+  "logInAsUser": { args: LogIn & { userId: string; idToken: string }; result: Attached };
   "resetPassword": { args: { server: string; code: string; newPassword: string }; result: string };
   "logOut": { args: Record<never, never>; result: boolean };
   "deleteAccount": { args: { password?: string; idToken?: string }; result: number };
@@ -127,6 +132,7 @@ export interface Calls {
   "setTyping": { args: { conversation: string; isTyping: boolean }; result: void };
   "spans": { args: { text: string; formatted: boolean }; result: T.TextSpan[] };
   "conversation": { args: { conversation: string }; result: string };
+  "conversationByKey": { args: { key: string }; result: string };
   "createDirect": { args: { handle: string }; result: string };
   /** The tab chooses the nonce, so that a repeat returns the same group. */
   "createGroup": { args: { nonce: Uint8Array; title: string; members: readonly string[]; history?: T.History }; result: string };
@@ -178,6 +184,7 @@ export interface Feeds {
   "people": { args: { conversation: string }; result: T.Person };
   /** Each change replaces the list by the signals that have arrived since the last one. */
   "signals": { args: { conversation: string }; result: T.Signal };
+  "streamed": { args: { conversation: string }; result: T.StreamedMessage };
   "totalUnread": { args: Record<never, never>; result: T.TotalUnread };
   "messages": { args: { watches: readonly T.MessageWatch[] }; result: T.WatchedMessage };
   "summary": { args: { conversation: string }; result: T.ConversationSummary };
@@ -202,6 +209,7 @@ export interface Attached {
   readonly handle: string;
   readonly device: string;
   readonly state: T.ConnectionState;
+  readonly userId?: string;
 }
 
 /** The tab chooses the tag of a post. `again` marks a repeat after an interruption. */

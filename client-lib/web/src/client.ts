@@ -10,6 +10,7 @@ import { prepare, prepareAvatar } from "./files/sender.ts";
 import { type Options, openPort } from "./open.ts";
 import type { ArgsOf } from "./port.ts";
 import type * as T from "./types.ts";
+import { type FetchToken, enterAsUser } from "./user-store.ts";
 
 /** Narrows `findConversations`. A conversation must meet every condition. */
 export interface ConversationOptions {
@@ -51,6 +52,8 @@ export class Client {
   readonly account: string;
   /** The unique name with which the account logs in and others find it. */
   readonly handle: string;
+  /** The id that the app's backend has for the account, if the backend has created it. */
+  readonly userId: string | undefined;
   readonly #caller: Caller;
   readonly #foreground: number;
   readonly #listening: number;
@@ -62,6 +65,7 @@ export class Client {
     this.server = attached.server;
     this.account = attached.account;
     this.handle = attached.handle;
+    this.userId = attached.userId;
     this.#caller = caller;
     this.#state = attached.state;
     this.#foreground = caller.newHandle();
@@ -87,6 +91,29 @@ export class Client {
    */
   static logIn(server: string, handle: string, password: string, options: LogInOptions = {}): Promise<Client> {
     return Client.#enter("logIn", { server, handle, password }, options);
+  }
+
+  /**
+   * Returns the client of one of your backend's users. Call it at each start, also twice at once.
+   *
+   * If the user is logged in on this device, the call needs no token and no network. It waits up to
+   * 2 s for the server, so that a device that was logged out can log in again. Otherwise it calls
+   * `fetchToken`, and once more if the server refuses the token. An error of `fetchToken` is thrown
+   * as it is. The token of another user fails with the kind `invalidInput`.
+   *
+   * Each user has a store of its own under `store`, so no user sees or deletes the data of another
+   * one. If another login has filled `store` for this user, that store is used.
+   */
+  static logInAsUser(
+    server: string,
+    userId: string,
+    fetchToken: FetchToken,
+    options: LogInOptions = {},
+  ): Promise<Client> {
+    return enterAsUser(userId, fetchToken, options, (store, idToken, keeps) => {
+      const name = idToken === undefined ? "openAsUser" : "logInAsUser";
+      return Client.#enter(name, { server, userId, idToken, keeps }, { ...options, store }, true);
+    });
   }
 
   /**
@@ -146,12 +173,13 @@ export class Client {
     return caller.once("resetPassword", { server, code, newPassword }).finally(() => caller.close());
   }
 
-  static async #enter<N extends "attach" | "signUp" | "logIn" | "logInWithIdToken">(
+  static async #enter<N extends "attach" | "signUp" | "logIn" | "logInWithIdToken" | "openAsUser" | "logInAsUser">(
     name: N,
     args: ArgsOf<N>,
     options: LogInOptions,
+    isShared = false,
   ): Promise<Client> {
-    const port = await openPort(options).catch(fail);
+    const port = await openPort(options, isShared).catch(fail);
     try {
       const { deviceName, invitation } = options;
       const checksPins = platform.checksPins;
@@ -254,7 +282,15 @@ export class Client {
     return this.#open(this.#caller.call("conversation", { conversation: id }));
   }
 
-  /** Opens the direct conversation with the account of this handle. Creates it if there is none. */
+  /**
+   * Opens the conversation to which your backend has given a key. If it is on this device, no
+   * connection is needed. It fails with the kind `notFound` if the account was never a member.
+   */
+  conversationByKey(key: string): Promise<Conversation> {
+    return this.#open(this.#caller.call("conversationByKey", { key }));
+  }
+
+  /** Opens the direct conversation with this handle or user id. Creates it if there is none. */
   createDirect(handle: string): Promise<Conversation> {
     return this.#open(this.#caller.call("createDirect", { handle }));
   }
@@ -567,6 +603,13 @@ export class Client {
   /** Finds accounts by their handles. The result omits handles that no account has. */
   async findAccounts(handles: readonly string[]): Promise<T.Account[]> {
     return this.#caller.call("findAccounts", { handles });
+  }
+
+  /**
+   * Finds users of the app's backend by their ids. The result omits ids that no visible user has.
+   */
+  async findUsers(userIds: readonly string[]): Promise<T.Account[]> {
+    return this.#caller.call("findUsers", { userIds });
   }
 
   /**

@@ -73,6 +73,14 @@ export class Conversation {
   }
 
   /**
+   * Returns the messages that your backend is still writing, oldest first. Show them after the
+   * timeline. A message leaves this feed when the timeline gets its item.
+   */
+  streamedMessages(): Feed<T.StreamedMessage> {
+    return this.#feed({ shows: "streamed", conversation: this.#openId() });
+  }
+
+  /**
    * Yields the signals of the other members, from the start of the loop until the conversation is
    * closed. If more than 200 wait for the loop, the oldest are dropped.
    */
@@ -339,6 +347,14 @@ export class Conversation {
    */
   async signal(dataType: string, data: unknown): Promise<boolean> {
     return this.#caller.call("signal", { dataType, data: JSON.stringify(data), conversation: this.#openId() });
+  }
+
+  /**
+   * Asks the backend to stop a message of `streamedMessages`. The backend decides how the message
+   * ends. Without a connection, the request waits while the message is in the feed.
+   */
+  async stopStreamed(id: string): Promise<void> {
+    return this.#caller.call("stopStreamed", { id, conversation: this.#openId() });
   }
 
   /**

@@ -3,4 +3,5 @@ export { Conversation, type Post } from "./conversation.ts";
 export { type ErrorKind, RoveError } from "./error.ts";
 export { Feed } from "./feed.ts";
 export { type Files, type Options, configure, onLogIn } from "./open.ts";
+export type { FetchToken } from "./user-store.ts";
 export type * from "./types.ts";

@@ -7,7 +7,8 @@ import type { Carrier } from "./types.ts";
 /** The options of a client. If several tabs share a store, those of the leading tab count. */
 export interface Options {
   /**
-   * Where the device keeps its account and its conversations. Use one store for each account.
+   * Where the device keeps its account and its conversations. Use one store for each account;
+   * `logInAsUser` does that by itself.
    *
    * - In a browser, the name of an IndexedDB database. The default is `rove`.
    * - In Node, a directory, which is created if needed. Without one, everything stays in memory.
@@ -61,6 +62,6 @@ export function onLogIn(listener: () => void, options: Options = {}): () => void
 }
 
 /** @internal */
-export function openPort(options: Options): Promise<Port> {
-  return platform.openPort(options, files);
+export function openPort(options: Options, isShared = false): Promise<Port> {
+  return platform.openPort(options, files, isShared);
 }

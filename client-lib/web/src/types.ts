@@ -11,12 +11,25 @@ export interface Account {
   readonly id: string;
   /** The unique name with which the account logs in and others find it. */
   readonly handle: string;
-  /** The name to show: the handle, unless the account has set a name. Empty until it is loaded. */
+  /**
+   * The name to show: the handle or the user id, unless the account has a name. Empty until it is
+   * loaded.
+   */
   readonly name: string;
   /** True for an erased account. Its name is then "Deleted account". */
   readonly isDeleted: boolean;
   /** The id of the avatar, which changes with it. `Client.avatar` returns the picture. */
   readonly avatar?: string;
+  /**
+   * The id that the app's backend has for the account, if the backend has created it. The handle of
+   * such an account is random: do not show it.
+   */
+  readonly userId?: string;
+  /**
+   * The text that mentions the account: `@` and its handle or its user id. Show it beside the name,
+   * and let a composer complete to it.
+   */
+  readonly mention?: string;
 }
 
 /** A short text about what an account is doing, such as "on holiday". */
@@ -386,6 +399,8 @@ export interface ConversationSettings {
   readonly rights: Readonly<Record<Right, Role>>;
   /** What new members see. Only groups have it. */
   readonly history?: History;
+  /** True if the app's backend forbids edits, deletions and disappearing messages here. */
+  readonly isPreserved: boolean;
 }
 
 /** An unread message that mentions this account, or the first unread reply of a followed thread. */
@@ -468,6 +483,8 @@ export interface ConversationSummary {
   readonly refusedEdits: readonly RefusedEdit[];
   /** The position from which messages are unread, if any are. */
   readonly unreadFrom?: number;
+  /** The key that the app's backend has given to the conversation. */
+  readonly key?: string;
 }
 
 /** The content of a composer. Mentions are part of the text, as `@handle`. */
@@ -523,6 +540,10 @@ export interface RefusedEdit {
   readonly position?: number;
   readonly text: string;
   readonly reason: ErrorCode;
+  /** True if the moderation of the app's backend has refused the edit. */
+  readonly isModerated: boolean;
+  /** The reason that the moderation has given, for the user. */
+  readonly refusalReason?: string;
 }
 
 /** The unread counts of all conversations of the filter `all`, for a badge. */
@@ -587,6 +608,8 @@ export interface Policy {
   readonly encryption: boolean;
   /** Send signals. */
   readonly signals: boolean;
+  /** Find the users of another backend, and take part in conversations outside of the own one. */
+  readonly crossBackends: boolean;
 }
 
 /** The readers of an encrypted conversation, according to the keys on this device. */
@@ -648,7 +671,7 @@ export interface TextSpan {
    * - `code`: Code within a line.
    * - `codeBlock`: Whole lines of code.
    * - `link`: A web address. The text is the whole address.
-   * - `mention`: The handle of a mentioned account, with its `@`.
+   * - `mention`: The handle of a mentioned account, or the name of a backend's user, with an `@`.
    * - `everyone`: A mention of all members.
    */
   readonly kind: "text" | "code" | "codeBlock" | "link" | "mention" | "everyone";
@@ -814,6 +837,36 @@ export interface TimelineItem {
    * Present if the server's log differs from what the sender of an encrypted message has sealed.
    */
   readonly historyNote?: HistoryNote;
+  /** True if the moderation of the app's backend has refused the message. */
+  readonly isModerated: boolean;
+  /** The reason that the moderation has given, for the user. Show it as plain text. */
+  readonly refusalReason?: string;
+}
+
+/** A message that the app's backend is still writing. */
+export interface StreamedMessage {
+  /** Identifies the message while it is streamed. Its item in the timeline has another id. */
+  readonly id: string;
+  /** The id of the author's account. */
+  readonly author: string;
+  /** Empty until the server has sent it; then the message changes. */
+  readonly authorName: string;
+  /** The id of the author's avatar, like `avatar` of an account. */
+  readonly authorAvatar?: string;
+  /** The id that the backend has for the author, if it writes in the name of a user. */
+  readonly authorUserId?: string;
+  /** The text so far. It may be empty. */
+  readonly text: string;
+  /** The text to show: without Markdown, and with styles and links. */
+  readonly spans: readonly TextSpan[];
+  /** The time when the first piece arrived at the server, in milliseconds of the Unix epoch. */
+  readonly timeMs: number;
+  /** The position of the message that this one answers. */
+  readonly replyTo?: number;
+  /** The position of the root, if the message goes into a thread. */
+  readonly thread?: number;
+  /** True if a member has asked the backend to stop. */
+  readonly isStopping: boolean;
 }
 
 /** A difference between the server's log and the history that the sender of a message sealed. */

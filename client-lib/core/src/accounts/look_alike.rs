@@ -54,15 +54,16 @@ impl LookAlikes {
     }
 
     /// Returns the name to show: "Alice", or "@alice2 (Alice)" if the name could mislead. The
-    /// handle comes first, so that it stays when an app shortens the label.
-    pub(crate) fn label(&self, info: &AccountInfo) -> String {
+    /// `address` is the handle or the user id. It comes first, so that it stays when an app
+    /// shortens the label.
+    pub(crate) fn label(&self, info: &AccountInfo, address: &str) -> String {
         if info.name.is_empty() || info.is_deleted() {
             return info.shown_name().to_owned();
         }
-        if self.misleads(info) { format!("@{} ({})", info.handle, info.name) } else { info.name.clone() }
+        if self.misleads(info) { format!("@{address} ({})", info.name) } else { info.name.clone() }
     }
 
-    fn misleads(&self, info: &AccountInfo) -> bool {
+    pub(crate) fn misleads(&self, info: &AccountInfo) -> bool {
         let mut judged = self.judged.borrow_mut();
         if let Some((_, misleads)) = judged.get(&info.account).filter(|(name, _)| *name == info.name) {
             return *misleads;
@@ -113,7 +114,7 @@ mod tests {
         let alike = ["Alice M", "ALICE m.", "AIice M", "\u{410}lice M", "Ali\u{200b}ce M\u{3164}", "Álice  M"];
         for name in alike.into_iter().chain(["Ally", "@ally (A)", " ", DELETED_ACCOUNT]) {
             let accounts = [info(1, "ally", "Alice M"), info(2, "eve", name)];
-            assert_eq!(LookAlikes::new(&accounts).label(&accounts[1]), format!("@eve ({name})"));
+            assert_eq!(LookAlikes::new(&accounts).label(&accounts[1], "eve"), format!("@eve ({name})"));
         }
     }
 
@@ -121,9 +122,9 @@ mod tests {
     fn the_handle_disappears_when_the_other_account_is_renamed() {
         let (alice, eve) = (info(1, "alice", "Alice"), info(2, "eve", "Alice"));
         let mut alikes = LookAlikes::new([&alice, &eve]);
-        assert_eq!(alikes.label(&alice), "@alice (Alice)");
+        assert_eq!(alikes.label(&alice, "alice"), "@alice (Alice)");
         assert!(alikes.replace(Some(&eve), &info(2, "eve", "Eve")).contains(&alice.account));
-        assert_eq!(alikes.label(&alice), "Alice");
-        assert_eq!(alikes.label(&info(1, "alice", "Eve")), "@alice (Eve)", "a name that is not stored yet");
+        assert_eq!(alikes.label(&alice, "alice"), "Alice");
+        assert_eq!(alikes.label(&info(1, "alice", "Eve"), "alice"), "@alice (Eve)", "a name that is not stored yet");
     }
 }

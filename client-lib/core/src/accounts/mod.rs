@@ -3,3 +3,4 @@
 pub(crate) mod look_alike;
 pub mod people;
 pub mod presence;
+pub mod users;

@@ -8,14 +8,6 @@ use rove_text::Query;
 
 use crate::types::AccountInfo;
 
-/// Separates a handle that the device refuses from the id of its account. No handle has it.
-pub(crate) const NAMESAKE_MARK: char = '#';
-
-/// Returns the handle that the server names for an account.
-pub(crate) fn claimed_handle(handle: &str) -> &str {
-    handle.split_once(NAMESAKE_MARK).map_or(handle, |(claimed, _)| claimed)
-}
-
 /// Narrows a search for people, and selects its page.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]

@@ -12,7 +12,7 @@ use rove_protocol::wire::List;
 
 use super::reply::response;
 use super::{Api, Reply, Shell, request};
-use crate::client::{Answer, Client, Command};
+use crate::client::{Answer, BackendView, Client, Command};
 use crate::conversation::join::{GroupLink, Joined, LinkOptions};
 use crate::conversation::preference::Flag;
 use crate::conversation::settings::{self, History, SettingChange, notes_id};
@@ -82,22 +82,27 @@ fn refuse_notes(core: &Client, id: ConversationId) -> Result<(), Error> {
 /// Returns the direct conversation with the account of this handle, if it is on this device.
 fn known_direct(core: &Client, handle: &str) -> Option<ConversationId> {
     let key = rove_text::handle_key(handle);
-    let has_handle = |peer| core.names().get(&peer).is_some_and(|info| rove_text::handle_key(&info.handle) == key);
+    let user = BackendView::of(core).user(handle).map(|info| info.account);
+    let has_key = |peer| core.names().get(&peer).is_some_and(|info| rove_text::handle_key(&info.handle) == key);
+    let has_handle = |peer| user.map_or_else(|| has_key(peer), |user| user == peer);
     let direct = core.conversations().filter(|conv| conv.row.kind == ConversationKind::Direct);
     let named = direct.filter(|conv| has_handle(conv.row.peer) && !conv.is_absent());
     named.min_by_key(|conv| !conv.is_encrypted()).map(|conv| conv.row.id)
 }
 
 impl<S: Shell> Api<S> {
-    /// Returns the direct conversation with the account of this handle, from the device if it has
-    /// it. Creates it if there is none.
+    /// Returns the direct conversation with the account of this handle or user id, from the device
+    /// if it has it. Creates it if there is none.
     pub async fn create_direct(&self, handle: &str) -> Result<ConversationId, Error> {
         let handle = rove_text::bare_handle(handle);
         if let Some(id) = self.0.look(|core| known_direct(core, handle)) {
             return Ok(id);
         }
         let not_found = || Error::NotFound(format!("an account with the handle \"{handle}\""));
-        let found = self.find_accounts(&[handle]).await?.first().map(|info| info.account);
+        let found = match self.typed_user(handle).await {
+            None => self.find_accounts(&[handle]).await?.first().map(|info| info.account),
+            user => user,
+        };
         // The server cannot free a pinned handle by denying its account.
         let peer = found.or_else(|| self.0.look(|core| core.trust().pinned_account(handle)));
         self.create_direct_with(peer.ok_or_else(not_found)?).await
@@ -203,7 +208,10 @@ impl<S: Shell> Api<S> {
         for chunk in unknown.chunks(limits::ACCOUNTS_PER_REQUEST) {
             self.load_accounts(chunk).await?;
         }
-        Ok(self.0.look(|core| members.iter().map(|&(account, role)| (core.account_info(account), role)).collect()))
+        let mut named: Vec<_> =
+            self.0.look(|core| members.iter().map(|&(account, role)| (core.account_info(account), role)).collect());
+        self.add_user_ids(named.iter_mut().map(|(info, _)| info).collect()).await;
+        Ok(named)
     }
 
     /// Adds members, changes their roles, or removes them with [`Role::None`].
@@ -220,6 +228,7 @@ impl<S: Shell> Api<S> {
             let is_last = page.len() < limits::ACCOUNTS_PER_REQUEST;
             all.append(&mut page);
             if is_last || all.len() >= limits::MEMBERS as usize {
+                self.add_user_ids(all.iter_mut().collect()).await;
                 return Ok(all);
             }
         }

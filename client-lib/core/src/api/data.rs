@@ -1,4 +1,4 @@
-//! The data of conversations, signals, and the policy of the server.
+//! The data of conversations, signals, streamed messages, and the policy of the server.
 
 use rove_protocol::ids::{AccountId, ConversationId};
 use rove_protocol::limits;
@@ -55,6 +55,11 @@ impl<S: Shell> Api<S> {
             drop(self.0.call(Command::Signal(signal)));
         }
         Ok(is_online)
+    }
+
+    /// Asks the backend to stop a streamed message. Has no effect on one that has ended.
+    pub fn stop_streamed(&self, id: ConversationId, message: &str) -> Reply<S::Pending, ()> {
+        self.run(Command::StopStreamed(id, message.to_owned()))
     }
 
     /// Returns the server's policy. `None` if the client has had no session, and gets none soon.

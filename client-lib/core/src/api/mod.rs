@@ -15,9 +15,10 @@
 //! | `unsent` | the posts and drafts that only this device has |
 //! | `export` | the export of the account |
 //! | `people` | accounts, profiles, blocks, privacy |
+//! | `users`, `user_log_in` | users and conversations by the ids of a backend |
 //! | `reports` | reports to the operators |
 //! | `conversations` | creating and joining, members, settings, preferences |
-//! | `data` | the data of conversations, signals, the policy |
+//! | `data` | the data of conversations, signals, streamed messages, the policy |
 //! | `encryption` | keys, encrypted conversations, safety numbers |
 //! | `key_changes` | a reset of the keys, and warnings about other devices |
 //! | `linking` | linking a device, the history code |
@@ -46,6 +47,8 @@ mod reports;
 mod search;
 mod threads;
 mod unsent;
+mod user_log_in;
+mod users;
 mod waits;
 
 use rove_protocol::message::Body;

@@ -12,10 +12,10 @@ use rove_text::{bare_handle, handle_key};
 
 use super::reply::response;
 use super::{Api, Reply, Shell, request};
-use crate::accounts::people::{FoundPeople, PeopleOptions, claimed_handle};
+use crate::accounts::people::{FoundPeople, PeopleOptions};
 use crate::client::{Answer, Client, Command};
 use crate::error::Error;
-use crate::types::{AccountInfo, Profile};
+use crate::types::{AccountInfo, Profile, claimed_handle};
 
 fn no_account(account: AccountId) -> Error {
     Error::NotFound(format!("an account with the id {account}"))
@@ -91,6 +91,7 @@ impl<S: Shell> Api<S> {
                 }
             }
         }
+        self.add_user_ids(found.iter_mut().collect()).await;
         Ok(found)
     }
 
@@ -111,19 +112,23 @@ impl<S: Shell> Api<S> {
         Ok(FoundPeople::among(members, text, options))
     }
 
-    fn ask_for_people(&self, text: &str, options: PeopleOptions) -> Reply<S::Pending, FoundPeople> {
+    async fn ask_for_people(&self, text: &str, options: PeopleOptions) -> Result<FoundPeople, Error> {
         let find = request(Method::FindPeople, &options.request(text));
-        self.ask(Ok(find), |answer| response(answer).map(FoundPeople::of))
+        let mut found = self.ask(Ok(find), |answer| response(answer).map(FoundPeople::of)).await?;
+        self.add_user_ids(found.people.iter_mut().map(|person| &mut person.info).collect()).await;
+        Ok(found)
     }
 
     /// Returns the handle and the name of an account, from the device if it has them.
     pub async fn account_info(&self, account: AccountId) -> Result<AccountInfo, Error> {
         let (known, is_left_out) = self.0.look(|core| (core.names().get(&account).cloned(), core.is_left_out(account)));
-        match known {
-            Some(info) => Ok(info),
-            None if is_left_out => Err(no_account(account)),
-            None => self.load_accounts(&[account]).await?.pop().ok_or_else(|| no_account(account)),
-        }
+        let mut info = match known {
+            Some(info) => info,
+            None if is_left_out => return Err(no_account(account)),
+            None => self.load_accounts(&[account]).await?.pop().ok_or_else(|| no_account(account))?,
+        };
+        self.add_user_ids(vec![&mut info]).await;
+        Ok(info)
     }
 
     /// Returns the name of an account, with its handle if the name looks like another one.

@@ -21,7 +21,7 @@ use super::reply::response;
 use super::waits::Wait;
 use super::{Api, Shell, request};
 use crate::accounts::people::PeopleOptions;
-use crate::client::{Client, Conversation};
+use crate::client::{BackendView, Client, Conversation};
 use crate::encryption::IS_BUILT;
 use crate::error::Error;
 use crate::messages::search::steps::{Cursor, Position, Source, found, position};
@@ -129,12 +129,16 @@ impl<S: Shell> Api<S> {
         let by_handle = |core: &Client| {
             let known = core.names().values().map(|info| (info.account, &info.handle));
             let mut all = [(core.account().account, &core.account().handle)].into_iter().chain(known);
-            all.find(|(_, handle)| handle_key(handle) == key).map(|(account, _)| account)
+            let found = all.find(|(_, handle)| handle_key(handle) == key).map(|(account, _)| account);
+            BackendView::of(core).user(name).map(|info| info.account).or(found)
         };
         if !local
             && self.0.look(by_handle).is_none()
             && self.until(CONNECT_MS, |core| core.session_id().is_some()).await
         {
+            if let Some(user) = self.typed_user(name).await {
+                return Ok(Some(user));
+            }
             if let Some(info) = self.find_accounts(&[name]).await?.pop() {
                 return Ok(Some(info.account));
             }

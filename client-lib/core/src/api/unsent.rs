@@ -96,7 +96,8 @@ impl Client {
             if let (EventKind::Edit, Delivery::Refused(code)) = (post.draft.kind, post.delivery) {
                 let id = post.tag.map_or(ItemId::Queued(post.local), ItemId::Post);
                 let seq = Some(post.draft.refers_to).filter(|seq| *seq > Seq(0));
-                edits.push(RefusedEdit { id, seq, text: post.draft.caption(), code });
+                let moderation_reason = post.moderation_reason().map(str::to_owned);
+                edits.push(RefusedEdit { id, seq, text: post.draft.caption(), code, moderation_reason });
             }
         }
         edits

@@ -16,7 +16,8 @@ impl Client {
     /// Commands that do not return early are answered at once.
     pub(super) fn command(&mut self, call: CallId, command: Command, tag: Option<PostTag>) {
         let Self { io, link, account, conversations, .. } = self;
-        let Conversations { base, posts, feeds, pages, watches, files, encryption, linking, .. } = conversations;
+        let Conversations { base, posts, feeds, pages, watches, files, encryption, linking, streamed, .. } =
+            conversations;
         if let (Command::Request(..) | Command::FetchOlder(..), Some(code)) = (&command, link.closed()) {
             return io.done(call, Err(Error::Closed(code)));
         }
@@ -102,6 +103,8 @@ impl Client {
             Command::OpenList(feed, query) => feeds.open_list(io, base, feed, *query),
             Command::More(feed, end, items) => return pages.more(io, base, feeds, call, feed, (end, items)),
             Command::WatchMessages(feed, messages) => watches.open(base, feed, messages),
+            Command::WatchStreamed(feed, id) => streamed.open(io, feed, id),
+            Command::StopStreamed(id, message) => streamed.stop(io, id, &message),
             Command::CloseFeed(feed) => conversations.close_feed(feed),
             Command::AwaitRead(id) => base.table.await_read(id),
             Command::Typing(id, typing) => typing::set(io, base, id, typing),

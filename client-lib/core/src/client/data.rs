@@ -53,7 +53,9 @@ impl Client {
 
     /// Returns the id that the app's back end has for an account, if the device has its profile.
     pub fn user_id(&self, account: AccountId) -> Option<String> {
-        self.conversations.base.table.profiles().app_info(account)?.user_id.clone()
+        let table = &self.conversations.base.table;
+        let own = if account == table.me().account { self.account().user_id.as_deref() } else { None };
+        own.or_else(|| table.profiles().user_id(account)).map(str::to_owned)
     }
 
     /// Returns the policy that the server has announced last. `None` before the first session.

@@ -205,6 +205,10 @@ pub enum Command {
     Typing(ConversationId, bool),
     /// Send a signal, or drop it if there is no session.
     Signal(Signal),
+    /// Open a feed of the messages that the backend is still writing.
+    WatchStreamed(FeedId, ConversationId),
+    /// Ask the backend to stop the streamed message with this id.
+    StopStreamed(ConversationId, String),
     SetNotify(ConversationId, Notify),
     SetFlag(ConversationId, Flag, bool),
     /// Load the seqs before this one into the store, up to this number.

@@ -32,7 +32,9 @@ impl Client {
             match frame {
                 Frame::Control(ControlDown::Welcome(welcome), body) => {
                     link.file_limits = Some(FileLimits::of_welcome(body.clone()));
-                    io.policy = Some(Policy::of_welcome(body.clone()));
+                    let policy = Policy::of_welcome(body.clone());
+                    io.policy = Some(policy);
+                    conversations.base.table.profiles_mut().set_fixed_names(io, !policy.edit_profile);
                     self.welcomed(connection, welcome, Restore::of_welcome(body));
                     self.read_early_frames()?;
                 }
@@ -51,9 +53,12 @@ impl Client {
                 Frame::Inbox(InboxDown::InboxSynced(synced)) => {
                     conversations.base.exchange.inbox.synced(io, &mut conversations.base.table, synced.version);
                 }
-                Frame::Conversation(conversation, frame) => {
-                    moved |= conversations.conversation_frame(io, conversation, frame);
+                Frame::Conversation(conversation, frame, body) => {
+                    moved |= conversations.conversation_frame(io, conversation, frame, body);
                     read = Some(conversation);
+                }
+                Frame::Streamed(conversation, frame) => {
+                    conversations.streamed.frame(io, &mut conversations.base, conversation, frame)?;
                 }
                 Frame::Fetch(frame) => {
                     if let Some(fetched) = conversations.base.exchange.fetches.frame(io, frame) {

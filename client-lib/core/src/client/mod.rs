@@ -31,6 +31,7 @@
 //! | `trace` | the record of the connection, for app developers |
 
 mod account;
+mod backend;
 mod commands;
 mod conversations;
 mod data;
@@ -61,6 +62,7 @@ pub use crate::storage::store::Expiring;
 use crate::storage::store::Loaded;
 use account::Account;
 pub use account::{Credentials, IdTokenLogIn, LogInMethods, PasswordChange, Proof};
+pub use backend::{BackendView, streamed_changes};
 use conversations::Conversations;
 use conversations::features::encryption;
 pub use conversations::{Conversation, ConversationQuery, FeedId, Filter, ItemChange, Shows};

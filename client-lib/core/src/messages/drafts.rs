@@ -54,6 +54,8 @@ pub struct RefusedEdit {
     pub seq: Option<Seq>,
     pub text: String,
     pub code: ErrorCode,
+    /// The reason, if the moderation of the app's backend has refused the edit. It may be empty.
+    pub moderation_reason: Option<String>,
 }
 
 impl DraftSubject {

@@ -37,7 +37,7 @@ pub enum SpanKind {
     CodeBlock,
     /// The text is the whole address, with `http://` or `https://`.
     Link,
-    /// The text is `@handle`.
+    /// The text is `@handle`. For the user of a backend, it is `@` and the name.
     Mention(AccountId),
     /// The text is `@everyone`.
     Everyone,
@@ -56,7 +56,7 @@ pub struct Style {
 /// `formatted` is true. Each `@handle` becomes a mention of the account 0. Without accounts, the
 /// end of a handle is a guess.
 pub fn spans(text: &str, formatted: bool) -> Vec<Span> {
-    spans_with(text, formatted, &mut |mention| {
+    spans_with(text, formatted, &mut |_, mention| {
         let guess = mention.guess()?;
         Some((guess.end, if guess.key == EVERYONE { SpanKind::Everyone } else { SpanKind::Mention(AccountId(0)) }))
     })
@@ -69,8 +69,8 @@ pub fn has_marks(text: &str) -> bool {
     [text, &[text, " ", text].concat()].iter().any(|text| spans(text, true) != spans(text, false))
 }
 
-/// Returns the end and the kind of a mention, or `None` if it is text.
-type Resolve<'a> = &'a mut dyn FnMut(Mention<'_>) -> Option<(usize, SpanKind)>;
+/// Returns the end and the kind of a mention in a text, or `None` if it is only text.
+type Resolve<'a> = &'a mut dyn FnMut(&str, Mention<'_>) -> Option<(usize, SpanKind)>;
 
 /// Like [`spans`], but `resolve` decides about each mention.
 pub(crate) fn spans_with(text: &str, formatted: bool, resolve: Resolve<'_>) -> Vec<Span> {
@@ -170,7 +170,10 @@ impl Spans<'_> {
     fn text(&mut self, text: &str, style: Style) {
         let mut done = 0;
         for mention in mentions(text) {
-            if let Some((end, kind)) = (self.1)(mention) {
+            // A user id can contain an `@`.
+            if mention.start >= done
+                && let Some((end, kind)) = (self.1)(text, mention)
+            {
                 self.push(&text[done..mention.start], SpanKind::Text, style);
                 self.push(&text[mention.start..end], kind, style);
                 done = end;

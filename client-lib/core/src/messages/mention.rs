@@ -2,11 +2,14 @@
 //!
 //! An `@` has several candidates for its handle, as in `@otto's`. It means the first candidate that
 //! is the handle of an account. The functions take accounts with the keys of their handles.
+//!
+//! The user of a backend is also mentioned by its id, which is compared byte by byte: `@anna`, or
+//! `@"anna b"`. Such an account is given a second time, with its [`user_key`].
 
 use rove_protocol::ids::AccountId;
 use rove_protocol::limits;
 use rove_protocol::registry::PostExtension;
-use rove_text::{Candidate, EVERYONE};
+use rove_text::{AT, Candidate, EVERYONE, Mention, may_end_mention};
 
 use crate::messages::format::{Span, SpanKind, spans_with};
 use crate::outbox::{Draft, Unresolved};
@@ -17,6 +20,30 @@ use crate::small;
 /// candidate. 8 letters cover the rest of a long name.
 const LONGER: usize = 8;
 
+/// Begins the key of a user id. No handle has this sign.
+const USER_ID_MARK: &str = ":";
+
+/// Returns the key under which the functions of this module take a user id.
+pub(crate) fn user_key(user_id: &str) -> String {
+    [USER_ID_MARK, user_id].concat()
+}
+
+/// Returns the text after the `@` of a mention.
+fn after_at<'a>(text: &'a str, mention: Mention<'_>) -> &'a str {
+    text[mention.start..].strip_prefix(AT).unwrap_or_default()
+}
+
+/// Returns the end of the longest user id that follows an `@`, and its account.
+fn user_at(text: &str, mention: Mention<'_>, accounts: &[(AccountId, String)]) -> Option<(usize, AccountId)> {
+    let typed = after_at(text, mention);
+    let end_of = |user_id: &str| {
+        let quoted = || typed.strip_prefix('"')?.strip_prefix(user_id)?.strip_prefix('"');
+        let plain = typed.strip_prefix(user_id).filter(|rest| may_end_mention(rest) && user_id != EVERYONE);
+        plain.or_else(quoted).map(|rest| text.len() - rest.len())
+    };
+    accounts.iter().filter_map(|(account, key)| Some((end_of(key.strip_prefix(USER_ID_MARK)?)?, *account))).max()
+}
+
 fn meaning(candidate: &Candidate, accounts: &[(AccountId, String)]) -> Option<SpanKind> {
     let account = accounts.iter().find(|(_, key)| *key == candidate.key);
     if candidate.key == EVERYONE { Some(SpanKind::Everyone) } else { account.map(|(id, _)| SpanKind::Mention(*id)) }
@@ -25,8 +52,13 @@ fn meaning(candidate: &Candidate, accounts: &[(AccountId, String)]) -> Option<Sp
 /// Splits a text into spans. Only `accounts` are mentioned, and `@everyone` if `everyone` is true.
 pub fn spans(text: &str, formatted: bool, accounts: &[(AccountId, String)], everyone: bool) -> Vec<Span> {
     const NOBODY: SpanKind = SpanKind::Mention(AccountId(0));
-    let mut spans = spans_with(text, formatted, &mut |mention| {
-        let found = mention.candidates().iter().find_map(|one| Some((one.end, meaning(one, accounts)?)));
+    let mut spans = spans_with(text, formatted, &mut |text, mention| {
+        let mut found = mention.candidates().iter().find_map(|one| Some((one.end, meaning(one, accounts)?)));
+        if let Some((end, user)) = user_at(text, mention, accounts)
+            && found.is_none_or(|(other, _)| other <= end)
+        {
+            found = Some((end, SpanKind::Mention(user)));
+        }
         found
             .filter(|(_, kind)| everyone || *kind != SpanKind::Everyone)
             .or_else(|| Some((mention.guess()?.end, NOBODY)))
@@ -71,37 +103,76 @@ pub(crate) fn apply(draft: &mut Draft, open: Unresolved, accounts: &[(AccountId,
             draft.mentions.push(*account);
         }
     }
-    let is_open = open.lacks_target || !unknown(&text, open.formatted, accounts).is_empty();
+    let is_open = open.lacks_target
+        || !unknown(&text, open.formatted, accounts).is_empty()
+        || !unknown_users(&text, open.formatted, accounts).is_empty();
     draft.state.unresolved = is_open.then_some(open);
 }
 
 /// Returns the handles to look up before a text is posted, because their accounts would change its
 /// mentions. They fit into one request.
 pub(crate) fn unknown(text: &str, formatted: bool, accounts: &[(AccountId, String)]) -> Vec<String> {
-    let mut all: Vec<Vec<Candidate>> = Vec::new();
-    spans_with(text, formatted, &mut |mention| {
-        if all.len() < limits::ACCOUNTS_PER_REQUEST {
-            let mut candidates = mention.candidates();
-            if let Some(known) = candidates.iter().position(|one| meaning(one, accounts).is_some()) {
-                candidates.truncate(known);
-                candidates.drain(..known.saturating_sub(LONGER));
+    in_turns(text, formatted, limits::ACCOUNTS_PER_REQUEST, &|text, mention| {
+        open_candidates(text, mention, accounts).into_iter().map(|one| one.key).collect()
+    })
+}
+
+/// Like [`unknown`], for user ids.
+pub(crate) fn unknown_users(text: &str, formatted: bool, accounts: &[(AccountId, String)]) -> Vec<String> {
+    in_turns(text, formatted, limits::PROFILES_WITH_IDS, &|text, mention| {
+        let typed = after_at(text, mention);
+        let mut ids = Vec::new();
+        match typed.strip_prefix('"') {
+            Some(_) if user_at(text, mention, accounts).is_some() => {}
+            Some(quoted) => ids.extend(quoted.match_indices('"').take(LONGER).map(|(end, _)| &quoted[..end])),
+            None => {
+                let start = text.len() - typed.len();
+                ids.extend(open_candidates(text, mention, accounts).iter().map(|one| &text[start..one.end]));
             }
-            // The unlikely candidates are last, so they are asked for last.
-            small::sort_short(&mut candidates, |one| (!one.is_likely, one.end));
-            all.push(candidates);
+        }
+        ids.into_iter().filter(|id| (1..=limits::USER_ID).contains(&id.len())).map(str::to_owned).collect()
+    })
+}
+
+/// Returns the candidates of a mention that would win against the known accounts.
+fn open_candidates(text: &str, mention: Mention<'_>, accounts: &[(AccountId, String)]) -> Vec<Candidate> {
+    let mut candidates = mention.candidates();
+    if let Some(known) = candidates.iter().position(|one| meaning(one, accounts).is_some()) {
+        candidates.truncate(known);
+        candidates.drain(..known.saturating_sub(LONGER));
+    }
+    if let Some((end, _)) = user_at(text, mention, accounts) {
+        candidates.retain(|one| one.is_likely && one.end > end);
+    }
+    // The unlikely candidates are last, so they are asked for last.
+    small::sort_short(&mut candidates, |one| (!one.is_likely, one.end));
+    candidates
+}
+
+/// Returns up to `limit` different names of the mentions of a text. The mentions take turns, so
+/// that one of them cannot fill the request.
+fn in_turns(
+    text: &str,
+    formatted: bool,
+    limit: usize,
+    names_of: &dyn Fn(&str, Mention<'_>) -> Vec<String>,
+) -> Vec<String> {
+    let mut all: Vec<Vec<String>> = Vec::new();
+    spans_with(text, formatted, &mut |text, mention| {
+        if all.len() < limits::ACCOUNTS_PER_REQUEST {
+            all.push(names_of(text, mention));
         }
         None
     });
-    // The mentions take turns, so that one of them cannot fill the request.
-    let mut handles: Vec<String> = Vec::new();
+    let mut names: Vec<String> = Vec::new();
     for turn in 0..all.iter().map(Vec::len).max().unwrap_or(0) {
-        for Candidate { key, .. } in all.iter().filter_map(|candidates| candidates.get(turn)) {
-            if handles.len() < limits::ACCOUNTS_PER_REQUEST && !handles.contains(key) {
-                handles.push(key.clone());
+        for name in all.iter().filter_map(|names| names.get(turn)) {
+            if names.len() < limit && !names.contains(name) {
+                names.push(name.clone());
             }
         }
     }
-    handles
+    names
 }
 
 #[cfg(test)]

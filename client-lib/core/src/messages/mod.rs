@@ -7,6 +7,7 @@ pub mod format;
 pub mod mention;
 pub mod receipts;
 pub mod search;
+pub mod streamed;
 pub mod threads;
 pub mod timeline;
 pub(crate) mod typist;

@@ -25,7 +25,7 @@ pub use crate::encryption::Protection;
 use crate::encryption::is_meant_for;
 use crate::error::Error;
 use crate::files::{self, Attachment, AvatarId, Progress};
-use crate::messages::format::Span;
+use crate::messages::format::{Span, SpanKind};
 use crate::outbox::Pending;
 pub use crate::outbox::{Delivery, LocalId};
 pub use folding::fold;
@@ -273,7 +273,14 @@ impl TimelineItem {
     /// Describes a message for lists and quotes: by its text, or for example as "Photo: the lake".
     /// A single file that is no picture, video or sound has its name there.
     pub fn summary(&self) -> Option<String> {
-        let text = self.text()?;
+        let mut text = self.text()?;
+        // A user is mentioned by its id, and only the spans have its name.
+        let is_renamed = |span: &Span| matches!(span.kind, SpanKind::Mention(_)) && !text.contains(&span.text);
+        let shown: String;
+        if self.spans.iter().any(is_renamed) {
+            shown = self.spans.iter().map(|span| span.text.as_str()).collect();
+            text = &shown;
+        }
         let mut attached = self.files.iter().map(|file| &file.info).filter(|info| info.kind != FileKind::Link);
         Some(match (attached.next(), attached.next()) {
             (Some(info), None) if info.kind == FileKind::File && text.is_empty() => info.name.clone(),

@@ -1,11 +1,13 @@
 //! Handles the server's answers: `Opened`, `Posted` and `Refused`.
 
+use std::collections::VecDeque;
+
 use rove_protocol::backoff::Backoff;
-use rove_protocol::ids::{PostNo, Seq};
+use rove_protocol::ids::{PostNo, Seq, WriterId};
 use rove_protocol::message::{Posted, Refused};
 use rove_protocol::registry::ErrorCode;
 
-use super::{Effects, InFlight, Outbox, Outcome};
+use super::{Change, Effects, Entry, InFlight, Outbox, Outcome};
 
 /// The shortest wait after a temporary refusal, in addition to the server's advice. It doubles with
 /// each refusal, up to the cap.
@@ -25,6 +27,14 @@ fn is_permanent(code: ErrorCode) -> bool {
         ErrorCode::BodyTooLarge,
     ]
     .contains(&code)
+}
+
+fn dispute_all(entries: &mut VecDeque<Entry>, writer: Option<WriterId>) {
+    for entry in entries {
+        if Some(entry.item.writer) == writer && entry.item.number.is_some() {
+            entry.disputed = true;
+        }
+    }
 }
 
 impl Outbox {
@@ -69,6 +79,17 @@ impl Outbox {
     fn accept(&mut self, index: usize, posted: &Posted, effects: &mut Effects) {
         let outcome = Outcome::Posted { seq: posted.seq, message_id: posted.message_id, time_ms: posted.time_ms };
         self.resolve(index, outcome, effects);
+    }
+
+    /// Stores the reason of the backend's moderation with its post. [`Outbox::refused`] follows.
+    pub(crate) fn note_moderation(&mut self, refused: &Refused, reason: String, effects: &mut Effects) {
+        if let Some(entry) = self.index_of(refused.post_no).and_then(|index| self.entries.get_mut(index))
+            && refused.code == ErrorCode::Forbidden
+            && entry.item.void.is_none()
+        {
+            entry.item.draft.state.moderation = Some(reason.into());
+            effects.changes.push(Change::Put(entry.item.clone()));
+        }
     }
 
     /// Handles `Refused`. `random` is any uniformly distributed number.
@@ -116,7 +137,7 @@ impl Outbox {
                 // server has lost that number since. So this post can never follow. An answer that
                 // came later proves nothing: that post may have entered the log after this refusal,
                 // through an earlier node or leader.
-                self.dispute_all();
+                dispute_all(&mut self.entries, self.stream.as_ref().map(|stream| stream.writer));
                 self.request_writer(effects);
             } else {
                 self.rewind(now_ms);
@@ -148,15 +169,6 @@ impl Outbox {
             }
         }
         self.rewind(now_ms.saturating_add(wait_ms));
-    }
-
-    fn dispute_all(&mut self) {
-        let Some(writer) = self.stream.as_ref().map(|stream| stream.writer) else { return };
-        for entry in &mut self.entries {
-            if entry.item.writer == writer && entry.item.number.is_some() {
-                entry.disputed = true;
-            }
-        }
     }
 
     /// Removes an answered post from the posts in flight, and returns how it was sent.

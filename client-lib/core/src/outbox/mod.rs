@@ -271,6 +271,16 @@ pub struct Pending<'a> {
     pub seq: Option<Seq>,
 }
 
+impl Pending<'_> {
+    /// Returns the reason, if the backend's moderation has refused the post. It may be empty.
+    pub fn moderation_reason(&self) -> Option<&str> {
+        match self.delivery {
+            Delivery::Refused(ErrorCode::Forbidden) => self.draft.state.moderation.as_deref(),
+            _ => None,
+        }
+    }
+}
+
 #[derive(Debug, Clone)]
 pub struct Outbox {
     writer: WriterId,

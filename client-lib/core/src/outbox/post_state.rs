@@ -18,6 +18,7 @@ const UNRESOLVED: u32 = u32::MAX - 4;
 const DEFERRED: u32 = u32::MAX - 5;
 const YIELDING: u32 = u32::MAX - 15;
 const LIFETIME: u32 = u32::MAX - 9;
+const MODERATION: u32 = u32::MAX - 17;
 
 /// The facts about a post that are stored and never sent. Most posts have none.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -32,6 +33,8 @@ pub struct PostState {
     pub(crate) deferred: Option<PostTag>,
     /// A void uses up the number of the post, which then gets another one.
     pub(super) is_yielding: bool,
+    /// The reason, if the backend's moderation has refused the post. It may be empty.
+    pub(crate) moderation: Option<Box<str>>,
 }
 
 /// When a post disappears if it is refused.
@@ -114,6 +117,7 @@ impl PostState {
             unresolved: fact(&stored, UNRESOLVED),
             deferred: fact(&stored, DEFERRED),
             is_yielding: stored.get(YIELDING).is_some(),
+            moderation: fact::<String>(&stored, MODERATION).map(Into::into),
         };
         (state, Self::default().written_over(stored))
     }
@@ -128,6 +132,7 @@ impl PostState {
             (UNRESOLVED, self.unresolved.as_ref().map(Wire::to_bytes)),
             (DEFERRED, self.deferred.as_ref().map(Wire::to_bytes)),
             (YIELDING, self.is_yielding.then(Bytes::new)),
+            (MODERATION, self.moderation.as_deref().map(|reason| reason.to_owned().to_bytes())),
         ];
         for (id, value) in facts {
             extensions = match value {
@@ -165,6 +170,7 @@ mod tests {
             unresolved: Some(Unresolved { lacks_target: true, mentions_author: false, formatted: true, kept }),
             deferred: Some(PostTag([6; 16])),
             is_yielding: false,
+            moderation: None,
         };
         assert_eq!(state, expected);
         assert_eq!(extensions, Extensions::default().with_format(true));

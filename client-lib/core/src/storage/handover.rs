@@ -72,7 +72,7 @@ impl<'a> Handover<'a> {
         }
     }
 
-    fn is_same_server(&self, address: &str) -> bool {
+    pub(super) fn is_same_server(&self, address: &str) -> bool {
         if self.checks_pins && pins(address).next().is_some() {
             return pins(address).all(|pin| self.has_pin(pin));
         }

@@ -9,3 +9,4 @@ pub mod lost;
 pub(crate) mod record;
 pub(crate) mod revisions;
 pub mod store;
+pub mod user_store;

@@ -17,6 +17,7 @@ const PROTECTION: u32 = u32::MAX - 15;
 const BACKDATED: u32 = u32::MAX - 31;
 const RETENTION: u32 = u32::MAX - 41;
 const SEEKS_LAST: u32 = u32::MAX - 43;
+const BACKEND_SETTINGS: u32 = u32::MAX - 45;
 
 /// The facts about a conversation that are stored and never sent.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -32,6 +33,8 @@ pub struct DeviceRecord {
     pub(crate) retention_s: Option<u64>,
     /// The last message has expired, and the store was not searched for an earlier one yet.
     pub(crate) seeks_last: bool,
+    /// The settings `Key` and `Preserve` come from a server that lets only the backend write them.
+    pub(crate) has_backend_settings: bool,
 }
 
 /// How far the device has followed the server's journal of erasures.
@@ -130,6 +133,7 @@ impl DeviceRecord {
             backdated: fact(&stored, BACKDATED),
             retention_s: fact(&stored, RETENTION),
             seeks_last: stored.get(Setting(SEEKS_LAST)).is_some(),
+            has_backend_settings: stored.get(Setting(BACKEND_SETTINGS)).is_some(),
         };
         (record, Self::default().written_over(stored))
     }
@@ -137,6 +141,7 @@ impl DeviceRecord {
     /// An absent fact removes its id, so no setting of a server comes back as a fact.
     fn written_over(&self, settings: Settings) -> Settings {
         let facts = [
+            (BACKEND_SETTINGS, self.has_backend_settings.then(|| true.to_bytes())),
             (SEEKS_LAST, self.seeks_last.then(|| true.to_bytes())),
             (RETENTION, self.retention_s.as_ref().map(Wire::to_bytes)),
             (BACKDATED, self.backdated.as_ref().map(Wire::to_bytes)),

@@ -18,7 +18,7 @@ use crate::outbox::{self, Item};
 use bytes::Bytes;
 use rove_protocol::ids::{AccountId, ConversationId, DeviceId, MessageId, PartitionId, PostNo, Seq, WriterId};
 use rove_protocol::message::Settings;
-use rove_protocol::registry::{ConversationKind, ErrorCode, Role};
+use rove_protocol::registry::{ConversationKind, ErrorCode, Role, Setting};
 
 pub use super::record::DeviceRecord;
 use crate::types::AccountInfo;
@@ -29,6 +29,10 @@ pub const RESTORE: PartitionId = PartitionId(0);
 /// Another inbox cursor of no partition. It is 1 from the first `Welcome` of a store until its
 /// first `InboxSynced`. Releases before 0.1.2 lack it, so their `Welcome` counts as a loaded list.
 pub const AWAITS_LIST: PartitionId = PartitionId(u16::MAX);
+
+/// Another inbox cursor of no partition. It is 1 if the server's policy keeps users from changing
+/// their names.
+pub const FIXED_NAMES: PartitionId = PartitionId(u16::MAX - 1);
 
 /// The account and device of the store. There is one such row.
 #[derive(Clone, Default, PartialEq, Eq)]
@@ -41,6 +45,8 @@ pub struct AccountRow {
     pub secret: Bytes,
     pub access_token: String,
     pub refresh_token: String,
+    /// The id that a backend has for the account. Logins before release 0.1.2 did not store it.
+    pub user_id: Option<String>,
 }
 
 /// Leaves out the secrets, which must not appear in logs.
@@ -137,6 +143,19 @@ impl ConversationRow {
         }
     }
 
+    /// Removes the settings of a backend, unless they are trusted: before minor version 5, any
+    /// admin could write them.
+    pub(crate) fn check_backend_settings(&mut self, are_trusted: bool) {
+        let settings = [Setting::Key, Setting::Preserve];
+        let has_any = settings.iter().any(|setting| self.settings.get(*setting).is_some());
+        self.record.has_backend_settings = has_any && are_trusted;
+        if has_any && !are_trusted {
+            for setting in settings {
+                self.settings.set(setting.to_default());
+            }
+        }
+    }
+
     /// Returns the row's part of [`Loaded::unread`], and a seq. The store adds the events after
     /// that seq, up to the cursor. Usually there are none.
     pub fn counted(&self) -> (Unread, Seq) {
@@ -186,7 +205,8 @@ pub struct Loaded {
     /// In the order in which they were queued.
     pub outbox: Vec<OutboxRow>,
     pub numbers: Vec<(ConversationId, WriterId, PostNo)>,
-    /// The inbox cursors, [`RESTORE`], [`AWAITS_LIST`] and [`crate::clock::CURSORS`].
+    /// The inbox cursors, [`RESTORE`], [`AWAITS_LIST`], [`FIXED_NAMES`] and
+    /// [`crate::clock::CURSORS`].
     pub inbox: Vec<(PartitionId, MessageId)>,
     pub names: Vec<NameRow>,
     /// The nodes of the cluster, best first.

@@ -24,7 +24,7 @@ use rove_protocol::ids::{
 use rove_protocol::limits;
 use rove_protocol::message::{
     Alternative, Body, ControlUp, ConversationUp, Event as LogEvent, FetchUp, InboxOpen, Limits, Mark, Message, Opened,
-    Watch, Welcome,
+    StreamedUp, Watch, Welcome,
 };
 use rove_protocol::registry::{ContentType, ErrorCode, EventKind, Method, Role, StreamMode, StreamType};
 
@@ -46,6 +46,7 @@ pub(crate) struct Shell {
     pub(crate) streams: BTreeMap<StreamId, (ConnectionId, FrameDecoder, Option<StreamType>)>,
     pub(crate) up: Vec<(StreamId, Up)>,
     pub(crate) fetches: Vec<FetchUp>,
+    pub(crate) streamed: Vec<StreamedUp>,
     pub(crate) inboxes: Vec<InboxOpen>,
     /// Streams that have just sent bytes.
     pub(crate) sent: Vec<StreamId>,
@@ -105,6 +106,7 @@ impl Shell {
             secret: vec![0; limits::SECRET].into(),
             access_token: String::new(),
             refresh_token: "refresh".to_owned(),
+            user_id: None,
         };
         let loaded = Loaded { account: loaded.account.clone().or(Some(account)), writer: WriterId([1; 16]), ..loaded };
         Self {
@@ -118,6 +120,7 @@ impl Shell {
             streams: BTreeMap::new(),
             up: Vec::new(),
             fetches: Vec::new(),
+            streamed: Vec::new(),
             inboxes: Vec::new(),
             sent: Vec::new(),
             writes: Vec::new(),
@@ -174,9 +177,10 @@ impl Shell {
         while let Some(frame) = decoder.next_frame().unwrap() {
             match kind {
                 StreamType::Control => self.up.push((id, Up::Control(ControlUp::decode(frame).unwrap().unwrap()))),
-                StreamType::Conversation => {
-                    self.up.push((id, Up::Conversation(ConversationUp::decode(frame).unwrap().unwrap())));
-                }
+                StreamType::Conversation => match StreamedUp::decode(&frame).unwrap() {
+                    Some(frame) => self.streamed.push(frame),
+                    None => self.up.push((id, Up::Conversation(ConversationUp::decode(frame).unwrap().unwrap()))),
+                },
                 StreamType::Fetch => self.fetches.extend(FetchUp::decode(frame).unwrap()),
                 _ => self.inboxes.push(InboxOpen::decode_body(frame.body).unwrap()),
             }
@@ -233,6 +237,23 @@ impl Shell {
         shell.store();
         shell.up.clear();
         (shell, connection)
+    }
+
+    /// Begins a session with this `Welcome` frame, and opens the stream of the room at `head`.
+    pub(crate) fn enter_room(&mut self, welcome: Vec<u8>, head: u64) {
+        self.handle(Event::Connected { connection: self.connections.last().unwrap().0, early: None });
+        self.handle(Event::Received { stream: self.stream(StreamType::Control), bytes: welcome.into() });
+        self.down(StreamType::Conversation, &opened(head));
+        self.store();
+    }
+
+    /// Creates a client with this store, a session of this minor version, and the open room.
+    pub(crate) fn in_room_of(minor: u16, loaded: Loaded) -> Self {
+        let mut shell = Self::with(&["a"], loaded);
+        shell.command(0, Command::Start);
+        shell.command(0, Command::Open(ROOM));
+        shell.enter_room(Welcome { minor, ..welcome(&[]) }.to_frame(), 0);
+        shell
     }
 
     pub(crate) fn posts(&self) -> usize {

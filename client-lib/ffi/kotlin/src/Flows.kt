@@ -85,6 +85,20 @@ val MessageFeed.items: Flow<List<WatchedMessage>>
         }
     }
 
+/** The messages that the backend is still writing. See [ConversationFeed.items]. */
+val StreamedFeed.items: Flow<List<StreamedMessage>>
+    get() = lists(::uniffiIsDestroyed) { received, items ->
+        next(received)?.run {
+            for (change in changes) {
+                when (change) {
+                    is StreamedChange.Reset -> items.splice(0, items.size, change.items)
+                    is StreamedChange.Splice -> items.splice(change.at, change.remove, change.insert)
+                }
+            }
+            number
+        }
+    }
+
 /** The signals, until the client is shut down. Each one goes to one collector. */
 val Signals.items: Flow<Signal>
     get() = flow {

@@ -1,5 +1,6 @@
 package chat.rove
 
+import kotlinx.coroutines.CancellationException
 import kotlinx.coroutines.CoroutineScope
 import kotlinx.coroutines.Job
 import kotlinx.coroutines.flow.MutableStateFlow
@@ -29,6 +30,9 @@ class SessionModel(private val phone: Phone, scope: CoroutineScope) : ScreenMode
     private val mutableLoss = MutableStateFlow<Loss?>(null)
     private var waiting: (suspend () -> Client?)? = null
 
+    /** The last call of [logInAsUser], until a logout. No other account is shown meanwhile. */
+    @Volatile private var user: Pair<String, suspend () -> Client>? = null
+
     /**
      * Set it if the app shows [loss]. A log-out, or the log-in of another account, then waits for
      * [acceptLoss] before it deletes something that only this device has.
@@ -54,10 +58,42 @@ class SessionModel(private val phone: Phone, scope: CoroutineScope) : ScreenMode
     /** Opens the store again after [SessionState.Failed]. */
     fun open() = change {
         try {
-            show(phone.client())
+            show(user?.second?.invoke() ?: phone.client())
         } catch (error: RoveException) {
             mutableState.value = SessionState.Failed(error)
         }
+    }
+
+    /**
+     * Shows one of your backend's users, like `Phone.logInAsUser`. Call it right after creating the
+     * model, and whenever the app's user changes. After [SessionState.Failed], [open] tries again.
+     */
+    fun logInAsUser(server: String, userId: String, fetchToken: suspend () -> String) {
+        val token = suspend {
+            try {
+                fetchToken()
+            } catch (error: Exception) {
+                if (error is CancellationException || error is RoveException) throw error
+                throw RoveException.Offline(ErrorCode.UNAVAILABLE, "the app could not fetch a token: $error")
+            }
+        }
+        val wanted = userId to suspend { phone.logInAsUser(server.trim(), userId, token) }
+        user = wanted
+        if (!isWanted((state.value as? SessionState.LoggedIn)?.client)) hide()
+        load {
+            isBusy.firstOrNull { !it }
+            if (user === wanted) open()
+        }
+    }
+
+    private fun isWanted(client: Client?): Boolean {
+        val wanted = user?.first ?: return true
+        return runCatching { client?.userId() }.getOrNull() == wanted
+    }
+
+    private fun hide() {
+        watching?.cancel()
+        mutableState.value = SessionState.Opening
     }
 
     fun signUp(server: String, handle: String, password: String, invitation: String? = null) = change {
@@ -76,6 +112,7 @@ class SessionModel(private val phone: Phone, scope: CoroutineScope) : ScreenMode
     /** Removes this device from the account, and deletes its data, also after it was logged out. */
     fun logOut() = change {
         ask {
+            user = null
             phone.logOut()
             null
         }
@@ -87,6 +124,7 @@ class SessionModel(private val phone: Phone, scope: CoroutineScope) : ScreenMode
      */
     fun deleteAccount(password: String? = null, idToken: String? = null) = change {
         phone.client()?.deleteAccount(password, idToken) ?: return@change
+        user = null
         show(null)
         // The phone still has the secret for push notifications.
         phone.logOut()
@@ -136,6 +174,8 @@ class SessionModel(private val phone: Phone, scope: CoroutineScope) : ScreenMode
     }
 
     private fun show(client: Client?) {
+        // The login of the wanted user follows.
+        if (!isWanted(client)) return hide()
         watching?.cancel()
         mutableOutage.value = null
         mutableState.value = if (client == null) SessionState.LoggedOut else SessionState.LoggedIn(client)

@@ -17,6 +17,7 @@ private class Start(val isAtUnread: Boolean)
 class TimelineModel(private val client: Client, conversation: String, scope: CoroutineScope) : ScreenModel(scope) {
     private val holder = ConversationHolder(client, conversation)
     private val mutableItems = MutableStateFlow(emptyList<TimelineItem>())
+    private val mutableStreamed = MutableStateFlow(emptyList<StreamedMessage>())
     private val mutableLost = MutableStateFlow(emptyList<TimelineItem>())
     private val mutableTitle = MutableStateFlow("")
     private val mutableReaders = MutableStateFlow<Readers?>(null)
@@ -39,6 +40,9 @@ class TimelineModel(private val client: Client, conversation: String, scope: Cor
 
     /** The items, oldest first. Own messages that are not posted yet are at the end. */
     val items: StateFlow<List<TimelineItem>> = mutableItems.asStateFlow()
+
+    /** The messages that the backend is still writing. Show them after [items]. */
+    val streamed: StateFlow<List<StreamedMessage>> = mutableStreamed.asStateFlow()
 
     /** The newest 1,000 encrypted messages that the server has lost, oldest first. */
     val lost: StateFlow<List<TimelineItem>> = mutableLost.asStateFlow()
@@ -70,6 +74,7 @@ class TimelineModel(private val client: Client, conversation: String, scope: Cor
     init {
         follow { holder.use { chat -> start.collectLatest { followItems(chat, it) } } }
         follow { holder.use(::followTyping) }
+        follow { holder.use(::followStreamed) }
         follow { holder.use(::followSummary) }
         follow { holder.use(::followSeen) }
     }
@@ -130,6 +135,9 @@ class TimelineModel(private val client: Client, conversation: String, scope: Cor
 
     /** Removes a message that is refused or not sent yet. */
     fun cancel(item: TimelineItem) = act { holder.use { it.cancel(item.id) } }
+
+    /** Asks the backend to stop a message of [streamed]. */
+    fun stop(message: StreamedMessage) = act { holder.use { it.stopStreamed(message.id) } }
 
     /**
      * Reports the author of an item to the operators of the server, who get a copy of the message.
@@ -215,6 +223,10 @@ class TimelineModel(private val client: Client, conversation: String, scope: Cor
             listOfNotNull(loadingOlder, loadingNewer).forEach { it.cancel() }
             opened.close()
         }
+    }
+
+    private suspend fun followStreamed(conversation: Conversation) = conversation.streamedMessages().use { feed ->
+        feed.items.collect { all -> mutableStreamed.value = all.filter { it.thread == null } }
     }
 
     private suspend fun followTyping(conversation: Conversation) = conversation.people().use { people ->

@@ -62,7 +62,7 @@ pub(super) fn apply(transaction: &Transaction<'_>, key: i64, change: &Change) ->
     match change {
         Change::Account(row) => {
             transaction
-                .prepare_cached("INSERT OR REPLACE INTO account VALUES (1, ?1, ?2, ?3, ?4, ?5, ?6, ?7)")?
+                .prepare_cached("INSERT OR REPLACE INTO account VALUES (1, ?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8)")?
                 .execute(params![
                     row.server,
                     int(row.account.0),
@@ -70,7 +70,8 @@ pub(super) fn apply(transaction: &Transaction<'_>, key: i64, change: &Change) ->
                     row.handle,
                     &row.secret[..],
                     row.access_token,
-                    row.refresh_token
+                    row.refresh_token,
+                    row.user_id
                 ])?;
         }
         Change::Writer(_) => {}

@@ -28,7 +28,7 @@ fn all<T>(
 pub(super) fn account(connection: &Connection) -> rusqlite::Result<Option<AccountRow>> {
     connection
         .query_row(
-            "SELECT server, account, device, handle, secret, access_token, refresh_token FROM account",
+            "SELECT server, account, device, handle, secret, access_token, refresh_token, * FROM account",
             [],
             |row| {
                 Ok(AccountRow {
@@ -39,6 +39,8 @@ pub(super) fn account(connection: &Connection) -> rusqlite::Result<Option<Accoun
                     secret: blob(row, 4)?,
                     access_token: row.get(5)?,
                     refresh_token: row.get(6)?,
+                    // An extension of the app may read the store before the app has migrated it.
+                    user_id: row.get("user_id").unwrap_or_default(),
                 })
             },
         )

@@ -159,13 +159,17 @@ CREATE INDEX handle_looks ON names (handle_look);
 CREATE INDEX name_looks ON names (name_look);
 ";
 
-/// Migrates version 16 to 17: adds the one row of the decisions that outlive a restore.
-const DECISIONS: &str = "CREATE TABLE decisions (id INTEGER PRIMARY KEY, record BLOB NOT NULL) STRICT;";
+/// Migrates version 16 to 17: adds the one row of the decisions that outlive a restore, and the
+/// account's user id.
+const DECISIONS: &str = "
+CREATE TABLE decisions (id INTEGER PRIMARY KEY, record BLOB NOT NULL) STRICT;
+ALTER TABLE account ADD COLUMN user_id TEXT;
+";
 
 /// Undoes the steps since release 0.1.0.
 #[cfg(test)]
 pub(crate) const BACK_TO_14: &str = "
-DROP TABLE decisions;
+DROP TABLE decisions; ALTER TABLE account DROP COLUMN user_id;
 DROP INDEX ranks; DROP INDEX handle_looks; DROP INDEX name_looks;
 ALTER TABLE conversations DROP COLUMN unread; ALTER TABLE conversations DROP COLUMN listed;
 ALTER TABLE conversations DROP COLUMN rank; ALTER TABLE conversations DROP COLUMN drafts;

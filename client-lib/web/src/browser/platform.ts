@@ -13,7 +13,7 @@ export { save, streamingUrl } from "./urls.ts";
 /** A browser trusts only its own roots, whatever pins an address has. */
 export const checksPins: boolean = false;
 
-const LOG_INS = ["signUp", "logIn", "logInWithIdToken"];
+const LOG_INS = ["signUp", "logIn", "logInWithIdToken", "logInAsUser"];
 
 /** Tells this page's own announcements from those of other pages. */
 const page = `${Math.random()}`;
@@ -25,7 +25,8 @@ const turns = new Map<string, Promise<void>>();
 const compiled: (Promise<WebAssembly.Module> | undefined)[] = [];
 let trustedUrl: string | undefined;
 
-export async function openPort(options: Options, files: Files): Promise<Port> {
+/** Tabs always share a store. */
+export async function openPort(options: Options, files: Files, _isShared: boolean): Promise<Port> {
   if (!navigator.locks) {
     throw new RoveError({
       kind: "storeFailed",
@@ -59,6 +60,21 @@ async function takeTurn(store: string): Promise<() => void> {
   turns.set(store, new Promise((resolve) => (end = resolve)));
   await earlier;
   return end;
+}
+
+export const storeName = (options: Options): string | undefined => namesOf(options).database;
+
+/** Returns true also if the browser does not tell. */
+export async function hasStore(store: string): Promise<boolean> {
+  const all = await indexedDB.databases?.().catch(() => undefined);
+  return all?.some(({ name }) => name === store) ?? true;
+}
+
+/**
+ * Runs `work` after the earlier works for this store, in all tabs. Without locks, no port opens.
+ */
+export function inTurn<T>(store: string, work: () => Promise<T>): Promise<T> {
+  return (navigator.locks?.request(`rove/log-in/${store}`, work) as Promise<T> | undefined) ?? work();
 }
 
 export function onLogIn(listener: () => void, options: Options): () => void {

@@ -1,5 +1,6 @@
-// The library in Node. Each client has its own engine, in the thread of the app.
+// The library in Node. Each store has its own engine, in the thread of the app.
 
+import { existsSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { resolve } from "node:path";
 import type { Caller } from "../caller.ts";
@@ -17,6 +18,7 @@ import { createIo } from "./io.ts";
 import { MemoryStore } from "./memory-store.ts";
 import { OutgoingProxy } from "./proxy.ts";
 import { Routes } from "./routes.ts";
+import { type EnginePort, sharePort } from "./shared-stores.ts";
 import { ShellPort } from "./shell-port.ts";
 import { withoutBrackets } from "./socket.ts";
 
@@ -32,7 +34,18 @@ async function compileEncryption(files: Files): Promise<WebAssembly.Module> {
   }
 }
 
-export async function openPort(options: Options, files: Files): Promise<Port> {
+export { inTurn } from "./shared-stores.ts";
+
+export const storeName = (options: Options): string | undefined => options.store;
+export const hasStore = async (store: string): Promise<boolean> => existsSync(store);
+
+/** Unless the port `isShared`, a second one for the same store fails. */
+export function openPort(options: Options, files: Files, isShared: boolean): Promise<Port> {
+  const open = () => openEngine(options, files);
+  return isShared && options.store !== undefined ? sharePort(options.store, open) : open();
+}
+
+async function openEngine(options: Options, files: Files): Promise<EnginePort> {
   const io = createIo(options.proxy ? new OutgoingProxy(options.proxy) : undefined);
   small ??= await WebAssembly.compile(await readFile(files.wasm ?? new URL("./rove.wasm", import.meta.url)));
   const opened: OpenStore = options.store === undefined ? new MemoryStore() : await FileStore.open(options.store);
@@ -51,11 +64,12 @@ export async function openPort(options: Options, files: Files): Promise<Port> {
   ).catch((error) => opened.close().then(() => Promise.reject(error)));
   routes.start(() => (io.dropIdle(), port.networkChanged()));
   return {
-    call(name, args) {
+    call(name, args, tab) {
       // A change that the app reports must not be reported again.
       if (name === "networkChanged") void routes.haveChanged();
-      return port.call(name, args);
+      return port.call(name, args, tab);
     },
+    release: (tab) => port.release(tab),
     close() {
       routes.close();
       return port.close().finally(() => (io.dropIdle(), opened.close()));

@@ -23,18 +23,22 @@ export class ShellPort implements Port {
     return port;
   }
 
-  call(name: string, args: Args): Promise<unknown> {
+  call(name: string, args: Args, tab = "node"): Promise<unknown> {
     return new Promise((resolve, reject) => {
       const call = (shell: Shell) => {
         this.#unanswered.add(reject);
         void shell
-          .call("node", name, args)
+          .call(tab, name, args)
           .then(resolve, reject)
           .finally(() => this.#unanswered.delete(reject));
       };
       if (this.#shell) call(this.#shell);
       else this.#started.then(call, reject);
     });
+  }
+
+  release(tab: string): void {
+    this.#shell?.release(tab);
   }
 
   networkChanged(): void {

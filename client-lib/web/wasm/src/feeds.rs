@@ -7,7 +7,7 @@
 use std::cell::RefCell;
 use std::rc::Rc;
 
-use rove_client_core::client::{Command, ConversationQuery, FeedId, Shows};
+use rove_client_core::client::{Command, ConversationQuery, FeedId, Shows, streamed_changes};
 use rove_client_core::error::Error;
 use rove_client_core::feed::timeline::{End, LINES};
 use rove_client_core::feed::{Change, FeedState};
@@ -40,7 +40,9 @@ impl Client {
                 self.held.borrow_mut().push(held);
                 continue;
             }
-            if let Kind::Feed(feed, _) | Kind::List(feed, _) | Kind::Messages(feed, _) = held.kind {
+            if let Kind::Feed(feed, _) | Kind::List(feed, _) | Kind::Messages(feed, _) | Kind::Streamed(feed, _) =
+                held.kind
+            {
                 self.submit(Command::CloseFeed(feed));
             }
             if let Some(id) = held.kind.conversation() {
@@ -127,6 +129,7 @@ impl Call<'_> {
             Kind::Feed(feed, shows) => client.submit(Command::OpenFeed(feed, shows)),
             Kind::List(feed, ref query) => client.submit(Command::OpenList(feed, query.clone())),
             Kind::Messages(feed, ref watches) => client.submit(Command::WatchMessages(feed, watches.clone())),
+            Kind::Streamed(feed, id) => client.submit(Command::WatchStreamed(feed, id)),
             Kind::Foreground | Kind::Listening | Kind::Presence(_) => {
                 merge(client, matches!(held.kind, Kind::Foreground));
             }
@@ -202,6 +205,10 @@ fn changes(client: &Client, held: &Handle) -> Vec<Splice> {
         Kind::Messages(feed, _) => {
             let changes = client.core.borrow_mut().watched_changes(*feed);
             return splices(changes, |message| Show::<feeds::messages>::show(&(&message, &client.core)));
+        }
+        Kind::Streamed(feed, _) => {
+            let changes = streamed_changes(&mut client.core.borrow_mut(), *feed);
+            return splices(changes, |message| Show::<feeds::streamed>::show(&message));
         }
         Kind::Summary(id) => {
             if let Some(summary) = client.summary(*id) {

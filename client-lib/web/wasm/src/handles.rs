@@ -22,6 +22,8 @@ pub(crate) enum Kind {
     List(FeedId, Box<ConversationQuery>),
     /// A feed of the core with single messages.
     Messages(FeedId, MessageWatches),
+    /// A feed of the core with streamed messages.
+    Streamed(FeedId, ConversationId),
     // These feeds are short, and arrive whole.
     Summary(ConversationId),
     Presence(Vec<AccountId>),
@@ -35,6 +37,7 @@ impl Kind {
         match self {
             Self::Conversation(id)
             | Self::Summary(id)
+            | Self::Streamed(_, id)
             | Self::Feed(
                 _,
                 Shows::Timeline(id)

@@ -13,6 +13,7 @@ use rove_client_core::handover::{Handover, other_account};
 use rove_client_core::reconnect::CAP_MS;
 use rove_client_core::store::{Change, Loaded};
 use rove_client_core::types::Carrier;
+use rove_client_core::user_store::{StoreClaim, check_user_id, must_keep};
 use rove_protocol::ids::{AccountId, DeviceId, WriterId};
 use rove_protocol::registry::ErrorCode;
 
@@ -28,8 +29,8 @@ use crate::value::{Value, list, record};
 
 include!(concat!(env!("OUT_DIR"), "/tabs.rs"));
 
-/// The server, the account, its handle, the device, and the state of the connection.
-type Attached = (String, AccountId, String, DeviceId, State);
+/// The server, the account, its handle, the device, the state of the connection, and the user id.
+type Attached = (String, AccountId, String, DeviceId, State, Option<String>);
 
 /// The server, the name of the device, an invitation, whether the platform checks pins, and whether
 /// the store must be kept.
@@ -39,6 +40,7 @@ enum Secret<'a> {
     NewAccount { handle: &'a str, password: &'a str },
     Password { handle: &'a str, password: &'a str },
     IdToken { id_token: &'a str, handle: Option<&'a str> },
+    User { user_id: &'a str, id_token: &'a str },
 }
 
 /// A call that gives the tab `id` its client, or replaces the client.
@@ -142,7 +144,14 @@ impl Tabs {
         let core = client.core();
         let account = core.account();
         let state = client.state.borrow().clone();
-        Ok((account.server.clone(), account.account, account.handle.clone(), account.device, state))
+        Ok((
+            account.server.clone(),
+            account.account,
+            account.handle.clone(),
+            account.device,
+            state,
+            core.user_id(account.account),
+        ))
     }
 
     fn find(&self, id: &str) -> Option<Rc<Tab>> {
@@ -192,14 +201,29 @@ impl Tabs {
         client
     }
 
+    fn open(&self, loaded: Loaded) -> Result<Rc<Client>> {
+        let origin = Origin::parse(&loaded.account.as_ref().ok_or(Error::NotLoggedIn)?.server)?;
+        Ok(self.start(self.new_client(origin, loaded)?))
+    }
+
+    /// Returns the client of the store if this user is logged in with it. It starts no other one.
+    async fn open_as_user(&self, (server, .., checks_pins, _): LogIn<'_>, user_id: &str) -> Result<Rc<Client>> {
+        check_user_id(user_id)?;
+        let loaded = store::load(&self.io).await?;
+        match StoreClaim::of(&loaded, &Origin::parse(server)?.server, user_id, checks_pins) {
+            StoreClaim::LoggedIn => {}
+            StoreClaim::NeedsLogIn => return Err(Error::NotLoggedIn.into()),
+            StoreClaim::Other => return Err(other_account().into()),
+        }
+        let client = self.current().map_or_else(|| self.open(loaded), Ok)?;
+        if client.api().is_accepted().await { Ok(client) } else { Err(Error::NotLoggedIn.into()) }
+    }
+
     /// Returns the client of the store. A tab that had one before names its device.
     async fn attach(&self, earlier: Option<DeviceId>) -> Result<Rc<Client>> {
-        let client = if let Some(client) = self.current() {
-            client
-        } else {
-            let loaded = store::load(&self.io).await?;
-            let origin = Origin::parse(&loaded.account.as_ref().ok_or(Error::NotLoggedIn)?.server)?;
-            self.start(self.new_client(origin, loaded)?)
+        let client = match self.current() {
+            Some(client) => client,
+            None => self.open(store::load(&self.io).await?)?,
         };
         let device = client.core().account().device;
         if earlier.is_some_and(|earlier| earlier != device) {
@@ -217,7 +241,9 @@ impl Tabs {
             Some(client) => !client.core().was_logged_out(),
             None => loaded.account.as_ref().is_some_and(|account| !account.is_revoked()),
         };
-        if is_logged_in && !keeps {
+        let user_id = if let Secret::User { user_id, .. } = secret { Some(user_id) } else { None };
+        let keeps = keeps || (user_id.is_some() && must_keep(&loaded));
+        if is_logged_in && !keeps && user_id.is_none() {
             return Err(Error::AlreadyLoggedIn.into());
         }
         let (handover, writer) = (Handover::new(&loaded, checks_pins), WriterId(self.io.random()));
@@ -227,7 +253,8 @@ impl Tabs {
         }
         let origin = Origin::parse(&handover.map_or_else(|| server.clone(), |handover| handover.address(&server)))?;
         let entered = self.enter_without_store(origin, server, log_in, secret).await?;
-        let account = entered.core().account().clone();
+        let mut account = entered.core().account().clone();
+        account.user_id = user_id.map(Into::into).or(account.user_id);
         let kept = handover.and_then(|handover| handover.keep(&account, writer));
         let is_foreign = handover.is_some() && kept.is_none();
         if is_foreign && keeps {
@@ -270,8 +297,16 @@ impl Tabs {
                 let (id_token, handle) = (id_token.into(), handle.map(Into::into));
                 client.api().log_in_with_id_token(IdTokenLogIn { server, id_token, handle, device_name })
             }
+            Secret::User { id_token, .. } => {
+                let id_token = id_token.into();
+                client.api().log_in_with_id_token(IdTokenLogIn { server, id_token, handle: None, device_name })
+            }
         };
-        if let Err(error) = entered.await {
+        let mut entered = entered.await;
+        if let (Ok(()), Secret::User { user_id, .. }) = (&entered, secret) {
+            entered = client.api().confirm_user(user_id).await;
+        }
+        if let Err(error) = entered {
             client.end().await;
             return Err(Failure::entering(error));
         }
@@ -308,6 +343,10 @@ impl Entry<'_> {
 
     async fn enter(&self, log_in: LogIn<'_>, secret: Secret<'_>) -> Result<Attached> {
         self.tabs.add(self.id, self.tabs.enter(log_in, secret).await)
+    }
+
+    async fn open_as_user(&self, log_in: LogIn<'_>, user_id: &str) -> Result<Attached> {
+        self.tabs.add(self.id, self.tabs.open_as_user(log_in, user_id).await)
     }
 
     async fn reset_password(&self, server: &str, code: &str, new_password: &str) -> Result<String> {

@@ -6,6 +6,7 @@ use std::cell::{Ref, RefCell};
 use std::collections::HashMap;
 
 pub(crate) use bytes::Bytes;
+use rove_client_core::client::BackendView;
 
 use crate::value::{Fields, FromValue, Value};
 
@@ -145,6 +146,14 @@ pub(crate) type Source = RefCell<rove_client_core::client::Client>;
 
 fn look(client: &Source) -> Ref<'_, rove_client_core::client::Client> {
     client.borrow()
+}
+
+fn mention_of(client: &Source, account: &AccountInfo) -> String {
+    BackendView::of(&look(client)).mention_of(account)
+}
+
+fn reason_of(client: &Source, conversation: ConversationId, item: ItemId) -> Option<String> {
+    BackendView::of(&look(client)).moderation_reason(conversation, item)
 }
 
 fn sealed(sha256: FileHash, info: FileInfo) -> Attachment {

@@ -170,6 +170,7 @@ struct SignedInJson {
     device: u64,
     #[serde(default)]
     handle: String,
+    user_id: Option<String>,
     device_secret: String,
     access_token: String,
     refresh_token: String,
@@ -480,6 +481,7 @@ impl Account {
                     secret: secret.ok_or_else(|| invalid_answer("a secret"))?.into(),
                     access_token: signed_in.access_token,
                     refresh_token: signed_in.refresh_token,
+                    user_id: signed_in.user_id,
                 };
                 self.set_account(io, account);
                 io.emit(Output::Account(AccountEvent::Entered));

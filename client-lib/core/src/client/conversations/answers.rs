@@ -6,7 +6,7 @@ use rove_protocol::message::{Body as _, ConversationInfo, Response};
 use rove_protocol::registry::ErrorCode;
 
 use super::Conversations;
-use super::exchange::{FetchTicket, Fetched, FetchedPage, RequestTicket, refusal_by_policy};
+use super::exchange::{FetchTicket, Fetched, FetchedPage, RequestTicket, refusal_by_policy, refusal_by_preservation};
 use super::features::pages::LoadedMessage;
 use super::features::{erasures, healing, last_messages, shortcut};
 use super::table::{Changed, deleted, expiring, handles, view, witness};
@@ -25,7 +25,11 @@ impl Conversations {
             RequestTicket::Call(call, _) => {
                 let (policy, me) =
                     (io.policy.filter(|_| response.code == ErrorCode::Forbidden), self.base.table.me().account);
-                match policy.and_then(|policy| refusal_by_policy(policy, me, asked.method, &asked.body)) {
+                let explain = |policy| {
+                    refusal_by_policy(policy, me, asked.method, &asked.body)
+                        .or_else(|| refusal_by_preservation(&self.base.table, asked.method, &asked.body))
+                };
+                match policy.and_then(explain) {
                     Some(error) => io.done(call, Err(error)),
                     None => self.calls.answered(io, &mut self.base, call, asked, response),
                 }

@@ -1,13 +1,14 @@
 //! The one path on which a new event enters the table, from a stream, a page or an inbox entry.
 
+use bytes::Bytes;
 use rove_protocol::ids::{ConversationId, Seq};
 use rove_protocol::message::{
-    Body as _, ConversationDown, Event, InboxLine, LastMessage, LineDetails, Opened, Unavailable,
+    Body as _, ConversationDown, Event, InboxLine, LastMessage, LineDetails, Opened, Refused, Unavailable,
 };
 use rove_protocol::registry::{ErrorCode, LineExtension, StreamMode};
 
 use super::Conversations;
-use super::exchange::FetchedPage;
+use super::exchange::{FetchedPage, WITH_EXTERNAL_IDS};
 use super::features::encryption::{self, WITH_ENCRYPTION};
 use super::table::{Changed, Listing, Next, deleted, witness};
 use crate::client::io::Io;
@@ -44,8 +45,9 @@ impl Conversations {
         let id = line.conversation;
         let journal = line.journal();
         let knows_encryption = self.base.exchange.has_minor(WITH_ENCRYPTION);
+        let guards_backend_settings = self.base.exchange.has_minor(WITH_EXTERNAL_IDS);
         let title = self.base.table.get(id).filter(|_| deleted::is_told(&line)).map(|conv| conv.row.title.clone());
-        if self.base.table.take_line(io, &line, &details, knows_encryption) {
+        if self.base.table.take_line(io, &line, &details, (knows_encryption, guards_backend_settings)) {
             self.base.exchange.subscriptions.reopen(io, &mut self.base.table, id);
         }
         if let Some(title) = title {
@@ -130,7 +132,13 @@ impl Conversations {
     }
 
     /// Handles a frame of a conversation's stream. Returns whether the outbox has to be updated.
-    pub(crate) fn conversation_frame(&mut self, io: &mut Io, id: ConversationId, frame: ConversationDown) -> bool {
+    pub(crate) fn conversation_frame(
+        &mut self,
+        io: &mut Io,
+        id: ConversationId,
+        frame: ConversationDown,
+        body: Bytes,
+    ) -> bool {
         let mut effects = Effects::default();
         let is_dropped = deleted::is(&self.base.table, id);
         let (next, moved) = match frame {
@@ -164,7 +172,11 @@ impl Conversations {
                 (Next::Continue, !conv.gets_events())
             }
             ConversationDown::Refused(refused) => {
-                self.base.table.edit(id).outbox.refused(&refused, io.now_ms(), io.random(), &mut effects);
+                let outbox = &mut self.base.table.edit(id).outbox;
+                if let Some(reason) = Refused::moderation_reason(body) {
+                    outbox.note_moderation(&refused, reason, &mut effects);
+                }
+                outbox.refused(&refused, io.now_ms(), io.random(), &mut effects);
                 if refused.code == ErrorCode::WrongEpoch {
                     encryption::wrong_epoch(&mut self.base, id);
                 }

@@ -54,6 +54,7 @@ pub(super) struct Conversations {
     pub(super) feeds: features::feeds::Feeds,
     pub(super) pages: features::pages::Pages,
     pub(super) watches: features::watches::Watches,
+    pub(super) streamed: features::streamed::Streamed,
     pub(super) files: features::files::Files,
     pub(super) encryption: features::encryption::Encryption,
     pub(super) linking: features::linking::Linking,
@@ -79,7 +80,7 @@ macro_rules! each_feature {
     ($all:ident, $method:ident $arguments:tt) => {
         each_feature!($all, $method $arguments:
             feeds pages watches files expiry earlier_messages encryption linking healing calls resolving names flags
-            preferences counting deliveries erasures replacements last_messages shortcut
+            preferences counting deliveries erasures replacements last_messages shortcut streamed
         )
     };
     ($all:ident, $method:ident $arguments:tt: $($feature:ident)*) => {{
@@ -91,9 +92,9 @@ macro_rules! each_feature {
 }
 
 impl Conversations {
-    pub(super) fn new(options: &Options, mut loaded: Loaded) -> Self {
+    pub(super) fn new(options: &Options, loaded: Loaded) -> Self {
         let files = features::files::Files::new(&loaded);
-        let cursors = std::mem::take(&mut loaded.inbox);
+        let cursors = loaded.inbox.clone();
         // Every release stores the node of its first `Welcome`.
         let was_welcomed = !loaded.nodes.is_empty();
         let table = Table::new(options, loaded);
@@ -113,6 +114,7 @@ impl Conversations {
     pub(super) fn close_feed(&mut self, feed: FeedId) {
         self.feeds.close(feed);
         self.watches.close(feed);
+        self.streamed.close(feed);
     }
 
     pub(super) fn is_up_to_date(&self) -> bool {

@@ -43,6 +43,7 @@ impl Conversations {
         self.last_messages.advance(io, &mut self.base);
         self.earlier_messages.advance(io, &mut self.base);
         self.watches.advance(io, &mut self.base, &mut self.pages);
+        self.streamed.advance(io, &self.base);
         self.pages.advance(io, &mut self.base, &mut self.feeds);
         self.posts.advance(io, &self.pages);
         self.counting.advance(io, &mut self.base);
@@ -89,6 +90,7 @@ impl Conversations {
 
     /// Updates the feeds, and tells the app what it has to read again.
     pub(crate) fn report_updates(&mut self, io: &mut Io) {
+        self.streamed.report_authors(io, &self.base);
         self.feeds.advance(io, &mut self.base);
         self.base.table.tell_app(io);
     }

@@ -5,7 +5,7 @@ use rove_protocol::error::Violation;
 use rove_protocol::frame::FrameDecoder;
 use rove_protocol::ids::{ConversationId, Seq};
 use rove_protocol::limits;
-use rove_protocol::message::{ControlDown, ConversationDown, FetchDown, Hello, InboxDown, Message};
+use rove_protocol::message::{ControlDown, ConversationDown, FetchDown, Hello, InboxDown, Message, StreamedDown};
 use rove_protocol::registry::{ErrorCode, StreamMode, StreamType};
 use rove_protocol::session::client as machines;
 use rove_protocol::wire::Wire;
@@ -63,7 +63,9 @@ pub(crate) enum Frame {
     /// With the bytes of its body, which include the extensions.
     Control(ControlDown, Bytes),
     Inbox(InboxDown),
-    Conversation(ConversationId, ConversationDown),
+    /// With its body too.
+    Conversation(ConversationId, ConversationDown, Bytes),
+    Streamed(ConversationId, StreamedDown),
     Fetch(FetchDown),
 }
 
@@ -73,7 +75,7 @@ impl Frame {
         match self {
             Self::Control(ControlDown::Closed(closed), _)
             | Self::Inbox(InboxDown::Closed(closed))
-            | Self::Conversation(_, ConversationDown::Closed(closed))
+            | Self::Conversation(_, ConversationDown::Closed(closed), _)
             | Self::Fetch(FetchDown::Closed(closed)) => Some(closed.code),
             _ => None,
         }
@@ -139,7 +141,7 @@ impl Stream {
         let (question, code) = match *frame {
             Frame::Inbox(InboxDown::InboxSynced(_)) => (Question::Inbox, ErrorCode::None),
             Frame::Fetch(FetchDown::Page(_)) => (Question::Fetch, ErrorCode::None),
-            Frame::Conversation(id, ref frame) => match frame {
+            Frame::Conversation(id, ref frame, _) => match frame {
                 ConversationDown::Posted(_) => (Question::Post(id), ErrorCode::None),
                 ConversationDown::Refused(refused) => (Question::Post(id), refused.code),
                 ConversationDown::Confirmed(_) => (Question::Confirm(id), ErrorCode::None),
@@ -307,8 +309,13 @@ impl Io {
                     Frame::Inbox(machine.on_frame(frame)?)
                 }
                 Kind::Conversation(conversation, machine) => {
-                    let Some(frame) = ConversationDown::decode(raw)? else { continue };
-                    Frame::Conversation(*conversation, machine.on_frame(frame)?)
+                    if let Some(frame) = StreamedDown::decode(&raw)? {
+                        Frame::Streamed(*conversation, frame)
+                    } else {
+                        let body = raw.body.clone();
+                        let Some(frame) = ConversationDown::decode(raw)? else { continue };
+                        Frame::Conversation(*conversation, machine.on_frame(frame)?, body)
+                    }
                 }
                 Kind::Fetch(machine) => {
                     let Some(frame) = FetchDown::decode(raw)? else { continue };

@@ -87,6 +87,21 @@ extension MessageFeed: AsyncSequence {
     }
 }
 
+extension StreamedFeed: AsyncSequence {
+    public func makeAsyncIterator() -> Lists<StreamedMessage> {
+        Lists { received, items in
+            guard let next = try await self.next(received: received) else { return nil }
+            for change in next.changes {
+                switch change {
+                case let .reset(all): items = all
+                case let .splice(at, remove, insert): items.replace(at, remove, with: insert)
+                }
+            }
+            return next.number
+        }
+    }
+}
+
 extension Signals: AsyncSequence {
     /// Yields each signal once.
     public struct AsyncIterator: AsyncIteratorProtocol {
@@ -139,4 +154,5 @@ extension Array {
 extension Account: Identifiable {}
 extension ConversationSummary: Identifiable {}
 extension Device: Identifiable {}
+extension StreamedMessage: Identifiable {}
 extension TimelineItem: Identifiable {}

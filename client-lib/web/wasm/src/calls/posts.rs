@@ -6,7 +6,7 @@
 //! finds it by its tag. If it finds nothing, the post was never sent, and is queued now.
 
 use rove_client_core::api::Api;
-use rove_client_core::client::{Command, ItemChange};
+use rove_client_core::client::{BackendView, Command, ItemChange};
 use rove_client_core::compose::{Message, PostOptions, forwarded};
 use rove_client_core::error::{Error, describe};
 use rove_client_core::files::Attachment;
@@ -115,8 +115,10 @@ impl Call<'_> {
             self.earlier_outcome(id, item).await?
         };
         outcome.map_err(|code| {
-            let reason = if is_message { client.core().explain_refusal(id, code) } else { describe(code) };
-            Failure::new("refused", code, reason, 0)
+            let core = client.core();
+            let other = || if is_message { core.explain_refusal(id, code) } else { describe(code) };
+            let by_backend = BackendView::of(&core).explain_backend_refusal(id, item);
+            Failure::new("refused", code, by_backend.unwrap_or_else(other), 0)
         })
     }
 

@@ -50,7 +50,7 @@ fn take_nested<T: Wire>(reader: &mut Reader) -> Decoded<T> {
 }
 
 pub(super) fn account(row: &AccountRow) -> Bytes {
-    row![row.server, row.account, row.device, row.handle, row.secret, row.access_token, row.refresh_token]
+    row![row.server, row.account, row.device, row.handle, row.secret, row.access_token, row.refresh_token, row.user_id]
 }
 
 pub(super) fn take_account(reader: &mut Reader) -> Decoded<AccountRow> {
@@ -62,6 +62,8 @@ pub(super) fn take_account(reader: &mut Reader) -> Decoded<AccountRow> {
         secret: take(reader)?,
         access_token: take(reader)?,
         refresh_token: take(reader)?,
+        // Rows from before release 0.1.2 end here.
+        user_id: if reader.remaining() > 0 { take(reader)? } else { None },
     })
 }
 

@@ -12,7 +12,7 @@ use crate::client::conversations::table::{Changed, Conversation, Table};
 use crate::client::io::{Io, Kind};
 use crate::client::{Action, ConnectionId, StreamId};
 use crate::conversation::inbox::InboxCursors;
-use crate::storage::store::{AWAITS_LIST, Change, RESTORE};
+use crate::storage::store::{AWAITS_LIST, Change, FIXED_NAMES, RESTORE};
 
 /// The shortest wait before an inbox is opened again that the server has closed. It doubles each
 /// time.
@@ -57,7 +57,8 @@ impl Inbox {
         } else {
             FirstList::NeverConnected
         };
-        let cursors = cursors.into_iter().filter(|(partition, _)| ![RESTORE, AWAITS_LIST].contains(partition));
+        let cursors =
+            cursors.into_iter().filter(|(partition, _)| ![RESTORE, AWAITS_LIST, FIXED_NAMES].contains(partition));
         Self { first_list, cursors: InboxCursors::new(cursors), ..Self::default() }
     }
 

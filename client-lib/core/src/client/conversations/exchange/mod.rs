@@ -34,9 +34,9 @@ use doubts::Doubts;
 use fetches::Fetches;
 pub(crate) use fetches::{Fetched, FetchedPage, events_from};
 use inbox::Inbox;
-pub(crate) use refusals::{refusal_by_policy, refusal_of, timed_out};
+pub(crate) use refusals::{refusal_by_policy, refusal_by_preservation, refusal_of, timed_out};
 use requests::Requests;
-pub(crate) use requests::{Asked, PATIENCE_MS, WITH_PROFILES, is_overload, overload_ms};
+pub(crate) use requests::{Asked, PATIENCE_MS, WITH_EXTERNAL_IDS, WITH_PROFILES, is_overload, overload_ms};
 use subscriptions::Subscriptions;
 pub(crate) use tickets::{FetchTicket, Job, RequestTicket};
 

@@ -5,6 +5,8 @@ use rove_protocol::ids::AccountId;
 use rove_protocol::message::{Body as _, ChangeMembers, ChangeSettings, Policy, Response};
 use rove_protocol::registry::{ErrorCode, Method, Role, Setting};
 
+use crate::client::conversations::table::Table;
+use crate::client::conversations::table::view::PRESERVED;
 use crate::error::{Error, describe};
 
 /// Returns what a request does, as the subject of an error message.
@@ -18,8 +20,8 @@ fn activity(method: Method) -> &'static str {
         Method::ChangeMembers => "changing the members",
         Method::ChangeSettings => "changing the settings",
         Method::Join => "joining the group",
-        Method::GetConversation => "loading the conversation",
-        Method::FindAccounts => "finding the account",
+        Method::GetConversation | Method::FindByKey => "loading the conversation",
+        Method::FindAccounts | Method::FindUsers => "finding the account",
         Method::FindPeople => "finding people",
         Method::GetAccounts => "loading the account",
         Method::MarkThread => "marking the thread",
@@ -67,9 +69,10 @@ fn reason(method: Method, code: ErrorCode) -> String {
         (Method::PutVault | Method::MarkVault | Method::GetArchive, ErrorCode::NotFound) => {
             "the code has ended, or was replaced"
         }
-        (Method::Join | Method::GetThreads | Method::GetInvitations, ErrorCode::Unsupported) => {
-            "the server is too old for this"
-        }
+        (
+            Method::Join | Method::GetThreads | Method::GetInvitations | Method::FindByKey | Method::FindUsers,
+            ErrorCode::Unsupported,
+        ) => "the server is too old for this",
         (Method::CreateDirect, ErrorCode::InvalidArgument) => {
             "an account cannot chat with itself; use a group for notes"
         }
@@ -99,6 +102,9 @@ fn reason(method: Method, code: ErrorCode) -> String {
         (Method::Join, ErrorCode::LimitExceeded) => "too many accounts wait for approval; try again later",
         (Method::GetConversation, ErrorCode::NotFound) => {
             "there is no conversation with this id, or this account was never a member"
+        }
+        (Method::FindByKey, ErrorCode::NotFound) => {
+            "there is no conversation with this key, or this account was never a member"
         }
         (Method::FindPeople | Method::GetInvitations, ErrorCode::NotFound | ErrorCode::Forbidden) => {
             "this account is not a member"
@@ -154,6 +160,16 @@ pub(crate) fn refusal_by_policy(policy: Policy, me: AccountId, method: Method, b
     };
     let message = format!("{} failed: the policy of this server does not let users {action}", activity(method));
     Some(Error::Server { code: ErrorCode::Forbidden, message, retry_after_ms: 0 })
+}
+
+/// Explains `Forbidden`, if the request sets the timer of a preserved conversation.
+pub(crate) fn refusal_by_preservation(table: &Table, method: Method, body: &Bytes) -> Option<Error> {
+    let request = ChangeSettings::decode_body(body.clone()).ok()?;
+    let applies = method == Method::ChangeSettings
+        && request.changes.iter().any(|change| change.id == Setting::Keep.0)
+        && table.get(request.conversation)?.row.settings.is_preserved();
+    let message = format!("{} failed: {PRESERVED}", activity(method));
+    applies.then_some(Error::Server { code: ErrorCode::Forbidden, message, retry_after_ms: 0 })
 }
 
 pub(crate) fn timed_out(method: Method) -> Error {

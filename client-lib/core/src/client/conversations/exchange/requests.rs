@@ -28,6 +28,9 @@ pub(crate) const WITH_PROFILES: u16 = 2;
 const WITH_NEW_SETTINGS: u16 = 3;
 /// The first minor version in which the devices of an account share their verifications.
 const WITH_VERIFICATIONS: u16 = 4;
+/// The first minor version with look-ups by a backend's ids, and with the settings that only a
+/// backend writes.
+pub(crate) const WITH_EXTERNAL_IDS: u16 = 5;
 
 /// Returns whether the server is overloaded or lags. Both are temporary.
 pub(crate) fn is_overload(code: ErrorCode) -> bool {
@@ -54,6 +57,7 @@ impl Asked {
     fn is_too_new_for(&self, minor: u16) -> bool {
         match self.method {
             Method::GetVerifications | Method::PutVerifications => minor < WITH_VERIFICATIONS,
+            Method::FindByKey | Method::FindUsers => minor < WITH_EXTERNAL_IDS,
             _ => minor < WITH_NEW_SETTINGS && self.has_new_setting(),
         }
     }

@@ -133,8 +133,12 @@ impl Subscriptions {
         }
     }
 
+    pub(crate) fn stream(&self, id: ConversationId) -> Option<StreamId> {
+        self.all.get(&id)?.stream.ok()
+    }
+
     pub(crate) fn has_stream(&self, id: ConversationId) -> bool {
-        self.all.get(&id).is_some_and(|subscription| subscription.stream.is_ok())
+        self.stream(id).is_some()
     }
 
     /// Checks the conversation's stream again. Ends a long wait for a new one, because its reason

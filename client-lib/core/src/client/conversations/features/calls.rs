@@ -18,7 +18,7 @@ use bytes::Bytes;
 use rove_protocol::ids::{ConversationId, Seq};
 use rove_protocol::message::{
     Accounts, AnswerRequest, Block, Body, ChangeMembers, ChangeSettings, ConversationInfo, CreateDirect,
-    CreateGroupWith, GetAccounts, Join, Joined, MarkThread, Profiles, Response, SetProfile, UnreadMention,
+    CreateGroupWith, FindByKey, GetAccounts, Join, Joined, MarkThread, Profiles, Response, SetProfile, UnreadMention,
 };
 use rove_protocol::registry::{ErrorCode, Method, RequestAnswer, Role};
 
@@ -218,7 +218,14 @@ fn take_answer(io: &mut Io, base: &mut Base, asked: &Asked, body: &Bytes) {
                 base.table.profiles_mut().own_changed(io, set);
             }
         }
-        Method::GetProfiles => {
+        Method::FindByKey => {
+            if let Ok(find) = FindByKey::decode_body(asked.body.clone())
+                && let Ok(info) = ConversationInfo::decode_body(body.clone())
+            {
+                base.table.found_by_key(io, &info, &find.key);
+            }
+        }
+        Method::GetProfiles | Method::FindUsers => {
             if let Ok(profiles) = Profiles::decode_body(body.clone()) {
                 base.table.profiles_mut().store_profiles(io, profiles);
             }

@@ -193,7 +193,9 @@ impl Feeds {
                     || conv.row.standing.asked_by().is_some_and(|by| changed.contains(&by))
                     || conv.row.server_count.mentions.iter().any(|(_, author)| changed.contains(author))
                     || conv.row.server_count.threads.iter().any(|one| changed.contains(&one.author))
-                    || conv.last.as_ref().is_some_and(|last| changed.contains(&last.author))
+                    || conv.last.as_ref().is_some_and(|last| {
+                        changed.contains(&last.author) || last.mentions.iter().any(|one| changed.contains(&one.account))
+                    })
             };
             for id in base.table.iter().filter(shows).map(|conv| conv.row.id).collect::<Vec<_>>() {
                 base.table.show_again(id);

@@ -10,6 +10,7 @@
 //! | `feeds` | lists that the app receives as changes |
 //! | `pages` | older messages, jumps and threads, from the store or the server |
 //! | `watches` | feeds of single messages |
+//! | `streamed` | feeds of the messages that a backend is still writing |
 //! | `reading` | the first unread message, and which messages the user has seen |
 //! | `files` | uploads for the outbox, and when the shell deletes files |
 //! | `encryption` | keys, commits, and the sealing and opening of messages |
@@ -50,6 +51,7 @@ pub(crate) mod reading;
 pub(crate) mod replacements;
 pub(crate) mod resolving;
 pub(crate) mod shortcut;
+pub(crate) mod streamed;
 pub(crate) mod typing;
 pub(crate) mod undone_blocks;
 pub(crate) mod watches;

@@ -1,15 +1,19 @@
 //! Completes the mentions of queued posts, just before they are sent.
 //!
 //! 1. If the device lacks the message that a post answers or edits, it fetches that message.
-//! 2. In a plain conversation, it asks the server for the unknown handles.
+//! 2. In a plain conversation, it asks the server for the unknown handles. The user of a backend
+//!    first asks for them as user ids.
 //! 3. In an encrypted conversation, the words after an `@` must not reach the server. So it loads
-//!    the members instead. It also does so if the server refuses the second step.
+//!    the members instead. It also does so if the server refuses the second step. Only profiles
+//!    have user ids, so it then loads those that it lacks.
 
 use std::collections::BTreeMap;
 
 use rove_protocol::ids::{AccountId, ConversationId, Seq};
 use rove_protocol::limits;
-use rove_protocol::message::{Body, Event, FindAccounts, HandleRef, Response};
+use rove_protocol::message::{
+    AccountRef, Body, Event, FindAccounts, FindUsers, GetProfiles, HandleRef, Response, UserRef,
+};
 use rove_protocol::registry::{ContentType, ErrorCode, EventKind, Method, PostExtension};
 
 use super::Feature;
@@ -47,6 +51,8 @@ struct LookUp {
     /// The members so far. A new message changes their order, so a pass can miss some.
     members: Vec<AccountId>,
     pages: usize,
+    /// The handles to ask for, unless they turn out to be user ids.
+    handles: Vec<String>,
 }
 
 /// The conversations that wait for the server.
@@ -73,7 +79,8 @@ impl Resolving {
         if self.0.contains_key(&id) {
             return;
         }
-        let (mut posts, mut handles) = (Vec::new(), Vec::new());
+        let mut look_up = LookUp::default();
+        let mut user_ids = Vec::new();
         for (post, open) in base.table.get_or_add(id).outbox.to_resolve() {
             if open.lacks_target {
                 let (seq, head) = (post.draft.refers_to, base.table.get_or_add(id).row.held.head);
@@ -81,31 +88,34 @@ impl Resolving {
                 self.0.insert(id, Step::Target(seq));
                 return;
             }
-            let text = post.draft.caption();
-            let mut unknown = mention::unknown(&text, open.formatted, &mentions::handles_for(&base.table, &text));
-            // The server rejects requests with a longer handle.
-            unknown.retain(|handle| handle.len() <= limits::HANDLE);
-            if unknown.is_empty() {
+            let (mut handles, mut ids) = unknown(base, &post, &open);
+            if handles.is_empty() && ids.is_empty() {
                 finish(io, &mut base.table, id, post, open);
                 continue;
             }
-            unknown.retain(|handle| !handles.contains(handle));
-            if handles.len() + unknown.len() > limits::ACCOUNTS_PER_REQUEST {
+            handles.retain(|handle| !look_up.handles.contains(handle));
+            ids.retain(|user_id| !user_ids.contains(user_id));
+            if look_up.handles.len() + handles.len() > limits::ACCOUNTS_PER_REQUEST
+                || user_ids.len() + ids.len() > limits::PROFILES_WITH_IDS
+            {
                 break;
             }
-            handles.append(&mut unknown);
-            posts.push(post);
+            look_up.handles.append(&mut handles);
+            user_ids.append(&mut ids);
+            look_up.posts.push(post);
         }
-        if posts.is_empty() {
+        if look_up.posts.is_empty() {
             return;
         }
-        if base.table.outbox(id).privacy() == Privacy::Plain {
-            let find = FindAccounts { handles: handles.into_iter().map(|handle| HandleRef { handle }).collect() };
-            base.exchange.requests.ask(RequestTicket::Mentions(id), Method::FindAccounts, find.encode_body().into());
-        } else {
+        if base.table.outbox(id).privacy() != Privacy::Plain {
             ask_for_members(base, id, 0);
+        } else if user_ids.is_empty() {
+            ask_for_handles(base, id, std::mem::take(&mut look_up.handles));
+        } else {
+            let find = FindUsers::new(user_ids.into_iter().map(UserRef::new).collect());
+            base.exchange.requests.ask(RequestTicket::Mentions(id), Method::FindUsers, find.encode_body().into());
         }
-        self.0.insert(id, Step::Handles(LookUp { posts, ..LookUp::default() }));
+        self.0.insert(id, Step::Handles(look_up));
     }
 
     pub(crate) fn answered(
@@ -118,9 +128,21 @@ impl Resolving {
     ) {
         let Some(Step::Handles(look_up)) = self.0.get_mut(&id) else { return };
         let body = (response.code == ErrorCode::None).then_some(response.body);
+        let mut posts = base.table.outbox(id).to_resolve();
+        posts.retain(|(post, _)| look_up.posts.contains(post));
         if method == Method::FindAccounts {
             let Some(Ok(accounts)) = body.map(Body::decode_body) else { return ask_for_members(base, id, 0) };
             base.table.profiles_mut().take_accounts(io, accounts, base.exchange.has_minor(WITH_PROFILES));
+        } else if method == Method::FindUsers {
+            let Some(Ok(profiles)) = body.map(Body::decode_body) else { return ask_for_members(base, id, 0) };
+            base.table.profiles_mut().store_profiles(io, profiles);
+            if posts.iter().any(|(post, open)| !unknown(base, post, open).0.is_empty()) {
+                return ask_for_handles(base, id, std::mem::take(&mut look_up.handles));
+            }
+        } else if method == Method::GetProfiles {
+            if let Some(Ok(profiles)) = body.map(Body::decode_body) {
+                base.table.profiles_mut().store_profiles(io, profiles);
+            }
         } else if let Some(Ok(found)) = body.map(Body::decode_body) {
             let FoundPeople { people, total, .. } = FoundPeople::of(found);
             for person in people {
@@ -134,10 +156,16 @@ impl Resolving {
                 return ask_for_members(base, id, look_up.pages % (total as usize).div_ceil(PAGE));
             }
         }
-        for (post, open) in base.table.outbox(id).to_resolve() {
-            if look_up.posts.contains(&post) {
-                finish(io, &mut base.table, id, post, open);
-            }
+        let lacking = std::iter::from_fn(|| look_up.members.pop());
+        let lacking = lacking.filter(|account| base.table.profiles().lacks_user_id(*account));
+        let accounts = lacking.take(limits::PROFILES_WITH_IDS).map(|account| AccountRef { account }).collect();
+        let get = GetProfiles { accounts };
+        if !get.accounts.is_empty() {
+            let body = get.encode_body().into();
+            return base.exchange.requests.ask(RequestTicket::Mentions(id), Method::GetProfiles, body);
+        }
+        for (post, open) in posts {
+            finish(io, &mut base.table, id, post, open);
         }
         self.0.remove(&id);
         base.exchange.subscriptions.touch(id);
@@ -193,6 +221,22 @@ fn edit_of(table: &Table, message: &Event, is_plain: bool, edit: Draft) -> Draft
         return edit;
     }
     Draft { content_type, body, extensions: edit.extensions.with_files(&message.files()), ..edit }
+}
+
+/// Returns the handles and the user ids that a post has to look up.
+fn unknown(base: &Base, post: &Item, open: &Unresolved) -> (Vec<String>, Vec<String>) {
+    let text = post.draft.caption();
+    let known = mentions::handles_for(&base.table, &text);
+    let mut handles = mention::unknown(&text, open.formatted, &known);
+    // The server rejects requests with a longer handle.
+    handles.retain(|handle| handle.len() <= limits::HANDLE);
+    let user_ids = mention::unknown_users(&text, open.formatted, &known);
+    (handles, if base.table.me().is_user() { user_ids } else { Vec::new() })
+}
+
+fn ask_for_handles(base: &mut Base, id: ConversationId, handles: Vec<String>) {
+    let find = FindAccounts { handles: handles.into_iter().map(|handle| HandleRef { handle }).collect() };
+    base.exchange.requests.ask(RequestTicket::Mentions(id), Method::FindAccounts, find.encode_body().into());
 }
 
 fn ask_for_members(base: &mut Base, id: ConversationId, page: usize) {

@@ -209,6 +209,7 @@ impl Conversation {
 
     pub(super) fn new(mut row: ConversationRow, mut outbox: Outbox) -> Self {
         row.unread = Bytes::new();
+        row.check_backend_settings(row.record.has_backend_settings);
         if row.settings.is_encrypted() {
             outbox.set_privacy(Privacy::Encrypted);
         } else if row.partition == PartitionId(0) {

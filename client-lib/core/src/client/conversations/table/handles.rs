@@ -12,10 +12,9 @@ use rove_protocol::wire::List;
 use rove_text::handle_key;
 
 use super::Table;
-use crate::accounts::people::{NAMESAKE_MARK, claimed_handle};
 use crate::client::io::Io;
 use crate::encryption::{Keyring, NameHash};
-use crate::types::AccountInfo;
+use crate::types::{AccountInfo, NAMESAKE_MARK, claimed_handle};
 
 fn hash(table: &Table, handle: &str) -> Option<NameHash> {
     table.keyring()?.name_hash(&handle_key(handle))
@@ -84,7 +83,7 @@ pub(crate) fn checked_answer(table: &mut Table, io: &mut Io, method: Method, bod
         Method::FindAccounts | Method::GetAccounts | Method::GetInvitations => {
             corrected_list(table, &body, |all: &mut Accounts| &mut all.accounts, |one| (one.account, &mut one.handle))
         }
-        Method::GetProfiles => {
+        Method::GetProfiles | Method::FindUsers => {
             corrected_list(table, &body, |all: &mut Profiles| &mut all.profiles, |one| (one.account, &mut one.handle))
         }
         Method::FindPeople => {

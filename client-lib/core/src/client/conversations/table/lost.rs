@@ -10,6 +10,7 @@ use crate::encryption::IS_BUILT;
 use crate::messages::timeline::TimelineItem;
 use crate::storage::lost::{Kept, Lost, LostCommand, LostMessage, MEMORY_BYTES, of_row, shelve};
 use crate::storage::store::Change;
+use crate::types::is_generated_handle;
 
 /// Takes the lost messages among the rows of the keys.
 pub(crate) fn load(table: &mut Table, rows: &[(Bytes, Bytes)]) {
@@ -123,7 +124,7 @@ pub(crate) fn request_authors(table: &mut Table, io: &Io) {
 /// Returns a lost message as the app sees it.
 pub(crate) fn shown(table: &Table, id: ConversationId, message: &LostMessage) -> TimelineItem {
     let mut item = view::shown(table, id, message.item(table.me.account));
-    if item.author_name.is_empty() {
+    if item.author_name.is_empty() && !is_generated_handle(&message.handle) {
         item.author_name.clone_from(&message.handle);
     }
     item

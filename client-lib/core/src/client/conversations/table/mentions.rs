@@ -6,6 +6,7 @@ use rove_protocol::registry::PostExtension;
 
 use super::Table;
 use super::conversation::Conversation;
+use crate::messages::format::SpanKind;
 use crate::messages::mention;
 use crate::messages::timeline::TimelineItem;
 use crate::outbox::{Draft, Unresolved};
@@ -38,17 +39,22 @@ fn handle_of(table: &Table, account: AccountId) -> String {
         .unwrap_or_default()
 }
 
-/// Returns the accounts on this device with the keys of their handles, if a text can mention
-/// any.
+/// Returns the accounts on this device with the keys of their handles and user ids, if a text can
+/// mention any.
 pub(crate) fn handles_for(table: &Table, text: &str) -> Vec<(AccountId, String)> {
     if !rove_text::has_at(text) {
         return Vec::new();
     }
-    table.profiles.names().values().map(|info| (info.account, rove_text::handle_key(&info.handle))).collect()
+    with_handles(table, &table.profiles.names().keys().copied().collect::<Vec<_>>())
 }
 
 fn with_handles(table: &Table, accounts: &[AccountId]) -> Vec<(AccountId, String)> {
-    accounts.iter().map(|account| (*account, handle_of(table, *account))).collect()
+    let mut keys = Vec::new();
+    for &account in accounts {
+        keys.push((account, handle_of(table, account)));
+        keys.extend(table.profiles.user_id(account).map(|user_id| (account, mention::user_key(user_id))));
+    }
+    keys
 }
 
 /// Adds the spans of an item's text, and whether its thread is unread.
@@ -56,6 +62,14 @@ pub(crate) fn add_spans(table: &Table, id: ConversationId, item: &mut TimelineIt
     // A highlight promises a notification, so the text alone is not enough.
     let accounts = with_handles(table, &item.mentions);
     item.spans = mention::spans(item.text().unwrap_or_default(), item.formatted, &accounts, item.everyone);
+    for span in &mut item.spans {
+        if let SpanKind::Mention(account) = span.kind
+            && let Some(info) = table.profiles.names().get(&account)
+            && table.profiles.shown_user_id(info).is_some()
+        {
+            span.text = ["@", table.profiles.label(info).trim_start_matches('@')].concat();
+        }
+    }
     if let (Some(replies), Some(conv)) = (&mut item.replies, table.get(id)) {
         replies.unread = conv.row.server_count.threads.iter().any(|one| Some(one.thread) == item.seq);
     }

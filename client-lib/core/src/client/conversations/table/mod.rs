@@ -50,7 +50,7 @@ pub(crate) mod witness;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use rove_protocol::ids::{AccountId, ConversationId, DeviceId};
+use rove_protocol::ids::{AccountId, ConversationId, DeviceId, MessageId};
 use rove_protocol::registry::{ConversationKind, Role};
 
 use crate::client::io::Io;
@@ -61,8 +61,8 @@ use crate::encryption::{EncryptionStatus, IS_BUILT, Keyring};
 use crate::messages::timeline::LocalId;
 use crate::storage::lost::Lost;
 use crate::storage::record::JournalProgress;
-use crate::storage::store::{AccountRow, Expiring, Loaded};
-use crate::types::ClientStats;
+use crate::storage::store::{AccountRow, Expiring, FIXED_NAMES, Loaded};
+use crate::types::{ClientStats, is_generated_handle};
 pub(crate) use changed::{Changed, Listing};
 pub(crate) use concern::Concern;
 pub use conversation::Conversation;
@@ -85,8 +85,16 @@ pub(crate) struct Me {
     pub(crate) account: AccountId,
     pub(crate) device: DeviceId,
     handle: String,
+    pub(crate) user_id: Option<String>,
     /// The id of the account's notes, which is a hash.
     pub(crate) notes: ConversationId,
+}
+
+impl Me {
+    /// Returns whether the account is probably the user of a backend.
+    pub(crate) fn is_user(&self) -> bool {
+        self.user_id.is_some() || is_generated_handle(&self.handle)
+    }
 }
 
 #[derive(Debug, Default)]
@@ -114,12 +122,13 @@ pub(crate) struct Table {
 
 impl Table {
     pub(crate) fn new(options: &Options, loaded: Loaded) -> Self {
+        let has_fixed_names = loaded.inbox.contains(&(FIXED_NAMES, MessageId(1)));
         let mut new = Self {
             all: Tracked::new(loaded.writer, options.outbox_posts),
             initial_events: options.initial_events,
             last_local: loaded.last_local,
             expiring: loaded.expiring,
-            profiles: Profiles::new(loaded.names),
+            profiles: Profiles::new(loaded.names, has_fixed_names),
             stats: ClientStats { writers_minted: u64::from(loaded.was_copy), ..ClientStats::default() },
             ..Self::default()
         };
@@ -257,7 +266,13 @@ impl Table {
 
     pub(crate) fn set_account(&mut self, row: &AccountRow) {
         let notes = notes_id(row.account);
-        self.me = Me { account: row.account, device: row.device, handle: row.handle.clone(), notes };
+        self.me = Me {
+            account: row.account,
+            device: row.device,
+            handle: row.handle.clone(),
+            user_id: row.user_id.clone(),
+            notes,
+        };
         self.profiles.set_own(row.account);
         if let Some(keyring) = self.keyring_mut() {
             keyring.set_device(row.account, row.device);
@@ -280,11 +295,17 @@ impl Table {
         &mut self.profiles
     }
 
-    /// Requests the name that a list shows with the last message of a group.
+    /// Requests the names that a list shows with the last message: its author and its mentions.
     pub(crate) fn request_last_author(&mut self, io: &Io, id: ConversationId) {
-        let author = self.all.get(id).and_then(|conv| conv.last.as_ref()).map(|last| last.author);
-        if let Some(author) = author.filter(|author| *author != self.me.account) {
-            self.profiles.request_name(io, author);
+        let Some(last) = self.all.get(id).and_then(|conv| conv.last.as_ref()) else { return };
+        if last.author != self.me.account {
+            self.profiles.request_name(io, last.author);
+        }
+        // Only the users of a backend see mentions as names.
+        if self.me.is_user() {
+            for mention in last.mentions.iter() {
+                self.profiles.request_name(io, mention.account);
+            }
         }
     }
 

@@ -113,6 +113,8 @@ impl Table {
         mut draft: Draft,
     ) -> Result<LocalId, Error> {
         let at_ms = if draft.kind == EventKind::Edit { expiring::time_of(self, id, draft.refers_to) } else { None };
+        // A retry gets a verdict of its own.
+        draft.state.moderation = None;
         draft.set_lifetime(at_ms, self.get(id).and_then(timer::seconds));
         let (local, mut effects) = (LocalId(self.last_local + 1), Effects::default());
         let conv = self.all.untracked(id);

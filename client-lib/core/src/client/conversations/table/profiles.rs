@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rove_protocol::ids::AccountId;
+use rove_protocol::ids::{AccountId, MessageId};
 use rove_protocol::limits;
 use rove_protocol::message::{self, Event, Presence, SetProfile, Status};
 use rove_protocol::registry::PostExtension;
@@ -16,8 +16,8 @@ use crate::client::Action;
 use crate::client::io::Io;
 use crate::files::AvatarId;
 use crate::small;
-use crate::storage::store::{AppInfo, Change, NameRow};
-use crate::types::{AccountInfo, Profile};
+use crate::storage::store::{AppInfo, Change, FIXED_NAMES, NameRow};
+use crate::types::{AccountInfo, Profile, is_generated_handle};
 
 /// How long a name is used before it is requested again. With 1 h, a group of 100 active members
 /// causes less than two requests a minute.
@@ -32,6 +32,10 @@ pub(crate) struct Profiles {
     names: BTreeMap<AccountId, AccountInfo>,
     /// Only for bots, and for the users of a back end.
     apps: BTreeMap<AccountId, AppInfo>,
+    /// The accounts whose handles only look generated: in this run, their profiles had no user id.
+    without_user_id: BTreeSet<AccountId>,
+    /// True if the server's policy keeps users from changing their names.
+    has_fixed_names: bool,
     look_alikes: LookAlikes,
     /// Until when each known name is fresh. No name is fresh after a start.
     fresh_until_ms: BTreeMap<AccountId, u64>,
@@ -53,9 +57,11 @@ pub(crate) struct Profiles {
 }
 
 impl Profiles {
-    pub(crate) fn new(rows: Vec<NameRow>) -> Self {
-        let (mut profiles, mut names) = (Self::default(), Vec::new());
+    pub(crate) fn new(rows: Vec<NameRow>, has_fixed_names: bool) -> Self {
+        let mut profiles = Self { has_fixed_names, ..Self::default() };
+        let mut names = Vec::new();
         for NameRow { info, app } in rows {
+            let info = info.or_named(app.user_id.as_deref());
             profiles.set_app_info(info.account, app);
             names.push(info);
         }
@@ -81,6 +87,31 @@ impl Profiles {
         self.apps.get(&account)
     }
 
+    pub(crate) fn user_id(&self, account: AccountId) -> Option<&str> {
+        self.apps.get(&account)?.user_id.as_deref()
+    }
+
+    /// Returns the user id of an account that goes by it, because its handle is generated.
+    pub(crate) fn shown_user_id(&self, info: &AccountInfo) -> Option<&str> {
+        if is_generated_handle(&info.handle) { self.user_id(info.account) } else { None }
+    }
+
+    /// Returns whether an account may go by a user id that the device does not have. Only a profile
+    /// tells.
+    pub(crate) fn lacks_user_id(&self, account: AccountId) -> bool {
+        self.names.get(&account).is_some_and(|info| is_generated_handle(&info.handle))
+            && self.user_id(account).is_none()
+            && !self.without_user_id.contains(&account)
+    }
+
+    /// Takes the policy of a session. The store keeps it, so labels are the same at the next start.
+    pub(crate) fn set_fixed_names(&mut self, io: &mut Io, are_fixed: bool) {
+        if std::mem::replace(&mut self.has_fixed_names, are_fixed) != are_fixed {
+            self.outdated.extend(self.apps.keys());
+            io.write(Change::Inbox(FIXED_NAMES, MessageId(are_fixed.into())));
+        }
+    }
+
     /// Returns whether that is a change.
     fn set_app_info(&mut self, account: AccountId, app: AppInfo) -> bool {
         let old = if app == AppInfo::default() { self.apps.remove(&account) } else { self.apps.insert(account, app) };
@@ -91,8 +122,16 @@ impl Profiles {
         io.write(Change::Name(NameRow { app: self.apps.get(&info.account).cloned().unwrap_or_default(), info }));
     }
 
+    /// Returns the name to show. It is empty while it would need a handle that may be generated.
     pub(crate) fn label(&self, info: &AccountInfo) -> String {
-        self.look_alikes.label(info)
+        match self.shown_user_id(info) {
+            Some(user_id) if info.name.is_empty() || info.name == user_id => user_id.to_owned(),
+            // The backend has chosen the name, so no user can pose as another one.
+            Some(_) if self.has_fixed_names => info.name.clone(),
+            Some(user_id) => self.look_alikes.label(info, user_id),
+            None if self.lacks_user_id(info.account) && self.look_alikes.misleads(info) => String::new(),
+            None => self.look_alikes.label(info, &info.handle),
+        }
     }
 
     pub(crate) fn presence(&self) -> &PresenceTable {
@@ -170,6 +209,8 @@ impl Profiles {
     }
 
     pub(crate) fn store_name(&mut self, io: &mut Io, info: AccountInfo) {
+        let user_id = self.user_id(info.account);
+        let info = info.or_named(user_id);
         self.nameless.remove(&info.account);
         self.fresh_until_ms.insert(info.account, io.now_ms() + NAME_FRESH_MS);
         // A replica that lags may still send the name of an erased account.
@@ -205,6 +246,9 @@ impl Profiles {
     pub(crate) fn store_profiles(&mut self, io: &mut Io, profiles: message::Profiles) {
         for (Profile { info, is_bot, .. }, user_id) in Profile::with_user_ids(profiles) {
             let account = info.account;
+            if user_id.is_none() && is_generated_handle(&info.handle) && self.without_user_id.insert(account) {
+                self.outdated.insert(account);
+            }
             self.store_name(io, info);
             if !self.is_deleted(account) && self.set_app_info(account, AppInfo { is_bot, user_id }) {
                 self.outdated.insert(account);
@@ -215,6 +259,10 @@ impl Profiles {
 
     pub(crate) fn show_again(&mut self, account: AccountId) {
         self.outdated.insert(account);
+    }
+
+    pub(crate) fn is_outdated(&self, account: AccountId) -> bool {
+        self.outdated.contains(&account)
     }
 
     pub(crate) fn take_outdated(&mut self) -> Option<BTreeSet<AccountId>> {
@@ -253,6 +301,7 @@ impl Profiles {
         self.nameless.extend(std::mem::take(&mut self.names).into_keys());
         self.left_out.clear();
         self.apps.clear();
+        self.without_user_id.clear();
         self.look_alikes.clear();
         self.fresh_until_ms.clear();
     }

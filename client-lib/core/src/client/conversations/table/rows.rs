@@ -25,17 +25,33 @@ fn set_kind(row: &mut ConversationRow, me: AccountId, kind: ConversationKind, pe
     }
 }
 
+/// Returns whether a backend has handed a group over to a former member. All of its history is
+/// unread then, and may have parts that the account could not see before.
+fn is_handed_back(conv: &Conversation, line: &InboxLine) -> bool {
+    let row = &conv.row;
+    let has_returned = row.role == Role::None && line.role != Role::None && line.head > row.held.head;
+    has_returned
+        && line.read == Seq(0)
+        && row.read > Seq(0)
+        && row.kind == ConversationKind::Group
+        && !conv.is_encrypted()
+}
+
 impl Table {
     /// Takes an inbox entry, without its events. Returns whether the device's range has changed.
     /// A server that is too old for encryption stores any value of that setting, without effect.
     pub(crate) fn take_line(
         &mut self,
-        io: &Io,
+        io: &mut Io,
         line: &InboxLine,
         details: &LineDetails,
-        knows_encryption: bool,
+        (knows_encryption, guards_backend_settings): (bool, bool),
     ) -> bool {
         let id = line.conversation;
+        let is_handed_back = self.get(id).is_some_and(|conv| is_handed_back(conv, line));
+        if is_handed_back {
+            self.forget(io, id);
+        }
         if self.all.get(id).is_none_or(|conv| conv.row.role != line.role) {
             // The account may see the names of other accounts now.
             self.profiles.forget_left_out();
@@ -45,7 +61,7 @@ impl Table {
         for account in &asking {
             self.profiles.request_name(io, *account);
         }
-        let is_new = self.get(id).is_none_or(Conversation::is_dropped);
+        let is_new = self.get(id).is_none_or(Conversation::is_dropped) || is_handed_back;
         if is_new {
             self.all.edit(id).row.last_message_id = MessageId(0);
         }
@@ -67,6 +83,7 @@ impl Table {
         row.member_count = line.member_count().unwrap_or(row.member_count);
         row.title.clone_from(&line.title);
         row.settings = settings;
+        row.check_backend_settings(guards_backend_settings);
         row.record.is_dropped = false;
         backdated::listed(row, line);
         row.asking = asking;
@@ -80,7 +97,7 @@ impl Table {
         let threads = self.all.edit(id).row.server_count.threads.clone();
         self.counted(id, (line.head, line.read), details);
         self.threads_changed(id, &threads);
-        has_moved
+        has_moved || is_handed_back
     }
 
     /// Handles the account's own state in an inbox entry. Servers without the extension `Unread` do
@@ -125,6 +142,21 @@ impl Table {
         let peer = row.peer;
         self.profiles.request_name(io, peer);
         self.store_row(io, info.conversation);
+    }
+
+    /// Takes the conversation that the server has found for a key. The row may lack the key: its
+    /// inbox entry is on its way, or is older than the server's support of keys.
+    pub(crate) fn found_by_key(&mut self, io: &mut Io, info: &ConversationInfo, key: &str) {
+        let id = info.conversation;
+        if self.get(id).is_none_or(Conversation::is_absent) {
+            self.described(io, info, None);
+        }
+        if self.get(id).is_some_and(|conv| !conv.is_dropped() && conv.row.settings.key() != Some(key)) {
+            let row = &mut self.all.edit(id).row;
+            row.settings.set(Setting::Key.to_text(key));
+            row.check_backend_settings(true);
+            self.store_row(io, id);
+        }
     }
 
     pub(crate) fn set_standing(&mut self, io: &Io, id: ConversationId, standing: Standing) {

@@ -63,7 +63,7 @@ impl Selection {
     fn names(&self, table: &Table, Conversation { row, .. }: &Conversation) -> bool {
         // People write `#lunch` for a group, as they write `@bob` for a person.
         let names = fold(&match table.profiles.names().get(&row.peer) {
-            Some(peer) => [peer.name.as_str(), " @", &peer.handle].concat(),
+            Some(peer) => [&peer.name, " @", table.profiles.shown_user_id(peer).unwrap_or(&peer.handle)].concat(),
             None if row.id == table.me.notes => [self.0.notes_title.as_str(), " ", &row.title].concat(),
             None => ["#", &row.title].concat(),
         });

@@ -7,7 +7,7 @@ use rove_protocol::ids::{ConversationId, Seq};
 use rove_protocol::kinds::KindRow;
 use rove_protocol::limits;
 use rove_protocol::message::{Body as _, Event, Right, Settings};
-use rove_protocol::registry::{ConversationKind, ErrorCode, EventKind, NotifyLevel, Role, Setting};
+use rove_protocol::registry::{ConversationKind, ErrorCode, EventKind, NotifyLevel, PostExtension, Role, Setting};
 
 use super::conversation::Conversation;
 use super::{Concern, Table, mentions, timer};
@@ -19,7 +19,11 @@ use crate::error::{Error, describe};
 use crate::files::Progress;
 use crate::messages::search::{Found, Wanted};
 use crate::messages::timeline::{self, Content, TimelineItem};
-use crate::types::{ConversationSummary, NotifyPreference, StoredEvent, Unsent};
+use crate::outbox::{Delivery, Pending};
+use crate::types::{ConversationSummary, NotifyPreference, StoredEvent, Unsent, is_generated_handle};
+
+pub(crate) const PRESERVED: &str =
+    "the app preserves this conversation: messages cannot be edited, deleted or set to disappear";
 
 /// Selects the conversations of a list. The first four leave out requests, and declined, blocked
 /// and archived conversations.
@@ -128,6 +132,7 @@ fn add_author(table: &Table, item: &mut TimelineItem) {
     let info = table.profiles.names().get(&item.author);
     item.author_name = match info {
         Some(info) => table.profiles.label(info),
+        None if item.mine && is_generated_handle(&table.me.handle) => table.me.user_id.clone().unwrap_or_default(),
         None if item.mine => table.me.handle.clone(),
         None => String::new(),
     };
@@ -200,9 +205,14 @@ pub(crate) fn explain_refusal(table: &Table, id: ConversationId, code: ErrorCode
         return describe(code);
     };
     let lowest = conv.row.settings.lowest_role(Right::Post, conv.row.member_count);
+    // The caller names no post, and most likely means the newest refused one.
+    let newest = conv.outbox.pending().into_iter().rfind(|post| matches!(post.delivery, Delivery::Refused(_)));
+    let may_post = conv.row.role.may_post() && conv.row.role >= lowest;
+    let by_backend = newest.and_then(|post| explain_by_backend(conv, &post));
     match missing_consent(conv) {
         Some(why) => why.to_owned(),
         None if table.profiles.is_deleted(conv.row.peer) => "the other account was deleted".to_owned(),
+        None if may_post && by_backend.is_some() => by_backend.unwrap_or_default(),
         // The server does not tell the asking account that its request is open. But a direct
         // conversation has no other reason for this code.
         None if conv.row.kind == ConversationKind::Direct => {
@@ -216,6 +226,18 @@ pub(crate) fn explain_refusal(table: &Table, id: ConversationId, code: ErrorCode
         }
         None => describe(code),
     }
+}
+
+/// Explains a refusal of a post, if the backend's moderation or its preservation is the cause.
+pub(crate) fn explain_by_backend(conv: &Conversation, post: &Pending<'_>) -> Option<String> {
+    if let Some(reason) = post.moderation_reason() {
+        let colon = if reason.is_empty() { "" } else { ": " };
+        return Some(["the app's moderation refused the message", colon, reason].concat());
+    }
+    let removes = matches!(post.draft.kind, EventKind::Edit | EventKind::Deletion)
+        || post.draft.extensions.has(PostExtension::Expires);
+    let is_forbidden = post.delivery == Delivery::Refused(ErrorCode::Forbidden);
+    (is_forbidden && removes && conv.row.settings.is_preserved()).then(|| PRESERVED.to_owned())
 }
 
 fn missing_consent(conv: &Conversation) -> Option<&'static str> {

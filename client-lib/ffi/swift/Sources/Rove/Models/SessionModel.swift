@@ -29,6 +29,9 @@ public final class SessionModel: ScreenModel {
     @ObservationIgnored private var watching: Task<Void, Never>?
     @ObservationIgnored private var waiting: (@MainActor @Sendable () async throws -> Void)?
 
+    /// The last call of `logInAsUser`, until a logout. No other account is shown meanwhile.
+    @ObservationIgnored private var user: (id: String, logIn: @Sendable () async throws -> Client)?
+
     public init(phone: Phone) {
         self.phone = phone
     }
@@ -41,6 +44,22 @@ public final class SessionModel: ScreenModel {
     /// Opens the store again after `failed`.
     public func open() {
         change {}
+    }
+
+    /// Shows one of your backend's users, like `Phone.logInAsUser`. Call it instead of `run`, and
+    /// whenever the app's user changes. After `failed`, `open` tries again.
+    public func logInAsUser(server: String, userId: String, fetchToken: @escaping @Sendable () async throws -> String) {
+        let token: @Sendable () async throws -> String = {
+            do {
+                return try await fetchToken()
+            } catch {
+                let reason = "the app could not fetch a token: \(error)"
+                throw error as? RoveError ?? .offline(code: .unavailable, reason: reason)
+            }
+        }
+        if user?.id != userId { state = .opening }
+        user = (userId, { [phone] in try await phone.logInAsUser(server: server, userId: userId, fetchToken: token) })
+        open()
     }
 
     public func logIn(server: String, handle: String, password: String) {
@@ -67,7 +86,12 @@ public final class SessionModel: ScreenModel {
 
     /// Logs this device out and empties the store, also after another device has logged it out.
     public func logOut() {
-        change { try await self.ask { _ = try await self.phone.logOut() } }
+        change {
+            try await self.ask {
+                self.user = nil
+                _ = try await self.phone.logOut()
+            }
+        }
     }
 
     /// Deletes the account, logs all its devices out, and empties the store. Ask the user first. An
@@ -75,6 +99,7 @@ public final class SessionModel: ScreenModel {
     public func deleteAccount(password: String? = nil, idToken: String? = nil) {
         change {
             _ = try await self.phone.client()?.deleteAccount(password: password, idToken: idToken)
+            self.user = nil
             // Forgets the secret for push notifications.
             _ = try? await self.phone.logOut()
         }
@@ -121,13 +146,22 @@ public final class SessionModel: ScreenModel {
         watching?.cancel()
         return Task {
             await attempt(work)
-            do {
-                show(try await phone.client())
-            } catch {
-                state = .failed(RoveError(error))
-            }
+            await showCurrent()
             isBusy = false
         }
+    }
+
+    /// Shows the client of the phone, or that of `user`, who may change during the login.
+    private func showCurrent() async {
+        let wanted = user
+        do {
+            let client: Client?
+            if let wanted { client = try await wanted.logIn() } else { client = try await phone.client() }
+            if wanted?.id == user?.id { return show(client) }
+        } catch {
+            if wanted?.id == user?.id { return state = .failed(RoveError(error)) }
+        }
+        await showCurrent()
     }
 
     private func show(_ client: Client?) {

@@ -6,6 +6,8 @@ import Observation
 public final class TimelineModel: ScreenModel {
     /// The items, oldest first.
     public private(set) var items: [TimelineItem] = []
+    /// The messages that the backend is still writing. Show them after `items`.
+    public private(set) var streamed: [StreamedMessage] = []
     /// The newest 1,000 encrypted messages that the server has lost, oldest first.
     public private(set) var lost: [TimelineItem] = []
     public private(set) var title = ""
@@ -47,6 +49,7 @@ public final class TimelineModel: ScreenModel {
             let chat = try await client.conversation(id: id)
             async let people: Void = followPeople(of: chat)
             async let summary: Void = followSummary(of: chat)
+            async let streaming: Void = followStreamed(of: chat)
             var number: Int
             repeat {
                 number = start.number
@@ -54,6 +57,7 @@ public final class TimelineModel: ScreenModel {
             } while number != start.number && !Task.isCancelled
             try await people
             try await summary
+            try await streaming
         }
     }
 
@@ -142,6 +146,11 @@ public final class TimelineModel: ScreenModel {
         change { try await $0.retry(item: item.id) }
     }
 
+    /// Asks the backend to stop a message of `streamed`.
+    public func stop(_ message: StreamedMessage) {
+        change { try await $0.stopStreamed(id: message.id) }
+    }
+
     /// Removes a message that is queued or refused.
     public func cancel(_ item: TimelineItem) {
         change { try await $0.cancel(item: item.id) }
@@ -218,6 +227,13 @@ public final class TimelineModel: ScreenModel {
             // A message on the screen may be decrypted later.
             if hasUnseen { markSeen() }
             showSummary(of: chat)
+        }
+    }
+
+    private func followStreamed(of chat: Conversation) async throws {
+        defer { streamed = [] }
+        for try await messages in try chat.streamedMessages() {
+            streamed = messages.filter { $0.thread == nil }
         }
     }
 

@@ -1,0 +1,75 @@
+//! Reads what the app's backend decides: its users, its verdicts and its streamed messages.
+
+use rove_protocol::ids::{AccountId, ConversationId};
+use rove_protocol::registry::{ErrorCode, EventKind};
+
+use super::conversations::view;
+use super::{Client, Conversation, FeedId};
+use crate::accounts::users::mention_of;
+use crate::feed::Change;
+use crate::messages::streamed::StreamedMessage;
+use crate::messages::timeline::ItemId;
+use crate::outbox::Pending;
+use crate::types::{AccountInfo, is_generated_handle};
+
+fn post(conv: &Conversation, item: ItemId) -> Option<Pending<'_>> {
+    conv.outbox.pending().into_iter().find(|post| post.tag.map_or(ItemId::Queued(post.local), ItemId::Post) == item)
+}
+
+/// What a client knows of the backend's users and verdicts.
+#[derive(Debug, Clone, Copy)]
+#[non_exhaustive]
+pub struct BackendView<'a>(&'a Client);
+
+impl<'a> BackendView<'a> {
+    pub fn of(client: &'a Client) -> Self {
+        Self(client)
+    }
+
+    /// Returns the text that mentions an account: `@` and its handle or its user id.
+    pub fn mention_of(self, info: &AccountInfo) -> String {
+        match self.0.user_id(info.account) {
+            Some(user_id) if is_generated_handle(&info.handle) => mention_of(&user_id),
+            _ if info.handle.is_empty() => String::new(),
+            _ => ["@", &info.handle].concat(),
+        }
+    }
+
+    pub(crate) fn lacks_user_id(self, account: AccountId) -> bool {
+        self.0.conversations.base.table.profiles().lacks_user_id(account)
+    }
+
+    pub(crate) fn is_user(self) -> bool {
+        self.0.conversations.base.table.me().is_user()
+    }
+
+    /// Returns the known user with this id.
+    pub(crate) fn user(self, user_id: &str) -> Option<&'a AccountInfo> {
+        let profiles = self.0.conversations.base.table.profiles();
+        profiles.names().values().find(|info| profiles.user_id(info.account) == Some(user_id))
+    }
+
+    /// Returns the reason, if the backend's moderation has refused this post. It may be empty.
+    pub fn moderation_reason(self, id: ConversationId, item: ItemId) -> Option<String> {
+        post(self.0.conversation(id)?, item)?.moderation_reason().map(str::to_owned)
+    }
+
+    /// Explains the refusal of a post, if the backend's moderation or its preservation of the
+    /// conversation is the cause.
+    pub fn explain_backend_refusal(self, id: ConversationId, item: ItemId) -> Option<String> {
+        let conv = self.0.conversation(id)?;
+        view::explain_by_backend(conv, &post(conv, item)?)
+    }
+
+    /// Explains why the server forbids a post, if it is a message or the backend is the cause.
+    pub fn explain_forbidden(self, id: ConversationId, item: ItemId) -> Option<String> {
+        let is_message = post(self.0.conversation(id)?, item)?.draft.kind == EventKind::Message;
+        let of_message = || is_message.then(|| self.0.explain_refusal(id, ErrorCode::Forbidden));
+        self.explain_backend_refusal(id, item).or_else(of_message)
+    }
+}
+
+/// Returns the whole list of a feed, unless the last call has returned the same.
+pub fn streamed_changes(client: &mut Client, feed: FeedId) -> Vec<Change<StreamedMessage>> {
+    client.conversations.streamed.changes(&client.conversations.base, feed)
+}

@@ -1,0 +1,67 @@
+//! What a backend sets for a conversation: its key, its preservation, and who has it.
+
+use rove_client_core::client::{Command, Filter};
+use rove_client_core::consent::Standing;
+use rove_client_core::store::{Change, ConversationRow, DeviceRecord, Loaded};
+use rove_protocol::ids::Seq;
+use rove_protocol::message::{InboxLine, LineDetails, Settings};
+use rove_protocol::registry::{MINOR, Role, Setting, StreamType};
+use rove_protocol::wire::Wire as _;
+
+use super::consent::{group, room};
+use super::deleted::deletion;
+use super::deliveries::synced;
+use super::shell::{ROOM, Shell, event};
+
+fn of_backend() -> Settings {
+    Settings { fields: vec![Setting::Preserve.to(&true), Setting::Key.to_text("order-1")].into() }
+}
+
+fn line(role: Role, head: u64, read: u64) -> InboxLine {
+    let extensions = LineDetails { settings: Some(of_backend()), ..LineDetails::default() }.extensions();
+    InboxLine { role, head: Seq(head), read: Seq(read), extensions, ..group(Standing::Normal) }
+}
+
+fn is_trusted(shell: &Shell) -> bool {
+    let summary = room(shell);
+    assert_eq!(summary.key() == Some("order-1"), summary.settings.is_preserved());
+    summary.settings.is_preserved()
+}
+
+fn opened_with(row: ConversationRow) -> Shell {
+    Shell::with(&["a"], Loaded { conversations: vec![row], ..Loaded::default() })
+}
+
+#[test]
+fn only_a_server_that_guards_key_and_preservation_is_believed() {
+    for minor in [4, MINOR] {
+        let mut shell = synced(minor);
+        shell.store();
+        shell.down(StreamType::Inbox, &line(Role::Member, 0, 0));
+        assert_eq!(is_trusted(&shell), minor == MINOR);
+        let row = |change: &Change| if let Change::Conversation(row) = change { Some(row.clone()) } else { None };
+        let mut row = *shell.writes.iter().flat_map(|all| all.iter()).filter_map(row).next_back().unwrap();
+        (row.record, row.settings) =
+            DeviceRecord::split(Settings::from_bytes(&row.record.encode(&row.settings)).unwrap());
+        assert_eq!(is_trusted(&opened_with(row)), minor == MINOR);
+    }
+    assert!(!is_trusted(&opened_with(ConversationRow { settings: of_backend(), ..ConversationRow::new(ROOM) })));
+}
+
+#[test]
+fn a_group_that_is_handed_back_is_unread_from_its_beginning() {
+    for is_withdrawn in [false, true] {
+        let mut shell = Shell::in_room_of(MINOR, Loaded::default());
+        for seq in 1..=3 {
+            shell.down(StreamType::Conversation, &event(seq, 1));
+        }
+        shell.command(0, Command::MarkRead(ROOM, Seq(3).into()));
+        shell.down(StreamType::Inbox, &if is_withdrawn { deletion() } else { line(Role::None, 4, 3) });
+        let is_listed = shell.client.belongs(Filter::All, shell.client.conversation(ROOM).unwrap());
+        assert_eq!((is_listed, room(&shell).key().is_some()), (!is_withdrawn, !is_withdrawn));
+        shell.down(StreamType::Inbox, &line(Role::Member, 12, 0));
+        let summary = room(&shell);
+        assert_eq!((summary.read, summary.unread, summary.key()), (Seq(0), 12, Some("order-1")));
+        assert_eq!(shell.client.conversation(ROOM).unwrap().row.held.cursor, Seq(0), "the history is loaded again");
+    }
+}
