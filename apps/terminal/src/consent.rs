@@ -4,6 +4,7 @@ use rove_client::ids::{AccountId, ConversationId, Seq};
 use rove_client::registry::{ContentType, ReportReason};
 use rove_client::{AccountInfo, Client, Conversation, Error, Report, Standing};
 
+use crate::users;
 use crate::wrap::clean_line;
 
 /// Events that are searched for evidence: ten pages, which load within seconds.
@@ -72,7 +73,7 @@ impl Decision {
                 let other = other(client, open, handle).await?;
                 let result = if is_blocked(client, other.account) { "is no longer blocked" } else { "was not blocked" };
                 client.unblock(other.account).await?;
-                Ok(format!("{} {result}", name(&other)))
+                Ok(format!("{} {result}", name_in(client, &other)))
             }
             Self::Report { handle, reason, comment, seqs } => {
                 let (conversation, other) = (conversation()?, other(client, open, handle).await?);
@@ -106,7 +107,7 @@ impl ReportDraft {
         let report =
             Report { conversation: place.id(), account: other.account, messages, reason: reason.into(), comment };
         let missing = place.client().missing_evidence(report.clone()).await?.len();
-        Ok(Self { report, name: name(other), missing })
+        Ok(Self { report, name: name_in(place.client(), other), missing })
     }
 
     /// Describes the evidence that the report lacks.
@@ -133,7 +134,7 @@ fn is_blocked(client: &Client, account: AccountId) -> bool {
 pub async fn block(client: &Client, other: &AccountInfo) -> Result<String, Error> {
     let result = if is_blocked(client, other.account) { "is already blocked" } else { "is blocked, and is not told" };
     client.block(other.account).await?;
-    Ok(format!("{} {result}", name(other)))
+    Ok(format!("{} {result}", name_in(client, other)))
 }
 
 /// A failed report does not prevent the block.
@@ -153,8 +154,10 @@ async fn report_and_block(
     let reported = report.await;
     client.block(other.account).await?;
     Ok(match reported {
-        Ok(evidence) => format!("{} is blocked and reported, {evidence}", name(other)),
-        Err(error) => format!("{} is blocked, but not reported: {}", name(other), clean_line(&error.to_string())),
+        Ok(evidence) => format!("{} is blocked and reported, {evidence}", name_in(client, other)),
+        Err(error) => {
+            format!("{} is blocked, but not reported: {}", name_in(client, other), clean_line(&error.to_string()))
+        }
     })
 }
 
@@ -201,9 +204,17 @@ pub fn name(info: &AccountInfo) -> String {
     }
 }
 
-/// Returns the account with this handle.
+/// Like [`name`], with the user id in place of a generated handle.
+pub fn name_in(client: &Client, info: &AccountInfo) -> String {
+    name(&users::by_id(client, info.clone()))
+}
+
+/// Returns the account with this handle or user id.
 pub async fn account(client: &Client, handle: &str) -> Result<AccountInfo, Error> {
     let handle = handle.trim_start_matches('@');
+    if let Some(user) = users::find(client, handle).await {
+        return Ok(user);
+    }
     let found = client.find_accounts(&[handle]).await?.pop();
     found.ok_or_else(|| Error::NotFound(format!("an account with the handle \"{handle}\"")))
 }

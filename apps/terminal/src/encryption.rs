@@ -105,7 +105,7 @@ pub async fn name_keyless(client: &Client, accounts: &[AccountId], error: Error)
         if client.safety_number(*account).await.is_err_and(|error| error.code() == ErrorCode::NoKeys)
             && let Ok(info) = client.account_info(*account).await
         {
-            names.push(consent::name(&info));
+            names.push(consent::name_in(client, &info));
         }
     }
     let verb = match names.len() {
@@ -173,7 +173,7 @@ pub async fn held_back(conversation: &Conversation) -> String {
         if let Some(reader) = readers.unaccepted.first().filter(|_| waits && readers.holds_posts)
             && let Ok(reader) = client.account_info(*reader).await
         {
-            let name = consent::name(&reader);
+            let name = consent::name_in(client, &reader);
             return format!(
                 "your post is queued behind those from the chat, which wait until you accept the new reader {name}: \
                  use /verify in the chat, or `rove safety-number {name} --verify DIGITS`"
@@ -182,7 +182,7 @@ pub async fn held_back(conversation: &Conversation) -> String {
         if waits && changed != checked {
             match member_among(client, conversation.id(), &changed).await {
                 Ok(Some(member)) => {
-                    let name = consent::name(&member);
+                    let name = consent::name_in(client, &member);
                     return format!(
                         "the safety number of {name} has changed since you verified it, so your post is queued: \
                          `rove safety-number {name}` shows the new one, and its --verify or --accept sends the post"

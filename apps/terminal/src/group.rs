@@ -8,8 +8,8 @@ use rove_client::registry::{ConversationKind, ErrorCode, Role};
 use rove_client::{AccountInfo, Client, Conversation, Error, GroupPreview, History, Right, SettingChange, Standing};
 use rove_protocol::limits;
 
-use crate::consent;
 use crate::encryption::name_keyless;
+use crate::{consent, users};
 
 /// A group's rule for the history of new members, as the user types it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
@@ -87,11 +87,17 @@ pub async fn create(client: &Client, title: &str, handles: &[String], kind: NewG
     }
 }
 
-/// Returns the accounts by the keys of their handles, or an error with all unknown handles.
+/// Returns the accounts by their user ids or the keys of their handles, or an error with all
+/// unknown ones.
 async fn find(client: &Client, handles: &[String]) -> Result<BTreeMap<String, AccountId>, Error> {
     let mut handles: Vec<&str> = handles.iter().map(|handle| rove_text::bare_handle(handle)).collect();
-    let found = client.find_accounts(&handles).await?;
-    let found: BTreeMap<_, _> = found.iter().map(|info| (rove_text::handle_key(&info.handle), info.account)).collect();
+    let mut found = BTreeMap::new();
+    for user_id in &handles {
+        found.extend(users::find(client, user_id).await.map(|user| ((*user_id).to_owned(), user.account)));
+    }
+    handles.retain(|user_id| !found.contains_key(*user_id));
+    let by_handle = client.find_accounts(&handles).await?;
+    found.extend(by_handle.iter().map(|info| (rove_text::handle_key(&info.handle), info.account)));
     handles.retain(|handle| !found.contains_key(&rove_text::handle_key(handle)));
     if handles.is_empty() { Ok(found) } else { Err(Error::NotFound(handles.join(", "))) }
 }
@@ -208,7 +214,8 @@ async fn member_ids(client: &Client, id: ConversationId) -> Result<BTreeSet<Acco
 pub async fn outsiders(client: &Client, id: ConversationId, handles: &[String]) -> Result<Vec<String>, Error> {
     if client.summary(id).is_none_or(|summary| summary.is_encrypted()) {
         let members = client.members(id).await?;
-        let keys: BTreeSet<_> = members.iter().map(|(info, _)| rove_text::handle_key(&info.handle)).collect();
+        let names = members.into_iter().map(|(info, _)| users::by_id(client, info).handle);
+        let keys: BTreeSet<_> = names.map(|name| rove_text::handle_key(&name)).collect();
         return Ok(handles.iter().filter(|handle| !keys.contains(&rove_text::handle_key(handle))).cloned().collect());
     }
     let mut found = client.find_accounts(&handles.iter().map(String::as_str).collect::<Vec<_>>()).await?;
@@ -357,7 +364,7 @@ async fn answer(client: &Client, id: ConversationId, handles: &[String], approve
 
 async fn set_role(client: &Client, id: ConversationId, handle: &str, role: Role) -> Result<String, Error> {
     let member = consent::account(client, handle).await?;
-    let name = consent::name(&member);
+    let name = consent::name_in(client, &member);
     // The server would add the account, so a typing error could make a stranger an owner.
     let Some(before) = roles(client, id).await?.remove(&member.account) else {
         return Err(Error::InvalidArgument(format!("{name} is not a member: add the account first")));

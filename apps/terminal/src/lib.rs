@@ -37,4 +37,5 @@ pub mod mute;
 pub mod recent;
 pub mod search;
 pub mod ui;
+pub mod users;
 pub mod wrap;

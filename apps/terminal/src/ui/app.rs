@@ -14,6 +14,7 @@ mod mentions;
 mod reading;
 mod search;
 mod shown;
+mod streamed;
 
 use std::collections::BTreeSet;
 use std::io;
@@ -40,7 +41,7 @@ use super::state::{Action, Connection, Glyphs, MoreItems, Page, State};
 use super::view::{self, Names};
 use super::{layout, render};
 use crate::consent::Decision;
-use crate::explain;
+use crate::{explain, users};
 
 /// Timeline items per page: several screens of the tallest terminal.
 const PAGE: usize = 200;
@@ -166,9 +167,9 @@ struct App {
 impl App {
     fn new(client: Client, look: Look, profile: &Path) -> Result<Self, UiError> {
         let mut names = Names::default();
-        names.learn(client.account(), client.handle());
+        names.learn(client.account(), users::own_name(&client));
         let palette = look.palette();
-        let mut state = State::new(client.handle(), client.account(), look.zone);
+        let mut state = State::new(users::own_name(&client), client.account(), look.zone);
         let transfers = files::Transfers::new(profile);
         state.files.previews_pages = transfers.previews_pages();
         state.palette = palette;
@@ -227,7 +228,9 @@ impl App {
                     true
                 }
                 changes = self.conversations.next() => {
-                    apply(changes.map_err(|_| self.closed())?, &mut self.list);
+                    for change in changes.map_err(|_| self.closed())? {
+                        change.map(|summary| users::summary_by_ids(&self.client, summary)).apply(&mut self.list);
+                    }
                     self.refresh_rows();
                     true
                 }
@@ -338,6 +341,7 @@ impl App {
                 self.refresh_pane();
             }
             Action::Follow(follow) => self.follow(follow),
+            Action::StopStreamed => self.stop_streamed().await?,
             Action::ReadAll => self.read_all(),
             Action::FirstUnread => self.show_first_unread(),
             Action::Mention(id, mention) => self.go_to_mention(id, mention).await?,
@@ -490,7 +494,7 @@ impl App {
                     self.names.learn(account, name);
                     // The client has just named this account, so it answers at once.
                     if let Some(Ok(info)) = futures::FutureExt::now_or_never(self.client.account_info(account)) {
-                        self.names.learn_handle(&info);
+                        self.names.learn_handle(&users::by_id(&self.client, info));
                     }
                 }
                 // The server does not name this account, so another request is useless.

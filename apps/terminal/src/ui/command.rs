@@ -42,6 +42,7 @@ pub const SECTIONS: &[(&str, &[Entry])] = &[
             ("follow", "", "be notified of the open thread", ""),
             ("unfollow", "", "stop following the open thread", ""),
             ("read", "", "mark this chat as read", ""),
+            ("stop", "", "stop an answer as it is written", "assistant"),
         ],
     ),
     (
@@ -209,6 +210,7 @@ pub fn parse(line: &str, zone: &TimeZone, now_ms: u64) -> Result<Command, String
         ("date", [_, ..]) => Action::JumpToTime(crate::date::parse(&rest.join(" "), zone, now_ms)?),
         ("follow" | "unfollow", []) => Action::Follow(name == "follow"),
         ("read", []) => Action::ReadAll,
+        ("stop", []) => Action::StopStreamed,
         ("first", []) => Action::FirstUnread,
         ("favourite", []) => Action::Toggle(None, Flag::Favourite),
         ("archive", []) => Action::Toggle(None, Flag::Archived),

@@ -10,7 +10,7 @@ use rove_client::{AttachedFile, FileKind};
 
 use super::picture::{Cells, PictureId};
 use super::rich::{self, Piece};
-use super::state::{Body, Focus, Glyphs, Item, Mark, MoreItems, Pane, State};
+use super::state::{Body, Focus, Glyphs, Item, Mark, MoreItems, Pane, State, Streaming};
 use crate::files;
 use crate::wrap::{clean, clean_line, cut, pad, width, wrap};
 
@@ -415,6 +415,11 @@ fn asides(state: &State, item: &Item, indent: usize, room: usize, out: &mut Vec<
     }
     if !item.reactions.is_empty() {
         aside(&reactions(item, room, dots(state)), false);
+    }
+    match item.streaming {
+        Some(Streaming::Writing) => aside(&format!("{} (/stop)", ellipsis(state, "writing")), false),
+        Some(Streaming::Stopping) => aside(&ellipsis(state, "stopping"), false),
+        None => {}
     }
     if let Mark::Failed(why) = &item.mark {
         let sign = if state.glyphs == Glyphs::Unicode { "✗" } else { "!" };

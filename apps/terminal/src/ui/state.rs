@@ -179,6 +179,15 @@ pub struct Item {
     /// Each reaction with its count.
     pub reactions: Vec<(String, usize)>,
     pub own_reactions: Vec<String>,
+    /// Present while the app's backend writes the message.
+    pub streaming: Option<Streaming>,
+}
+
+/// The state of a message that the app's backend is still writing.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Streaming {
+    Writing,
+    Stopping,
 }
 
 impl Item {
@@ -209,6 +218,7 @@ impl Item {
             forwarded: false,
             reactions: Vec::new(),
             own_reactions: Vec::new(),
+            streaming: None,
         }
     }
 }
@@ -354,6 +364,8 @@ pub enum Action {
     Follow(bool),
     /// Mark the open conversation and all its threads as read.
     ReadAll,
+    /// Stop the answers that the backend is writing here.
+    StopStreamed,
     /// Go to the first unread message of the timeline or thread.
     FirstUnread,
     /// Go to an unread mention or thread.

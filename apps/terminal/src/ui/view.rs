@@ -241,6 +241,7 @@ pub fn items(
             forwarded: item.forwarded,
             reactions: reactions(item),
             own_reactions: item.reactions.iter().filter(|(by, _)| *by == me).map(|(_, text)| text.clone()).collect(),
+            streaming: None,
         })
         .collect()
 }

@@ -5,7 +5,7 @@ import { type Signal, signal } from "@preact/signals";
 import type { Account, Conversation, Report } from "rove-client";
 import { t } from "../base/language.ts";
 import { toast } from "../base/notices.tsx";
-import { goesByName } from "../state/accounts.ts";
+import { goesByName, usernameOf } from "../state/accounts.ts";
 import { attempt, describe } from "../state/errors.ts";
 import { useLoad } from "../state/hooks.ts";
 import { HOME, goUp } from "../state/route.ts";
@@ -107,7 +107,7 @@ export function block(conversation: Conversation, account: Account): void {
   const subject = { conversation, account };
   const title = goesByName(account)
     ? t("Block {name}?", { name: account.name })
-    : t("Block @{username}?", { username: account.handle });
+    : t("Block @{username}?", { username: usernameOf(account) });
   const action = (fields: Record<string, string>) => sendFirst(subject, fields).then(() => client.block(account.id));
   show(
     <FormDialog title={title} submit={t("Block")} action={action} isDangerous>
@@ -140,7 +140,7 @@ export function report(conversation: Conversation, account: Account, position?: 
   const subject = { conversation, account, position };
   const title = goesByName(account)
     ? t("Report {name}", { name: account.name })
-    : t("Report @{username}", { username: account.handle });
+    : t("Report @{username}", { username: usernameOf(account) });
   const action = (fields: Record<string, string>) =>
     fields.blocks ? sendFirst(subject, fields).then(() => client.block(account.id)) : send(subject, fields);
   show(
@@ -165,7 +165,7 @@ export function UndoneBlock({ id, reload }: { id: string; reload: () => void }) 
   if (account?.id !== id) return null;
   const who = goesByName(account)
     ? account.name
-    : t("{name} (@{username})", { name: account.name, username: account.handle });
+    : t("{name} (@{username})", { name: account.name, username: usernameOf(account) });
   return (
     <div class="offer note" role="alert">
       <strong class="error">

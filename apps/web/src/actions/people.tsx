@@ -5,6 +5,7 @@ import { useEffect, useState } from "preact/hooks";
 import type { Account } from "rove-client";
 import { t } from "../base/language.ts";
 import { containing } from "../base/spelling.ts";
+import { usernameOf } from "../state/accounts.ts";
 import { isVerified } from "../state/encryption.ts";
 import { attempt, describe } from "../state/errors.ts";
 import { usePeople } from "../state/people.ts";
@@ -21,7 +22,7 @@ export const bare = (typed: string) => typed.trim().replace(/^[@＠]/, "");
 /** Returns the accounts for a text: an exact handle, verified ones, direct chats, other members. */
 function useAccounts(text: string, without: readonly string[], limit: number) {
   const { people, exact, ...search } = usePeople(text, { limit });
-  const isMatch = ({ name, handle }: Account) => containing(text)(`${name} ${handle}`);
+  const isMatch = (account: Account) => containing(text)(`${account.name} ${usernameOf(account)}`);
   const direct = useChats(text, { filter: "direct" });
   const peers = direct.chats.flatMap(({ peer }) => (peer && !peer.isDeleted ? peer : []));
   const contacts = peers.filter((account) => direct.isCurrent || isMatch(account));

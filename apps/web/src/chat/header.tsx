@@ -3,7 +3,7 @@ import { formatDuration } from "../base/format.ts";
 import { plural, t } from "../base/language.ts";
 import { useChat } from "../content/model.ts";
 import { withMenu } from "../later.tsx";
-import { describePresence, usePresence } from "../state/accounts.ts";
+import { describePresence, usePresence, usernameOf } from "../state/accounts.ts";
 import { titleOf } from "../state/conversations.ts";
 import { HOME, goUp } from "../state/route.ts";
 import { ConversationAvatar, IconButton, PageTitle } from "../ui/basics.tsx";
@@ -23,7 +23,7 @@ export function Header() {
   const presence = usePresence(peer ? [peer.id] : []).get(peer?.id ?? "");
   const members = chat.memberCount.value;
   const facts = peer
-    ? [`@${peer.handle}`, describePresence(presence)]
+    ? [`@${usernameOf(peer)}`, describePresence(presence)]
     : [
         isNotes ? t("Only you see them") : members > 0 && plural(members, "{count} member", "{count} members"),
         settings.topic,

@@ -37,7 +37,8 @@ export function showMessageMenu(event: Event, chat: Chat, pane: Pane, item: Time
   const choice = (icon: "reply" | "edit", label: string) =>
     canPost && { icon, label, run: () => draftOf(chat, pane).choose(item, icon) };
   const reply = choice("reply", t("Reply"));
-  const edit = isMine && choice("edit", files.length > 0 ? t("Edit caption") : t("Edit"));
+  const mayChange = !position || !summary.value.settings.isPreserved;
+  const edit = isMine && mayChange && choice("edit", files.length > 0 ? t("Edit caption") : t("Edit"));
   if (!position) {
     const cancel = () => attempt(conversation.cancel(id));
     return showMenu(
@@ -100,7 +101,8 @@ export function showMessageMenu(event: Event, chat: Chat, pane: Pane, item: Time
         },
       !isMine && { icon: "info", label: t("Show the author"), run: () => showProfile(item.author) },
       !isMine && { icon: "flag", label: t("Report"), run: reportIt, isDangerous: true },
-      (isMine || chat.isAdmin.value) && { icon: "trash", label: t("Delete"), run: remove, isDangerous: true },
+      mayChange &&
+        (isMine || chat.isAdmin.value) && { icon: "trash", label: t("Delete"), run: remove, isDangerous: true },
     ],
     <>
       {excerpt}

@@ -9,7 +9,7 @@ import { type Pane, useChat } from "../content/model.ts";
 import { RichText, isForMe, summarize } from "../content/text.tsx";
 import { Attachments, LinkCard, Upload, isLink } from "../files/attachments.tsx";
 import { extras, showProfile, withMenu } from "../later.tsx";
-import { type Explanations, attempt, describe } from "../state/errors.ts";
+import { type Explanations, attempt, describe, describeModeration } from "../state/errors.ts";
 import { Avatar, IconButton, hueOf } from "../ui/basics.tsx";
 import { Icon } from "../ui/icon.tsx";
 import { Quote } from "./quote.tsx";
@@ -209,7 +209,8 @@ const FILE_REFUSALS: Explanations = {
 function Refusal({ item }: { item: TimelineItem }) {
   const { conversation } = useChat();
   const special = item.files.length > 0 ? FILE_REFUSALS : { forbidden: t("You may not write here now.") };
-  const reason = describe({ code: item.refused, message: t("The server has refused it.") }, special);
+  const reason =
+    describeModeration(item) ?? describe({ code: item.refused, message: t("The server has refused it.") }, special);
   return (
     <p class="refusal" role="alert">
       <Icon name="alert" /> {t("Not sent. {reason}", { reason })}

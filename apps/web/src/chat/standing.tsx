@@ -5,6 +5,7 @@ import { block, decline, mayBlock, report } from "../actions/blocking.tsx";
 import { t } from "../base/language.ts";
 import { useChat } from "../content/model.ts";
 import { MissingKeys } from "../encryption/conversation.tsx";
+import { usernameOf } from "../state/accounts.ts";
 import { attempt } from "../state/errors.ts";
 import { HOME, route } from "../state/route.ts";
 import { client, may } from "../state/session.ts";
@@ -21,7 +22,9 @@ export function Standing() {
   );
 
   if (standing === "request" || standing === "declined") {
-    const who = askedBy ? t("{name} (@{username})", { name: askedBy.name, username: askedBy.handle }) : t("Somebody");
+    const who = askedBy
+      ? t("{name} (@{username})", { name: askedBy.name, username: usernameOf(askedBy) })
+      : t("Somebody");
     const text = isGroup
       ? t("{who} invites you to this group.", { who })
       : t("{who} wants to chat with you, and does not see that you have read this.", { who });

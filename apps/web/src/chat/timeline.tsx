@@ -20,6 +20,7 @@ import { Viewport, firstFrom } from "./viewport.ts";
 declare module "../later.tsx" {
   interface Extras {
     Shortcuts: typeof import("./shortcuts.tsx").Shortcuts;
+    Streamed: typeof import("./streamed.tsx").Streamed;
   }
 }
 
@@ -88,6 +89,7 @@ export function Timeline({ pane }: { pane: Pane }) {
               </Fragment>
             );
           })}
+          {feed?.isNewest && <Later isOptional show={({ Streamed }) => <Streamed pane={pane} />} />}
         </div>
       </div>
       <FloatingDate viewport={viewport} />

@@ -6,7 +6,7 @@ import { t } from "../base/language.ts";
 import { toast } from "../base/notices.tsx";
 import { type Pane, useChat } from "../content/model.ts";
 import { watch } from "../state/copies.ts";
-import { attempt, describe } from "../state/errors.ts";
+import { attempt, describe, describeModeration } from "../state/errors.ts";
 import { IconButton } from "../ui/basics.tsx";
 import { copy } from "../ui/files.ts";
 import { Icon } from "../ui/icon.tsx";
@@ -18,6 +18,7 @@ import { cancel, removeSubject } from "./writing.ts";
 /** Begins to edit the user's last message, also if it is unsent or the timeline shows older ones. */
 export async function editLast(editor: Editor): Promise<void> {
   const { chat, pane, draft, lastSent } = editor;
+  if (chat.summary.peek().settings.isPreserved) return;
   let items = pane.items.peek();
   const newest = [lastSent, pane.root ? undefined : chat.summary.peek().last?.id];
   if (draft.sending.size > 0 || newest.some((id) => id && !items.some((item) => item.id === id))) {
@@ -122,7 +123,7 @@ function Refused({ pane }: { pane: Pane }) {
     await save(draft);
     await conversation.cancel(id);
   }
-  const reason = describe({ code, message: t("The server has refused it.") });
+  const reason = describeModeration(refused) ?? describe({ code, message: t("The server has refused it.") });
   return (
     <div class="subject" role="alert" key={id}>
       <Icon name="alert" />

@@ -5,7 +5,7 @@ import type { ComponentChild } from "preact";
 import type { Account } from "rove-client";
 import { t } from "../base/language.ts";
 import { fold, typedMention } from "../base/spelling.ts";
-import { accountOf } from "../state/accounts.ts";
+import { accountOf, usernameOf } from "../state/accounts.ts";
 import { ignore } from "../state/errors.ts";
 import { client, connection } from "../state/session.ts";
 import { Person } from "../ui/basics.tsx";
@@ -31,7 +31,13 @@ const SHOWN = 6;
 /** 200: up to this size, the page loads all names. The server searches larger groups. */
 const SMALL_GROUP = 200;
 
-const EVERYONE: Account = { id: "everyone", handle: "everyone", name: t("Everyone here"), isDeleted: false };
+const EVERYONE: Account = {
+  id: "everyone",
+  handle: "everyone",
+  name: t("Everyone here"),
+  isDeleted: false,
+  mention: "@everyone",
+};
 
 /** The last answer of the server. It has no accounts after an error. */
 const found = signal<{ chat: Chat; typed: string; accounts?: Account[] }>();
@@ -52,8 +58,8 @@ function search(chat: Chat, typed: string): void {
 }
 
 /** Returns whether the letters begin a word of the names. Some scripts attach their words. */
-function matches({ handle, name }: Account, typed: string): boolean {
-  const names = fold(`${handle} ${name}`);
+function matches(account: Account, typed: string): boolean {
+  const names = fold(`${usernameOf(account)} ${account.name}`);
   if (/^[\u0590-\uffff]/.test(typed)) return names.includes(typed);
   return [...names.split(" "), ...names.split(/[^\p{L}\p{M}\p{N}]/u)].some((word) => word.startsWith(typed));
 }
@@ -80,7 +86,7 @@ function matchingMembers(chat: Chat, pane: Pane, letters: string, typed: string)
     if (answer?.chat !== chat) return [];
     if (answer.accounts) return answer.typed === letters ? answer.accounts : answer.accounts.filter(isMatch);
   }
-  const isExact = ({ handle }: Account) => Number(fold(handle) === typed);
+  const isExact = (account: Account) => Number(fold(usernameOf(account)) === typed);
   return knownMembers(chat, pane)
     .filter(isMatch)
     .sort((one, other) => isExact(other) - isExact(one));
@@ -100,7 +106,7 @@ export function offerMentions(chat: Chat, pane: Pane, text: string): Offer | und
   const choices = [...members, ...everyone]
     .filter(({ id, handle }) => handle && id !== client.account)
     .slice(0, SHOWN)
-    .map((account) => ({ key: account.id, insert: `@${account.handle} `, content: <Person account={account} /> }));
+    .map((account) => ({ key: account.id, insert: `${account.mention} `, content: <Person account={account} /> }));
   return choices.length > 0 ? { start, label: t("People to mention"), choices } : undefined;
 }
 

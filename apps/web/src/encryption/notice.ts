@@ -3,12 +3,13 @@
 import type { EncryptionNotice, TimelineItem } from "rove-client";
 import { listOf } from "../base/format.ts";
 import { plural, t } from "../base/language.ts";
-import { accountOf, nameOf } from "../state/accounts.ts";
+import { accountOf, nameOf, usernameOf } from "../state/accounts.ts";
 import { client } from "../state/session.ts";
 
 /** Returns a name with its handle, because a new reader may have the name of a member. */
 export function fullNameOf(id: string): string {
-  const { name, handle } = accountOf(id);
+  const { name } = accountOf(id);
+  const handle = usernameOf(accountOf(id));
   if (!handle) return t("an unknown account ({id})", { id });
   return name === handle ? `@${handle}` : t("@{username} ({name})", { username: handle, name });
 }

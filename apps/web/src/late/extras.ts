@@ -13,6 +13,7 @@ export { toggleMark } from "../composer/marks.ts";
 export { showMessageMenu } from "../chat/message-menu.tsx";
 export { Shortcuts } from "../chat/shortcuts.tsx";
 export { Standing } from "../chat/standing.tsx";
+export { Streamed } from "../chat/streamed.tsx";
 export { confirmLogIn, confirmReset } from "../encryption/keys.tsx";
 export { LostBanner } from "../encryption/lost.tsx";
 export { describeNotice } from "../encryption/notice.ts";

@@ -3,7 +3,7 @@
 import { enter } from "../actions/actions.tsx";
 import { t } from "../base/language.ts";
 import { Description } from "../content/description.tsx";
-import { accountOf, describePresence, statusOf, usePresence } from "../state/accounts.ts";
+import { accountOf, describePresence, statusOf, usePresence, usernameOf } from "../state/accounts.ts";
 import { attempt } from "../state/errors.ts";
 import { useLoad } from "../state/hooks.ts";
 import { client, may } from "../state/session.ts";
@@ -14,7 +14,8 @@ export const showProfile = (id: string) => show(<Profile id={id} />);
 
 function Profile({ id }: { id: string }) {
   const { value: profile } = useLoad(() => client.profile(id), []);
-  const { name, handle, avatar, isDeleted } = profile?.account ?? accountOf(id);
+  const account = profile?.account ?? accountOf(id);
+  const { name, handle, avatar, isDeleted } = account;
   const presence = usePresence([id]).get(id);
   const isMe = id === client.account;
   const about = describePresence(presence && { ...presence, status: undefined });
@@ -26,7 +27,7 @@ function Profile({ id }: { id: string }) {
         <h3 dir="auto">{name || "…"}</h3>
         {handle && (
           <p>
-            <bdi>@{handle}</bdi> {profile?.isBot && <span class="tag">{t("Bot")}</span>}
+            <bdi>@{usernameOf(account)}</bdi> {profile?.isBot && <span class="tag">{t("Bot")}</span>}
           </p>
         )}
         <Description text={status} />

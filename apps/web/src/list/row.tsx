@@ -4,7 +4,7 @@ import { formatNumber, t } from "../base/language.ts";
 import { Caution } from "../content/caution.tsx";
 import { summarize } from "../content/text.tsx";
 import { withMenu } from "../later.tsx";
-import { goesByName } from "../state/accounts.ts";
+import { goesByName, usernameOf } from "../state/accounts.ts";
 import { isMuted, titleOf } from "../state/conversations.ts";
 import { addressOf, route } from "../state/route.ts";
 import { ConversationAvatar, IconButton } from "../ui/basics.tsx";
@@ -75,7 +75,8 @@ export function Row({ summary, isOnline, opensMention }: RowProps) {
 function lastMessage({ standing, kind, askedBy, last, isNotes }: ConversationSummary): string {
   if (standing === "asked") return t("Waiting for approval");
   if (askedBy && kind !== "direct") {
-    const { name, handle: username } = askedBy;
+    const { name } = askedBy;
+    const username = usernameOf(askedBy);
     return goesByName(askedBy)
       ? t("Invitation from {name} (@{username})", { name, username })
       : t("Invitation from @{username}", { username });

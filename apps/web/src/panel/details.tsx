@@ -10,7 +10,7 @@ import { Description } from "../content/description.tsx";
 import { type Chat, useChat } from "../content/model.ts";
 import { EncryptionDetails } from "../encryption/conversation.tsx";
 import { PictureButton } from "../files/picture-button.tsx";
-import { statusOf } from "../state/accounts.ts";
+import { statusOf, usernameOf } from "../state/accounts.ts";
 import { titleOf } from "../state/conversations.ts";
 import { attempt } from "../state/errors.ts";
 import { useLoad } from "../state/hooks.ts";
@@ -133,7 +133,7 @@ function About({ account }: { account: Account }) {
   return (
     <>
       <p>
-        <bdi>@{account.handle}</bdi> {profile?.isBot && <span class="tag">{t("Bot")}</span>}
+        <bdi>@{usernameOf(account)}</bdi> {profile?.isBot && <span class="tag">{t("Bot")}</span>}
       </p>
       <Description text={statusOf(profile)?.text} />
     </>
@@ -162,7 +162,7 @@ function Preferences() {
         label={t("Disappearing messages")}
         choices={keeps}
         value={keep}
-        disabled={!can.edit}
+        disabled={!can.edit || settings.isPreserved}
         save={(seconds) => conversation.setKeep(seconds || undefined)}
       />
       <Switch label={t("Favourite")} checked={isFavourite} save={(isSet) => client.setFlag(id, "favourite", isSet)} />

@@ -8,7 +8,7 @@ import { toast } from "../base/notices.tsx";
 import { type Chat, useChat } from "../content/model.ts";
 import { namingKeyless, safetyAction } from "../encryption/conversation.tsx";
 import { showProfile } from "../list/profile.tsx";
-import { accountOf, goesByName, usePresence } from "../state/accounts.ts";
+import { accountOf, goesByName, usePresence, usernameOf } from "../state/accounts.ts";
 import { attempt, describe, ignore } from "../state/errors.ts";
 import { useLoad } from "../state/hooks.ts";
 import { usePeople } from "../state/people.ts";
@@ -124,7 +124,7 @@ function actions(chat: Chat, member: Member, offersBlock: boolean): Actions {
     confirm({
       title: goesByName(account)
         ? t("Remove {name}?", { name: account.name })
-        : t("Remove @{username}?", { username: account.handle }),
+        : t("Remove @{username}?", { username: usernameOf(account) }),
       text: t("They receive no more messages from this group."),
       submit: t("Remove"),
       action: () => setRole("none"),
@@ -198,7 +198,7 @@ function Invited() {
           <Person account={account} />
           <IconButton
             icon="close"
-            label={t("Withdraw the invitation of @{username}", { username: account.handle })}
+            label={t("Withdraw the invitation of @{username}", { username: usernameOf(account) })}
             onClick={() => withdraw(account.id)}
           />
         </div>
@@ -219,13 +219,13 @@ function Asking() {
           <Person account={account} />
           <IconButton
             icon="close"
-            label={t("Decline @{username}", { username: account.handle })}
+            label={t("Decline @{username}", { username: usernameOf(account) })}
             onClick={() => attempt(conversation.decline(account.id))}
           />
           {may("createConversations") && (
             <IconButton
               icon="check"
-              label={t("Approve @{username}", { username: account.handle })}
+              label={t("Approve @{username}", { username: usernameOf(account) })}
               class="primary"
               onClick={() => attempt(conversation.approve(account.id))}
             />

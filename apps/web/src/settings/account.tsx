@@ -9,6 +9,7 @@ import { offerNewRecovery } from "../encryption/recovery.tsx";
 import { ProofDialog, loadMethods, useMethods } from "../entry/proof.tsx";
 import { signOn } from "../entry/provider.ts";
 import { lacksCodes } from "../entry/recovery.tsx";
+import { usernameOf } from "../state/accounts.ts";
 import { encryption, hasKeys } from "../state/encryption.ts";
 import { attempt, describe, ignore } from "../state/errors.ts";
 import { useLoad } from "../state/hooks.ts";
@@ -177,7 +178,7 @@ async function exportAccount(): Promise<void> {
     parts.push(lines);
     after = next;
   } while (after);
-  download(`rove-${client.handle}.jsonl`, parts);
+  download(`rove-${usernameOf(client)}.jsonl`, parts);
 }
 
 function askToLogOut(): void {

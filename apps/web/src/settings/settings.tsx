@@ -9,7 +9,7 @@ import { showKeys } from "../chat/keys.tsx";
 import { EncryptionSection } from "../encryption/settings.tsx";
 import { PictureButton } from "../files/picture-button.tsx";
 import { theme } from "../platform/theme.ts";
-import { accountOf, statusOf } from "../state/accounts.ts";
+import { accountOf, statusOf, usernameOf } from "../state/accounts.ts";
 import { attempt, describe } from "../state/errors.ts";
 import { useLoad } from "../state/hooks.ts";
 import { HOME, goUp } from "../state/route.ts";
@@ -54,7 +54,7 @@ export function Settings() {
 }
 
 function Profile() {
-  const { id, name, handle, avatar } = accountOf(client.account);
+  const { id, name, handle, avatar, userId } = accountOf(client.account);
   const { value: profile, reload } = useLoad(() => client.profile(id), []);
   const status = statusOf(profile);
   const picture = <Avatar id={id} name={name} avatar={avatar} />;
@@ -94,8 +94,8 @@ function Profile() {
       ) : (
         picture
       )}
-      <h3 dir="auto">{name || client.handle}</h3>
-      <p dir="auto">@{handle || client.handle}</p>
+      <h3 dir="auto">{name || usernameOf(client)}</h3>
+      <p dir="auto">@{usernameOf({ handle: handle || client.handle, userId: userId ?? client.userId })}</p>
       {status && (
         <p>
           <bdi>{status.text}</bdi>{" "}

@@ -35,6 +35,11 @@ export function goesByName({ name, handle }: Account): boolean {
   return name !== handle && /^u[\da-f]{16}$/.test(handle);
 }
 
+/** Returns the handle, or the app's id for a user of a backend, whose handle is random. */
+export function usernameOf({ handle, userId }: Pick<Account, "handle" | "userId">): string {
+  return userId && /^u[\da-f]{16}$/.test(handle) ? userId : handle;
+}
+
 /** Watches up to 100 accounts: two such lists stay below the limit of the client. */
 export function usePresence(accounts: readonly string[]): Map<string, Presence> {
   const watched = accounts.slice(0, 100).sort();

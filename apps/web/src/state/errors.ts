@@ -85,3 +85,8 @@ export async function attempt(action: Promise<unknown>, success?: string, specia
 
 /** Drops the error of a call that the user has not asked for, and that a later one replaces. */
 export function ignore(): undefined {}
+
+/** Returns the reason of the app's moderation, if that has refused a message or an edit. */
+export function describeModeration(post: { isModerated?: boolean; refusalReason?: string }): string | undefined {
+  return post.isModerated ? (post.refusalReason ?? t("It was refused by the moderation.")) : undefined;
+}

@@ -62,7 +62,7 @@ async function resume(): Promise<void> {
   try {
     const opened = await Client.open(OPTIONS).finally(() => (isStalled.value = false));
     if (await opened.isLoggedIn()) return begin(opened);
-    kept.value = { handle: opened.handle, loss: await opened.prepareLogOut() };
+    kept.value = { handle: opened.userId ?? opened.handle, loss: await opened.prepareLogOut() };
     await opened.close();
     if (phase.value === "opening") phase.value = "loggedOut";
   } catch (error) {

@@ -99,7 +99,7 @@ export function Person({ account, detail, isOnline }: { account: Account; detail
       <span class="grow stack">
         <bdi>{account.name || "…"}</bdi>
         <small>
-          {account.handle && <bdi>@{account.handle}</bdi>}
+          {account.handle && <bdi>{account.mention}</bdi>}
           {account.handle && detail && " · "}
           {detail && <bdi>{detail}</bdi>}
         </small>

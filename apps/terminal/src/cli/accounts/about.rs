@@ -70,7 +70,7 @@ async fn show(client: &Client, args: &AboutArgs) -> Result<(), Failure> {
             "user_id": client.user_id(account),
         }));
     }
-    print_line(&format!("handle: {}\nname: {}", consent::name(&info), clean_line(info.shown_name())))?;
+    print_line(&format!("handle: {}\nname: {}", consent::name_in(client, &info), clean_line(info.shown_name())))?;
     if is_bot {
         print_line("bot: yes")?;
     }

@@ -117,7 +117,7 @@ async fn earlier_device(at: Option<&Path>) -> Result<Earlier, Failure> {
 }
 
 async fn entered(what: &str, client: Client) {
-    tell!("{what} as {} (account {}, device {})", client.handle(), client.account(), client.device());
+    tell!("{what} as {} (account {}, device {})", crate::users::own_name(&client), client.account(), client.device());
     client.close().await;
 }
 
@@ -229,7 +229,7 @@ pub async fn log_out(at: Option<&Path>, yes: bool) -> Result<(), Failure> {
         client.close().await;
         return Err(failure);
     }
-    let handle = client.handle().to_owned();
+    let handle = crate::users::own_name(&client);
     let is_revoked = client.log_out().await?;
     profile::remove_files(at)?;
     tell!("logged out {handle}");
@@ -245,7 +245,7 @@ pub async fn log_out(at: Option<&Path>, yes: bool) -> Result<(), Failure> {
 /// Deletes the account, and its data from the profile.
 pub async fn delete(at: Option<&Path>, args: &password::ProofArgs) -> Result<(), Failure> {
     let client = profile::open(at).await?;
-    let handle = client.handle().to_owned();
+    let handle = crate::users::own_name(&client);
     if client.policy().await.is_some_and(|policy| !policy.delete_account) {
         client.close().await;
         return Err(Failure::rejected("the policy of this server does not let users delete their account"));

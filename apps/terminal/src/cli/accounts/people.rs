@@ -86,5 +86,5 @@ fn print(client: &Client, info: &AccountInfo, role: Option<&str>, as_json: bool)
     let role = role.map(|role| format!("{role:9}  ")).unwrap_or_default();
     // The mark precedes the handle, where a name cannot reach.
     let mark = if is_verified { "[verified] " } else { "" };
-    print_line(format!("{role}{mark}@{}  {}", clean_line(&info.handle), clean_line(&info.name)).trim_end())
+    print_line(format!("{role}{mark}@{}  {}", crate::consent::name_in(client, info), clean_line(&info.name)).trim_end())
 }

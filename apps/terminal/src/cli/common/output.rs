@@ -86,7 +86,7 @@ pub async fn print_event(
         print_history_note(note, &name, event.time_ms, zone)?;
     }
     if json {
-        let value = event_json(conversation.id(), client.account(), &name, stored);
+        let value = event_json(conversation.id(), client.account(), &handle_of(client, event.author).await, stored);
         let mut value = super::data::with_data(value, client, event.author, stored.event.extensions.data());
         if let Some((notice, text)) = notice {
             value["notice"] = notice_json(&notice, &text);
@@ -330,7 +330,7 @@ pub fn local(ms: u64, zone: &TimeZone) -> String {
 
 /// Returns the handle of an event's author, or the number of the account if the server does not
 /// answer.
-pub async fn author(client: &Client, account: AccountId) -> String {
+pub async fn handle_of(client: &Client, account: AccountId) -> String {
     if account == client.account() {
         return client.handle().to_owned();
     }
@@ -339,6 +339,13 @@ pub async fn author(client: &Client, account: AccountId) -> String {
         Ok(Ok(info)) => info.handle,
         _ => format!("#{account}"),
     }
+}
+
+/// Like [`handle_of`], with the user id in place of a generated handle.
+pub async fn author(client: &Client, account: AccountId) -> String {
+    let handle = handle_of(client, account).await;
+    let user_id = if rove_client::is_generated_handle(&handle) { client.user_id(account) } else { None };
+    user_id.unwrap_or(handle)
 }
 
 #[cfg(test)]

@@ -127,7 +127,8 @@ async fn stranger(client: &Client, target: &str) -> Result<Option<String>, Failu
 /// No conversation or several groups match, or the device was logged out.
 pub async fn find(client: &Client, target: &str) -> Result<ConversationId, Failure> {
     let meaning = meaning(target);
-    if matches!(&meaning, Meaning::Handle(handle) if handle_key(handle) == handle_key(client.handle())) {
+    let is_own = |name: &str| handle_key(name) == handle_key(client.handle()) || name == crate::users::own_name(client);
+    if matches!(&meaning, Meaning::Handle(name) if is_own(name)) {
         return Ok(client.notes().await?);
     }
     let mut found = listed(&meaning, &client.conversation_list_of(Filter::AnyStanding));

@@ -20,7 +20,7 @@ pub async fn print(client: &Client) {
     }
     let names = futures::future::join_all(undone.iter().map(|info| client.account_info(info.account)));
     _ = waiting::within(client, NAMING, names).await;
-    for name in client.undone_blocks().iter().map(consent::name) {
+    for name in client.undone_blocks().iter().map(|info| consent::name_in(client, info)) {
         note!(
             "rove: warning: the server was restored from a backup, and {name} is no longer blocked. \
              `rove block {name}` or `rove unblock {name}` ends this warning."

@@ -195,7 +195,8 @@ async fn requests(client: &Client, filter: Filter, json: bool) -> Result<(), Fai
         if json {
             print_json(&list::to_json(client, summary))?;
         } else {
-            print_line(&request_text(summary, Caution::of_last(client, summary)))?;
+            let shown = crate::users::summary_by_ids(client, summary.clone());
+            print_line(&request_text(&shown, Caution::of_last(client, summary)))?;
         }
     }
     match (json, all.is_empty()) {
@@ -275,7 +276,7 @@ async fn blocked(client: &Client, json: bool) -> Result<(), Failure> {
         if json {
             print_json(&names::account_json(&info))?;
         } else {
-            print_line(&consent::name(&info))?;
+            print_line(&consent::name_in(client, &info))?;
         }
     }
     Ok(())

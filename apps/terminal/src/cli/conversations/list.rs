@@ -107,6 +107,7 @@ pub async fn run(at: Option<&Path>, args: &ListArgs) -> Result<(), Failure> {
             }
             print_json(&to_json(&client, &summary))?;
         } else {
+            let summary = crate::users::summary_by_ids(&client, summary);
             let last = describe(&client, summary.last.as_ref()).await;
             print_line(&to_text(&summary, &last, refused, Caution::of_last(&client, &summary), &TimeZone::system()))?;
         }
@@ -139,8 +140,8 @@ async fn describe(client: &Client, last: Option<&TimelineItem>) -> String {
     let patience = if is_connected { Limit::Usual(NAMING) } else { Limit::Exact(Duration::ZERO) };
     for account in names.to_request() {
         if let Ok(Ok(info)) = waiting::within(client, patience, client.account_info(account)).await {
-            names.learn(account, crate::consent::name(&info));
-            names.learn_handle(&info);
+            names.learn(account, crate::consent::name_in(client, &info));
+            names.learn_handle(&crate::users::by_id(client, info));
         }
     }
     view::line(last, &mut names)

@@ -68,7 +68,7 @@ async fn carry_out(client: &Client, args: MembersArgs) -> Result<(), Failure> {
         if args.json {
             print_json(&json!({ "account": info.account.0, "handle": info.handle, "name": info.name, "role": role }))?;
         } else {
-            print_line(&format!("{role:9}  {}", consent::name(&info)))?;
+            print_line(&format!("{role:9}  {}", consent::name_in(client, &info)))?;
         }
     }
     Ok(())

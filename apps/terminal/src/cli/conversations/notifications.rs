@@ -85,9 +85,14 @@ fn to_json(notice: &ConversationNotice) -> Value {
 }
 
 /// A line for people. Text of other users cannot contain line breaks or control characters.
+/// Returns the handle, or the name of a backend's user, because a notice has no user id.
+fn name(info: &rove_client::AccountInfo) -> String {
+    clean_line(if rove_client::is_generated_handle(&info.handle) { info.shown_name() } else { &info.handle })
+}
+
 fn to_text(notice: &ConversationNotice, zone: &TimeZone) -> String {
     let conversation = match &notice.peer {
-        Some(peer) => clean_line(&peer.handle),
+        Some(peer) => name(peer),
         None => format!("#{}", clean_line(&notice.title)),
     };
     let state = match notice.unread {
@@ -95,7 +100,7 @@ fn to_text(notice: &ConversationNotice, zone: &TimeZone) -> String {
         0 => "read".to_owned(),
         unread => format!("{unread} unread"),
     };
-    let from = clean_line(&notice.from.handle);
+    let from = name(&notice.from);
     let newest = notice.preview.as_ref().map(|text| format!("  {from}: {}", clean_line(text)));
     format!("{} {conversation}: {state}{}", local(notice.time_ms, zone), newest.unwrap_or_default())
 }

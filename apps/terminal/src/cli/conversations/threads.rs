@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use crate::caution::with_protection;
 use crate::cli::common::error::Failure;
-use crate::cli::common::output::{author, local, print_json, print_line};
+use crate::cli::common::output::{handle_of, local, print_json, print_line};
 use crate::cli::common::{names, target};
 use crate::ui::view::thread_topic;
 use crate::wrap::clean_line;
@@ -42,7 +42,9 @@ pub async fn run(client: &Client, args: &ThreadsArgs) -> Result<(), Failure> {
         if let Some(peer) = summary.as_mut().and_then(|summary| summary.peer.as_mut()) {
             names::load_name(client, peer).await;
         }
-        let name = summary.as_ref().map_or_else(|| conversation.to_string(), names::name);
+        let name = summary
+            .clone()
+            .map_or_else(|| conversation.to_string(), |it| names::name(&crate::users::summary_by_ids(client, it)));
         if args.json {
             print_json(&json!({
                 "conversation": conversation.to_string(),
@@ -65,7 +67,7 @@ pub async fn run(client: &Client, args: &ThreadsArgs) -> Result<(), Failure> {
 
 async fn to_json(client: &Client, id: ConversationId, item: Option<&TimelineItem>) -> Value {
     let Some(item) = item else { return Value::Null };
-    let handle = author(client, item.author).await;
+    let handle = handle_of(client, item.author).await;
     let message =
         json!({ "seq": item.seq.map(|seq| seq.0), "author": item.author.0, "handle": handle, "text": item.text() });
     with_protection(message, client.protection(id, item))

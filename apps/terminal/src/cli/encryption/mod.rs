@@ -110,7 +110,7 @@ async fn status(client: &Client, json: bool) -> Result<(), Failure> {
         );
     }
     print_line(encryption::describe(status))?;
-    changed.iter().map(consent::name).try_for_each(|name| {
+    changed.iter().map(|info| consent::name_in(client, info)).try_for_each(|name| {
         print_line(&format!("the safety number of {name} has changed: see `rove safety-number {name}`"))
     })
 }
@@ -165,7 +165,7 @@ async fn safety_number(client: &Client, args: &SafetyNumberArgs) -> Result<(), F
         }))
         .map_err(Failure::after_change_if(decides));
     }
-    let name = consent::name(&other);
+    let name = consent::name_in(client, &other);
     print_line(&format!("{}\n{name}: {}", encryption::digit_rows(&number), encryption::verification(&number)))
         .map_err(Failure::after_change_if(decides))?;
     if !number.is_verified && !decides {

@@ -147,7 +147,9 @@ async fn explain_missing(client: &Client, conversation: &Conversation) -> Result
     if client.refused_messages(id) > 0 {
         for item in conversation.items(1).await? {
             if let (Delivery::Refused(code), Some(text)) = (item.delivery, item.summary()) {
-                note!("not sent ({}): {}", conversation.explain_refusal(code), clean_line(&text));
+                let why =
+                    client.explain_backend_refusal(id, item.id).unwrap_or_else(|| conversation.explain_refusal(code));
+                note!("not sent ({}): {}", clean_line(&why), clean_line(&text));
             }
         }
         note!("rove: retry or delete the messages that were not sent in `rove open`");

@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use crate::caution::{Caution, with_protection};
 use crate::cli::common::error::Failure;
 use crate::cli::common::meter::Meter;
-use crate::cli::common::output::{author, file_json, local, print_json, print_line};
+use crate::cli::common::output::{author, file_json, handle_of, local, print_json, print_line};
 use crate::cli::common::{names, profile, target, waiting};
 use crate::wrap::clean_line;
 
@@ -110,7 +110,9 @@ async fn search(client: &Client, args: &SearchArgs) -> Result<(), Failure> {
         let step = client.search_history(&query).await?;
         for found in &step.messages {
             let name = &name(client, found.conversation, step.partial.is_none()).await;
-            let author = if found.item.is_lost() && !args.json {
+            let author = if args.json {
+                handle_of(client, found.item.author).await
+            } else if found.item.is_lost() {
                 crate::lost::author(&found.item)
             } else {
                 author(client, found.item.author).await
@@ -154,7 +156,7 @@ async fn name(client: &Client, id: ConversationId, is_online: bool) -> String {
         Some(ConversationSummary { peer: Some(peer), .. }) if peer.handle.is_empty() && is_online => {
             author(client, peer.account).await
         }
-        Some(summary) => names::name(&summary),
+        Some(summary) => names::name(&crate::users::summary_by_ids(client, summary)),
         None => id.to_string(),
     }
 }

@@ -10,7 +10,7 @@ use std::time::Duration;
 use clap::{Args, Subcommand};
 use rove_client::ids::Seq;
 use rove_client::registry::ErrorCode;
-use rove_client::{Client, Conversation, CustomData, Error, Outcome, PostHandle, PostOptions};
+use rove_client::{Client, Conversation, CustomData, Error, ItemId, Outcome, PostHandle, PostOptions};
 use rove_protocol::limits::BODY;
 use serde_json::json;
 
@@ -266,7 +266,7 @@ async fn carry_out(
             let outcome =
                 unless_held_back(&conversation, &warnings, upload::send(profile, &conversation, message, patience))
                     .await?;
-            return report(&command, args, &conversation, "message", outcome);
+            return report(&command, args, &conversation, "message", (None, outcome));
         }
         Command::Send { options, .. } => (
             if options.is_reply() { "reply" } else { "message" },
@@ -298,12 +298,13 @@ async fn carry_out(
             ("reaction", conversation.react(Seq(message.seq), reaction.as_deref().unwrap_or_default()).await?)
         }
     };
+    let item = post.item();
     let answered = outcome(client, post, what, args.limit());
     let outcome = match command {
         Command::Delete(_) => answered.await?,
         _ => unless_held_back(&conversation, &warnings, answered).await?,
     };
-    report(&command, args, &conversation, what, outcome)
+    report(&command, args, &conversation, what, (Some(item), outcome))
 }
 
 /// Waits for the outcome of a post, and prints the warnings about its readers. Fails as soon as
@@ -328,7 +329,7 @@ fn report(
     args: &PostArgs,
     conversation: &Conversation,
     what: &str,
-    outcome: Outcome,
+    (item, outcome): (Option<ItemId>, Outcome),
 ) -> Result<(), Failure> {
     let printed = match outcome {
         Outcome::Posted { seq, message_id, time_ms } if args.json => print_json(&json!({
@@ -339,7 +340,7 @@ fn report(
         })),
         Outcome::Posted { seq, message_id, .. } => print_line(&format!("seq {seq}, message id {message_id}")),
         Outcome::Refused(code) => {
-            let why = explain_refusal(command, conversation, code);
+            let why = crate::wrap::clean_line(&explain_refusal(command, conversation, item, code));
             return Err(Failure::rejected(format!("the server rejected the {what}: {why} ({code})")));
         }
     };
@@ -358,7 +359,10 @@ async fn outcome(client: &Client, post: PostHandle, what: &str, limit: Limit) ->
     }
 }
 
-fn explain_refusal(command: &Command, conversation: &Conversation, code: ErrorCode) -> String {
+fn explain_refusal(command: &Command, conversation: &Conversation, item: Option<ItemId>, code: ErrorCode) -> String {
+    if let Some(why) = item.and_then(|item| conversation.client().explain_backend_refusal(conversation.id(), item)) {
+        return why;
+    }
     match (command, code) {
         (Command::Delete(_), ErrorCode::Forbidden) => "the message is not yours, or is deleted already".to_owned(),
         (Command::React { .. }, ErrorCode::Forbidden | ErrorCode::BodyTooLarge) => {

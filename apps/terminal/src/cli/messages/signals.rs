@@ -9,7 +9,7 @@ use rove_client::{Client, Conversation, Signal};
 use serde_json::json;
 
 use crate::cli::common::error::Failure;
-use crate::cli::common::output::{author, print_json, print_line};
+use crate::cli::common::output::{author, handle_of, print_json, print_line};
 use crate::cli::common::{data, profile, target};
 use crate::wrap::clean_line;
 
@@ -97,7 +97,7 @@ async fn print(client: &Client, signal: &Signal, json: bool) -> Result<(), Failu
         "type": "signal",
         "conversation": signal.conversation.to_string(),
         "author": signal.account.0,
-        "handle": handle,
+        "handle": handle_of(client, signal.account).await,
         "bot": client.is_bot(signal.account),
         "user_id": client.user_id(signal.account),
         "data_type": signal.data_type,

@@ -4,16 +4,16 @@ use futures::FutureExt as _;
 use rove_client::ids::Seq;
 use rove_client::registry::{ErrorCode, Role};
 use rove_client::{
-    AccountInfo, Cancel, Conversation, Error, ItemId, LinkOptions, LocalId, Outcome, PostHandle, SettingChange,
+    AccountInfo, Cancel, Client, Conversation, Error, ItemId, LinkOptions, LocalId, Outcome, PostHandle, SettingChange,
 };
 
 use super::jumps::Loaded;
 use super::{App, Done};
 use crate::consent::Decision;
-use crate::explain;
 use crate::ui::command::NewLink;
 use crate::ui::state::{MessageAction, NOT_OPEN, Overlay, Picker};
 use crate::ui::view;
+use crate::{explain, users};
 
 impl App {
     pub(super) async fn act_on_message(&mut self, seq: Seq, action: MessageAction) -> Result<(), Error> {
@@ -165,7 +165,7 @@ impl App {
     }
 
     pub(super) fn show_members(&mut self, members: &[(AccountInfo, Role)]) {
-        let members = members.iter().map(|(info, role)| (view::handle_and_name(info), *role)).collect();
+        let members = members.iter().map(|(info, role)| (shown_name(&self.client, info), *role)).collect();
         (self.state.overlay, self.state.notice) = (Some(Overlay::Members(members)), None);
     }
 
@@ -179,6 +179,10 @@ impl App {
             });
         }
     }
+}
+
+fn shown_name(client: &Client, info: &AccountInfo) -> String {
+    view::handle_and_name(&users::by_id(client, info.clone()))
 }
 
 fn rejected(
@@ -197,7 +201,7 @@ async fn readers(open: &Conversation, seq: Seq) -> Result<Picker, Error> {
     let readers = open.read_by(seq).await?;
     let members = crate::group::members(open.client(), open.id()).await?;
     let seen = members.iter().filter(|(info, _)| readers.contains(&info.account));
-    let handles: Vec<String> = seen.map(|(info, _)| view::handle_and_name(info)).collect();
+    let handles: Vec<String> = seen.map(|(info, _)| shown_name(open.client(), info)).collect();
     let list = if handles.is_empty() { "Nobody yet.".to_owned() } else { handles.join(", ") };
     Ok(Picker::new(
         format!("Seen by: {}", handles.len()),

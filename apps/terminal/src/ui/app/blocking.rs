@@ -36,7 +36,7 @@ async fn ask_or_block(client: &Client, open: Option<Conversation>, handle: Optio
 fn page(other: &AccountInfo, place: &Conversation) -> Picker {
     let is_encrypted = place.summary().is_some_and(|summary| summary.is_encrypted());
     let text = if is_encrypted { format!("{REPORT_FIRST} {REPORT_WARNING}") } else { REPORT_FIRST.to_owned() };
-    let mut page = Picker::new(format!("Block {}?", consent::name(other)), text);
+    let mut page = Picker::new(format!("Block {}?", consent::name_in(place.client(), other)), text);
     let block = |report| Action::Decide(Decision::BlockAfter { other: Box::new(other.clone()), report });
     page.add("Block without a report", block(None));
     for reason in Reason::value_variants() {
@@ -47,7 +47,7 @@ fn page(other: &AccountInfo, place: &Conversation) -> Picker {
 
 /// Returns a warning that fits beside the list in 80 columns.
 pub(super) fn hint(client: &Client, names: &mut Names) -> Option<String> {
-    let undone = client.undone_blocks().into_iter().next()?;
+    let undone = crate::users::by_id(client, client.undone_blocks().into_iter().next()?);
     let name = if undone.handle.is_empty() { names.with_handle(undone.account) } else { undone.handle };
     Some(format!("A restore unblocked {}: /block or /unblock", cut(&clean_line(&name), 18, "...")))
 }

@@ -44,7 +44,9 @@ impl App {
             Some(seq) => self.state.resume_edit(DraftSubject::new(seq.into(), Some(seq)), &edit.text),
             None => self.state.input.paste(&edit.text),
         }
-        self.state.notice = Some(format!("edit rejected, text kept: {}", open.explain_refusal(edit.code)));
+        let cause = open.client().explain_backend_refusal(open.id(), edit.id);
+        let why = cause.unwrap_or_else(|| open.explain_refusal(edit.code));
+        self.state.notice = Some(format!("edit rejected, text kept: {why}"));
         self.save_drafts().await?;
         open.cancel(edit.id).await?;
         Ok(())

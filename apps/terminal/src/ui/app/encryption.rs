@@ -92,7 +92,7 @@ async fn number_page(
         for account in client.readers(summary.id).unaccepted {
             // The server may refuse to name a reader.
             let nameless = AccountInfo { account, handle: String::new(), name: String::new(), avatar: None };
-            readers.push(client.account_info(account).await.unwrap_or(nameless));
+            readers.push(crate::users::by_id(client, client.account_info(account).await.unwrap_or(nameless)));
         }
         if !readers.is_empty() {
             return Ok(Picker::new_readers(summary.id, &readers));
@@ -104,6 +104,7 @@ async fn number_page(
         (None, Some(account)) => client.account_info(account).await?,
         (None, None) => return Err(Error::InvalidArgument("name the account: /verify @HANDLE".to_owned())),
     };
+    let other = crate::users::by_id(client, other);
     Ok(Picker::safety_number(&other, &encryption::safety_number(client, other.account).await?))
 }
 

@@ -154,7 +154,12 @@ impl App {
         self.state.set_mentions(mentions.collect());
         let handles = chats().filter_map(|summary| summary.peer.as_ref()).map(|peer| peer.handle.clone());
         self.state.contacts = handles.filter(|handle| !handle.is_empty()).collect();
-        self.state.verified = self.client.verified_accounts().into_iter().map(|info| info.handle).collect();
+        self.state.verified = self
+            .client
+            .verified_accounts()
+            .into_iter()
+            .map(|info| crate::users::by_id(&self.client, info).handle)
+            .collect();
         // The open conversation comes first, because it may be far down in the list.
         let open = chats().filter(|chat| self.is_open(chat.id));
         let watched = open.chain(chats().filter(|chat| !chat.archived)).filter_map(|chat| chat.peer.as_ref());

@@ -70,6 +70,7 @@ impl App {
     fn keep_people(&mut self, people: impl Iterator<Item = AccountInfo>) {
         let me = self.state.me;
         let others = people.filter(|info| !info.handle.is_empty() && info.account != me);
-        self.state.people = others.map(|info| (info.handle, info.name)).collect();
+        self.state.people =
+            others.map(|info| (rove_text::bare_handle(&self.client.mention_of(&info)).to_owned(), info.name)).collect();
     }
 }

@@ -194,7 +194,7 @@ impl App {
             }
         }
         let place = self.client.summary(found.conversation).map(|summary| match &summary.peer {
-            Some(peer) => crate::consent::name(peer),
+            Some(peer) => crate::consent::name_in(&self.client, peer),
             None => format!("#{}", summary.title),
         });
         let time = layout::when(&self.state, found.item.time_ms);

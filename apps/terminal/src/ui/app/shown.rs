@@ -2,10 +2,12 @@
 
 use std::collections::BTreeMap;
 
+use futures::FutureExt as _;
 use rove_client::ids::{AccountId, ConversationId, Seq};
 use rove_client::registry::{ConversationKind, ErrorCode};
 use rove_client::{
     Client, Content, Conversation, DELETED_ACCOUNT, Feed, Person, PostOptions, Right, SavedDraft, Standing,
+    StreamedMessage,
 };
 use unicode_width::UnicodeWidthStr as _;
 
@@ -13,9 +15,9 @@ use super::jumps::Timeline;
 use super::reading::unread_after;
 use super::{App, Done, PAGE, UiError, apply};
 use crate::caution::Caution;
-use crate::ui::state::{MoreItems, Outgoing, Pane};
+use crate::ui::state::{Mark, MoreItems, Outgoing, Pane};
 use crate::ui::{layout, view};
-use crate::{consent, explain};
+use crate::{consent, explain, users};
 
 /// The open conversation, with the lists of the client.
 pub(super) struct Open {
@@ -31,6 +33,9 @@ pub(super) struct Open {
     pub(super) saved: BTreeMap<Option<Seq>, SavedDraft>,
     people: Feed<Person>,
     persons: Vec<Person>,
+    streamed_feed: Feed<StreamedMessage>,
+    /// The messages that the backend is still writing, also in threads.
+    pub(super) streamed: Vec<StreamedMessage>,
     /// The number of lost messages when the timeline was drawn.
     pub(super) lost: usize,
     /// Whether the handles of the members were requested since the members changed.
@@ -88,6 +93,8 @@ impl App {
             saved,
             people: conversation.people(),
             persons: Vec::new(),
+            streamed_feed: conversation.streamed_messages(),
+            streamed: Vec::new(),
             conversation,
             lost: 0,
             has_handles: false,
@@ -102,6 +109,7 @@ impl App {
     pub(super) fn refresh_details(&mut self) {
         let (Some(Open { conversation, .. }), Some(pane)) = (&self.open, &mut self.state.pane) else { return };
         let Some(summary) = conversation.summary() else { return };
+        let summary = users::summary_by_ids(&self.client, summary);
         let online = self.presence.borrow().clone();
         let peer = summary.peer.as_ref().filter(|peer| !peer.handle.is_empty());
         pane.title = peer.map_or_else(|| view::title(&summary, &mut self.names), view::handle_and_name);
@@ -187,6 +195,11 @@ impl App {
             &caution,
         );
         for item in &mut items {
+            if let Mark::Failed(why) = &mut item.mark
+                && let Some(cause) = self.client.explain_backend_refusal(open.conversation.id(), item.id)
+            {
+                *why = cause;
+            }
             item.history =
                 item.seq.and_then(|seq| self.client.history_note(open.conversation.id(), seq)).unwrap_or_default();
         }
@@ -202,7 +215,10 @@ impl App {
             };
         }
         let is_newest = open.shown.is_newest();
-        let items = self.with_lost(items);
+        let mut items = self.with_lost(items);
+        if is_newest {
+            items.append(&mut self.streamed_items());
+        }
         self.state.set_items(items);
         if let Some(pane) = &mut self.state.pane {
             pane.newer = match pane.newer {
@@ -239,6 +255,14 @@ pub(super) async fn changed(open: &mut Option<Open>) -> Result<(), rove_client::
         changed = open.shown.changed() => changed?,
         changed = open.behind.changed() => changed?,
         changes = open.people.next() => apply(changes?, &mut open.persons),
+        changes = open.streamed_feed.next() => apply(changes?, &mut open.streamed),
+    }
+    // A streamed message and its item change places in one step.
+    if let Some(changes) = open.streamed_feed.next().now_or_never() {
+        apply(changes?, &mut open.streamed);
+    }
+    if let Some(changed) = open.shown.changed().now_or_never() {
+        changed?;
     }
     Ok(())
 }
@@ -251,5 +275,5 @@ fn is_clear(name: &str) -> bool {
 /// Returns the name of an account, or its handle if the cut name could be that of another one.
 pub(super) async fn clear_name(client: &Client, account: AccountId) -> Result<String, rove_client::Error> {
     let name = client.name_of(account).await?;
-    Ok(if is_clear(&name) { name } else { client.account_info(account).await?.handle })
+    Ok(if is_clear(&name) { name } else { users::by_id(client, client.account_info(account).await?).handle })
 }

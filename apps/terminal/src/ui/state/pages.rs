@@ -115,6 +115,7 @@ impl State {
     pub fn show_page(&mut self, page: Page) {
         let picker = self.pane.as_ref().ok_or(NOT_OPEN).and_then(|pane| match page {
             Page::Settings => Ok(settings(pane)),
+            Page::Disappear if pane.settings.is_preserved() => Err("the app preserves the messages here"),
             Page::Disappear if pane.can(Right::Edit) => Ok(disappear(pane)),
             Page::Disappear => Err("you may not change how long messages are kept here"),
             _ if !pane.group => Err("this works only in a group"),

@@ -122,7 +122,7 @@ impl Selection {
     /// Selects an item, if it is a message or the root of a thread.
     fn of(item: &Item) -> Option<Self> {
         let is_selectable = matches!(item.body, Body::Text(_)) || item.replies.is_some();
-        is_selectable.then(|| Self {
+        (is_selectable && item.streaming.is_none()).then(|| Self {
             step: Step::Choose,
             item: item.clone(),
             is_loaded: true,
@@ -287,6 +287,7 @@ impl State {
         match step {
             Step::Thread => pane.thread.map(|_| "this thread is open already"),
             _ if matches!(item.body, Body::Notice(_)) => Some("only the thread of this message is left"),
+            Step::Edit | Step::Delete if pane.settings.is_preserved() => Some("the app preserves the messages here"),
             Step::Reply | Step::Edit if pane.read_only.is_some() => Some("you may not post here"),
             Step::Pin | Step::Unpin if !pane.can(Right::Edit) => Some("you may not change the pins here"),
             Step::Pin if is_pinned => Some("the message is pinned already"),

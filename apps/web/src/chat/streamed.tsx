@@ -1,0 +1,55 @@
+// The messages that the app's backend is still writing. They follow the items of a timeline.
+
+import { useLayoutEffect } from "preact/hooks";
+import type { StreamedMessage } from "rove-client";
+import { t } from "../base/language.ts";
+import { announce } from "../base/notices.tsx";
+import { type Pane, useChat } from "../content/model.ts";
+import { RichText } from "../content/text.tsx";
+import { attempt } from "../state/errors.ts";
+import { useFeed } from "../state/hooks.ts";
+import { Avatar, hueOf } from "../ui/basics.tsx";
+
+export function Streamed({ pane }: { pane: Pane }) {
+  const { conversation } = useChat();
+  const { items = [] } = useFeed(() => conversation.streamedMessages(), []);
+  const here = items.filter(({ thread }) => thread === pane.root);
+  return (
+    <>
+      {here.map((message) => (
+        <Unfinished key={message.id} message={message} />
+      ))}
+    </>
+  );
+}
+
+/** A screen reader tells of the beginning, and reads the text when the timeline has all of it. */
+function Unfinished({ message }: { message: StreamedMessage }) {
+  const { conversation, isGroup } = useChat();
+  const { id, author, authorName, isStopping } = message;
+  useLayoutEffect(() => void (authorName && announce(t("{name} is writing…", { name: authorName }))), [!authorName]);
+  return (
+    <article class="message streamed">
+      {isGroup && (
+        <div class="gutter">
+          <Avatar id={author} name={authorName} avatar={message.authorAvatar} />
+        </div>
+      )}
+      <div class="content">
+        <div class="bubble" aria-busy="true">
+          <bdi class={isGroup ? "author" : "unseen"} data-hue={hueOf(author)}>
+            {authorName}
+          </bdi>
+          <div class="body">
+            <div class="text" dir="auto">
+              {message.text ? <RichText spans={message.spans} /> : "…"}
+            </div>
+          </div>
+        </div>
+        <button class="link" aria-disabled={isStopping} onClick={() => attempt(conversation.stopStreamed(id))}>
+          {isStopping ? t("Stopping…") : t("Stop the answer")}
+        </button>
+      </div>
+    </article>
+  );
+}
