@@ -58,6 +58,14 @@ skipped_in() { grep -B1 '<skipped' "$results/$1.xml" | sed -n 's/.*<testcase \(.
 # With signals and the settings of `init`, Rove's server has every optional function.
 server_settings=(ROVE_POLICY_SIGNALS=true)
 serve() { start_server --log-level warn "$@"; }
+# Creates two backends in the cluster, and prints the file with their API keys.
+backend_keys() {
+    local name
+    for name in check-a check-b; do
+        rove-server admin bot key create "$name" --scopes all --config "$scratch/1/rove.toml" 2>>"$scratch/log"
+    done >"$scratch/keys"
+    echo "$scratch/keys"
+}
 
 adapters=$PWD/tests/conformance/adapters
 reference=(-- "$venv/python3" "$PWD/spec/client.py")
@@ -65,22 +73,22 @@ terminal=(-- "$venv/python3" "$adapters/terminal.py")
 # Each start compiles a large wasm module, so twelve at a time would starve a small machine.
 typescript=(--jobs 6 -- node "$adapters/node.mjs")
 
-part_node() { start_cluster 1; examine node server "$address" --strict; }
+part_node() { start_cluster 1; examine node server "$address" --strict --backend-keys "$(backend_keys)"; }
 part_carriers() { serve; examine carriers server "$address" --carrier webtransport --carrier websocket; }
-part_cluster() { start_cluster 3; examine cluster server "$address" --strict; }
+part_cluster() { start_cluster 3; examine cluster server "$address" --strict --backend-keys "$(backend_keys)"; }
 part_thin() {
     server_settings+=(ROVE_PARTITIONS=1)
     start_cluster 4
     rove-server cluster spread --config "$scratch/4/rove.toml" >>"$scratch/log" 2>&1
     rove-server cluster status --config "$scratch/4/rove.toml" | grep -q ' 4: [^:]* thin'
-    examine thin server "rove://${address##*,}" --strict
+    examine thin server "rove://${address##*,}" --strict --backend-keys "$(backend_keys)"
 }
 part_reference() { serve --consent; examine reference client --server "$address" "${reference[@]}"; }
 part_terminal() { serve --consent; examine terminal client --server "$address" "${terminal[@]}"; }
 part_typescript() { serve --consent; examine typescript client --server "$address" "${typescript[@]}"; }
 part_faults() {
     start_cluster 1
-    examine server-faults server "$address" --prove --strict
+    examine server-faults server "$address" --prove --strict --backend-keys "$(backend_keys)"
     # Each client lacks some functions. Together they have those of all checks.
     examine terminal-faults client --server "$address" --prove "${terminal[@]}"
     examine typescript-faults client --server "$address" --prove "${typescript[@]}"

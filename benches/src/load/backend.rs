@@ -46,6 +46,18 @@ impl Backend {
         Ok(())
     }
 
+    /// Returns the same backend with connections of its own.
+    pub async fn another(&self, service: &Service) -> Result<Self, LoadError> {
+        let mut other = Self { authorization: self.authorization.clone(), nodes: Vec::new() };
+        other.reconnect(service).await?;
+        Ok(other)
+    }
+
+    /// Sends a piece or the end of the streamed message of a conversation.
+    pub async fn stream(&self, number: usize, piece: &Value) -> Result<(), LoadError> {
+        self.call(number, Method::POST, &format!("conversations/ride-{number}/streams/answer"), piece).await.map(drop)
+    }
+
     pub async fn put_user(&self, user: usize) -> Result<(), LoadError> {
         self.call(user, Method::PUT, &format!("users/user-{user}"), &json!({})).await.map(drop)
     }

@@ -115,6 +115,8 @@ mod tests {
             let text = |key: &str| vector[key].as_str().unwrap();
             let headers = signed_headers(text("secret").as_bytes(), vector["time"].as_u64().unwrap(), text("body"));
             assert_eq!(headers["rove-signature"], text("header"));
+            assert_eq!(headers["webhook-id"], text("webhook_id"));
+            assert_eq!(headers["webhook-signature"], text("webhook_signature"));
         }
     }
 }

@@ -126,7 +126,7 @@ mod tests {
         for (bit, kind) in all.into_iter().enumerate() {
             let filter: EventFilter = serde_json::to_value(kind).unwrap().as_str().unwrap().parse().unwrap();
             assert_eq!(filter, EventFilter(Some(1 << bit)));
-            assert_eq!(Vec::from_iter(all.into_iter().filter_map(|other| filter.shown(other))), [kind]);
+            assert_eq!(all.into_iter().filter_map(|other| filter.shown(other)).collect::<Vec<_>>(), [kind]);
         }
         let names = |text: &str| text.parse::<EventFilter>().map(|filter| filter.names().map(|all| all.join(" ")));
         assert_eq!(names(" Report, members-changed,"), Ok(Some("members_changed report".to_owned())));

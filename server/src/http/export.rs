@@ -24,7 +24,7 @@ use rove_protocol::registry::{ContentType, ErrorCode, EventKind, PostExtension, 
 use serde::Deserialize;
 use serde_json::json;
 
-use self::line::handles;
+use self::line::names;
 pub(super) use self::line::{ExportLine, ExportedMember};
 use super::api::Api;
 use super::auth::accounts::read as read_directory;
@@ -189,7 +189,7 @@ impl Page {
             preferences: fields::preferences(member.preferences.iter().map(Field::from)),
         });
         if row.is_blocked_by(account) {
-            self.add(ExportLine::Block { account: row.peer_of(account).0, handle: String::new() });
+            self.add(ExportLine::Block { account: row.peer_of(account).0, handle: String::new(), user: String::new() });
         }
         self.end = Some(Position { conversation: id, seq: Seq(0) });
         Ok(())
@@ -208,6 +208,7 @@ impl Page {
             time_ms: event.time_ms,
             author: event.author.0,
             from: String::new(),
+            user: String::new(),
             refers_to: event.refers_to.0,
             encrypted: content::is_ciphertext(event),
             text,
@@ -313,6 +314,7 @@ async fn about(api: &Api, actor: Actor) -> Result<Page, ApiError> {
         usage: usage.map(|row| json!({ "day": row.day, "bytes": row.posted, "quota": row.quota })).into(),
         account: account.id.0,
         handle: account.handle,
+        user: String::new(),
         name: account.name,
         created_ms: account.created_ms,
         avatar: avatar.map(|file| format!("/v1/avatars/{}/{}", account.id.0, AvatarId::of(file.sha256))),
@@ -337,19 +339,21 @@ async fn about(api: &Api, actor: Actor) -> Result<Page, ApiError> {
 
 /// Adds the handles of members and authors.
 async fn with_names(api: &Api, own: AccountId, mut lines: Vec<ExportLine>) -> Result<Vec<ExportLine>, ApiError> {
-    let accounts: BTreeSet<_> = lines.iter_mut().flat_map(handles).map(|(account, _)| AccountId(account)).collect();
+    let accounts: BTreeSet<_> = lines.iter_mut().flat_map(names).map(|(account, _)| AccountId(account)).collect();
     // A post can mention any number.
     let accounts = super::policy::findable(api, own, accounts).await?;
-    let names = read_directory(api, move |directory| {
-        let name = |AccountId(id)| {
-            let account = directory.account(AccountId(id))?;
-            Ok((id, account.map_or_else(String::new, |account| account.handle)))
+    let found = read_directory(api, move |directory| {
+        let backend = directory.app_user_of(own)?.map(|user| user.backend);
+        let name = |account: AccountId| {
+            let handle = directory.account(account)?.map(|row| row.handle);
+            let user = directory.app_user_of(account)?.filter(|user| Some(user.backend) == backend);
+            Ok((account.0, [handle, user.map(|user| user.id)].map(Option::unwrap_or_default)))
         };
         accounts.into_iter().map(name).collect::<Result<BTreeMap<_, _>, DirectoryError>>()
     });
-    let names = names.await?;
-    for (account, handle) in lines.iter_mut().flat_map(handles) {
-        *handle = names.get(&account).cloned().unwrap_or_default();
+    let found = found.await?;
+    for (account, [handle, user]) in lines.iter_mut().flat_map(names) {
+        [*handle, *user] = found.get(&account).cloned().unwrap_or_default();
     }
     Ok(lines)
 }

@@ -72,6 +72,8 @@ fn setting(Field { id, value }: &Field) -> Known {
     Some(match Setting(*id) {
         Setting::Title => ("title", text()),
         Setting::Topic => ("topic", text()),
+        Setting::Key => ("key", text()),
+        Setting::Preserve => ("preserve", bool::from_bytes(value).map(Value::from)),
         Setting::Picture => ("picture", GroupPicture::decode_body(value.clone()).ok().map(picture)),
         Setting::MayPost => ("may_post", role()),
         Setting::MayAdd => ("may_add", role()),

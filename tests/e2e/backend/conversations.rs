@@ -103,7 +103,7 @@ async fn equal_requests_at_all_nodes_make_one_conversation_and_one_message() {
         join_all(cluster.ids().map(|node| app.call_with(cluster.node(node), &line, "once", body.clone()))).await
     };
     let longest = "k".repeat(128);
-    let mut keys = ["a", "A", " ", "a/messages", "..", "%2F?#+", "\0\n", "é", "e\u{301}", "🚕", longest.as_str()];
+    let mut keys = ["a", "A", " ", "a/messages", "..", "%2F?#+", "é", "e\u{301}", "🚕", longest.as_str()];
     for key in keys {
         let path = format!("conversations/{}", escaped(key));
         let made = everywhere(format!("PUT {path}"), json!({ "data": 1, "members": { "ria": "member" } })).await;

@@ -96,8 +96,12 @@ struct World {
 
 impl World {
     async fn start(receiver: Receiver) -> Self {
+        Self::start_with(receiver, "").await
+    }
+
+    async fn start_with(receiver: Receiver, tables: &str) -> Self {
         let dir = tempfile::tempdir().unwrap();
-        let keys = format!("partitions = 2\n{}", receiver.config(dir.path()));
+        let keys = format!("partitions = 2\n{}\n{tables}\n", receiver.config(dir.path()));
         let server = block_in_place(|| Server::start_with(&dir.path().join("node"), &keys));
         let (app, mut poller) = (App::create(&server, "rides"), Poller::default());
         app.must(&server, "PUT users/ria", json!({})).await;
@@ -175,7 +179,7 @@ async fn events_tell_the_story_of_a_conversation_in_the_apps_own_ids() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_back_end_gets_neither_the_events_nor_the_ids_of_another() {
-    let mut world = World::start(Receiver::start().await).await;
+    let mut world = World::start_with(Receiver::start().await, "[policy]\ncross_backends = true").await;
     let shop = App::create(&world.server, "shop");
     let (ria, buyer) = tokio::join!(world.app.client(&world.server, "ria"), shop.client(&world.server, "buyer-1"));
     let id = ria.create_direct(buyer.handle()).await.unwrap();
@@ -270,7 +274,9 @@ async fn events_that_expire_unread_are_a_gap_but_an_idle_cursor_lives() {
     world.receiver.server.always(Some(status(410)));
     world.post("lost").await;
     let [lost] = world.news().await.try_into().unwrap();
-    let failing = json!({ "waiting": 1, "oldest_ms": lost["time_ms"], "expired": 0, "errors": ["status 410"] });
+    let [id, conversation] = ["id", "conversation_id"].map(|name| lost[name].as_str().unwrap());
+    let error = format!("status 410, for the event {id} at seq {} of the conversation {conversation}", lost["seq"]);
+    let failing = json!({ "waiting": 1, "oldest_ms": lost["time_ms"], "expired": 0, "errors": [error] });
     until("the error in the log", async || lag(&world.server) == failing).await;
 
     // One clock alone removes nothing.

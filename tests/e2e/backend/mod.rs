@@ -8,6 +8,7 @@
 )]
 
 mod check;
+mod client;
 mod events;
 mod faults;
 pub(crate) mod receiver;
@@ -27,6 +28,14 @@ mod conversations;
 mod messages;
 
 mod policy;
+
+mod firewall;
+mod input;
+mod isolation;
+mod moderation;
+mod moving;
+mod queue;
+mod streams;
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -87,6 +96,28 @@ impl App {
         let (status, answer) = self.call(server, line, body).await;
         assert!((200..300).contains(&status), "{line}: {status} {answer}");
         answer
+    }
+
+    /// Returns the status and the message of a request that must fail.
+    pub(crate) async fn refusal(&self, server: &Server, line: &str, body: Value) -> (u16, String) {
+        let (status, answer) = self.call(server, line, body).await;
+        (status, answer["error"]["message"].as_str().unwrap_or_else(|| panic!("{line}: {answer}")).to_owned())
+    }
+
+    /// Creates a conversation with these users, and creates them too.
+    pub(crate) async fn conversation(&self, server: &Server, key: &str, users: &[&str]) -> Value {
+        for user in users {
+            self.must(server, &format!("PUT users/{user}"), json!({})).await;
+        }
+        let members: Value = users.iter().map(|user| (*user, "member")).collect();
+        self.must(server, &format!("PUT conversations/{key}"), json!({ "members": members })).await
+    }
+
+    /// Returns one field of each object in a page of a list.
+    pub(crate) async fn column(&self, server: &Server, path: &str, field: &str) -> Value {
+        let list = path.split('?').next().unwrap().rsplit('/').next().unwrap();
+        let page = self.must(server, &format!("GET {path}"), Value::Null).await;
+        page[list].as_array().unwrap().iter().map(|one| one[field].clone()).collect()
     }
 
     /// Creates a user if it is new, and returns a token for it.

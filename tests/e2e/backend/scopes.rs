@@ -26,18 +26,22 @@ impl Route {
 }
 
 /// Returns a valid request about the first back end's objects for each route.
-async fn routes(server: &Server, conversation: &str, seq: &Value) -> Vec<Route> {
+async fn routes(server: &Server, conversation: &str, seq: &Value, file: &str) -> Vec<Route> {
     let (document, mut routes) = (http3::get(server, "/openapi.json").await.1, Vec::new());
     for (path, methods) in document["paths"].as_object().unwrap() {
         let Some(path) = path.strip_prefix("/v1/app/") else { continue };
         let id = if path.starts_with("conversations-by-id") { conversation } else { "ria" };
         let path = path.replace("{id}", id).replace("{key}", "ride").replace("{seq}", &seq.to_string());
+        let path = path.replace("{file}", file).replace("ride/files", "ride/files?name=other");
         for (method, operation) in methods.as_object().unwrap() {
             let body: &[u8] = match operation["operationId"].as_str().unwrap() {
                 "put_user" => br#"{"name": "Other"}"#,
                 "put_user_avatar" => b"\xff\xd8\xff",
                 "put_conversation" => br#"{"title": "Other"}"#,
                 "send_message" | "edit_message" => br#"{"text": "Other"}"#,
+                "stream_message" => br#"{"offset": 0, "text": "Other"}"#,
+                "import_messages" => br#"{"messages": []}"#,
+                "upload_app_file" => b"Other",
                 "count_unread" => br#"{"users": ["ria"]}"#,
                 _ => b"",
             };
@@ -62,8 +66,10 @@ async fn every_route_needs_its_scope_a_valid_key_and_its_own_objects() {
     let ride = json!({ "title": SECRET, "members": { "ria": "member" } });
     let ride = rides.must(&server, "PUT conversations/ride", ride).await;
     let sent = rides.must(&server, "POST conversations/ride/messages", json!({ "text": SECRET })).await;
-    let mut routes = routes(&server, ride["id"].as_str().unwrap(), &sent["seq"]).await;
-    assert!(routes.len() >= 23, "{} routes", routes.len());
+    let file = rides.must(&server, "POST conversations/ride/files?name=a", json!(SECRET)).await["id"].take();
+    rides.must(&server, "POST conversations/ride/messages", json!({ "files": [file] })).await;
+    let mut routes = routes(&server, ride["id"].as_str().unwrap(), &sent["seq"], file.as_str().unwrap()).await;
+    assert!(routes.len() >= 30, "{} routes", routes.len());
     let before = state(&rides, &server).await;
 
     let body = r#"{"text": "Other", "as": "ria"}"#.into();
@@ -106,6 +112,10 @@ async fn every_route_needs_its_scope_a_valid_key_and_its_own_objects() {
     assert_eq!(state(&rides, &server).await, before);
 
     // The documented scope alone is enough. Deletions come last, the innermost first.
+    let export = routes.extract_if(.., |route| route.line.ends_with("export")).next().unwrap();
+    for (scopes, status) in [("read", 403), ("read,users", 200)] {
+        assert_eq!(export.call(&App::with_scopes(&server, "rides", scopes), &server).await.0, status);
+    }
     let apps = SCOPES.map(|scope| (scope, App::with_scopes(&server, "rides", scope)));
     let ends = |route: &Route| route.line.starts_with("DELETE") || route.line.ends_with("suspend");
     routes.sort_by_key(|route| (ends(route), std::cmp::Reverse(route.line.matches('/').count())));

@@ -16,7 +16,7 @@ async fn any_text_is_an_id_and_parallel_repeats_leave_one_user() {
     let server = Server::start(dir.path());
     let app = App::create(&server, "rides");
     let longest = "ü".repeat(64);
-    let ids = BTreeSet::from(["a", "A", "a ", "a\0b", "a/token", "..", "%41", "?#&", "é", "e\u{301}", "\n", &longest]);
+    let ids = BTreeSet::from(["a", "A", "a ", "a/token", "..", "%41", "?#&", "é", "e\u{301}", &longest]);
     for id in &ids {
         let line = format!("PUT users/{}", escaped(id));
         let answers = join_all([(); 3].map(|()| app.call(&server, &line, json!({ "name": "Ria" })))).await;

@@ -11,6 +11,8 @@ use std::process::Command;
 use rove_tests::Server;
 use serde_json::Value;
 
+use crate::backend::App;
+
 struct Block {
     language: String,
     text: String,
@@ -31,8 +33,8 @@ fn blocks(document: &str) -> Vec<Block> {
     blocks
 }
 
-/// Returns the method, path and status of each row of the table in 7.1.
-fn table(document: &str) -> Vec<(String, String, u16)> {
+/// Returns the method, path and statuses of each row of the tables in 7.1 and 7.18.
+fn table(document: &str) -> Vec<(String, String, Vec<u16>)> {
     let mut rows = Vec::new();
     for line in document.lines() {
         let Some((method, rest)) = line.strip_prefix("| `").and_then(|rest| rest.split_once(' ')) else { continue };
@@ -40,8 +42,9 @@ fn table(document: &str) -> Vec<(String, String, u16)> {
         else {
             continue;
         };
-        if let ("GET" | "POST" | "PUT" | "DELETE", Some(Ok(status))) = (method, cell.get(..3).map(str::parse)) {
-            rows.push((method.to_owned(), path.to_owned(), status));
+        let statuses: Vec<u16> = cell.split(", ").filter_map(|status| status.parse().ok()).collect();
+        if matches!(method, "GET" | "POST" | "PUT" | "PATCH" | "DELETE") && !statuses.is_empty() {
+            rows.push((method.to_owned(), path.to_owned(), statuses));
         }
     }
     rows
@@ -68,6 +71,7 @@ fn run(server: &Server, version: &str, dir: &Path, shell: &[&Block]) -> Vec<Stri
         .current_dir(dir)
         .env("ROVE", format!("https://{}", server.https))
         .env("HTTP", version)
+        .env("KEY", App::create(server, "shop").key)
         .output()
         .expect("bash runs");
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
@@ -173,12 +177,12 @@ fn every_example_of_the_http_document_runs_as_written() {
             let row = table.iter().position(|(named, row, _)| *named == method && is_at(&path, row));
             let row = row.unwrap_or_else(|| panic!("{method} {path} is not in the table"));
             let status = status_line.split(' ').nth(1).and_then(|status| status.parse().ok());
-            assert_eq!(status, Some(table[row].2), "{method} {path}");
+            assert!(status.is_some_and(|status| table[row].2.contains(&status)), "{method} {path}: {status_line}");
             used_rows.insert(row);
         }
         // `/v1/notification`, posting and files have no example: they need a conversation, which
-        // the API cannot create. Four routes need an OpenID provider, `/v1/session` a WebSocket.
-        assert_eq!(used_rows.len(), table.len() - 8, "each line of the table has an example");
+        // a person cannot create here. Three routes need an OpenID provider, `/v1/session` a WebSocket.
+        assert_eq!(used_rows.len(), table.len() - 7, "each line of the table has an example");
     }
 }
 

@@ -23,6 +23,7 @@ mod growth;
 mod import;
 mod membership;
 mod model;
+mod oversight;
 mod posting;
 mod reading;
 mod search;

@@ -1,5 +1,7 @@
 //! Compares what cursors and webhooks deliver with the events that apply has appended.
 
+use std::collections::BTreeMap;
+
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 use rove_protocol::ids::{AccountId, ConversationId, MessageId, PartitionId, WriterId};
@@ -12,7 +14,7 @@ use crate::command::{Batch, ConversationCommand, Effect, Envelope, Gate, GroupCh
 use crate::conversation::PartitionMachine;
 use crate::conversation::event_table::{EventTable, KEEP_MS, Listed, TRIM_STEP_MS, TRIMMED_AT_ONCE, trim_step};
 use crate::conversation::tests::support::{
-    PARTITION, World, alice, bob, change_command, failed, message, post_command,
+    PARTITION, World, alice, bob, change_command, failed, message, post_command, posted,
 };
 use crate::directory::RestoreRow;
 use crate::store::{MemoryStore, StateStore as _};
@@ -147,9 +149,10 @@ impl Play {
         let reached = match &mut due {
             Due::Nothing => return assert_eq!(passed, self.log.len()),
             _ if count == 0 => {
-                self.webhook.failed("status 500");
+                self.webhook.failed((Answer::Failed { retry_after_ms: 0 }, "status 500"), &[], 0, 0);
                 return;
             }
+            Due::Skipped(_) => panic!("only a failed event begins a lane"),
             Due::Gap(gap) => {
                 assert!(passed < self.trimmed);
                 assert_eq!(gap.period_ms().1, self.log[self.trimmed - 1].millis());
@@ -184,6 +187,110 @@ proptest! {
         assert_eq!([play.read, play.received], [play.log.len(); 2]);
         assert!(play.world.replay(7).0.rows() == play.world.store.rows());
     }
+}
+
+/// How a receiver treats the calls that have a certain event.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Trouble {
+    None,
+    /// A firewall refuses the text.
+    Text,
+    /// A firewall refuses the key of the conversation too.
+    Key,
+    /// The handler fails on the event for a minute.
+    Handler,
+}
+
+impl Trouble {
+    const HANDLER_FAILS_UNTIL_MS: u64 = 60_000;
+
+    fn answer(self, form: EventForm, now_ms: u64) -> Option<Answer> {
+        match (self, form) {
+            (Self::Text, EventForm::Whole) | (Self::Key, EventForm::Whole | EventForm::Truncated) => {
+                Some(Answer::Refused)
+            }
+            (Self::Handler, _) if now_ms < Self::HANDLER_FAILS_UNTIL_MS => Some(Answer::Failed { retry_after_ms: 0 }),
+            _ => None,
+        }
+    }
+}
+
+/// Calls until all is settled. Returns each accepted event with its form and its time.
+fn deliver(world: &World, trouble_of: impl Fn(&Listed) -> Trouble) -> Vec<(Listed, EventForm, u64)> {
+    const EVENT_BYTES: usize = 500;
+    let mut webhook = Webhook::resume(&world.store, PARTITION, READER, 0).unwrap();
+    let mut accepted = Vec::new();
+    let mut now_ms = 0;
+    while webhook.lag(&world.store).unwrap().waiting > 0 {
+        now_ms += 10;
+        assert!(now_ms < 600_000, "the webhook is blocked");
+        if !webhook.take_turn(now_ms) {
+            continue;
+        }
+        let form = webhook.pace().form();
+        let mut events = match webhook.due(&world.store).unwrap() {
+            Due::Events(events) => events,
+            other => {
+                webhook.accepted(&other);
+                continue;
+            }
+        };
+        events.truncate((webhook.pace().bytes() / EVENT_BYTES).max(1));
+        if let Some(answer) = events.iter().find_map(|event| trouble_of(event).answer(form, now_ms)) {
+            webhook.failed((answer, "status"), &events, events.len() * EVENT_BYTES, now_ms);
+        } else {
+            accepted.extend(events.iter().map(|event| (*event, form, now_ms)));
+            webhook.accepted(&Due::Events(events));
+        }
+    }
+    assert_eq!(webhook.lag(&world.store).unwrap(), Lag::default());
+    accepted
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { cases: 64, rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
+
+    #[test]
+    fn an_event_that_fails_delays_only_its_conversation(
+        posts in proptest::collection::vec((0..=OWN, 0..20_usize), 1..25)
+    ) {
+        let mut world = World::raised();
+        world.entry(&(0..=OWN).map(create).collect::<Vec<_>>());
+        let mut troubles = BTreeMap::new();
+        for (writer, (number, die)) in posts.into_iter().enumerate() {
+            let trouble = [Trouble::Text, Trouble::Key, Trouble::Handler].get(die).copied();
+            troubles.extend(Some(posted(world.run(post(number, writer))).message_id).zip(trouble));
+        }
+        let trouble_of = |event: &Listed| troubles.get(&event.position.id).copied().unwrap_or(Trouble::None);
+        let accepted = deliver(&world, trouble_of);
+        for id in (0..=OWN).map(group) {
+            let own = || accepted.iter().filter(|(event, ..)| event.conversation == id);
+            assert!(own().map(|(event, ..)| event.seq.0).eq(1..=world.conversation(id).head.0));
+            let mut is_delayed = false;
+            for (event, form, time_ms) in own() {
+                let expected = match trouble_of(event) {
+                    Trouble::None | Trouble::Handler => EventForm::Whole,
+                    Trouble::Text => EventForm::Truncated,
+                    Trouble::Key => EventForm::Bare,
+                };
+                assert_eq!(*form, expected);
+                is_delayed |= trouble_of(event) != Trouble::None;
+                assert!(is_delayed || *time_ms < Trouble::HANDLER_FAILS_UNTIL_MS, "{event:?} at {time_ms}");
+            }
+        }
+    }
+}
+
+#[test]
+fn a_receiver_that_refuses_all_for_a_while_loses_no_content() {
+    let mut pace = Pace::default();
+    let forms = [(); 12].map(|()| {
+        pace.answered(Answer::Refused, 1, 500);
+        pace.form()
+    });
+    let short = forms.iter().filter(|form| **form != EventForm::Whole);
+    assert_eq!(short.collect::<Vec<_>>(), [&EventForm::Truncated, &EventForm::Bare]);
+    assert_eq!(pace.form(), EventForm::Whole);
 }
 
 #[test]
@@ -271,6 +378,7 @@ fn calls_shrink_and_slow_down_after_failures_and_then_recover() {
     assert_eq!(pace.bytes(), Pace::BYTES);
     // A receiver that refuses every size gets pauses, and later the whole event again.
     let calls = [(2, 60_000), (1, 30_000), (1, 500), (1, 30_000), (1, 500)];
-    let steps = calls.map(|(events, bytes)| (pace.answered(Answer::TooLarge, events, bytes), pace.truncates()));
+    let steps =
+        calls.map(|(events, bytes)| (pace.answered(Answer::TooLarge, events, bytes), pace.form() != EventForm::Whole));
     assert_eq!(steps, [(0, false), (0, true), (250, false), (0, true), (500, false)]);
 }

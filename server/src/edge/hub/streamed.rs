@@ -36,11 +36,13 @@ pub(crate) enum Quorum {
     Most,
 }
 
+/// What a waiting request needs of a node, and the nodes that have it.
+type Confirmations = (Extent, watch::Sender<BTreeSet<NodeId>>);
+
 #[derive(Default)]
 pub(super) struct SharedStreamed {
     table: Mutex<StreamedTable>,
-    /// What each waiting request needs of a node, and the nodes that have it.
-    rounds: Mutex<HashMap<u64, (Extent, watch::Sender<BTreeSet<NodeId>>)>>,
+    rounds: Mutex<HashMap<u64, Confirmations>>,
     last_round: AtomicU64,
     outbox: Mutex<BTreeMap<NodeId, Vec<StreamedNote>>>,
     queued: Notify,

@@ -14,6 +14,9 @@ use crate::readable::{DescribedFile, is_default};
 pub(crate) struct ExportedMember {
     account: u64,
     handle: String,
+    /// The id that the account's backend has for this user.
+    #[serde(default, skip_serializing_if = "is_default")]
+    user: String,
     /// `None` after a removal. Missing in a mention.
     #[serde(default, skip_serializing_if = "is_default")]
     role: String,
@@ -21,7 +24,16 @@ pub(crate) struct ExportedMember {
 
 impl ExportedMember {
     pub(super) fn new(account: AccountId, role: Option<Role>) -> Self {
-        Self { account: account.0, handle: String::new(), role: role.map(|role| role.to_string()).unwrap_or_default() }
+        Self {
+            account: account.0,
+            handle: String::new(),
+            user: String::new(),
+            role: role.map(|role| role.to_string()).unwrap_or_default(),
+        }
+    }
+
+    fn names(&mut self) -> (u64, [&mut String; 2]) {
+        (self.account, [&mut self.handle, &mut self.user])
     }
 }
 
@@ -33,6 +45,9 @@ pub(crate) enum ExportLine {
     Account {
         account: u64,
         handle: String,
+        /// The id that the account's backend has for it.
+        #[serde(default, skip_serializing_if = "is_default")]
+        user: String,
         name: String,
         /// In milliseconds of the Unix epoch, as all times.
         created_ms: u64,
@@ -57,7 +72,13 @@ pub(crate) enum ExportLine {
     /// The account's privacy settings.
     Privacy { presence: String, activity: bool },
     /// An account that this one blocks.
-    Block { account: u64, handle: String },
+    Block {
+        account: u64,
+        handle: String,
+        /// The id that the account's backend has for that user.
+        #[serde(default, skip_serializing_if = "is_default")]
+        user: String,
+    },
     /// The last status of the account, even if it has ended.
     Status {
         text: String,
@@ -112,6 +133,9 @@ pub(crate) enum ExportLine {
         author: u64,
         /// The handle of the author.
         from: String,
+        /// The id that the account's backend has for the author.
+        #[serde(default, skip_serializing_if = "is_default")]
+        user: String,
         /// The seq of the event that this one answers, edits, deletes or reacts to; otherwise 0.
         refers_to: u64,
         /// True if the event is end-to-end encrypted. The server then has no `text`, `body` or
@@ -180,17 +204,16 @@ pub(crate) enum ExportLine {
     },
 }
 
-/// Returns the accounts in a line, with the places for their handles.
-pub(super) fn handles(line: &mut ExportLine) -> Vec<(u64, &mut String)> {
+/// Returns the accounts in a line, with the places for their handles and their user ids.
+pub(super) fn names(line: &mut ExportLine) -> Vec<(u64, [&mut String; 2])> {
     match line {
-        ExportLine::Event { author, from, mentions, members, .. } => {
-            let named = mentions.iter_mut().chain(members).map(|one| (one.account, &mut one.handle));
-            named.chain([(*author, from)]).collect()
+        ExportLine::Event { author, from, user, mentions, members, .. } => {
+            mentions.iter_mut().chain(members).map(ExportedMember::names).chain([(*author, [from, user])]).collect()
         }
-        ExportLine::Block { account, handle } => vec![(*account, handle)],
-        ExportLine::Conversation { members, .. } => {
-            members.iter_mut().map(|member| (member.account, &mut member.handle)).collect()
+        ExportLine::Account { account, handle, user, .. } | ExportLine::Block { account, handle, user } => {
+            vec![(*account, [handle, user])]
         }
+        ExportLine::Conversation { members, .. } => members.iter_mut().map(ExportedMember::names).collect(),
         _ => Vec::new(),
     }
 }

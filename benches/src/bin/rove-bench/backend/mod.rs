@@ -2,6 +2,7 @@
 
 mod conversations;
 mod hooks;
+mod streams;
 mod table;
 mod writers;
 
@@ -19,7 +20,7 @@ use crate::run::{Setup, Times};
   rove-bench --nodes 3 backend --only conversations --conversations 100000")]
 pub(crate) struct Args {
     /// The parts to run
-    #[arg(long, value_enum, value_delimiter = ',', default_value = "table,webhooks,conversations")]
+    #[arg(long, value_enum, value_delimiter = ',', default_value = "table,webhooks,conversations,streams")]
     only: Vec<Part>,
 
     /// Conversations that the back end owns before the last measurement
@@ -33,6 +34,10 @@ pub(crate) struct Args {
     /// Posts per second while webhooks deliver them
     #[arg(long, default_value_t = 10_000, value_parser = clap::value_parser!(u32).range(1..=10_000_000))]
     rate: u32,
+
+    /// Messages that are streamed at the same time
+    #[arg(long, default_value_t = 500, value_parser = clap::value_parser!(u16).range(1..=2_000))]
+    streams: u16,
 
     /// Rounds with and without the event table; the median counts
     #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u16).range(1..=99))]
@@ -50,6 +55,8 @@ enum Part {
     Webhooks,
     /// New conversations per second, at the start and with many
     Conversations,
+    /// The bytes that a streamed message costs its reader, and pieces per second with many
+    Streams,
 }
 
 pub(crate) async fn run(setup: &Setup, args: &Args) -> Result<Report, LoadError> {
@@ -61,6 +68,7 @@ pub(crate) async fn run(setup: &Setup, args: &Args) -> Result<Report, LoadError>
             Part::Table => table::measure(service, &accounts[0], args, report).await,
             Part::Webhooks => hooks::webhooks(service, &receiver, args, report).await,
             Part::Conversations => conversations::measure(service, args.conversations as usize, report).await,
+            Part::Streams => streams::measure(service, args, report).await,
         });
         report = Box::pin(measured).await?;
     }

@@ -210,7 +210,6 @@ fn the_behaviour_of_each_apply_version_is_pinned() {
     assert_eq!(ninth, 0x216b_4ee8_3033_1761, "the state hash is {ninth:#x}");
     let tenth = eventful(World::raised_to(10)).machine.state_hash();
     assert_eq!(tenth, 0xe07d_c752_3c4b_768e, "the state hash is {tenth:#x}");
-    // Only the directory differs from the tenth version.
     let eleventh = eventful(World::raised_to(11)).machine.state_hash();
     assert_eq!(eleventh, 0xf3bf_7ec4_f3d5_6930, "the state hash is {eleventh:#x}");
 }

@@ -86,7 +86,7 @@ fn a_checked_post_obeys_the_limit_of_its_life_and_its_fence() {
     this.world.run(this.command(&message(1, "one"), Verdict::Allowed).limited(60).unwrap());
     assert_eq!(this.world.events(this.id)[1].extensions.expires_s(), Some(60));
     this.world.run(ConversationCommand::RaiseFence { conversation: this.id, account: bob().account });
-    for (number, verdict) in [(1, Verdict::Allowed), (2, Verdict::Refused)] {
+    for (number, verdict) in [(1, Judgement::Allowed), (2, Judgement::Refused(String::new()))] {
         this.sends(&message(2, "late"));
         this.stream.judged(number, &Ok(verdict), &mut this.shell);
         this.complete_posts();
@@ -95,16 +95,17 @@ fn a_checked_post_obeys_the_limit_of_its_life_and_its_fence() {
 }
 
 #[test]
-fn a_repeat_and_an_author_who_may_not_post_cause_no_call() {
+fn a_delivered_post_and_an_author_who_may_not_post_cause_no_call() {
     let mut this = Bob::checked();
     let is_called = |this: &Bob, no| {
         let (backend, writer, post) = (alice().account, writer_of(bob()), message(no, "text"));
         let question = Question { backend, conversation: this.id, actor: bob(), writer, post };
         question.read(&this.world.store, PARTITION).unwrap().is_some()
     };
-    this.proposes(&message(1, "text"), Verdict::Refused);
-    assert!(!is_called(&this, 1) && is_called(&this, 2));
-    for (no, role) in [(2, Role::ReadOnly), (3, Role::None)] {
+    this.proposes(&message(1, "text"), Verdict::Allowed);
+    this.proposes(&message(2, "text"), Verdict::Refused);
+    assert_eq!([1, 2, 3].map(|no| is_called(&this, no)), [false, true, true]);
+    for (no, role) in [(3, Role::ReadOnly), (4, Role::None)] {
         this.becomes(role);
         assert!(!is_called(&this, no));
         assert_eq!(
@@ -112,6 +113,20 @@ fn a_repeat_and_an_author_who_may_not_post_cause_no_call() {
             refused_permanently(no, ErrorCode::Forbidden)
         );
     }
+}
+
+#[test]
+fn a_replaced_text_never_reaches_the_log_and_a_repeat_changes_nothing() {
+    let mut this = Bob::checked();
+    let post = message(1, "banned");
+    let command = post_command(this.id, bob(), writer_of(bob()), &post);
+    let replaced = |text: &str| Judgement::of_text(&post, text.to_owned()).unwrap();
+    let first = posted(this.world.run(replaced("***").add_to(command.clone())));
+    for later in [replaced("other"), Judgement::Unasked, Judgement::Refused(String::new())] {
+        assert_eq!(posted(this.world.run(later.add_to(command.clone()))).seq, first.seq);
+    }
+    assert_eq!(this.world.events(this.id)[1].body, "***");
+    assert!(!this.world.log.concat().windows(6).any(|bytes| bytes == b"banned"));
 }
 
 fn post_of(no: u8, is_allowed: bool, has_file: bool) -> Post {

@@ -1,0 +1,50 @@
+//! A support queue: tags, messages backwards, and a handover.
+
+use std::time::UNIX_EPOCH;
+
+use rove_tests::talk::texts;
+use rove_tests::{Server, until};
+use serde_json::{Value, json};
+
+use super::App;
+use super::conversations::listed;
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_desk_lists_its_tickets_by_last_message_and_hands_one_over() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = Server::start(dir.path());
+    let app = App::create(&server, "desk");
+    for key in ["a", "b", "c", "d", "e"] {
+        app.conversation(&server, key, &["ria", "old"]).await;
+        app.must(&server, &format!("PUT conversations/{key}"), json!({ "tags": ["open", key] })).await;
+    }
+    for (key, text) in [("c", "first"), ("a", "x"), ("e", "x"), ("d", "x"), ("b", "x"), ("c", "second")] {
+        let message = json!({ "text": text, "as": "ria" });
+        let time_ms = app.must(&server, &format!("POST conversations/{key}/messages"), message).await["time_ms"].take();
+        let now_ms = || UNIX_EPOCH.elapsed().unwrap().as_millis();
+        until("a later time", async || now_ms() > time_ms.as_u64().unwrap().into()).await;
+    }
+    app.must(&server, "PUT conversations/a", json!({ "title": "No message" })).await;
+    app.must(&server, "PUT conversations/e", json!({ "tags": ["closed"] })).await;
+    app.must(&server, "DELETE conversations/d", Value::Null).await;
+    for (order, expected) in [("oldest", ["a", "b", "c"]), ("newest", ["c", "b", "a"])] {
+        let query = format!("conversations?tag=open&limit=2&order={order}");
+        assert_eq!(listed(&app, &server, &query, ("conversations", "key")).await, expected);
+    }
+    let backwards = listed(&app, &server, "conversations/c/messages?order=newest&limit=1", ("messages", "text")).await;
+    assert_eq!(backwards, ["second", "first"]);
+    assert_eq!(App::create(&server, "other").column(&server, "conversations?tag=open", "key").await, json!([]));
+
+    let (old, new) = tokio::join!(app.client(&server, "old"), app.client(&server, "new"));
+    let id = old.conversation_by_key("c").await.unwrap().id();
+    app.must(&server, "PUT conversations/c/members/new", json!({ "handover": true })).await;
+    app.must(&server, "DELETE conversations/c/members/old?withdraw=True", Value::Null).await;
+    until("two unread messages", async || new.summary(id).is_some_and(|summary| summary.unread == 2)).await;
+    let ticket = new.conversation_by_key("c").await.unwrap();
+    let _timeline = ticket.timeline(10).await.unwrap();
+    until("the history", async || texts(&ticket).await == ["first", "second"]).await;
+    until("the withdrawal", async || old.conversation_list().iter().all(|summary| summary.id != id)).await;
+    let other_device = app.client(&server, "old").await;
+    assert!(!format!("{:?}", other_device.export(None).await.unwrap().lines).contains("second"));
+    assert!(format!("{:?}", new.export(None).await.unwrap().lines).contains("second"));
+}
