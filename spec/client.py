@@ -35,6 +35,8 @@ SCHEMA = json.loads(Path(__file__).with_name("schema.json").read_text(encoding="
 LIMITS, TYPES, FRAMES = SCHEMA["limits"], SCHEMA["types"], SCHEMA["frames"]
 NAMES = {name: {it["value"]: it["name"] for it in all_["values"]} for name, all_ in SCHEMA["registries"].items()}
 CODES = {name: number for number, name in NAMES["ErrorCode"].items()}
+# This client has no use for these frames, and must skip them on a wrong stream (ROVE-2.4-3).
+UNUSED = ("Signal", "WatchStreamed", "StopStreamed", "StreamedList", "StreamedText")
 Struct = dict[str, Any]
 
 
@@ -120,7 +122,7 @@ class Reader:
             frame, self.rest = Reader(ahead.take(length)), ahead.rest
             name = NAMES["FrameType"].get(number := frame.varint(32))
             require(name or number % 2 == 0, "UnknownFrame")
-            if name and name != "Signal":
+            if name and name not in UNUSED:
                 require(name in SCHEMA["streams"][stream]["down"])
                 return frame.body(name)
         return None

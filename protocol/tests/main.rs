@@ -2,6 +2,7 @@
 
 mod common;
 
+mod backends;
 mod data;
 mod documents;
 mod examples;

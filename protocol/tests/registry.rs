@@ -40,6 +40,7 @@ pub(crate) fn registries_of_code() -> BTreeMap<String, Entries> {
         HelloExtension,
         WelcomeExtension,
         OpenExtension,
+        RefusedExtension,
         HeartbeatExtension,
         ProfileExtension,
         LineExtension,
@@ -98,13 +99,14 @@ fn every_registry_has_a_rule_for_unknown_values() {
     }
 }
 
+macro_rules! limits_by_name {
+    ($($name:ident),* $(,)?) => {
+        BTreeMap::from([$( (stringify!($name).to_owned(), u64::try_from(limits::$name).unwrap()), )*])
+    };
+}
+
 pub(crate) fn limits_of_code() -> BTreeMap<String, u64> {
-    macro_rules! all {
-        ($($name:ident),* $(,)?) => {
-            BTreeMap::from([$( (stringify!($name).to_owned(), u64::try_from(limits::$name).unwrap()), )*])
-        };
-    }
-    all!(
+    limits_by_name!(
         BODY,
         FRAME,
         FRAME_BEFORE_WELCOME,
@@ -195,6 +197,10 @@ pub(crate) fn limits_of_code() -> BTreeMap<String, u64> {
         SIGNAL,
         USER_ID,
         PROFILES_WITH_IDS,
+        CONVERSATION_KEY,
+        REFUSAL_REASON,
+        STREAMED_MESSAGES,
+        STREAMED_IDLE_MS,
     )
 }
 

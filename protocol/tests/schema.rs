@@ -7,6 +7,7 @@ use bytes::Bytes;
 use rove_protocol::error::DecodeError;
 use rove_protocol::frame::RawFrame;
 use rove_protocol::ids::SHARDS;
+use rove_protocol::message::{StreamedDown, StreamedUp};
 use rove_protocol::registry::{ALPN, FrameType, MINOR, Method, StreamType};
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
@@ -59,8 +60,14 @@ fn the_schema_has_the_numbers_of_frames_and_methods() {
 /// Returns the frames whose bodies the decoder of a stream and a direction reads.
 fn carried(carrier: usize) -> BTreeSet<String> {
     let is_carried = |frame_type| {
-        let decoded = reencode(carrier, RawFrame { frame_type, body: Bytes::new() });
-        !matches!(decoded, Ok(None) | Err(DecodeError::FrameUnexpected(_)))
+        let frame = RawFrame { frame_type, body: Bytes::new() };
+        // The released enums of a conversation stream cannot grow, so two others read these frames.
+        let is_streamed = match carrier {
+            4 => StreamedUp::decode(&frame) != Ok(None),
+            5 => StreamedDown::decode(&frame) != Ok(None),
+            _ => false,
+        };
+        is_streamed || !matches!(reencode(carrier, frame), Ok(None) | Err(DecodeError::FrameUnexpected(_)))
     };
     let frames = FrameType::ALL.iter().filter(|(frame_type, ..)| is_carried(*frame_type));
     frames.map(|(_, name, _)| (*name).to_owned()).collect()

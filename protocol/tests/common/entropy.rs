@@ -274,6 +274,17 @@ make_with_new! {
     GetVerifications {}
     Verifications { version, sealed = |e| e.bytes(0, 300) }
     PutVerifications { replaces, sealed = |e| e.bytes(0, 300) }
+    WatchStreamed { watch }
+    StopStreamed { writer }
+    StreamedInfo { writer, author, time_ms, refers_to, thread, formatted, stopping }
+    StreamedList { head, messages = |e| e.list(limits::STREAMED_MESSAGES) }
+    StreamedText {
+        index = |e| e.int(0, limits::STREAMED_MESSAGES as u64 - 1) as u32,
+        offset = |e| e.int(0, limits::BODY as u64 - 300) as u32, text = |e| e.text(300),
+    }
+    FindByKey { key = |e| e.text(limits::CONVERSATION_KEY) }
+    UserRef { user_id = |e| e.text(limits::USER_ID) }
+    FindUsers { users = |e| e.list(limits::PROFILES_WITH_IDS) }
 }
 
 make_struct! {

@@ -152,3 +152,7 @@ pub fn page(first: u64, last: u64) -> Page {
 pub fn fetch_related(after: u64) -> FetchRelated {
     FetchRelated { conversation: CONVERSATION, first: Seq(2), last: Seq(9), after: Seq(after), limit: 50, seen: Seq(0) }
 }
+
+pub fn streamed_info() -> StreamedInfo {
+    StreamedInfo::new(WriterId([0xd0; 16]), AccountId(44), 1_795_000_000_000, Seq(9), Seq(0), true, false)
+}

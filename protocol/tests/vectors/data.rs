@@ -17,10 +17,15 @@ pub(crate) fn frames() -> Vec<(&'static str, &'static str, Sample)> {
         |account, json: &str| Signal::new(CONVERSATION, AccountId(account), "at".into(), json.into()).to_frame();
     let mut policy = Policy::default();
     (policy.create_conversations, policy.signals) = (false, true);
-    let welcome = welcome().to_frame_with_policy(None, FileLimits::default(), policy);
+    let welcome_with = |policy| welcome().to_frame_with_policy(None, FileLimits::default(), policy);
+    let welcome = welcome_with(policy);
+    let mut open = Policy::default();
+    open.cross_backends = true;
+    let across = welcome_with(open);
     let post = Post { extensions: Extensions::default().with_data(Some(&card())), ..post(1) };
     vec![
         ("control", "down", ("Welcome with a policy", "Users create no conversations, and signals are on.", welcome)),
+        ("control", "down", ("Welcome across backends", "Bit 8 of the policy is set.", across)),
         ("conversation", "up", ("Post with data", "The extension Data follows the fields.", post.to_frame())),
         ("datagram", "up", ("Signal", "A position.", signal(0, "[52.5,13.4]"))),
         ("datagram", "down", ("Signal, forwarded", "The server has set the account.", signal(43, "[52.5,13.4]"))),

@@ -11,6 +11,7 @@
     reason = "the tests use every message, may panic, and read files"
 )]
 
+mod backends;
 mod carrier;
 #[path = "../common/mod.rs"]
 mod common;
@@ -89,14 +90,13 @@ fn of_samples() -> Vec<(&'static str, Vec<Value>)> {
         let place = json!({ "stream": "datagram", "direction": direction });
         files[4].1.push(vector(name, why, &place, &bytes));
     }
-    for (stream, direction, (name, why, bytes)) in data::frames() {
+    for (stream, direction, (name, why, bytes)) in [data::frames(), backends::frames()].concat() {
         let (_, vectors) = files.iter_mut().find(|(file, _)| *file == stream).unwrap();
         vectors.push(vector(name, why, &json!({ "stream": stream, "direction": direction }), &bytes));
     }
-    let bodies =
-        samples::bodies().into_iter().chain(encryption::bodies()).chain(erasures::bodies()).chain(data::bodies());
+    let bodies = [samples::bodies(), encryption::bodies(), erasures::bodies(), data::bodies(), backends::bodies()];
     let place = |name: &str| json!({ "stream": "body", "body": name.split(' ').next() });
-    let bodies = bodies.map(|(name, why, bytes)| vector(name, why, &place(name), &bytes));
+    let bodies = bodies.into_iter().flatten().map(|(name, why, bytes)| vector(name, why, &place(name), &bytes));
     files.push(("bodies", bodies.collect()));
     files
 }
@@ -156,11 +156,12 @@ fn of_each_message() -> Vec<Wrong> {
 /// Returns the files with their vectors.
 fn made() -> Vec<(&'static str, Vec<Value>)> {
     let mut files = of_samples();
-    let bodies: Vec<_> = wrong::bodies().into_iter().chain(encryption::wrong_bodies()).collect();
+    let bodies = [wrong::bodies(), encryption::wrong_bodies(), backends::wrong_bodies()].concat();
     let bodies = bodies
         .iter()
         .map(|(body, wrong)| vector(&wrong.name, wrong.why, &json!({ "stream": "body", "body": body }), &wrong.bytes));
-    let groups = [wrong::framing(), wrong::values(), wrong::limits_of_fields(), of_each_message()];
+    let limits = [wrong::limits_of_fields(), backends::wrong_frames()].concat();
+    let groups = [wrong::framing(), wrong::values(), limits, of_each_message()];
     let [framing, values, limits, each] = groups.map(|group| group.iter().map(of_wrong).collect::<Vec<_>>());
     files.push(("refused-framing", framing));
     files.push(("refused-values", values));

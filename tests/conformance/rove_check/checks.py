@@ -24,6 +24,8 @@ class Check:
     on_each: bool = False
     # The minor version that the peer needs.
     minor: int = 0
+    # The number of backends whose API keys it needs.
+    backends: int = 0
     # Seconds that the check spends waiting for a deadline of the specification.
     waits_s: float = 0
     # Whether the relay passes the records of a WebSocket without decoding them.

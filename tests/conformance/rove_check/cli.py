@@ -77,6 +77,7 @@ def _parser() -> argparse.ArgumentParser:
         it.add_argument("--jobs", type=_positive, default=12, metavar="N", help="checks at a time (default: 12)")
         it.add_argument("--max-time", type=_positive, default=900, metavar="S", help="for the run (default: 900)")
     server.add_argument("--carrier", type=str.lower, choices=CARRIERS, action="append", help="run all checks on it")
+    server.add_argument("--backend-keys", type=Path, metavar="FILE", help="API keys of two backends, one a line")
     for it in (server, client, watching):
         it.add_argument("--timeout", type=_positive, default=10, metavar="S", help="for one answer (default: 10)")
     return parser
@@ -99,15 +100,39 @@ def suites() -> dict[str, Suite]:
     return {"server": SERVER_SUITE, "client": CLIENT_SUITE}
 
 
+def _backend_keys(path: Path | None) -> list[str]:
+    if path is None:
+        return []
+    try:
+        keys = list(dict.fromkeys(path.read_text(encoding="utf-8-sig").split()))
+    except UnicodeDecodeError:
+        keys = []
+    if not keys or not all(key.isascii() and key.isprintable() for key in keys):
+        raise SetupError(f"{path} must have the API keys of backends, one a line, in UTF-8")
+    return keys
+
+
+def _within_reach(checks: list[Check], backends: int) -> list[Check]:
+    """Leaves out the checks that lack an API key. They say nothing about the server."""
+    possible = [it for it in checks if it.backends <= backends]
+    advice = "the API keys of two backends, which --backend-keys gives"
+    if not possible:
+        raise SetupError(f"these checks need {advice}")
+    if len(possible) < len(checks):
+        print(f"{len(checks) - len(possible)} checks are left out: they need {advice}", file=sys.stderr)
+    return possible
+
+
 async def _server_runs(args: argparse.Namespace, checks: list[Check]) -> tuple[runner.Subject, list[tuple[Check, str]]]:
-    server, wanted = Server(address.parse(args.address), args.timeout), list(dict.fromkeys(args.carrier or CARRIERS))
+    server = Server(address.parse(args.address), args.timeout, _backend_keys(args.backend_keys))
+    wanted = list(dict.fromkeys(args.carrier or CARRIERS))
     working = await server.prepare(wanted)
     for carrier, why in server.missing.items():
         if args.carrier:
             raise SetupError(f"no session on {carrier}: {why}")
         print(report.printable(f"The checks on {carrier} are skipped: {why}"), file=sys.stderr)
     runs = []
-    for check in checks:
+    for check in _within_reach(checks, len(server.backend_keys)):
         possible = [carrier for carrier in wanted if carrier in check.carriers]
         best = sorted(possible, key=lambda carrier: carrier not in working)[:1]
         runs += [(check, it) for it in (possible if (check.on_each or args.carrier) and not args.prove else best)]

@@ -35,6 +35,8 @@ EXTENSIONS: dict[str, dict[int, tuple[str, str]]] = {
 }
 # messages.md, "Errors".
 TEMPORARY = ("Busy", "RateLimited", "Unavailable", "GoingAway", "Internal")
+# messages.md, 4.16.
+STREAMED = ("WatchStreamed", "StopStreamed", "StreamedList", "StreamedText")
 
 
 def refused_vectors() -> list[dict[str, Any]]:
@@ -42,3 +44,8 @@ def refused_vectors() -> list[dict[str, Any]]:
     return [
         vector for part in ("each", "framing", "limits", "values") for vector in _load(f"vectors/refused-{part}.json")
     ]
+
+
+def minor_of(vector: dict[str, Any]) -> int:
+    """Returns the minor version from which a receiver reads the frame of an invalid vector."""
+    return 5 if vector["name"].startswith(STREAMED) else 0

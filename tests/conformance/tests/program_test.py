@@ -170,6 +170,16 @@ class Results(Case):
     async def test_a_run_that_examines_nothing_does_not_pass(self):
         await self.behind(on("Welcome").change(minor=0), 2, "nothing was examined", "12.1", "--timeout", 30)
 
+    async def test_the_checks_of_backends_need_their_keys(self):
+        keys = self.folder / "keys.txt"
+        await self.expect(2, "need the API keys of two backends", "server", SERVER, "7.19")
+        await self.expect(0, "checks are left out", "server", SERVER, "15.7", "--strict", "--timeout", 30)
+        for content in (b"", "rove_key_x".encode("utf-16")):
+            keys.write_bytes(content)
+            await self.expect(2, "one a line, in UTF-8", "server", SERVER, "7.19", "--backend-keys", keys)
+        keys.write_text("rove_key_wrong\r\n")
+        await self.expect(1, "Unauthenticated", "server", SERVER, "7.19-1", "--backend-keys", keys, "--timeout", 30)
+
     async def test_a_missing_carrier_is_skipped_unless_it_is_demanded(self):
         def refuse(message, via):
             return [Message("Close", code="Unsupported")] if via.pipe.client.carrier == "websocket" else None

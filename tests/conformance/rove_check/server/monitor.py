@@ -18,6 +18,7 @@ class _Stream:
     cursor: int = 0
     is_open: bool = False
     is_closed: bool = False
+    has_watched: bool = False
     mode: object = None
     confirms: int = 0
     posts: collections.Counter[int] = field(default_factory=collections.Counter)
@@ -45,6 +46,8 @@ class Monitor:
             stream.posts[frame.post_no] += 1
         elif frame.struct == "Confirm":
             stream.confirms += 1
+        elif frame.matches("WatchStreamed", watch=True):
+            stream.has_watched = True
         elif frame.matches("Fetch|FetchRelated"):
             stream.fetches.append(frame)
 
@@ -111,6 +114,8 @@ def _conversation(stream: _Stream, frame: Message) -> None:
     elif frame.struct == "Confirmed":
         _rule("3.4-10", stream.confirms, "Confirmed answers no Confirm")
         stream.confirms -= 1
+    elif frame.matches("StreamedList|StreamedText"):
+        _rule("15.11-1", stream.has_watched, f"{frame.struct} came on a stream that does not watch")
 
 
 def span(frame: Message) -> tuple[int, int]:

@@ -3,7 +3,7 @@
 import asyncio
 import contextlib
 import time
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Sequence
 
 from ..address import Node
 from ..errors import CheckError, SetupError, UnsupportedError
@@ -14,8 +14,8 @@ from .world import World
 
 
 class Server:
-    def __init__(self, nodes: list[Node], patience: float) -> None:
-        self.nodes, self.patience = nodes, patience
+    def __init__(self, nodes: list[Node], patience: float, backend_keys: Sequence[str] = ()) -> None:
+        self.nodes, self.patience, self.backend_keys = nodes, patience, backend_keys
         self.minor = 0
         # Why a carrier does not work.
         self.missing: dict[str, str] = {}
@@ -88,6 +88,7 @@ class Server:
                 relay = await stack.enter_async_context(Relay(nodes[0], trial.fault))
                 relay.passes_records, nodes = trial.check.passes_records, [relay.node]
             world = World(nodes, trial.carrier, self.patience)
+            world.backend_keys = self.backend_keys
             try:
                 yield world
                 for session in world.sessions:

@@ -6,10 +6,11 @@ import os
 import random
 import string
 import time
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Sequence
 from typing import Any, TypeVar
 
 from .. import http
+from ..address import Node
 from ..checks import Suite
 from ..errors import CheckError, UnsupportedError, require
 from .chat import Chat
@@ -28,16 +29,23 @@ def new_handle() -> str:
 
 class World(Wire):
     _count = 0
+    # The API keys of different backends.
+    backend_keys: Sequence[str] = ()
 
     @functools.cached_property
     def _first(self) -> int:
         """The node of the first person. If it were always the same, it would get most sign-ups."""
         return random.randrange(len(self.nodes))
 
-    async def person(self, connect: bool = True) -> Person:
-        """Signs up. The people of a check take turns at the nodes of the address."""
+    def next_seat(self) -> tuple[Node, str]:
+        """Returns the node and the name of the next person. People take turns at the nodes."""
         node, name = self.nodes[(self._first + self._count) % len(self.nodes)], NAMES[self._count % len(NAMES)]
         self._count += 1
+        return node, name
+
+    async def person(self, connect: bool = True) -> Person:
+        """Signs up."""
+        node, name = self.next_seat()
         handle, password = new_handle(), os.urandom(12).hex()
         body, key = {"handle": handle, "password": password}, {"idempotency-key": os.urandom(8).hex()}
         answer = await self.send(http.request("POST", "/v1/sign-up", body, key), node, name)

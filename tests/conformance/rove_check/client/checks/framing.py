@@ -8,7 +8,7 @@ from ...errors import equal, require
 from ...faults import on
 from ...message import Message
 from ...relay import Passage
-from ...schema import FRAMES, GREASE, LIMITS, NAMES, refused_vectors
+from ...schema import FRAMES, GREASE, LIMITS, NAMES, minor_of, refused_vectors
 from ..scripts import intolerant, pull_mode, raw, rejects, stream, without_events, wrong_code
 from ..stage import Stage, check
 
@@ -129,7 +129,7 @@ async def an_unknown_odd_frame_is_rejected(s: Stage) -> None:
 @check("2.4-3", wrong_code)
 async def a_frame_of_another_stream_is_rejected_except_a_signal(s: Stage) -> None:
     signal = Message("Signal", conversation=s.conversation, account=s.peer.account, data_type="at", json="1")
-    s.inject(await s.begin(), signal)
+    s.inject(await s.begin(), signal, Message("WatchStreamed"), Message("StopStreamed"))
     await s.hears("after the signal")
     await rejects(s, "control", "Receipt", "FrameUnexpected", Message("Receipt", account=s.peer.account))
     await rejects(s, "conversation", "HeartbeatAck", "FrameUnexpected", Message("HeartbeatAck"))
@@ -204,6 +204,8 @@ def register_vectors() -> None:
     """Makes checks of the invalid vectors, except for those that fit no datagram."""
     batches: dict[tuple[str, str], list[dict[str, Any]]] = {}
     for vector in refused_vectors():
+        if minor_of(vector):
+            continue
         is_sendable = vector["stream"] != "datagram" or len(vector["hex"]) // 2 <= LIMITS["DATAGRAM"]
         if vector.get("direction") == "down" and vector.get("error") and vector["stream"] != "body" and is_sendable:
             # A frame that decodes, and is not misplaced, breaks the limit of a field.
@@ -222,3 +224,8 @@ def register_vectors() -> None:
 
 
 register_vectors()
+
+
+@check("5.1-2", wrong_code, minor=5)
+async def the_invalid_vectors_of_streamed_messages_are_rejected(s: Stage) -> None:
+    await rejects_vectors(s, [it for it in refused_vectors() if minor_of(it) and it["direction"] == "down"])

@@ -7,7 +7,7 @@ from ...codec import encode, encode_frame, sized, varint
 from ...errors import CheckError, equal, require
 from ...faults import close, on, recode
 from ...message import Message
-from ...schema import FRAMES, GREASE, LIMITS, METHODS, STREAMS, refused_vectors
+from ...schema import FRAMES, GREASE, LIMITS, METHODS, STREAMED, STREAMS, minor_of, refused_vectors
 from ..chat import text
 from ..person import Person
 from ..violations import violate, violate_first
@@ -136,7 +136,7 @@ async def an_unknown_odd_frame_closes_the_connection(w: World) -> None:
 @check("2.4-3", recode("FrameUnexpected", "UnknownFrame"))
 async def a_frame_of_another_stream_or_direction_is_unexpected(w: World) -> None:
     a = await w.person()
-    a.session.control.send(Message("Signal", data_type="a", json="1"))
+    a.session.control.send(Message("Signal", data_type="a", json="1"), *map(Message, STREAMED))
     await a.session.alive()
     await violate(a, "FrameUnexpected", "control", Message("Mark"))
     await violate(a, "FrameUnexpected", "control", Message("Response", id=1))
@@ -234,7 +234,7 @@ async def _send_vector(a: Person, group: bytes, vector: dict[str, Any]) -> None:
 
 
 def _check_vectors(name: str, vectors: list[dict[str, Any]]) -> None:
-    @check("5.1-2", recode(vectors[0]["error"]), name)
+    @check("5.1-2", recode(vectors[0]["error"]), name, minor=minor_of(vectors[0]))
     async def each_gets_its_code(w: World) -> None:
         a = await w.person()
         group = await w.group(a)
@@ -248,6 +248,9 @@ def _check_vectors(name: str, vectors: list[dict[str, Any]]) -> None:
 for _stream in (*STREAMS, "body"):
     _vectors = [it for it in refused_vectors() if "error" in it and it["stream"] == _stream]
     _vectors = [it for it in _vectors if (it["body"] in BODIES if _stream == "body" else it["direction"] == "up")]
+    if _newer := [it for it in _vectors if minor_of(it)]:
+        _check_vectors("the invalid vectors of streamed messages get their codes", _newer)
+    _vectors = [it for it in _vectors if it not in _newer]
     for _start in range(0, len(_vectors), VECTORS_AT_ONCE):
         _part = _vectors[_start : _start + VECTORS_AT_ONCE]
         _check_vectors(f"the invalid vectors {_start + 1} to {_start + len(_part)} of {_stream} get their codes", _part)
