@@ -2,6 +2,7 @@
 
 import os
 
+from ...codec import encode
 from ...errors import UnsupportedError, equal, require
 from ...faults import accept_post, accept_request, on
 from ...message import Message
@@ -74,7 +75,7 @@ async def an_entry_has_the_key_of_its_group(w: World) -> None:
 async def not_even_an_owner_sets_a_key_or_preserves(w: World) -> None:
     a = await w.person()
     group = await w.group(a)
-    for change in (changes(Key="ride-81"), changes(Preserve=b"\1")):
+    for change in (changes(Key="ride-81"), changes(Preserve=b"\1"), changes(Handover=1)):
         await a.refused("Forbidden", "ChangeSettings", conversation=group, changes=change)
 
 
@@ -143,7 +144,9 @@ async def a_group_that_is_handed_over_is_unread(w: World) -> None:
     await app.call("PUT", member, {"handover": True})
     events = (await whole_log(agent, group.id)).events
     equal("the earlier messages that the agent sees", [seq for seq in seqs if seq in events], seqs)
-    equal("the unread messages", unread(await entry(w, agent, group.id))[0], 2)
+    line = await entry(w, agent, group.id)
+    equal("the unread messages", unread(line)[0], 2)
+    equal("the setting Handover", settings(line).get("Handover"), encode("Seq", line.head))
     (await agent.open(group.id)).mark(seqs[0])
     await entry(w, agent, group.id, lambda it: it.read >= seqs[0], "has the new `read`")
     await app.call("PUT", member, {"handover": True})
@@ -162,6 +165,7 @@ async def a_withdrawn_group_is_hidden_until_it_returns(w: World) -> None:
     equal("the role and the title", (line.role, line.title), ("None", ""))
     equal("the visible events", [it for it in (await whole_log(a, group.id)).events if it < line.head], [])
     await search(a, "")
+    await a.refused("NotFound", "FindByKey", key=group.key)
     require_never_got(a, b"confidential", "a text of a withdrawn group")
     require(b"confidential" not in (await a.http("GET", "/v1/export")).body, "the export has a withdrawn text")
     await app.call("PUT", member, {"handover": True})

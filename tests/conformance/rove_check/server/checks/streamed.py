@@ -176,6 +176,7 @@ async def a_discarded_message_leaves_no_event(w: World) -> None:
         await answer.app.call("DELETE", answer.path, status=204)
     await watcher.shows()
     failed(await answer.send(offset=answer.offset, text="!"), 409, "PostNoReused")
+    failed(await answer.send(offset=0, text="never mind", done=True), 409, "PostNoReused")
     equal("the head", (await watcher.chat.confirm()).head, head)
 
 
@@ -214,7 +215,7 @@ async def a_repeated_end_gets_the_same_message(w: World) -> None:
     for state in states:
         equal("the message in the answer to a repeat", state["message"], states[0]["message"])
     failed(await answer.send(offset=0, text="twice"), 409, "PostNoReused")
-    await answer.app.call("DELETE", answer.path, status=204)
+    equal("the message after a DELETE", (await answer.app.call("DELETE", answer.path))["message"], states[0]["message"])
     events = (await whole_log(a, group.id)).events.values()
     equal("the messages in the log", [it.body for it in events if it.kind == "Message"], [b"only once"])
 
@@ -232,6 +233,7 @@ async def a_wrong_piece_is_refused_and_changes_nothing(w: World) -> None:
     failed(await answer.send(text="where?"), 400, "InvalidArgument")
     failed(await answer.send(offset=5, text="!", data_type="a", data=1), 400, "InvalidArgument")
     stranger = await answer.app.user()
+    failed(await answer.send(offset=5, text="!", **{"as": stranger.user_id}), 400, "InvalidArgument")
     failed(await Answer(answer.app, group).send(offset=0, text="hi", **{"as": stranger.user_id}), 403, "Forbidden")
     await answer.add("!")
     await watcher.shows("süß!")
