@@ -642,6 +642,8 @@ registry! {
         Preserve = 0x0f,
         /// Only in an inbox entry: the key that the backend has given to the group: UTF-8.
         Key = 0x10,
+        /// Only in an inbox entry: the seq at which the group was last handed over to the account.
+        Handover = 0x11,
     }
 }
 

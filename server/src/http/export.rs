@@ -85,8 +85,7 @@ impl Page {
     }
 
     fn add(&mut self, mut line: ExportLine) {
-        self.bytes +=
-            serde_json::to_vec(&line).map_or(0, |json| json.len()) + handles(&mut line).len() * limits::HANDLE;
+        self.bytes += serde_json::to_vec(&line).map_or(0, |json| json.len()) + names(&mut line).len() * limits::HANDLE;
         self.lines.push(line);
     }
 
@@ -135,7 +134,12 @@ impl Page {
             return Ok(None);
         }
         let Some(member) = read::member(state, partition, id, account)? else { return Ok(None) };
-        let member = row.effective(member);
+        let mut member = row.effective(member);
+        // The user's own messages are still personal data.
+        let has_only_own = self.backend.is_some() && member.is_withdrawn();
+        if has_only_own {
+            member.hidden.clear();
+        }
         let mut last = after.unwrap_or_default();
         if after.is_none() {
             if let Some(end) = self.full_at() {
@@ -154,6 +158,9 @@ impl Page {
                     }
                     let event = Event::decode_body(stored.body);
                     let event = event.map_err(|_| ReadError::Inconsistent("an event does not decode"))?;
+                    if has_only_own && event.author != account {
+                        continue;
+                    }
                     if let Some(end) = self.full_at() {
                         return Ok(Some(end));
                     }

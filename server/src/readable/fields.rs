@@ -73,6 +73,7 @@ fn setting(Field { id, value }: &Field) -> Known {
         Setting::Title => ("title", text()),
         Setting::Topic => ("topic", text()),
         Setting::Key => ("key", text()),
+        Setting::Handover => ("handover", u64::from_bytes(value).map(Value::from)),
         Setting::Preserve => ("preserve", bool::from_bytes(value).map(Value::from)),
         Setting::Picture => ("picture", GroupPicture::decode_body(value.clone()).ok().map(picture)),
         Setting::MayPost => ("may_post", role()),

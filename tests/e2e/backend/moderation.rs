@@ -63,6 +63,7 @@ async fn a_backend_scans_a_waiting_file_and_gets_it_again_with_a_report() {
     let report = &event["report"];
     assert_eq!([&event["type"], &event["conversation"], &event["user"]], ["report", "order", "ria"]);
     assert_eq!([&report["user"], &report["reason"], &report["messages"][0]["text"]], ["max", "harassment", "scanned"]);
+    app.must(&server, "DELETE conversations/order", Value::Null).await;
     assert!(download(&app, &server, &report["messages"][0]["files"][0]["id"]).await == (200, bytes.to_vec()));
     assert_eq!(app.column(&server, "events?types=report", "id").await, json!([event["id"]]));
     assert!(!app.column(&server, "events", "type").await.to_string().contains("report"));

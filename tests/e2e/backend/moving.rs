@@ -33,11 +33,16 @@ async fn history_keeps_its_times_and_authors_and_notifies_nobody() {
         wrong[field] = value;
         assert_eq!(app.refusal(&server, IMPORT, json!({ "messages": [one, wrong] })).await.0, status, "{field}");
     }
+    app.must(&server, "PUT conversations/order", json!({ "disappear_after_s": 60 })).await;
+    assert!(app.refusal(&server, IMPORT, json!({ "messages": [one] })).await.1.contains("timer"));
+    app.must(&server, "PUT conversations/order", json!({ "disappear_after_s": 0 })).await;
     for (messages, counts) in
         [(json!([two, one]), [2, 1, 0]), (json!([one, two, three]), [1, 0, 3]), (json!([three]), [0, 0, 1])]
     {
         let answer = app.must(&server, IMPORT, json!({ "messages": messages })).await;
         assert_eq!(["messages", "reactions", "repeated"].map(|name| answer[name].as_u64().unwrap()), counts);
+        // A change of the members ends no import, and a repeat needs no rights.
+        app.must(&server, "DELETE conversations/order/members/ria", Value::Null).await;
     }
     let column = async |field| app.column(&server, "conversations/order/messages", field).await;
     assert_eq!(column("time_ms").await, json!([THEN_MS, THEN_MS + 5, THEN_MS + 9]));

@@ -2,8 +2,11 @@
 
 use std::time::UNIX_EPOCH;
 
-use rove_tests::talk::texts;
-use rove_tests::{Server, until};
+use bytes::Bytes;
+use http::Method;
+use rove_client::ids::Seq;
+use rove_tests::talk::{texts, wait_for_events};
+use rove_tests::{Server, http3, until};
 use serde_json::{Value, json};
 
 use super::App;
@@ -31,20 +34,39 @@ async fn a_desk_lists_its_tickets_by_last_message_and_hands_one_over() {
         let query = format!("conversations?tag=open&limit=2&order={order}");
         assert_eq!(listed(&app, &server, &query, ("conversations", "key")).await, expected);
     }
+    assert_eq!(app.refusal(&server, "GET conversations?order=oldest", Value::Null).await.0, 400);
     let backwards = listed(&app, &server, "conversations/c/messages?order=newest&limit=1", ("messages", "text")).await;
     assert_eq!(backwards, ["second", "first"]);
     assert_eq!(App::create(&server, "other").column(&server, "conversations?tag=open", "key").await, json!([]));
 
     let (old, new) = tokio::join!(app.client(&server, "old"), app.client(&server, "new"));
     let id = old.conversation_by_key("c").await.unwrap().id();
-    app.must(&server, "PUT conversations/c/members/new", json!({ "handover": true })).await;
-    app.must(&server, "DELETE conversations/c/members/old?withdraw=True", Value::Null).await;
-    until("two unread messages", async || new.summary(id).is_some_and(|summary| summary.unread == 2)).await;
+    let joined = app.must(&server, "PUT conversations/c/members/new", Value::Null).await;
     let ticket = new.conversation_by_key("c").await.unwrap();
     let _timeline = ticket.timeline(10).await.unwrap();
-    until("the history", async || texts(&ticket).await == ["first", "second"]).await;
+    wait_for_events(
+        &ticket,
+        Seq(app.must(&server, "GET conversations/c", Value::Null).await["last_seq"].as_u64().unwrap()),
+    )
+    .await;
+    assert!(texts(&ticket).await.is_empty(), "{joined}");
+    for (line, body) in [
+        ("PUT conversations/c/members/new?handover=1", Value::Null),
+        ("DELETE conversations/c/members/old", json!({ "withdraw": true })),
+    ] {
+        assert_eq!(app.refusal(&server, line, body).await.0, 400);
+    }
+    app.must(&server, "DELETE conversations/c/members/new", Value::Null).await;
+    app.must(&server, "PUT conversations/c/members/new", json!({ "handover": true })).await;
+    app.must(&server, "POST conversations/c/messages", json!({ "text": "bye", "as": "old" })).await;
+    app.must(&server, "DELETE conversations/c/members/old?withdraw=True", Value::Null).await;
+    until("three unread messages", async || new.summary(id).is_some_and(|summary| summary.unread == 3)).await;
+    until("the history", async || texts(&ticket).await == ["first", "second", "bye"]).await;
     until("the withdrawal", async || old.conversation_list().iter().all(|summary| summary.id != id)).await;
     let other_device = app.client(&server, "old").await;
+    assert!(other_device.conversation_by_key("c").await.is_err());
+    let export = http3::request(&server, Method::GET, "/v1/app/users/old/export", &app.key, Bytes::new()).await.1;
+    assert_eq!(["bye", "second"].map(|text| String::from_utf8_lossy(&export).contains(text)), [true, false]);
     assert!(!format!("{:?}", other_device.export(None).await.unwrap().lines).contains("second"));
     assert!(format!("{:?}", new.export(None).await.unwrap().lines).contains("second"));
 }

@@ -79,7 +79,34 @@ async fn a_stream_goes_on_at_any_node_and_ends_as_one_message() {
     }
     assert_eq!(app.column(cluster.node(2), "events", "text").await, json!([null, WHOLE]));
     assert_eq!(app.call(cluster.node(2), STREAM, piece(4, "two ")).await.0, 200);
+    assert!(app.must(cluster.node(3), "DELETE conversations/help/streams/a", Value::Null).await["message"].is_object());
     assert_eq!(app.refusal(cluster.node(2), STREAM, piece(18, " five")).await.0, 409);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn no_text_is_posted_that_a_restarted_majority_may_have_cut() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut cluster = Cluster::start(dir.path());
+    cluster.raised().await;
+    let app = App::create(cluster.node(1), "shop");
+    app.conversation(cluster.node(1), "help", &[]).await;
+    app.must(cluster.node(3), STREAM, piece(0, "one ")).await;
+    app.must(cluster.node(3), "POST conversations/help/streams/b", piece(0, "draft")).await;
+    cluster.node(3).pause();
+    app.must(cluster.node(1), STREAM, piece(4, "two")).await;
+    app.must(cluster.node(1), "DELETE conversations/help/streams/b", Value::Null).await;
+    [1, 2].into_iter().for_each(|node| cluster.node_mut(node).kill());
+    cluster.node(3).resume();
+    block_in_place(|| [1, 2].into_iter().for_each(|node| cluster.node_mut(node).restart()));
+    // The paused node may still have got the last piece.
+    let (status, answer) = app.call(cluster.node(3), STREAM, json!({ "done": true })).await;
+    assert_eq!(status, 409, "{answer}");
+    let offset = usize::try_from(answer["offset"].as_u64().unwrap()).unwrap();
+    app.must(cluster.node(1), STREAM, piece(offset, &"one two"[offset..])).await;
+    app.must(cluster.node(2), STREAM, json!({ "done": true })).await;
+    let discarded = app.refusal(cluster.node(3), "POST conversations/help/streams/b", json!({ "done": true })).await;
+    assert!(discarded.1.contains("discarded"), "{discarded:?}");
+    assert_eq!(app.column(cluster.node(3), "conversations/help/messages", "text").await, json!(["one two"]));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -97,6 +124,7 @@ async fn a_stream_has_limits_and_hides_from_a_former_member() {
         (piece(6, &"x".repeat(16_379)), 413, "16384 bytes"),
         (json!({ "text": "x" }), 400, "offset"),
         (json!({ "data": 1 }), 400, "done"),
+        (json!({ "as": "ria" }), 400, "another author"),
     ] {
         let (found, message) = app.refusal(&server, STREAM, body).await;
         assert!(found == status && message.contains(words), "{words}: {found} {message}");

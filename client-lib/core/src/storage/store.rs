@@ -146,7 +146,7 @@ impl ConversationRow {
     /// Removes the settings of a backend, unless they are trusted: before minor version 5, any
     /// admin could write them.
     pub(crate) fn check_backend_settings(&mut self, are_trusted: bool) {
-        let settings = [Setting::Key, Setting::Preserve];
+        let settings = [Setting::Key, Setting::Preserve, Setting::Handover];
         let has_any = settings.iter().any(|setting| self.settings.get(*setting).is_some());
         self.record.has_backend_settings = has_any && are_trusted;
         if has_any && !are_trusted {

@@ -50,16 +50,22 @@ fn only_a_server_that_guards_key_and_preservation_is_believed() {
 
 #[test]
 fn a_group_that_is_handed_back_is_unread_from_its_beginning() {
-    for is_withdrawn in [false, true] {
+    let mut settings = of_backend();
+    settings.set(Setting::Handover.to(&Seq(12)));
+    let extensions = LineDetails { settings: Some(settings), ..LineDetails::default() }.extensions();
+    let handed_back = InboxLine { extensions, ..line(Role::Member, 12, 0) };
+    // A device that was offline sees no removal.
+    for removal in [line(Role::Member, 3, 3), line(Role::None, 4, 3), deletion()] {
+        let is_withdrawn = removal == deletion();
         let mut shell = Shell::in_room_of(MINOR, Loaded::default());
         for seq in 1..=3 {
             shell.down(StreamType::Conversation, &event(seq, 1));
         }
         shell.command(0, Command::MarkRead(ROOM, Seq(3).into()));
-        shell.down(StreamType::Inbox, &if is_withdrawn { deletion() } else { line(Role::None, 4, 3) });
+        shell.down(StreamType::Inbox, &removal);
         let is_listed = shell.client.belongs(Filter::All, shell.client.conversation(ROOM).unwrap());
         assert_eq!((is_listed, room(&shell).key().is_some()), (!is_withdrawn, !is_withdrawn));
-        shell.down(StreamType::Inbox, &line(Role::Member, 12, 0));
+        shell.down(StreamType::Inbox, &handed_back);
         let summary = room(&shell);
         assert_eq!((summary.read, summary.unread, summary.key()), (Seq(0), 12, Some("order-1")));
         assert_eq!(shell.client.conversation(ROOM).unwrap().row.held.cursor, Seq(0), "the history is loaded again");

@@ -149,8 +149,9 @@ impl<'t, 'a, S: StateRead> AppGroups<'t, 'a, S> {
         row: &ConversationRow,
         (account, role): (AccountId, Role),
     ) -> Result<ConversationOutcome, ReadError> {
-        // The account has read up to its departure. `None` if it is a member.
-        let read = self.tx.find_member(id, account)?.map_or(Some(Seq(0)), |member| member.left);
+        // An account that could see all has read up to its departure. `None` if it is a member.
+        let read_of = |member: &MemberRow| member.left.map(|left| if member.has_had_all() { left } else { Seq(0) });
+        let read = self.tx.find_member(id, account)?.map_or(Some(Seq(0)), read_of);
         let outcome = self.set_role(actor, id, row, (account, role))?;
         let Some(read) = read else { return Ok(outcome) };
         if outcome != ConversationOutcome::Done || role == Role::None {
@@ -159,6 +160,7 @@ impl<'t, 'a, S: StateRead> AppGroups<'t, 'a, S> {
         let seen = if read == Seq(0) { 0 } else { self.tx.event(id, read)?.messages(read) };
         self.tx.own_change(id, account, |member| {
             member.set_shared(&[(Seq(1), row.head)]);
+            member.set_handover();
             member.read = read;
             member.seen = seen;
         })

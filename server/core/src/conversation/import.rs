@@ -21,6 +21,7 @@ use super::encryption::RosterNumbers;
 use super::files::Files;
 use super::membership::{Membership, is_account};
 use super::posts::{PostTerms, Posts, Writers};
+use super::read::app::last_fixed_event;
 use super::rows::{ImportRow, Recorded, Row as _};
 use super::state::{End, RoleChange, Transaction, decoded, failed};
 use super::{Consent, ConversationRow, Mention, ReadError, keys};
@@ -30,16 +31,6 @@ use crate::command::import::{
 };
 use crate::command::{Actor, ConversationOutcome, FileCheck};
 use crate::store::StateRead;
-
-/// Limit of the notices that an import moves into the past: far more than a setup makes.
-const BACKDATED_NOTICES: Seq = Seq(64);
-
-impl ConversationRow {
-    /// Returns the earliest time that a message can have if a backend imports it now.
-    pub fn earliest_import_ms(&self) -> u64 {
-        if self.messages == 0 && self.head <= BACKDATED_NOTICES { 0 } else { self.last_event_time_ms }
-    }
-}
 
 impl Import {
     /// Returns the id of the conversation. There is no account 0, so no client can take the id of
@@ -192,14 +183,14 @@ impl<'t, 'a, S: StateRead> Importer<'t, 'a, S> {
         Ok(None)
     }
 
-    /// Moves the events of a conversation without messages back to a time, so that its history can
-    /// follow them.
+    /// Moves the last notices back to a time, so that history can follow them.
     fn backdate_notices(&mut self, id: ConversationId, time_ms: u64) -> Result<(), ReadError> {
-        let row = self.tx.conversation(id)?;
-        if !(row.earliest_import_ms()..row.last_event_time_ms).contains(&time_ms) {
+        let row = self.tx.conversation(id)?.clone();
+        let (fixed, earliest_ms) = last_fixed_event(&row, |seq| decoded(&self.tx.event(id, seq)?))?;
+        if !(earliest_ms..row.last_event_time_ms).contains(&time_ms) {
             return Ok(());
         }
-        for seq in (1..=row.head.0).map(Seq) {
+        for seq in (fixed.0 + 1..=row.head.0).map(Seq) {
             let stored = self.tx.event(id, seq)?;
             let event = decoded(&stored)?;
             self.tx.replace_event(id, &stored, &Event { time_ms: event.time_ms.min(time_ms), ..event });

@@ -63,6 +63,8 @@ pub(super) struct Tail {
     pub(super) members_at: Seq,
     pub(super) stopped_by: Option<AccountId>,
     pub(super) pieces: u64,
+    /// See [`StreamedTable::is_witness`](super::StreamedTable::is_witness).
+    pub(super) is_witness: bool,
     /// Durations, so that no two clocks are compared.
     pub(super) age_ms: u64,
     pub(super) idle_ms: u64,
@@ -77,6 +79,11 @@ impl StreamedNote {
             NoteContent::Open(tail) => Extent::Bytes(tail.offset.saturating_add(tail.text.len())),
             NoteContent::Ended(_) => Extent::Ended,
         }
+    }
+
+    /// Returns whether the sender is a [witness](super::StreamedTable::is_witness).
+    pub fn is_from_witness(&self) -> bool {
+        matches!(&self.content, NoteContent::Open(tail) if tail.is_witness)
     }
 
     /// Returns an upper bound of the encoded size.

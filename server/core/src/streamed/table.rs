@@ -83,6 +83,7 @@ pub struct StreamedTable {
     /// The seq of each ended message, and when to forget it. A late note cannot open it again.
     ended: BTreeMap<StreamedKey, (Seq, u64)>,
     of_backend: BTreeMap<AccountId, usize>,
+    started_ms: u64,
 }
 
 fn keys_of(conversation: ConversationId) -> RangeInclusive<StreamedKey> {
@@ -115,6 +116,16 @@ fn news<'a>(text: &str, offset: usize, piece: &'a str) -> Result<&'a str, PieceE
 }
 
 impl StreamedTable {
+    pub fn new(started_ms: u64) -> Self {
+        Self { started_ms, ..Self::default() }
+    }
+
+    /// Returns whether this node has run since the last piece that it knows, so that it has lost no
+    /// later one. A majority of such nodes has every acknowledged piece.
+    pub fn is_witness(&self, key: StreamedKey) -> bool {
+        self.get(key).is_some_and(|message| message.active_ms >= self.started_ms)
+    }
+
     pub fn is_empty(&self) -> bool {
         self.open.is_empty()
     }
@@ -242,6 +253,7 @@ impl StreamedTable {
             members_at: message.members_at,
             stopped_by: message.stopped_by,
             pieces: message.pieces,
+            is_witness: self.is_witness(key),
             age_ms: now_ms.saturating_sub(message.began_ms),
             idle_ms: now_ms.saturating_sub(message.active_ms),
             offset,

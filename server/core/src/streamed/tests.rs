@@ -182,6 +182,17 @@ proptest! {
 }
 
 #[test]
+fn a_restarted_node_is_no_witness_until_the_next_piece() {
+    let mut old = StreamedTable::new(0);
+    old.append(KEY, piece(0, "one"), 100).unwrap();
+    let mut restarted = StreamedTable::new(200);
+    let reply = restarted.hear(&old.ask(KEY, 0, 1, 300), 300).response.unwrap();
+    assert_eq!((reply.extent(), reply.is_from_witness(), old.is_witness(KEY)), (Extent::Bytes(3), false, true));
+    old.append(KEY, piece(3, ""), 400).unwrap();
+    assert!(restarted.hear(&old.ask(KEY, 3, 2, 400), 400).response.unwrap().is_from_witness());
+}
+
+#[test]
 fn a_piece_must_continue_or_repeat_the_text() {
     let mut table = StreamedTable::default();
     assert_eq!(table.append(KEY, piece(1, "x"), 0), Err(PieceError::Gap(0)));

@@ -1,7 +1,7 @@
 //! Shares streamed messages with the other nodes, and wakes their readers.
 //! [`rove_core::streamed`] has the rules.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeMap, HashMap};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
@@ -36,8 +36,17 @@ pub(crate) enum Quorum {
     Most,
 }
 
-/// What a waiting request needs of a node, and the nodes that have it.
-type Confirmations = (Extent, watch::Sender<BTreeSet<NodeId>>);
+/// What a waiting request needs of a node, and for each node that has it, whether it is a witness.
+type Confirmations = (Extent, watch::Sender<BTreeMap<NodeId, bool>>);
+
+/// The result of an exchange with enough nodes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Certainty {
+    /// This node has all acknowledged pieces.
+    Complete,
+    /// Too many nodes are silent, or have restarted since the last known piece.
+    MayLackPieces,
+}
 
 #[derive(Default)]
 pub(super) struct SharedStreamed {
@@ -51,7 +60,8 @@ pub(super) struct SharedStreamed {
 impl SharedStreamed {
     /// The rounds of an earlier run have lower numbers, so their late replies confirm nothing.
     pub(super) fn new(started_ms: u64) -> Self {
-        Self { last_round: AtomicU64::new(started_ms << 16), ..Self::default() }
+        let table = Mutex::new(StreamedTable::new(started_ms));
+        Self { table, last_round: AtomicU64::new(started_ms << 16), ..Self::default() }
     }
 }
 
@@ -98,14 +108,14 @@ impl Hub {
     }
 
     /// Sends the text from `offset` on to the other nodes, and takes what they have beyond it.
-    /// Returns false if too few of them confirm it in time.
-    pub(crate) async fn share_streamed(&self, key: StreamedKey, offset: usize, quorum: Quorum) -> bool {
+    /// Returns `None` if too few of them confirm it in time.
+    pub(crate) async fn share_streamed(&self, key: StreamedKey, offset: usize, quorum: Quorum) -> Option<Certainty> {
         let nodes = self.other_nodes();
         if nodes.is_empty() {
-            return true;
+            return Some(Certainty::Complete);
         }
         let round = Round(&self.streamed, self.streamed.last_round.fetch_add(1, Ordering::Relaxed) + 1);
-        let (sender, mut confirmed) = watch::channel(BTreeSet::new());
+        let (sender, mut confirmed) = watch::channel(BTreeMap::new());
         let wanted = self.read_streamed(|table| table.extent(key));
         self.streamed.rounds.lock().insert(round.1, (wanted, sender));
         for _ in 0..ASKS {
@@ -116,10 +126,14 @@ impl Hub {
                 if quorum == Quorum::Most {
                     _ = timeout(STRAGGLERS, confirmed.wait_for(|others| others.len() >= nodes.len())).await;
                 }
-                return true;
+                let own = self.read_streamed(|table| table.is_witness(key));
+                let witnesses =
+                    confirmed.borrow().values().filter(|is_witness| **is_witness).count() + usize::from(own);
+                let is_majority = witnesses > nodes.len().div_ceil(2);
+                return Some(if is_majority { Certainty::Complete } else { Certainty::MayLackPieces });
             }
         }
-        false
+        None
     }
 
     pub(super) fn hear_streamed(&self, from: NodeId, notes: &[StreamedNote]) {
@@ -134,7 +148,7 @@ impl Hub {
                 && let Some((wanted, confirmed)) = self.streamed.rounds.lock().get(&note.round)
                 && extent >= *wanted
             {
-                confirmed.send_if_modified(|nodes| nodes.insert(from));
+                confirmed.send_modify(|nodes| _ = nodes.insert(from, note.is_from_witness()));
             }
         }
         self.queue_notes(&[from], &responses);

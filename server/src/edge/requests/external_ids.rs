@@ -1,7 +1,7 @@
 //! Finds conversations and users by the ids that the account's backend has for them.
 
 use rove_core::command::app::conversation_of;
-use rove_core::conversation::read;
+use rove_core::conversation::{ReadError, read};
 use rove_core::directory::DirectoryError;
 use rove_protocol::ids::AccountId;
 use rove_protocol::message::{FindByKey, FindUsers};
@@ -18,7 +18,13 @@ pub(super) async fn find_by_key(session: &Session, FindByKey { key, .. }: FindBy
     let partition = session.node.partition_of(first);
     // The backend may just have created the conversation, or given its key to a new one.
     session.node.catch_up(partition).await.map_err(CallError::code)?;
-    let id = control::state(session.node.read(move |state| read::app::current(state, partition, first)).await)?;
+    let account = session.account();
+    let found = session.node.read(move |state| -> Result<_, ReadError> {
+        let id = read::app::current(state, partition, first)?;
+        let is_withdrawn = read::member(state, partition, id, account)?.is_some_and(|member| member.is_withdrawn());
+        Ok((!is_withdrawn).then_some(id))
+    });
+    let id = control::state(found.await)?.ok_or(ErrorCode::NotFound)?;
     control::describe(session, id, AccountId(0)).await
 }
 

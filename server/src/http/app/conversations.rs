@@ -239,6 +239,7 @@ pub(super) struct ConversationQuery {
     tag: Option<String>,
     /// Only with `tag`. The default is `oldest`.
     #[param(inline)]
+    #[serde(default, deserialize_with = "page_cursor")]
     order: Option<ListOrder>,
 }
 
@@ -274,7 +275,7 @@ pub(super) async fn list_conversations(
         let query = TagQuery { backend: backend.account(), tag, user, order: order.into(), after, limit: size };
         return tagged(&backend, query).await.map(Json);
     }
-    if order != ListOrder::default() {
+    if query.order.is_some() {
         return Err(ApiError::invalid("order: only the conversations with a tag have an order; give `tag`"));
     }
     let after = query.after.map(|after| parse_id("after", &after)).transpose()?;

@@ -131,7 +131,12 @@ pub(super) async fn download_file(
     backend.note("sha256", &id.file.sha256.to_string());
     let missing =
         || ApiError::new(ErrorCode::NotFound, "file: this back end has no such file; it may have been deleted");
-    backend.place_of(id.conversation).await?.ok_or_else(missing)?;
+    // A report keeps its files after the deletion of their conversation.
+    let conversation = id.conversation;
+    let partition = backend.api.node().partition_of(conversation);
+    backend.api.node().catch_up(partition).await?;
+    let row = backend.state(move |state| read::conversation(state, partition, conversation)).await?;
+    row.filter(|row| row.backend() == Some(backend.account())).ok_or_else(missing)?;
     let response = plain::download(&backend.api, (backend.account(), from), &head, &id, preview).await;
     response.map_err(|error| if error.code() == ErrorCode::FileMissing { missing() } else { error })
 }

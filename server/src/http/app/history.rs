@@ -76,8 +76,8 @@ pub(super) struct MessageQuery {
     limit: Option<u32>,
     /// `newest` reads backwards from the last message. The default is `oldest`.
     #[param(inline)]
-    #[serde(default)]
-    order: ListOrder,
+    #[serde(default, deserialize_with = "page_cursor")]
+    order: Option<ListOrder>,
 }
 
 /// Lists the messages of a conversation, with replies in threads, and without deleted ones.
@@ -108,7 +108,7 @@ async fn page(backend: &Backend, place: Place, query: MessageQuery) -> Result<Js
         u64::try_from(query.after.unwrap_or_default()).map_err(|_| ApiError::invalid("after: give a seq, or 0"))?;
     let located = (place.partition, place.id);
     let head = place.row.head;
-    let page = backend.state(move |state| match query.order {
+    let page = backend.state(move |state| match query.order.unwrap_or_default() {
         ListOrder::Oldest => read::app::messages(state, located, (Seq(after), head), size, now_ms),
         ListOrder::Newest => {
             let before = if after == 0 { head.next() } else { Seq(after).min(head.next()) };

@@ -114,7 +114,6 @@ pub(super) struct ImportCounts {
 /// The steps of one message.
 struct Planned {
     id: String,
-    writer: WriterId,
     time_ms: u64,
     steps: Vec<Step>,
     files: Attached,
@@ -125,11 +124,17 @@ struct Planner<'a> {
     place: &'a Place,
     /// The authors that may post.
     authors: BTreeMap<String, AccountId>,
+    /// The messages and reactions that an earlier request has imported. They are not checked again.
+    known: &'a BTreeSet<WriterId>,
+}
+
+fn imported_writer(backend: &Backend, parts: &[&str]) -> WriterId {
+    writer_of(backend, backend.account(), "app import", &serde_json::to_vec(parts).unwrap_or_default())
 }
 
 impl Planner<'_> {
     fn writer(&self, parts: &[&str]) -> WriterId {
-        writer_of(self.backend, self.backend.account(), "app import", &serde_json::to_vec(parts).unwrap_or_default())
+        imported_writer(self.backend, parts)
     }
 
     async fn author(&mut self, user: String) -> Result<AccountId, ApiError> {
@@ -154,23 +159,51 @@ impl Planner<'_> {
         Ok(account)
     }
 
-    async fn plan(&mut self, message: ImportMessage) -> Result<Planned, ApiError> {
+    async fn plan(&mut self, mut message: ImportMessage) -> Result<Planned, ApiError> {
+        check_id("id", &message.id)?;
+        let reactions = std::mem::take(&mut message.reactions);
+        let mut planned =
+            Planned { id: message.id.clone(), time_ms: message.time_ms, steps: Vec::new(), files: Attached::default() };
+        let parent = self.writer(&[&message.id]);
+        if !self.known.contains(&parent) {
+            let (step, files) = self.message(message).await?;
+            planned.steps.push(step);
+            planned.files = files;
+        }
+        for ImportReaction { user, text } in reactions {
+            let writer = self.writer(&[&planned.id, &user, &text]);
+            if self.known.contains(&writer) {
+                continue;
+            }
+            if !(1..=limits::REACTION).contains(&text.len()) {
+                return Err(ApiError::invalid(format!("reactions: each text has 1 to {} bytes", limits::REACTION)));
+            }
+            planned.steps.push(Step::Post(ImportedPost {
+                writer,
+                kind: EventKind::Reaction,
+                author: self.author(user).await?,
+                time_ms: planned.time_ms,
+                parent: Some(parent),
+                text,
+                mentions: Vec::new(),
+                is_formatted: false,
+                is_automatic: false,
+            }));
+        }
+        Ok(planned)
+    }
+
+    async fn message(&mut self, message: ImportMessage) -> Result<(Step, Attached), ApiError> {
         let ImportMessage {
-            id,
-            time_ms,
-            user,
-            text,
-            format,
-            reply_to,
-            thread,
-            mentions,
-            files,
-            data_type,
-            data,
-            reactions,
+            id, time_ms, user, text, format, reply_to, thread, mentions, files, data_type, data, ..
         } = message;
-        check_id("id", &id)?;
-        if !(EARLIEST_MS..=self.backend.api.node().now_ms()).contains(&time_ms) {
+        let now_ms = self.backend.api.node().now_ms();
+        if self.place.row.keep_s().is_some_and(|seconds| time_ms.saturating_add(seconds * 1_000) <= now_ms) {
+            return Err(conflict(
+                "the timer would erase it at once; set `disappear_after_s` after the import".to_owned(),
+            ));
+        }
+        if !(EARLIEST_MS..=now_ms).contains(&time_ms) {
             return Err(ApiError::invalid("time_ms: give a past time, in milliseconds and not in seconds"));
         }
         let author = match user {
@@ -180,7 +213,6 @@ impl Planner<'_> {
         let files = Attached::parse(self.backend, self.place.id, &files)?;
         let content = NewMessage { text: text.clone(), mentions, data_type, data, ..NewMessage::default() };
         let content = post_of(self.backend, content, &files).await?;
-        let writer = self.writer(&[&id]);
         let details = MessageDetails {
             reply_to: reply_to.map(|other| self.writer(&[&other])),
             data: content.extensions.data().map(|data| (data.data_type, data.json)),
@@ -188,7 +220,7 @@ impl Planner<'_> {
             body: files.body(&text)?.unwrap_or_default(),
         };
         let post = ImportedPost {
-            writer,
+            writer: self.writer(&[&id]),
             kind: EventKind::Message,
             author,
             time_ms,
@@ -198,37 +230,23 @@ impl Planner<'_> {
             is_formatted: format,
             is_automatic: author == self.backend.account(),
         };
-        let mut steps = vec![Step::Detailed { post, details: Box::new(details) }];
-        if steps[0].bytes() > STEP_BYTES {
+        let step = Step::Detailed { post, details: Box::new(details) };
+        if step.bytes() > STEP_BYTES {
             return Err(ApiError::invalid(format!("text: with its data, at most {} bytes", STEP_BYTES - 1_024)));
         }
-        for ImportReaction { user, text } in reactions {
-            if !(1..=limits::REACTION).contains(&text.len()) {
-                return Err(ApiError::invalid(format!("reactions: each text has 1 to {} bytes", limits::REACTION)));
-            }
-            steps.push(Step::Post(ImportedPost {
-                writer: self.writer(&[&id, &user, &text]),
-                kind: EventKind::Reaction,
-                author: self.author(user).await?,
-                time_ms,
-                parent: Some(writer),
-                text,
-                mentions: Vec::new(),
-                is_formatted: false,
-                is_automatic: false,
-            }));
-        }
-        Ok(Planned { id, writer, time_ms, steps, files })
+        Ok((step, files))
     }
 }
 
-/// Returns the steps of the messages, oldest first.
-async fn plan(backend: &Backend, place: &Place, mut messages: Vec<ImportMessage>) -> Result<Vec<Planned>, ApiError> {
-    if messages.iter().map(|message| 1 + message.reactions.len()).sum::<usize>() > POSTS {
-        return Err(ApiError::invalid(format!("messages: at most {POSTS} in one request, with their reactions")));
-    }
+/// Returns the new steps of the messages, oldest first.
+async fn plan(
+    backend: &Backend,
+    place: &Place,
+    mut messages: Vec<ImportMessage>,
+    known: &BTreeSet<WriterId>,
+) -> Result<Vec<Planned>, ApiError> {
     messages.sort_by_key(|message| message.time_ms);
-    let mut planner = Planner { backend, place, authors: BTreeMap::new() };
+    let mut planner = Planner { backend, place, authors: BTreeMap::new(), known };
     let mut ids = BTreeSet::new();
     let mut all = Vec::new();
     for message in messages {
@@ -238,16 +256,24 @@ async fn plan(backend: &Backend, place: &Place, mut messages: Vec<ImportMessage>
         }
         all.push(planner.plan(message).await.map_err(|error| error.about(&format!("the message {id:?}")))?);
     }
+    all.retain(|message| !message.steps.is_empty());
     Ok(all)
 }
 
-/// Returns the writers of the messages that an earlier request has imported.
+/// Returns the writers of the messages and reactions that an earlier request has imported.
 async fn known(
     backend: &Backend,
     &Place { partition, id, .. }: &Place,
-    all: &[Planned],
+    messages: &[ImportMessage],
 ) -> Result<BTreeSet<WriterId>, ApiError> {
-    let writers: Vec<WriterId> = all.iter().map(|message| message.writer).collect();
+    if messages.iter().map(|message| 1 + message.reactions.len()).sum::<usize>() > POSTS {
+        return Err(ApiError::invalid(format!("messages: at most {POSTS} in one request, with their reactions")));
+    }
+    let mut writers = Vec::new();
+    for ImportMessage { id, reactions, .. } in messages {
+        writers.push(imported_writer(backend, &[id]));
+        writers.extend(reactions.iter().map(|one| imported_writer(backend, &[id, &one.user, &one.text])));
+    }
     let known = backend.state(move |state| -> Result<_, ReadError> {
         let mut known = BTreeSet::new();
         for writer in writers {
@@ -277,13 +303,15 @@ pub(super) async fn import_messages(
 ) -> Result<Json<ImportCounts>, ApiError> {
     backend.api.node().require(WITH_OVERSIGHT).await?;
     let place @ Place { partition, id, .. } = backend.place(&key).await?;
-    let all = plan(&backend, &place, messages).await?;
-    let known = known(&backend, &place, &all).await?;
-    let first_new = all.iter().find(|message| !known.contains(&message.writer));
-    if let Some(late) = first_new.filter(|message| message.time_ms < place.row.earliest_import_ms()) {
+    let known = known(&backend, &place, &messages).await?;
+    let all = plan(&backend, &place, messages, &known).await?;
+    let row = place.row.clone();
+    let earliest_ms = backend.state(move |state| read::app::earliest_import_ms(state, (partition, id), &row)).await?;
+    let first_new = all.iter().find(|message| matches!(message.steps[0], Step::Detailed { .. }));
+    if let Some(late) = first_new.filter(|message| message.time_ms < earliest_ms) {
         return Err(conflict(format!(
             "the message {:?} is older than the last event of the conversation, so nothing was added; import the oldest \
-             messages first, and before live messages and later changes",
+             messages first, and before live messages",
             late.id
         )));
     }
@@ -292,9 +320,7 @@ pub(super) async fn import_messages(
     let mut new_files = Attached::default();
     for message in all {
         steps.extend(message.steps);
-        if !known.contains(&message.writer) {
-            new_files.extend(message.files);
-        }
+        new_files.extend(message.files);
     }
     let check = new_files.hold(&backend, &place).await?;
     if check.is_some_and(|check| !check.stored) {
@@ -304,16 +330,8 @@ pub(super) async fn import_messages(
     let readers: Readers = members.into_iter().map(|(account, _)| account).collect();
     let target = Target::OfBackend { conversation: id };
     let creator = backend.account();
-    let import = Import {
-        key: [0; 16],
-        creator,
-        target,
-        time_ms,
-        members: Vec::new(),
-        steps: without_known_files(steps, &known),
-        append_late: false,
-    };
-    let mut counts = Imported::default();
+    let import = Import { key: [0; 16], creator, target, time_ms, members: Vec::new(), steps, append_late: false };
+    let mut counts = Imported { repeated: u32::try_from(known.len()).unwrap_or(u32::MAX), ..Imported::default() };
     for part in import.split(&readers, WITH_OVERSIGHT) {
         let mut command = ConversationCommand::Import { import: Box::new(part), readers: readers.clone() };
         if let Some(check) = check {
@@ -332,16 +350,4 @@ pub(super) async fn import_messages(
     new_files.end_uploads(&backend, id).await;
     let Imported { messages, reactions, repeated, expired, orphaned, .. } = counts;
     Ok(Json(ImportCounts { messages, reactions, repeated, expired: expired + orphaned }))
-}
-
-/// The uploads of known messages have ended, and apply skips these messages anyway.
-fn without_known_files(mut steps: Vec<Step>, known: &BTreeSet<WriterId>) -> Vec<Step> {
-    for step in &mut steps {
-        if let Step::Detailed { post, details } = step
-            && known.contains(&post.writer)
-        {
-            details.files.clear();
-        }
-    }
-    steps
 }

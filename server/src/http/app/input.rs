@@ -1,12 +1,13 @@
 //! Extractors for the paths, bodies and pages of the routes for back ends.
 
+use std::str::FromStr;
+
 use axum::body::Bytes;
 use axum::extract::{FromRequest, FromRequestParts, Path, Request};
 use http::request::Parts;
 use http::{HeaderValue, header};
 use rove_core::conversation::read::app::Order;
-use serde::de::{self, DeserializeOwned};
-use serde::{Deserialize, Deserializer};
+use serde::de::DeserializeOwned;
 use utoipa::ToSchema;
 
 use crate::http::error::ApiError;
@@ -47,12 +48,14 @@ pub(super) enum ListOrder {
     Newest,
 }
 
-impl<'de> Deserialize<'de> for ListOrder {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        match String::deserialize(deserializer)?.to_ascii_lowercase().as_str() {
-            "" | "oldest" | "asc" => Ok(Self::Oldest),
+impl FromStr for ListOrder {
+    type Err = &'static str;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        match text.to_ascii_lowercase().as_str() {
+            "oldest" | "asc" => Ok(Self::Oldest),
             "newest" | "desc" => Ok(Self::Newest),
-            _ => Err(de::Error::custom("give oldest or newest")),
+            _ => Err("give oldest or newest"),
         }
     }
 }

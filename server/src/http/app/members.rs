@@ -1,6 +1,8 @@
 //! The members of a back end's conversation.
 
 use axum::Json;
+use axum::body::Body;
+use axum::extract::RawQuery;
 use http::StatusCode;
 use rove_core::command::app::{AppChange, AppGroup};
 use rove_core::conversation::{MemberRow, read};
@@ -126,8 +128,12 @@ pub(super) async fn put_member(
     backend: Backend,
     Segments(KeyPath { key }): Segments<KeyPath>,
     UserPath { id: user }: UserPath,
+    RawQuery(query): RawQuery,
     Object(PutMember { role, handover }): Object<PutMember>,
 ) -> Result<Json<Member>, ApiError> {
+    if query.is_some_and(|query| query.contains("handover")) {
+        return Err(ApiError::invalid("handover: give it in the body, not in the query"));
+    }
     let role = role.role();
     let account = change(&backend, &key, &user, |key, account| {
         if handover { AppChange::HandOver { key, account, role } } else { with_role(key, account, role) }
@@ -146,7 +152,12 @@ pub(super) async fn delete_member(
     Segments(KeyPath { key }): Segments<KeyPath>,
     UserPath { id }: UserPath,
     Parameters(RemovalQuery { withdraw }): Parameters<RemovalQuery>,
+    body: Body,
 ) -> Result<StatusCode, ApiError> {
+    let body = axum::body::to_bytes(body, usize::MAX).await.unwrap_or_default();
+    if !withdraw && String::from_utf8_lossy(&body).contains("withdraw") {
+        return Err(ApiError::invalid("withdraw: give it in the query, as `?withdraw=true`"));
+    }
     let removal = |key, account| {
         if withdraw { AppChange::Withdraw { key, account } } else { with_role(key, account, Role::None) }
     };

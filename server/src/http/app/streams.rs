@@ -7,13 +7,15 @@ use axum::Json;
 use axum::response::{IntoResponse, Response};
 use http::StatusCode;
 use rove_core::apply_version::WITH_STREAMED_MESSAGES;
-use rove_core::conversation::{content, read};
+use rove_core::command::ConversationCommand;
+use rove_core::conversation::check::void;
+use rove_core::conversation::{ReadError, content, read};
 use rove_core::directory::AccountState;
 use rove_core::directory::backends::Scope;
 use rove_core::streamed::{LIFETIME_MS, OF_BACKEND, Piece, PieceError, StreamedHead, StreamedKey};
-use rove_protocol::ids::{AccountId, Seq};
+use rove_protocol::ids::{AccountId, PostNo, Seq};
 use rove_protocol::limits;
-use rove_protocol::message::{Event, Right};
+use rove_protocol::message::{Body as _, Event, Right};
 use rove_protocol::registry::ErrorCode;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
@@ -25,7 +27,7 @@ use super::input::{Object, Segments, check_id};
 use super::messages::{MessageSent, append, author, check_targets, post_of, writer_of};
 use super::place::{KeyPath, Place};
 use super::users::unavailable;
-use crate::edge::Quorum;
+use crate::edge::{Certainty, Quorum};
 use crate::http::error::{ApiError, ErrorDetail};
 use crate::http::extract::or_default;
 use crate::http::messages::NewMessage;
@@ -42,7 +44,7 @@ pub(super) struct StreamPath {
 #[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(super) struct StreamPiece {
-    /// The bytes of UTF-8 before this piece. Needed with `text`.
+    /// The bytes of UTF-8 before this piece. Needed with `text`, and with `done` after a `Gap`.
     offset: Option<u32>,
     /// The next part of the text. An empty one keeps the stream open.
     #[serde(default, deserialize_with = "or_default")]
@@ -157,6 +159,12 @@ impl IntoResponse for StreamError {
     }
 }
 
+/// The end of a stream in the log.
+enum Ending {
+    Posted(Box<Event>),
+    Discarded,
+}
+
 /// One stream of a backend, while a request works on it.
 struct Stream {
     backend: Backend,
@@ -177,17 +185,23 @@ impl Stream {
         self.backend.api.hub().read_streamed(|table| table.get(self.key).map(|message| message.head))
     }
 
-    async fn posted(&self) -> Result<Option<Event>, ApiError> {
-        let located = (self.place.partition, self.place.id);
+    /// Returns how the log has ended the stream: with an event, or with none if it is discarded.
+    async fn logged_end(&self) -> Result<Option<Ending>, ApiError> {
+        let Place { partition, id, .. } = self.place;
         let writer = self.key.1;
-        self.backend.state(move |state| read::app::only_post(state, located, writer)).await
+        let read = self.backend.state(move |state| -> Result<_, ReadError> {
+            let has_ended = read::last_post_no(state, partition, id, writer)? > PostNo(0);
+            let event = read::app::only_post(state, (partition, id), writer)?;
+            Ok(event.map(|event| Ending::Posted(Box::new(event))).or(has_ended.then_some(Ending::Discarded)))
+        });
+        read.await
     }
 
-    async fn share(&self, offset: usize, quorum: Quorum) -> Result<(), ApiError> {
-        if self.backend.api.hub().share_streamed(self.key, offset, quorum).await {
-            return Ok(());
-        }
-        Err(ApiError::new(ErrorCode::Unavailable, "too few nodes answer; repeat the request, at any node"))
+    async fn share(&self, offset: usize, quorum: Quorum) -> Result<Certainty, ApiError> {
+        let certainty = self.backend.api.hub().share_streamed(self.key, offset, quorum).await;
+        certainty.ok_or_else(|| {
+            ApiError::new(ErrorCode::Unavailable, "too few nodes answer; repeat the request, at any node")
+        })
     }
 
     /// Returns the head that the first piece has set, or that this request sets. Each piece needs
@@ -197,6 +211,9 @@ impl Stream {
             Some(head) => head,
             None => self.new_head(request).await?,
         };
+        if request.user.is_some() && author(&self.backend, request.user.clone()).await? != head.author {
+            return Err(ApiError::invalid("as: the stream has another author; give `as` with the first piece"));
+        }
         if head.author != self.backend.account() {
             self.backend.needs(Scope::Act)?;
             self.check_author(head.author).await?;
@@ -263,10 +280,13 @@ impl Stream {
     async fn finish(&self, request: StreamPiece, offset: usize) -> Result<StreamState, StreamError> {
         let hub = self.backend.api.hub();
         // The request need not name the length, so this node must know of every piece.
-        self.share(usize::MAX, Quorum::Most).await?;
+        let certainty = self.share(usize::MAX, Quorum::Most).await?;
         let text = hub.read_streamed(|table| table.completed(self.key, offset, &request.text))?;
         if text.is_empty() && self.known_head().is_none() {
             return Err(StreamError::Gap(0));
+        }
+        if request.offset.is_none() && certainty == Certainty::MayLackPieces {
+            return Err(StreamError::Gap(text.len()));
         }
         if text.trim().is_empty() {
             return Err(ApiError::invalid("done: the stream has no text; send some, or discard it with DELETE").into());
@@ -284,9 +304,10 @@ impl Stream {
     }
 }
 
-/// Answers a request for a stream that has its message. Only a repeat succeeds, as far as the
-/// message still has its text.
-fn repeated(event: &Event, offset: usize, piece: &str, is_done: bool) -> Result<StreamState, StreamError> {
+/// Answers a request for a stream that has ended. Only a repeat succeeds, as far as the message
+/// still has its text.
+fn repeated(ending: &Ending, offset: usize, piece: &str, is_done: bool) -> Result<StreamState, StreamError> {
+    let Ending::Posted(event) = ending else { return Err(PieceError::Ended(Seq(0)).into()) };
     let text = content::text(event).filter(|text| !text.is_empty());
     let is_repeat =
         text.as_ref().map_or(is_done, |text| text.get(offset..).is_some_and(|rest| rest.starts_with(piece)));
@@ -294,7 +315,7 @@ fn repeated(event: &Event, offset: usize, piece: &str, is_done: bool) -> Result<
         return Err(PieceError::Ended(event.seq).into());
     }
     let offset = text.map_or(offset + piece.len(), |text| text.len());
-    Ok(StreamState { offset, stopped: false, stopped_by: None, message: Some(event.into()) })
+    Ok(StreamState { offset, stopped: false, stopped_by: None, message: Some(MessageSent::from(&**event)) })
 }
 
 /// Adds a piece to a streamed message, or ends it. A retry is safe, at any node.
@@ -323,9 +344,9 @@ pub(super) async fn stream_message(
     let stream = Stream::find(backend, &key, &id).await?;
     let status = if is_done { StatusCode::CREATED } else { StatusCode::OK };
     if (is_done || stream.known_head().is_none())
-        && let Some(event) = stream.posted().await?
+        && let Some(ending) = stream.logged_end().await?
     {
-        return Ok((status, Json(repeated(&event, offset, &request.text, is_done)?)));
+        return Ok((status, Json(repeated(&ending, offset, &request.text, is_done)?)));
     }
     let piece = request.text.clone();
     let result = if is_done { stream.finish(request, offset).await } else { stream.append(&request, offset).await };
@@ -333,23 +354,34 @@ pub(super) async fn stream_message(
         // A concurrent request may have posted the message.
         Err(StreamError::Other(error)) if error.code() == ErrorCode::PostNoReused => {
             stream.backend.place(&key).await?;
-            repeated(&stream.posted().await?.ok_or(error)?, offset, &piece, is_done)?
+            repeated(&stream.logged_end().await?.ok_or(error)?, offset, &piece, is_done)?
         }
         result => result?,
     };
     Ok((status, Json(state)))
 }
 
-/// Discards a streamed message, so that members no longer see its text. A posted message stays.
+/// Discards a streamed message, so that members no longer see its text, and it is never posted.
 #[utoipa::path(delete, path = "/v1/app/conversations/{key}/streams/{id}", security(("key" = ["post"])),
-    params(KeyPath, StreamPath), responses((status = 204, description = "The stream is not open any more")))]
+    params(KeyPath, StreamPath), responses((status = 204, description = "The stream is discarded"),
+        (status = 200, description = "The message was posted before, and stays", body = StreamState)))]
 pub(super) async fn discard_stream(
     backend: Backend,
     Segments(KeyPath { key }): Segments<KeyPath>,
     Segments(StreamPath { id }): Segments<StreamPath>,
-) -> Result<StatusCode, ApiError> {
+) -> Result<Response, StreamError> {
     let stream = Stream::find(backend, &key, &id).await?;
-    stream.backend.api.hub().end_streamed(stream.key, Seq(0));
+    let Stream { backend, place, key: (_, writer) } = &stream;
+    // A void uses up the post's number, so the log decides a race with `done`.
+    let post = void(PostNo(1)).encode_body().into();
+    let command = ConversationCommand::Post { conversation: place.id, actor: backend.actor, writer: *writer, post };
+    backend.api.node().run(&command).await.map_err(ApiError::from)?;
+    backend.place(&key).await?;
+    let unknown = || ApiError::new(ErrorCode::Unavailable, "the stream was not discarded; repeat the request");
+    if let ending @ Ending::Posted(_) = stream.logged_end().await?.ok_or_else(unknown)? {
+        return Ok(Json(repeated(&ending, 0, "", true)?).into_response());
+    }
+    backend.api.hub().end_streamed(stream.key, Seq(0));
     stream.share(usize::MAX, Quorum::Majority).await?;
-    Ok(StatusCode::NO_CONTENT)
+    Ok(StatusCode::NO_CONTENT.into_response())
 }

@@ -44,6 +44,8 @@ impl ConversationRow {
         settings.set_shares_history(self.shares_history());
         settings.set(self.encrypted_setting());
         settings.set(Setting::Key.to_text(&self.app_key().unwrap_or_default()));
+        settings
+            .set(member.handover().map_or_else(|| Setting::Handover.to_default(), |seq| Setting::Handover.to(&seq)));
         if self.is_preserved() {
             settings.set(Setting::Preserve.to(&true));
             settings.set(Setting::Keep.to_default());
@@ -82,7 +84,8 @@ impl ConversationRow {
 
     fn may_set(&self, account: AccountId, role: Role, field: &Field, apply: u16) -> bool {
         let setting = Setting(field.id);
-        let is_for_backend = apply >= WITH_OVERSIGHT && matches!(setting, Setting::Preserve | Setting::Key);
+        let is_for_backend =
+            apply >= WITH_OVERSIGHT && matches!(setting, Setting::Preserve | Setting::Key | Setting::Handover);
         let loses_evidence = matches!(setting, Setting::Keep | Setting::Encrypted) && self.is_preserved();
         if is_for_backend || loses_evidence {
             return false;

@@ -9,7 +9,7 @@
 use bytes::Bytes;
 use rove_protocol::extension::Extensions;
 use rove_protocol::file::{Attachments, FileKind, text_of};
-use rove_protocol::ids::{AccountId, ConversationId, DeviceId, PartitionId, Seq, WriterId};
+use rove_protocol::ids::{AccountId, ConversationId, DeviceId, PartitionId, PostNo, Seq, WriterId};
 use rove_protocol::message::{Body as _, Event, Post};
 use rove_protocol::registry::{ContentType, ErrorCode, EventKind};
 use rove_protocol::wire::List;
@@ -28,6 +28,20 @@ pub fn needs_verdict(backend: AccountId, author: AccountId, post: &Post) -> bool
     author != backend && post.kind.is_posted() && !takes_back
 }
 
+/// Returns the post that only uses up a number.
+pub fn void(post_no: PostNo) -> Post {
+    Post {
+        post_no,
+        kind: EventKind::Void,
+        refers_to: Seq(0),
+        content_type: ContentType::None,
+        crypto_epoch: 0,
+        mentions: List::default(),
+        body: Bytes::new(),
+        extensions: Extensions::default(),
+    }
+}
+
 /// Adds a verdict to the command of a post. Unless the post is allowed, only its number and its
 /// digest reach the log.
 pub fn with_verdict(mut command: ConversationCommand, verdict: Verdict) -> ConversationCommand {
@@ -36,17 +50,7 @@ pub fn with_verdict(mut command: ConversationCommand, verdict: Verdict) -> Conve
         && verdict != Verdict::Allowed
     {
         digest = Some(Digest::of(post).as_u64());
-        let void = Post {
-            post_no: post_no_of(post),
-            kind: EventKind::Void,
-            refers_to: Seq(0),
-            content_type: ContentType::None,
-            crypto_epoch: 0,
-            mentions: List::default(),
-            body: Bytes::new(),
-            extensions: Extensions::default(),
-        };
-        *post = void.encode_body().into();
+        *post = void(post_no_of(post)).encode_body().into();
     }
     ConversationCommand::Checked { check: PostCheck { verdict, digest }, command: Box::new(command) }
 }

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use rove_protocol::file::Attachments;
-use rove_protocol::ids::{AccountId, ConversationId, PartitionId, Seq, WriterId};
+use rove_protocol::ids::{AccountId, ConversationId, DeviceId, PartitionId, Seq, WriterId};
 use rove_protocol::message::{Body as _, Event};
 use rove_protocol::registry::{ContentType, EventKind, PostExtension};
 
@@ -213,6 +213,39 @@ pub fn with_text(message: &Event, text: String) -> Bytes {
     let Some(Ok(mut files)) = files else { return text.into() };
     files.caption = text;
     files.encode_body().into()
+}
+
+/// Limit of the notices that an import moves into the past: far more than a setup makes.
+const BACKDATED_NOTICES: u64 = 64;
+
+/// Returns the last event that stays before the messages which a backend imports now, with its
+/// time. The notices after imported history, or before any, can move back.
+pub(in crate::conversation) fn last_fixed_event(
+    row: &ConversationRow,
+    event_at: impl Fn(Seq) -> Result<Event, ReadError>,
+) -> Result<(Seq, u64), ReadError> {
+    for seq in (row.head.0.saturating_sub(BACKDATED_NOTICES)..=row.head.0).rev().map(Seq) {
+        if seq == Seq(0) {
+            return Ok((seq, 0));
+        }
+        match event_at(seq)? {
+            event if !event.kind.is_posted() => {}
+            event if event.device == DeviceId(0) => return Ok((seq, event.time_ms)),
+            _ => break,
+        }
+    }
+    Ok((row.head, row.last_event_time_ms))
+}
+
+/// Returns the earliest time that a message can have if the backend imports it now.
+pub fn earliest_import_ms(
+    store: &impl StateRead,
+    (partition, id): (PartitionId, ConversationId),
+    row: &ConversationRow,
+) -> Result<u64, ReadError> {
+    let event_at =
+        |seq| event(store, partition, id, seq)?.ok_or(ReadError::Inconsistent("an event is missing"))?.decode();
+    Ok(last_fixed_event(row, event_at)?.1)
 }
 
 /// Returns the event of a writer that has a single post, if that post was accepted.

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use rove_protocol::ids::AccountId;
+use rove_protocol::ids::{AccountId, Seq};
 use serde::{Deserialize, Serialize};
 
 use super::{ConversationRow, MemberRow, Standing, field, set_field};
@@ -12,8 +12,9 @@ const BACKEND: u32 = 9;
 const APP_KEY: u32 = 10;
 const TAGS: u32 = 21;
 const PRESERVED: u32 = 22;
-/// The id in [`MemberRow::more`].
+/// The ids in [`MemberRow::more`].
 const WITHDRAWN: u32 = 6;
+const HANDOVER: u32 = 7;
 
 /// The tags of a conversation, and its position in their lists.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -66,13 +67,27 @@ impl ConversationRow {
 
 impl MemberRow {
     /// Returns whether the backend has hidden the group from this former member.
-    pub(crate) fn is_withdrawn(&self) -> bool {
+    pub fn is_withdrawn(&self) -> bool {
         self.more.iter().any(|field| field.id == WITHDRAWN)
     }
 
     /// Returns whether the account's devices must drop the group. An invitation shows it again.
     pub(crate) fn drops_group(&self) -> bool {
         self.is_withdrawn() && self.standing == Standing::Joined
+    }
+
+    /// Returns the seq at which the account has last joined by a handover.
+    pub(crate) fn handover(&self) -> Option<Seq> {
+        field(&self.more, HANDOVER)
+    }
+
+    /// Returns whether the account's last stay began with the whole history.
+    pub(crate) fn has_had_all(&self) -> bool {
+        self.joined == Seq(1) || self.handover() == Some(self.joined)
+    }
+
+    pub(crate) fn set_handover(&mut self) {
+        set_field(&mut self.more, HANDOVER, Some(&self.joined));
     }
 
     pub(crate) fn set_withdrawn(&mut self, is_withdrawn: bool) {

@@ -6,6 +6,7 @@ use rove_protocol::error::Violation;
 use rove_protocol::ids::{ConversationId, Seq};
 use rove_protocol::limits;
 use rove_protocol::message::{StopStreamed, StreamedDown, WatchStreamed};
+use rove_protocol::registry::Role;
 
 use super::Feature;
 use crate::client::conversations::base::Base;
@@ -188,7 +189,7 @@ impl Streamed {
         let mut list = Vec::new();
         // The server could write a streamed text itself, and an encrypted conversation shows none.
         if let Some(watched) = self.watched.iter().find(|watched| watched.id == id)
-            && base.table.get(id).is_some_and(|conv| !conv.is_encrypted() && !conv.is_dropped())
+            && base.table.get(id).is_some_and(|conv| !conv.is_encrypted() && conv.row.role != Role::None)
         {
             let visible = watched.messages.shown().filter(|message| !base.table.hides(id, message.info.author));
             list.extend(visible.map(|message| shown(&base.table, message)));

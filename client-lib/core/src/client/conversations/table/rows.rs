@@ -25,16 +25,11 @@ fn set_kind(row: &mut ConversationRow, me: AccountId, kind: ConversationKind, pe
     }
 }
 
-/// Returns whether a backend has handed a group over to a former member. All of its history is
-/// unread then, and may have parts that the account could not see before.
-fn is_handed_back(conv: &Conversation, line: &InboxLine) -> bool {
-    let row = &conv.row;
-    let has_returned = row.role == Role::None && line.role != Role::None && line.head > row.held.head;
-    has_returned
-        && line.read == Seq(0)
-        && row.read > Seq(0)
-        && row.kind == ConversationKind::Group
-        && !conv.is_encrypted()
+/// Returns whether an entry tells of a new handover. The account may then see events that the
+/// device has stored as unavailable. The keys of an encrypted group would not open them.
+fn is_handed_back(conv: &Conversation, details: &LineDetails) -> bool {
+    let handover = details.settings.as_ref().and_then(|settings| settings.get(Setting::Handover));
+    handover.is_some() && handover != conv.row.settings.get(Setting::Handover) && !conv.is_encrypted()
 }
 
 impl Table {
@@ -48,7 +43,7 @@ impl Table {
         (knows_encryption, guards_backend_settings): (bool, bool),
     ) -> bool {
         let id = line.conversation;
-        let is_handed_back = self.get(id).is_some_and(|conv| is_handed_back(conv, line));
+        let is_handed_back = guards_backend_settings && self.get(id).is_some_and(|conv| is_handed_back(conv, details));
         if is_handed_back {
             self.forget(io, id);
         }
