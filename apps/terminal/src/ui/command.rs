@@ -28,6 +28,7 @@ pub const SECTIONS: &[(&str, &[Entry])] = &[
             ("threads", "", "the threads that you follow", "replies"),
             ("search", "WORDS [from:WHO]", "find messages in all chats", "filter"),
             ("notes", "", "your notes and saved messages", "starred bookmarks self"),
+            ("stop", "", "stop an answer as it is written", "assistant"),
         ],
     ),
     (
@@ -42,7 +43,6 @@ pub const SECTIONS: &[(&str, &[Entry])] = &[
             ("follow", "", "be notified of the open thread", ""),
             ("unfollow", "", "stop following the open thread", ""),
             ("read", "", "mark this chat as read", ""),
-            ("stop", "", "stop an answer as it is written", "assistant"),
         ],
     ),
     (
