@@ -127,7 +127,8 @@ def python(code: Code) -> None:
     explain_members(code)
     code.names("RoveError.{}".format, capitals, str)
     # Makes feeds asynchronous iterators, and clients asynchronous context managers.
-    code.complete("import asyncio\n", "import asyncio\nfrom ._lists import Closes, Items, Lists\nfrom ._users import LogsInUsers\n")
+    imports = "from ._lists import Closes, Items, Lists\nfrom ._users import LogsInUsers\n"
+    code.complete("import asyncio\n", f"import asyncio\n{imports}")
     inherited = {"ConversationFeed": "Lists[ConversationSummary]", "TimelineFeed": "Lists[TimelineItem]", "PeopleFeed": "Lists[Person]"}
     inherited.update(UnreadFeed="Lists[TotalUnread]", MessageFeed="Lists[WatchedMessage]", Signals="Items[Signal]")
     inherited.update(StreamedFeed="Lists[StreamedMessage]")

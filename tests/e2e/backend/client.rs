@@ -78,12 +78,13 @@ async fn a_user_opens_the_store_again_without_a_token_or_a_server() {
 #[tokio::test(flavor = "multi_thread")]
 async fn another_user_neither_sees_nor_destroys_unsent_posts() {
     let dir = tempfile::tempdir().unwrap();
-    let (server, app) = shop(dir.path(), "").await;
+    let (mut server, app) = shop(dir.path(), "").await;
     let ria = enter(&server, "ria", &[&app.token(&server, "ria").await]).await.unwrap();
     let chat = order(&ria).await;
-    ria.pause().await.unwrap();
+    server.kill();
     chat.post("unsent").await.unwrap();
     ria.close().await;
+    server.restart();
 
     let agent = enter(&server, "agent", &[&app.token(&server, "agent").await]).await.unwrap();
     assert_eq!(agent.own_user_id().as_deref(), Some("agent"));
@@ -101,22 +102,23 @@ async fn the_token_of_another_user_leaves_no_device() {
     assert!(matches!(refused, Error::InvalidArgument { .. }), "{refused:?}");
     assert_eq!(app.client(&server, "agent").await.devices().await.unwrap().len(), 1);
 
-    let refused = enter(&server, "ria", &["stale", "stale"]).await.unwrap_err();
+    let refused = enter(&server, "ria", &["rove_token_stale", "rove_token_stale"]).await.unwrap_err();
     assert_eq!(refused.code(), ErrorCode::Unauthenticated);
-    enter(&server, "ria", &["stale", &app.token(&server, "ria").await]).await.unwrap();
+    enter(&server, "ria", &["rove_token_stale", &app.token(&server, "ria").await]).await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_revoked_or_logged_out_device_logs_in_again() {
     let dir = tempfile::tempdir().unwrap();
-    let (server, app) = shop(dir.path(), "").await;
+    let (mut server, app) = shop(dir.path(), "").await;
     let ria = enter(&server, "ria", &[&app.token(&server, "ria").await]).await.unwrap();
     let chat = order(&ria).await;
     say(&chat, "first").await;
-    ria.pause().await.unwrap();
+    server.kill();
     chat.post("unsent").await.unwrap();
     let revoked = ria.device();
     ria.close().await;
+    server.restart();
     app.client(&server, "ria").await.revoke_device(revoked).await.unwrap();
 
     let ria = enter(&server, "ria", &[&app.token(&server, "ria").await]).await.unwrap();
@@ -305,5 +307,5 @@ async fn a_withdrawn_conversation_comes_back_with_its_whole_history() {
     let his = order(&agent).await;
     let _timeline = his.timeline(50).await.unwrap();
     until("the history", async || texts(&his).await == ["one", "two"]).await;
-    until("two unread messages", async || agent.summary(hers.id()).unwrap().unread == 2).await;
+    until("the missed message as unread", async || agent.summary(hers.id()).unwrap().unread == 1).await;
 }

@@ -16,7 +16,7 @@ pub(super) struct Kotlin {
 impl Kotlin {
     /// Finds the programs of `tests/sdk/`, the samples and the guide. Returns `None` and reports
     /// the test as skipped if there is no package or no compiler.
-    fn install(test: &str) -> Option<Self> {
+    pub(super) fn install(test: &str) -> Option<Self> {
         Self::find(test, "kotlin")
     }
 

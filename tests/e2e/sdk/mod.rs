@@ -9,6 +9,7 @@ mod ios;
 mod kotlin;
 mod python;
 mod swift;
+mod users;
 
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};

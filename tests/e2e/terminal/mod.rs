@@ -9,6 +9,7 @@
 )]
 
 mod demo;
+mod users;
 pub(crate) mod window;
 
 use std::ops::RangeInclusive;

@@ -49,7 +49,7 @@ test("a wrong token is refused, and a stale one is replaced once", { timeout }, 
     { kind: "invalidInput" },
   );
   assert.equal((await (await enter("agent")).devices()).length, 1);
-  const tokens = ["stale", "stale", "stale", await backend.token("ria")];
+  const tokens = ["rove_token_stale", "rove_token_stale", "rove_token_stale", await backend.token("ria")];
   const next = () => tokens.shift()!;
   await assert.rejects(enter("ria", next), { code: "unauthenticated" });
   assert.equal((await enter("ria", next)).userId, "ria");

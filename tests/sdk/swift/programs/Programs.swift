@@ -16,6 +16,7 @@ enum Programs {
         case "errors": try await errors(server: server)
         case "encryption": try await encryption(server: server)
         case "models": try await models(server: server)
+        case "users": try await users(server: server, ofAgent: arguments[1], ofRia: arguments[2])
         case "leave": try await leave(server: server, pid: Int32(arguments[0])!)
         case "job": try await job(server: server)
         case "push": try await push(server: server, token: arguments[0])
