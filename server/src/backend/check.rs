@@ -87,15 +87,22 @@ impl Checks {
         });
         let Some(request) = found(read.await)? else { return Ok(Judgement::Unasked) };
         let is_repeat = request.is_repeat;
-        let _place = self.calls.enter(backend, author).map_err(|limit| {
-            self.node.stats().checks_busy.inc();
-            self.warn(backend, &request.bot, "posts wait, because the check is overloaded", limit);
-            ErrorCode::Busy
-        })?;
-        let verdict = self.call(backend, request).await;
-        self.node.stats().check_duration_seconds.observe(began.elapsed());
-        // The text of a refused post must not reach the log with its repeat.
-        verdict.map(|verdict| if is_repeat && verdict.delivers() { Judgement::Unasked } else { verdict })
+        let verdict = async {
+            let _place = self.calls.enter(backend, author).map_err(|limit| {
+                self.node.stats().checks_busy.inc();
+                self.warn(backend, &request.bot, "posts wait, because the check is overloaded", limit);
+                ErrorCode::Busy
+            })?;
+            let verdict = self.call(backend, request).await;
+            self.node.stats().check_duration_seconds.observe(began.elapsed());
+            verdict
+        };
+        match verdict.await {
+            refused @ Ok(Judgement::Refused(_)) => refused,
+            // The log has refused the post. Only its reason is missing, for which nobody waits.
+            _ if is_repeat => Ok(Judgement::Unasked),
+            verdict => verdict,
+        }
     }
 
     async fn call(&self, backend: AccountId, Request { bot, body, post, .. }: Request) -> Result<Judgement, ErrorCode> {

@@ -100,7 +100,7 @@ mod tests {
         let written: toml::Table = toml::from_str(&all).unwrap();
         assert_eq!(written.len(), 37, "every key is written");
         assert_eq!(written["accounts"].as_table().unwrap().len(), 9);
-        assert_eq!(written["policy"].as_table().unwrap().len(), 8);
+        assert_eq!(written["policy"].as_table().unwrap().len(), 9);
         assert_eq!(written["media"].as_table().unwrap().len(), 13);
     }
 

@@ -209,7 +209,10 @@ pub(super) fn refused(code: ErrorCode) -> ApiError {
             return ApiError::new(ErrorCode::Forbidden, message);
         }
         ErrorCode::NotFound => "the account is not in this conversation; a member must add it",
-        ErrorCode::Forbidden => "the account may not post here; ask an admin, then use a new Idempotency-Key",
+        ErrorCode::Forbidden => {
+            "the account may not post here, or the app has refused the message; ask an admin, then use a new \
+             Idempotency-Key"
+        }
         ErrorCode::InvalidArgument => "reply_to and thread must be the seqs of messages that the account can see",
         ErrorCode::Revoked => "the device was revoked or the account is suspended",
         ErrorCode::BodyTooLarge => "the text is too long; split it into several messages",

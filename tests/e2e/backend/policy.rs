@@ -250,8 +250,8 @@ async fn a_stranger_looks_like_an_account_that_does_not_exist() {
 #[tokio::test(flavor = "multi_thread")]
 async fn only_users_of_the_same_back_end_get_the_ids_of_users() {
     let dir = tempfile::tempdir().unwrap();
-    let server = Server::start(dir.path());
-    let (rides, meals, id) = (App::create(&server, "rides"), App::create(&server, "meals"), "Driver-3\n\u{1b}[2J");
+    let server = Server::builder(dir.path()).variable("ROVE_POLICY_CROSS_BACKENDS", "true").start();
+    let (rides, meals, id) = (App::create(&server, "rides"), App::create(&server, "meals"), "Driver-3\u{2028}\u{202e}");
     let (ria, dov) = (User::new(&server, &rides, "ria").await, User::new(&server, &rides, id).await);
     let cook = User::new(&server, &meals, "cook").await;
     let get = ask(Method::GetProfiles, &GetAccounts { accounts: refs(&[dov.id, cook.id]) });
@@ -269,13 +269,13 @@ async fn only_users_of_the_same_back_end_get_the_ids_of_users() {
     let [found] = &list["accounts"].as_array().unwrap()[..] else { panic!("{list}") };
     assert_eq!((&found["handle"], &found["user"]), (&json!(dov.handle), &json!({ "backend": "rides", "id": id })));
     let shown = admin(&server, &["account", "show", &dov.handle]);
-    assert!(shown.contains(r#"user       "Driver-3\n\u{1b}[2J" of rides"#), "{shown}");
+    assert!(shown.contains(r#"user       "Driver-3\u{2028}\u{202e}" of rides"#), "{shown}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_conversations_of_users_belong_to_their_back_end() {
     let dir = tempfile::tempdir().unwrap();
-    let server = Server::start(dir.path());
+    let server = Server::builder(dir.path()).variable("ROVE_POLICY_CROSS_BACKENDS", "true").start();
     let (rides, meals) = (App::create(&server, "rides"), App::create(&server, "meals"));
     let (mut ria, mut cook) = (User::new(&server, &rides, "ria").await, User::new(&server, &meals, "cook").await);
     let guest = rove_tests::sign_up(&server, "guest").await;

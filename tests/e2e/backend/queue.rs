@@ -5,7 +5,7 @@ use std::time::UNIX_EPOCH;
 use bytes::Bytes;
 use http::Method;
 use rove_client::ids::Seq;
-use rove_tests::talk::{texts, wait_for_events};
+use rove_tests::talk::wait_for_events;
 use rove_tests::{Server, http3, until};
 use serde_json::{Value, json};
 
@@ -41,7 +41,7 @@ async fn a_desk_lists_its_tickets_by_last_message_and_hands_one_over() {
 
     let (old, new) = tokio::join!(app.client(&server, "old"), app.client(&server, "new"));
     let id = old.conversation_by_key("c").await.unwrap().id();
-    let joined = app.must(&server, "PUT conversations/c/members/new", Value::Null).await;
+    app.must(&server, "PUT conversations/c/members/new", Value::Null).await;
     let ticket = new.conversation_by_key("c").await.unwrap();
     let _timeline = ticket.timeline(10).await.unwrap();
     wait_for_events(
@@ -49,7 +49,11 @@ async fn a_desk_lists_its_tickets_by_last_message_and_hands_one_over() {
         Seq(app.must(&server, "GET conversations/c", Value::Null).await["last_seq"].as_u64().unwrap()),
     )
     .await;
-    assert!(texts(&ticket).await.is_empty(), "{joined}");
+    let texts = async || {
+        let items = ticket.items(20).await.unwrap();
+        items.iter().filter_map(|item| item.text().map(str::to_owned)).collect::<Vec<_>>()
+    };
+    assert!(texts().await.is_empty());
     for (line, body) in [
         ("PUT conversations/c/members/new?handover=1", Value::Null),
         ("DELETE conversations/c/members/old", json!({ "withdraw": true })),
@@ -61,7 +65,7 @@ async fn a_desk_lists_its_tickets_by_last_message_and_hands_one_over() {
     app.must(&server, "POST conversations/c/messages", json!({ "text": "bye", "as": "old" })).await;
     app.must(&server, "DELETE conversations/c/members/old?withdraw=True", Value::Null).await;
     until("three unread messages", async || new.summary(id).is_some_and(|summary| summary.unread == 3)).await;
-    until("the history", async || texts(&ticket).await == ["first", "second", "bye"]).await;
+    until("the history", async || texts().await == ["first", "second", "bye"]).await;
     until("the withdrawal", async || old.conversation_list().iter().all(|summary| summary.id != id)).await;
     let other_device = app.client(&server, "old").await;
     assert!(other_device.conversation_by_key("c").await.is_err());

@@ -47,7 +47,7 @@ async fn try_as_app(chat: &Conversation) {
     }
 }
 
-/// Tries the released route. Its repeats and a stranger need no call. One message stays.
+/// Tries the released route. Its repeats and a stranger need no answer. One message stays.
 async fn try_over_http(server: &Server, receiver: &Receiver, id: ConversationId, member: &Person) {
     let post = async |token: &str, text: &'static str| {
         let (path, fields) = (format!("/v1/conversations/{id}/messages"), [("idempotency-key", text)]);

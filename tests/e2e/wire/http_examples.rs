@@ -181,7 +181,8 @@ fn every_example_of_the_http_document_runs_as_written() {
             used_rows.insert(row);
         }
         // `/v1/notification`, posting and files have no example: they need a conversation, which
-        // a person cannot create here. Three routes need an OpenID provider, `/v1/session` a WebSocket.
+        // a person cannot create here. Three routes need an OpenID provider, and `/v1/session` a
+        // WebSocket.
         assert_eq!(used_rows.len(), table.len() - 7, "each line of the table has an example");
     }
 }

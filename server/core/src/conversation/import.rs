@@ -156,7 +156,7 @@ impl<'t, 'a, S: StateRead> Importer<'t, 'a, S> {
         Ok(ConversationOutcome::Imported(imported))
     }
 
-    /// Creates the conversation, or adds members to it. Returns the outcome if the import ends here.
+    /// Creates the conversation, or adds members. Returns the outcome if the import ends here.
     fn prepare(&mut self, id: ConversationId, import: &Import) -> Result<Option<ConversationOutcome>, ReadError> {
         let marker = keys::import(self.tx.partition(), id);
         let own = ImportRow { key: import.key };

@@ -325,7 +325,7 @@ impl<T> ConversationStream<T> {
         Ok(())
     }
 
-    /// Queues the events after the cursor, then receipts and streamed messages, while there is room.
+    /// Queues the events after the cursor, then receipts and streamed texts, while there is room.
     fn fill(&mut self, host: &mut impl Host) {
         let live = host.live();
         if live.has_ended() {

@@ -19,7 +19,7 @@ use serde_json::value::RawValue;
 use utoipa::{IntoParams, ToSchema};
 
 use super::Backend;
-use super::input::{ListOrder, Object, Segments, check_id, check_new_id, page_size};
+use super::input::{ListOrder, Object, Segments, check_id, check_new_key, page_size};
 use super::members::MemberRole;
 use super::place::{IdPath, KeyPath, Place, no_conversation, no_id, parse_id};
 use super::users::no_user;
@@ -111,7 +111,7 @@ pub(super) struct PatchConversation {
 }
 
 fn oversight(tags: Option<Vec<String>>, preserve: Option<bool>) -> Result<Oversight, ApiError> {
-    tags.iter().flatten().try_for_each(|tag| check_new_id("tags", tag))?;
+    tags.iter().flatten().try_for_each(|tag| check_new_key("tags", tag))?;
     let oversight = Oversight { tags: tags.map(BTreeSet::from_iter), preserve };
     if oversight.is_valid() {
         return Ok(oversight);
@@ -301,7 +301,7 @@ pub(super) async fn put_conversation(
     Object(request): Object<PutConversation>,
 ) -> Result<(StatusCode, Json<Conversation>), ApiError> {
     check_id("key", &key)?;
-    if let Err(error) = check_new_id("key", &key) {
+    if let Err(error) = check_new_key("key", &key) {
         backend
             .place(&key)
             .await

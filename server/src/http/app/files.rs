@@ -39,7 +39,7 @@ pub(super) struct FilePath {
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
 pub(super) struct DownloadQuery {
-    /// Return the JPEG that apps show first. The sender has made it, so it may differ from the file.
+    /// Return the JPEG that apps show first. The sender makes it, so it may differ from the file.
     #[serde(default, deserialize_with = "switch")]
     preview: bool,
 }

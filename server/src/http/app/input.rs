@@ -30,13 +30,23 @@ pub(super) fn check_id(field: &str, id: &str) -> Result<(), ApiError> {
 /// Checks an id that does not exist yet. A list from a file would otherwise make a second user for
 /// an id with a line ending or a byte order mark.
 pub(super) fn check_new_id(field: &str, id: &str) -> Result<(), ApiError> {
-    match id.chars().find(|letter| letter.is_control() || *letter == '\u{feff}') {
+    match id.chars().find(|letter| is_invisible(*letter)) {
         Some(letter) => Err(ApiError::invalid(format!(
             "{field}: {id:?} has the invisible character U+{:04X}; remove line endings and byte order marks",
             u32::from(letter)
         ))),
         None => Ok(()),
     }
+}
+
+/// Like [`check_new_id`], for keys and tags. Programs join their parts with any separator, so only
+/// their ends count.
+pub(super) fn check_new_key(field: &str, key: &str) -> Result<(), ApiError> {
+    if key.starts_with(is_invisible) || key.ends_with(is_invisible) { check_new_id(field, key) } else { Ok(()) }
+}
+
+fn is_invisible(letter: char) -> bool {
+    letter.is_control() || letter == '\u{feff}'
 }
 
 /// The order of a list.

@@ -30,6 +30,11 @@ impl ConversationRow {
         Settings { fields: self.settings.iter().map(Field::from).collect() }
     }
 
+    /// Returns the seconds after which new messages disappear. Preservation overrides the setting.
+    pub fn keep_s(&self) -> Option<u64> {
+        if self.is_preserved() { None } else { self.settings().keep_s() }
+    }
+
     /// Returns the settings that a member may see. The member can read each of their pins.
     pub fn settings_for(&self, member: &MemberRow) -> Settings {
         let fields =

@@ -17,7 +17,7 @@ use rove_protocol::wire::List;
 use super::Posts;
 use super::post::{event_of, post_no_of};
 use crate::command::{Actor, ConversationCommand, PostCheck, Verdict};
-use crate::conversation::rows::{Digest, PAGE, Recorded, WriterPageRow, WriterRow};
+use crate::conversation::rows::{Digest, Recorded};
 use crate::conversation::{ConversationRow, ReadError, View, content, keys, read};
 use crate::store::StateRead;
 
@@ -154,29 +154,13 @@ pub struct QuestionRows {
 impl Question {
     /// Returns `None` if the verdict is [`Verdict::Unasked`].
     pub fn read(&self, store: &impl StateRead, partition: PartitionId) -> Result<Option<QuestionRows>, ReadError> {
-        let recorded = self.recorded(store, partition)?;
+        let recorded = read::app::recorded(store, (partition, self.conversation), self.writer, self.post.post_no)?;
         if recorded.is_some_and(|recorded| recorded != Recorded::Refused(ErrorCode::Forbidden)) {
             return Ok(None);
         }
         let view = View::read(store, partition, self.conversation, self.actor.account)?;
         let view = view.filter(|view| view.member.role.may_post() && !view.row.is_deleted());
         Ok(view.map(|view| QuestionRows { row: view.row, is_repeat: recorded.is_some() }))
-    }
-
-    /// Returns the outcome of the post's number, if that is used up.
-    fn recorded(&self, store: &impl StateRead, partition: PartitionId) -> Result<Option<Recorded>, ReadError> {
-        let writer: Option<WriterRow> = read::row(store, &keys::writer(partition, self.conversation, self.writer))?;
-        let Some(writer) = writer.filter(|writer| self.post.post_no <= writer.last) else { return Ok(None) };
-        let index = self.post.post_no.0.saturating_sub(1);
-        let outcomes = if index / PAGE == writer.last.0 / PAGE {
-            writer.open
-        } else {
-            let key = keys::writer_page(partition, self.conversation, self.writer, index / PAGE);
-            read::row::<WriterPageRow>(store, &key)?.map(|page| page.outcomes).unwrap_or_default()
-        };
-        let found =
-            outcomes.get((index % PAGE) as usize).ok_or(ReadError::Inconsistent("the outcome of a post is missing"))?;
-        Ok(Some(found.recorded))
     }
 
     /// Returns the post as an event without seq, id and time.

@@ -2,12 +2,12 @@
 
 use bytes::Bytes;
 use rove_protocol::file::Attachments;
-use rove_protocol::ids::{AccountId, ConversationId, DeviceId, PartitionId, Seq, WriterId};
+use rove_protocol::ids::{AccountId, ConversationId, DeviceId, PartitionId, PostNo, Seq, WriterId};
 use rove_protocol::message::{Body as _, Event};
 use rove_protocol::registry::{ContentType, EventKind, PostExtension};
 
 use super::{StoredEvent, conversation, event, events, last_edit, member, memberships_after};
-use crate::conversation::rows::{Recorded, WriterRow};
+use crate::conversation::rows::{PAGE, Recorded, WriterPageRow, WriterRow};
 use crate::conversation::{ConversationRow, ReadError, content, keys};
 use crate::store::StateRead;
 
@@ -248,16 +248,34 @@ pub fn earliest_import_ms(
     Ok(last_fixed_event(row, event_at)?.1)
 }
 
+/// Returns the outcome of a post's number, if that is used up.
+pub(in crate::conversation) fn recorded(
+    store: &impl StateRead,
+    (partition, id): (PartitionId, ConversationId),
+    writer: WriterId,
+    post_no: PostNo,
+) -> Result<Option<Recorded>, ReadError> {
+    let row: Option<WriterRow> = super::row(store, &keys::writer(partition, id, writer))?;
+    let Some(row) = row.filter(|row| post_no <= row.last) else { return Ok(None) };
+    let index = post_no.0.saturating_sub(1);
+    let outcomes = if index / PAGE == row.last.0 / PAGE {
+        row.open
+    } else {
+        let page: Option<WriterPageRow> = super::row(store, &keys::writer_page(partition, id, writer, index / PAGE))?;
+        page.map(|page| page.outcomes).unwrap_or_default()
+    };
+    let found =
+        outcomes.get((index % PAGE) as usize).ok_or(ReadError::Inconsistent("the outcome of a post is missing"))?;
+    Ok(Some(found.recorded))
+}
+
 /// Returns the event of a writer that has a single post, if that post was accepted.
 pub fn only_post(
     store: &impl StateRead,
     (partition, id): (PartitionId, ConversationId),
     writer: WriterId,
 ) -> Result<Option<Event>, ReadError> {
-    let row: Option<WriterRow> = super::row(store, &keys::writer(partition, id, writer))?;
-    let Some(Recorded::Posted(seq)) = row.and_then(|row| row.open.first().map(|post| post.recorded)) else {
-        return Ok(None);
-    };
+    let Some(Recorded::Posted(seq)) = recorded(store, (partition, id), writer, PostNo(1))? else { return Ok(None) };
     event(store, partition, id, seq)?.map(|stored| stored.decode()).transpose()
 }
 

@@ -58,11 +58,6 @@ impl ConversationRow {
     pub(crate) fn set_preserved(&mut self, is_preserved: bool) {
         set_field(&mut self.more, PRESERVED, is_preserved.then_some(&()));
     }
-
-    /// Returns the seconds after which new messages disappear. Preservation overrides the setting.
-    pub fn keep_s(&self) -> Option<u64> {
-        if self.is_preserved() { None } else { self.settings().keep_s() }
-    }
 }
 
 impl MemberRow {
