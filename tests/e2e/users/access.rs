@@ -31,6 +31,7 @@ fn expected(who: Who, call: Call, which: Which) -> ErrorCode {
         Who::RevokedDevice | Who::Suspended => ErrorCode::Revoked,
         _ if call.needs() == Needs::Encryption && may(who, Needs::Membership, which) => ErrorCode::InvalidArgument,
         _ if call.needs() == Needs::Keys => ErrorCode::NoKeys,
+        _ if call.needs() == Needs::Backend => ErrorCode::NotFound,
         _ if may(who, call.needs(), which) => ErrorCode::None,
         // A wrong secret gets the same answer for everybody.
         _ if matches!(call, Call::Method(Method::Join | Method::PreviewLink)) => ErrorCode::NotFound,
@@ -49,7 +50,7 @@ fn may(who: Who, needs: Needs, which: Which) -> bool {
         _ if which != Which::Others => which == Which::Own,
         Needs::History => who != Who::Stranger,
         Needs::Membership => who == Who::ReadOnly,
-        Needs::Role | Needs::Encryption | Needs::Keys => false,
+        Needs::Role | Needs::Encryption | Needs::Keys | Needs::Backend => false,
     }
 }
 

@@ -7,11 +7,12 @@ use rove_protocol::ids::{ConversationId, RequestId, Seq, WriterId};
 use rove_protocol::message::{
     AccountRef, AnswerRequest, Block, Body as _, ChangeMembers, ChangeSettings, ClaimKeys, Commit, CommitInfo,
     CommitPart, CommitRecord, Confirm, ConversationDown, CreateDirect, CreateGroup, CreateGroupWith, Delivered, Fence,
-    Fetch, FetchCommit, FetchDown, FetchRelated, FindAccounts, FindPeople, FindWelcome, GetAccounts, GetArchive,
-    GetConversation, GetErasures, GetKeys, GetPrivacy, GetProfiles, GetRoster, GetThreads, GetVault, GetVerifications,
-    HandleRef, Join, JournalCursor, Mark, MarkDelivered, MarkThread, MarkVault, MemberChange, Message as _, NewTokens,
-    Open, PreviewLink, PutArchive, PutKeys, PutVault, PutVerifications, RegisterPush, Report, ReportWith, Request,
-    Search, SetPreferences, SetPrivacy, SetProfile, Watch,
+    Fetch, FetchCommit, FetchDown, FetchRelated, FindAccounts, FindByKey, FindPeople, FindUsers, FindWelcome,
+    GetAccounts, GetArchive, GetConversation, GetErasures, GetKeys, GetPrivacy, GetProfiles, GetRoster, GetThreads,
+    GetVault, GetVerifications, HandleRef, Join, JournalCursor, Mark, MarkDelivered, MarkThread, MarkVault,
+    MemberChange, Message as _, NewTokens, Open, PreviewLink, PutArchive, PutKeys, PutVault, PutVerifications,
+    RegisterPush, Report, ReportWith, Request, Search, SetPreferences, SetPrivacy, SetProfile, StopStreamed, UserRef,
+    Watch, WatchStreamed,
 };
 use rove_protocol::registry::{
     Anchor, ErrorCode, FrameType, Method, PushService, ReportReason, RequestAnswer, Role, Setting, StreamType,
@@ -37,6 +38,8 @@ pub(super) enum Needs {
     Session,
     /// The identity key of the account. The leaves of the cast only name it.
     Keys,
+    /// To be a user of a backend. The accounts of the cast are not.
+    Backend,
     /// An account that exists.
     Peer,
     /// To be a member of the conversation, or to have been one.
@@ -90,6 +93,7 @@ impl Call {
             )
             | Self::Frame(_) => Needs::Membership,
             Self::Method(Method::PutVerifications) => Needs::Keys,
+            Self::Method(Method::FindByKey) => Needs::Backend,
             Self::Method(_) => Needs::Session,
         }
     }
@@ -254,6 +258,8 @@ impl Cast {
                 GetErasures::new(vec![JournalCursor::new(conversation, rove_protocol::ids::MessageId(0))].into())
                     .encode_body()
             }
+            Method::FindByKey => FindByKey::new("ride".to_owned()).encode_body(),
+            Method::FindUsers => FindUsers::new(vec![UserRef::new("ria".to_owned())].into()).encode_body(),
             Method::GetVerifications => GetVerifications::new().encode_body(),
             Method::PutVerifications => PutVerifications::new(0, "record".into()).encode_body(),
             Method::PutKeys => PutKeys::new([1; 32], None, [2; 32], 1, Vec::new().into(), "key".into()).encode_body(),
@@ -300,6 +306,12 @@ impl Cast {
             FrameType::Fence => {
                 bytes.extend(Fence { number: 0, raise: true }.to_frame());
                 bytes.extend(Confirm {}.to_frame());
+            }
+            FrameType::WatchStreamed => {
+                bytes.extend([WatchStreamed::new(true).to_frame(), Confirm {}.to_frame()].concat())
+            }
+            FrameType::StopStreamed => {
+                bytes.extend([StopStreamed::new(WriterId(fresh())).to_frame(), Confirm {}.to_frame()].concat());
             }
             FrameType::Confirm => bytes.extend(Confirm {}.to_frame()),
             FrameType::FetchRelated => {
