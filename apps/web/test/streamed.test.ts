@@ -9,7 +9,7 @@ import { Tab, env } from "./tab.ts";
 
 /** Makes the login form use a backend's token, for which the page has no field. */
 function logInWith(idToken: string): void {
-  const post = Worker.prototype.postMessage;
+  const post = Reflect.get(Worker.prototype, "postMessage");
   Worker.prototype.postMessage = function (call) {
     const args = { ...call.args, handle: undefined, idToken };
     post.call(this, call.name === "logIn" ? { ...call, name: "logInWithIdToken", args } : call);

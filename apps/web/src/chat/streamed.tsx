@@ -27,7 +27,9 @@ export function Streamed({ pane }: { pane: Pane }) {
 function Unfinished({ message }: { message: StreamedMessage }) {
   const { conversation, isGroup } = useChat();
   const { id, author, authorName, isStopping } = message;
-  useLayoutEffect(() => void (authorName && announce(t("{name} is writing…", { name: authorName }))), [!authorName]);
+  useLayoutEffect(() => {
+    if (authorName) announce(t("{name} is writing…", { name: authorName }));
+  }, [!authorName]);
   return (
     <article class="message streamed">
       {isGroup && (
@@ -46,7 +48,7 @@ function Unfinished({ message }: { message: StreamedMessage }) {
             </div>
           </div>
         </div>
-        <button class="link" aria-disabled={isStopping} onClick={() => attempt(conversation.stopStreamed(id))}>
+        <button class="link" aria-disabled={isStopping} onClick={() => void attempt(conversation.stopStreamed(id))}>
           {isStopping ? t("Stopping…") : t("Stop the answer")}
         </button>
       </div>

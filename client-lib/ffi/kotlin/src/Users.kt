@@ -1,4 +1,5 @@
-/** The login of a backend's user. */
+// The login of a backend's user.
+
 package chat.rove
 
 /**

@@ -4,7 +4,8 @@ import inspect
 import typing
 
 if typing.TYPE_CHECKING:
-    from ._rove import Client, Options
+    # The build generates this module.
+    from ._rove import Client, Options  # type: ignore[import-not-found, unused-ignore]
 
 
 class LogsInUsers:
@@ -33,7 +34,7 @@ class LogsInUsers:
         async def log_in() -> Client:
             token = fetch_token()
             token = await token if inspect.isawaitable(token) else token
-            return await Client.open_as_user(server, user_id, typing.cast(str, token), options)
+            return await Client.open_as_user(server, user_id, token, options)
 
         try:
             return await Client.open_as_user(server, user_id, None, options)

@@ -38,7 +38,7 @@ for (const name of BROWSERS) {
 
     await two.reload();
     assert.equal((await enter(two, "agent", await backend.token("agent"))).userId, "agent");
-    await one.evaluate(async () => void (await (await app.chat.send("hello")).posted()));
+    await one.evaluate(async () => (await app.chat.send("hello")).posted());
     assert.deepEqual(await two.evaluate(() => app.textsUntil(app.chat, "hello")), ["hello"]);
 
     await one.reload();
