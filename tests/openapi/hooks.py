@@ -63,11 +63,29 @@ def prepare(case: Case) -> None:
                 path["id"] = conversation["id"]
             if message and "seq" in path:
                 path["seq"] = message["seq"]
-            if message and isinstance(case.body, dict):
+            if message and isinstance(case.body, dict) and "/messages" in case.path:
                 case.body |= {name: message["seq"] for name in ("reply_to", "thread") if case.body.get(name)}
                 case.body["data_type"] = None if case.body.get("data") is None else case.body.get("data_type") or "card"
     if is_valid and case.operation.label == "PUT /v1/app/users/{id}/avatar":
         case.body = JPEG
+    if is_valid and "file" in path:
+        call("PUT", "conversations/files", {})
+        path["file"] = call("POST", "conversations/files/files?name=a", "content")["id"]
+
+
+def without_unset(value: object) -> object:
+    """Replaces null and [] with a value that no field takes. The server reads them as not given."""
+    if value is None or value == []:
+        return 0.5
+    if isinstance(value, dict):
+        return {name: without_unset(inner) for name, inner in value.items()}
+    return [without_unset(inner) for inner in value] if isinstance(value, list) else value
+
+
+def fields_in(value: object) -> list[str]:
+    if isinstance(value, dict):
+        return [*value, *fields_in(list(value.values()))]
+    return [name for inner in value for name in fields_in(inner)] if isinstance(value, list) else []
 
 
 @schemathesis.hook
@@ -75,9 +93,12 @@ def before_call(context: HookContext, case: Case, kwargs: dict[str, Any]) -> Non
     # A valid `wait` only costs time.
     if case.query and str(case.query.get("wait")) in map(str, range(1, 31)):
         case.query["wait"] = 0
-    # An empty cursor is valid, which the schema of an integer cannot say. Send an invalid one.
-    if case.query and case.path.endswith("/messages") and case.query.get("after") in ("", [""]):
-        case.query["after"] = "x"
+    # Empty and unset values are valid, which the schemas do not say. Send invalid ones.
+    if case.meta and case.meta.generation.mode.is_negative:
+        case.body = without_unset(case.body)
+        for name, value in (case.query or {}).items():
+            if value in ("", [""]) and (name != "after" or case.path.endswith("/messages")):
+                case.query[name] = "x"
     sent[case.operation.label] += 1
     # The stateful phase creates its own objects, and expects deleted ones to stay away.
     if case.meta and case.meta.phase.name != "stateful" and sent[case.operation.label] % UNPREPARED:
@@ -96,8 +117,8 @@ def error_names_a_field(ctx: CheckContext, response: Response, case: Case) -> No
         return
     names = [parameter.name for parameter in case.operation.iter_parameters()]
     if isinstance(case.body, dict):
-        # `data` and `data_type` need each other, so an error may name the absent one.
-        names += [*case.body, "data", "data_type"]
+        # Some fields need each other, so an error may name the absent one.
+        names += [*fields_in(case.body), "data", "data_type", "text", "offset"]
     else:
         names += ["body", "avatar"]
     pattern = rf"(unknown|missing) field `|\b({'|'.join(re.escape(name) for name in names if name)})\b"
