@@ -95,7 +95,9 @@ async fn no_text_is_posted_that_a_restarted_majority_may_have_cut() {
     cluster.node(3).pause();
     app.must(cluster.node(1), STREAM, piece(4, "two")).await;
     app.must(cluster.node(1), "DELETE conversations/help/streams/b", Value::Null).await;
-    [1, 2].into_iter().for_each(|node| cluster.node_mut(node).kill());
+    for node in [1, 2] {
+        cluster.node_mut(node).kill();
+    }
     cluster.node(3).resume();
     block_in_place(|| [1, 2].into_iter().for_each(|node| cluster.node_mut(node).restart()));
     // The paused node may still have got the last piece.

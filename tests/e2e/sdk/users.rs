@@ -1,5 +1,7 @@
 //! Each package as the device of a backend's user: the login, a key and a streamed message.
 
+#![allow(clippy::large_futures, reason = "a test has one client on its stack")]
+
 use std::path::Path;
 use std::process::Command;
 

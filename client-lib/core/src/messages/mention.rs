@@ -4,7 +4,7 @@
 //! is the handle of an account. The functions take accounts with the keys of their handles.
 //!
 //! The user of a backend is also mentioned by its id, which is compared byte by byte: `@anna`, or
-//! `@"anna b"`. Such an account is given a second time, with its [`user_key`].
+//! `@"anna b"`. Such an account is given a second time, with its `user_key`.
 
 use rove_protocol::ids::AccountId;
 use rove_protocol::limits;

@@ -308,7 +308,7 @@ impl Cast {
                 bytes.extend(Confirm {}.to_frame());
             }
             FrameType::WatchStreamed => {
-                bytes.extend([WatchStreamed::new(true).to_frame(), Confirm {}.to_frame()].concat())
+                bytes.extend([WatchStreamed::new(true).to_frame(), Confirm {}.to_frame()].concat());
             }
             FrameType::StopStreamed => {
                 bytes.extend([StopStreamed::new(WriterId(fresh())).to_frame(), Confirm {}.to_frame()].concat());
