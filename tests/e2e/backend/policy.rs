@@ -279,9 +279,10 @@ async fn the_conversations_of_users_belong_to_their_back_end() {
     let (rides, meals) = (App::create(&server, "rides"), App::create(&server, "meals"));
     let (mut ria, mut cook) = (User::new(&server, &rides, "ria").await, User::new(&server, &meals, "cook").await);
     let guest = rove_tests::sign_up(&server, "guest").await;
-    guest.create_group("of nobody", &[ria.id]).await.unwrap();
+    guest.create_group("of nobody", &[]).await.unwrap();
+    let with_ria = guest.create_group("with Ria", &[ria.id]).await.unwrap();
     let of_rides =
-        vec![ria.group(1, &[(cook.id, Role::Member)]).await, guest.create_direct_with(ria.id).await.unwrap()];
+        vec![with_ria, ria.group(1, &[(cook.id, Role::Member)]).await, guest.create_direct_with(ria.id).await.unwrap()];
     cook.ask(ask(Method::CreateDirect, &CreateDirect { peer: ria.id })).await.unwrap();
     for (app, expected) in [(rides, of_rides), (meals, vec![ConversationId::direct(ria.id, cook.id)])] {
         let page = app.must(&server, "GET events", Value::Null).await;
