@@ -29,7 +29,7 @@ use crate::apply_version::WITH_OVERSIGHT;
 use crate::command::import::{
     Import, Imported, ImportedPost, MOST_BYTES, MessageDetails, Readers, STEP_BYTES, Step, Target,
 };
-use crate::command::{Actor, ConversationOutcome, FileCheck};
+use crate::command::{Actor, ConversationOutcome, FileCheck, PostCheck, Verdict};
 use crate::store::StateRead;
 
 impl Import {
@@ -105,6 +105,8 @@ impl<'t, 'a, S: StateRead> Importer<'t, 'a, S> {
         terms: PostTerms,
         creates_for: Option<AccountId>,
     ) -> Self {
+        // Imported history is not moderated.
+        let terms = PostTerms { checked: Some(PostCheck { verdict: Verdict::Allowed, digest: None }), ..terms };
         Self { tx, writers, rosters, terms, creates_for }
     }
 

@@ -9,7 +9,7 @@
 use bytes::Bytes;
 use rove_protocol::extension::Extensions;
 use rove_protocol::file::{Attachments, FileKind, text_of};
-use rove_protocol::ids::{AccountId, ConversationId, DeviceId, PartitionId, PostNo, Seq, WriterId};
+use rove_protocol::ids::{AccountId, ConversationId, PartitionId, PostNo, Seq, WriterId};
 use rove_protocol::message::{Body as _, Event, Post};
 use rove_protocol::registry::{ContentType, ErrorCode, EventKind};
 use rove_protocol::wire::List;
@@ -180,7 +180,7 @@ impl<S: StateRead> Posts<'_, '_, S> {
         &mut self,
         id: ConversationId,
         backend: Option<AccountId>,
-        Actor { account: author, device }: Actor,
+        author: AccountId,
         post: &Post,
     ) -> Result<Option<ErrorCode>, ReadError> {
         Ok(match (self.terms.checked.map(|check| check.verdict), backend) {
@@ -191,8 +191,6 @@ impl<S: StateRead> Posts<'_, '_, S> {
                     member.is_some_and(|member| member.role.may_post()) && !self.tx.conversation(id)?.is_deleted();
                 Some(if may_post { ErrorCode::Unavailable } else { ErrorCode::Forbidden })
             }
-            // Imported history has no device, and is not checked.
-            (None, _) if device == DeviceId(0) => None,
             // The proposer lags, and does not know the check yet.
             (None, Some(backend)) if needs_verdict(backend, author, post) => {
                 self.tx.is_shut((keys::GATE_CHECK, backend.0))?.then_some(ErrorCode::Unavailable)

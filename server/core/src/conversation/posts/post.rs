@@ -94,7 +94,7 @@ impl<S: StateRead> Posts<'_, '_, S> {
 
         let refusal = if is_deleted || (is_preserved && self.loses_evidence(conversation, writer, &post)?) {
             Some(ErrorCode::Forbidden)
-        } else if let Some(code) = self.check_refusal(conversation, backend, actor, &post)? {
+        } else if let Some(code) = self.check_refusal(conversation, backend, actor.account, &post)? {
             Some(code)
         } else if self.takes_back(conversation, actor.account, &mut post, encryption.is_some())? {
             None
