@@ -251,7 +251,9 @@ async fn a_stranger_looks_like_an_account_that_does_not_exist() {
 async fn only_users_of_the_same_back_end_get_the_ids_of_users() {
     let dir = tempfile::tempdir().unwrap();
     let server = Server::builder(dir.path()).variable("ROVE_POLICY_CROSS_BACKENDS", "true").start();
-    let (rides, meals, id) = (App::create(&server, "rides"), App::create(&server, "meals"), "Driver-3\u{2028}\u{202e}");
+    let rides = App::create(&server, "rides");
+    let meals = App::create(&server, "meals");
+    let id = "Driver-3\u{2028}\u{202e}";
     let (ria, dov) = (User::new(&server, &rides, "ria").await, User::new(&server, &rides, id).await);
     let cook = User::new(&server, &meals, "cook").await;
     let get = ask(Method::GetProfiles, &GetAccounts { accounts: refs(&[dov.id, cook.id]) });

@@ -16,7 +16,7 @@ fn post(conv: &Conversation, item: ItemId) -> Option<Pending<'_>> {
     conv.outbox.pending().into_iter().find(|post| post.tag.map_or(ItemId::Queued(post.local), ItemId::Post) == item)
 }
 
-/// What a client knows of the backend's users and verdicts.
+/// A view of the backend's users and moderation verdicts in a client.
 #[derive(Debug, Clone, Copy)]
 #[non_exhaustive]
 pub struct BackendView<'a>(&'a Client);

@@ -1,4 +1,4 @@
-//! What a backend sets for a conversation: its key, its preservation, and who has it.
+//! The key, the preservation and the handovers of a backend's conversation.
 
 use rove_client_core::client::{Command, Filter};
 use rove_client_core::consent::Standing;

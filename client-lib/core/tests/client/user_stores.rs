@@ -1,4 +1,4 @@
-//! Which store a backend's user gets.
+//! The choice of the store for a backend's user.
 
 use bytes::Bytes;
 use rove_client_core::store::{AccountRow, AppInfo, Loaded, NameRow};

@@ -35,12 +35,12 @@ pub const TAGS: usize = 16;
 /// Limit of a tag, in bytes: a prefix and a user's id.
 pub const TAG_BYTES: usize = 160;
 
-/// What only the backend decides about a conversation. `None` keeps a value.
+/// The tags and the preservation of a conversation. `None` keeps a value.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Oversight {
     /// Replaces all tags. Members do not see them.
     pub tags: Option<BTreeSet<String>>,
-    /// Whether members are kept from editing, deleting, and setting timers.
+    /// True keeps members from editing, deleting, and setting timers.
     pub preserve: Option<bool>,
 }
 

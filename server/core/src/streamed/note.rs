@@ -1,4 +1,4 @@
-//! What nodes tell each other about a streamed message. The order of variants and fields is the
+//! The notes that nodes exchange about a streamed message. The order of variants and fields is the
 //! format between nodes.
 
 use rove_protocol::ids::{AccountId, ConversationId, Seq, WriterId};

@@ -6,7 +6,7 @@ use rove_protocol::message::{Message as _, StreamedInfo, StreamedList, StreamedT
 
 use super::table::{Streamed, StreamedTable};
 
-/// What a client has got on one stream. A slow client gets several pieces in one frame, so nothing
+/// The progress of one client stream. A slow client gets several pieces in one frame, so nothing
 /// is queued for it.
 #[derive(Debug, Default)]
 pub struct StreamedReader {

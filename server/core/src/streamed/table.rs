@@ -73,7 +73,7 @@ pub struct Heard {
     pub response: Option<StreamedNote>,
     /// True if the readers of the conversation may have news.
     pub has_changed: bool,
-    /// What that node has, if the note answers a round of this one.
+    /// The extent on that node, if the note answers a round of this one.
     pub confirms: Option<Extent>,
 }
 

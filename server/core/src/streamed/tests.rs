@@ -24,7 +24,7 @@ fn piece(offset: usize, text: &str) -> Piece<'_> {
     Piece { head: HEAD, members_at: Seq(1), offset, text }
 }
 
-/// What a client shows.
+/// The streamed message on a client's screen.
 #[derive(Default)]
 struct Screen {
     reader: StreamedReader,

@@ -1,4 +1,4 @@
-//! What only a backend decides: tags, preserved messages, handovers and withdrawals.
+//! Tags, preserved messages, handovers and withdrawals.
 
 use std::collections::{BTreeMap, BTreeSet};
 
