@@ -63,7 +63,9 @@ impl<'a> BackendView<'a> {
 
     /// Explains why the server forbids a post, if it is a message or the backend is the cause.
     pub fn explain_forbidden(self, id: ConversationId, item: ItemId) -> Option<String> {
-        let is_message = post(self.0.conversation(id)?, item)?.draft.kind == EventKind::Message;
+        // Only an edit leaves the outbox when it is refused: it becomes the text of its refused
+        // message, and shares that refusal.
+        let is_message = post(self.0.conversation(id)?, item).is_none_or(|post| post.draft.kind == EventKind::Message);
         let of_message = || is_message.then(|| self.0.explain_refusal(id, ErrorCode::Forbidden));
         self.explain_backend_refusal(id, item).or_else(of_message)
     }

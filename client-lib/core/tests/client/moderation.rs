@@ -1,6 +1,6 @@
 //! Posts that the moderation of a backend refuses or rewrites.
 
-use rove_client_core::client::{BackendView, Command, Event, ItemChange, Shows};
+use rove_client_core::client::{Answer, BackendView, Command, Event, ItemChange, Shows};
 use rove_client_core::feed::timeline::End;
 use rove_client_core::outbox::{self, Delivery, Draft, PostState};
 use rove_client_core::store::{Change, Loaded, OutboxRow};
@@ -79,6 +79,18 @@ fn a_refused_edit_has_the_reason() {
     let (mut shell, _) = sending(Command::Post(ROOM, Draft::text(EventKind::Edit, Seq(0), "call me")));
     refuse(&mut shell, 1, Some("No"));
     assert_eq!(shell.client.refused_edits(ROOM)[0].moderation_reason.as_deref(), Some("No"));
+}
+
+#[test]
+fn an_edit_of_a_refused_message_shares_its_reason() {
+    let (mut shell, item) = sending(hello());
+    refuse(&mut shell, 1, Some("No"));
+    let edit = ItemChange::Edit(Draft::text(EventKind::Message, Seq(0), "better"));
+    shell.command(2, Command::Change(ROOM, item, edit));
+    shell.store();
+    let Some(Ok(Answer::Queued(edit, _))) = shell.done(2) else { panic!("the edit is not queued") };
+    let explained = BackendView::of(&shell.client).explain_forbidden(ROOM, edit);
+    assert_eq!(explained.as_deref(), Some("the app's moderation refused the message: No"));
 }
 
 #[test]

@@ -117,8 +117,9 @@ impl Call<'_> {
         outcome.map_err(|code| {
             let core = client.core();
             let other = || if is_message { core.explain_refusal(id, code) } else { describe(code) };
-            let by_backend = BackendView::of(&core).explain_backend_refusal(id, item);
-            Failure::new("refused", code, by_backend.unwrap_or_else(other), 0)
+            let cause =
+                if code == ErrorCode::Forbidden { BackendView::of(&core).explain_forbidden(id, item) } else { None };
+            Failure::new("refused", code, cause.unwrap_or_else(other), 0)
         })
     }
 
