@@ -13,7 +13,8 @@ use rove_protocol::registry::FrameType;
 
 use crate::messages::format::Span;
 
-/// How many writers of recent events are remembered. A list lags by much less than 64 writers.
+/// How many writers of recent events, and of stops, are remembered. A list lags by much less than
+/// 64 writers.
 const RECENT_WRITERS: usize = 64;
 
 /// A message that the app's backend is still writing.
@@ -72,6 +73,18 @@ pub(crate) struct PartialMessages {
     listed: Vec<WriterId>,
     /// The writers of the last events, which a late list must not bring back.
     posted: VecDeque<WriterId>,
+    /// The writers that the user has stopped. A message comes back without its stop if the cluster
+    /// has lost the pieces, and the backend repeats them.
+    stopped: VecDeque<WriterId>,
+}
+
+fn remember(recent: &mut VecDeque<WriterId>, writer: WriterId) {
+    if !recent.contains(&writer) {
+        if recent.len() == RECENT_WRITERS {
+            recent.pop_front();
+        }
+        recent.push_back(writer);
+    }
 }
 
 impl PartialMessages {
@@ -97,7 +110,7 @@ impl PartialMessages {
                     text: String::new(),
                     omitted_at: None,
                     is_stale: false,
-                    wants_stop: false,
+                    wants_stop: self.stopped.contains(&info.writer),
                     has_sent_stop: false,
                 }),
             }
@@ -128,12 +141,7 @@ impl PartialMessages {
     /// Ends the message of a writer that has an event in the log.
     pub(crate) fn take_event(&mut self, writer: WriterId) {
         self.messages.retain(|message| message.info.writer != writer);
-        if !self.posted.contains(&writer) {
-            if self.posted.len() == RECENT_WRITERS {
-                self.posted.pop_front();
-            }
-            self.posted.push_back(writer);
-        }
+        remember(&mut self.posted, writer);
     }
 
     /// Ends the omitted messages that have no event up to the cursor. Returns whether there were
@@ -166,6 +174,7 @@ impl PartialMessages {
     pub(crate) fn stop(&mut self, id: &str) {
         for message in self.messages.iter_mut().filter(|message| message.id() == id) {
             message.wants_stop = true;
+            remember(&mut self.stopped, message.info.writer);
         }
     }
 

@@ -177,6 +177,17 @@ fn a_stop_is_repeated_until_the_list_has_it() {
 }
 
 #[test]
+fn a_stop_is_repeated_when_a_lost_message_comes_back() {
+    let mut shell = reading();
+    shell.command(0, Command::StopStreamed(ROOM, "09".repeat(16)));
+    list(&mut shell, 0, &[]);
+    assert_eq!(look(&mut shell), Some(Vec::new()));
+    sent(&mut shell);
+    list(&mut shell, 0, &[info(false)]);
+    assert_eq!(sent(&mut shell), [StreamedUp::Stop(StopStreamed::new(ANSWER))]);
+}
+
+#[test]
 fn a_feed_that_opens_again_takes_the_pieces_of_its_predecessor() {
     let mut shell = reading();
     shell.command(0, Command::CloseFeed(FEED));
