@@ -119,7 +119,7 @@ impl Table {
         let (local, mut effects) = (LocalId(self.last_local + 1), Effects::default());
         let conv = self.all.untracked(id);
         if conv.is_dropped() {
-            return Err(Error::NotFound("this conversation: it was deleted".to_owned()));
+            return Err(Error::NotFound("this conversation: it was deleted, or withdrawn from you".to_owned()));
         }
         conv.outbox
             .enqueue((local, tag), draft, io.wall_ms(), &mut effects)

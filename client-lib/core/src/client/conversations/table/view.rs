@@ -242,7 +242,7 @@ pub(crate) fn explain_by_backend(conv: &Conversation, post: &Pending<'_>) -> Opt
 
 fn missing_consent(conv: &Conversation) -> Option<&'static str> {
     match conv.row.standing {
-        _ if conv.is_dropped() => Some("this conversation was deleted"),
+        _ if conv.is_dropped() => Some("this conversation was deleted, or withdrawn from you"),
         Standing::Asked => Some("you have asked to join this group: wait for an admin"),
         Standing::Blocked(_) => Some("you have blocked this account: unblock it first"),
         Standing::Request(_) | Standing::Declined(_) if conv.row.role == Role::None => {
