@@ -25,7 +25,7 @@ async fn history_keeps_its_times_and_authors_and_notifies_nobody() {
     let one = json!({ "id": "1", "time_ms": THEN_MS, "user": "ria", "text": "Sold?", "mentions": ["max"] });
     let two = json!({ "id": "2", "time_ms": THEN_MS + 5, "user": "max", "text": "No", "reply_to": "1",
         "data_type": "offer", "data": 12, "reactions": [{ "user": "ria", "text": "👍" }] });
-    let three = json!({ "id": "3", "time_ms": THEN_MS + 9, "files": [file] });
+    let three = json!({ "id": "3", "time_ms": THEN_MS + 9, "files": [file], "thread": "deleted" });
     for (field, value, status) in
         [("time_ms", json!(1_600_000_000), 400), ("user", json!("stranger"), 403), ("id", json!("1"), 400)]
     {
@@ -37,10 +37,13 @@ async fn history_keeps_its_times_and_authors_and_notifies_nobody() {
     assert!(app.refusal(&server, IMPORT, json!({ "messages": [one] })).await.1.contains("timer"));
     app.must(&server, "PUT conversations/order", json!({ "disappear_after_s": 0 })).await;
     for (messages, counts) in
-        [(json!([two, one]), [2, 1, 0]), (json!([one, two, three]), [1, 0, 3]), (json!([three]), [0, 0, 1])]
+        [(json!([two, one]), [2, 1, 0, 0]), (json!([one, two, three]), [1, 0, 3, 1]), (json!([three]), [0, 0, 1, 0])]
     {
         let answer = app.must(&server, IMPORT, json!({ "messages": messages })).await;
-        assert_eq!(["messages", "reactions", "repeated"].map(|name| answer[name].as_u64().unwrap()), counts);
+        assert_eq!(
+            ["messages", "reactions", "repeated", "unlinked"].map(|name| answer[name].as_u64().unwrap()),
+            counts
+        );
         // A change of the members ends no import, and a repeat needs no rights.
         app.must(&server, "DELETE conversations/order/members/ria", Value::Null).await;
     }

@@ -108,6 +108,9 @@ pub struct Imported {
     /// Messages that are older than the server keeps any.
     #[serde(default)]
     pub expired: u32,
+    /// Those of `messages` that have lost their quote or their thread, because it was not imported.
+    #[serde(default)]
+    pub unlinked: u32,
 }
 
 /// The members of a conversation, for whom its history is not unread. Apply cannot list them by
@@ -132,6 +135,7 @@ impl std::ops::AddAssign for Imported {
         self.orphaned += other.orphaned;
         self.refused += other.refused;
         self.expired += other.expired;
+        self.unlinked += other.unlinked;
     }
 }
 

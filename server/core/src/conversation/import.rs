@@ -317,9 +317,14 @@ impl<'t, 'a, S: StateRead> Importer<'t, 'a, S> {
             let reply_to = details.reply_to.map(|other| self.imported_seq(id, other)).transpose()?.flatten();
             let member = self.tx.find_member(id, author)?;
             let reply_to = reply_to.filter(|seq| member.is_some_and(|member| member.may_see(*seq)));
+            let is_unlinked =
+                post.parent.is_some() != parent.is_some() || details.reply_to.is_some() != reply_to.is_some();
             let bytes = post_of(post, details, parent, reply_to).encode_body().into();
             match self.backdated(id, time_ms, |this| this.posts().post(id, actor, writer, &bytes, u64::MAX, check))? {
-                ConversationOutcome::Posted(_) if is_message => imported.messages += 1,
+                ConversationOutcome::Posted(_) if is_message => {
+                    imported.messages += 1;
+                    imported.unlinked += u32::from(is_unlinked);
+                }
                 ConversationOutcome::Posted(_) => imported.reactions += 1,
                 _ => imported.refused += 1,
             }

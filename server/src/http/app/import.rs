@@ -109,6 +109,8 @@ pub(super) struct ImportCounts {
     repeated: u32,
     /// Those that are older than the server keeps any.
     expired: u32,
+    /// The added messages whose `reply_to` or `thread` names no earlier one. They have no such link.
+    unlinked: u32,
 }
 
 /// The steps of one message.
@@ -348,6 +350,6 @@ pub(super) async fn import_messages(
         }
     }
     new_files.end_uploads(&backend, id).await;
-    let Imported { messages, reactions, repeated, expired, orphaned, .. } = counts;
-    Ok(Json(ImportCounts { messages, reactions, repeated, expired: expired + orphaned }))
+    let Imported { messages, reactions, repeated, expired, orphaned, unlinked, .. } = counts;
+    Ok(Json(ImportCounts { messages, reactions, repeated, expired: expired + orphaned, unlinked }))
 }
