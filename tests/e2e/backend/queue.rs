@@ -11,6 +11,7 @@ use serde_json::{Value, json};
 
 use super::App;
 use super::conversations::listed;
+use crate::backup::world::{at, run, serve};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_desk_lists_its_tickets_by_last_message_and_hands_one_over() {
@@ -54,12 +55,7 @@ async fn a_desk_lists_its_tickets_by_last_message_and_hands_one_over() {
         items.iter().filter_map(|item| item.text().map(str::to_owned)).collect::<Vec<_>>()
     };
     assert!(texts().await.is_empty());
-    for (line, body) in [
-        ("PUT conversations/c/members/new?handover=1", Value::Null),
-        ("DELETE conversations/c/members/old", json!({ "withdraw": true })),
-    ] {
-        assert_eq!(app.refusal(&server, line, body).await.0, 400);
-    }
+    assert_eq!(app.refusal(&server, "PUT conversations/c/members/new?handover=1", Value::Null).await.0, 400);
     app.must(&server, "DELETE conversations/c/members/new", Value::Null).await;
     app.must(&server, "PUT conversations/c/members/new", json!({ "handover": true })).await;
     app.must(&server, "POST conversations/c/messages", json!({ "text": "bye", "as": "old" })).await;
@@ -73,4 +69,38 @@ async fn a_desk_lists_its_tickets_by_last_message_and_hands_one_over() {
     assert_eq!(["bye", "second"].map(|text| String::from_utf8_lossy(&export).contains(text)), [true, false]);
     assert!(!format!("{:?}", other_device.export(None).await.unwrap().lines).contains("second"));
     assert!(format!("{:?}", new.export(None).await.unwrap().lines).contains("second"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_restored_desk_has_its_queue_and_asks_for_lost_pieces() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = Server::start(&dir.path().join("node"));
+    let app = App::create(&server, "desk");
+    for key in ["a", "b", "c"] {
+        app.conversation(&server, key, &["ria", "old"]).await;
+        app.must(&server, &format!("PUT conversations/{key}"), json!({ "tags": ["open"] })).await;
+    }
+    at(server.dir(), &["backup", "init", "../backups"]).succeeded();
+    at(server.dir(), &["backup", "run"]).succeeded();
+    // The second backup reads only these changes.
+    app.must(&server, "PUT conversations/b", json!({ "tags": ["closed"] })).await;
+    app.must(&server, "POST conversations/a/messages", json!({ "text": "help", "as": "ria" })).await;
+    app.must(&server, "PUT users/new", json!({})).await;
+    app.must(&server, "PUT conversations/a/members/new", json!({ "handover": true })).await;
+    app.must(&server, "DELETE conversations/a/members/old?withdraw=true", Value::Null).await;
+    app.must(&server, "POST conversations/c/streams/1", json!({ "offset": 0, "text": "half" })).await;
+    at(server.dir(), &["backup", "run"]).succeeded();
+    drop(server);
+
+    let listen = rove_tests::ports::reserve(2).to_string();
+    run(dir.path(), &["restore", "backups", "--key", "node/backup.key", "--dir", "new", "--listen", &listen])
+        .succeeded();
+    let server = serve(&dir.path().join("new"));
+    assert_eq!(app.column(&server, "conversations?tag=open&order=newest", "key").await, json!(["a", "c"]));
+    let (old, new) = tokio::join!(app.client(&server, "old"), app.client(&server, "new"));
+    assert!(old.conversation_by_key("a").await.is_err());
+    let ticket = new.conversation_by_key("a").await.unwrap();
+    until("the unread message", async || ticket.summary().is_some_and(|summary| summary.unread == 1)).await;
+    let (status, answer) = app.call(&server, "POST conversations/c/streams/1", json!({ "done": true })).await;
+    assert_eq!((status, &answer["offset"]), (409, &json!(0)));
 }

@@ -84,6 +84,29 @@ async fn a_user_logs_in_until_it_is_erased_and_its_id_can_return() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_switch_of_a_deletion_counts_in_the_body_too() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = Server::start(dir.path());
+    let app = App::create(&server, "rides");
+    let bodies = [r#"{"now": true}"#, r#"{"now": "True"}"#, "now=1", r#"{"now": false}"#, "now=", "[true]", "snow=1"];
+    let mut times = Vec::new();
+    for (user, body) in bodies.into_iter().enumerate() {
+        app.must(&server, &format!("PUT users/{user}"), json!({})).await;
+        let (_, answer) = app.send(&server, &format!("DELETE users/{user}"), None, body.into()).await.unwrap();
+        times.push(answer["erase_at_ms"].as_u64().unwrap());
+    }
+    let in_a_day = times[0] + 86_400_000;
+    assert_eq!(
+        times.iter().map(|ms| *ms < in_a_day).collect::<Vec<_>>(),
+        [true, true, true, false, false, false, false]
+    );
+
+    app.conversation(&server, "ticket", &["agent"]).await;
+    app.must(&server, "DELETE conversations/ticket/members/agent", json!({ "withdraw": true })).await;
+    assert!(app.client(&server, "agent").await.conversation_by_key("ticket").await.is_err());
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn the_unread_counts_follow_posts_and_deletions() {
     let dir = tempfile::tempdir().unwrap();
     let server = Server::start(dir.path());

@@ -8,6 +8,7 @@ use http::request::Parts;
 use http::{HeaderValue, header};
 use rove_core::conversation::read::app::Order;
 use serde::de::DeserializeOwned;
+use serde_json::Value;
 use utoipa::ToSchema;
 
 use crate::http::error::ApiError;
@@ -81,6 +82,20 @@ pub(super) fn page_size(limit: Option<u32>) -> Result<usize, ApiError> {
     match limit.unwrap_or(PAGE) {
         size @ 1..=LARGEST_PAGE => Ok(size as usize),
         _ => Err(ApiError::invalid(format!("limit: give 1 to {LARGEST_PAGE}"))),
+    }
+}
+
+/// Returns whether the body of a `DELETE` turns on a switch of the query. Many HTTP libraries put
+/// the parameters of a `DELETE` there, as JSON or as a form.
+pub(super) async fn has_switch(body: axum::body::Body, name: &str) -> bool {
+    let bytes = axum::body::to_bytes(body, usize::MAX).await.unwrap_or_default();
+    let is_on = |text: &str| rove_input::switch(text) == Some(true);
+    match serde_json::from_slice::<Value>(&bytes) {
+        Ok(object) => object[name].as_str().map_or_else(|| is_on(&object[name].to_string()), is_on),
+        Err(_) => String::from_utf8_lossy(&bytes)
+            .split('&')
+            .filter_map(|pair| pair.split_once('='))
+            .any(|(field, text)| field == name && is_on(text)),
     }
 }
 

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
 use super::Backend;
-use super::input::{Object, Segments, check_id, page_size};
+use super::input::{Object, Segments, check_id, has_switch, page_size};
 use super::place::{KeyPath, Place, no_conversation};
 use super::users::UserPath;
 use crate::backend::json::{EventMember, People};
@@ -154,10 +154,7 @@ pub(super) async fn delete_member(
     Parameters(RemovalQuery { withdraw }): Parameters<RemovalQuery>,
     body: Body,
 ) -> Result<StatusCode, ApiError> {
-    let body = axum::body::to_bytes(body, usize::MAX).await.unwrap_or_default();
-    if !withdraw && String::from_utf8_lossy(&body).contains("withdraw") {
-        return Err(ApiError::invalid("withdraw: give it in the query, as `?withdraw=true`"));
-    }
+    let withdraw = withdraw || has_switch(body, "withdraw").await;
     let removal = |key, account| {
         if withdraw { AppChange::Withdraw { key, account } } else { with_role(key, account, Role::None) }
     };

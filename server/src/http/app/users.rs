@@ -1,7 +1,7 @@
 //! The users of a back end, by the app's own ids.
 
 use axum::Json;
-use axum::body::Bytes;
+use axum::body::{Body, Bytes};
 use axum::extract::FromRequestParts;
 use axum::response::Response;
 use http::StatusCode;
@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
 use super::Backend;
-use super::input::{Object, Segments, check_id, check_new_id, page_size};
+use super::input::{Object, Segments, check_id, check_new_id, has_switch, page_size};
 use crate::http::auth::accounts::{short, unexpected};
 use crate::http::error::{ApiError, ErrorBody};
 use crate::http::export::{self, ExportLine, ExportQuery};
@@ -265,7 +265,9 @@ pub(super) async fn delete_user(
     backend: Backend,
     UserPath { id }: UserPath,
     Parameters(DeleteQuery { now }): Parameters<DeleteQuery>,
+    body: Body,
 ) -> Result<Json<User>, ApiError> {
+    let now = now || has_switch(body, "now").await;
     let (user, api) = (backend.user(&id).await?, &backend.api);
     let wanted_ms = if now { api.node().clock().earliest_ms() } else { api.erase_at_ms() };
     // A repeat must not delay the erasure.
