@@ -163,6 +163,16 @@ mod tests {
     }
 
     #[test]
+    fn a_post_without_a_readable_text_is_refused_instead_of_replaced() {
+        let reply =
+            Reply { status: http::StatusCode::OK, body: r#"{"allow": true, "text": "***"}"#.into(), retry_after: None };
+        for content_type in [ContentType::Mls, ContentType(0x7000)] {
+            let verdict = judgement(&reply, &Post { content_type, ..post("5550100") });
+            assert_eq!(verdict, Ok(Judgement::Refused(String::new())), "{content_type:?}");
+        }
+    }
+
+    #[test]
     fn an_answer_can_replace_the_text_or_give_a_reason() {
         let refused = |reason: &str| Ok(Judgement::Refused(reason.to_owned()));
         for (body, expected) in [
