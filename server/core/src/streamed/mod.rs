@@ -16,11 +16,13 @@
 //! A [`StreamedReader`] turns the table into the frames for one conversation stream.
 
 mod note;
+mod quorum;
 mod reader;
 mod table;
 #[cfg(test)]
 mod tests;
 
 pub use note::{Extent, Hop, StreamedHead, StreamedKey, StreamedNote};
+pub use quorum::Confirmations;
 pub use reader::StreamedReader;
 pub use table::{Heard, LIFETIME_MS, OF_BACKEND, OF_NODE, Piece, PieceError, Streamed, StreamedTable};

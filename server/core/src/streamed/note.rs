@@ -63,8 +63,8 @@ pub(super) struct Tail {
     pub(super) members_at: Seq,
     pub(super) stopped_by: Option<AccountId>,
     pub(super) pieces: u64,
-    /// See [`StreamedTable::is_witness`](super::StreamedTable::is_witness).
-    pub(super) is_witness: bool,
+    /// False if the node has restarted since, and may have lost later pieces.
+    pub(super) has_run_since_last_piece: bool,
     /// Durations, so that no two clocks are compared.
     pub(super) age_ms: u64,
     pub(super) idle_ms: u64,
@@ -81,9 +81,8 @@ impl StreamedNote {
         }
     }
 
-    /// Returns whether the sender is a [witness](super::StreamedTable::is_witness).
-    pub fn is_from_witness(&self) -> bool {
-        matches!(&self.content, NoteContent::Open(tail) if tail.is_witness)
+    pub(super) fn has_run_since_last_piece(&self) -> bool {
+        matches!(&self.content, NoteContent::Open(tail) if tail.has_run_since_last_piece)
     }
 
     /// Returns an upper bound of the encoded size.

@@ -73,8 +73,9 @@ pub struct Heard {
     pub response: Option<StreamedNote>,
     /// True if the readers of the conversation may have news.
     pub has_changed: bool,
-    /// The extent on that node, if the note answers a round of this one.
-    pub confirms: Option<Extent>,
+    /// True if the note answers a round of this node, and counts for its
+    /// [`Confirmations`](super::Confirmations).
+    pub is_reply: bool,
 }
 
 #[derive(Debug, Default)]
@@ -121,8 +122,8 @@ impl StreamedTable {
     }
 
     /// Returns whether this node has run since the last piece that it knows, so that it has lost no
-    /// later one. A majority of such nodes has every acknowledged piece.
-    pub fn is_witness(&self, key: StreamedKey) -> bool {
+    /// later one.
+    pub(super) fn has_run_since_last_piece(&self, key: StreamedKey) -> bool {
         self.get(key).is_some_and(|message| message.active_ms >= self.started_ms)
     }
 
@@ -253,7 +254,7 @@ impl StreamedTable {
             members_at: message.members_at,
             stopped_by: message.stopped_by,
             pieces: message.pieces,
-            is_witness: self.is_witness(key),
+            has_run_since_last_piece: self.has_run_since_last_piece(key),
             age_ms: now_ms.saturating_sub(message.began_ms),
             idle_ms: now_ms.saturating_sub(message.active_ms),
             offset,
@@ -284,7 +285,7 @@ impl StreamedTable {
         Heard {
             response: next.map(|hop| StreamedNote { key, round, hop, content: self.content(key, offset, now_ms) }),
             has_changed,
-            confirms: matches!(hop, Hop::Reply | Hop::Repaired).then_some(theirs),
+            is_reply: matches!(hop, Hop::Reply | Hop::Repaired),
         }
     }
 

@@ -3,7 +3,7 @@
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 use rove_protocol::frame::FrameDecoder;
-use rove_protocol::ids::{AccountId, ConversationId, Seq, WriterId};
+use rove_protocol::ids::{AccountId, ConversationId, NodeId, Seq, WriterId};
 use rove_protocol::limits::{self, STREAMED_IDLE_MS};
 use rove_protocol::message::StreamedDown;
 
@@ -182,14 +182,20 @@ proptest! {
 }
 
 #[test]
-fn a_restarted_node_is_no_witness_until_the_next_piece() {
+fn a_restarted_node_confirms_a_text_but_not_that_it_is_whole() {
     let mut old = StreamedTable::new(0);
     old.append(KEY, piece(0, "one"), 100).unwrap();
     let mut restarted = StreamedTable::new(200);
-    let reply = restarted.hear(&old.ask(KEY, 0, 1, 300), 300).response.unwrap();
-    assert_eq!((reply.extent(), reply.is_from_witness(), old.is_witness(KEY)), (Extent::Bytes(3), false, true));
+    let mut round = |old: &mut StreamedTable, offset, now_ms| {
+        let mut confirmations = Confirmations::new(old, KEY, 2);
+        assert!(!confirmations.has_majority());
+        confirmations.count(NodeId(2), &restarted.hear(&old.ask(KEY, offset, 1, now_ms), now_ms).response.unwrap());
+        (confirmations.has_majority(), confirmations.has_all_pieces(old), confirmations.has_all_nodes())
+    };
+    assert_eq!(round(&mut old, 3, 300), (false, false, false), "the node lacks the text");
+    assert_eq!(round(&mut old, 0, 300), (true, false, false));
     old.append(KEY, piece(3, ""), 400).unwrap();
-    assert!(restarted.hear(&old.ask(KEY, 3, 2, 400), 400).response.unwrap().is_from_witness());
+    assert_eq!(round(&mut old, 3, 400), (true, true, false));
 }
 
 #[test]

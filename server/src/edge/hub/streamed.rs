@@ -8,7 +8,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use rove_core::command::Effect;
 use rove_core::presence::PresenceMessage;
-use rove_core::streamed::{Extent, Piece, PieceError, StreamedKey, StreamedNote, StreamedTable};
+use rove_core::streamed::{Confirmations, Piece, PieceError, StreamedKey, StreamedNote, StreamedTable};
 use rove_protocol::ids::{AccountId, ConversationId, NodeId, Seq};
 use rove_protocol::message::{Body as _, Event};
 use tokio::sync::{Notify, watch};
@@ -36,22 +36,10 @@ pub(crate) enum Quorum {
     Most,
 }
 
-/// What a waiting request needs of a node, and for each node that has it, whether it is a witness.
-type Confirmations = (Extent, watch::Sender<BTreeMap<NodeId, bool>>);
-
-/// The result of an exchange with enough nodes.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Certainty {
-    /// This node has all acknowledged pieces.
-    Complete,
-    /// Too many nodes are silent, or have restarted since the last known piece.
-    MayLackPieces,
-}
-
 #[derive(Default)]
 pub(super) struct SharedStreamed {
     table: Mutex<StreamedTable>,
-    rounds: Mutex<HashMap<u64, Confirmations>>,
+    rounds: Mutex<HashMap<u64, watch::Sender<Confirmations>>>,
     last_round: AtomicU64,
     outbox: Mutex<BTreeMap<NodeId, Vec<StreamedNote>>>,
     queued: Notify,
@@ -108,29 +96,25 @@ impl Hub {
     }
 
     /// Sends the text from `offset` on to the other nodes, and takes what they have beyond it.
-    /// Returns `None` if too few of them confirm it in time.
-    pub(crate) async fn share_streamed(&self, key: StreamedKey, offset: usize, quorum: Quorum) -> Option<Certainty> {
+    /// Returns whether this node then has every acknowledged piece, or `None` if too few nodes
+    /// confirm the text in time.
+    pub(crate) async fn share_streamed(&self, key: StreamedKey, offset: usize, quorum: Quorum) -> Option<bool> {
         let nodes = self.other_nodes();
         if nodes.is_empty() {
-            return Some(Certainty::Complete);
+            return Some(true);
         }
         let round = Round(&self.streamed, self.streamed.last_round.fetch_add(1, Ordering::Relaxed) + 1);
-        let (sender, mut confirmed) = watch::channel(BTreeMap::new());
-        let wanted = self.read_streamed(|table| table.extent(key));
-        self.streamed.rounds.lock().insert(round.1, (wanted, sender));
+        let (sender, mut replies) =
+            watch::channel(self.read_streamed(|table| Confirmations::new(table, key, nodes.len())));
+        self.streamed.rounds.lock().insert(round.1, sender);
         for _ in 0..ASKS {
             let note = self.streamed.table.lock().ask(key, offset, round.1, self.now_ms());
             self.queue_notes(&nodes, &[note]);
-            let majority = confirmed.wait_for(|others| others.len() >= nodes.len().div_ceil(2));
-            if timeout(ASK_AGAIN, majority).await.is_ok() {
+            if timeout(ASK_AGAIN, replies.wait_for(Confirmations::has_majority)).await.is_ok() {
                 if quorum == Quorum::Most {
-                    _ = timeout(STRAGGLERS, confirmed.wait_for(|others| others.len() >= nodes.len())).await;
+                    _ = timeout(STRAGGLERS, replies.wait_for(Confirmations::has_all_nodes)).await;
                 }
-                let own = self.read_streamed(|table| table.is_witness(key));
-                let witnesses =
-                    confirmed.borrow().values().filter(|is_witness| **is_witness).count() + usize::from(own);
-                let is_majority = witnesses > nodes.len().div_ceil(2);
-                return Some(if is_majority { Certainty::Complete } else { Certainty::MayLackPieces });
+                return Some(self.read_streamed(|table| replies.borrow().has_all_pieces(table)));
             }
         }
         None
@@ -144,11 +128,10 @@ impl Hub {
             if heard.has_changed {
                 self.wake_readers(note.key.0);
             }
-            if let Some(extent) = heard.confirms
-                && let Some((wanted, confirmed)) = self.streamed.rounds.lock().get(&note.round)
-                && extent >= *wanted
+            if heard.is_reply
+                && let Some(round) = self.streamed.rounds.lock().get(&note.round)
             {
-                confirmed.send_modify(|nodes| _ = nodes.insert(from, note.is_from_witness()));
+                round.send_modify(|confirmations| confirmations.count(from, note));
             }
         }
         self.queue_notes(&[from], &responses);

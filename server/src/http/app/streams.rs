@@ -27,7 +27,7 @@ use super::input::{Object, Segments, check_id};
 use super::messages::{MessageSent, append, author, check_targets, post_of, writer_of};
 use super::place::{KeyPath, Place};
 use super::users::unavailable;
-use crate::edge::{Certainty, Quorum};
+use crate::edge::Quorum;
 use crate::http::error::{ApiError, ErrorDetail};
 use crate::http::extract::or_default;
 use crate::http::messages::NewMessage;
@@ -197,9 +197,9 @@ impl Stream {
         read.await
     }
 
-    async fn share(&self, offset: usize, quorum: Quorum) -> Result<Certainty, ApiError> {
-        let certainty = self.backend.api.hub().share_streamed(self.key, offset, quorum).await;
-        certainty.ok_or_else(|| {
+    /// Returns whether this node is sure to have every acknowledged piece.
+    async fn share(&self, offset: usize, quorum: Quorum) -> Result<bool, ApiError> {
+        self.backend.api.hub().share_streamed(self.key, offset, quorum).await.ok_or_else(|| {
             ApiError::new(ErrorCode::Unavailable, "too few nodes answer; repeat the request, at any node")
         })
     }
@@ -280,12 +280,12 @@ impl Stream {
     async fn finish(&self, request: StreamPiece, offset: usize) -> Result<StreamState, StreamError> {
         let hub = self.backend.api.hub();
         // The request need not name the length, so this node must know of every piece.
-        let certainty = self.share(usize::MAX, Quorum::Most).await?;
+        let has_all_pieces = self.share(usize::MAX, Quorum::Most).await?;
         let text = hub.read_streamed(|table| table.completed(self.key, offset, &request.text))?;
         if text.is_empty() && self.known_head().is_none() {
             return Err(StreamError::Gap(0));
         }
-        if request.offset.is_none() && certainty == Certainty::MayLackPieces {
+        if request.offset.is_none() && !has_all_pieces {
             return Err(StreamError::Gap(text.len()));
         }
         if text.trim().is_empty() {
