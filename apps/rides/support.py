@@ -2,6 +2,7 @@
 
 import json
 from collections.abc import Iterable, Iterator
+from concurrent.futures import Future, ThreadPoolExecutor
 from typing import Any
 
 from backend import Backend, ok
@@ -39,12 +40,18 @@ class Desk(Backend):
         """Streams the tokens of a model until they end or a member stops them."""
         text = b""
         offset = 0
-        for token in tokens:
-            text += token.encode()
-            state = self.send_rest(ticket, stream, text, offset, done=False)
-            offset = state.offset
-            if state.stopped:
-                break
+        request: Future[models.StreamState] | None = None
+        with ThreadPoolExecutor(1) as sender:
+            for token in tokens:
+                text += token.encode()
+                if request:
+                    # A slow request must not slow the answer. The token waits for the next one.
+                    if not request.done():
+                        continue
+                    if request.result().stopped:
+                        break
+                    offset = request.result().offset
+                request = sender.submit(self.send_rest, ticket, stream, text, offset, done=False)
         self.send_rest(ticket, stream, text, offset, done=True)
 
     def send_rest(self, ticket: str, stream: str, text: bytes, offset: int, *, done: bool) -> models.StreamState:

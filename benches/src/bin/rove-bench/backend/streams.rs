@@ -1,4 +1,7 @@
 //! Streamed messages of 2 kB in 200 pieces, at 20 pieces a second. Each has one reader.
+//!
+//! The backend has one request in progress for each message, as the guide says. The pieces that
+//! become due meanwhile share the next request.
 
 use std::time::Duration;
 
@@ -21,13 +24,15 @@ const PIECES: u32 = 200;
 const EVERY: Duration = Duration::from_millis(50);
 /// Streams that share a connection of the backend: fewer than its limit of requests.
 const PER_CONNECTION: usize = 25;
+/// Conversations that one reader has open at most: fewer than a session's limit of streams.
+const PER_SESSION: usize = 16;
 /// The size of the UDP and IPv4 headers of a datagram.
 const HEADERS: u64 = 28;
 
 pub(super) async fn measure(service: &Service, args: &Args, report: Report) -> Result<Report, LoadError> {
     let backend = Backend::create(service).await?;
     let streams = usize::from(args.streams);
-    let users = usize::from(args.sessions).min(streams);
+    let users = usize::from(args.sessions).clamp(streams.div_ceil(PER_SESSION), streams);
     let dialers = run::dialers(service)?;
     let tally = Tally::default();
     let mut sessions = Vec::new();
@@ -59,11 +64,16 @@ pub(super) async fn measure(service: &Service, args: &Args, report: Report) -> R
         stream(&backends[number / PER_CONNECTION], number, reader, start + phase)
     });
     let mut delays = Histogram::new();
-    try_join_all(all).await?.iter().for_each(|own| delays.add(own));
+    let mut requests = 0;
+    for message in try_join_all(all).await? {
+        delays.add(&message.delays);
+        requests += message.requests;
+    }
     let usage = meter.stop().map_err(io("measuring the servers"))?;
     Ok(report
         .count("bytes to a reader", "streamed_reader_bytes", bytes)
         .number("pieces/s", "pieces_per_second", delays.count() as f64 / usage.elapsed.as_secs_f64())
+        .number("requests/s", "piece_requests_per_second", f64::from(requests) / usage.elapsed.as_secs_f64())
         .times("delay of a piece", "piece_delay", &delays)
         .number("server CPU s per 100,000 pieces", "piece_cpu", usage.cpu_per_100k(delays.count()))
         .config("streams", args.streams))
@@ -77,19 +87,31 @@ async fn watch(backend: &Backend, number: usize, user: usize, session: &Session)
     Ok(reader)
 }
 
-/// Returns the time from the planned sending of each piece to its arrival.
+struct StreamResult {
+    /// From the planned sending of each piece to its arrival.
+    delays: Histogram,
+    requests: u32,
+}
+
 async fn stream(
     backend: &Backend,
     number: usize,
     mut reader: Conversation,
     start: Instant,
-) -> Result<Histogram, LoadError> {
+) -> Result<StreamResult, LoadError> {
     let writing = async {
-        for index in 0..PIECES {
-            sleep_until(start + EVERY * index).await;
-            backend.stream(number, &json!({ "offset": index as usize * PIECE.len(), "text": PIECE })).await?;
+        let mut sent = 0;
+        let mut requests = 0;
+        while sent < PIECES {
+            sleep_until(start + EVERY * sent).await;
+            let now = Instant::now();
+            let next = (sent..PIECES).find(|index| start + EVERY * *index > now).unwrap_or(PIECES);
+            let text = PIECE.repeat((next - sent) as usize);
+            backend.stream(number, &json!({ "offset": sent as usize * PIECE.len(), "text": text })).await?;
+            sent = next;
+            requests += 1;
         }
-        Ok(())
+        Ok(requests)
     };
     let reading = async {
         let mut delays = Histogram::new();
@@ -108,11 +130,11 @@ async fn stream(
         }
         Ok(delays)
     };
-    let ((), delays) = try_join(writing, reading).await?;
+    let (requests, delays) = try_join(writing, reading).await?;
     backend.stream(number, &json!({ "done": true })).await?;
     while !matches!(
         reader.stream.next(ConversationDown::decode, "the conversation").await?,
         ConversationDown::Event(event) if event.body.len() == PIECES as usize * PIECE.len()
     ) {}
-    Ok(delays)
+    Ok(StreamResult { delays, requests })
 }
