@@ -109,7 +109,7 @@ pub(super) struct ImportCounts {
     repeated: u32,
     /// Those that are older than the server keeps any.
     expired: u32,
-    /// The added messages whose `reply_to` or `thread` names no earlier one. They have no such link.
+    /// The added messages that lack their link, because `reply_to` or `thread` is unknown.
     unlinked: u32,
 }
 
