@@ -85,7 +85,7 @@ pub(crate) use carriers::Admitted;
 pub use carriers::{Carried, Entrance};
 pub(crate) use fellows::findable;
 pub use files::Uploads;
-pub(crate) use hub::Quorum;
+pub(crate) use hub::Exchange;
 pub use hub::{Hub, HubConfig, PresencePeers};
 pub use identity::EndpointSecret;
 pub(crate) use notifications::{Cursors, Feed, FeedItem, Notice, Person};

@@ -36,6 +36,8 @@ pub enum Hop {
     Reply,
     Repair,
     Repaired,
+    /// Like `Ask`, while the backend waits for the acknowledgement of a piece.
+    Piece,
 }
 
 /// The state of a message on the sending node.
@@ -63,8 +65,8 @@ pub(super) struct Tail {
     pub(super) members_at: Seq,
     pub(super) stopped_by: Option<AccountId>,
     pub(super) pieces: u64,
-    /// False if the node has restarted since, and may have lost later pieces.
-    pub(super) has_run_since_last_piece: bool,
+    /// False if the node may have lost acknowledged pieces in a restart.
+    pub(super) has_followed_live: bool,
     /// Durations, so that no two clocks are compared.
     pub(super) age_ms: u64,
     pub(super) idle_ms: u64,
@@ -81,8 +83,8 @@ impl StreamedNote {
         }
     }
 
-    pub(super) fn has_run_since_last_piece(&self) -> bool {
-        matches!(&self.content, NoteContent::Open(tail) if tail.has_run_since_last_piece)
+    pub(super) fn has_followed_live(&self) -> bool {
+        matches!(&self.content, NoteContent::Open(tail) if tail.has_followed_live)
     }
 
     /// Returns an upper bound of the encoded size.

@@ -15,7 +15,7 @@ pub struct Confirmations {
     /// The extent on this node when the round began.
     wanted: Extent,
     other_nodes: usize,
-    /// For each node that has the text, whether it has run since the last piece that it knows.
+    /// For each node that has the text, whether it has followed the message live.
     confirmed: BTreeMap<NodeId, bool>,
 }
 
@@ -27,7 +27,7 @@ impl Confirmations {
     /// Counts a reply, unless its sender lacks a part of the text.
     pub fn count(&mut self, from: NodeId, reply: &StreamedNote) {
         if reply.extent() >= self.wanted {
-            self.confirmed.insert(from, reply.has_run_since_last_piece());
+            self.confirmed.insert(from, reply.has_followed_live());
         }
     }
 
@@ -44,9 +44,9 @@ impl Confirmations {
     }
 
     /// Returns whether this node is sure to have every acknowledged piece. Each was on a majority,
-    /// so a majority without a restart since the last known piece would have sent a later one.
+    /// and so on one node of any majority that has followed the message live.
     pub fn has_all_pieces(&self, table: &StreamedTable) -> bool {
-        let others = self.confirmed.values().filter(|has_run| **has_run).count();
-        self.is_majority(others + usize::from(table.has_run_since_last_piece(self.key)))
+        let others = self.confirmed.values().filter(|has_followed| **has_followed).count();
+        self.is_majority(others + usize::from(table.has_followed_live(self.key)))
     }
 }

@@ -34,6 +34,7 @@ pub struct Streamed {
     pub(super) members_at: Seq,
     /// Rises with each accepted request, also with one that has no new text.
     pieces: u64,
+    has_followed_live: bool,
     began_ms: u64,
     active_ms: u64,
     told_ms: u64,
@@ -84,7 +85,6 @@ pub struct StreamedTable {
     /// The seq of each ended message, and when to forget it. A late note cannot open it again.
     ended: BTreeMap<StreamedKey, (Seq, u64)>,
     of_backend: BTreeMap<AccountId, usize>,
-    started_ms: u64,
 }
 
 fn keys_of(conversation: ConversationId) -> RangeInclusive<StreamedKey> {
@@ -99,6 +99,7 @@ impl Streamed {
             stopped_by: None,
             members_at: Seq(0),
             pieces: 0,
+            has_followed_live: false,
             began_ms: now_ms,
             active_ms: now_ms,
             told_ms: now_ms,
@@ -117,14 +118,11 @@ fn news<'a>(text: &str, offset: usize, piece: &'a str) -> Result<&'a str, PieceE
 }
 
 impl StreamedTable {
-    pub fn new(started_ms: u64) -> Self {
-        Self { started_ms, ..Self::default() }
-    }
-
-    /// Returns whether this node has run since the last piece that it knows, so that it has lost no
-    /// later one.
-    pub(super) fn has_run_since_last_piece(&self, key: StreamedKey) -> bool {
-        self.get(key).is_some_and(|message| message.active_ms >= self.started_ms)
+    /// Returns whether this node has got a piece from the backend, or in a [`Hop::Piece`], since
+    /// its start. It then has all earlier pieces, and has lost no later one. Times cannot show
+    /// this, because a note may be late by any amount.
+    pub(super) fn has_followed_live(&self, key: StreamedKey) -> bool {
+        self.get(key).is_some_and(|message| message.has_followed_live)
     }
 
     pub fn is_empty(&self) -> bool {
@@ -181,6 +179,7 @@ impl StreamedTable {
         message.text.push_str(news);
         message.members_at = message.members_at.max(piece.members_at);
         message.pieces += 1;
+        message.has_followed_live = true;
         message.active_ms = now_ms;
         Ok(())
     }
@@ -236,12 +235,17 @@ impl StreamedTable {
         self.remove(key)
     }
 
-    /// Returns the note that asks another node, with the text from `offset` on.
-    pub fn ask(&mut self, key: StreamedKey, offset: usize, round: u64, now_ms: u64) -> StreamedNote {
+    /// Returns the note that asks another node about a message. It has no text.
+    pub fn ask(&mut self, key: StreamedKey, round: u64, now_ms: u64) -> StreamedNote {
+        StreamedNote { hop: Hop::Ask, ..self.forward_piece(key, usize::MAX, round, now_ms) }
+    }
+
+    /// Returns the note with the text from `offset` on, for a piece that the backend waits for.
+    pub fn forward_piece(&mut self, key: StreamedKey, offset: usize, round: u64, now_ms: u64) -> StreamedNote {
         if let Some(message) = self.open.get_mut(&key) {
             message.told_ms = now_ms;
         }
-        StreamedNote { key, round, hop: Hop::Ask, content: self.content(key, offset, now_ms) }
+        StreamedNote { key, round, hop: Hop::Piece, content: self.content(key, offset, now_ms) }
     }
 
     fn content(&self, key: StreamedKey, offset: usize, now_ms: u64) -> NoteContent {
@@ -254,7 +258,7 @@ impl StreamedTable {
             members_at: message.members_at,
             stopped_by: message.stopped_by,
             pieces: message.pieces,
-            has_run_since_last_piece: self.has_run_since_last_piece(key),
+            has_followed_live: message.has_followed_live,
             age_ms: now_ms.saturating_sub(message.began_ms),
             idle_ms: now_ms.saturating_sub(message.active_ms),
             offset,
@@ -268,7 +272,7 @@ impl StreamedTable {
         let has_changed = match &note.content {
             NoteContent::Unknown => false,
             NoteContent::Ended(seq) => self.end(key, *seq, now_ms),
-            NoteContent::Open(tail) => match self.merge(key, tail, now_ms) {
+            NoteContent::Open(tail) => match self.merge(key, tail, hop, now_ms) {
                 // A reply would confirm a text that this node does not have.
                 Err(PieceError::Differs | PieceError::TooLong) => return Heard::default(),
                 merged => merged.unwrap_or(false),
@@ -276,7 +280,7 @@ impl StreamedTable {
         };
         let theirs = note.extent();
         let next = match hop {
-            Hop::Ask => Some(Hop::Reply),
+            Hop::Ask | Hop::Piece => Some(Hop::Reply),
             Hop::Reply => (theirs < self.extent(key)).then_some(Hop::Repair),
             Hop::Repair => Some(Hop::Repaired),
             Hop::Repaired => None,
@@ -290,7 +294,7 @@ impl StreamedTable {
     }
 
     /// Returns whether readers have news.
-    fn merge(&mut self, key: StreamedKey, tail: &Tail, now_ms: u64) -> Result<bool, PieceError> {
+    fn merge(&mut self, key: StreamedKey, tail: &Tail, hop: Hop, now_ms: u64) -> Result<bool, PieceError> {
         let active_ms = now_ms.saturating_sub(tail.idle_ms);
         let is_new = self.extent(key) == Extent::Nothing;
         if is_new && tail.offset == 0 && tail.idle_ms < STREAMED_IDLE_MS - LAST_COPY_MS && self.open.len() < OF_NODE {
@@ -303,6 +307,7 @@ impl StreamedTable {
         message.text.push_str(news);
         message.members_at = message.members_at.max(tail.members_at);
         message.stopped_by = message.stopped_by.or(tail.stopped_by);
+        message.has_followed_live |= hop == Hop::Piece;
         if tail.pieces > message.pieces {
             message.pieces = tail.pieces;
             message.active_ms = message.active_ms.max(active_ms);
@@ -326,6 +331,6 @@ impl StreamedTable {
     pub fn ask_about_quiet(&mut self, now_ms: u64) -> Vec<StreamedNote> {
         let quiet = self.open.iter().filter(|(_, message)| message.told_ms + ASK_EVERY_MS <= now_ms);
         let keys: Vec<StreamedKey> = quiet.map(|(key, _)| *key).collect();
-        keys.into_iter().map(|key| self.ask(key, usize::MAX, 0, now_ms)).collect()
+        keys.into_iter().map(|key| self.ask(key, 0, now_ms)).collect()
     }
 }

@@ -65,6 +65,8 @@ struct Play {
     network: Vec<(usize, usize, StreamedNote)>,
     /// All that the backend has written.
     text: String,
+    /// The most bytes that a majority has had at once.
+    acknowledged: usize,
     is_stopped: bool,
     now_ms: u64,
 }
@@ -83,7 +85,7 @@ impl Play {
             offset = known;
             table.append(KEY, piece(offset, &self.text[offset..]), self.now_ms).unwrap();
         }
-        let note = table.ask(KEY, offset, 1, self.now_ms);
+        let note = table.forward_piece(KEY, offset, 1, self.now_ms);
         self.tell_all(node, &note);
     }
 
@@ -129,6 +131,8 @@ impl Play {
             (10, Some(at)) => self.deliver(self.network[at].clone()),
             (11 | 12, Some(at)) => _ = self.network.swap_remove(at),
             (13, _) => {
+                // Notes end with their connection.
+                self.network.retain(|(_, to, _)| *to != node);
                 self.tables[node] = StreamedTable::default();
                 self.screens[node] = Screen::default();
             }
@@ -140,6 +144,19 @@ impl Play {
             assert!(known.is_none_or(|known| self.text.starts_with(known)), "{known:?}");
             assert_eq!(screen.text.as_ref(), known);
         }
+        self.check_bare_end();
+    }
+
+    /// A majority that may end the message without its length must have all acknowledged text.
+    fn check_bare_end(&mut self) {
+        let length = |table: &StreamedTable| table.get(KEY).map_or(0, |message| message.text.len());
+        let mut lengths = self.tables.each_ref().map(length);
+        lengths.sort_unstable();
+        self.acknowledged = self.acknowledged.max(lengths[NODES / 2]);
+        let mut trusted: Vec<usize> =
+            self.tables.iter().filter(|table| table.has_followed_live(KEY)).map(length).collect();
+        trusted.sort_unstable();
+        assert!(trusted.get(NODES / 2).is_none_or(|most| *most >= self.acknowledged), "{trusted:?}");
     }
 
     fn shown(&mut self) -> Vec<(Option<String>, bool)> {
@@ -183,19 +200,42 @@ proptest! {
 
 #[test]
 fn a_restarted_node_confirms_a_text_but_not_that_it_is_whole() {
-    let mut old = StreamedTable::new(0);
-    old.append(KEY, piece(0, "one"), 100).unwrap();
-    let mut restarted = StreamedTable::new(200);
-    let mut round = |old: &mut StreamedTable, offset, now_ms| {
+    let mut old = StreamedTable::default();
+    old.append(KEY, piece(0, "one"), 0).unwrap();
+    let mut restarted = StreamedTable::default();
+    let mut round = |note: StreamedNote, old: &mut StreamedTable| {
         let mut confirmations = Confirmations::new(old, KEY, 2);
-        assert!(!confirmations.has_majority());
-        confirmations.count(NodeId(2), &restarted.hear(&old.ask(KEY, offset, 1, now_ms), now_ms).response.unwrap());
+        let reply = restarted.hear(&note, 0).response.unwrap();
+        if let Some(repair) = old.hear(&reply, 0).response {
+            confirmations.count(NodeId(2), &reply);
+            assert!(!confirmations.has_majority(), "the node lacks the text");
+            confirmations.count(NodeId(2), &restarted.hear(&repair, 0).response.unwrap());
+        } else {
+            confirmations.count(NodeId(2), &reply);
+        }
         (confirmations.has_majority(), confirmations.has_all_pieces(old), confirmations.has_all_nodes())
     };
-    assert_eq!(round(&mut old, 3, 300), (false, false, false), "the node lacks the text");
-    assert_eq!(round(&mut old, 0, 300), (true, false, false));
-    old.append(KEY, piece(3, ""), 400).unwrap();
-    assert_eq!(round(&mut old, 3, 400), (true, true, false));
+    assert_eq!(round(old.ask(KEY, 1, 0), &mut old), (true, false, false));
+    old.append(KEY, piece(3, ""), 0).unwrap();
+    assert_eq!(round(old.forward_piece(KEY, 3, 2, 0), &mut old), (true, true, false));
+}
+
+#[test]
+fn a_piece_that_arrives_late_does_not_hide_a_restart() {
+    let mut play = Play { text: "one".to_owned(), ..Play::default() };
+    play.send(0, 0);
+    let late = play.network.pop().unwrap();
+    play.text.push_str(" two");
+    play.send(0, 3);
+    play.network.retain(|(_, to, _)| *to == 1);
+    play.pass_without_loss(0);
+    play.check_bare_end();
+    assert_eq!(play.acknowledged, 7);
+    play.act(13, 0);
+    play.act(13, 1);
+    play.deliver(late);
+    play.pass_without_loss(2_000);
+    play.check_bare_end();
 }
 
 #[test]

@@ -65,7 +65,7 @@ pub use presence::PresencePeers;
 pub(super) use members::{Group, Members};
 pub(crate) use notified::Full;
 pub(super) use people::PeopleRows;
-pub(crate) use streamed::Quorum;
+pub(crate) use streamed::Exchange;
 pub(super) use subscriber::{Link, Subscriber};
 
 /// Reads the state for the hub. Returns `None` on failure.

@@ -28,12 +28,15 @@ const MESSAGE_BYTES: usize = 40 * 1_024;
 /// Limit of the notes that wait for one node: two for each message. Later ones are dropped.
 const WAITING_NOTES: usize = 2 * rove_core::streamed::OF_NODE;
 
-/// The nodes whose answers an exchange waits for.
+/// Why a request waits for a majority of the nodes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Quorum {
-    Majority,
-    /// A majority, and the others if they answer soon.
-    Most,
+pub(crate) enum Exchange {
+    /// They must have the piece that begins at this offset.
+    Piece(usize),
+    /// This node needs their text. It also waits for the others, if they answer soon.
+    Collect,
+    /// They must know that the message has ended.
+    End,
 }
 
 #[derive(Default)]
@@ -48,8 +51,7 @@ pub(super) struct SharedStreamed {
 impl SharedStreamed {
     /// The rounds of an earlier run have lower numbers, so their late replies confirm nothing.
     pub(super) fn new(started_ms: u64) -> Self {
-        let table = Mutex::new(StreamedTable::new(started_ms));
-        Self { table, last_round: AtomicU64::new(started_ms << 16), ..Self::default() }
+        Self { last_round: AtomicU64::new(started_ms << 16), ..Self::default() }
     }
 }
 
@@ -90,15 +92,14 @@ impl Hub {
     }
 
     fn tell_of(&self, key: StreamedKey) {
-        let note = self.streamed.table.lock().ask(key, usize::MAX, 0, self.now_ms());
+        let note = self.streamed.table.lock().ask(key, 0, self.now_ms());
         self.queue_notes(&self.other_nodes(), &[note]);
         self.wake_readers(key.0);
     }
 
-    /// Sends the text from `offset` on to the other nodes, and takes what they have beyond it.
-    /// Returns whether this node then has every acknowledged piece, or `None` if too few nodes
-    /// confirm the text in time.
-    pub(crate) async fn share_streamed(&self, key: StreamedKey, offset: usize, quorum: Quorum) -> Option<bool> {
+    /// Tells the other nodes of a message, and takes what they have beyond it. Returns whether this
+    /// node then has every acknowledged piece, or `None` if too few nodes confirm the text in time.
+    pub(crate) async fn share_streamed(&self, key: StreamedKey, exchange: Exchange) -> Option<bool> {
         let nodes = self.other_nodes();
         if nodes.is_empty() {
             return Some(true);
@@ -108,10 +109,14 @@ impl Hub {
             watch::channel(self.read_streamed(|table| Confirmations::new(table, key, nodes.len())));
         self.streamed.rounds.lock().insert(round.1, sender);
         for _ in 0..ASKS {
-            let note = self.streamed.table.lock().ask(key, offset, round.1, self.now_ms());
+            let note = if let Exchange::Piece(offset) = exchange {
+                self.streamed.table.lock().forward_piece(key, offset, round.1, self.now_ms())
+            } else {
+                self.streamed.table.lock().ask(key, round.1, self.now_ms())
+            };
             self.queue_notes(&nodes, &[note]);
             if timeout(ASK_AGAIN, replies.wait_for(Confirmations::has_majority)).await.is_ok() {
-                if quorum == Quorum::Most {
+                if exchange == Exchange::Collect {
                     _ = timeout(STRAGGLERS, replies.wait_for(Confirmations::has_all_nodes)).await;
                 }
                 return Some(self.read_streamed(|table| replies.borrow().has_all_pieces(table)));

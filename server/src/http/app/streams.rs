@@ -27,7 +27,7 @@ use super::input::{Object, Segments, check_id};
 use super::messages::{MessageSent, append, author, check_targets, post_of, writer_of};
 use super::place::{KeyPath, Place};
 use super::users::unavailable;
-use crate::edge::Quorum;
+use crate::edge::Exchange;
 use crate::http::error::{ApiError, ErrorDetail};
 use crate::http::extract::or_default;
 use crate::http::messages::NewMessage;
@@ -198,8 +198,8 @@ impl Stream {
     }
 
     /// Returns whether this node is sure to have every acknowledged piece.
-    async fn share(&self, offset: usize, quorum: Quorum) -> Result<bool, ApiError> {
-        self.backend.api.hub().share_streamed(self.key, offset, quorum).await.ok_or_else(|| {
+    async fn share(&self, exchange: Exchange) -> Result<bool, ApiError> {
+        self.backend.api.hub().share_streamed(self.key, exchange).await.ok_or_else(|| {
             ApiError::new(ErrorCode::Unavailable, "too few nodes answer; repeat the request, at any node")
         })
     }
@@ -253,7 +253,7 @@ impl Stream {
             hub.read_streamed(|table| table.get(self.key).map_or(0, |known| known.text.len()) >= offset);
         // Another node may have taken the last piece a moment ago.
         if !has_earlier_pieces {
-            self.share(usize::MAX, Quorum::Most).await?;
+            self.share(Exchange::Collect).await?;
         }
         let head = self.head(request).await?;
         let members_at = self.place.row.last_notice();
@@ -262,7 +262,7 @@ impl Stream {
             // The first piece and the end stand for the stream.
             self.backend.skip_audit();
         }
-        self.share(offset, Quorum::Majority).await?;
+        self.share(Exchange::Piece(offset)).await?;
         self.state(offset + request.text.len()).await.map_err(StreamError::from)
     }
 
@@ -280,7 +280,7 @@ impl Stream {
     async fn finish(&self, request: StreamPiece, offset: usize) -> Result<StreamState, StreamError> {
         let hub = self.backend.api.hub();
         // The request need not name the length, so this node must know of every piece.
-        let has_all_pieces = self.share(usize::MAX, Quorum::Most).await?;
+        let has_all_pieces = self.share(Exchange::Collect).await?;
         let text = hub.read_streamed(|table| table.completed(self.key, offset, &request.text))?;
         if text.is_empty() && self.known_head().is_none() {
             return Err(StreamError::Gap(0));
@@ -382,6 +382,6 @@ pub(super) async fn discard_stream(
         return Ok(Json(repeated(&ending, 0, "", true)?).into_response());
     }
     backend.api.hub().end_streamed(stream.key, Seq(0));
-    stream.share(usize::MAX, Quorum::Majority).await?;
+    stream.share(Exchange::End).await?;
     Ok(StatusCode::NO_CONTENT.into_response())
 }
