@@ -60,7 +60,9 @@ async def a_lost_post_is_repeated_with_its_number_and_bytes(s: Stage) -> None:
 @check("6.3-2", on("Post").when(is_repeat).change(post_no=lambda it: it.post_no + 1))
 async def a_post_whose_answer_is_lost_is_in_the_log_once(s: Stage) -> None:
     await s.begin()
-    s.script(cutting(s, on("Posted|Event", post_no=1).at("conversation")), without_events)
+    # The client may get the peer's first post again, which has the same number.
+    answer = on("Posted|Event").at("conversation").when(lambda it, _: it.struct == "Posted" or it.body == b"hello")
+    s.script(cutting(s, answer), without_events)
     # Its event would spare the client the repeat.
     hold = s.hold(on("Event", body=b"hello").after("Lost"))
     command = s.post("hello")
