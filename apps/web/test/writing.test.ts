@@ -1,10 +1,10 @@
-// The composer of the web chat follows the same rules as that of the client core.
+// The composers of the web chat and of React follow the same rules as that of the client core.
 
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import type { SavedDraft } from "rove-client";
-import * as writing from "../src/composer/writing.ts";
+import * as writing from "../../../client-lib/react/src/hooks/writing.ts";
 
 interface ComposerCase {
   name: string;

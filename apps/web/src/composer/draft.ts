@@ -5,7 +5,7 @@ import type { SavedDraft, TimelineItem } from "rove-client";
 import type { Chat, Pane } from "../content/model.ts";
 import { Tray } from "../files/tray.ts";
 import { UNSAVED } from "../state/session.ts";
-import { NO_MESSAGE, choose, restore } from "./writing.ts";
+import { NO_MESSAGE, choose, restore } from "../../../../client-lib/react/src/hooks/writing.ts";
 
 /** A message or an edit between Enter and the client's store. */
 export interface Sending {

@@ -7,7 +7,7 @@ import { loadExtras } from "../later.tsx";
 import { attempt, ignore } from "../state/errors.ts";
 import { client } from "../state/session.ts";
 import { type Draft, type Sending, draftOf } from "./draft.ts";
-import { cancel, setText, submitEdit, submitMessage, textOf } from "./writing.ts";
+import { cancel, setText, submitEdit, submitMessage, textOf } from "../../../../client-lib/react/src/hooks/writing.ts";
 
 /** 2 s: the longest wait for the list of emoji. After it, a name is sent as text. */
 const EMOJI_MS = 2_000;

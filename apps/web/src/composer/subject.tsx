@@ -13,7 +13,7 @@ import { Icon } from "../ui/icon.tsx";
 import { recentItems, save } from "./draft-store.ts";
 import { type Draft, draftOf } from "./draft.ts";
 import type { Editor } from "./editor.ts";
-import { cancel, removeSubject } from "./writing.ts";
+import { cancel, removeSubject } from "../../../../client-lib/react/src/hooks/writing.ts";
 
 /** Begins to edit the user's last message, also if it is unsent or the timeline shows older ones. */
 export async function editLast(editor: Editor): Promise<void> {

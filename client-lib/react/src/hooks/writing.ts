@@ -1,7 +1,7 @@
 // The changes of a draft, as `Composer` of the client core makes them.
 //
-// The core runs in a worker, which may belong to another tab, and a text field cannot wait for it.
-// `test/writing.test.ts` holds these functions to the cases of the core.
+// The core runs in a worker or on another thread, and a text field cannot wait for it. The web chat
+// imports this file too, and its `test/writing.test.ts` holds it to the cases of the core.
 
 import type { DraftSubject, SavedDraft } from "rove-client";
 

@@ -1,0 +1,121 @@
+// The login of one user: opens the client, retries, and logs in again after a remote logout.
+
+import { Client, type FetchToken, type LogInOptions, type RoveError } from "rove-client";
+import { finishPending } from "./pending.ts";
+import { Scope, hasKind, toError } from "./scope.ts";
+import { Store } from "./store.ts";
+
+/** The pause after a failed login doubles from 1 s to 30 s, to spare the app's backend. */
+const FIRST_PAUSE_MS = 1_000;
+const LONGEST_PAUSE_MS = 30_000;
+
+/** The refusals that end without a change by the app. */
+const TEMPORARY_CODES: readonly string[] = ["busy", "internal", "rateLimited", "timeout", "unavailable"];
+
+export interface SessionState {
+  /**
+   * - `opening`: The login is under way. A server renders this state.
+   * - `ready`: `client` is present. It may be offline: see `useConnection`.
+   * - `failed`: `error` is the reason. Offer `retry`.
+   * - `loggedOut`: The provider has no user, or the app has logged the user out.
+   */
+  readonly status: "opening" | "ready" | "failed" | "loggedOut";
+  readonly client: Client | undefined;
+  /** A `RoveError`, or the error of `fetchToken`. */
+  readonly error: Error | undefined;
+  /** True if the provider repeats the failed login by itself. */
+  readonly willRetry: boolean;
+}
+
+export const OPENING: SessionState = { status: "opening", client: undefined, error: undefined, willRetry: false };
+export const LOGGED_OUT: SessionState = { ...OPENING, status: "loggedOut" };
+
+export interface Login {
+  readonly server: string;
+  readonly userId: string;
+  readonly options: LogInOptions;
+}
+
+function isTemporary(error: Error): boolean {
+  // The error of `fetchToken` has no kind. Most often, the app's backend was not reached.
+  if (!("kind" in error)) return true;
+  return hasKind(error, "offline") || TEMPORARY_CODES.includes((error as RoveError).code);
+}
+
+export class SessionModel {
+  readonly store: Store<SessionState>;
+  /** The newest function of this user. A login that is under way never asks for another user. */
+  fetchToken: FetchToken | undefined;
+  readonly #login: Login | undefined;
+  #scope: Scope | undefined;
+
+  constructor(login: Login | undefined) {
+    this.#login = login;
+    this.store = new Store(login ? OPENING : LOGGED_OUT);
+  }
+
+  start(): void {
+    this.#scope?.close();
+    this.#scope = new Scope();
+    if (this.#login) void this.#run(this.#scope, this.#login);
+  }
+
+  stop(): void {
+    this.#scope?.close();
+    this.#scope = undefined;
+    this.store.update(this.store.getInitial());
+  }
+
+  readonly retry = (): void => {
+    const { status } = this.store.get();
+    if (!this.#scope || (status !== "failed" && status !== "loggedOut")) return;
+    this.store.update(this.store.getInitial());
+    this.start();
+  };
+
+  async #run(scope: Scope, { server, userId, options }: Login): Promise<void> {
+    // StrictMode ends its first run of an effect at once. That run must not fetch a token.
+    await Promise.resolve();
+    let pauseMs = 0;
+    while (scope.isOpen) {
+      let askedMs = 0;
+      try {
+        const client = await Client.logInAsUser(server, userId, () => this.fetchToken!(), options);
+        const logsInAgain = await this.#use(scope, client, () => (pauseMs = 0));
+        if (!logsInAgain) return;
+      } catch (thrown) {
+        if (!scope.isOpen) return;
+        const error = toError(thrown);
+        const willRetry = isTemporary(error);
+        this.store.update({ status: "failed", client: undefined, error, willRetry });
+        if (!willRetry) return;
+        askedMs = Math.max(FIRST_PAUSE_MS, (error as Partial<RoveError>).retryAfterMs ?? 0);
+      }
+      await scope.pause(Math.max(pauseMs, askedMs));
+      pauseMs = Math.min(2 * Math.max(pauseMs, FIRST_PAUSE_MS), LONGEST_PAUSE_MS);
+    }
+  }
+
+  /** Shows a client until it closes. Returns whether the user needs a new one. */
+  async #use(scope: Scope, client: Client, onConnected: () => void): Promise<boolean> {
+    const cancel = scope.onClose(() => void close(client));
+    if (!scope.isOpen) return false;
+    this.store.update({ ...OPENING, status: "ready", client });
+    for await (const { status } of client.states()) if (status === "connected") onConnected();
+    if (!scope.isOpen) return false;
+    cancel();
+    // Without a code, the app itself has closed the client or logged out, perhaps in another tab.
+    const isUnwanted = (client.state.code ?? "none") !== "none";
+    this.store.update(isUnwanted ? OPENING : LOGGED_OUT);
+    // `logOut` still empties the store, and closes the client itself.
+    if (isUnwanted) await close(client);
+    else scope.onClose(() => void close(client));
+    return isUnwanted;
+  }
+}
+
+async function close(client: Client): Promise<void> {
+  await finishPending(client);
+  // No component is left that could show a failure.
+  await client.close().catch(() => {});
+}

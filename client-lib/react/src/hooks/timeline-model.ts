@@ -1,0 +1,233 @@
+// The state and the actions of a timeline.
+
+import type { Client, Conversation, Feed, StreamedMessage, TimelineItem } from "rove-client";
+import { withConversation } from "./pending.ts";
+import { Scope, hasKind, toError } from "./scope.ts";
+import { NONE, Store } from "./store.ts";
+
+/** 50: the items with which a timeline begins and by which it grows, several screens. */
+const PAGE = 50;
+
+/** The place at which a timeline opens. Without an unread message, `unread` means `newest`. */
+export type TimelineStart = "unread" | "newest";
+
+export interface TimelineState {
+  /** Oldest first, with unsent messages at the end. Unchanged items stay the same objects. */
+  readonly items: readonly TimelineItem[];
+  /** The messages that the backend is still writing. Show them after `items`. */
+  readonly streamed: readonly StreamedMessage[];
+  /** False until `items` comes from the store. */
+  readonly isLoaded: boolean;
+  /** Grows when the list opens at a new place. Then scroll to `firstUnread`, or to the end. */
+  readonly jumps: number;
+  /** The id of the item at which the list has opened, if that was unread. */
+  readonly firstUnread: string | undefined;
+  readonly hasOlder: boolean;
+  /** True if the list lacks the newest items, because it has opened earlier or holds 1,000. */
+  readonly hasNewer: boolean;
+  readonly isLoadingOlder: boolean;
+  /** True if unread messages lie above the screen. Then offer `showUnread` and `markRead`. */
+  readonly hasUnseen: boolean;
+  /** The last failure, until the next action or `clearError`. */
+  readonly error: Error | undefined;
+}
+
+/** These functions stay the same for one conversation. They report a failure in `error`. */
+export interface TimelineActions {
+  /** Adds older items. Call it whenever the top of the list is on the screen. */
+  readonly loadOlder: () => void;
+  /** Adds newer items. Call it whenever the bottom of the list is on the screen. */
+  readonly loadNewer: () => void;
+  /** Opens the list at the first unread message, or else at its end. */
+  readonly showUnread: () => void;
+  /** Opens the list at its end. The messages that this skips stay unread. */
+  readonly showNewest: () => void;
+  /**
+   * Reports the items on the screen, and whether the window has the focus. Call it when either
+   * changes. The items become read, unless the user has not seen an earlier message.
+   */
+  readonly setVisible: (items: readonly TimelineItem[], hasFocus: boolean) => void;
+  /** Marks all items and all earlier messages as read, also those that the user has not seen. */
+  readonly markRead: () => void;
+  /** Reacts to a message. An empty text removes the own reactions. */
+  readonly react: (item: TimelineItem, text: string) => void;
+  /** Deletes a message for all members. */
+  readonly remove: (item: TimelineItem) => void;
+  /** Sends a refused message again. */
+  readonly retry: (item: TimelineItem) => void;
+  /** Removes a message that is refused or not sent yet. */
+  readonly cancel: (item: TimelineItem) => void;
+  /** Asks the backend to stop a message of `streamed`. */
+  readonly stop: (message: StreamedMessage) => void;
+  readonly clearError: () => void;
+}
+
+export interface TimelineSource {
+  readonly client: Client;
+  readonly conversation: Conversation;
+  readonly thread: number | undefined;
+}
+
+/** The first and the last of some positions. */
+interface SeenRange {
+  readonly first: number;
+  readonly last: number;
+}
+
+const NOT_LOADED: TimelineState = {
+  items: NONE,
+  streamed: NONE,
+  isLoaded: false,
+  jumps: 0,
+  firstUnread: undefined,
+  hasOlder: false,
+  hasNewer: false,
+  isLoadingOlder: false,
+  hasUnseen: false,
+  error: undefined,
+};
+
+export class TimelineModel {
+  readonly store: Store<TimelineState> = new Store(NOT_LOADED);
+  readonly #source: TimelineSource | undefined;
+  /** The scope of the feed, which each jump replaces. Absent while no component is mounted. */
+  #feedScope: Scope | undefined;
+  #feed: Feed<TimelineItem> | undefined;
+  readonly #loading = new Set<"older" | "newer">();
+  /** The positions through which the user has scrolled without a jump. */
+  #seen: SeenRange | undefined;
+
+  readonly actions: TimelineActions = {
+    loadOlder: () => this.#load("older"),
+    loadNewer: () => this.#load("newer"),
+    showUnread: () => this.#jump("unread"),
+    showNewest: () => this.#jump("newest"),
+    setVisible: (items, hasFocus) => this.#setVisible(hasFocus ? items : NONE),
+    markRead: () => this.#markRead(),
+    react: (item, text) => this.#act((chat) => chat.react(item.id, text)),
+    remove: (item) => this.#act((chat) => chat.delete(item.id)),
+    retry: (item) => this.#act((chat) => chat.retry(item.id)),
+    cancel: (item) => this.#act((chat) => chat.cancel(item.id)),
+    stop: (message) => this.#act((chat) => chat.stopStreamed(message.id)),
+    clearError: () => this.store.update({ error: undefined }),
+  };
+
+  constructor(source: TimelineSource | undefined) {
+    this.#source = source;
+  }
+
+  /** Follows the conversation. Returns a function that stops this. */
+  start(start: TimelineStart): () => void {
+    const scope = new Scope();
+    if (!this.#source) return scope.close;
+    const { conversation, thread } = this.#source;
+    const showStreamed = (all: readonly StreamedMessage[]): void =>
+      this.store.update({ streamed: all.filter((message) => message.thread === thread) });
+    scope.follow(() => scope.read(conversation.streamedMessages(), showStreamed), this.#fail);
+    this.#open(this.#source, start);
+    scope.onClose(() => {
+      this.#feedScope?.close();
+      this.#feedScope = undefined;
+    });
+    return scope.close;
+  }
+
+  readonly #fail = (thrown: unknown): void => {
+    if (!hasKind(thrown, "closed")) this.store.update({ error: toError(thrown) });
+  };
+
+  #jump(start: TimelineStart): void {
+    if (!this.#source || !this.#feedScope) return;
+    this.actions.clearError();
+    this.#open(this.#source, start);
+  }
+
+  #open({ conversation, thread }: TimelineSource, start: TimelineStart): void {
+    const scope = new Scope();
+    const jumps = this.store.get().jumps + 1;
+    const openFeed = (): Feed<TimelineItem> => {
+      if (start === "unread") return conversation.unreadTimeline(thread, PAGE);
+      return thread === undefined ? conversation.timeline(PAGE) : conversation.thread(thread);
+    };
+    this.#feedScope?.close();
+    this.#feedScope = scope;
+    this.#feed = undefined;
+    this.#seen = undefined;
+    this.#loading.clear();
+    this.store.update({ isLoadingOlder: false });
+    scope.follow(() => {
+      const feed = openFeed();
+      return scope.read(feed, (items) => {
+        const { hasOlder, isNewest, firstUnread } = feed;
+        this.#feed = feed;
+        this.store.update({ items, isLoaded: true, jumps, hasOlder, hasNewer: !isNewest, firstUnread });
+        // A message on the screen may have been decrypted now.
+        if (this.store.get().hasUnseen) this.#markSeen();
+      });
+    }, this.#fail);
+  }
+
+  #load(end: "older" | "newer"): void {
+    const feed = this.#feed;
+    const scope = this.#feedScope;
+    if (!feed || !scope || this.#loading.has(end) || (end === "older" ? !feed.hasOlder : feed.isNewest)) return;
+    const setLoading = (isLoading: boolean): void => {
+      if (!scope.isOpen) return;
+      if (isLoading) this.#loading.add(end);
+      else this.#loading.delete(end);
+      this.store.update({ isLoadingOlder: this.#loading.has("older") });
+    };
+    const loadPage = async (): Promise<void> => {
+      await feed[end](PAGE);
+      setLoading(false);
+    };
+    setLoading(true);
+    scope.follow(loadPage, (error) => {
+      this.#fail(error);
+      setLoading(false);
+    });
+  }
+
+  #setVisible(items: readonly TimelineItem[]): void {
+    const positions = items.flatMap((item) => item.position ?? []);
+    const before = this.#seen;
+    if (positions.length === 0) {
+      this.#seen = undefined;
+      return;
+    }
+    const top = Math.min(...positions);
+    const last = Math.max(...positions);
+    const first = before && before.first <= top && top <= before.last + 1 ? before.first : top;
+    if (first === before?.first && last === before.last) return;
+    this.#seen = { first, last };
+    this.#markSeen();
+  }
+
+  #markSeen(): void {
+    const range = this.#seen;
+    const source = this.#source;
+    if (!range || !source) return;
+    this.#feedScope?.follow(async () => {
+      if (range !== this.#seen) return;
+      const isRead = await source.conversation.markSeen(range.first, range.last, source.thread);
+      if (range === this.#seen) this.store.update({ hasUnseen: !isRead });
+    }, this.#fail);
+  }
+
+  #markRead(): void {
+    const posted = this.store.get().items.filter((item) => item.position !== undefined);
+    const newest = posted[posted.length - 1];
+    const thread = this.#source?.thread;
+    if (!newest) return;
+    this.#act(async (chat) => {
+      await (thread === undefined ? chat.markRead(newest.id) : chat.markThreadRead(thread, newest.position!));
+      this.store.update({ hasUnseen: false });
+    });
+  }
+
+  #act(action: (chat: Conversation) => Promise<unknown>): void {
+    if (!this.#source) return;
+    this.actions.clearError();
+    withConversation(this.#source.client, this.#source.conversation.id, action).catch(this.#fail);
+  }
+}
