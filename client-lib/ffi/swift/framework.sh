@@ -5,6 +5,7 @@
 #
 # The framework is dynamic and exports only the functions of HEADER. So its SQLite and its Rust
 # runtime cannot collide with those of an app, and an app shares one copy with its extensions.
+# For React Native, ROVE_C_HEADER names the header of the C API, whose functions it exports too.
 #
 # xcframework.sh calls it on a Mac, and scripts/suites/trial-links.sh on Linux. Both set
 # IPHONEOS_DEPLOYMENT_TARGET and MACOSX_DEPLOYMENT_TARGET with `apple_versions`.
@@ -37,6 +38,9 @@ mkdir -p "$framework$contents"/{Headers,Modules} "$framework$resources"
 
 # The linker loads the listed functions from the archive, and fails if one is missing.
 grep -oE '(uniffi|ffi)_rove_[a-z0-9_]+\(' "$header" | sed 's/^/_/; s/($//' >"$work/exports"
+if [ -n "${ROVE_C_HEADER:-}" ]; then
+    grep -oE 'rove_[a-z0-9_]+\(' "$ROVE_C_HEADER" | sed 's/^/_/; s/($//' | sort -u >>"$work/exports"
+fi
 for slice; do
     xcrun --sdk "$sdk" clang -target "${slice%%=*}-apple-$system" -dynamiclib -fapplication-extension \
         -install_name "@rpath/RoveFFI.framework$contents/RoveFFI" -compatibility_version 1 -current_version 1 \

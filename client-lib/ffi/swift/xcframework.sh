@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Adds RoveFFI.xcframework for iOS, the iOS simulator and macOS to the package, with the dSYMs and
 # the list of licences: `xcframework.sh HEADER PACKAGE`, with absolute paths. package.sh calls it on
-# a Mac. It needs Xcode, and installs the Rust targets below.
+# a Mac. It needs Xcode, and installs the Rust targets below. ROVE_APPLE_SYSTEMS=ios omits macOS.
 #
 # THIS SCRIPT HAS NEVER RUN, because the project has no Mac. It follows the documentation of Xcode
 # and Cargo. `make trial-links` tests framework.sh.
@@ -18,7 +18,8 @@ crate=(--package rove-ffi --features "${ROVE_SDK_FEATURES:-}")
 ios=(aarch64-apple-ios)
 simulator=(aarch64-apple-ios-sim x86_64-apple-ios)
 macos=(aarch64-apple-darwin x86_64-apple-darwin)
-all=("${ios[@]}" "${simulator[@]}" "${macos[@]}")
+all=("${ios[@]}" "${simulator[@]}")
+[ "${ROVE_APPLE_SYSTEMS:-}" = ios ] || all+=("${macos[@]}")
 arguments=()
 
 # `framework SDK TARGET…` builds one framework for all processors of a platform.
@@ -38,6 +39,6 @@ rustup target add "${all[@]}"
 packaging/licences.sh "${crate[@]}" "${all[@]/#/--target=}" >"$package/THIRD-PARTY.txt"
 framework iphoneos "${ios[@]}"
 framework iphonesimulator "${simulator[@]}"
-framework macosx "${macos[@]}"
+[ "${ROVE_APPLE_SYSTEMS:-}" = ios ] || framework macosx "${macos[@]}"
 rm -rf "$package/RoveFFI.xcframework"
 xcodebuild -create-xcframework "${arguments[@]}" -output "$package/RoveFFI.xcframework"
