@@ -209,10 +209,12 @@ export class ComposerModel {
     if (text === this.store.get().text) return;
     // The other members must not take an edit for a new message.
     if (!this.#draft.edit) this.#chat?.setTyping(text !== "");
-    this.#change(writing.setText(this.#draft, text, this.#subject?.text));
-    if (!isPasted || this.#draft.edit) return;
+    const draft = writing.setText(this.#draft, text, this.#subject?.text);
+    if (!isPasted || draft.edit || draft.isVerbatim || !text) return this.#change(draft);
+    // The user may send before the check ends. A text without marks looks the same either way.
+    this.#change({ ...draft, isVerbatim: true });
     this.#target?.client.hasMarks(text).then((hasMarks) => {
-      if (hasMarks && this.#draft.text) this.#change({ ...this.#draft, isVerbatim: true });
+      if (!hasMarks && this.#draft.text === text) this.#change({ ...this.#draft, isVerbatim: false });
     }, this.#fail);
   }
 

@@ -51,6 +51,8 @@ export interface TimelineActions {
   readonly markRead: () => void;
   /** Reacts to a message. An empty text removes the own reactions. */
   readonly react: (item: TimelineItem, text: string) => void;
+  /** Adds this reaction, or removes it if it is one of the user's. Their other reactions stay. */
+  readonly toggleReaction: (item: TimelineItem, text: string) => void;
   /** Deletes a message for all members. */
   readonly remove: (item: TimelineItem) => void;
   /** Sends a refused message again. */
@@ -105,6 +107,7 @@ export class TimelineModel {
     setVisible: (items, hasFocus) => this.#setVisible(hasFocus ? items : NONE),
     markRead: () => this.#markRead(),
     react: (item, text) => this.#act((chat) => chat.react(item.id, text)),
+    toggleReaction: (item, text) => this.#toggleReaction(item, text),
     remove: (item) => this.#act((chat) => chat.delete(item.id)),
     retry: (item) => this.#act((chat) => chat.retry(item.id)),
     cancel: (item) => this.#act((chat) => chat.cancel(item.id)),
@@ -222,6 +225,15 @@ export class TimelineModel {
     this.#act(async (chat) => {
       await (thread === undefined ? chat.markRead(newest.id) : chat.markThreadRead(thread, newest.position!));
       this.store.update({ hasUnseen: false });
+    });
+  }
+
+  #toggleReaction({ id, reactions }: TimelineItem, text: string): void {
+    const own = reactions.filter(({ account }) => account === this.#source?.client.account).map((it) => it.text);
+    // The client can only remove all reactions of the account, so the others are sent again.
+    const texts = own.includes(text) ? ["", ...own.filter((other) => other !== text)] : [text];
+    this.#act(async (chat) => {
+      for (const each of texts) await chat.react(id, each);
     });
   }
 
