@@ -36,8 +36,8 @@ case $profile in
         build=(--package rove-ffi --profile small --features encryption) built=small to=sdk budget=10400000
         ;;
     # The whole workspace, like the tests, so that all dependencies are compiled already. It has
-    # previews and encryption, because the terminal chat enables them.
-    debug) build=(--workspace --lib) built=debug to=sdk-debug ROVE_SDK_DEBUG=yes ;;
+    # previews and encryption, because the terminal chat enables them, and the C API.
+    debug) build=(--workspace --lib --features rove-ffi/c) built=debug to=sdk-debug ROVE_SDK_DEBUG=yes ;;
 esac
 target=$(target_dir)
 out=$target/$to

@@ -1,4 +1,4 @@
-// The names that the expressions of the definitions can use. Both shells include this file.
+// The names that the expressions of the definitions can use. All shells include this file.
 
 pub(crate) use rove_client_core::archive::{HistoryProgress, HistoryStep, HistorySummary, RecoveryStatus};
 pub(crate) use rove_client_core::client::ConversationQuery;
@@ -147,6 +147,14 @@ fn message_watch(
 ) -> MessageWatch {
     let item = position.map(ItemId::Event).or(id).unwrap_or(ItemId::Event(Seq(0)));
     if has_copy { MessageWatch::of_copy(conversation, item, expires_ms) } else { MessageWatch::new(conversation, item) }
+}
+
+/// Returns the media type of a file that may be shown, and the size of a picture.
+pub(crate) fn format_of(head: &[u8]) -> Option<(&'static str, Option<(u32, u32)>)> {
+    use rove_client_core::files::{Format, PICTURE_PIXELS, check_picture};
+    let format = Format::of(head)?;
+    let picture = format.is_picture().then(|| check_picture(head, PICTURE_PIXELS)).transpose().ok()?;
+    Some((format.media_type(), picture.map(|(_, width, height)| (width, height))))
 }
 
 fn text_of(content: &Content) -> String {

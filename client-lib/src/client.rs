@@ -268,6 +268,11 @@ impl Client {
         Feed::conversations(self, Shows::Conversations(filter, first_page::ROWS))
     }
 
+    /// Returns a counter that increases when a [`Client::summary`] may have changed.
+    pub fn list_updates(&self) -> watch::Receiver<Version> {
+        self.inner.list.subscribe()
+    }
+
     /// Returns the conversations of [`Filter::All`] as they are now, in the order of the feed.
     pub fn conversation_list(&self) -> Vec<ConversationSummary> {
         self.conversation_list_of(Filter::All)

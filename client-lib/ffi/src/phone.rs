@@ -58,7 +58,12 @@ fn duration(ms: i32) -> Duration {
 /// `Client::resume` or `Client::set_foreground` on its client. A process has one phone for each
 /// store.
 #[derive(uniffi::Object)]
-pub struct Phone(RustPhone);
+pub struct Phone(
+    RustPhone,
+    #[cfg(feature = "c")]
+    #[allow(dead_code, reason = "a guard")]
+    rove_c::AppPhone,
+);
 
 impl Phone {
     async fn entered<F>(
@@ -84,7 +89,13 @@ impl Phone {
     pub fn new(options: Options, system: Arc<dyn PhoneSystem>) -> Result<Self, RoveError> {
         let runtime = handle()?;
         let _runtime = runtime.enter();
-        Ok(Self(RustPhone::new(options.try_into()?, Arc::new(System(system)))))
+        #[cfg(feature = "c")]
+        let store = std::path::PathBuf::from(&options.store);
+        let phone = RustPhone::new(options.try_into()?, Arc::new(System(system)));
+        #[cfg(feature = "c")]
+        return Ok(Self(phone.clone(), rove_c::AppPhone::new(phone, store, runtime.clone())));
+        #[cfg(not(feature = "c"))]
+        Ok(Self(phone))
     }
 
     /// Returns the client, or nothing if no account is logged in. The first call opens the store,

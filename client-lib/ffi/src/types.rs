@@ -2,13 +2,18 @@
 //!
 //! The records and enums are generated from `client-lib/sdk`. This file has the built-in types.
 
+#[path = "../../sdk/source.rs"]
+mod source;
+
 use std::collections::HashMap;
 use std::hash::Hash;
 
 pub(crate) use rove_client::Bytes;
-use rove_client::Client;
 use rove_client_core::error::Error;
 use rove_protocol::message::AvatarId;
+
+pub(crate) use self::source::{Source, entry};
+use self::source::{look, mention_of, reason_of};
 
 include!(concat!(env!("OUT_DIR"), "/types.rs"));
 
@@ -145,43 +150,6 @@ fn avatar(_: AccountId, avatar: Option<AvatarId>) -> Option<String> {
 
 fn picture(summary: &ConversationSummary) -> Option<String> {
     summary.picture().map(|picture| picture.file.sha256.to_string())
-}
-
-/// Knows what the items and summaries of `rove-client` lack.
-pub(crate) type Source = Client;
-
-impl HasSource for Client {
-    fn source(&self) -> &Source {
-        self
-    }
-}
-
-impl HasSource for rove_client::Conversation {
-    fn source(&self) -> &Source {
-        self.client()
-    }
-}
-
-fn look(client: &Source) -> &Client {
-    client
-}
-
-fn mention_of(client: &Source, account: &AccountInfo) -> String {
-    client.mention_of(account)
-}
-
-fn reason_of(client: &Source, conversation: ConversationId, item: ItemId) -> Option<String> {
-    client.moderation_reason(conversation, item)
-}
-
-/// Completes the values of [`app::ConversationSummary`].
-pub(crate) fn entry(
-    client: &Client,
-    summary: ConversationSummary,
-) -> (ConversationSummary, usize, String, usize, &Source) {
-    let server = client.server().ok().and_then(|server| server.nodes().into_iter().next());
-    let (refused, lost) = (client.refused_messages(summary.id), client.lost_count(summary.id));
-    (summary, refused, server.unwrap_or_default(), lost, client)
 }
 
 #[cfg(test)]

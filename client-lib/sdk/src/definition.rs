@@ -225,9 +225,10 @@ impl Definition {
         Self { platform, items: Vec::new() }
     }
 
-    pub(crate) fn add(&mut self, file: &str, source: &str, is_internal: bool) -> Result<()> {
+    /// Adds a file. `expressions` is the platform whose expressions it has by default.
+    pub(crate) fn add(&mut self, file: &str, source: &str, expressions: Platform, is_internal: bool) -> Result<()> {
         let mut has_item = false;
-        for line in lines::select(source, self.platform).map_err(|error| format!("{file}:{error}"))? {
+        for line in lines::select(source, self.platform, expressions).map_err(|error| format!("{file}:{error}"))? {
             let number = line.number;
             let at = |error| format!("{file}:{number}: {error}");
             if !line.is_member {
@@ -240,7 +241,7 @@ impl Definition {
         Ok(())
     }
 
-    /// Checks that every type exists, and that no two calls of the wasm have one name.
+    /// Checks that every type exists, and that no two calls by name have one name.
     pub(crate) fn check(&self) -> Result<()> {
         let mut calls = Vec::new();
         for item in &self.items {
@@ -249,7 +250,7 @@ impl Definition {
                 if let Some(name) = types.find(|name| !self.items.iter().any(|item| item.name == *name)) {
                     return Err(format!("{}.{}: there is no type `{name}`", item.name, member.name));
                 }
-                if item.kind == Kind::Calls && self.platform == Platform::Web {
+                if item.kind == Kind::Calls && self.platform != Platform::Native {
                     if calls.contains(&member.wasm_name()) {
                         return Err(format!(
                             "{}.{}: another call has this name; use `as:NAME`",
@@ -269,10 +270,10 @@ impl Definition {
     }
 
     /// Returns the type of an argument whose fields are arguments of their own: for UniFFI,
-    /// options; between TypeScript and the wasm, also records.
+    /// options; for calls by name, also records.
     pub(crate) fn flattened(&self, argument: &Member) -> Option<&Item> {
         let Type::Named(name) = &argument.type_ else { return None };
-        let is_flat = |kind| kind == Kind::Options || (kind == Kind::Record && self.platform == Platform::Web);
+        let is_flat = |kind| kind == Kind::Options || (kind == Kind::Record && self.platform != Platform::Native);
         Some(self.item(name)).filter(|item| is_flat(item.kind))
     }
 }
@@ -283,7 +284,7 @@ mod tests {
 
     fn parse(platform: Platform, source: &str) -> Result<Definition> {
         let mut definition = Definition::new(platform);
-        definition.add("test", source, false)?;
+        definition.add("test", source, if platform == Platform::C { Platform::Native } else { platform }, false)?;
         definition.check().map(|()| definition)
     }
 
@@ -297,6 +298,15 @@ mod tests {
         };
         assert_eq!(fields(Platform::Native), [r#"a_b cD ["One."] Some("x + y")"#]);
         assert_eq!(fields(Platform::Web), [r#"a_b cD ["One.", "Two."] Some("z")"#, "e e [] None"]);
+    }
+
+    #[test]
+    fn c_has_the_signatures_of_the_web_and_the_native_expressions() {
+        let source = "calls A\n    fn a(b: i64) = x\n    web: fn a(b: u64 or 1) = y\n    fn d() = x\n    native: = z\n    \
+                      fn e() = x\n    native: none, because it is a test\n    c: = own\n";
+        let calls = &parse(Platform::C, source).unwrap().items[0].members;
+        assert_eq!(calls[0].arguments[0].default.as_deref(), Some("1"));
+        assert_eq!(calls.iter().map(|call| call.body.as_deref().unwrap()).collect::<Vec<_>>(), ["x", "z", "own"]);
     }
 
     #[test]

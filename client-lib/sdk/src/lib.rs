@@ -4,7 +4,7 @@
 //! |---|---|
 //! | `lines` | selects the lines of one platform |
 //! | `definition` | parses them |
-//! | `rust` | the code for `rove-ffi` and `rove-wasm`, whose build scripts call [`write_rust`] |
+//! | `rust` | the code for the three shells, whose build scripts call [`write_rust`] |
 //! | `typescript` | the code for the npm package, which the program of this crate writes |
 
 mod definition;
@@ -23,10 +23,13 @@ pub type Result<T> = std::result::Result<T, String>;
 
 fn definition(platform: Platform) -> Result<Definition> {
     let mut definition = Definition::new(platform);
-    definition.add("types.rove", include_str!("../types.rove"), false)?;
-    definition.add("calls.rove", include_str!("../calls.rove"), false)?;
-    if platform == Platform::Web {
-        definition.add("engine.rove", include_str!("../engine.rove"), true)?;
+    let shell = if platform == Platform::C { Platform::Native } else { platform };
+    definition.add("types.rove", include_str!("../types.rove"), platform.family(), false)?;
+    definition.add("calls.rove", include_str!("../calls.rove"), shell, false)?;
+    match platform {
+        Platform::Native => {}
+        Platform::Web => definition.add("engine.rove", include_str!("../engine.rove"), platform, true)?,
+        Platform::C => definition.add("c.rove", include_str!("../c.rove"), platform, true)?,
     }
     definition.check()?;
     Ok(definition)
@@ -43,18 +46,25 @@ pub fn methods(platform: Platform, class: &str) -> Result<Vec<String>> {
     Ok(definition(platform)?.item(class).members.iter().map(|call| lines::camel(&call.name)).collect())
 }
 
-/// Returns the TypeScript files in `folder` that differ from the definitions, with their new texts.
+/// The files with generated TypeScript, below `client-lib`.
+const TYPESCRIPT: [&str; 5] =
+    ["web/src/types.ts", "web/src/calls.ts", "web/src/client.ts", "web/src/conversation.ts", "c/calls.d.ts"];
+
+/// Returns the TypeScript files below `folder` that differ from the definitions, with their new
+/// texts.
 pub fn stale_typescript(folder: &Path) -> Result<Vec<(PathBuf, String)>> {
-    let (definition, mut stale) = (definition(Platform::Web)?, Vec::new());
-    for name in ["types.ts", "calls.ts", "client.ts", "conversation.ts"] {
+    let web = definition(Platform::Web)?;
+    let mut stale = Vec::new();
+    for name in TYPESCRIPT {
         let path = folder.join(name);
         // Git may have changed the ends of the lines.
         let old = fs::read_to_string(&path).unwrap_or_default().replace("\r\n", "\n");
         let new = match name {
-            "types.ts" => Ok(typescript::types(&definition)),
-            "calls.ts" => Ok(typescript::calls(&definition)),
-            "client.ts" => typescript::with_methods(&definition, "Client", &old),
-            _ => typescript::with_methods(&definition, "Conversation", &old),
+            "web/src/types.ts" => Ok(typescript::types(&web)),
+            "web/src/calls.ts" => Ok(typescript::calls(&web)),
+            "web/src/client.ts" => typescript::with_methods(&web, "Client", &old),
+            "web/src/conversation.ts" => typescript::with_methods(&web, "Conversation", &old),
+            _ => Ok(typescript::calls(&definition(Platform::C)?)),
         };
         let new = new.map_err(|error| format!("{}: {error}", path.display()))?;
         if new != old {

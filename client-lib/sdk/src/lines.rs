@@ -9,13 +9,21 @@ pub enum Platform {
     Native,
     /// TypeScript.
     Web,
+    /// The C API. It has the names and types of `Web`, and runs on `rove-client` like `Native`.
+    C,
 }
 
 impl Platform {
-    /// Removes the prefix `native:` or `web:`. Also returns whether it names this platform.
-    fn strip(self, text: &str) -> Option<(bool, &str)> {
-        let (name, rest) = text.split_once(": ").filter(|(name, _)| ["native", "web"].contains(name))?;
-        Some(((name == "web") == (self == Self::Web), rest))
+    /// Removes a prefix such as `web:`, and also returns its platform.
+    fn strip(text: &str) -> Option<(Self, &str)> {
+        let (name, rest) = text.split_once(": ")?;
+        let named = [("native", Self::Native), ("web", Self::Web), ("c", Self::C)];
+        Some((named.iter().find(|(known, _)| *known == name)?.1, rest))
+    }
+
+    /// Returns the platform whose names, types and documentation this one has.
+    pub(crate) fn family(self) -> Self {
+        if self == Self::C { Self::Web } else { self }
     }
 }
 
@@ -32,18 +40,22 @@ pub(crate) struct Line {
 }
 
 impl Line {
-    /// Replaces the parts that `text` has.
-    fn set(&mut self, text: &str) {
+    /// Replaces the parts that `text` has, as far as they apply.
+    fn set(&mut self, text: &str, takes_head: bool, takes_body: bool) {
         let text = format!(" {text}");
         let (head, body) = text.split_once(" = ").map_or((text.as_str(), None), |(head, body)| (head, Some(body)));
-        if !head.is_empty() {
+        if takes_head && !head.is_empty() {
             head.trim().clone_into(&mut self.head);
         }
-        self.body = body.map(str::to_owned).or(self.body.take());
+        if takes_body && let Some(body) = body {
+            self.body = Some(body.to_owned());
+        }
     }
 }
 
-pub(crate) fn select(source: &str, platform: Platform) -> Result<Vec<Line>> {
+/// Returns the lines of `platform`. Where it has no expression, it takes that of `expressions`.
+pub(crate) fn select(source: &str, platform: Platform, expressions: Platform) -> Result<Vec<Line>> {
+    let is_own = |named| named == platform || named == platform.family();
     let mut joined: Vec<(usize, String)> = Vec::new();
     for (number, text) in (1..).zip(source.lines()) {
         match joined.last_mut() {
@@ -55,21 +67,21 @@ pub(crate) fn select(source: &str, platform: Platform) -> Result<Vec<Line>> {
     for (number, text) in joined {
         let (is_member, text) = (text.starts_with(' '), text.trim());
         if let Some(doc) = text.strip_prefix("///").map(str::trim) {
-            let (applies, doc) = platform.strip(doc).unwrap_or((true, doc));
-            docs.extend(applies.then(|| doc.to_owned()));
-        } else if let Some((applies, text)) = platform.strip(text) {
+            let (named, doc) = Platform::strip(doc).unwrap_or((platform, doc));
+            docs.extend(is_own(named).then(|| doc.to_owned()));
+        } else if let Some((named, text)) = Platform::strip(text) {
             let last = lines.last_mut().ok_or(format!("{number}: there is no line that this one could change"))?;
             let is_none = text.split([',', ' ']).next() == Some("none");
             if is_none && !text.starts_with("none, because ") {
                 return Err(format!("{number}: the SDKs may differ only for a reason; write `none, because …`"));
-            } else if applies && is_none {
-                last.is_absent = true;
-            } else if applies {
-                last.set(text);
+            } else if is_none {
+                last.is_absent |= is_own(named);
+            } else {
+                last.set(text, is_own(named), named == platform || named == expressions);
             }
         } else if !text.is_empty() && !text.starts_with("//") {
             let mut line = Line { number, is_member, docs: std::mem::take(&mut docs), ..Line::default() };
-            line.set(text);
+            line.set(text, true, true);
             lines.push(line);
         }
     }

@@ -7,7 +7,7 @@ use std::process::ExitCode;
 fn run(arguments: &[&str]) -> rove_sdk::Result<()> {
     let (is_check, rest) = arguments.strip_prefix(&["--check"]).map_or((false, arguments), |rest| (true, rest));
     let folder = match rest {
-        [] => concat!(env!("CARGO_MANIFEST_DIR"), "/../web/src"),
+        [] => concat!(env!("CARGO_MANIFEST_DIR"), "/.."),
         [folder] if !folder.starts_with('-') => folder,
         _ => return Err("usage: sdkgen [--check] [FOLDER]".to_owned()),
     };

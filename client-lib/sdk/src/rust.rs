@@ -1,11 +1,11 @@
-//! Generates the Rust code of `rove-ffi` and `rove-wasm`.
+//! Generates the Rust code of `rove-ffi`, `rove-wasm` and `rove-c`.
 //!
-//! Both get a module `app` with the types that an app sees; in the wasm they are only markers. A
-//! value of the core becomes one through the shell's trait `Show<T>`. So the compiler rejects an
-//! expression whose value does not fit the declared type.
+//! Each gets a module `app` with the types that an app sees; except in `rove-ffi`, they are only
+//! markers. A value of the core becomes one through the shell's trait `Show<T>`. So the compiler
+//! rejects an expression whose value does not fit the declared type.
 
 use crate::definition::{Definition, Item, Kind, Member, Type};
-use crate::lines::Platform::{Native, Web};
+use crate::lines::Platform::{C, Native, Web};
 
 /// One rule serves all declarations, so the code is not as short as that of a person.
 const ALLOW: &str =
@@ -82,8 +82,8 @@ fn show(type_: &Type, expression: &str) -> String {
 fn declaration(all: &Definition, item: &Item) -> String {
     let (name, about) = (&item.name, docs(&item.docs));
     match (all.platform, item.kind) {
-        (Web, Kind::Enum | Kind::Record) => format!("pub enum {name} {{}}\n"),
-        (Web, Kind::Feeds) => {
+        (Web | C, Kind::Enum | Kind::Record) => format!("pub enum {name} {{}}\n"),
+        (Web | C, Kind::Feeds) => {
             let feeds = each(&item.members, |feed| format!("pub type {} = {};\n", feed.name, shown(&feed.type_)));
             format!("#[allow(non_camel_case_types)]\npub mod feeds {{\n{feeds}}}\n")
         }
@@ -122,7 +122,7 @@ fn impl_take(all: &Definition, item: &Item, body: &str) -> String {
     let (name, source) = (&item.name, source(item));
     let (trait_, function) = match all.platform {
         Native => (format!("Take<'_, app::{name}>"), format!("take(given: &app::{name}) -> Result<Self, Error>")),
-        Web => ("FromValue<'_>".to_owned(), "from_value(given: &Value) -> Option<Self>".to_owned()),
+        Web | C => ("FromValue<'_>".to_owned(), "from_value(given: &Value) -> Option<Self>".to_owned()),
     };
     format!("impl {trait_} for {source} {{\nfn {function} {{\n{body}\n}}\n}}\n")
 }
@@ -133,7 +133,7 @@ fn enum_conversions(all: &Definition, item: &Item) -> String {
     for variant in &item.members {
         let app = match all.platform {
             Native => format!("app::{name}::{}", variant.name),
-            Web => format!("{:?}", variant.web_name),
+            Web | C => format!("{:?}", variant.web_name),
         };
         for (index, pattern) in variant.body.as_ref().unwrap_or(&variant.name).split(" | ").enumerate() {
             if pattern == "_" {
@@ -151,7 +151,7 @@ fn enum_conversions(all: &Definition, item: &Item) -> String {
             format!("match *self {{\n{shows}{others}}}"),
             format!("Ok(match given {{\n{takes}_ => return Err(unknown({name:?})),\n}})"),
         ),
-        Web => (
+        Web | C => (
             format!("Value::from(match *self {{\n{shows}{others}}})"),
             format!("Some(match given.to::<&str>()? {{\n{takes}_ => return None,\n}})"),
         ),
@@ -207,7 +207,7 @@ fn take(all: &Definition, member: &Member, is_field: bool) -> String {
 }
 
 /// Returns the expression of a call. `api.NAME(…)` is a call of the core in the wasm, and the
-/// method of `rove-client` for UniFFI.
+/// method of `rove-client` elsewhere.
 fn expression(all: &Definition, group: &Item, call: &Member) -> String {
     let body = call.body.clone().unwrap_or_else(|| {
         let is_list = |argument: &Member| matches!(argument.type_, Type::List(_));
@@ -219,7 +219,7 @@ fn expression(all: &Definition, group: &Item, call: &Member) -> String {
     let mut parts = body.split("api.");
     let first = parts.next().unwrap_or_default().to_owned();
     parts.fold(first, |code, part| match all.platform {
-        Native => code + "this." + part,
+        Native | C => code + "this." + part,
         Web if group.name == "Conversation" => code + "this.api." + &part.replacen('(', "(conversation, ", 1),
         Web => code + "this.api." + part,
     })
@@ -233,17 +233,28 @@ fn group(all: &Definition, group: &Item) -> String {
     let arms = each(&group.members, |call| {
         let (takes, body) = (each(&call.arguments, |it| take(all, it, false)), expression(all, group, call));
         let started = if group.kind == Kind::Feeds {
-            body
+            if all.platform == C { format!("Box::pin(async move {{ Ok({body}) }})") } else { body }
         } else if call.is("local") {
             format!("done({})", show(&call.type_, &body))
         } else if body.contains(".await") {
             format!("Box::pin(async move {{ Ok({}) }})", show(&call.type_, &body))
+        } else if all.platform == C {
+            format!("Box::pin(async move {{ Ok({}) }})", show(&call.type_, &format!("{body}.await?")))
         } else {
             format!("crate::calls::start::<{}, _, _>({body})", shown(&call.type_))
         };
-        let guard = if call.is("mls") { "crate::encryption::check()?;\n" } else { "" };
+        let guard = if call.is("mls") && all.platform == Web { "crate::encryption::check()?;\n" } else { "" };
         format!("{:?} => {{\n{guard}{takes}{started}\n}}\n", call.wasm_name())
     });
+    if all.platform == C {
+        let owner = group.sources.first().map_or(name, |(_, owner)| owner);
+        let result = if group.kind == Kind::Feeds { "Opening" } else { "Started" };
+        let names = each(&group.members, |call| format!("{:?}, ", call.wasm_name()));
+        return format!(
+            "pub(super) const NAMES: &[&str] = &[{names}];\npub(super) fn start<'a>(this: &'a {owner}, name: &str, given: &'a Value) \
+             -> Result<Option<{result}<'a>>> {{\nOk(Some(match name {{\n{arms}_ => return Ok(None),\n}}))\n}}\n"
+        );
+    }
     let owner = group.sources.first().map_or("Call", |(_, owner)| owner);
     let result = if group.kind == Kind::Feeds { "(Kind, usize)" } else { "Started<'a>" };
     let id =

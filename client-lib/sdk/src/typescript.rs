@@ -2,11 +2,14 @@
 
 use crate::Result;
 use crate::definition::{Definition, Item, Kind, Member, Type};
-use crate::lines::camel;
+use crate::lines::{Platform, camel};
 
 const HEAD: &str = "// Generated from client-lib/sdk by `cargo run -p rove-sdk`. Do not edit.\n";
 /// The line in a class after which all is generated, up to the end of the class.
 const MARK: &str = "  // The rest of this class is generated from client-lib/sdk/calls.rove. Do not edit.\n";
+const ABOUT_C: &str = "//\n\
+    // The calls of the C API: their names, and the JSON of their arguments and results.\n\
+    // README.md shows how to read this file.\n";
 const COMMENT_WIDTH: usize = 100;
 /// Prettier checks the classes, so their methods must break where it would break them.
 const CODE_WIDTH: usize = 120;
@@ -20,9 +23,10 @@ pub(crate) fn types(all: &Definition) -> String {
     format!("{HEAD}{about}\nexport type * from \"./file-types.ts\";\n{}", declarations(all, false, ""))
 }
 
-/// Returns `calls.ts`: the names, arguments and results of the wasm.
+/// Returns the names, arguments and results of the wasm or of the C API.
 pub(crate) fn calls(all: &Definition) -> String {
-    let mut code = format!("{HEAD}\nimport type * as T from \"./types.ts\";\n");
+    let (about, types) = if all.platform == Platform::C { (ABOUT_C, "../web/src") } else { ("", ".") };
+    let mut code = format!("{HEAD}{about}\nimport type * as T from \"{types}/types.ts\";\n");
     for (name, kind) in [("Calls", Kind::Calls), ("Feeds", Kind::Feeds)] {
         code.extend(["\nexport interface ", name, " {\n"]);
         for group in all.items.iter().filter(|item| item.kind == kind) {
@@ -168,7 +172,8 @@ fn signature(all: &Definition, group: &Item, call: &Member) -> String {
     parts.extend((!plain.is_empty()).then(|| object(all, &plain, true, "T.")));
     parts.extend((group.name == "Conversation").then(|| "{ conversation: string }".to_owned()));
     let arguments = if parts.is_empty() { "Record<never, never>".to_owned() } else { parts.join(" & ") };
-    let about = if group.is_internal { comment("  ", &call.docs, &[]) } else { String::new() };
+    let about =
+        if group.is_internal || all.platform == Platform::C { comment("  ", &call.docs, &[]) } else { String::new() };
     format!("{about}  {:?}: {{ args: {arguments}; result: {} }};\n", call.wasm_name(), result(all, call))
 }
 

@@ -23,7 +23,7 @@ const DIFFERENCES: &[(Platform, &str, &str, &str)] = &[
     (
         Web,
         "Client",
-        "prepare preview download stream fileUrl save",
+        "prepare preview previewUrl avatarUrl download stream fileUrl save",
         "a browser has blobs and URLs, and names files by ids",
     ),
     (Native, "Conversation", "preview readFile saveFile", "an app has paths, and names files by items"),
@@ -82,16 +82,17 @@ fn all_sdks_have_the_same_methods_except_for_a_reason() {
 #[test]
 fn the_typescript_is_current_and_a_change_of_it_is_found() {
     let copy = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("typescript-{}", std::process::id()));
-    fs::create_dir_all(&copy).unwrap();
     let run = |flags: &[&str]| Command::new(env!("CARGO_BIN_EXE_sdkgen")).args(flags).arg(&copy).output().unwrap();
     let plants = [
-        ("types.ts", "isBot: boolean", "isBot: string"),
-        ("calls.ts", "\"setTyping\"", "\"setTiping\""),
-        ("client.ts", "call(\"block\"", "call(\"unblock\""),
-        ("conversation.ts", "items(last = 50)", "items(last = 5)"),
+        ("web/src/types.ts", "isBot: boolean", "isBot: string"),
+        ("web/src/calls.ts", "\"setTyping\"", "\"setTiping\""),
+        ("web/src/client.ts", "call(\"block\"", "call(\"unblock\""),
+        ("web/src/conversation.ts", "items(last = 50)", "items(last = 5)"),
+        ("c/calls.d.ts", "\"sendFiles\"", "\"sendFile\""),
     ];
     for (name, ..) in plants {
-        fs::copy(library().join("web/src").join(name), copy.join(name)).unwrap();
+        fs::create_dir_all(copy.join(name).parent().unwrap()).unwrap();
+        fs::copy(library().join(name), copy.join(name)).unwrap();
     }
     let checked = run(&["--check"]);
     assert!(checked.status.success(), "{}", String::from_utf8_lossy(&checked.stderr));

@@ -185,7 +185,7 @@ export interface ExportPage {
 
 /**
  * The transport of a session.
- * - `webtransport`: QUIC over UDP.
+ * - `webtransport`: QUIC over UDP. React Native has it without HTTP/3.
  * - `websocket`: A WebSocket over TCP, because UDP does not work. The client returns to QUIC by
  *   itself.
  */

@@ -35,7 +35,7 @@ def native_lines() -> list[tuple[str, str]]:
             doc.append(text[4:].removeprefix("native: "))
         elif text.startswith("native: "):
             lines[-1] = (head or lines[-1][0], lines[-1][1])
-        elif text and not text.startswith(("//", "web: ")):
+        elif text and not text.startswith(("//", "web: ", "c: ")):
             lines.append((head, "\n".join(doc)))
             doc = []
     return lines

@@ -7,7 +7,7 @@
 //! |---|---|
 //! | `engine` | inputs, and the loop that runs all tasks |
 //! | `io` | actions, and the futures that wait for their results |
-//! | `value`, `failure`, `outage` | the values and the errors that cross the boundary |
+//! | `value`, `encoding`, `failure`, `outage` | the values and the errors that cross the boundary |
 //! | `tabs` | which tab has which client; log-in and log-out |
 //! | `client`, `origin` | drives the client core, and names its server |
 //! | `encryption`, `random` | the difference of the two builds, and the random numbers of MLS |
@@ -19,10 +19,12 @@
 
 mod calls;
 mod client;
+mod encoding;
 mod encryption;
 mod engine;
 #[cfg(target_arch = "wasm32")]
 mod exports;
+#[path = "../../../sdk/dynamic/failure.rs"]
 mod failure;
 mod feeds;
 mod handles;
@@ -37,6 +39,7 @@ mod tabs;
 mod tests;
 mod transfers;
 mod types;
+#[path = "../../../sdk/dynamic/value.rs"]
 mod value;
 
 pub use engine::Engine;

@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use rove_client_core::download::{PICTURE_REPEATS, TEMPORARY, pause_ms, silence_ms, slow_range};
 use rove_client_core::error::Error;
-use rove_client_core::files::{Format, PICTURE_PIXELS, PREVIEW_PIXELS, avatar_path, check_picture, file_path};
+use rove_client_core::files::{Format, PREVIEW_PIXELS, avatar_path, check_picture, file_path};
 use rove_protocol::file::{FileHash, FileKey, FileRef, GroupPicture, segments};
 use rove_protocol::ids::Seq;
 
@@ -63,13 +63,6 @@ fn located(path: Option<String>, file: FileRef, key: FileKey, range: Range<u64>)
     // With an impossible size, the first segment cannot be decrypted.
     let plain_size = segments::plain_size(file.size).unwrap_or(0);
     (path, Some((file.sha256, key, plain_size, segments::covering(plain_size, range))))
-}
-
-/// Returns the media type of a file that may be shown, and the size of a picture.
-pub(super) fn format_of(head: &[u8]) -> Option<(&'static str, Option<(u32, u32)>)> {
-    let format = Format::of(head)?;
-    let picture = format.is_picture().then(|| check_picture(head, PICTURE_PIXELS)).transpose().ok()?;
-    Some((format.media_type(), picture.map(|(_, width, height)| (width, height))))
 }
 
 pub(super) fn is_small_jpeg(bytes: &[u8]) -> bool {

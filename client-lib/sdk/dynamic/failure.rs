@@ -1,4 +1,4 @@
-//! The errors that cross the boundary, as `Failure` of `web/src/error.ts`.
+//! The errors of calls by name, as `Failure` of `web/src/error.ts`.
 
 use std::rc::Rc;
 
@@ -6,7 +6,7 @@ use rove_client_core::encryption::EncryptionStatus;
 use rove_client_core::error::{Error, ErrorKind};
 use rove_protocol::registry::ErrorCode;
 
-use crate::types::{Show, app};
+use crate::types::{LOADS_ENCRYPTION, Show, app};
 use crate::value::{FromValue, Value, add, record};
 
 pub(crate) type Result<T> = std::result::Result<T, Failure>;
@@ -21,7 +21,7 @@ impl Failure {
     pub(crate) fn new(kind: &'static str, code: ErrorCode, message: String, retry_after_ms: u32) -> Self {
         // To an app, the small wasm is a device without keys.
         let (code, message) = match EncryptionStatus::Unsupported.obstacle() {
-            Some(unsupported) if message == unsupported => (ErrorCode::NoKeys, NO_KEYS.to_owned()),
+            Some(unsupported) if LOADS_ENCRYPTION && message == unsupported => (ErrorCode::NoKeys, NO_KEYS.to_owned()),
             _ => (code, message),
         };
         let lacks_keys = (code == ErrorCode::NoKeys).then_some(Value::Boolean(true));

@@ -1,0 +1,137 @@
+//! A store, which all clients of a process share.
+//!
+//! Each store has a [`Phone`], which opens it and switches between users. In an app, that is the
+//! phone of the Kotlin or Swift adapter, so the device outlives a reload of the JavaScript. Any
+//! other phone never leaves the screen, and so never pauses its client.
+
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Once, Weak};
+
+use parking_lot::Mutex;
+use rove_client::{Client, Error, Options, Phone, PhoneSystem, StoreLocation, Unsent};
+use tokio::runtime::{Builder, Handle, Runtime};
+
+use crate::device::Device;
+
+static STORES: Mutex<Vec<Weak<Store>>> = Mutex::new(Vec::new());
+
+pub(crate) struct Store {
+    pub(crate) phone: Phone,
+    pub(crate) runtime: Handle,
+    path: PathBuf,
+    is_of_app: bool,
+    /// The device of the last login. The lock is held during a login, a logout and a close.
+    current: tokio::sync::Mutex<Weak<Device>>,
+    removes_old_copies: Once,
+}
+
+/// Gives the phone of an app to the C API, until this is dropped.
+#[non_exhaustive]
+pub struct AppPhone {
+    _store: Arc<Store>,
+}
+
+impl AppPhone {
+    /// `store` is the path in the options of the phone, and `runtime` runs its tasks.
+    pub fn new(phone: Phone, store: PathBuf, runtime: Handle) -> Self {
+        Self { _store: Store::add(&mut STORES.lock(), phone, store, runtime, true) }
+    }
+}
+
+/// Without a scheduler, unsent posts wait for the next start.
+struct NoJobs;
+
+impl PhoneSystem for NoJobs {
+    fn schedule_job(&self, _: Unsent) {}
+
+    fn cancel_job(&self) {}
+}
+
+fn own_runtime() -> Result<Handle, Error> {
+    static RUNTIME: Mutex<Option<Runtime>> = Mutex::new(None);
+    let mut runtime = RUNTIME.lock();
+    if let Some(runtime) = &*runtime {
+        return Ok(runtime.handle().clone());
+    }
+    let started = Builder::new_multi_thread().worker_threads(2).thread_name("rove").enable_all().build();
+    let started = started.map_err(|error| Error::Socket(format!("could not start threads: {error}")))?;
+    Ok(runtime.insert(started).handle().clone())
+}
+
+impl Store {
+    fn add(all: &mut Vec<Weak<Self>>, phone: Phone, path: PathBuf, runtime: Handle, is_of_app: bool) -> Arc<Self> {
+        let current = tokio::sync::Mutex::default();
+        let store = Arc::new(Self { phone, runtime, path, is_of_app, current, removes_old_copies: Once::new() });
+        all.retain(|other| other.strong_count() > 0);
+        all.push(Arc::downgrade(&store));
+        store
+    }
+
+    pub(crate) fn of_app() -> Result<Arc<Self>, Error> {
+        let store = STORES.lock().iter().rev().filter_map(Weak::upgrade).find(|store| store.is_of_app);
+        let advice = "there is no store: give its path as `store`, or call `Rove.open` (Android) or \
+                      `RoveApp.open` (iOS) when the app starts";
+        store.ok_or_else(|| Error::InvalidArgument(advice.to_owned()))
+    }
+
+    /// Returns the store at a path. `options` count only if no other client has it open.
+    pub(crate) fn at(path: &Path, options: impl FnOnce(StoreLocation) -> Options) -> Result<Arc<Self>, Error> {
+        let path = std::path::absolute(path).map_err(|error| Error::InvalidArgument(format!("`store`: {error}")))?;
+        let runtime = own_runtime()?;
+        let mut all = STORES.lock();
+        if let Some(store) = all.iter().filter_map(Weak::upgrade).find(|store| store.path == path) {
+            return Ok(store);
+        }
+        let _entered = runtime.enter();
+        let phone = Phone::new(options(StoreLocation::File(path.clone())), Arc::new(NoJobs));
+        Ok(Self::add(&mut all, phone, path, runtime.clone(), false))
+    }
+
+    /// Runs a login, and returns its device.
+    pub(crate) async fn enter(
+        &self,
+        log_in: impl Future<Output = Result<Client, Error>>,
+    ) -> Result<Arc<Device>, Error> {
+        let mut current = self.current.lock().await;
+        let client = log_in.await?;
+        // A process that was killed has left its copies. Only now is it certain that it has ended.
+        self.removes_old_copies.call_once(|| _ = std::fs::remove_dir_all(self.copies()));
+        let same = current.upgrade().filter(|device| !device.is_closed() && device.client.device() == client.device());
+        let device = same.unwrap_or_else(|| Device::new(client, self.is_of_app));
+        *current = Arc::downgrade(&device);
+        Ok(device)
+    }
+
+    /// Logs a device out. Fails if the store may belong to another one by now.
+    pub(crate) async fn log_out(&self, device: &Arc<Device>) -> Result<bool, Error> {
+        let current = self.current.lock().await;
+        let is_last = std::ptr::eq(current.as_ptr(), Arc::as_ptr(device));
+        let has_store = match self.phone.client().await? {
+            Some(client) => client.device() == device.client.device(),
+            None => is_last && device.client.was_logged_out(),
+        };
+        if has_store { self.phone.log_out().await } else { Err(Error::NotLoggedIn) }
+    }
+
+    /// Closes a device if this was its last user.
+    pub(crate) async fn leave(&self, device: Arc<Device>) {
+        if self.is_of_app {
+            return;
+        }
+        let _current = self.current.lock().await;
+        if let Some(device) = Arc::into_inner(device) {
+            device.client.close().await;
+        }
+    }
+
+    fn copies(&self) -> PathBuf {
+        self.path.with_added_extension("copies")
+    }
+
+    /// Returns the name of a new folder for a decrypted file.
+    pub(crate) fn folder_for_copy(&self) -> PathBuf {
+        static NEXT: AtomicU64 = AtomicU64::new(0);
+        self.copies().join(NEXT.fetch_add(1, Ordering::Relaxed).to_string())
+    }
+}
