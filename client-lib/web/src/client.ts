@@ -1,12 +1,10 @@
+import * as files from "#files";
 import * as platform from "#platform";
 import { Caller } from "./caller.ts";
 import type { Attached } from "./calls.ts";
 import { Conversation } from "./conversation.ts";
 import { RoveError, toFailure } from "./error.ts";
 import { Feed } from "./feed.ts";
-import { FileReader, readPicture } from "./files/reader.ts";
-import { bytesOf } from "./files/segments.ts";
-import { prepare, prepareAvatar } from "./files/sender.ts";
 import { type Options, openPort } from "./open.ts";
 import type { ArgsOf } from "./port.ts";
 import type * as T from "./types.ts";
@@ -43,7 +41,7 @@ export interface LogInOptions extends Options {
  * store share one connection. Every call fails with a `RoveError`.
  *
  * A `server` is a URL such as `https://chat.example:7683`, or an address such as
- * `rove://chat.example`. Only Node uses the pins of such an address.
+ * `rove://chat.example`. A browser ignores the pins of such an address.
  */
 export class Client {
   /** The address of the server. */
@@ -302,8 +300,7 @@ export class Client {
 
   /** Like `createGroup`, and sets what later members see of the history. */
   createGroupWith(title: string, members: readonly string[], history: T.History): Promise<Conversation> {
-    const nonce = crypto.getRandomValues(new Uint8Array(16));
-    return this.#open(this.#caller.call("createGroup", { title, members, history, nonce }));
+    return this.#open(this.#caller.call("createGroup", { title, members, history, nonce: platform.newTag() }));
   }
 
   /**
@@ -311,8 +308,7 @@ export class Client {
    * device and all accounts have keys.
    */
   createEncryptedGroup(title: string, members: readonly string[] = []): Promise<Conversation> {
-    const nonce = crypto.getRandomValues(new Uint8Array(16));
-    return this.#open(this.#caller.call("createEncryptedGroup", { title, members, nonce }));
+    return this.#open(this.#caller.call("createEncryptedGroup", { title, members, nonce: platform.newTag() }));
   }
 
   /** Returns a feed with one item, which follows this device's keys. It needs no connection. */
@@ -330,9 +326,8 @@ export class Client {
    * preview while the user writes a caption, and then send the result without a delay.
    * Ask the user first if the result has a `locationWarning`.
    */
-  async prepare(file: Blob | T.OutgoingFile): Promise<T.OutgoingFile> {
-    const [{ data, name, ...described }, locationWarning] = await prepare(this.#caller, file);
-    return { data, name, described, locationWarning };
+  prepare(file: T.SendableFile): Promise<T.PreparedFile> {
+    return files.prepare(this.#caller, file);
   }
 
   /**
@@ -341,7 +336,12 @@ export class Client {
    * fails with the kind `notFound` when the message is deleted.
    */
   preview(file: T.FileInfo): Promise<Blob> {
-    return readPicture(this.#caller, file.id);
+    return files.readPicture(this.#caller, file.id);
+  }
+
+  /** Like `preview`, as a URL for `<img>` or `<Image>`. */
+  previewUrl(file: T.FileInfo): Promise<T.FileUrl> {
+    return files.pictureUrl(this.#caller, file.id);
   }
 
   /**
@@ -349,32 +349,29 @@ export class Client {
    * from the first bytes, as in `FileUrl`.
    */
   download(file: T.FileInfo, progress: T.Progress = {}): Promise<Blob> {
-    return new FileReader(this.#caller, file).blob(progress);
+    return files.download(this.#caller, file, progress);
   }
 
   /** Reads a file, or its bytes from `start` up to `end`, without keeping it in memory. */
   stream(file: T.FileInfo, range: { start?: number; end?: number } = {}): ReadableStream<Uint8Array> {
-    return new FileReader(this.#caller, file).stream(range.start, range.end);
+    return files.stream(this.#caller, file, range.start, range.end);
   }
 
   /**
    * Returns a URL of a file. If the page's service worker calls `serveFile`, the browser loads only
    * the parts that it needs. Otherwise the file is downloaded first.
    */
-  async fileUrl(file: T.FileInfo, progress: T.Progress = {}): Promise<T.FileUrl> {
-    const streaming = await platform.streamingUrl(new FileReader(this.#caller, file), progress);
-    if (streaming) return streaming;
-    const blob = await this.download(file, progress);
-    const url = URL.createObjectURL(blob);
-    return { url, type: blob.type, release: () => URL.revokeObjectURL(url) };
+  fileUrl(file: T.FileInfo, progress: T.Progress = {}): Promise<T.FileUrl> {
+    return files.fileUrl(this.#caller, file, progress);
   }
 
   /**
    * Gives a file to the downloads of the browser. With `serveFile`, this returns at once, and the
-   * page must stay open until the browser has the file. In Node, use `stream`.
+   * page must stay open until the browser has the file. In Node, use `stream`, and in React Native
+   * `fileUrl`.
    */
   save(file: T.FileInfo, progress: T.Progress = {}): Promise<void> {
-    return platform.save(new FileReader(this.#caller, file), progress);
+    return files.save(this.#caller, file, progress);
   }
 
   /** Splits a text into spans, for the preview of a composer. Marks count only with `formatted`. */
@@ -386,14 +383,18 @@ export class Client {
    * Sets the avatar, which every account can see, or removes it. A browser takes the middle square
    * of any picture. Node needs a JPEG of at most 128 KiB and 1 million pixels.
    */
-  async setAvatar(picture?: Blob): Promise<void> {
-    const jpeg = picture && (await bytesOf(await prepareAvatar(this.#caller, picture)));
-    return this.#caller.call("setAvatar", { jpeg });
+  setAvatar(picture?: T.SendablePicture): Promise<void> {
+    return files.setAvatar(this.#caller, picture);
   }
 
   /** Loads the `avatar` of an account or a conversation: a JPEG that is safe to show. */
   avatar(id: string): Promise<Blob> {
-    return readPicture(this.#caller, id);
+    return files.readPicture(this.#caller, id);
+  }
+
+  /** Like `avatar`, as a URL for `<img>` or `<Image>`. */
+  avatarUrl(id: string): Promise<T.FileUrl> {
+    return files.pictureUrl(this.#caller, id);
   }
 
   /**

@@ -1,9 +1,9 @@
+import * as fileCalls from "#files";
+import * as platform from "#platform";
 import type { Caller } from "./caller.ts";
 import type { Posting } from "./calls.ts";
 import { closed } from "./error.ts";
 import { Feed, type Shows, only } from "./feed.ts";
-import { readPicture } from "./files/reader.ts";
-import { callWithFiles, prepareAll, prepareAvatar } from "./files/sender.ts";
 import type * as T from "./types.ts";
 
 /** A message that is stored on this device, and is sent as soon as there is a connection. */
@@ -104,11 +104,10 @@ export class Conversation {
    * also scales photos down, and makes previews. A file above the limit of the server fails at
    * once, with the code `bodyTooLarge`.
    */
-  async sendFiles(files: readonly (Blob | T.OutgoingFile)[], options: T.SendFilesOptions = {}): Promise<Post> {
+  async sendFiles(files: readonly T.SendableFile[], options: T.SendFilesOptions = {}): Promise<Post> {
     const { caption = "", signal, onProgress, ...rest } = options;
     const args = { ...this.#posting(rest), text: caption };
-    const prepared = await prepareAll(this.#caller, files, caption, signal);
-    return this.#queued(await callWithFiles(this.#caller, ["send", args], prepared, { signal, onProgress }), true);
+    return this.#queued(await fileCalls.send(this.#caller, args, files, { signal, onProgress }), true);
   }
 
   /**
@@ -157,16 +156,14 @@ export class Conversation {
   /**
    * Sets the picture of the group, or removes it; see `Client.setAvatar`. Needs the right `edit`.
    */
-  async setPicture(picture?: Blob): Promise<void> {
-    if (!picture) return this.#caller.call("setPicture", { conversation: this.#openId() });
-    const file = { data: await prepareAvatar(this.#caller, picture), kind: "picture", name: "", type: "" } as const;
-    return callWithFiles(this.#caller, ["setPicture", { conversation: this.#openId() }], [file]);
+  async setPicture(picture?: T.SendablePicture): Promise<void> {
+    return fileCalls.setPicture(this.#caller, this.#openId(), picture);
   }
 
   /** Loads the picture of the group, if it has one. Call it again when `picture` changes. */
   async picture(): Promise<Blob | undefined> {
     const { picture } = await this.summary();
-    return picture === undefined ? undefined : readPicture(this.#caller, picture);
+    return picture === undefined ? undefined : fileCalls.readPicture(this.#caller, picture);
   }
 
   /** Closes the conversation and its feeds. The list of conversations still shows new messages. */
@@ -190,7 +187,7 @@ export class Conversation {
   /** The tab chooses the tag, so that a new engine recognises a post of the last one. */
   #posting(options?: T.SendOptions): Posting & T.SendOptions {
     const data = JSON.stringify(options?.data);
-    return { ...options, data, conversation: this.#openId(), tag: crypto.getRandomValues(new Uint8Array(16)) };
+    return { ...options, data, conversation: this.#openId(), tag: platform.newTag() };
   }
 
   #queued(item: string, isMessage: boolean): Post {

@@ -1,4 +1,4 @@
-// The way to an engine. `#platform` is `browser/platform.ts` or `node/platform.ts`.
+// The way to an engine. `#platform` is the `platform.ts` of browsers, of Node or of React Native.
 
 import * as platform from "#platform";
 import type { Port } from "./port.ts";
@@ -12,11 +12,13 @@ export interface Options {
    *
    * - In a browser, the name of an IndexedDB database. The default is `rove`.
    * - In Node, a directory, which is created if needed. Without one, everything stays in memory.
+   * - In React Native, leave it out: only the app's own store has background sending and push. A
+   *   further store is the absolute path of a file.
    */
   readonly store?: string;
   /** The name and version of the app, for the server's logs. At most 64 bytes. */
   readonly app?: string;
-  /** The transports to use, if the platform has them. By default, it uses all that it has. */
+  /** The transports to use, if the platform has them. By default and in React Native, all. */
   readonly carriers?: readonly Carrier[];
   /**
    * Makes posts wait when a group gets a new reader, if all its other readers were verified. The
@@ -25,7 +27,7 @@ export interface Options {
   readonly askAboutReaders?: boolean;
   /**
    * An outgoing proxy for Node: `http[s]://[user:password@]host:port`. The client tries the direct
-   * path beside it. A browser ignores this option, and uses the system's proxy.
+   * path beside it. Other platforms ignore this option, and use the system's proxy.
    */
   readonly proxy?: string;
 }

@@ -19,9 +19,8 @@ export async function enterAsUser<Client>(
   options: Options,
   enter: Enter<Client>,
 ): Promise<Client> {
-  const hash = new Uint8Array(await crypto.subtle.digest("SHA-256", new TextEncoder().encode(userId)), 0, 16);
   const named = platform.storeName(options);
-  const own = named && `${named}/user-${Array.from(hash, (byte) => byte.toString(16).padStart(2, "0")).join("")}`;
+  const own = named && (await platform.ownStore(named, userId));
 
   /** Returns nothing if the named store turns out to be that of another person. */
   async function logIn(store: string | undefined): Promise<Client | undefined> {
@@ -57,5 +56,5 @@ export async function enterAsUser<Client>(
     }
     return (await logIn(own))!;
   };
-  return own ? platform.inTurn(own, find) : find();
+  return own ? platform.inTurn(own, find, userId) : find();
 }

@@ -7,6 +7,7 @@ import { type Announcement, namesOf } from "./messages.ts";
 import { Tab } from "./tab.ts";
 import { withNewestFrame } from "./webkit.ts";
 
+export { newTag, ownStore } from "../web-crypto.ts";
 export { toAvatar, withPreview } from "./pictures.ts";
 export { save, streamingUrl } from "./urls.ts";
 
@@ -73,7 +74,7 @@ export async function hasStore(store: string): Promise<boolean> {
 /**
  * Runs `work` after the earlier works for this store, in all tabs. Without locks, no port opens.
  */
-export function inTurn<T>(store: string, work: () => Promise<T>): Promise<T> {
+export function inTurn<T>(store: string, work: () => Promise<T>, _userId: string): Promise<T> {
   return (navigator.locks?.request(`rove/log-in/${store}`, work) as Promise<T> | undefined) ?? work();
 }
 

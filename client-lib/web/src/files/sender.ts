@@ -12,10 +12,10 @@ import type { FileDescription, OutgoingFile, Progress } from "../types.ts";
 import { UNSAFE, formatOf } from "./formats.ts";
 import { withoutLocation } from "./location.ts";
 import { PIECE_SEGMENTS, SEGMENT, bytesOf } from "./segments.ts";
+import { bars } from "./waveform.ts";
 
-/** The protocol's limits of an avatar and of a waveform. */
+/** The protocol's limit of an avatar. */
 const AVATAR_BYTES = 128 * 1024;
-const MAX_BARS = 128;
 
 /** A file as it is encrypted, and its description for the readers. */
 export type Prepared = FileDescription & { readonly data: Blob; readonly name: string; readonly type: string };
@@ -133,14 +133,4 @@ async function sealAll(caller: Caller, files: readonly Prepared[], seals: string
     await sourceOf(caller, data, name, true);
   }
   signal?.throwIfAborted();
-}
-
-/** Shortens a waveform. Each bar is the highest of those that it replaces. */
-function bars(waveform: Uint8Array = new Uint8Array()): Uint8Array {
-  const shown = new Uint8Array(Math.min(waveform.length, MAX_BARS));
-  waveform.forEach((height, index) => {
-    const at = Math.floor((index * shown.length) / waveform.length);
-    shown[at] = Math.max(shown[at]!, height);
-  });
-  return shown;
 }

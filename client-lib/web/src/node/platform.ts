@@ -34,6 +34,7 @@ async function compileEncryption(files: Files): Promise<WebAssembly.Module> {
   }
 }
 
+export { newTag, ownStore } from "../web-crypto.ts";
 export { inTurn } from "./shared-stores.ts";
 
 export const storeName = (options: Options): string | undefined => options.store;

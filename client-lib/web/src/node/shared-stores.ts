@@ -4,6 +4,7 @@ import { resolve } from "node:path";
 
 import { closed, toFailure } from "../error.ts";
 import type { Args, Port } from "../port.ts";
+import { Turns } from "../turns.ts";
 
 /** The port of an engine that can serve several tabs. */
 export interface EnginePort extends Port {
@@ -12,22 +13,14 @@ export interface EnginePort extends Port {
 }
 
 const engines = new Map<string, { readonly port: Promise<EnginePort>; tabs: number }>();
-/** The ends of the engines that are closing, and of the last logins, by their stores. */
-const closings = new Map<string, Promise<unknown>>();
-const logIns = new Map<string, Promise<unknown>>();
+/** The starts and ends of the engines, and the logins, by their stores. */
+const closings = new Turns();
+const logIns = new Turns();
 let lastTab = 0;
 
-/** Runs `work` after the earlier works of its queue. */
-function enqueue<T>(queues: Map<string, Promise<unknown>>, path: string, work: () => Promise<T>): Promise<T> {
-  const result = (queues.get(path) ?? Promise.resolve()).then(work);
-  const end: Promise<unknown> = result.catch(() => {}).then(() => queues.get(path) === end && queues.delete(path));
-  queues.set(path, end);
-  return result;
-}
-
 /** Runs `work` after the earlier works for this store. */
-export function inTurn<T>(store: string, work: () => Promise<T>): Promise<T> {
-  return enqueue(logIns, resolve(store), work);
+export function inTurn<T>(store: string, work: () => Promise<T>, _userId: string): Promise<T> {
+  return logIns.take(resolve(store), work);
 }
 
 /**
@@ -35,7 +28,7 @@ export function inTurn<T>(store: string, work: () => Promise<T>): Promise<T> {
  */
 export async function sharePort(store: string, open: () => Promise<EnginePort>): Promise<Port> {
   const path = resolve(store);
-  const engine = engines.get(path) ?? { port: enqueue(closings, path, open), tabs: 0 };
+  const engine = engines.get(path) ?? { port: closings.take(path, open), tabs: 0 };
   engines.set(path, engine);
   engine.tabs += 1;
   const port = await engine.port.catch((error) => (engines.delete(path), Promise.reject(error)));
@@ -53,7 +46,7 @@ export async function sharePort(store: string, open: () => Promise<EnginePort>):
     async close() {
       if (--engine.tabs === 0) {
         engines.delete(path);
-        return enqueue(closings, path, () => port.close());
+        return closings.take(path, () => port.close());
       }
       port.release(tab);
       for (const reject of unanswered) reject(toFailure(closed("the client")));
