@@ -34,8 +34,9 @@ package: ## Build a deb, an archive and a container image in target/package: ARG
 sdk: ## Build the packages for Python, Kotlin and Swift in target/sdk: ARGS="encryption swift"
 	@scripts/sdk.sh $(ARGS)
 
-web: ## Build the npm package, and the web chat that the next build of the server embeds
+web: ## Build the npm packages, and the web chat that the next build of the server embeds
 	@scripts/web.sh
+	@scripts/react.sh
 
 docs: ## Build the manual as a site with a search in target/docs; ARGS=--check also tests it
 	@scripts/docs/site/run.sh $(ARGS)
@@ -59,6 +60,7 @@ fix: bootstrap-quick ## Format the code, and apply the automatic fixes of clippy
 	@cargo run --quiet --package rove-sdk
 	@cargo clippy --workspace --all-targets --fix --allow-dirty --allow-staged
 	@[ ! -d client-lib/web/node_modules ] || npm --prefix client-lib/web --silent run fix
+	@[ ! -d client-lib/react/node_modules ] || npm --prefix client-lib/react --silent run fix
 	@[ ! -d apps/web/node_modules ] || npm --prefix apps/web --silent run fix
 	@[ ! -d scripts/docs/site/node_modules ] || npm --prefix scripts/docs/site --silent run fix
 	@scripts/checks/lint.sh --fix

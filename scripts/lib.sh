@@ -165,6 +165,9 @@ web_npm() { CARGO_TARGET_DIR=$(target_dir) npm --prefix client-lib/web --silent 
 # Runs npm in apps/web.
 chat_npm() { CARGO_TARGET_DIR=$(target_dir) npm --prefix apps/web --silent "$@"; }
 
+# Runs npm in client-lib/react.
+react_npm() { CARGO_TARGET_DIR=$(target_dir) npm --prefix client-lib/react --silent "$@"; }
+
 # Installs the npm packages of the library and the web chat.
 web_packages() { npm_packages client-lib/web apps/web; }
 

@@ -132,7 +132,7 @@ rust_tests() {
 # Stories of the web chat that take 20 s or more, and check code that seldom changes.
 long_stories=({groups,language,lost,people,portal,readers}.test.ts)
 
-# The npm package in Node and in browsers, and the web chat.
+# The npm package in Node and in browsers, the React package, and the web chat.
 web_tests() {
     local reason
     if reason=$(web_tools_missing); then
@@ -140,8 +140,11 @@ web_tests() {
         return
     fi
     check "tests in Node" web_npm test
+    check "tests of the React package" react_tests
     if [ "$tier" = rest ]; then TEST_SKIP="${long_stories[*]} slow.test.ts" tests_in chromium; else browser_tests; fi
 }
+
+react_tests() { scripts/react.sh && react_npm test; }
 
 browser_tests() {
     check "tests in browsers" web_npm run test:browser

@@ -45,10 +45,11 @@ verify_sources() {
     if reason=$(web_tools_missing); then
         skipped "types and format of client-lib/web: $reason"
     else
-        web_packages || failed+=("npm packages")
+        { web_packages && npm_packages client-lib/react; } || failed+=("npm packages")
         check "types and format of client-lib/web" web_npm run check
         check "declarations of the npm package" web_npm run types
         check "types and format of apps/web" chat_npm run check
+        check "types and format of client-lib/react" react_npm run check
     fi
 
     check "linters of new files" scripts/checks/lint.sh

@@ -7,15 +7,17 @@ cd "$(dirname "$0")/../.."
 
 web=client-lib/web
 # If this fails, the checks below report it.
-if command -v npm >/dev/null; then web_packages || true; fi
+if command -v npm >/dev/null; then { web_packages && npm_packages client-lib/react; } || true; fi
 repository=$(mktemp -d)
 trap 'rm -rf "$repository"' EXIT
-mkdir -p "$repository"/{scripts/checks,tests,"$web"/{src,test},apps/web/src}
-for file in scripts/{lib,checks/lint}.sh ruff.toml .editorconfig "$web"/{tsconfig.json,.oxlintrc.json} apps/web/tsconfig.json; do
+mkdir -p "$repository"/{scripts/checks,tests,"$web"/{src,test},apps/web/src,client-lib/react/src,apps/rides/page}
+for file in scripts/{lib,checks/lint}.sh ruff.toml .editorconfig "$web"/{tsconfig.json,.oxlintrc.json} \
+    {apps/web,client-lib/react,apps/rides/page}/tsconfig.json client-lib/react/package.json; do
     cp "$file" "$repository/$file"
 done
 ln -s "$PWD/$web/node_modules" "$repository/$web/node_modules"
 ln -s "$PWD/apps/web/node_modules" "$repository/apps/web/node_modules"
+ln -s "$PWD/client-lib/react/node_modules" "$repository/client-lib/react/node_modules"
 cd "$repository"
 # In a hook of git, these variables point to the real repository.
 unset "${!GIT_@}"
@@ -26,7 +28,7 @@ echo 'import os;x=1' >scripts/spared_old.py
 printf 'def untyped(value):\n    return value\n' | tee scripts/untyped.py >tests/spared_untyped.py
 echo 'import os' >tests/unused.py
 echo 'x=1' >tests/unformatted.py
-echo 'export const count: number = "one";' | tee "$web/src/mistyped.ts" >apps/web/src/mistyped.ts
+echo 'export const count: number = "one";' | tee {"$web"/src,client-lib/react/src,apps/rides/page}/mistyped.ts >apps/web/src/mistyped.ts
 echo '{ "scripts": { "types": "true" } }' >"$web/package.json"
 echo 'export const count = 1;' >scripts/unseen.ts
 printf 'async function send() {}\nexport function run() {\n  send();\n}\n' >"$web/test/floating.test.ts"
@@ -50,7 +52,7 @@ rejects() {
 }
 rejects git "list of unlinted files" "remove scripts/deleted.py"
 rejects oxlint "oxlint" "floating.test.ts" "no-floating-promises"
-rejects tsc "tsc" "$web/src/mistyped.ts" "apps/web/src/mistyped.ts" "TS2322"
+rejects tsc "tsc" "$web/src/mistyped.ts" {apps/web/src,client-lib/react/src,apps/rides/page}/mistyped.ts "TS2322"
 rejects tsc "files of tsc" "scripts/unseen.ts: add it"
 rejects ruff "ruff check" "tests/unused.py" "\`os\` imported but unused"
 rejects ruff "ruff format" "tests/unformatted.py"

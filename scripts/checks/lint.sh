@@ -17,6 +17,7 @@ esac
 
 unlinted=scripts/checks/unlinted.txt
 web=client-lib/web
+projects=("$web" apps/web client-lib/react apps/rides/page)
 cache=$(cache_dir)
 failed=()
 check() { step "$@" || failed+=("$1"); }
@@ -52,7 +53,7 @@ run_oxlint() {
 
 run_tsc() {
     local project status=0
-    for project in "$web" apps/web; do
+    for project in "${projects[@]}"; do
         "$web/node_modules/.bin/tsc" --project "$project" "$@" || status=1
     done
     return "$status"
@@ -105,8 +106,8 @@ if [ ${#web_files[@]} -gt 0 ]; then
         skipped "oxlint: install Node.js 20 or newer, with npm"
         skipped "tsc: install Node.js 20 or newer, with npm"
     else
-        web_packages || failed+=("npm packages")
-        # The web chat sees the package only through its declarations.
+        { web_packages && npm_packages client-lib/react; } || failed+=("npm packages")
+        # The web chat and React see the package only through its declarations.
         check "declarations of the npm package" web_npm run types
         check "oxlint" run_oxlint
         check "tsc" run_tsc

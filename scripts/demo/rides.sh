@@ -1,9 +1,11 @@
 #!/usr/bin/env bash
 # Demo: runs the ride-hailing sample of apps/rides against a temporary server.
 #
-#   scripts/demo/rides.sh [--check]    --check also checks its types against the generated client
-#                                      and the npm package, with the tools of `make tools`, and
-#                                      runs the requests of docs/backend
+#   scripts/demo/rides.sh            plays one ride
+#   scripts/demo/rides.sh --check    also checks its types against the generated client and the npm
+#                                    package, with the tools of `make tools`, and runs the requests
+#                                    of docs/backend
+#   scripts/demo/rides.sh --page     serves the page of a ride for a browser, until Ctrl-C
 #
 # With ROVE_BIN, the directory of rove-server, it builds neither the server nor the npm package.
 set -euo pipefail
@@ -11,7 +13,7 @@ cd "$(dirname "$0")/../.."
 . scripts/lib.sh
 . scripts/dev-server.sh
 
-[[ $# -eq 0 || $* == --check ]] || { echo "usage: scripts/demo/rides.sh [--check]" >&2 && exit 2; }
+[[ $* =~ ^(--check|--page)?$ ]] || { echo "usage: scripts/demo/rides.sh [--check | --page]" >&2 && exit 2; }
 if reason=$(web_tools_missing); then echo "The sample needs the npm package: $reason" >&2 && exit 1; fi
 mypy=("$(python)" -m mypy --strict --follow-imports silent --no-error-summary --cache-dir "$(cache_dir)/mypy-rides")
 
@@ -30,7 +32,17 @@ play() { PYTHONPATH=$scratch "$venv/python3" -B apps/rides/demo.py "$url"; }
 check() {
     local tools=client-lib/web/node_modules/.bin
     MYPYPATH=$scratch "${mypy[@]}" --python-executable "$venv/python3" apps/rides/*.py &&
-        "$tools/tsc" --project apps/rides && "$tools/prettier" --tab-width 2 --print-width 120 --check apps/rides/*.mjs
+        "$tools/tsc" --project apps/rides && "$tools/prettier" --tab-width 2 --print-width 120 --check apps/rides/{*.mjs,page}
+}
+# The sample has no node_modules of its own, so the packages come from client-lib/react.
+build_page() {
+    local react=client-lib/react site=$scratch/site
+    NODE_PATH=$react/node_modules "$react/node_modules/.bin/esbuild" apps/rides/page/main.tsx --bundle --minify \
+        --format=esm --jsx=automatic --tsconfig-raw={} --alias:rove-react="./$react/dist/index.js" \
+        --outdir="$site" --log-level=warning || return
+    cp client-lib/web/dist/{worker.js,rove.wasm} "$site"
+    cp "$react/dist/style.css" "$site/main.css"
+    sed "s|\$server|$url|" apps/rides/page/index.html >"$site/index.html"
 }
 # Runs the blocks of the guide that use its function `app`, as another backend.
 guide() {
@@ -44,6 +56,12 @@ guide() {
 }
 
 step "a Python client from the OpenAPI document" generate
+if [[ $* == --page ]]; then
+    scripts/react.sh
+    step "the page" build_page
+    PYTHONPATH=$scratch "$venv/python3" -B apps/rides/serve.py "$url" "$scratch/site"
+    exit
+fi
 step "one ride" play
 [ $# -eq 0 ] || step "the requests of the guide" guide
 [ $# -eq 0 ] || step "types and format" check

@@ -4,7 +4,8 @@
 #   scripts/suites/manual.sh [snippets [PAGE…] | tutorials]
 #
 # With ROVE_BIN, the directory of rove-server and rove, it builds neither them nor the npm package.
-# The snippets need Python 3.11 and openssl, and the tutorials need Chromium and tmux.
+# The snippets need Python 3.11 and openssl, and the tutorials need Chromium, tmux and npm's
+# registry.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 . scripts/lib.sh
@@ -29,6 +30,7 @@ if [ "$part" != tutorials ]; then
     step "configuration snippets" python3 -B tests/manual/snippets.py "${@:2}" || status=1
 fi
 if [ "$part" != snippets ]; then
+    scripts/react.sh
     cd client-lib/web
     step "tutorials" node test/run.mjs manual || status=1
 fi

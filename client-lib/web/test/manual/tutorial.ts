@@ -3,11 +3,25 @@
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { accessSync, constants, readFileSync } from "node:fs";
+import { homedir } from "node:os";
 import { dirname, join, resolve } from "node:path";
 import { program, temporaryDirectory, until, type Scope } from "../support/basics.ts";
 import { reservePort } from "../support/ports.ts";
 
 const CHECKOUT = resolve("../..");
+
+/** The variables with which npm reaches its registry from this machine, and keeps its cache. */
+const REGISTRY_SETTINGS = {
+  npm_config_userconfig: join(homedir(), ".npmrc"),
+  npm_config_cache: join(homedir(), ".npm"),
+  ...Object.fromEntries(
+    Object.entries(process.env).filter(([name]) =>
+      /^(npm_config_(registry|userconfig|cache)|node_extra_ca_certs|(https?|no)_proxy)$/i.test(name),
+    ),
+  ),
+  npm_config_prefer_offline: "true",
+  npm_config_audit: "false",
+};
 
 interface Block {
   /** The text between the previous block and this one. */
@@ -23,7 +37,7 @@ export class Tutorial {
     CHECKOUT,
     HOME: temporaryDirectory(),
     LANG: "C.UTF-8",
-    npm_config_offline: "true",
+    ...REGISTRY_SETTINGS,
     npm_config_update_notifier: "false",
   };
   readonly #shell = spawn("bash", ["-euo", "pipefail"], { cwd: this.env.HOME, env: this.env, detached: true });

@@ -14,8 +14,8 @@ async function openWindow(browser: Browser, url: string): Promise<Page> {
 }
 
 async function send(page: Page, text: string): Promise<void> {
-  await until("the form appears", () => page.$("form:not([hidden])"));
-  await page.type("input", `${text}\n`);
+  await until("the field appears", () => page.$("textarea"));
+  await page.type("textarea", `${text}\n`);
 }
 
 async function shows(page: Page, selector: string, lines: string[]): Promise<void> {
@@ -25,6 +25,8 @@ async function shows(page: Page, selector: string, lines: string[]): Promise<voi
 
 test("the web app tutorial ends with two windows that chat", { skip: !isInstalled("chromium") }, async (t) => {
   const tutorial = await Tutorial.open(t, "web-app.md");
+  const page = [...tutorial.text.matchAll(/^```(?:html|jsx)\n(.*?)^```$/gms)].map(([, code]) => code).join("");
+  assert.ok(page.includes("<Chat") && page.trimEnd().split("\n").length <= 20, "the page has at most 20 lines");
   await tutorial.follow("## Clean up");
   await tutorial.printed("The app is ready");
 
@@ -32,19 +34,20 @@ test("the web app tutorial ends with two windows that chat", { skip: !isInstalle
   const browser = await launch(t, "chromium", { checksCertificates: true });
   const alice = await openWindow(browser, first);
   const bob = await openWindow(browser, second);
-  const lines = ["Alice: Hello", `Bob: ${MARKUP}`, "Alice: Back again"];
+  const lines = ["Hello", MARKUP, "Back again"];
   await send(alice, "Hello");
-  await shows(bob, "#messages *", lines.slice(0, 1));
+  await shows(bob, ".rove-text", lines.slice(0, 1));
   await send(bob, MARKUP);
-  await shows(alice, "#messages *", lines.slice(0, 2));
+  await shows(alice, ".rove-text", lines.slice(0, 2));
   await alice.reload();
   await send(alice, "Back again");
-  for (const page of [alice, bob]) await shows(page, "#messages *", lines);
+  for (const page of [alice, bob]) await shows(page, ".rove-text", lines);
 
   await bob.goto(new URL("/?user=carla", first).href);
-  await shows(bob, "#status", ["Unknown user"]);
+  await shows(bob, "[role=alert]", ["Unknown user"]);
   const key = await tutorial.run('echo "$API_KEY"');
-  for (const path of ["/", "/chat.js", "/session?user=alice"]) {
+  const script = await alice.$eval("script", ({ src }) => src);
+  for (const path of ["/", script, "/session?user=alice"]) {
     const response = await fetch(new URL(path, first), { method: "POST" });
     assert.ok(response.ok && !(await response.text()).includes(key), path);
   }
