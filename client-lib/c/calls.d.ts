@@ -488,9 +488,9 @@ export interface Calls {
   "retry": { args: { conversation: string; item: string }; result: string };
   /**
    * Waits until the server has stored one of the last 8,192 posts, and returns its position. There
-   * is no time limit.
+   * is no time limit. With `isMessage`, a refusal is explained as that of a new message.
    */
-  "posted": { args: { item: string }; result: number };
+  "posted": { args: { item: string; isMessage?: boolean }; result: number };
   /**
    * Shows the account as online, until `release`. The program chooses the number of each handle.
    */

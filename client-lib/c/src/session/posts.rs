@@ -12,17 +12,11 @@ use super::{MAX_CALLS, Session};
 use crate::failure::{Failure, Result};
 use crate::types::{FileId, LocalFuture};
 
-/// The last posts, with their outcomes. A program may ask several times, and may stop waiting.
-pub(super) type Posts = RefCell<VecDeque<(ItemId, Shared<LocalFuture<'static, Result<Seq>>>)>>;
+/// The outcome of a post, and the explanation of a refusal by the app's backend.
+type Explained = std::result::Result<(Outcome, Option<String>), Error>;
 
-async fn position_of(post: PostHandle) -> Result<Seq> {
-    match post.explained_outcome().await? {
-        (Outcome::Posted { seq, .. }, _) => Ok(seq),
-        (Outcome::Refused(code), explanation) => {
-            Err(Failure::new("refused", code, explanation.unwrap_or_else(|| describe(code)), 0))
-        }
-    }
-}
+/// The last posts. A program may ask for an outcome several times, and may stop waiting.
+pub(super) type Posts = RefCell<VecDeque<(ItemId, ConversationId, Shared<LocalFuture<'static, Explained>>)>>;
 
 impl Session {
     pub(super) async fn post(
@@ -36,7 +30,7 @@ impl Session {
         if posts.len() == MAX_CALLS {
             posts.pop_front();
         }
-        posts.push_back((item, position_of(post).boxed_local().shared()));
+        posts.push_back((item, id, post.explained_outcome().boxed_local().shared()));
         Ok(item)
     }
 
@@ -53,9 +47,19 @@ impl Session {
         self.post(id, async |chat| chat.forward_files(&source, item).await).await
     }
 
-    pub(super) async fn posted(&self, item: ItemId) -> Result<Seq> {
-        let outcome = self.posts.borrow().iter().rfind(|(of, _)| *of == item).map(|(_, outcome)| outcome.clone());
+    pub(super) async fn posted(&self, item: ItemId, is_message: bool) -> Result<Seq> {
+        let post = self.posts.borrow().iter().rfind(|(of, ..)| *of == item).cloned();
         let unknown = || Error::NotFound("this item among the last posts of this client; see its timeline".to_owned());
-        self.wait(outcome.ok_or_else(unknown)?).await
+        let (_, id, outcome) = post.ok_or_else(unknown)?;
+        let (code, explanation) = match self.wait(outcome).await? {
+            (Outcome::Posted { seq, .. }, _) => return Ok(seq),
+            (Outcome::Refused(code), explanation) => (code, explanation),
+        };
+        let reason = match (explanation, self.conversation(id).await) {
+            (Some(explanation), _) => explanation,
+            (None, Ok(chat)) if is_message => chat.explain_refusal(code),
+            _ => describe(code),
+        };
+        Err(Failure::new("refused", code, reason, 0))
     }
 }

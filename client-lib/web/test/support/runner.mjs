@@ -26,7 +26,7 @@ export async function runTests(directory, words) {
   const outdir = mkdtempSync(".cache/tests-");
   // Without a tsconfig, "rove-client" is the built package and not its sources.
   const options = { bundle: true, packages: "external", platform: "node", format: "esm", tsconfigRaw: {} };
-  await build({ ...options, entryPoints, outdir, sourcemap: "inline" });
+  await build({ ...options, entryPoints, outdir, outExtension: { ".js": ".mjs" }, sourcemap: "inline" });
 
   // A file with a browser and servers keeps 1.3 cores busy.
   const flags = ["--enable-source-maps", "--test", "--test-concurrency=2", "--test-reporter=spec"];

@@ -1,0 +1,34 @@
+// Builds the JavaScript and its types into dist/. scripts/react-native.sh adds the native parts.
+
+import { execFileSync } from "node:child_process";
+import { cpSync, readFileSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { createRequire } from "node:module";
+import { dirname, join, relative } from "node:path";
+import { fileURLToPath } from "node:url";
+
+process.chdir(fileURLToPath(new URL(".", import.meta.url)));
+const { build } = createRequire(new URL("../web/package.json", import.meta.url))("esbuild");
+const types = "dist/types";
+
+rmSync("dist", { recursive: true, force: true });
+await build({
+  entryPoints: ["src/index.ts"],
+  outfile: "dist/index.js",
+  bundle: true,
+  format: "esm",
+  target: "es2022",
+  alias: { "#files": "./src/files.ts", "#platform": "./src/platform.ts", "rove-client": "./src/client.ts" },
+  external: ["react", "react-native"],
+  tsconfigRaw: {},
+});
+cpSync("../c/include", "dist/include", { recursive: true });
+
+execFileSync("../web/node_modules/.bin/tsc", ["--project", "tsconfig.types.json"], { stdio: "inherit" });
+cpSync("../c/calls.d.ts", `${types}/c/calls.d.ts`);
+// The declarations of the hooks name `rove-client`, which an app does not have.
+for (const name of readdirSync(types, { recursive: true }).filter((name) => name.endsWith(".d.ts"))) {
+  const file = join(types, name);
+  const client = relative(dirname(file), `${types}/react-native/src/client.ts`).replaceAll("\\", "/");
+  writeFileSync(file, readFileSync(file, "utf8").replaceAll('"rove-client"', `"./${client}"`));
+}
+writeFileSync(`${types}/index.d.ts`, 'export * from "./react-native/src/index.ts";\n');

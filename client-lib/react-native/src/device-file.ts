@@ -1,0 +1,18 @@
+import type { OutgoingFile } from "../../web/src/file-types.ts";
+
+/** A file on the device, as the pickers of pictures and documents return it. */
+export interface DeviceFile extends Omit<OutgoingFile, "data" | "name"> {
+  /**
+   * A `file://` URI or an absolute path, which the library reads by itself. Any other URI, such as
+   * `content://`, goes through `fetch` and the memory.
+   */
+  readonly uri: string;
+  /** By default, the end of the path. */
+  readonly name?: string | null;
+}
+
+declare module "../../web/src/file-types.ts" {
+  interface FileForms {
+    onDevice: DeviceFile;
+  }
+}

@@ -1,0 +1,178 @@
+// The calls about files in React Native. The native library reads, encrypts and saves them by their
+// paths, so their contents pass through JavaScript only if the app asks for that.
+
+import type { Calls, NewFile, NewPicture } from "../../c/calls.d.ts";
+import type { Caller } from "../../web/src/caller.ts";
+import { RoveError, damaged, unreadable } from "../../web/src/error.ts";
+import { bars } from "../../web/src/files/waveform.ts";
+import type { ArgsOf } from "../../web/src/port.ts";
+import type { FileInfo, FileUrl, PreparedFile, Progress, SendableFile, SendablePicture } from "../../web/src/types.ts";
+import type { DeviceFile } from "./device-file.ts";
+import { type Base64, toBase64 } from "./json.ts";
+import { pathOf, uriOf } from "./uri.ts";
+
+/** Limit of a file that is not given by its path. 32 MiB: JavaScript holds it several times. */
+const MAX_BLOB_BYTES = 32 << 20;
+/** The bytes of one step of `stream`. 256 KiB: decoding them does not delay a frame by much. */
+const STREAM_PIECE = 256 << 10;
+
+/** Makes a call of the C API. A signal cancels it. */
+async function call<N extends keyof Calls>(
+  caller: Caller,
+  name: N,
+  args: Calls[N]["args"],
+  signal?: AbortSignal,
+): Promise<Calls[N]["result"]> {
+  if (signal?.aborted) throw reasonOf(signal);
+  try {
+    return (await caller.once(name as never, { ...args, signal } as never)) as Calls[N]["result"];
+  } catch (error) {
+    throw signal?.aborted ? reasonOf(signal) : error;
+  }
+}
+
+/** The signals of React Native have no reason. */
+function reasonOf(signal: AbortSignal): unknown {
+  return signal.reason ?? Object.assign(new Error("the call was aborted"), { name: "AbortError" });
+}
+
+/** Returns the bytes of a blob in the form in which `json.ts` would send them. */
+async function bytesOf(blob: Blob): Promise<Uint8Array> {
+  if (blob.size > MAX_BLOB_BYTES) {
+    const message = "a file above 32 MiB needs a `file://` URI; copy it to the app's cache first";
+    throw new RoveError({ kind: "invalidInput", code: "bodyTooLarge", message });
+  }
+  const url = await new Promise<string>((resolve, reject) => {
+    const reader = new FileReader();
+    reader.onload = () => resolve(reader.result as string);
+    reader.onerror = () => reject(reader.error);
+    reader.readAsDataURL(blob);
+  }).catch(unreadable);
+  return { base64: url.slice(url.lastIndexOf(",") + 1) } satisfies Base64 as unknown as Uint8Array;
+}
+
+const blobAt = async (uri: string): Promise<Blob> => (await fetch(uri)).blob();
+
+/** The files of Expo are blobs, and also have a URI. */
+async function contentsOf(source: Blob | DeviceFile): Promise<NewPicture> {
+  if (!("uri" in source)) return { bytes: await bytesOf(source) };
+  const path = pathOf(source.uri);
+  return path ? { path } : { bytes: await bytesOf(await blobAt(source.uri).catch(unreadable)) };
+}
+
+function withOptions(file: SendableFile): PreparedFile {
+  return "uri" in file || !(file instanceof Blob) ? file : { data: file };
+}
+
+async function describe(given: SendableFile): Promise<NewFile> {
+  const file = withOptions(given);
+  const source = "uri" in file ? file : file.data;
+  const named = { ...(await contentsOf(source)), name: file.name ?? (source as Partial<File>).name };
+  if (file.described) {
+    const { preview, ...details } = file.described;
+    return { ...named, ...details, preview: preview && (await bytesOf(preview)) };
+  }
+  if (file.voice) {
+    const { durationMs, waveform } = file.voice;
+    return { ...named, kind: "voice", durationMs: Math.round(durationMs), sketch: bars(waveform) };
+  }
+  return file.asFile ? { ...named, kind: "file" } : named;
+}
+
+export async function prepare(caller: Caller, given: SendableFile): Promise<PreparedFile> {
+  const file = withOptions(given);
+  const locationWarning = await call(caller, "locationWarning", { file: await describe(file) });
+  // The properties of a class are not copied by `...`.
+  return "uri" in file ? { ...file, uri: file.uri, name: file.name, locationWarning } : { ...file, locationWarning };
+}
+
+/** Queues a message with files, and returns the id of its item. */
+export async function send(
+  caller: Caller,
+  message: ArgsOf<"send">,
+  given: readonly SendableFile[],
+  { signal }: Progress,
+): Promise<string> {
+  return call(caller, "sendFiles", { ...message, files: await Promise.all(given.map(describe)) }, signal);
+}
+
+export async function setAvatar(caller: Caller, picture?: SendablePicture): Promise<void> {
+  return call(caller, "setAvatar", { picture: picture && (await contentsOf(picture)) });
+}
+
+export async function setPicture(caller: Caller, conversation: string, picture?: SendablePicture): Promise<void> {
+  return call(caller, "setPicture", { conversation, picture: picture && (await contentsOf(picture)) });
+}
+
+export async function pictureUrl(caller: Caller, id: string): Promise<FileUrl> {
+  const type = "image/jpeg";
+  return { url: `data:${type};base64,${toBase64(await call(caller, "readPicture", { id }))}`, type, release() {} };
+}
+
+export async function readPicture(caller: Caller, id: string): Promise<Blob> {
+  return blobOf(await copy(caller, caller.newHandle(), id, true));
+}
+
+export async function download(caller: Caller, file: FileInfo, progress: Progress): Promise<Blob> {
+  return blobOf(await fileUrl(caller, file, progress));
+}
+
+/** React Native makes blobs only from texts and from URIs. */
+async function blobOf(copied: FileUrl): Promise<Blob> {
+  const blob = await blobAt(copied.url).finally(() => copied.release());
+  return blob.slice(0, blob.size, copied.type);
+}
+
+export async function fileUrl(caller: Caller, file: FileInfo, { signal, onProgress }: Progress): Promise<FileUrl> {
+  const handle = caller.newHandle();
+  const copying = copy(caller, handle, file.id, false, signal);
+  let done = 0;
+  async function report(): Promise<void> {
+    while (onProgress && done < file.size) {
+      const saved = await call(caller, "copied", { handle, after: done });
+      if (saved > done) onProgress((done = saved), file.size);
+    }
+  }
+  // The end of the copy has the reason of a failure.
+  report().catch(() => {});
+  const copied = await copying;
+  if (done < file.size) onProgress?.((done = file.size), file.size);
+  return copied;
+}
+
+async function copy(
+  caller: Caller,
+  handle: number,
+  id: string,
+  isPicture: boolean,
+  signal?: AbortSignal,
+): Promise<FileUrl> {
+  const release = () => caller.release(handle);
+  try {
+    const { path, type } = await call(caller, "copyFile", { handle, id, isPicture }, signal);
+    return { url: uriOf(path), type, release };
+  } catch (error) {
+    release();
+    throw error;
+  }
+}
+
+export function stream(caller: Caller, file: FileInfo, start = 0, end = Infinity): ReadableStream<Uint8Array> {
+  if (typeof ReadableStream === "undefined") {
+    throw new RoveError({ kind: "invalidInput", message: "this app has no `ReadableStream`; use `fileUrl`" });
+  }
+  const last = Math.min(end, file.size);
+  return new ReadableStream({
+    async pull(controller) {
+      if (start >= last) return controller.close();
+      const bytes = await call(caller, "readFile", { id: file.id, start, end: Math.min(last, start + STREAM_PIECE) });
+      if (bytes.length === 0) throw damaged("the file is shorter than its description");
+      start += bytes.length;
+      controller.enqueue(bytes);
+    },
+  });
+}
+
+export async function save(_caller: Caller, _file: FileInfo, _progress: Progress): Promise<void> {
+  throw new RoveError({ kind: "invalidInput", message: "only a browser saves files; share or copy the `fileUrl`" });
+}

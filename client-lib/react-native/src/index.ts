@@ -1,0 +1,3 @@
+export * from "./client.ts";
+export * from "../../react/src/hooks/index.ts";
+export * from "./notifications.ts";
