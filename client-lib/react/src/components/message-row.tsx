@@ -142,12 +142,14 @@ function Refusal({ item }: { item: TimelineItem }): ReactElement {
   const texts = useTexts();
   const { timeline } = useRowContext();
   return (
-    <div className="rove-refusal">
-      <span className="rove-warning" role="alert">
+    <>
+      <div className="rove-warning" role="alert">
         {texts.refused(item.refused, item.refusalReason)}
-      </span>
-      <TextButton onClick={() => timeline.retry(item)}>{texts.retry}</TextButton>
-      <TextButton onClick={() => timeline.cancel(item)}>{texts.discard}</TextButton>
-    </div>
+      </div>
+      <div className="rove-refusal">
+        <TextButton onClick={() => timeline.retry(item)}>{texts.retry}</TextButton>
+        <TextButton onClick={() => timeline.cancel(item)}>{texts.discard}</TextButton>
+      </div>
+    </>
   );
 }

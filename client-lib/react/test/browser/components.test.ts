@@ -235,7 +235,9 @@ describe("components", { skip: !BROWSERS.includes("chromium") }, () => {
       shop.backend.call("PUT conversations/order-1", { members: { ria, agent: "member" } });
     await setRole("read_only");
     await sees(".rove-composer", "You cannot write");
-    await shop.page.evaluate(async () => void (await (await app.client.conversationByKey("order-1")).send("Late")));
+    await shop.page.evaluate(async () => {
+      await (await app.client.conversationByKey("order-1")).send("Late");
+    });
     await sees("[role=alert]", "Not sent");
     await inspect(shop.page, "refused");
     await setRole("member");
@@ -267,17 +269,18 @@ describe("components", { skip: !BROWSERS.includes("chromium") }, () => {
   });
 
   test("an app replaces rows, texts and colours, and one new message renders one row", async () => {
-    await shop.backend.call("POST conversations/order-1/messages", { text: "A car", data_type: "car", data: [7] });
+    const chat = await shop.create("ride", "Ride 81");
+    await shop.backend.call("POST conversations/ride/messages", { text: "A car", data_type: "car", data: [7] });
     await shop.show({ view: "custom", userId: "ria" });
-    await click(".rove-entry", "Order 1042");
+    await click(".rove-entry", "Ride 81");
     await sees(".car", "[7]");
     await sees("textarea[aria-label=Nachricht]");
-    await (await order.send("Before")).posted();
+    await (await chat.send("Before")).posted();
     await sees(".rove-text", "Before");
     await misses(".rove-badge");
-    const colour = await shop.page.$eval(".rove-chat", (chat) => {
+    const colour = await shop.page.$eval(".rove-chat", (element) => {
       document.body.style.setProperty("--rove-background", "rgb(1, 2, 3)");
-      const { backgroundColor } = getComputedStyle(chat);
+      const { backgroundColor } = getComputedStyle(element);
       document.body.style.removeProperty("--rove-background");
       app.renderedMessages.clear();
       app.renderedConversations.clear();
@@ -286,13 +289,13 @@ describe("components", { skip: !BROWSERS.includes("chromium") }, () => {
     assert.equal(colour, "rgb(1, 2, 3)");
 
     await shop.page.type("textarea", "Keys render no row");
-    order.setTyping(true);
+    chat.setTyping(true);
     await sees(".rove-people", "Sam Smith schreibt");
-    await order.send("The one");
+    await chat.send("The one");
     await sees(".rove-text", "The one");
     await sees(".rove-entry", "The one");
     const rendered = await shop.page.evaluate(() => [[...app.renderedMessages], [...app.renderedConversations]]);
-    assert.deepEqual(rendered, [["The one"], ["Order 1042"]]);
+    assert.deepEqual(rendered, [["The one"], ["Ride 81"]]);
   });
 
   test("a long timeline opens at the unread line, and keeps its place while it grows", async () => {

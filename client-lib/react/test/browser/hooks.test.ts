@@ -240,7 +240,7 @@ describe("hooks", { skip: !BROWSERS.includes("chromium") }, () => {
     await first(chat.thread(thread), (items) => items[1]?.text === "Inside");
   });
 
-  test("the list grows and searches, and many visits leave no feeds open", async () => {
+  test("the list grows and searches", async () => {
     const keys = Array.from({ length: 50 }, (_, index) => `room-${index}`);
     const members = { ria: "member" };
     await Promise.all(keys.map((key) => shop.backend.call(`PUT conversations/${key}`, { title: key, members })));
@@ -249,14 +249,22 @@ describe("hooks", { skip: !BROWSERS.includes("chromium") }, () => {
     await shop.until(() => app.hooks.list.items.length > 50 && !app.hooks.list.hasMore);
     await shop.show({ view: "hooks", userId: "ria", search: "room-49" });
     await shop.until(() => app.hooks.list.items.map(({ title }) => title).join() === "room-49");
+  });
 
-    // The client allows 1,024 handles. With most of them taken, a leak reaches that limit soon.
+  test("every feed and every conversation is closed with its component", async () => {
+    await shop.show({ view: "nothing", userId: "ria" });
+    await shop.page.evaluate(() => app.trackHandles());
+    for (const key of ["secret", "long"]) await open(key);
+    await shop.show({ view: "chat", userId: "ria", conversationKey: "secret" });
+    await shop.page.waitForSelector(".rove-quote");
+    assert.ok(await shop.page.evaluate(() => app.openHandles.size > 0));
+    // This conversation is still opening when its component goes.
     await shop.page.evaluate(async () => {
-      const { id } = app.hooks.list.items[0]!;
-      await Promise.all(Array.from({ length: 985 }, () => app.client.conversation(id)));
+      app.show({ view: "hooks", userId: "ria", conversationKey: "late" });
+      app.show({ view: "nothing", userId: "ria" });
+      (await app.client.conversationByKey("late")).close();
     });
-    for (const key of keys.slice(0, 40)) await open(key);
-    await shop.reload();
+    await shop.until(() => app.openHandles.size === 0);
   });
 
   test("the client learns whether the page is visible", async () => {

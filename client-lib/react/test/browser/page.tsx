@@ -3,7 +3,7 @@
 import { type ReactElement, StrictMode, useLayoutEffect } from "react";
 import { flushSync } from "react-dom";
 import { createRoot } from "react-dom/client";
-import { Client } from "rove-client";
+import { Client, Conversation, Feed } from "rove-client";
 import * as rove from "rove-react";
 
 export interface AppProps {
@@ -11,7 +11,7 @@ export interface AppProps {
   /** Gives the provider `app.ownClient` in place of the login. */
   readonly usesOwnClient?: boolean;
   /** `hooks` shows no component. `custom` replaces the rows and some texts. */
-  readonly view: "hooks" | "chat" | "custom";
+  readonly view: "nothing" | "hooks" | "chat" | "custom";
   readonly conversationKey?: string;
   readonly thread?: number;
   readonly search?: string;
@@ -93,10 +93,33 @@ function App(props: AppProps): ReactElement {
   );
 }
 
+/** From now on, keeps the feeds that are read and the open conversations in `openHandles`. */
+function trackHandles(): void {
+  const watch = (prototype: object, name: PropertyKey, onCall: (self: object, result: unknown) => void): void => {
+    const original = Reflect.get(prototype, name) as (...args: unknown[]) => unknown;
+    Reflect.set(prototype, name, function (this: object, ...args: unknown[]) {
+      const result = original.apply(this, args);
+      onCall(this, result);
+      return result;
+    });
+  };
+  watch(Feed.prototype, Symbol.asyncIterator, (feed) => app.openHandles.add(feed));
+  for (const name of ["conversation", "conversationByKey"]) {
+    watch(
+      Client.prototype,
+      name,
+      (_, opening) => void (opening as Promise<object>).then((it) => app.openHandles.add(it)),
+    );
+  }
+  for (const { prototype } of [Feed, Conversation]) watch(prototype, "close", (self) => app.openHandles.delete(self));
+}
+
 export interface TestApp {
   /** Renders the app with these props before it returns. */
   show(props: AppProps): void;
   openOwnClient(userId: string): Promise<void>;
+  trackHandles(): void;
+  openHandles: Set<object>;
   hooks: ReturnType<typeof useAllHooks>;
   client: Client;
   /** A client that the provider does not own, or one that a test remembers. */
@@ -125,6 +148,8 @@ globalThis.app = {
   async openOwnClient(userId) {
     app.ownClient = await Client.logInAsUser(server, userId, () => fetchToken(userId));
   },
+  trackHandles,
+  openHandles: new Set(),
   hooks: undefined!,
   client: undefined!,
   frames: [],
