@@ -30,6 +30,7 @@ async function siteFiles(server: Server): Promise<Map<string, SiteFile>> {
     ["/style.css", ["text/css", readFileSync("dist/style.css")]],
     ["/worker.js", ["text/javascript", readFileSync("../web/dist/worker.js")]],
     ["/rove.wasm", ["application/wasm", readFileSync("../web/dist/rove.wasm")]],
+    ["/rove-encryption.wasm", ["application/wasm", readFileSync("../web/dist/rove-encryption.wasm")]],
   ]);
 }
 
