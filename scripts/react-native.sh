@@ -4,7 +4,7 @@
 #
 #   scripts/react-native.sh [encryption]
 #
-# It needs a Mac with Xcode, Android's NDK, cargo-ndk and Node.js 20, and installs the Rust targets.
+# It needs a Mac with Xcode, the NDK, cargo-ndk, a JDK and Node.js 20. It adds the Rust targets.
 #
 # THIS SCRIPT HAS NEVER RUN, because the project has no Mac and no NDK.
 # scripts/suites/react-native.sh tests client-lib/react-native/package.sh, which is its last step.
@@ -61,7 +61,7 @@ ios_framework() {
 rm -rf "$out"
 mkdir -p "$out/native/ios"
 small_library
-npm_packages client-lib/web client-lib/react "$package"
+npm_packages client-lib/web "$package"
 step "JavaScript" npm --prefix "$package" --silent run build
 step "Rust targets" rustup target add "${android_targets[@]}"
 step "libraries for Android" android_libraries

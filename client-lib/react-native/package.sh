@@ -32,7 +32,9 @@ check_library() {
 add_libraries() {
     local abi slice
     for abi in "${abis[@]}"; do check_library "$native/android/$abi/librove_ffi.so"; done
-    for slice in "${slices[@]}"; do check_library "$native/ios/RoveFFI.xcframework/$slice/RoveFFI.framework/RoveFFI"; done
+    for slice in "${slices[@]}"; do
+        check_library "$native/ios/RoveFFI.xcframework/$slice/RoveFFI.framework/RoveFFI"
+    done
     for abi in "${abis[@]}"; do
         mkdir -p "$package/android/libs/$abi"
         cp "$native/android/$abi/librove_ffi.so" "$package/android/libs/$abi/"

@@ -18,7 +18,9 @@ final class SharedDelegate: NSObject, UNUserNotificationCenterDelegate {
         withCompletionHandler completionHandler: @escaping () -> Void
     ) {
         if RoveApp.handle(response, completionHandler: completionHandler) { return }
-        let forwarded: Void? = other.userNotificationCenter?(center, didReceive: response, withCompletionHandler: completionHandler)
+        let forwarded: Void? = other.userNotificationCenter?(
+            center, didReceive: response, withCompletionHandler: completionHandler
+        )
         if forwarded == nil { completionHandler() }
     }
 
