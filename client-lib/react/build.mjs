@@ -17,8 +17,6 @@ await Promise.all([
     target: "es2022",
     // With this directive, a server component of Next.js can render the components.
     banner: { js: '"use client";' },
-    // An app that uses only the hooks can then drop the components.
-    pure: ["memo", "createContext"],
   }),
   build({ entryPoints: ["src/styles/index.css"], outfile: "dist/style.css", bundle: true }),
 ]);

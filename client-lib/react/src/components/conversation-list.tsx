@@ -52,7 +52,9 @@ export function ConversationList(props: ConversationListProps): ReactElement {
   );
 }
 
-const Entry = memo(function Entry(props: ConversationRowProps & { content: ComponentType<ConversationRowProps> }) {
+const Entry = /* @__PURE__ */ memo(function Entry(
+  props: ConversationRowProps & { content: ComponentType<ConversationRowProps> },
+) {
   return <props.content summary={props.summary} isSelected={props.isSelected} />;
 });
 

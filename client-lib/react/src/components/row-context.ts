@@ -18,7 +18,7 @@ export interface RowContextValue extends ConversationTraits {
   readonly timeline: Pick<TimelineActions, "toggleReaction" | "remove" | "retry" | "cancel" | "stop">;
 }
 
-export const RowContext = createContext<RowContextValue | undefined>(undefined);
+export const RowContext = /* @__PURE__ */ createContext<RowContextValue | undefined>(undefined);
 
 export function useRowContext(): RowContextValue {
   const value = useContext(RowContext);

@@ -111,7 +111,7 @@ const ENGLISH = {
 /** The texts of the components. A later version may add some. */
 export type Texts = Readonly<typeof ENGLISH>;
 
-const TextsContext = createContext<Texts>(ENGLISH);
+const TextsContext = /* @__PURE__ */ createContext<Texts>(ENGLISH);
 
 export interface RoveTextsProps {
   /** The texts to replace. Keep the object the same between renders, or all rows render again. */

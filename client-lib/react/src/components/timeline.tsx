@@ -49,7 +49,7 @@ interface OpenTimelineProps extends ConversationTraits {
 }
 
 /** The summary changes with each key in the composer, so this gets only the parts that it needs. */
-const OpenTimeline = memo(function OpenTimeline(props: OpenTimelineProps): ReactElement {
+const OpenTimeline = /* @__PURE__ */ memo(function OpenTimeline(props: OpenTimelineProps): ReactElement {
   const { conversation, row, canPost, isDirect, isEncrypted, isPreserved } = props;
   const texts = useTexts();
   const timeline = useTimeline(conversation);
@@ -116,7 +116,7 @@ interface RowProps extends MessageRowProps {
 }
 
 /** Its props depend only on the item and on the one before, so a new message renders one row. */
-const Row = memo(function Row({
+const Row = /* @__PURE__ */ memo(function Row({
   content: Content,
   item,
   startsDay,
