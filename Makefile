@@ -61,6 +61,7 @@ fix: bootstrap-quick ## Format the code, and apply the automatic fixes of clippy
 	@cargo clippy --workspace --all-targets --fix --allow-dirty --allow-staged
 	@[ ! -d client-lib/web/node_modules ] || npm --prefix client-lib/web --silent run fix
 	@[ ! -d client-lib/react/node_modules ] || npm --prefix client-lib/react --silent run fix
+	@[ ! -d client-lib/react-native/node_modules ] || npm --prefix client-lib/react-native --silent run fix
 	@[ ! -d apps/web/node_modules ] || npm --prefix apps/web --silent run fix
 	@[ ! -d scripts/docs/site/node_modules ] || npm --prefix scripts/docs/site --silent run fix
 	@scripts/checks/lint.sh --fix

@@ -24,7 +24,7 @@ bench() {
 
 case $what in
     instructions) scripts/bench/instructions.sh "$@" ;;
-    failover | roaming) "benches/$what/run.sh" "$@" ;;
+    failover | jsi | roaming) "benches/$what/run.sh" "$@" ;;
     peers)
         programs --bin rove-bench
         benches/peers/run.sh "$@"
@@ -75,6 +75,7 @@ usage: make bench WHAT=NAME [ARGS=…]
   spread         applies, rows and remote reads of 3, 6 and 9 nodes after `cluster spread`
   import         the import of a Slack export, up to a million messages
   start          the start of a phone app with 1,000 and 10,000 conversations
+  jsi            the time that React Native's JSI adds to a call (needs Linux)
   trace          each packet, wake-up and sync of one message (needs root): ARGS="--nodes 1"
   peers          NATS, etcd, Mosquitto and others: ARGS="--only nats,etcd --seconds 5"
   failover       a leader's faults beside etcd and JetStream, and regions (needs root): ARGS="--jobs 6"

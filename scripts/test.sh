@@ -152,8 +152,19 @@ browser_tests() {
 }
 tests_in() { ROVE_BROWSER=${ROVE_BROWSER:-$1} browser_tests; }
 
+# The C API, and React Native on top of it.
+native_tests() {
+    if [ "$(uname -s)" != Linux ]; then
+        skipped "C and React Native: their tests need Linux"
+        return
+    fi
+    ROVE_BIN=$(target_dir)/debug check "C API" scripts/suites/c.sh
+    if has_node; then check "React Native" scripts/suites/jsi.sh; else skipped "React Native: install Node.js 20"; fi
+}
+
 interfaces_tests() {
     check "released interfaces" scripts/interfaces.sh
+    native_tests
     if [ -n "${ROVE_ANDROID:-}" ]; then
         check "Kotlin for Android" "$(python)" -B scripts/android/check.py "$ROVE_KOTLIN" "$ROVE_ANDROID" \
             "$(target_dir)/sdk-debug/maven/chat/rove/rove/$(version)/rove-$(version).jar" "$ROVE_JNA"

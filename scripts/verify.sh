@@ -45,11 +45,13 @@ verify_sources() {
     if reason=$(web_tools_missing); then
         skipped "types and format of client-lib/web: $reason"
     else
-        { web_packages && npm_packages client-lib/react; } || failed+=("npm packages")
+        { web_packages && npm_packages client-lib/react{,-native}; } || failed+=("npm packages")
         check "types and format of client-lib/web" web_npm run check
         check "declarations of the npm package" web_npm run types
         check "types and format of apps/web" chat_npm run check
         check "types and format of client-lib/react" react_npm run check
+        check "types and format of client-lib/react-native" npm --prefix client-lib/react-native --silent run check
+        check "format of its sample" client-lib/web/node_modules/.bin/prettier --check apps/react-native
     fi
 
     check "linters of new files" scripts/checks/lint.sh
@@ -105,7 +107,7 @@ verify_sources() {
 
     if has shellcheck "scripts"; then
         check "scripts" shellcheck --external-sources scripts/*.sh scripts/*/*.sh scripts/docs/*/*.sh apps/android/*.sh tests/e2e/fixtures/*.sh benches/*/run.sh \
-            client-lib/ffi/swift/*.sh tests/sdk/framework/* \
+            client-lib/ffi/swift/*.sh client-lib/react-native/{,test/host/}*.sh tests/sdk/framework/* \
             .ci/{run,release,*.sh} tests/{kit,sdk}/*.sh packaging/*.sh packaging/test/*.sh packaging/deb/{postinst,prerm,postrm}
     fi
 

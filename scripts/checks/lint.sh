@@ -17,7 +17,8 @@ esac
 
 unlinted=scripts/checks/unlinted.txt
 web=client-lib/web
-projects=("$web" apps/web client-lib/react apps/rides/page)
+native=client-lib/react-native
+projects=("$web" apps/web client-lib/react apps/rides/page "$native" apps/react-native benches/jsi)
 cache=$(cache_dir)
 failed=()
 check() { step "$@" || failed+=("$1"); }
@@ -51,10 +52,13 @@ run_oxlint() {
         --report-unused-disable-directives ${fix:+--fix} "${web_files[@]}"
 }
 
+native_declarations() { npm_packages "$native" && npm --prefix "$native" --silent run build; }
+
 run_tsc() {
     local project status=0
     for project in "${projects[@]}"; do
-        "$web/node_modules/.bin/tsc" --project "$project" "$@" || status=1
+        # The repository of lint-test.sh has only some of them.
+        [ ! -d "$project" ] || "$web/node_modules/.bin/tsc" --project "$project" "$@" || status=1
     done
     return "$status"
 }
@@ -109,6 +113,7 @@ if [ ${#web_files[@]} -gt 0 ]; then
         { web_packages && npm_packages client-lib/react; } || failed+=("npm packages")
         # The web chat and React see the package only through its declarations.
         check "declarations of the npm package" web_npm run types
+        [ ! -d "$native" ] || check "declarations for React Native" native_declarations
         check "oxlint" run_oxlint
         check "tsc" run_tsc
         check "files of tsc" tsc_sees_all_source

@@ -23,6 +23,7 @@ PARSERS = {".kts": KOTLIN, ".swift": SWIFT, "kotlin compose": KOTLIN, "swift": S
 def pieces():
     """Returns all code: its file, the number of lines before it, its kind and its text."""
     folders = ["client-lib/ffi", "apps/android", "apps/ios", "docs/sdk/samples"]
+    folders += ["client-lib/react-native/android", "client-lib/react-native/ios"]
     for path in itertools.chain.from_iterable((ROOT / folder).rglob("*") for folder in folders):
         if path.suffix in PARSERS:
             yield path, 0, path.suffix, path.read_text(encoding="utf-8")

@@ -24,6 +24,8 @@ PLACES = {
     "client-lib/ffi/kotlin/android/build.gradle.kts": ASSIGNMENT,
     "client-lib/ffi/kotlin/pom.xml": rf"<artifactId>rove</artifactId>\s+<version>{VERSION}<",
     "client-lib/ffi/python/pyproject.toml": ASSIGNMENT,
+    "client-lib/react-native/package-lock.json": NPM,
+    "client-lib/react-native/package.json": NPM,
     "client-lib/react/package-lock.json": NPM,
     "client-lib/react/package.json": rf'(?:"version": "|"rove-client": "\^){VERSION}"',
     "client-lib/web/package-lock.json": NPM,

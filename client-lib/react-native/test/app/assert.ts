@@ -11,12 +11,12 @@ function fail(message: string): never {
   throw new Error(message);
 }
 
-const ok = (value: unknown) => void (value || fail(`${written(value)} is not truthy`));
+const ok = (value: unknown) => value || fail(`${written(value)} is not truthy`);
 const equal = (found: unknown, wanted: unknown) =>
-  void (Object.is(found, wanted) || fail(`${written(found)} is not ${written(wanted)}`));
+  Object.is(found, wanted) || fail(`${written(found)} is not ${written(wanted)}`);
 const deepEqual = (found: unknown, wanted: unknown) => equal(written(found), written(wanted));
 const notEqual = (found: unknown, other: unknown) => ok(!Object.is(found, other));
-const match = (text: string, pattern: RegExp) => void (pattern.test(text) || fail(`${text} does not match ${pattern}`));
+const match = (text: string, pattern: RegExp) => pattern.test(text) || fail(`${text} does not match ${pattern}`);
 
 async function rejects(work: Promise<unknown> | (() => Promise<unknown>), wanted: object): Promise<void> {
   const error = await (typeof work === "function" ? work() : work).then(

@@ -39,7 +39,7 @@ async function setUp(t: TestContext) {
 
 /** Returns when the texts are stored on the device. */
 const send = (app: App, texts: string[]) =>
-  app.run(async ({ kept }, texts) => void (await Promise.all(texts.map((text) => kept.chat.send(text)))), texts);
+  app.run(({ kept }, texts) => Promise.all(texts.map((text) => kept.chat.send(text))), texts);
 
 const textsUntil = (app: App, last: string) =>
   app.run(({ kept, textsUntil }, last) => textsUntil(kept.chat, last), last);
@@ -79,7 +79,7 @@ test("a reload keeps the session and the posts, and frees the rest", { timeout }
   const { bob, app } = await setUp(t);
   const sessions = await sessionsOf(app);
   const threads = () => fs.readdirSync(`/proc/${app.pid}/task`).map((id) => `/proc/${app.pid}/task/${id}/comm`);
-  const clients = () => threads().filter((path) => /^rove-calls/.test(nameIn(path))).length;
+  const clients = () => threads().filter((path) => nameIn(path).startsWith("rove-calls")).length;
   const texts = ["first"];
   for (const round of numbered("round", 5)) {
     texts.push(...numbered(round, 5));
@@ -157,7 +157,7 @@ test("files travel by their paths, and leave no copies", { timeout }, async (t) 
   for (const url of seen.urls) assert.match(url, /^data:image\/jpeg;base64,\/9j\//);
   assert.deepEqual([seen.blobs, seen.reports.at(-1), seen.copy.type], [["image/jpeg", size], size, "image/png"]);
   assert.deepEqual(fs.readFileSync(fileURLToPath(seen.copy.url)), fs.readFileSync(original));
-  assert.match(String(seen.missing), /missing cannot be read/);
+  assert.match(seen.missing as string, /missing cannot be read/);
   assert.equal(seen.aborted, "AbortError");
   await until("the removal of the other copies", () => fs.readdirSync(`${store}.copies`).length === 1);
 

@@ -62,6 +62,6 @@ for (const [file, skipped] of Object.entries(SCENARIOS)) {
     assert.ok(names.length > 0);
     assert.equal(names.length + skipped.length, all.length);
     for (const name of names)
-      await t.test(name, { timeout: 2 * PATIENCE_MS }, async () => void (await app.call("runTest", name)));
+      await t.test(name, { timeout: 2 * PATIENCE_MS }, () => app.call("runTest", name) as Promise<void>);
   });
 }

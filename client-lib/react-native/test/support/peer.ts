@@ -31,7 +31,7 @@ export class Peer {
         this.send(JSON.stringify({ id, result: await this.functions[message.name]!(...(message.args as never[])) }));
       } catch (thrown) {
         const error = thrown as Error;
-        this.send(JSON.stringify({ id, error: { ...error, message: error.message, stack: error.stack } }));
+        this.send(JSON.stringify({ id, error: { ...(thrown as object), message: error.message, stack: error.stack } }));
       }
       return;
     }
@@ -44,7 +44,7 @@ export class Peer {
 
   /** Fails all unanswered calls. */
   end(reason: string): void {
-    for (const { reject } of this.#waiting.values()) reject(new Error(reason));
+    for (const waiting of this.#waiting.values()) waiting.reject(new Error(reason));
     this.#waiting.clear();
   }
 }
