@@ -141,23 +141,25 @@ impl Receipts {
         self.changes.iter().find(|change| change.account == account)
     }
 
-    /// Returns how far all other members have come. `members` is their number, with `me`.
-    pub(crate) fn borders(&self, me: AccountId, members: u32) -> TickBorders {
+    /// Returns how far all other members have come. `members` is their number, with `me`. Those
+    /// that `is_service` names count only if there is no other member.
+    pub(crate) fn borders(&self, me: AccountId, members: u32, is_service: impl Fn(AccountId) -> bool) -> TickBorders {
         let end = Seq(u64::MAX);
         let mut borders = TickBorders { alone: end, delivered: end, read: end };
-        let mut known = 1;
         let earlier = self.positions.keys().filter(|account| self.change_of(**account).is_none());
         let later = self.changes.iter().filter(|change| change.has_joined).map(|change| (change.account, change.seq));
-        for (account, joined) in earlier.map(|account| (*account, Seq(0))).chain(later) {
-            if account != me {
-                let positions = self.positions.get(&account).copied().unwrap_or_default();
-                borders.alone = borders.alone.min(joined);
-                borders.delivered = borders.delivered.min(positions.delivered.max(joined));
-                borders.read = borders.read.min(positions.read.max(joined));
-                known += 1;
-            }
+        let others = earlier.map(|account| (*account, Seq(0))).chain(later).filter(|(account, _)| *account != me);
+        if others.clone().count() + 1 < members as usize {
+            return TickBorders::default();
         }
-        if known < members { TickBorders::default() } else { borders }
+        let has_person = others.clone().any(|(account, _)| !is_service(account));
+        for (account, joined) in others.filter(|(account, _)| !has_person || !is_service(*account)) {
+            let positions = self.positions.get(&account).copied().unwrap_or_default();
+            borders.alone = borders.alone.min(joined);
+            borders.delivered = borders.delivered.min(positions.delivered.max(joined));
+            borders.read = borders.read.min(positions.read.max(joined));
+        }
+        borders
     }
 
     pub fn clear(&mut self) {
@@ -206,5 +208,19 @@ mod tests {
         assert!(receipts.update(AccountId(1), Seq(0), Seq(9)));
         let all: Vec<_> = receipts.iter().collect();
         assert_eq!(all, [(AccountId(1), Positions { delivered: Seq(9), read: Seq(9) })]);
+    }
+
+    #[test]
+    fn a_service_counts_only_without_other_members() {
+        let [me, service, person] = [1, 2, 3].map(AccountId);
+        let tick = |receipts: &Receipts, members| receipts.borders(me, members, |it| it == service).tick(Seq(5));
+        let mut receipts = Receipts::default();
+        receipts.update(service, Seq(9), Seq(9));
+        assert_eq!([tick(&receipts, 2), tick(&receipts, 3)], [Tick::Read, Tick::Stored]);
+
+        receipts.clear();
+        receipts.update(service, Seq(1), Seq(1));
+        receipts.update(person, Seq(5), Seq(4));
+        assert_eq!([tick(&receipts, 3), tick(&receipts, 4)], [Tick::Delivered, Tick::Stored]);
     }
 }

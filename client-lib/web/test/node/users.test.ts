@@ -79,6 +79,23 @@ test("an earlier store is adopted, also after its device was revoked", { timeout
   assert.deepEqual(await textsUntil(await ria.conversationByKey("order-1"), "unsent"), ["first", "unsent"]);
 });
 
+test("a message is read when the people have read it, without the backend's bot", { timeout }, async (t) => {
+  const { server, backend, enter } = await setUp(t);
+  // The timeline then has no event of the bot, which would load its profile.
+  for (let count = 0; count < 60; count++) {
+    await backend.call("POST conversations/order-1/messages", { text: `earlier ${count}`, as: "agent" });
+  }
+  const chat = await (await enter("ria")).conversationByKey("order-1");
+  const agent = await Client.logInWithIdToken(server.address, await backend.token("agent"));
+  t.after(() => agent.close());
+  const position = await (await chat.send("hello")).posted();
+  const theirs = await agent.conversationByKey("order-1");
+  await first(chat.timeline(5), (items) => items.at(-1)?.tick === "delivered");
+  await textsUntil(theirs, "hello");
+  await theirs.markRead((await theirs.message(position))!.id);
+  await first(chat.timeline(5), (items) => items.at(-1)?.tick === "read");
+});
+
 test("a user mentions by the id, and stops a streamed answer", { timeout }, async (t) => {
   const { backend, enter } = await setUp(t);
   const ria = await enter("ria");

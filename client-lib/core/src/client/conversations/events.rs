@@ -186,7 +186,12 @@ impl Conversations {
                 (Next::Continue, true)
             }
             ConversationDown::Receipt(receipt) => {
-                self.base.table.edit(id).receipts.update(receipt.account, receipt.delivered, receipt.read);
+                let conv = self.base.table.edit(id);
+                conv.receipts.update(receipt.account, receipt.delivered, receipt.read);
+                if conv.row.settings.key().is_some() {
+                    // The ticks depend on which member is the backend's bot.
+                    self.base.table.profiles_mut().request_name(io, receipt.account);
+                }
                 (Next::Continue, false)
             }
             ConversationDown::Closed(closed) => {

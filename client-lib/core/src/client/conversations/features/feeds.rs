@@ -237,7 +237,11 @@ impl Feeds {
             let whole = own.map(|(_, timeline)| timeline.whole_after().unwrap_or(Seq(u64::MAX)));
             let Some(whole_after) = whole.min() else { continue };
             let whole_after = whole_after.min(conv.receipts.noted_after(conv.row.held.head));
-            let borders = conv.members_with_receipts().map(|all| conv.receipts.borders(table.me().account, all));
+            // A backend's bot is a member of each of its conversations, and reads none.
+            let has_backend = conv.row.settings.key().is_some();
+            let is_service = |account| has_backend && table.profiles().app_info(account).is_some_and(|it| it.is_bot);
+            let me = table.me().account;
+            let borders = conv.members_with_receipts().map(|all| conv.receipts.borders(me, all, is_service));
             for (_, timeline) in self.timelines.values_mut().filter(|(id, _)| *id == conv.row.id) {
                 let mut borders = borders.unwrap_or_default();
                 if conv.row.kind != ConversationKind::Direct && timeline.whole_after().is_none() {
