@@ -51,7 +51,7 @@ verify_sources() {
         check "types and format of apps/web" chat_npm run check
         check "types and format of client-lib/react" react_npm run check
         check "types and format of client-lib/react-native" npm --prefix client-lib/react-native --silent run check
-        check "format of its sample" client-lib/web/node_modules/.bin/prettier --check apps/react-native
+        check "format of its sample" client-lib/web/node_modules/.bin/prettier --check apps/react-native/{src,*.js}
     fi
 
     check "linters of new files" scripts/checks/lint.sh

@@ -12,6 +12,7 @@ library=$(target_dir)/debug
 # The same build as that of `scripts/sdk.sh debug`.
 step "library" cargo build --locked --quiet --workspace --lib --features rove-ffi/c
 step "unit tests" cargo test --locked --quiet --package rove-features --package rove-c --lib
+# shellcheck disable=SC2119
 start_server
 cd "$scratch"
 

@@ -74,11 +74,11 @@ impl Session {
         create_private(folder).map_err(failed)?;
         if is_picture {
             let path = folder.join("picture.jpg");
-            fs::write(&path, until(&handle.released, self.read_picture(id)).await?).map_err(failed)?;
+            fs::write(&path, until(&handle.released, Box::pin(self.read_picture(id))).await?).map_err(failed)?;
             return Ok((path.to_string_lossy().into_owned(), "image/jpeg"));
         }
         let progress = |done, _| _ = saved_bytes.send_replace(done);
-        let path = until(&handle.released, self.save_file(id, folder, progress)).await?;
+        let path = until(&handle.released, Box::pin(self.save_file(id, folder, progress))).await?;
         let head = read_up_to(path.as_ref(), HEAD_BYTES).map_err(failed)?;
         Ok((path, format_of(&head).map_or("application/octet-stream", |(media_type, _)| media_type)))
     }
