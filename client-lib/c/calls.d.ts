@@ -502,8 +502,8 @@ export interface Calls {
   /** Ends a handle. Calls that wait for it fail with the kind `closed`. */
   "release": { args: { handle: number }; result: void };
   /**
-   * Waits for the changes of a feed. The first call for a handle opens the feed: it also has
-   * `shows`, a name of `Feeds`, and the arguments of that feed.
+   * Waits for the changes of a feed. Until one call for the handle has succeeded, it also needs
+   * `shows`, a name of `Feeds`, and the arguments of that feed. Later, they are ignored.
    */
   "next": { args: { handle: number }; result: Changes };
   /** Loads more conversations, or older items of a timeline. Returns whether they are all there. */
@@ -519,8 +519,8 @@ export interface Calls {
   /** Saves a file, and returns its path. In a folder, it gets its own name and replaces nothing. */
   "saveFile": { args: { id: string; path: string }; result: string };
   /**
-   * Saves a file beside the store, until `release`. With `isPicture`, it saves the result of
-   * `readPicture`.
+   * Saves a file beside the store, until `release`, a logout or another login. With `isPicture`, it
+   * saves the result of `readPicture`.
    */
   "copyFile": { args: { handle: number; id: string; isPicture?: boolean }; result: FileCopy };
   /** Waits until `copyFile` has saved more than `after` bytes, and returns their number. */

@@ -174,6 +174,15 @@ impl Phone {
         Ok(false)
     }
 
+    /// Runs a call of the client, which would otherwise wait while the client is paused. The phone
+    /// resumes the client, and afterwards sends queued posts for up to 20 s.
+    pub async fn while_running<T>(&self, call: impl Future<Output = T>) -> T {
+        let _hold = Hold::new(&self.shared, Task::Call);
+        let result = call.await;
+        self.shared.report(Event::Stored);
+        result
+    }
+
     /// Reports that the app has come to the screen, or has left it.
     pub fn set_on_screen(&self, is_on_screen: bool) {
         self.shared.report(Event::Screen(is_on_screen));

@@ -8,7 +8,7 @@ const user = new URLSearchParams(location.search).get("user");
 
 async function fetchToken(): Promise<string> {
   const response = await fetch(`/session${location.search}`, { method: "POST" });
-  if (!response.ok) throw new Error(await response.text());
+  if (!response.ok) throw new Error("The login has failed");
   return response.text();
 }
 

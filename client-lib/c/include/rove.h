@@ -76,10 +76,12 @@ rove_status rove_call(rove_client client, const char *name, const char *argument
 rove_status rove_cancel(rove_client client, rove_call_id call);
 
 /* Closes a client. Its number is invalid at once. Calls that wait for a feed, a post, a download or
- * the first sync fail with the kind "closed". The others have 2 s to end, and then fail too.
+ * the first sync fail with the kind "closed". The others have 2 s to end, and then fail too,
+ * but may still take effect like a cancelled call.
  *
  * `callback` may be NULL. It is the last callback of the client, and gets "null". The store is then
- * closed, unless another client or the adapter uses it. Unsent messages stay in the store. */
+ * closed, unless another client or the adapter uses it. Unsent messages stay in the store. A login
+ * that was cut off frees the store a moment later, and the next login waits for that. */
 rove_status rove_close(rove_client client, rove_callback callback, void *context);
 
 #ifdef __cplusplus

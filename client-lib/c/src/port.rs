@@ -16,6 +16,7 @@ use crate::value::Value;
 
 include!(concat!(env!("OUT_DIR"), "/entries.rs"));
 
+#[derive(Clone, Copy)]
 enum Secret<'a> {
     Stored,
     NewAccount { server: &'a str, handle: &'a str, password: &'a str, invitation: Option<&'a str> },
@@ -80,7 +81,11 @@ impl Port {
 
     async fn enter(&self, secret: Secret<'_>) -> Result<(Client, State)> {
         let mut session = self.session.write().await;
-        let device = self.store.enter(Box::pin(log_in(&self.store.phone, secret))).await.map_err(Failure::entering)?;
+        let device = self
+            .store
+            .enter(async || Box::pin(log_in(&self.store.phone, secret)).await)
+            .await
+            .map_err(Failure::entering)?;
         let client = device.client.clone();
         let entered = Session::new(self.store.clone(), device, self.closing.child_token());
         if let Some(earlier) = session.replace(Rc::new(entered)) {
@@ -95,7 +100,7 @@ impl Port {
     }
 
     async fn log_out(&self) -> Result<bool> {
-        Ok(self.store.log_out(self.session().await?.device()).await?)
+        Ok(self.store.clone().log_out(self.session().await?.device().clone()).await?)
     }
 }
 

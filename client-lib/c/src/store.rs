@@ -5,14 +5,19 @@
 //! other phone never leaves the screen, and so never pauses its client.
 
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Once, Weak};
+use std::time::Duration;
 
 use parking_lot::Mutex;
 use rove_client::{Client, Error, Options, Phone, PhoneSystem, StoreLocation, Unsent};
 use tokio::runtime::{Builder, Handle, Runtime};
+use tokio::time::{Instant, sleep};
 
 use crate::device::Device;
+
+/// How long a login waits for a busy store. 3 s: one that was cancelled frees it in the background.
+const BUSY_WAIT: Duration = Duration::from_secs(3);
+const BUSY_PAUSE: Duration = Duration::from_millis(50);
 
 static STORES: Mutex<Vec<Weak<Store>>> = Mutex::new(Vec::new());
 
@@ -22,7 +27,7 @@ pub(crate) struct Store {
     path: PathBuf,
     is_of_app: bool,
     /// The device of the last login. The lock is held during a login, a logout and a close.
-    current: tokio::sync::Mutex<Weak<Device>>,
+    current: Arc<tokio::sync::Mutex<Weak<Device>>>,
     removes_old_copies: Once,
 }
 
@@ -61,7 +66,7 @@ fn own_runtime() -> Result<Handle, Error> {
 
 impl Store {
     fn add(all: &mut Vec<Weak<Self>>, phone: Phone, path: PathBuf, runtime: Handle, is_of_app: bool) -> Arc<Self> {
-        let current = tokio::sync::Mutex::default();
+        let current = Arc::default();
         let store = Arc::new(Self { phone, runtime, path, is_of_app, current, removes_old_copies: Once::new() });
         all.retain(|other| other.strong_count() > 0);
         all.push(Arc::downgrade(&store));
@@ -78,40 +83,58 @@ impl Store {
     /// Returns the store at a path. `options` count only if no other client has it open.
     pub(crate) fn at(path: &Path, options: impl FnOnce(StoreLocation) -> Options) -> Result<Arc<Self>, Error> {
         let path = std::path::absolute(path).map_err(|error| Error::InvalidArgument(format!("`store`: {error}")))?;
+        // Two names of one folder must not open two stores.
+        let real = path.parent().and_then(|folder| Some(folder.canonicalize().ok()?.join(path.file_name()?)));
+        let is_same = |store: &Arc<Self>| store.path == path || Some(&store.path) == real.as_ref();
         let runtime = own_runtime()?;
         let mut all = STORES.lock();
-        if let Some(store) = all.iter().filter_map(Weak::upgrade).find(|store| store.path == path) {
+        if let Some(store) = all.iter().filter_map(Weak::upgrade).find(is_same) {
             return Ok(store);
         }
+        let path = real.unwrap_or(path);
         let _entered = runtime.enter();
         let phone = Phone::new(options(StoreLocation::File(path.clone())), Arc::new(NoJobs));
         Ok(Self::add(&mut all, phone, path, runtime.clone(), false))
     }
 
     /// Runs a login, and returns its device.
-    pub(crate) async fn enter(
-        &self,
-        log_in: impl Future<Output = Result<Client, Error>>,
-    ) -> Result<Arc<Device>, Error> {
+    pub(crate) async fn enter(&self, log_in: impl AsyncFn() -> Result<Client, Error>) -> Result<Arc<Device>, Error> {
         let mut current = self.current.lock().await;
-        let client = log_in.await?;
-        // A process that was killed has left its copies. Only now is it certain that it has ended.
+        let deadline = Instant::now() + BUSY_WAIT;
+        let entered = loop {
+            match log_in().await {
+                Err(Error::StoreLocked) if Instant::now() < deadline => sleep(BUSY_PAUSE).await,
+                Err(Error::StoreLocked) => return Err(Error::StoreLocked),
+                entered => break entered,
+            }
+        };
+        // A process that was killed has left its copies. One that still runs has the store locked.
         self.removes_old_copies.call_once(|| _ = std::fs::remove_dir_all(self.copies()));
+        let client = entered?;
         let same = current.upgrade().filter(|device| !device.is_closed() && device.client.device() == client.device());
-        let device = same.unwrap_or_else(|| Device::new(client, self.is_of_app));
+        let device = same.unwrap_or_else(|| Device::new(client, self.is_of_app, self.copies()));
         *current = Arc::downgrade(&device);
         Ok(device)
     }
 
-    /// Logs a device out. Fails if the store may belong to another one by now.
-    pub(crate) async fn log_out(&self, device: &Arc<Device>) -> Result<bool, Error> {
-        let current = self.current.lock().await;
-        let is_last = std::ptr::eq(current.as_ptr(), Arc::as_ptr(device));
-        let has_store = match self.phone.client().await? {
-            Some(client) => client.device() == device.client.device(),
-            None => is_last && device.client.was_logged_out(),
+    /// Logs a device out, even if the call is cancelled. Fails if the store may belong to another
+    /// device by now.
+    pub(crate) async fn log_out(self: Arc<Self>, device: Arc<Device>) -> Result<bool, Error> {
+        let current = self.current.clone().lock_owned().await;
+        let log_out = async move {
+            let is_last = std::ptr::eq(current.as_ptr(), Arc::as_ptr(&device));
+            let has_store = match self.phone.client().await? {
+                Some(client) => client.device() == device.client.device(),
+                None => is_last && device.client.was_logged_out(),
+            };
+            if !has_store {
+                return Err(Error::NotLoggedIn);
+            }
+            let is_revoked = self.phone.log_out().await;
+            _ = tokio::fs::remove_dir_all(self.copies()).await;
+            is_revoked
         };
-        if has_store { self.phone.log_out().await } else { Err(Error::NotLoggedIn) }
+        tokio::spawn(log_out).await.map_err(|error| Error::Store(error.to_string()))?
     }
 
     /// Closes a device if this was its last user.
@@ -127,11 +150,5 @@ impl Store {
 
     fn copies(&self) -> PathBuf {
         self.path.with_added_extension("copies")
-    }
-
-    /// Returns the name of a new folder for a decrypted file.
-    pub(crate) fn folder_for_copy(&self) -> PathBuf {
-        static NEXT: AtomicU64 = AtomicU64::new(0);
-        self.copies().join(NEXT.fetch_add(1, Ordering::Relaxed).to_string())
     }
 }

@@ -4,7 +4,7 @@ import type { OutgoingFile } from "../../web/src/file-types.ts";
 export interface DeviceFile extends Omit<OutgoingFile, "data" | "name"> {
   /**
    * A `file://` URI or an absolute path, which the library reads by itself. Any other URI, such as
-   * `content://`, goes through `fetch` and the memory.
+   * `content://`, is read into memory.
    */
   readonly uri: string;
   /** By default, the end of the path. */

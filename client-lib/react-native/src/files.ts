@@ -9,7 +9,7 @@ import type { ArgsOf } from "../../web/src/port.ts";
 import type { FileInfo, FileUrl, PreparedFile, Progress, SendableFile, SendablePicture } from "../../web/src/types.ts";
 import type { DeviceFile } from "./device-file.ts";
 import { type Base64, toBase64 } from "./json.ts";
-import { pathOf, uriOf } from "./uri.ts";
+import { nameIn, pathOf, uriOf } from "./uri.ts";
 
 /** Limit of a file that is not given by its path. 32 MiB: JavaScript holds it several times. */
 const MAX_BLOB_BYTES = 32 << 20;
@@ -51,7 +51,19 @@ async function bytesOf(blob: Blob): Promise<Uint8Array> {
   return { base64: url.slice(url.lastIndexOf(",") + 1) } satisfies Base64 as unknown as Uint8Array;
 }
 
-const blobAt = async (uri: string): Promise<Blob> => (await fetch(uri)).blob();
+/** Expo replaces `fetch` by one that reads no `content://`, and does not decode a path. */
+function blobAt(uri: string): Promise<Blob> {
+  return new Promise((resolve, reject) => {
+    const request = new XMLHttpRequest();
+    const fail = () => reject(new Error(`${uri} has failed with the status ${request.status}`));
+    // A file has the status 200, or none.
+    request.onload = () => (request.status < 300 ? resolve(request.response as Blob) : fail());
+    request.onerror = fail;
+    request.open("GET", uri);
+    request.responseType = "blob";
+    request.send();
+  });
+}
 
 /** The files of Expo are blobs, and also have a URI. */
 async function contentsOf(source: Blob | DeviceFile): Promise<NewPicture> {
@@ -61,16 +73,20 @@ async function contentsOf(source: Blob | DeviceFile): Promise<NewPicture> {
 }
 
 function withOptions(file: SendableFile): PreparedFile {
-  return "uri" in file || !(file instanceof Blob) ? file : { data: file };
+  const { uri, data } = Object(file) as { uri?: unknown; data?: unknown };
+  if (typeof uri === "string" || data instanceof Blob) return file as PreparedFile;
+  if (file instanceof Blob) return { data: file };
+  throw new RoveError({ kind: "invalidInput", code: "invalidArgument", message: "a file needs a `uri`, or a `Blob`" });
 }
 
 async function describe(given: SendableFile): Promise<NewFile> {
   const file = withOptions(given);
   const source = "uri" in file ? file : file.data;
-  const named = { ...(await contentsOf(source)), name: file.name ?? (source as Partial<File>).name };
+  const name = file.name ?? (source as Partial<File>).name ?? ("uri" in source ? nameIn(source.uri) : undefined);
+  const named = { ...(await contentsOf(source)), name };
   if (file.described) {
-    const { preview, ...details } = file.described;
-    return { ...named, ...details, preview: preview && (await bytesOf(preview)) };
+    const { preview, durationMs = 0, ...details } = file.described;
+    return { ...named, ...details, durationMs: Math.round(durationMs), preview: preview && (await bytesOf(preview)) };
   }
   if (file.voice) {
     const { durationMs, waveform } = file.voice;
@@ -119,7 +135,9 @@ export async function download(caller: Caller, file: FileInfo, progress: Progres
 
 /** React Native makes blobs only from texts and from URIs. */
 async function blobOf(copied: FileUrl): Promise<Blob> {
-  const blob = await blobAt(copied.url).finally(() => copied.release());
+  const blob = await blobAt(copied.url)
+    .catch(unreadable)
+    .finally(() => copied.release());
   return blob.slice(0, blob.size, copied.type);
 }
 

@@ -37,6 +37,10 @@ pub(super) fn is_avatar(id: AvatarId, jpeg: &[u8]) -> bool {
     digest(&SHA256, jpeg).as_ref().starts_with(&id.0)
 }
 
+fn is_paused(state: &ConnectionState) -> bool {
+    *state == ConnectionState::Paused
+}
+
 /// Gets the ranges of one file.
 #[derive(Default)]
 pub(super) struct Fetcher {
@@ -78,7 +82,20 @@ impl Fetcher {
             }
             // A session means that the network works, and that the app has not paused the client.
             let left = Duration::from_millis(retries.left_ms(inner.now_ms()));
-            timeout(left, inner.wait_connected()).await.map_err(|_| TIMED_OUT.during(inner.client().outage()))??;
+            let mut state = inner.connection.subscribe();
+            let waited = tokio::select! {
+                biased;
+                _ = state.wait_for(is_paused) => None,
+                waited = timeout(left, inner.wait_connected()) => Some(waited),
+            };
+            let Some(waited) = waited else {
+                // A pause tells nothing about the server, however long it lasts.
+                drop(permit);
+                _ = state.wait_for(|state| !is_paused(state)).await;
+                retries.advanced(inner.now_ms());
+                continue;
+            };
+            waited.map_err(|_| TIMED_OUT.during(inner.client().outage()))??;
             if !is_slow && self.limit(inner).is_some() {
                 continue;
             }

@@ -67,7 +67,7 @@ impl Session {
 
     /// Returns the path of the copy, and its media type.
     pub(super) async fn copy_file(&self, number: u64, id: FileId, is_picture: bool) -> Result<(String, &'static str)> {
-        let new = || Kind::Copy(FileCopy { folder: self.store.folder_for_copy(), saved_bytes: watch::Sender::new(0) });
+        let new = || Kind::Copy(FileCopy { folder: self.device.folder_for_copy(), saved_bytes: watch::Sender::new(0) });
         let handle = self.handle(number, new)?;
         let Kind::Copy(FileCopy { folder, saved_bytes }) = &handle.kind else { return Err(other_kind()) };
         let failed = |error| Error::Store(format!("{}: {error}", folder.display()));
@@ -84,7 +84,7 @@ impl Session {
     }
 
     pub(super) async fn copied(&self, number: u64, after: u64) -> Result<u64> {
-        let handle = self.handles.borrow().get(&number).cloned().ok_or_else(Failure::closed)?;
+        let handle = self.handles.borrow().get(&number).cloned().ok_or_else(|| Failure::argument("handle"))?;
         let Kind::Copy(copy) = &handle.kind else { return Err(other_kind()) };
         let mut saved = copy.saved_bytes.subscribe();
         let more = async { saved.wait_for(|done| *done > after).await.map(|done| *done) };

@@ -31,6 +31,11 @@ include!(concat!(env!("OUT_DIR"), "/sessions.rs"));
 /// Limit of a client's unanswered calls, and of the posts that it remembers. As in the wasm.
 pub(crate) const MAX_CALLS: usize = 8_192;
 
+/// The calls that wake the client of an app in the background, because they store the user's words.
+/// All others wait, so that no loop of the app keeps the phone awake.
+const WRITES: [&str; 9] =
+    ["send", "sendFiles", "forward", "edit", "delete", "react", "retry", "saveDraft", "updateDraft"];
+
 /// A call whose arguments were valid.
 pub(crate) type Started<'a> = LocalFuture<'a, Result<Value>>;
 
@@ -69,6 +74,11 @@ impl Session {
         if !matches!(name, "next" | "release" | "posted" | "prepareLogOut" | "isLoggedIn") {
             self.check_open().await?;
         }
+        let call = self.dispatch(name, given);
+        if WRITES.contains(&name) { self.store.phone.while_running(call).await } else { call.await }
+    }
+
+    async fn dispatch(&self, name: &str, given: &Value) -> Result<Value> {
         if let Some(started) = sessions_calls::start(self, name, given)? {
             return started.await;
         }

@@ -80,6 +80,8 @@ pub enum Event {
     LogOutLeft,
     /// The end of an attempt to finish such logouts: whether none needs another attempt.
     LogOutsTried(bool),
+    /// The app may have stored a post. Off the screen, it gets the time to be sent.
+    Stored,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -240,6 +242,7 @@ impl Lifecycle {
                 self.push.is_registering = false;
                 self.push.due_ms = self.push.due_ms.or((!is_done).then_some(now_ms + REGISTER_AGAIN_MS));
             }
+            Event::Stored => self.linger(now_ms, LINGER_MS),
             Event::LogOutLeft => self.log_outs = LogOuts { are_left: true, due_ms: Some(now_ms) },
             Event::LogOutsTried(is_done) => {
                 let due_ms = self.log_outs.due_ms.or((!is_done).then_some(now_ms + LOG_OUT_AGAIN_MS));

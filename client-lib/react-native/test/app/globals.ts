@@ -56,6 +56,25 @@ class FileReader {
   }
 }
 
+/** It reads only files. Like a web server, it answers a missing one with a status and a body. */
+class XMLHttpRequest {
+  status = 0;
+  response = new Blob(["Not found"]);
+  onload = () => {};
+  #uri = "";
+
+  open(_method: string, uri: string): void {
+    this.#uri = uri;
+  }
+
+  async send(): Promise<void> {
+    const base64 = (await peer.call("read", this.#uri).catch(() => undefined)) as string | undefined;
+    this.status = base64 === undefined ? 404 : 200;
+    if (base64 !== undefined) this.response = new Blob([toByteArray(base64)]);
+    this.onload();
+  }
+}
+
 const log = (...words: unknown[]) => void peer.call("log", words.join(" "));
 
 Object.assign(globalThis, {
@@ -63,14 +82,12 @@ Object.assign(globalThis, {
   Blob,
   File,
   FileReader,
+  XMLHttpRequest,
   atob: (text: string) => textOf(toByteArray(text)),
   btoa: (text: string) => fromByteArray(codesOf(text)),
   clearTimeout: (timer: number) => timers.delete(timer),
   console: { log, warn: log, error: log, assert: (holds: boolean, ...words: unknown[]) => holds || log(...words) },
   global: globalThis,
-  fetch: async (uri: string) => ({
-    blob: async () => new Blob([toByteArray((await peer.call("read", uri)) as string)]),
-  }),
   performance: { now: () => host.now() },
   queueMicrotask: (work: () => void) => void Promise.resolve().then(work),
   setTimeout,

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import * as fs from "node:fs";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { Backend } from "../../../web/test/support/backend.ts";
@@ -126,6 +126,27 @@ test("queued posts survive a kill, and a job sends them without JavaScript", { t
   assert.deepEqual(await bob.texts("alice"), ["first", ...numbered("queued", 20), "last"]);
 });
 
+test("a message from the background wakes the client, and is sent", { timeout }, async (t) => {
+  const { bob, app } = await setUp(t);
+  await app.run(async ({ host, kept, first }) => {
+    host.setOnScreen(false);
+    await first(kept.client.states(), ({ status }) => status !== "connected");
+    await (await kept.chat.send("from the background")).posted();
+  });
+  assert.deepEqual(await bob.texts("alice"), ["first", "from the background"]);
+});
+
+test("a reload during a slow logout leaves the store empty, and not busy", { timeout }, async (t) => {
+  const { server, app } = await setUp(t);
+  server.signal("SIGSTOP");
+  await app.run(async ({ kept }) => {
+    void kept.client.logOut();
+    await kept.client.hasMarks("").catch(() => {});
+  });
+  await app.reload();
+  await assert.rejects(reopen(app), { kind: "loggedOut" });
+});
+
 test("files travel by their paths, and leave no copies", { timeout }, async (t) => {
   const { store, app } = await setUp(t);
   const original = join(temporaryDirectory(), "my 100% pïcture.png");
@@ -146,6 +167,11 @@ test("files travel by their paths, and leave no copies", { timeout }, async (t) 
       urls: [(await client.previewUrl(picture!)).url, (await client.avatarUrl(avatar!)).url],
       blobs: [(await client.preview(picture!)).type, (await client.download(exact!)).size],
       missing: await chat.sendFiles([{ uri: "file:///missing" }]).catch((error: Error) => error.message),
+      refused: await Promise.all(
+        [{ uri: "content://missing" }, "a text"].map((file) =>
+          chat.sendFiles([file as never]).catch((error: { kind: string }) => error.kind),
+        ),
+      ),
       copy: kept.copy as { url: string; type: string },
       aborted: await aborted,
       reports,
@@ -159,7 +185,9 @@ test("files travel by their paths, and leave no copies", { timeout }, async (t) 
   assert.deepEqual(fs.readFileSync(fileURLToPath(seen.copy.url)), fs.readFileSync(original));
   assert.match(seen.missing as string, /missing cannot be read/);
   assert.equal(seen.aborted, "AbortError");
-  await until("the removal of the other copies", () => fs.readdirSync(`${store}.copies`).length === 1);
+  assert.deepEqual(seen.refused, ["invalidInput", "invalidInput"]);
+  const copies = dirname(dirname(fileURLToPath(seen.copy.url)));
+  await until("the removal of the other copies", () => fs.readdirSync(copies).length === 1);
 
   await app.kill();
   await reopen(App.start(t, code, store));
@@ -206,7 +234,10 @@ test("the previous user can neither read nor log out the next one", { timeout },
     const lateLogin = await kindOf(late);
     const chat = await agent.conversationByKey("order-1");
 
+    await (await chat.sendFiles([new Blob(["secret"])])).posted();
+    const { url } = await agent.fileUrl((await chat.items()).at(-1)!.files[0]!);
     const ria = await rove.Client.logInAsUser(address, "ria", token("ria"));
+    while (await peer.call("read", url).catch(() => false)) await peer.call("sleep", 10);
     await first(agent.states(), ({ status }) => status === "closed");
     const stale = [await kindOf(chat.items()), await kindOf(agent.logOut())];
     return { lateLogin, stale, devices: (await ria.devices()).length, isLoggedOut: await ria.logOut() };

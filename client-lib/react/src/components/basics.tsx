@@ -103,6 +103,17 @@ export function usePictureUrl(load: () => Promise<Blob> | undefined): string | u
   return useFollower(follower);
 }
 
+/** Returns true once a condition has held for this long. */
+export function useLasting(holds: boolean, ms: number): boolean {
+  const follower: Follower<boolean> = useCallback(
+    (scope, show) => {
+      if (holds) void scope.pause(ms).then(() => show(true));
+    },
+    [holds, ms],
+  );
+  return useFollower(follower) ?? false;
+}
+
 /** A picture or an initial. The name stands beside it, so screen readers skip it. */
 export function Avatar({ id, name }: { id: string | undefined; name: string }): ReactElement {
   const client = useClient();

@@ -1,9 +1,8 @@
 // A whole chat screen: the list beside a conversation, or one conversation alone.
 
-import { type ComponentType, type ReactElement, useCallback, useEffect, useRef, useState } from "react";
+import { type ComponentType, type ReactElement, useEffect, useRef, useState } from "react";
 import { useComposerActions, useConnection, useConversation, useSession } from "../hooks/index.ts";
-import { type Follower, useFollower } from "../hooks/store.ts";
-import { Avatar, IconButton, Placeholder } from "./basics.tsx";
+import { Avatar, IconButton, Placeholder, useLasting } from "./basics.tsx";
 import { Composer } from "./composer.tsx";
 import { ConversationList, type ConversationRowProps } from "./conversation-list.tsx";
 import type { MessageRowProps } from "./message-row.tsx";
@@ -91,15 +90,10 @@ function OfflineNotice(): ReactElement {
   const texts = useTexts();
   const hasClient = useSession().client !== undefined;
   const isOffline = useConnection().status !== "connected" && hasClient;
-  const follower: Follower<boolean> = useCallback(
-    (scope, show) => {
-      if (isOffline) void scope.pause(OFFLINE_NOTICE_MS).then(() => show(true));
-    },
-    [isOffline],
-  );
+  const isLasting = useLasting(isOffline, OFFLINE_NOTICE_MS);
   return (
     <div className="rove-offline" role="status">
-      {useFollower(follower) && texts.offline}
+      {isLasting && texts.offline}
     </div>
   );
 }

@@ -4,12 +4,15 @@ import { type ClipboardEvent, type KeyboardEvent, type ReactElement, type ReactN
 import { useEffect, useRef } from "react";
 import type { Conversation } from "rove-client";
 import { type ComposerResult, useComposer, useConversation } from "../hooks/index.ts";
-import { ErrorBar, Icon, IconButton, TextButton } from "./basics.tsx";
+import { ErrorBar, Icon, IconButton, TextButton, useLasting } from "./basics.tsx";
 import { useTexts } from "./texts.tsx";
 import { Tray, dropTarget } from "./tray.tsx";
 
 /** The `keyCode` of a key that an input method has handled. Safari ends `isComposing` too early. */
 const INPUT_METHOD_KEY = 229;
+
+/** 300 ms: a text is stored before that, and a large file has no row yet. */
+const PREPARING_NOTICE_MS = 300;
 
 export interface ComposerProps {
   readonly conversationId?: string;
@@ -39,6 +42,13 @@ function ComposerForm({ conversation }: { conversation: Conversation }): ReactEl
     if (choices.current !== composer.choices) field.current?.focus();
     choices.current = composer.choices;
   }, [composer.choices]);
+  const isPreparing = useLasting(composer.isSending, PREPARING_NOTICE_MS);
+  useEffect(() => {
+    if (!isPreparing) return undefined;
+    const askFirst = (event: Event): void => event.preventDefault();
+    addEventListener("beforeunload", askFirst);
+    return () => removeEventListener("beforeunload", askFirst);
+  }, [isPreparing]);
   /** Runs the action of a button that then disappears, or that the user needs only once. */
   const inField = (action: () => void): void => {
     action();
@@ -55,6 +65,7 @@ function ComposerForm({ conversation }: { conversation: Conversation }): ReactEl
           <TextButton onClick={() => inField(() => composer.dismiss(edit))}>{texts.discard}</TextButton>
         </div>
       ))}
+      <div role="status">{isPreparing && <div className="rove-event">{texts.preparing}</div>}</div>
       <SubjectBar composer={composer} onCancel={() => inField(composer.cancel)} />
       <Tray files={composer.files} onDetach={(file) => inField(() => composer.detach(file))} />
       <div className="rove-input-line">

@@ -13,7 +13,7 @@ function focusRow(inside: Element | null): void {
 }
 
 export function Reactions({ item }: { item: TimelineItem }): ReactNode {
-  const { timeline, canPost } = useRowContext();
+  const { timeline, canReact } = useRowContext();
   const me = useClient()?.account;
   const accountsByText = new Map<string, Set<string | undefined>>();
   for (const { text, account } of item.reactions) {
@@ -27,7 +27,7 @@ export function Reactions({ item }: { item: TimelineItem }): ReactNode {
           key={text}
           type="button"
           aria-pressed={accounts.has(me)}
-          disabled={!canPost}
+          disabled={!canReact}
           onClick={({ currentTarget }) => {
             if (accounts.size === 1 && accounts.has(me)) focusRow(currentTarget);
             timeline.toggleReaction(item, text);
@@ -84,7 +84,7 @@ interface StepButtonsProps {
 
 function StepButtons({ item, step, goTo }: StepButtonsProps): ReactNode {
   const texts = useTexts();
-  const { composer, timeline, isPreserved } = useRowContext();
+  const { composer, timeline, canPost, isPreserved } = useRowContext();
   const finishing = (action: () => void) => (): void => {
     goTo("all");
     action();
@@ -110,10 +110,10 @@ function StepButtons({ item, step, goTo }: StepButtonsProps): ReactNode {
     );
   }
   const isPosted = item.delivery === "posted";
-  const canChange = item.isMine && isPosted && !isPreserved;
+  const canChange = canPost && item.isMine && isPosted && !isPreserved;
   return (
     <>
-      <IconButton icon="reply" label={texts.reply} onClick={() => composer.reply(item)} />
+      {canPost && <IconButton icon="reply" label={texts.reply} onClick={() => composer.reply(item)} />}
       {isPosted && <IconButton icon="react" label={texts.react} onClick={() => goTo("react")} />}
       {canChange && <IconButton icon="edit" label={texts.edit} onClick={() => composer.edit(item)} />}
       {canChange && <IconButton icon="remove" label={texts.remove} onClick={() => goTo("remove")} />}

@@ -20,7 +20,7 @@ export interface MessageRowProps {
 /** Shows an item in the default way. A replaced row can return it for the items that it leaves. */
 export function MessageRow({ item, startsGroup }: MessageRowProps): ReactElement {
   const texts = useTexts();
-  const { canPost } = useRowContext();
+  const { canReact } = useRowContext();
   if (item.kind !== "message") {
     return (
       <div className={item.notice?.isWarning ? "rove-event rove-warning" : "rove-event"}>
@@ -42,7 +42,7 @@ export function MessageRow({ item, startsGroup }: MessageRowProps): ReactElement
       <Warnings item={item} />
       <Reactions item={item} />
       {isRefused ? <Refusal item={item} /> : <Details item={item} />}
-      {canPost && !isRefused && <ActionBar item={item} />}
+      {canReact && !isRefused && <ActionBar item={item} />}
     </Bubble>
   );
 }
@@ -128,7 +128,7 @@ function Details({ item: { isEdited, timeMs, tick } }: { item: TimelineItem }): 
   return (
     <div className="rove-details">
       {isEdited && <span>{texts.edited}</span>}
-      <span>{texts.time(timeMs)}</span>
+      <bdi>{texts.time(timeMs)}</bdi>
       {tick && tick in TICK_ICONS && (
         <span className="rove-tick" data-tick={tick} role="img" aria-label={texts[tick]} title={texts[tick]}>
           <Icon name={TICK_ICONS[tick]} />
@@ -140,14 +140,14 @@ function Details({ item: { isEdited, timeMs, tick } }: { item: TimelineItem }): 
 
 function Refusal({ item }: { item: TimelineItem }): ReactElement {
   const texts = useTexts();
-  const { timeline } = useRowContext();
+  const { timeline, canPost } = useRowContext();
   return (
     <>
       <div className="rove-warning" role="alert">
         {texts.refused(item.refused, item.refusalReason)}
       </div>
       <div className="rove-refusal">
-        <TextButton onClick={() => timeline.retry(item)}>{texts.retry}</TextButton>
+        {canPost && <TextButton onClick={() => timeline.retry(item)}>{texts.retry}</TextButton>}
         <TextButton onClick={() => timeline.cancel(item)}>{texts.discard}</TextButton>
       </div>
     </>

@@ -7,6 +7,8 @@ import type { ComposerActions, TimelineActions } from "../hooks/index.ts";
 /** The parts of a conversation's summary that change how messages are shown. */
 export interface ConversationTraits {
   readonly canPost: boolean;
+  /** Members can also react where only others may post. */
+  readonly canReact: boolean;
   readonly isDirect: boolean;
   readonly isEncrypted: boolean;
   readonly isPreserved: boolean;

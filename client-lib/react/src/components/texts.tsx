@@ -2,6 +2,7 @@
 
 import { type ReactElement, type ReactNode, createContext, useContext, useMemo } from "react";
 import type { ErrorCode, TimelineItem } from "rove-client";
+import { hasKind } from "../hooks/scope.ts";
 
 const BYTE_UNITS = ["byte", "kilobyte", "megabyte", "gigabyte"];
 
@@ -26,7 +27,7 @@ const ENGLISH = {
   tryAgain: "Try again",
   dismiss: "Dismiss",
   /** Gets a `RoveError` with a `kind` and a `code`, or the error of `fetchToken`. */
-  error: (error: Error): string => sentence(error.message),
+  error: (error: Error): string => (hasKind(error, "notFound") ? "This is not available." : sentence(error.message)),
 
   // The list.
   conversations: "Conversations",
@@ -47,6 +48,7 @@ const ENGLISH = {
   showUnread: "Show unread messages",
   markRead: "Mark as read",
   showNewest: "Go to the newest message",
+  unsentChanges: "Your changes are not sent yet.",
   you: "You",
   typing: (names: readonly string[]): string => {
     if (names.length > 2) return "Several people are typing…";
@@ -98,6 +100,7 @@ const ENGLISH = {
   message: "Message",
   send: "Send",
   save: "Save",
+  preparing: "Preparing to send. Keep this page open.",
   attach: "Attach files",
   detach: (name: string): string => `Remove ${name}`,
   keepsLocation: "May show where it was taken",

@@ -2,10 +2,10 @@
 
 import { type ComponentType, type KeyboardEvent, type ReactElement, type ReactNode, memo } from "react";
 import { useLayoutEffect, useMemo, useRef, useState } from "react";
-import type { Account, Conversation, TimelineItem } from "rove-client";
+import type { Account, Conversation, Role, TimelineItem } from "rove-client";
 import { type TimelineResult, useComposerActions, useConversation, useTimeline } from "../hooks/index.ts";
 import { useReadBy, useTyping } from "../hooks/people.ts";
-import { ErrorBar, IconButton, Placeholder, TextButton, moveFocus } from "./basics.tsx";
+import { ErrorBar, IconButton, Placeholder, TextButton, moveFocus, useLasting } from "./basics.tsx";
 import { MessageRow, type MessageRowProps, StreamedRow } from "./message-row.tsx";
 import { type ConversationTraits, RowContext } from "./row-context.ts";
 import { useTexts } from "./texts.tsx";
@@ -13,6 +13,11 @@ import { Viewport } from "./viewport.ts";
 
 /** After 5 minutes, a message shows its author again. */
 const GROUP_MS = 300_000;
+
+const REACTING_ROLES: readonly Role[] = ["member", "admin", "owner"];
+
+/** 1 s: on a working connection, a change is sent before that. */
+const UNSENT_NOTICE_MS = 1_000;
 
 export interface TimelineProps {
   readonly conversationId?: string;
@@ -32,6 +37,8 @@ export function Timeline({ conversationId, conversationKey, row = MessageRow }: 
           conversation={conversation}
           row={row}
           canPost={summary.can.post}
+          canReact={summary.can.post || (summary.kind === "group" && REACTING_ROLES.includes(summary.role))}
+          queued={summary.queued}
           isDirect={summary.kind === "direct"}
           isEncrypted={summary.isEncrypted}
           isPreserved={summary.settings.isPreserved}
@@ -46,20 +53,23 @@ export function Timeline({ conversationId, conversationKey, row = MessageRow }: 
 interface OpenTimelineProps extends ConversationTraits {
   readonly conversation: Conversation;
   readonly row: ComponentType<MessageRowProps>;
+  /** The number of unsent posts. */
+  readonly queued: number;
 }
 
 /** The summary changes with each key in the composer, so this gets only the parts that it needs. */
 const OpenTimeline = /* @__PURE__ */ memo(function OpenTimeline(props: OpenTimelineProps): ReactElement {
-  const { conversation, row, canPost, isDirect, isEncrypted, isPreserved } = props;
+  const { conversation, row, queued, canPost, canReact, isDirect, isEncrypted, isPreserved } = props;
   const texts = useTexts();
   const timeline = useTimeline(conversation);
   const composer = useComposerActions(conversation);
   const { toggleReaction, remove, retry, cancel, stop } = timeline;
   const context = useMemo(() => {
-    const traits = { canPost, isDirect, isEncrypted, isPreserved };
+    const traits = { canPost, canReact, isDirect, isEncrypted, isPreserved };
     return { ...traits, conversation, composer, timeline: { toggleReaction, remove, retry, cancel, stop } };
   }, [
     canPost,
+    canReact,
     isDirect,
     isEncrypted,
     isPreserved,
@@ -95,6 +105,7 @@ const OpenTimeline = /* @__PURE__ */ memo(function OpenTimeline(props: OpenTimel
           <TextButton onClick={timeline.markRead}>{texts.markRead}</TextButton>
         </div>
       )}
+      <UnsentChanges queued={queued} timeline={timeline} />
       <PeopleLine conversation={conversation} timeline={timeline} />
       <Announcer timeline={timeline} />
     </RowContext.Provider>
@@ -181,6 +192,14 @@ function Scroller({ timeline, children }: { timeline: TimelineResult; children: 
   );
 }
 
+/** Tells of waiting edits, deletions and reactions, which their rows show as if they were sent. */
+function UnsentChanges({ queued, timeline }: { queued: number; timeline: TimelineResult }): ReactElement {
+  const texts = useTexts();
+  const messages = timeline.items.filter(({ delivery }) => delivery === "queued" || delivery === "sent");
+  const areWaiting = useLasting(queued > messages.length, UNSENT_NOTICE_MS);
+  return <div role="status">{areWaiting && <div className="rove-event rove-warning">{texts.unsentChanges}</div>}</div>;
+}
+
 /** Shows who types, and who has read the last message if that is the user's. */
 function PeopleLine({
   conversation,
@@ -207,10 +226,13 @@ function Announcer({ timeline: { items, hasNewer } }: { timeline: TimelineResult
   const texts = useTexts();
   const newest = items.findLast(({ kind, isMine }) => kind === "message" && !isMine);
   const end = items.findLast(({ position }) => position !== undefined)?.position ?? 0;
-  // The position at which the list has first reached the present.
+  // Up to this position, messages are no news. It begins where the list has reached the present.
   const [known, setKnown] = useState<number>();
   if (known === undefined && !hasNewer) setKnown(end);
-  const isNews = !hasNewer && (newest?.position ?? 0) > (known ?? Infinity);
+  const position = newest?.position ?? 0;
+  // After a deletion, an older message is the newest one again.
+  if (known !== undefined && position - 1 > known) setKnown(position - 1);
+  const isNews = !hasNewer && position > (known ?? Infinity);
   return (
     <div className="rove-unseen" role="status">
       {newest && isNews && <span key={newest.id}>{`${newest.authorName}: ${texts.summary(newest)}`}</span>}

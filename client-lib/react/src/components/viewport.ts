@@ -10,12 +10,24 @@ const END_PX = 24;
 /** The unread line opens 48 px below the top, so that the message before it gives context. */
 const CONTEXT_PX = 48;
 
+/** The browser reports the part of the list that is on the screen in steps of 5 %. */
+const THRESHOLDS = Array.from({ length: 21 }, (_, step) => step / 20);
+
+/** No event tells that a style has made the list visible, so it looks twice a second meanwhile. */
+const LOOK_AGAIN_MS = 500;
+
 export class Viewport {
   readonly #scroller: HTMLElement;
   /** Its children are the rows of `items`, and then those of `streamed`. */
   readonly #list: HTMLElement;
   readonly #onEndChange: (isAtEnd: boolean) => void;
   readonly #resizes: ResizeObserver = new ResizeObserver(() => this.#restore());
+  readonly #intersections: IntersectionObserver = new IntersectionObserver((entries) => this.#clip(entries.at(-1)!), {
+    threshold: THRESHOLDS,
+  });
+  /** The pixels at the top and at the bottom that the page cuts off. Absent if it shows none. */
+  #clipped: { readonly top: number; readonly bottom: number } | undefined;
+  #nextLook: ReturnType<typeof setTimeout> | undefined;
   readonly #listeners = new AbortController();
   #timeline: TimelineResult | undefined;
   #isAtEnd = true;
@@ -34,11 +46,14 @@ export class Viewport {
     document.addEventListener("visibilitychange", restore, options);
     this.#resizes.observe(scroller);
     this.#resizes.observe(list);
+    this.#intersections.observe(scroller);
   }
 
   close(): void {
     this.#listeners.abort();
     this.#resizes.disconnect();
+    this.#intersections.disconnect();
+    clearTimeout(this.#nextLook);
     this.#timeline?.setVisible([], false);
   }
 
@@ -48,7 +63,9 @@ export class Viewport {
     const last = timeline.items.at(-1);
     this.#timeline = timeline;
     if (timeline.jumps !== before?.jumps) return this.#open(timeline);
-    const isOwnNews = last?.isMine && last.kind === "message" && !before.items.some(({ id }) => id === last.id);
+    // A backend can also post in the user's name.
+    const isOwn = last?.isMine && last.kind === "message" && !last.isAutomatic;
+    const isOwnNews = isOwn && !before.items.some(({ id }) => id === last.id);
     if (isOwnNews && !before.hasNewer) this.scrollToEnd();
     else this.#restore();
   }
@@ -65,6 +82,23 @@ export class Viewport {
   /** Returns the lowest row on the screen, at which the arrow keys begin. */
   lastVisibleRow(): HTMLElement | undefined {
     return this.rows().findLast((row) => this.#isVisible(row));
+  }
+
+  #clip({ intersectionRect: shown, boundingClientRect: whole }: IntersectionObserverEntry): void {
+    const isShown = shown.width * 2 > whole.width && shown.height > 0;
+    this.#clipped = isShown ? { top: shown.top - whole.top, bottom: whole.bottom - shown.bottom } : undefined;
+    this.#restore();
+  }
+
+  /** Returns the pixels that the page cuts off, or nothing if the user cannot be reading. */
+  #readablePart(): { readonly top: number; readonly bottom: number } | undefined {
+    clearTimeout(this.#nextLook);
+    if (!this.#clipped || !document.hasFocus() || document.visibilityState !== "visible") return undefined;
+    // Safari has this function since version 17.4.
+    if (this.#scroller.checkVisibility?.({ visibilityProperty: true, opacityProperty: true }) ?? true)
+      return this.#clipped;
+    this.#nextLook = setTimeout(() => this.#restore(), LOOK_AGAIN_MS);
+    return undefined;
   }
 
   #open({ items, firstUnread }: TimelineResult): void {
@@ -93,14 +127,18 @@ export class Viewport {
     const timeline = this.#timeline;
     const { scrollTop, clientHeight } = this.#scroller;
     if (!timeline || clientHeight === 0) return;
+    const readable = this.#readablePart();
     const visible: TimelineItem[] = [];
+    const rows = this.rows();
     this.#anchor = undefined;
-    for (const [index, row] of this.rows().entries()) {
+    for (const [index, row] of rows.entries()) {
       if (!this.#isVisible(row)) continue;
       const item = timeline.items[index];
-      if (item) visible.push(item);
+      if (item && readable && this.#isVisible(row, readable)) visible.push(item);
+      // A streamed row gives way to its item, so the last item stands in for it.
+      const lasting = item ? row : rows[timeline.items.length - 1];
       // The first row loses its date and its author when older ones arrive, so it is a poor anchor.
-      if (index > 0) this.#anchor ??= { row, top: row.offsetTop };
+      if (index > 0 && lasting) this.#anchor ??= { row: lasting, top: lasting.offsetTop };
     }
     // A small step upwards must leave the end, or a growing answer would pull the user back.
     const tolerance = scrollTop < this.#scrollTop ? 1 : END_PX;
@@ -108,7 +146,7 @@ export class Viewport {
     this.#isAtEnd = !timeline.hasNewer && !staysAway && this.#distanceToEnd() <= tolerance;
     this.#scrollTop = scrollTop;
     this.#onEndChange(this.#isAtEnd);
-    timeline.setVisible(visible, document.hasFocus() && document.visibilityState === "visible");
+    timeline.setVisible(visible, readable !== undefined);
     // After a failure, the user dismisses the error first. Otherwise the load would fail in a loop.
     if (timeline.error) return;
     if (scrollTop < clientHeight) timeline.loadOlder();
@@ -120,8 +158,8 @@ export class Viewport {
     return scrollHeight - scrollTop - clientHeight;
   }
 
-  #isVisible(row: HTMLElement): boolean {
+  #isVisible(row: HTMLElement, { top, bottom } = { top: 0, bottom: 0 }): boolean {
     const { scrollTop, clientHeight } = this.#scroller;
-    return row.offsetTop + row.offsetHeight > scrollTop && row.offsetTop < scrollTop + clientHeight;
+    return row.offsetTop + row.offsetHeight > scrollTop + top && row.offsetTop < scrollTop + clientHeight - bottom;
   }
 }

@@ -105,14 +105,18 @@ async function post(chat: Conversation, { sent, files }: Submission): Promise<vo
 
 export class ComposerModel {
   readonly store: Store<ComposerState> = new Store(EMPTY_FIELD);
-  readonly #target: ComposerTarget | undefined;
+  readonly target: ComposerTarget | undefined;
   readonly #empty: SavedDraft;
   #draft: SavedDraft;
-  /** The stored version from which `#draft` comes. Any other `#draft` is unsaved. */
+  /** The last `#draft` that was saved or loaded. Any other one is unsaved. */
+  #saved: SavedDraft;
+  /** The stored form of `#saved`. It also has the captions of `#withFiles`. */
   #base: SavedDraft;
   #files: readonly ComposerFile[] = NONE;
-  /** The posts that are not stored yet, oldest first. The stored draft keeps their texts. */
+  /** The posts without files that are not stored yet, oldest first. */
   readonly #submissions: Submission[] = [];
+  /** Those with files. Their encryption may take minutes, so nothing else waits for them. */
+  readonly #withFiles: Submission[] = [];
   #isStoring = false;
   /** The loaded message that the draft edits, or else answers. */
   #subject: TimelineItem | undefined;
@@ -138,9 +142,10 @@ export class ComposerModel {
 
   /** Without a target, the field stays empty. */
   constructor(target: ComposerTarget | undefined) {
-    this.#target = target;
+    this.target = target;
     this.#empty = { ...writing.NO_MESSAGE, thread: target?.thread };
     this.#draft = this.#empty;
+    this.#saved = this.#empty;
     this.#base = this.#empty;
   }
 
@@ -158,7 +163,7 @@ export class ComposerModel {
 
   /** Follows the stored draft for one component. Returns a function that stops this. */
   start(): () => void {
-    const target = this.#target;
+    const target = this.target;
     if (target && this.#users++ === 0) {
       const scope = new Scope();
       this.#scope = scope;
@@ -180,7 +185,7 @@ export class ComposerModel {
   readonly #fail = (thrown: unknown): void => this.store.update({ error: toError(thrown) });
 
   #isSaved(): boolean {
-    return this.#draft === this.#base && !this.#isStoring;
+    return this.#draft === this.#saved && !this.#isStoring && this.#withFiles.length === 0;
   }
 
   async #followSummary(scope: Scope, { client, conversation, thread }: ComposerTarget): Promise<void> {
@@ -201,6 +206,7 @@ export class ComposerModel {
 
   #adopt(stored: SavedDraft): void {
     this.#draft = stored;
+    this.#saved = stored;
     this.#base = stored;
     this.#show();
   }
@@ -213,7 +219,7 @@ export class ComposerModel {
     if (!isPasted || draft.edit || draft.isVerbatim || !text) return this.#change(draft);
     // The user may send before the check ends. A text without marks looks the same either way.
     this.#change({ ...draft, isVerbatim: true });
-    this.#target?.client.hasMarks(text).then((hasMarks) => {
+    this.target?.client.hasMarks(text).then((hasMarks) => {
       if (!hasMarks && this.#draft.text === text) this.#change({ ...this.#draft, isVerbatim: false });
     }, this.#fail);
   }
@@ -225,14 +231,14 @@ export class ComposerModel {
   }
 
   #setFiles(files: readonly ComposerFile[]): void {
-    if (!this.#target) return;
+    if (!this.target) return;
     this.#files = files;
     this.#show();
   }
 
   /** Returns the draft that stays and the post that leaves, if the field can be sent. */
   #submission(): writing.Submission | undefined {
-    if (this.#submissions.length >= MAX_SUBMISSIONS) return undefined;
+    if (this.#submissions.length + this.#withFiles.length >= MAX_SUBMISSIONS) return undefined;
     if (!this.#draft.edit) return writing.submitMessage(this.#draft, this.#files.length > 0);
     const isCaption = this.#subject?.files.some((file) => file.kind !== "link") ?? false;
     return writing.submitEdit(this.#draft, isCaption, this.#subject?.text);
@@ -242,7 +248,8 @@ export class ComposerModel {
     const submission = this.#submission();
     if (!submission) return;
     const { rest, sent } = submission;
-    if (sent) this.#submissions.push({ sent, files: sent.edit ? NONE : this.#files });
+    if (sent && !sent.edit && this.#files.length > 0) this.#sendFiles({ sent, files: this.#files });
+    else if (sent) this.#submissions.push({ sent, files: NONE });
     if (sent && !sent.edit) {
       this.#files = NONE;
       for (const listener of this.#messageListeners) listener();
@@ -251,11 +258,26 @@ export class ComposerModel {
     this.#change(rest);
   }
 
+  #sendFiles(submission: Submission): void {
+    const target = this.target;
+    if (!target || this.#withFiles.push(submission) > 1) return;
+    const postAll = async (): Promise<void> => {
+      while (this.#withFiles.length > 0) {
+        const isStored = await this.#post(target, this.#withFiles[0]!);
+        const ended = this.#withFiles.shift()!;
+        if (!isStored) this.#restore(ended);
+        // The stored draft still has the caption.
+        this.#change({ ...this.#draft });
+      }
+    };
+    void keepOpenFor(target.client, postAll());
+  }
+
   /** Dismisses a refused edit, but only when the store has the text that the user keeps. */
   #endRefused(edit: RefusedEdit, kept: string): void {
     const { refusedEdits } = this.store.get();
-    if (!this.#target || !refusedEdits.some(({ id }) => id === edit.id)) return;
-    const { client, conversation, thread } = this.#target;
+    if (!this.target || !refusedEdits.some(({ id }) => id === edit.id)) return;
+    const { client, conversation, thread } = this.target;
     // A second click must not add the text again.
     this.store.update({ refusedEdits: refusedEdits.filter(({ id }) => id !== edit.id), error: undefined });
     withConversation(client, conversation, async (chat) => {
@@ -267,17 +289,17 @@ export class ComposerModel {
 
   /** Shows a new draft at once, and then stores it. */
   #change(draft: SavedDraft): void {
-    if (!this.#target) return;
+    if (!this.target) return;
     this.#draft = draft;
     this.#show();
-    if (!this.#isStoring) void keepOpenFor(this.#target.client, this.#storeAll(this.#target));
+    if (!this.#isStoring) void keepOpenFor(this.target.client, this.#storeAll(this.target));
   }
 
   /** Stores the posts and the draft, one at a time. A failed save waits for the next change. */
   async #storeAll(target: ComposerTarget): Promise<void> {
     this.#isStoring = true;
     let tried: SavedDraft | undefined;
-    while (this.#submissions.length > 0 || (this.#draft !== this.#base && this.#draft !== tried)) {
+    while (this.#submissions.length > 0 || (this.#draft !== this.#saved && this.#draft !== tried)) {
       if (this.#submissions.length > 0) {
         await this.#postAll(target);
       } else {
@@ -289,28 +311,40 @@ export class ComposerModel {
   }
 
   /** Stores the posts in their order. Those that fail return to the field together. */
-  async #postAll({ client, conversation }: ComposerTarget): Promise<void> {
+  async #postAll(target: ComposerTarget): Promise<void> {
     const failed: Submission[] = [];
     while (this.#submissions.length > 0) {
       const submission = this.#submissions[0]!;
-      await withConversation(client, conversation, (chat) => post(chat, submission)).catch((thrown) => {
-        failed.unshift(submission);
-        this.#fail(thrown);
-      });
+      if (!(await this.#post(target, submission))) failed.unshift(submission);
       this.#submissions.shift();
     }
-    for (const { sent, files } of failed) {
-      this.#draft = writing.restore(this.#draft, sent);
-      this.#files = [...new Set([...files, ...this.#files])];
-    }
+    for (const submission of failed) this.#restore(submission);
     this.#show();
+  }
+
+  /** Returns whether the post is stored. */
+  async #post({ client, conversation }: ComposerTarget, submission: Submission): Promise<boolean> {
+    try {
+      await withConversation(client, conversation, (chat) => post(chat, submission));
+      return true;
+    } catch (thrown) {
+      this.#fail(thrown);
+      return false;
+    }
+  }
+
+  #restore({ sent, files }: Submission): void {
+    this.#draft = writing.restore(this.#draft, sent);
+    this.#files = [...new Set([...files, ...this.#files])];
   }
 
   async #save({ client, conversation }: ComposerTarget): Promise<void> {
     const saving = this.#draft;
-    const merged = await client.updateDraft(conversation, saving, this.#base);
-    this.#base = saving;
-    if (this.#draft === saving && this.#submissions.length === 0) this.#adopt(merged);
+    const stored = this.#withFiles.reduceRight((draft, { sent }) => writing.restore(draft, sent), saving);
+    const merged = await client.updateDraft(conversation, stored, this.#base);
+    this.#saved = saving;
+    this.#base = stored;
+    if (this.#draft === stored && this.#submissions.length === 0) this.#adopt(merged);
   }
 
   #show(): void {
@@ -323,7 +357,7 @@ export class ComposerModel {
       subject: this.#subject,
       files: this.#files,
       canSend: this.#submission() !== undefined,
-      isSending: this.#submissions.length > 0,
+      isSending: this.#submissions.length + this.#withFiles.length > 0,
     });
   }
 
@@ -333,8 +367,8 @@ export class ComposerModel {
     if (wanted?.id === this.#watch?.id) return;
     this.#watch?.scope.close();
     this.#watch = undefined;
-    if (!wanted || !this.#target) return;
-    const { client, conversation } = this.#target;
+    if (!wanted || !this.target) return;
+    const { client, conversation } = this.target;
     const scope = new Scope();
     // The item of a timeline shows an unsent edit, which a loaded message lacks.
     const watch = { ...wanted, conversation, hasCopy: !!this.#subject, expiresMs: this.#subject?.expiresMs };

@@ -1,30 +1,11 @@
 // The hooks for the field in which a user writes.
 
 import { useEffect, useMemo } from "react";
-import type { Client, Conversation } from "rove-client";
-import { type ComposerActions, ComposerModel, type ComposerState, type ComposerTarget } from "./composer-model.ts";
+import type { Conversation } from "rove-client";
+import { type ComposerActions, ComposerModel, type ComposerState } from "./composer-model.ts";
+import { composerOf } from "./composers.ts";
 import { useClient } from "./provider.ts";
 import { useStore } from "./store.ts";
-
-/** Above 100 composers of a client, unused ones are evicted. A screen shows only a few. */
-const MAX_COMPOSERS = 100;
-
-/** A composer outlives its components, so that attached files and failed posts are not lost. */
-const composers = new WeakMap<Client, Map<string, ComposerModel>>();
-
-function composerOf(target: ComposerTarget): ComposerModel {
-  const models = composers.get(target.client) ?? new Map<string, ComposerModel>();
-  const key = `${target.conversation}/${target.thread ?? ""}`;
-  const model = models.get(key) ?? new ComposerModel(target);
-  // The map is in the order of use.
-  models.delete(key);
-  for (const [oldKey, old] of models) {
-    if (models.size < MAX_COMPOSERS) break;
-    if (old.isDisposable) models.delete(oldKey);
-  }
-  composers.set(target.client, models.set(key, model));
-  return model;
-}
 
 /** Returns the model that all components of one conversation or thread share. */
 export function useComposerModel(conversation: Conversation | undefined, thread: number | undefined): ComposerModel {

@@ -117,7 +117,7 @@ export function useConversation({ id, key }: ConversationName = {}): Conversatio
         show({ ...NOT_OPENED, error });
         if (hasKind(error, "notFound")) scope.follow(() => awaitMembership(scope, client, { id, key }, retry));
       };
-      scope.follow(() => followConversation(scope, client, { id, key }, show), onError);
+      scope.follow(() => followConversation(scope, client, { id, key }, show, retry), onError);
     },
     // Each attempt needs a new follower.
     [client, id, key, retry, attempt],
@@ -131,10 +131,18 @@ async function followConversation(
   client: Client,
   { id, key }: ConversationName,
   show: (opened: Opened) => void,
+  retry: () => void,
 ): Promise<void> {
   const conversation = await (id === undefined ? client.conversationByKey(key!) : client.conversation(id));
   scope.onClose(() => conversation.close());
-  for await (const summary of conversation.summaries()) show({ conversation, summary, error: undefined });
+  let awaitsSuccessor = false;
+  for await (const summary of conversation.summaries()) {
+    show({ conversation, summary, error: undefined });
+    // A backend can delete a conversation, and give its key to a new one.
+    if (id !== undefined || summary.role !== "none" || awaitsSuccessor) continue;
+    awaitsSuccessor = true;
+    scope.follow(() => awaitMembership(scope, client, { key }, retry, conversation.id));
+  }
 }
 
 /** Calls `onMember` when the conversation enters the list. A backend may create it a bit late. */
@@ -143,11 +151,11 @@ async function awaitMembership(
   client: Client,
   name: ConversationName,
   onMember: () => void,
+  exceptId?: string,
 ): Promise<void> {
   await scope.pause(RETRY_MS);
   const isNamed = ({ id, key }: ConversationSummary): boolean => (name.id ? id === name.id : key === name.key);
   return scope.read(client.conversations("anyStanding"), (items) => {
-    const summary = items.find(isNamed);
-    if (summary && summary.role !== "none") onMember();
+    if (items.some((summary) => isNamed(summary) && summary.role !== "none" && summary.id !== exceptId)) onMember();
   });
 }

@@ -1,6 +1,7 @@
 // The login of one user: opens the client, retries, and logs in again after a remote logout.
 
 import { Client, type FetchToken, type LogInOptions, type RoveError } from "rove-client";
+import { handOverFiles } from "./composers.ts";
 import { finishPending } from "./pending.ts";
 import { Scope, hasKind, toError } from "./scope.ts";
 import { Store } from "./store.ts";
@@ -8,6 +9,9 @@ import { Store } from "./store.ts";
 /** The pause after a failed login doubles from 1 s to 30 s, to spare the app's backend. */
 const FIRST_PAUSE_MS = 1_000;
 const LONGEST_PAUSE_MS = 30_000;
+
+/** 20 s, as for a request of the client. Until a token comes, the user logs in in no other tab. */
+const TOKEN_TIMEOUT_MS = 20_000;
 
 /** The refusals that end without a change by the app. */
 const TEMPORARY_CODES: readonly string[] = ["busy", "internal", "rateLimited", "timeout", "unavailable"];
@@ -40,6 +44,23 @@ function isTemporary(error: Error): boolean {
   // The error of `fetchToken` has no kind. Most often, the app's backend was not reached.
   if (!("kind" in error)) return true;
   return hasKind(error, "offline") || TEMPORARY_CODES.includes((error as RoveError).code);
+}
+
+/** The ends of the last actions of closing clients. On a phone, the next login would cut them off. */
+const finishing = new Set<Promise<void>>();
+
+/** Waits for a token. It fails if the login is abandoned, so that nobody is logged in unseen. */
+async function tokenInTime(login: Scope, token: string | Promise<string>): Promise<string> {
+  const waiting = new Scope();
+  const cancel = login.onClose(waiting.close);
+  const timeout = waiting.pause(TOKEN_TIMEOUT_MS).then(() => Promise.reject(new Error("the login takes too long")));
+  try {
+    const given = await Promise.race([token, timeout]);
+    return login.isOpen ? given : await timeout;
+  } finally {
+    cancel();
+    waiting.close();
+  }
 }
 
 export class SessionModel {
@@ -75,12 +96,15 @@ export class SessionModel {
 
   async #run(scope: Scope, { server, userId, options }: Login): Promise<void> {
     // StrictMode ends its first run of an effect at once. That run must not fetch a token.
-    await Promise.resolve();
+    await Promise.all(finishing);
     let pauseMs = 0;
+    let earlier: Client | undefined;
     while (scope.isOpen) {
       let askedMs = 0;
       try {
-        const client = await Client.logInAsUser(server, userId, () => this.fetchToken!(), options);
+        const client = await Client.logInAsUser(server, userId, () => tokenInTime(scope, this.fetchToken!()), options);
+        if (earlier) handOverFiles(earlier, client);
+        earlier = client;
         const logsInAgain = await this.#use(scope, client, () => (pauseMs = 0));
         if (!logsInAgain) return;
       } catch (thrown) {
@@ -115,7 +139,10 @@ export class SessionModel {
 }
 
 async function close(client: Client): Promise<void> {
-  await finishPending(client);
+  const finished = finishPending(client);
+  finishing.add(finished);
+  await finished;
+  finishing.delete(finished);
   // No component is left that could show a failure.
   await client.close().catch(() => {});
 }

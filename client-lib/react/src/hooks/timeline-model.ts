@@ -1,12 +1,15 @@
 // The state and the actions of a timeline.
 
-import type { Client, Conversation, Feed, StreamedMessage, TimelineItem } from "rove-client";
+import type { Client, Conversation, Feed, Post, RoveError, StreamedMessage, TimelineItem } from "rove-client";
 import { withConversation } from "./pending.ts";
 import { Scope, hasKind, toError } from "./scope.ts";
 import { NONE, Store } from "./store.ts";
 
 /** 50: the items with which a timeline begins and by which it grows, several screens. */
 const PAGE = 50;
+
+/** 200 ms: the item of an ended answer comes a few milliseconds later, unless it was withdrawn. */
+const ITEM_WAIT_MS = 200;
 
 /** The place at which a timeline opens. Without an unread message, `unread` means `newest`. */
 export type TimelineStart = "unread" | "newest";
@@ -98,6 +101,8 @@ export class TimelineModel {
   readonly #loading = new Set<"older" | "newer">();
   /** The positions through which the user has scrolled without a jump. */
   #seen: SeenRange | undefined;
+  /** The newest streamed messages. The state may still have one that has ended. */
+  #streamed: readonly StreamedMessage[] = NONE;
 
   readonly actions: TimelineActions = {
     loadOlder: () => this.#load("older"),
@@ -106,9 +111,9 @@ export class TimelineModel {
     showNewest: () => this.#jump("newest"),
     setVisible: (items, hasFocus) => this.#setVisible(hasFocus ? items : NONE),
     markRead: () => this.#markRead(),
-    react: (item, text) => this.#act((chat) => chat.react(item.id, text)),
+    react: (item, text) => this.#act((chat) => chat.react(item.id, text).then(this.#reportRefusal)),
     toggleReaction: (item, text) => this.#toggleReaction(item, text),
-    remove: (item) => this.#act((chat) => chat.delete(item.id)),
+    remove: (item) => this.#act((chat) => chat.delete(item.id).then(this.#reportRefusal)),
     retry: (item) => this.#act((chat) => chat.retry(item.id)),
     cancel: (item) => this.#act((chat) => chat.cancel(item.id)),
     stop: (message) => this.#act((chat) => chat.stopStreamed(message.id)),
@@ -124,8 +129,14 @@ export class TimelineModel {
     const scope = new Scope();
     if (!this.#source) return scope.close;
     const { conversation, thread } = this.#source;
-    const showStreamed = (all: readonly StreamedMessage[]): void =>
-      this.store.update({ streamed: all.filter((message) => message.thread === thread) });
+    const showStreamed = (all: readonly StreamedMessage[]): void => {
+      const streamed = all.filter((message) => message.thread === thread);
+      const hasEnded = this.store.get().streamed.some((shown) => !streamed.some(({ id }) => id === shown.id));
+      this.#streamed = streamed;
+      // Its item replaces an ended message in one step, so that the list does not shrink meanwhile.
+      if (hasEnded) void scope.pause(ITEM_WAIT_MS).then(() => this.store.update({ streamed: this.#streamed }));
+      else this.store.update({ streamed });
+    };
     scope.follow(() => scope.read(conversation.streamedMessages(), showStreamed), this.#fail);
     this.#open(this.#source, start);
     scope.onClose(() => {
@@ -137,6 +148,13 @@ export class TimelineModel {
 
   readonly #fail = (thrown: unknown): void => {
     if (!hasKind(thrown, "closed")) this.store.update({ error: toError(thrown) });
+  };
+
+  /** A refused reaction or deletion has no item that could show the refusal. */
+  readonly #reportRefusal = (post: Post): void => {
+    post.posted().catch((error: RoveError) => {
+      if (error.kind === "refused" && error.code !== "cancelled") this.#fail(error);
+    });
   };
 
   #jump(start: TimelineStart): void {
@@ -163,7 +181,8 @@ export class TimelineModel {
       return scope.read(feed, (items) => {
         const { hasOlder, isNewest, firstUnread } = feed;
         this.#feed = feed;
-        this.store.update({ items, isLoaded: true, jumps, hasOlder, hasNewer: !isNewest, firstUnread });
+        const streamed = this.#streamed;
+        this.store.update({ items, streamed, isLoaded: true, jumps, hasOlder, hasNewer: !isNewest, firstUnread });
         // A message on the screen may have been decrypted now.
         if (this.store.get().hasUnseen) this.#markSeen();
       });
@@ -233,7 +252,7 @@ export class TimelineModel {
     // The client can only remove all reactions of the account, so the others are sent again.
     const texts = own.includes(text) ? ["", ...own.filter((other) => other !== text)] : [text];
     this.#act(async (chat) => {
-      for (const each of texts) await chat.react(id, each);
+      for (const each of texts) this.#reportRefusal(await chat.react(id, each));
     });
   }
 
