@@ -37,6 +37,7 @@ pub(crate) fn entry(
     summary: ConversationSummary,
 ) -> (ConversationSummary, usize, String, usize, &Source) {
     let server = client.server().ok().and_then(|server| server.nodes().into_iter().next());
-    let (refused, lost) = (client.refused_messages(summary.id), client.lost_count(summary.id));
+    let refused = client.refused_messages(summary.id);
+    let lost = client.lost_count(summary.id);
     (summary, refused, server.unwrap_or_default(), lost, client)
 }

@@ -100,12 +100,19 @@ async fn no_text_is_posted_that_a_restarted_majority_may_have_cut() {
     }
     cluster.node(3).resume();
     block_in_place(|| [1, 2].into_iter().for_each(|node| cluster.node_mut(node).restart()));
-    // The paused node may still have got the last piece.
-    let (status, answer) = app.call(cluster.node(3), STREAM, json!({ "done": true })).await;
+    let (mut status, mut answer) = app.call(cluster.node(3), STREAM, json!({ "done": true })).await;
     assert_eq!(status, 409, "{answer}");
-    let offset = usize::try_from(answer["offset"].as_u64().unwrap()).unwrap();
-    app.must(cluster.node(1), STREAM, piece(offset, &"one two"[offset..])).await;
-    app.must(cluster.node(2), STREAM, json!({ "done": true })).await;
+    // The paused node may still have got the last piece. A node whose links are not up yet misses
+    // the repeat, and is then still unsure, so a backend repeats after each gap.
+    within_patience("the end of the stream", async {
+        while status == 409 {
+            let offset = usize::try_from(answer["offset"].as_u64().unwrap()).unwrap();
+            app.must(cluster.node(1), STREAM, piece(offset, &"one two"[offset..])).await;
+            (status, answer) = app.call(cluster.node(2), STREAM, json!({ "done": true })).await;
+        }
+    })
+    .await;
+    assert_eq!(status, 201, "{answer}");
     let discarded = app.refusal(cluster.node(3), "POST conversations/help/streams/b", json!({ "done": true })).await;
     assert!(discarded.1.contains("discarded"), "{discarded:?}");
     assert_eq!(app.column(cluster.node(3), "conversations/help/messages", "text").await, json!(["one two"]));

@@ -18,7 +18,8 @@ impl Value {
     }
 
     fn take(reader: &mut Reader, depth: u32) -> Option<Self> {
-        let (kind, number) = (reader.byte().ok()?, reader.varint(MAX_NUMBER).ok()?);
+        let kind = reader.byte().ok()?;
+        let number = reader.varint(MAX_NUMBER).ok()?;
         // A copy, so that a small value that is kept does not keep its whole input.
         let mut bytes = || Some(reader.take(usize::try_from(number).ok()?).ok()?.to_vec());
         Some(match kind {
