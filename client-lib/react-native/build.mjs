@@ -31,4 +31,9 @@ for (const name of readdirSync(types, { recursive: true }).filter((name) => name
   const client = relative(dirname(file), `${types}/react-native/src/client.ts`).replaceAll("\\", "/");
   writeFileSync(file, readFileSync(file, "utf8").replaceAll('"rove-client"', `"./${client}"`));
 }
+// The classes take one more form of files here. test/jsi/ uses it, and tsc checks that.
+for (const file of [`${types}/web/src/client.d.ts`, `${types}/web/src/conversation.d.ts`]) {
+  const widened = readFileSync(file, "utf8").replace(/T\.OutgoingFile|picture\?: Blob/g, "$& | DeviceFile");
+  writeFileSync(file, `import type { DeviceFile } from "../../react-native/src/device-file.ts";\n${widened}`);
+}
 writeFileSync(`${types}/index.d.ts`, 'export * from "./react-native/src/index.ts";\n');

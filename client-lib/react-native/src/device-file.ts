@@ -10,9 +10,3 @@ export interface DeviceFile extends Omit<OutgoingFile, "data" | "name"> {
   /** By default, the end of the path. */
   readonly name?: string | null;
 }
-
-declare module "../../web/src/file-types.ts" {
-  interface FileForms {
-    onDevice: DeviceFile;
-  }
-}

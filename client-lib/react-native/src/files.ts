@@ -6,10 +6,15 @@ import type { Caller } from "../../web/src/caller.ts";
 import { RoveError, damaged, unreadable } from "../../web/src/error.ts";
 import { bars } from "../../web/src/files/waveform.ts";
 import type { ArgsOf } from "../../web/src/port.ts";
-import type { FileInfo, FileUrl, PreparedFile, Progress, SendableFile, SendablePicture } from "../../web/src/types.ts";
+import type { FileInfo, FileUrl, OutgoingFile, Progress } from "../../web/src/types.ts";
 import type { DeviceFile } from "./device-file.ts";
 import { type Base64, toBase64 } from "./json.ts";
 import { nameIn, pathOf, uriOf } from "./uri.ts";
+
+// build.mjs adds `DeviceFile` to the declarations of the classes.
+type PreparedFile = OutgoingFile | DeviceFile;
+type SendableFile = Blob | PreparedFile;
+type SendablePicture = Blob | DeviceFile;
 
 /** Limit of a file that is not given by its path. 32 MiB: JavaScript holds it several times. */
 const MAX_BLOB_BYTES = 32 << 20;
@@ -95,6 +100,8 @@ async function describe(given: SendableFile): Promise<NewFile> {
   return file.asFile ? { ...named, kind: "file" } : named;
 }
 
+export function prepare(caller: Caller, given: Blob | OutgoingFile): Promise<OutgoingFile>;
+export function prepare(caller: Caller, given: SendableFile): Promise<PreparedFile>;
 export async function prepare(caller: Caller, given: SendableFile): Promise<PreparedFile> {
   const file = withOptions(given);
   const locationWarning = await call(caller, "locationWarning", { file: await describe(file) });

@@ -326,7 +326,7 @@ export class Client {
    * preview while the user writes a caption, and then send the result without a delay.
    * Ask the user first if the result has a `locationWarning`.
    */
-  prepare(file: T.SendableFile): Promise<T.PreparedFile> {
+  prepare(file: Blob | T.OutgoingFile): Promise<T.OutgoingFile> {
     return files.prepare(this.#caller, file);
   }
 
@@ -383,7 +383,7 @@ export class Client {
    * Sets the avatar, which every account can see, or removes it. A browser takes the middle square
    * of any picture. Node needs a JPEG of at most 128 KiB and 1 million pixels.
    */
-  setAvatar(picture?: T.SendablePicture): Promise<void> {
+  setAvatar(picture?: Blob): Promise<void> {
     return files.setAvatar(this.#caller, picture);
   }
 

@@ -104,7 +104,7 @@ export class Conversation {
    * also scales photos down, and makes previews. A file above the limit of the server fails at
    * once, with the code `bodyTooLarge`.
    */
-  async sendFiles(files: readonly T.SendableFile[], options: T.SendFilesOptions = {}): Promise<Post> {
+  async sendFiles(files: readonly (Blob | T.OutgoingFile)[], options: T.SendFilesOptions = {}): Promise<Post> {
     const { caption = "", signal, onProgress, ...rest } = options;
     const args = { ...this.#posting(rest), text: caption };
     return this.#queued(await fileCalls.send(this.#caller, args, files, { signal, onProgress }), true);
@@ -156,7 +156,7 @@ export class Conversation {
   /**
    * Sets the picture of the group, or removes it; see `Client.setAvatar`. Needs the right `edit`.
    */
-  async setPicture(picture?: T.SendablePicture): Promise<void> {
+  async setPicture(picture?: Blob): Promise<void> {
     return fileCalls.setPicture(this.#caller, this.#openId(), picture);
   }
 

@@ -20,20 +20,6 @@ export interface OutgoingFile {
   readonly locationWarning?: string;
 }
 
-/** The forms of a file to send. The package for React Native adds one. */
-export interface FileForms {
-  blob: Blob;
-  described: OutgoingFile;
-}
-
-export type SendableFile = FileForms[keyof FileForms];
-
-/** An avatar, or the picture of a group. */
-export type SendablePicture = Exclude<SendableFile, OutgoingFile>;
-
-/** The result of `Client.prepare`. */
-export type PreparedFile = Exclude<SendableFile, Blob>;
-
 /** The description of a file for its readers. `preview` is a JPEG of at most 60,000 bytes. */
 export type FileDescription = { readonly kind: FileKind; readonly preview?: Blob } & Partial<
   Pick<FileInfo, "type" | "width" | "height" | "durationMs" | "sketch" | "url" | "description">

@@ -3,14 +3,14 @@
 import * as platform from "#platform";
 import type { Caller } from "../caller.ts";
 import type { ArgsOf } from "../port.ts";
-import type { FileInfo, FileUrl, PreparedFile, Progress, SendableFile, SendablePicture } from "../types.ts";
+import type { FileInfo, FileUrl, OutgoingFile, Progress } from "../types.ts";
 import { FileReader, readPicture } from "./reader.ts";
 import { bytesOf } from "./segments.ts";
 import * as sender from "./sender.ts";
 
 export { readPicture };
 
-export async function prepare(caller: Caller, file: SendableFile): Promise<PreparedFile> {
+export async function prepare(caller: Caller, file: Blob | OutgoingFile): Promise<OutgoingFile> {
   const [{ data, name, ...described }, locationWarning] = await sender.prepare(caller, file);
   return { data, name, described, locationWarning };
 }
@@ -19,19 +19,19 @@ export async function prepare(caller: Caller, file: SendableFile): Promise<Prepa
 export async function send(
   caller: Caller,
   message: ArgsOf<"send">,
-  files: readonly SendableFile[],
+  files: readonly (Blob | OutgoingFile)[],
   progress: Progress,
 ): Promise<string> {
   const prepared = await sender.prepareAll(caller, files, message.text, progress.signal);
   return sender.callWithFiles(caller, ["send", message], prepared, progress);
 }
 
-export async function setAvatar(caller: Caller, picture?: SendablePicture): Promise<void> {
+export async function setAvatar(caller: Caller, picture?: Blob): Promise<void> {
   const jpeg = picture && (await bytesOf(await sender.prepareAvatar(caller, picture)));
   return caller.call("setAvatar", { jpeg });
 }
 
-export async function setPicture(caller: Caller, conversation: string, picture?: SendablePicture): Promise<void> {
+export async function setPicture(caller: Caller, conversation: string, picture?: Blob): Promise<void> {
   if (!picture) return caller.call("setPicture", { conversation });
   const file = { data: await sender.prepareAvatar(caller, picture), kind: "picture", name: "", type: "" } as const;
   return sender.callWithFiles(caller, ["setPicture", { conversation }], [file]);
