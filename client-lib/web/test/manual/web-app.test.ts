@@ -44,7 +44,7 @@ test("the web app tutorial ends with two windows that chat", { skip: !isInstalle
   for (const page of [alice, bob]) await shows(page, ".rove-text", lines);
 
   await bob.goto(new URL("/?user=carla", first).href);
-  await shows(bob, "[role=alert]", ["Unknown user"]);
+  await shows(bob, "[role=alert]", ["The login has failed"]);
   const key = await tutorial.run('echo "$API_KEY"');
   const script = await alice.$eval("script", ({ src }) => src);
   for (const path of ["/", script, "/session?user=alice"]) {
