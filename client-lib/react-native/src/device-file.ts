@@ -9,4 +9,6 @@ export interface DeviceFile extends Omit<OutgoingFile, "data" | "name"> {
   readonly uri: string;
   /** By default, the end of the path. */
   readonly name?: string | null;
+  /** In bytes. With it, a file that is too large for memory fails before it is read. */
+  readonly size?: number | null;
 }

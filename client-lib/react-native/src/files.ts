@@ -41,12 +41,15 @@ function reasonOf(signal: AbortSignal): unknown {
   return signal.reason ?? Object.assign(new Error("the call was aborted"), { name: "AbortError" });
 }
 
+function checkFitsInMemory(bytes: number): void {
+  if (bytes <= MAX_BLOB_BYTES) return;
+  const message = "a file above 32 MiB needs a `file://` URI; copy it to the app's cache first";
+  throw new RoveError({ kind: "invalidInput", code: "bodyTooLarge", message });
+}
+
 /** Returns the bytes of a blob in the form in which `json.ts` would send them. */
 async function bytesOf(blob: Blob): Promise<Uint8Array> {
-  if (blob.size > MAX_BLOB_BYTES) {
-    const message = "a file above 32 MiB needs a `file://` URI; copy it to the app's cache first";
-    throw new RoveError({ kind: "invalidInput", code: "bodyTooLarge", message });
-  }
+  checkFitsInMemory(blob.size);
   const url = await new Promise<string>((resolve, reject) => {
     const reader = new FileReader();
     reader.onload = () => resolve(reader.result as string);
@@ -74,7 +77,9 @@ function blobAt(uri: string): Promise<Blob> {
 async function contentsOf(source: Blob | DeviceFile): Promise<NewPicture> {
   if (!("uri" in source)) return { bytes: await bytesOf(source) };
   const path = pathOf(source.uri);
-  return path ? { path } : { bytes: await bytesOf(await blobAt(source.uri).catch(unreadable)) };
+  if (path) return { path };
+  checkFitsInMemory(source.size ?? 0);
+  return { bytes: await bytesOf(await blobAt(source.uri).catch(unreadable)) };
 }
 
 function withOptions(file: SendableFile): PreparedFile {

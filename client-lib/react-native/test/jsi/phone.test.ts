@@ -172,6 +172,7 @@ test("files travel by their paths, and leave no copies", { timeout }, async (t) 
           chat.sendFiles([file as never]).catch((error: { kind: string }) => error.kind),
         ),
       ),
+      tooLarge: await chat.sendFiles([{ uri: "content://video", size: 2 ** 31 }]).catch(({ code }) => code),
       copy: kept.copy as { url: string; type: string },
       aborted: await aborted,
       reports,
@@ -186,6 +187,7 @@ test("files travel by their paths, and leave no copies", { timeout }, async (t) 
   assert.match(seen.missing as string, /missing cannot be read/);
   assert.equal(seen.aborted, "AbortError");
   assert.deepEqual(seen.refused, ["invalidInput", "invalidInput"]);
+  assert.equal(seen.tooLarge, "bodyTooLarge", "the file is refused before it is read");
   const copies = dirname(dirname(fileURLToPath(seen.copy.url)));
   await until("the removal of the other copies", () => fs.readdirSync(copies).length === 1);
 
