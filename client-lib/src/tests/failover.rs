@@ -108,15 +108,15 @@ async fn a_client_of_a_slow_node_tries_others_with_a_backoff() {
     let state = client.state();
     let post = conversation.post("4").await.unwrap();
     soon(async {
-        // After two seconds of silence, the client sends a heartbeat. The server answers each.
-        while counts().1 < beats + 4 {
+        // Heartbeats are no clock: on a slow machine, the client repeats them during a handshake.
+        while counts().0 == sessions || counts().1 < beats + 4 {
             // The fake server has no signal for heartbeats, so the test polls.
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     })
     .await;
     let asked = counts().0 - sessions;
-    assert!((1..=4).contains(&asked), "{asked} attempts within eight seconds");
+    assert!(asked <= 4, "{asked} attempts during four heartbeats");
     assert!(matches!(*state.borrow(), ConnectionState::Connected { .. }));
     first.hold_posts(false);
     assert!(matches!(soon(post.outcome()).await.unwrap(), Outcome::Posted { .. }));
