@@ -48,9 +48,14 @@ export class WebKit {
     await request(`${this.session}/refresh`, {});
   }
 
+  /** Runs the body of a function in the page. */
+  run<T>(script: string, args: unknown[] = []): Promise<T> {
+    return request(`${this.session}/execute/sync`, { script, args });
+  }
+
   /** Runs a function in the page. */
   evaluate<A extends unknown[], T>(run: (...args: A) => T, ...args: A): Promise<Awaited<T>> {
-    return request(`${this.session}/execute/sync`, { script: `return (${run.toString()})(...arguments)`, args });
+    return this.run(`return (${run.toString()})(...arguments)`, args);
   }
 
   /** Waits until a function in the page returns a true value. A failure names the page's text. */

@@ -11,6 +11,7 @@
 
 import type { Row, Scan, StoreChange } from "../engine.ts";
 import { type OpenStore, storeFailed } from "../shell.ts";
+import { isWebKit } from "./webkit.ts";
 
 const ROWS = "rows";
 /** Has one entry, the `Owner`. */
@@ -30,6 +31,11 @@ interface Owner {
 }
 
 export class IndexedStore implements OpenStore {
+  /**
+   * WebKit refuses Blobs in a private window. The write may then report success or never end, so a
+   * trial is no way to find out.
+   */
+  readonly mayRefuseBlobs = isWebKit();
   /** Called if the connection is lost and no other can be opened. The store is then useless. */
   onLost?: (cause: unknown) => void;
   /** Called if the browser, the user or a script deletes the database. */

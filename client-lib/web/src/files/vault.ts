@@ -64,13 +64,11 @@ const pieceKey = (id: string, index: number) => keyOf(TABLES.pieces, id + `${ind
  * A vault in the rows of a store whose writes may overlap.
  *
  * The pieces are Blobs, so a browser uploads them from its disk. With bytes, a service worker would
- * keep a copy of each request until it collects its garbage: all of a large file. But a private
- * window of WebKit refuses Blobs, so it gets bytes.
+ * keep a copy of each request until it collects its garbage: all of a large file. Only a store that
+ * may refuse Blobs gets bytes.
  */
 export class StoreVault implements Vault {
-  #refusesBlobs = false;
-
-  constructor(private readonly store: Store<Uint8Array | Blob>) {}
+  constructor(private readonly store: Store<Uint8Array | Blob> & { readonly mayRefuseBlobs?: boolean }) {}
 
   async create(): Promise<Unfinished> {
     const id = crypto.randomUUID();
@@ -102,14 +100,8 @@ export class StoreVault implements Vault {
     await this.store.write([...allBut(TABLES.names, hashes), ...allBut(TABLES.pieces, ids)], false);
   }
 
-  async #putPiece(key: Uint8Array, piece: Bytes): Promise<void> {
-    try {
-      await this.store.write([put(key, this.#refusesBlobs ? piece : new Blob([piece]))], false);
-    } catch (error) {
-      if (this.#refusesBlobs) throw error;
-      await this.store.write([put(key, piece)], false);
-      this.#refusesBlobs = true;
-    }
+  #putPiece(key: Uint8Array, piece: Bytes): Promise<void> {
+    return this.store.write([put(key, this.store.mayRefuseBlobs ? piece : new Blob([piece]))], false);
   }
 
   async #idOf(hash: string): Promise<string | undefined> {
