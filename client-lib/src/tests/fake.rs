@@ -202,7 +202,7 @@ impl World {
         }
     }
 
-    /// Appends a message of another account.
+    /// Appends a message of another account. An open stream gets it only after its next frame.
     pub(super) fn others_post(&mut self, text: &str) {
         let writer = WriterId([0xee; 16]);
         let number = self.last_post_no(writer).next();

@@ -56,7 +56,7 @@ async fn a_feed_ends_with_its_client_and_a_dropped_call_loses_nothing() {
     let (mut timeline, mut lines) = (room.timeline(20).await.unwrap(), Vec::new());
     apply(soon(timeline.next()).await.unwrap(), &mut lines);
     assert!(tokio::time::timeout(Duration::ZERO, timeline.next()).await.is_err());
-    fake.world.lock().others_post("hello");
+    room.post("hello").await.unwrap();
     shows(&mut timeline, &mut lines, "hello").await;
     let mut list = client.conversations(Filter::All);
     soon(list.next()).await.unwrap();
