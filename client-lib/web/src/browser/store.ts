@@ -11,6 +11,7 @@
 
 import type { Row, Scan, StoreChange } from "../engine.ts";
 import { type OpenStore, storeFailed } from "../shell.ts";
+import { Turns } from "../turns.ts";
 import { isWebKit } from "./webkit.ts";
 
 const ROWS = "rows";
@@ -45,6 +46,8 @@ export class IndexedStore implements OpenStore {
   #isClosed = false;
   /** The transaction of the scans that begin together. A write ends the sharing. */
   #reading: IDBTransaction | undefined;
+  /** Writes seal their secrets one after another, so that none overtakes an earlier one. */
+  readonly #turns = new Turns();
 
   private constructor(
     private database: IDBDatabase,
@@ -84,10 +87,7 @@ export class IndexedStore implements OpenStore {
 
   async write(changes: readonly StoreChange[], durable: boolean): Promise<void> {
     // A transaction commits when it is idle, so the values are sealed before it begins.
-    const sealed = new Map<StoreChange, Value>();
-    for (const change of changes) {
-      if (change.type === "put" && change.secret) sealed.set(change, await this.#seal(change.value as Bytes));
-    }
+    const sealed = await this.#turns.take("seal", () => this.#sealSecrets(changes));
     const durability = durable ? "strict" : "relaxed";
     await this.#run((database) => {
       this.#reading = undefined;
@@ -184,6 +184,14 @@ export class IndexedStore implements OpenStore {
       if (isDeleted || retries === 0 || error?.name !== "AbortError") throw error;
       return this.#reopen(retries - 1);
     });
+  }
+
+  async #sealSecrets(changes: readonly StoreChange[]): Promise<Map<StoreChange, Value>> {
+    const sealed = new Map<StoreChange, Value>();
+    for (const change of changes) {
+      if (change.type === "put" && change.secret) sealed.set(change, await this.#seal(change.value as Bytes));
+    }
+    return sealed;
   }
 
   async #seal(value: Bytes): Promise<Value> {

@@ -141,6 +141,17 @@ for (const name of BROWSERS) {
       assert.deepEqual(found, ["Error: another tab has taken over the store", "1,42,42,42,42", true, false]);
     });
 
+    it("a write does not overtake an earlier one with a secret", async (t) => {
+      const rows = await (
+        await newTab(t)
+      ).evaluate(async () => {
+        const store = await app.IndexedStore.open("order");
+        await Promise.all([store.write([app.put([1], [1], true)], true), store.write([app.put([1], [2])], true)]);
+        return (await store.scan(app.EVERYTHING)).join(" ");
+      });
+      assert.equal(rows, "1,2");
+    });
+
     it("a cut connection to IndexedDB is opened again, but not by an earlier owner", async (t) => {
       const found = await (
         await newTab(t)
