@@ -37,7 +37,11 @@ if (isReloaded) {
   await fill("[name=handle]", "alice");
   (await fill("[name=password]", "plum tree ladder")).form!.requestSubmit();
   (await element(".row a")).click();
-  for (let order; (order = await until(() => /^!(.*)/.exec(texts().at(-1) ?? "")?.[1])) !== "reload";) {
+  // Each order counts once: a new engine may show the last answer as unsent for a moment.
+  const orders = () => texts().flatMap((text) => (text.startsWith("!") ? [text.slice(1)] : []));
+  for (let count = 0; ; count++) {
+    const order = await until(() => orders()[count]);
+    if (order === "reload") break;
     if (order === "picture") await dropPicture("dot.png", "image/png", 9, 9).then(() => element(".tray li"));
     await say(order);
   }

@@ -6,6 +6,10 @@
 // **Lost connections.** WebKit cuts the connection of a tab in the background. The store then opens
 // another one with the same epoch, and repeats the operation. A repeated write does no harm.
 //
+// **Ended workers.** If a worker of WebKit ends with two transactions under way, as in a reload,
+// the database may never run another one (bugs.webkit.org/show_bug.cgi?id=324094). So there the
+// store has one at a time.
+//
 // **Secrets** are sealed with a key that scripts can use but not export. This keeps them out of
 // dumps and of the developer tools. It does not stop a script that opens the database.
 
@@ -25,6 +29,7 @@ const REOPEN_RETRIES = 3;
 type Bytes = Uint8Array<ArrayBuffer>;
 /** Only the vault of files writes Blobs, and only it reads those rows. */
 type Value = Bytes | Blob | { readonly iv: Bytes; readonly sealed: ArrayBuffer };
+type Operation<T> = (database: IDBDatabase) => Promise<T>;
 
 interface Owner {
   readonly epoch: number;
@@ -46,7 +51,7 @@ export class IndexedStore implements OpenStore {
   #isClosed = false;
   /** The transaction of the scans that begin together. A write ends the sharing. */
   #reading: IDBTransaction | undefined;
-  /** Writes seal their secrets one after another, so that none overtakes an earlier one. */
+  readonly #oneTransactionAtATime = isWebKit();
   readonly #turns = new Turns();
 
   private constructor(
@@ -86,7 +91,8 @@ export class IndexedStore implements OpenStore {
   }
 
   async write(changes: readonly StoreChange[], durable: boolean): Promise<void> {
-    // A transaction commits when it is idle, so the values are sealed before it begins.
+    // A transaction commits when it is idle, so the values are sealed before it begins. Writes take
+    // turns at that, so that none overtakes an earlier one.
     const sealed = await this.#turns.take("seal", () => this.#sealSecrets(changes));
     const durability = durable ? "strict" : "relaxed";
     await this.#run((database) => {
@@ -111,7 +117,12 @@ export class IndexedStore implements OpenStore {
 
   async scan(scan: Scan): Promise<Row[]> {
     const read = "getAllRecords" in IDBObjectStore.prototype ? records : scan.reverse ? descending : ascending;
-    const found = await this.#run((database) => read(this.#reader(database), scan));
+    const found = await this.#run(async (database) => {
+      const rows = this.#reader(database);
+      const reading = read(rows, scan);
+      if (this.#oneTransactionAtATime) await Promise.all([reading, committed(rows.transaction)]);
+      return reading;
+    });
     return Promise.all(found.map(async ([key, value]) => [new Uint8Array(key), await this.#unseal(value)] as const));
   }
 
@@ -144,8 +155,13 @@ export class IndexedStore implements OpenStore {
     if (this.#isClosed) database.close();
   }
 
+  #run<T>(operation: Operation<T>): Promise<T> {
+    const run = () => this.#runWithRetry(operation);
+    return this.#oneTransactionAtATime ? this.#turns.take("transaction", run) : run();
+  }
+
   /** Runs an operation, and once more with a new connection if the old one is cut. */
-  async #run<T>(operation: (database: IDBDatabase) => Promise<T>): Promise<T> {
+  async #runWithRetry<T>(operation: Operation<T>): Promise<T> {
     // Operations keep their order: a new one waits behind those that are repeated.
     if (this.#reconnected) await this.#reconnected;
     const { database } = this;
