@@ -6,7 +6,7 @@
 // 3. A tab that the browser is about to freeze stops being a candidate until it runs again.
 // 4. Some browsers freeze a tab without notice. So a visible tab pings the leader, and takes the
 //    lock if there is no answer. The epoch keeps the old leader from writing.
-// 5. If its engine loses the store or cannot open it, a tab tries once more with a new worker.
+// 5. If its engine loses the store or cannot open it, a tab tries again with a new worker.
 // 6. If an open client cannot load the worker or the wasm, its calls wait until it can.
 
 import { type Failure, closed, toFailure } from "../error.ts";
@@ -21,6 +21,8 @@ const PING_EVERY_MS = 1_000;
 const MAX_UNANSWERED_PINGS = 5;
 /** 3 s: the pause before the worker and the wasm are loaded again. A portal stays for minutes. */
 const RELOAD_MS = 3_000;
+/** The pauses before the retries of a failed store. The browser may be restarting its storage. */
+const STORE_RETRIES_MS = [0, 1_000, 3_000];
 
 const INTERRUPTED: Failure = { kind: "interrupted", message: "the tab that ran the client has stopped; try again" };
 
@@ -51,8 +53,8 @@ export class Tab implements Port {
   /** The highest epoch that this tab has heard of. */
   #epoch = 0;
   #unansweredPings = 0;
-  /** True from a failure of the store until the next own engine has started. */
-  #hasStoreFailed = false;
+  /** How often the store has failed since the last own engine has started. */
+  #storeFailures = 0;
   /** Why the port has ended. */
   #end: Failure | undefined;
 
@@ -128,7 +130,7 @@ export class Tab implements Port {
     try {
       const candidate: Candidate = (this.#candidate = new Candidate(this.program, this.options, {
         started: (epoch) => {
-          this.#hasStoreFailed = false;
+          this.#storeFailures = 0;
           this.#follow(epoch, candidate);
           this.#announceLead(candidate);
         },
@@ -137,21 +139,27 @@ export class Tab implements Port {
           this.#resign();
           this.#stand();
         },
-        failed: (failure) => {
-          if (failure.kind === "offline" && this.#epoch > 0) {
-            this.#resign();
-            return void setTimeout(() => this.#stand(), RELOAD_MS);
-          }
-          if (failure.kind !== "storeFailed" || this.#hasStoreFailed) return this.#fail(failure);
-          this.#hasStoreFailed = true;
-          renewIndexedDb();
-          this.#resign();
-          this.#stand();
-        },
+        failed: (failure) => this.#retryOrFail(failure),
       }));
     } catch (error) {
       this.#fail(toFailure(error));
     }
+  }
+
+  #retryOrFail(failure: Failure): void {
+    const hasRun = this.#epoch > 0;
+    if (failure.kind === "offline" && hasRun) {
+      this.#resign();
+      return void setTimeout(() => this.#stand(), RELOAD_MS);
+    }
+    const pause = STORE_RETRIES_MS[this.#storeFailures++];
+    // A store that has never opened is probably blocked, which the user should learn at once.
+    if (failure.kind !== "storeFailed" || pause === undefined || (pause > 0 && !hasRun)) return this.#fail(failure);
+    this.#resign();
+    setTimeout(() => {
+      renewIndexedDb();
+      this.#stand();
+    }, pause);
   }
 
   #resign(): void {

@@ -188,6 +188,15 @@ for (const name of BROWSERS) {
       assert.deepEqual(await textsUntil(page, "after"), texts);
     });
 
+    it("the chat goes on if IndexedDB stays away for a while", async (t) => {
+      const page = await newTab(t);
+      await page.evaluate(() => void app.useWorker("/assets/cut-worker.js"));
+      const { handle, terminal } = await meet(page, server, { store: "away-chat" });
+      await page.evaluate(() => app.cutStore("for good", 2));
+      await post(page, "meanwhile");
+      assert.deepEqual(await terminal.texts(handle), ["meanwhile"]);
+    });
+
     for (const carrier of ["webtransport", "websocket"] as const) {
       it(`${carrier} carries streams, datagrams and the close code`, async (t) => {
         const page = await newTab(t);

@@ -6,13 +6,16 @@ const requests: IDBOpenDBRequest[] = [];
 const open = indexedDB.open.bind(indexedDB);
 indexedDB.open = (name, version) => requests[requests.push(open(name, version)) - 1]!;
 
+function refuseOpenings() {
+  indexedDB.open = () => {
+    throw new DOMException("the connection to the database server is lost", "UnknownError");
+  };
+}
+if (self.name === "refused") refuseOpenings();
+
 const channel = new BroadcastChannel("cut");
 channel.onmessage = ({ data }) => {
   for (const request of requests) if (request.readyState === "done") request.result.close();
-  if (data === "for good") {
-    indexedDB.open = () => {
-      throw new DOMException("the connection to the database server is lost", "UnknownError");
-    };
-  }
+  if (data === "for good") refuseOpenings();
   channel.postMessage("done");
 };

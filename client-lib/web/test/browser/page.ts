@@ -8,17 +8,22 @@ import * as contract from "../support/store-contract.ts";
 import * as media from "./media.ts";
 import { unusualPictures } from "./pictures.ts";
 
+/** How many of the next workers of `cut-worker.ts` cannot open IndexedDB. */
+let refusedWorkers = 0;
+
 /** Chooses the worker's script, and returns the policy. The page may have one policy only. */
 function useWorker(script: string) {
   const rules = { createScriptURL: (url: string) => url };
   const { trustedTypes } = globalThis as { trustedTypes?: { createPolicy<T>(name: string, rules: T): T } };
   const policy = trustedTypes?.createPolicy("rove", rules) ?? rules;
-  rove.configure({ worker: () => new Worker(policy.createScriptURL(script), { type: "module" }) });
+  const nextName = () => (refusedWorkers-- > 0 ? "refused" : "");
+  rove.configure({ worker: () => new Worker(policy.createScriptURL(script), { type: "module", name: nextName() }) });
   return policy;
 }
 
 /** Makes the worker of `cut-worker.ts` lose its connections to IndexedDB, and waits for that. */
-async function cutStore(how: "once" | "for good"): Promise<void> {
+async function cutStore(how: "once" | "for good", laterWorkers = 0): Promise<void> {
+  refusedWorkers = laterWorkers;
   const channel = new BroadcastChannel("cut");
   channel.postMessage(how);
   await media.eventOf(channel, "message");
