@@ -6,6 +6,7 @@ mod versions;
 
 use std::path::Path;
 use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
 use bytes::Bytes;
 use parking_lot::Mutex;
@@ -28,6 +29,9 @@ use crate::storage::watermark::{Synced, SyncedLogs, Watermark};
 const ALICE: Actor = Actor { account: AccountId(1), device: DeviceId(1) };
 const BOB: AccountId = AccountId(2);
 
+/// The time limit of each step, for a slow machine.
+const PATIENCE: Duration = Duration::from_secs(60);
+
 fn config(dir: &Path) -> NodeConfig {
     // Enough cores for several threads that apply entries.
     NodeConfig { partitions: 3, cores: 6, ..NodeConfig::new(dir, NodeId(1)) }
@@ -46,7 +50,7 @@ async fn start_with(dir: &Path, sinks: Sinks) -> (Node, NodeRunner) {
 async fn create(node: &Node, actor: Actor, peer: AccountId) -> ConversationId {
     let id = ConversationId::direct(actor.account, peer);
     let command = ConversationCommand::CreateDirect { actor, peer };
-    let outcome = node.propose_conversation(node.partition_of(id), &command).unwrap().await.unwrap();
+    let outcome = answered(node, id, &command).await;
     assert!(matches!(outcome, ConversationOutcome::Conversation(_)), "{outcome:?}");
     id
 }
@@ -72,19 +76,34 @@ fn post_of(
     propose_post(node, id, actor, writer, number, body).unwrap()
 }
 
-/// Posts like a client: repeats the post if the leader changes before the answer.
-async fn posted(node: &Node, id: ConversationId, actor: Actor, writer: u8, number: u64) -> Seq {
-    let mut leaders = node.leaders();
-    loop {
-        leaders.mark_unchanged();
-        match propose_post(node, id, actor, writer, number, format!("{writer}/{number}").into()) {
-            Ok(answer) => match answer.await {
-                Ok(ConversationOutcome::Posted(posted)) => return posted.seq,
-                Ok(other) => panic!("{other:?}"),
-                Err(_lost) => {}
-            },
-            Err(_no_leader) => leaders.changed().await.unwrap(),
+/// Proposes like a client: retries while the partition rejects commands for lack of a leader, and
+/// if the leader changes before the answer.
+async fn answered(node: &Node, id: ConversationId, command: &ConversationCommand) -> ConversationOutcome {
+    let retrying = async {
+        loop {
+            match node.propose_conversation(node.partition_of(id), command) {
+                Ok(answer) => {
+                    if let Ok(outcome) = answer.await {
+                        return outcome;
+                    }
+                }
+                // A partition accepts commands again at the tick after it has got a leader.
+                Err(ProposeError::NoLeader) => tokio::time::sleep(Duration::from_millis(10)).await,
+                Err(error) => panic!("{error}"),
+            }
         }
+    };
+    tokio::time::timeout(PATIENCE, retrying).await.expect("the command is not answered")
+}
+
+async fn posted(node: &Node, id: ConversationId, actor: Actor, writer: u8, number: u64) -> Seq {
+    posted_of(node, id, actor, writer, number, format!("{writer}/{number}").into()).await
+}
+
+async fn posted_of(node: &Node, id: ConversationId, actor: Actor, writer: u8, number: u64, body: Bytes) -> Seq {
+    match answered(node, id, &post_command(id, actor, writer, number, body)).await {
+        ConversationOutcome::Posted(posted) => posted.seq,
+        other => panic!("{other:?}"),
     }
 }
 
@@ -96,6 +115,10 @@ fn propose_post(
     number: u64,
     body: Bytes,
 ) -> Result<oneshot::Receiver<ConversationOutcome>, ProposeError> {
+    node.propose_conversation(node.partition_of(id), &post_command(id, actor, writer, number, body))
+}
+
+fn post_command(id: ConversationId, actor: Actor, writer: u8, number: u64, body: Bytes) -> ConversationCommand {
     let post = Post {
         post_no: PostNo(number),
         kind: EventKind::Message,
@@ -106,13 +129,12 @@ fn propose_post(
         body,
         extensions: Extensions::default(),
     };
-    let command = ConversationCommand::Post {
+    ConversationCommand::Post {
         conversation: id,
         actor,
         writer: WriterId([writer; 16]),
         post: post.encode_body().into(),
-    };
-    node.propose_conversation(node.partition_of(id), &command)
+    }
 }
 
 async fn seq(answer: oneshot::Receiver<ConversationOutcome>) -> Seq {
@@ -247,7 +269,7 @@ async fn an_idle_node_does_almost_no_work() {
     };
     let (ticks, rounds) = now();
     while now().0 < ticks + 20 {
-        tokio::time::sleep(std::time::Duration::from_millis(1)).await;
+        tokio::time::sleep(Duration::from_millis(1)).await;
     }
     let (ticks, rounds) = (now().0 - ticks, now().1 - rounds);
     // One round for each tick, and a few for work that remains from the start.
@@ -276,7 +298,7 @@ async fn after_a_graceful_stop_nothing_is_replayed() {
 #[tokio::test]
 async fn a_flush_allows_the_log_to_be_truncated() {
     let dir = tempfile::tempdir().unwrap();
-    let quick = NodeConfig { flush_every: std::time::Duration::ZERO, ..config(dir.path()) };
+    let quick = NodeConfig { flush_every: Duration::ZERO, ..config(dir.path()) };
     let (node, runner) = Node::start(quick, Sinks::none()).unwrap();
     assert!(node.ready().await);
     let id = create(&node, ALICE, BOB).await;
@@ -344,7 +366,7 @@ async fn an_old_copy_of_the_log_is_refused_even_without_any_state() {
 #[tokio::test]
 async fn a_state_that_was_lost_is_quarantined_once_the_log_is_truncated() {
     let dir = tempfile::tempdir().unwrap();
-    let quick = NodeConfig { flush_every: std::time::Duration::ZERO, ..config(dir.path()) };
+    let quick = NodeConfig { flush_every: Duration::ZERO, ..config(dir.path()) };
     let (node, runner) = Node::start(quick, Sinks::none()).unwrap();
     assert!(node.ready().await);
     let id = create(&node, ALICE, BOB).await;
@@ -543,7 +565,7 @@ async fn unknown_partitions_and_too_large_commands_are_rejected() {
 async fn a_long_log_triggers_an_early_flush() {
     let dir = tempfile::tempdir().unwrap();
     let config = NodeConfig {
-        flush_every: std::time::Duration::from_secs(24 * 60 * 60),
+        flush_every: Duration::from_secs(24 * 60 * 60),
         flush_log_bytes: 256 * 1024,
         ..config(&dir.path().join("a"))
     };

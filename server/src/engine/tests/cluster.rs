@@ -28,9 +28,6 @@ use crate::interconnect::{SnapshotError, SnapshotHeader, SnapshotSource};
 use crate::storage::damaged::{Store, StoreFiles};
 use crate::storage::state::{StateDb, StateOptions};
 
-/// The time limit of each step, for a slow machine.
-const PATIENCE: Duration = Duration::from_secs(60);
-
 /// The network between the nodes.
 #[derive(Default)]
 struct Net {
@@ -281,7 +278,7 @@ async fn leave_behind(world: &mut World, id: ConversationId) -> u64 {
     loop {
         number += 1;
         // Large enough that the state has several chunks.
-        seq(post_of(world.node(1), id, ALICE, 1, number, vec![7; 4_000].into())).await;
+        posted_of(world.node(1), id, ALICE, 1, number, vec![7; 4_000].into()).await;
         let stats = flushed(world.node(1), partition).await;
         assert!(stats.log_entries < 1_000, "the log grows while a node is down: {stats:?}");
         if number > 150 && stats.durable > 100 && stats.last - stats.log_entries > 60 {
@@ -326,7 +323,7 @@ async fn a_replica_is_built_while_the_log_behind_it_outgrows_the_memory() {
     let (mut begun, mut behind) = (None, None);
     while behind.is_none_or(|last| stats(&world, 3).applied < last) {
         number += 1;
-        seq(post_of(world.node(1), id, ALICE, 1, number, vec![7; 4_000].into())).await;
+        posted_of(world.node(1), id, ALICE, 1, number, vec![7; 4_000].into()).await;
         let leader = world.node(1).leader(partition).map_or(1, |leader| leader.0);
         let stats = flushed(world.node(leader), partition).await;
         assert!(stats.log_entries < 1_000, "the log stays in memory: {stats:?}");
@@ -407,12 +404,18 @@ async fn a_new_leader_completes_the_gate_of_a_dead_leader() {
     };
     tokio::time::timeout(PATIENCE, pending).await.expect("the directory does not apply the revocation");
     world.kill(leader).await;
+    let gives_up = async {
+        while !world.node(other).unreachable().contains(&PartitionId(1)) {
+            tokio::task::yield_now().await;
+        }
+    };
+    tokio::time::timeout(PATIENCE, gives_up).await.expect("the muted partition keeps a leader");
     assert!(!revoking.is_finished(), "one partition cannot have the gate yet");
     world.net.muted.lock().clear();
     let outcome = tokio::time::timeout(PATIENCE, revoking).await.expect("the gate is not delivered").unwrap();
     assert!(matches!(outcome, Ok(DirectoryOutcome::Gated { .. })), "{outcome:?}");
     for id in &ids {
-        match post(world.node(other), *id, actor, 1, 1).await.unwrap() {
+        match answered(world.node(other), *id, &post_command(*id, actor, 1, 1, Bytes::from("late"))).await {
             ConversationOutcome::Refused(refused) => assert_eq!(refused.code, ErrorCode::Revoked),
             posted => panic!("{posted:?}"),
         }
@@ -531,7 +534,7 @@ async fn a_damaged_state_is_replaced_by_copies_while_the_node_votes() {
     for number in 1..200 {
         // Random bytes, which cannot be compressed.
         let body: Vec<u8> = (0..4_000).map(|_| rand::random()).collect();
-        seq(post_of(world.node(1), id, ALICE, 1, number, body.into())).await;
+        posted_of(world.node(1), id, ALICE, 1, number, body.into()).await;
     }
     world.agree().await;
     let partition = world.node(3).partition_of(id);
@@ -570,7 +573,7 @@ async fn a_damaged_state_is_replaced_by_copies_while_the_node_votes() {
     let mut number = 200;
     while log(&world).last - log(&world).log_entries <= begun {
         number += 1;
-        seq(post_of(world.node(1), id, ALICE, 1, number, vec![7; 4_000].into())).await;
+        posted_of(world.node(1), id, ALICE, 1, number, vec![7; 4_000].into()).await;
         assert!(number < 20_000, "the log stays in memory: {:?}", log(&world));
     }
     assert!(world.node(3).is_restoring());
@@ -610,8 +613,8 @@ async fn a_flipped_bit_costs_only_the_state_of_its_partition() {
     // Random bytes cannot be compressed, so the files contain them.
     let bodies: Vec<Bytes> = (0..100).map(|_| (0..4_000).map(|_| rand::random::<u8>()).collect()).collect();
     for (number, body) in (1..).zip(&bodies) {
-        seq(post_of(world.node(1), hit, ALICE, 1, number, body.clone())).await;
-        seq(post_of(world.node(1), spared, ALICE, 1, number, body.iter().rev().copied().collect())).await;
+        posted_of(world.node(1), hit, ALICE, 1, number, body.clone()).await;
+        posted_of(world.node(1), spared, ALICE, 1, number, body.iter().rev().copied().collect()).await;
     }
     world.agree().await;
     let truncated = |stats: &PartitionStats| stats.last - stats.log_entries > 60;

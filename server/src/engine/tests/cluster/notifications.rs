@@ -93,7 +93,7 @@ fn truth(world: &World, conversations: &[ConversationId]) -> Shown {
 
 async fn mark_read(node: &Node, conversation: ConversationId, read: Seq) {
     let command = ConversationCommand::MarkRead { conversation, account: ALICE.account, read };
-    let outcome = node.propose_conversation(node.partition_of(conversation), &command).unwrap().await.unwrap();
+    let outcome = answered(node, conversation, &command).await;
     assert!(matches!(outcome, ConversationOutcome::Done), "{outcome:?}");
 }
 
