@@ -22,5 +22,5 @@ android {
 kotlin { jvmToolchain(17) }
 
 dependencies {
-    implementation("chat.rove:rove-android:0.1.2")
+    implementation("chat.rove:rove-android:0.2.0")
 }

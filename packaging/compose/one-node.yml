@@ -3,7 +3,7 @@ name: rove
 
 services:
   rove:
-    image: ${ROVE_IMAGE:-rove:0.1.2}
+    image: ${ROVE_IMAGE:-rove:0.2.0}
     command: [serve, --init]
     environment:
       ROVE_ADVERTISE: ${ROVE_HOST:-localhost}:7683

@@ -2,7 +2,7 @@
 name: rove-cluster
 
 x-container: &container
-  image: ${ROVE_IMAGE:-rove:0.1.2}
+  image: ${ROVE_IMAGE:-rove:0.2.0}
   read_only: true
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]

@@ -3,7 +3,7 @@
     <modelVersion>4.0.0</modelVersion>
     <groupId>chat.rove</groupId>
     <artifactId>rove</artifactId>
-    <version>0.1.2</version>
+    <version>0.2.0</version>
     <name>Rove</name>
     <description>A chat client that stays connected when the network changes</description>
     <licenses>

@@ -8,7 +8,7 @@ plugins {
 }
 
 group = "chat.rove"
-version = "0.1.2"
+version = "0.2.0"
 
 // Fails if a native library is missing. The AAR gets stripped copies.
 val nativeFolder: File = layout.buildDirectory.dir("native").get().asFile
