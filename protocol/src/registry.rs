@@ -826,13 +826,6 @@ registry! {
     }
 }
 
-impl ErrorCode {
-    /// The former name of [`ErrorCode::LogReplaced`].
-    #[deprecated(note = "use `ErrorCode::LogReplaced`")]
-    #[allow(non_upper_case_globals, reason = "the constants are named like the variants of an enum")]
-    pub const EpochChanged: Self = Self::LogReplaced;
-}
-
 impl Role {
     pub fn may_post(self) -> bool {
         self >= Self::Member && self <= Self::Owner

@@ -12,14 +12,11 @@
 
 pub mod client;
 mod deadline;
-mod deprecated;
 mod early;
 mod outstanding;
 pub mod server;
 
 pub use deadline::FrameDeadline;
-#[allow(deprecated, reason = "older programs use them")]
-pub use deprecated::{EarlyGate, HelloDeadline};
 pub use early::{EarlyFilter, acts_early};
 
 /// The local side must not send this now. The machine is unchanged, and the connection stays open.
