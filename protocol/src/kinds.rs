@@ -2,8 +2,6 @@
 //!
 //! The state machines of the server depend on it, so a change needs a new apply version.
 
-use rove_kinds::{EventRelation, EventSender};
-
 use crate::extension::Extensions;
 use crate::limits;
 use crate::reaction::is_wordless;
@@ -12,6 +10,32 @@ use crate::wire::{List, Wire};
 
 /// The extension ids from this one on are for the stores of devices. No kind carries them.
 pub const FIRST_DEVICE_EXTENSION: u32 = u32::MAX - 15;
+
+/// The permitted sender of an event.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum EventSender {
+    Member,
+    /// The author of the event that it refers to.
+    Author,
+    /// That author, or a member who manages the group.
+    AuthorOrManager,
+    Server,
+    /// The kind is `Void`, or this version does not know it.
+    Unknown,
+}
+
+/// The effect of an event on the event that it refers to.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum EventRelation {
+    /// Nothing: it is an item of its own.
+    Item,
+    /// It replaces the text of a message. Only the last one keeps its own text.
+    Replaces,
+    /// It erases a message or an annotation, with all that belongs to it.
+    Erases,
+    /// It adds a text to a message, and goes with it. An empty one removes those of its author.
+    Annotates,
+}
 
 /// When a group's setting of who may post applies.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

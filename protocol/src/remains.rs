@@ -2,9 +2,8 @@
 //!
 //! The state machines of the server depend on these rules, so a change needs a new apply version.
 
-use rove_kinds::EventRelation;
-
 use crate::file::{Attachments, FileInfo, FileKind};
+use crate::kinds::EventRelation;
 use crate::limits;
 use crate::message::{Body as _, Event};
 use crate::registry::{ContentType, PostExtension};

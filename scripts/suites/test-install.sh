@@ -135,7 +135,7 @@ test_npm() {
 
 test_crates() {
     cd "$root"
-    cargo publish --dry-run --allow-dirty --locked --package=rove-{kinds,protocol,quic,text,mls-api,mls,client-core,client}
+    cargo publish --dry-run --allow-dirty --locked --package=rove-{protocol,quic,text,mls-api,mls,client-core,client}
 }
 
 # Runs a part in its own directory and shell, which the first failed command ends. `set -e` would

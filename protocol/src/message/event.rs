@@ -1,11 +1,11 @@
 //! Events: the entries of a conversation's log.
 
 use bytes::Bytes;
-use rove_kinds::EventRelation;
 
 use super::{body, message};
 use crate::extension::Extensions;
 use crate::ids::{AccountId, DeviceId, MessageId, PostNo, Seq, WriterId};
+use crate::kinds::EventRelation;
 use crate::message::AccountRef;
 use crate::registry::{ContentType, ConversationKind, EventKind, Role};
 use crate::wire::{List, wire_struct};

@@ -1,7 +1,7 @@
 //! The posts and drafts that only this device has, for composers, a log-out and the export.
 
-use rove_kinds::EventRelation;
 use rove_protocol::ids::{ConversationId, Seq};
+use rove_protocol::kinds::EventRelation;
 use rove_protocol::registry::EventKind;
 
 use super::account::CONNECT_MS;

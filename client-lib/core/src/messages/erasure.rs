@@ -1,8 +1,8 @@
 //! Decides which texts leave the device. The stores, the feeds and the list all ask this module.
 
 use bytes::Bytes;
-use rove_kinds::EventRelation;
 use rove_protocol::ids::{AccountId, Seq};
+use rove_protocol::kinds::EventRelation;
 use rove_protocol::message::{self, Body as _, Event};
 use rove_protocol::registry::{ContentType, ErasureKind, EventKind};
 

@@ -11,9 +11,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use rove_kinds::EventRelation;
 use rove_protocol::error::DecodeError;
 use rove_protocol::ids::{AccountId, ConversationId, MessageId, PostTag, Seq};
+use rove_protocol::kinds::EventRelation;
 use rove_protocol::message::{Body as _, Event};
 use rove_protocol::registry::{ContentType, ErrorCode, EventKind};
 use rove_protocol::wire::{Reader, Wire};

@@ -4,8 +4,8 @@
 //! The state machine depends on these rules, so a change needs a new apply version.
 
 use bytes::Bytes;
-use rove_kinds::EventRelation;
 use rove_protocol::file::text_of;
+use rove_protocol::kinds::EventRelation;
 use rove_protocol::limits;
 use rove_protocol::message::{Event, Post};
 use rove_protocol::registry::{ContentType, ErrorCode, EventKind, PostExtension};

@@ -10,9 +10,9 @@
 
 use std::collections::BTreeMap;
 
-use rove_kinds::EventRelation;
 use rove_protocol::extension::Extensions;
 use rove_protocol::ids::{AccountId, ConversationId, DeviceId, PostNo, Seq, WriterId};
+use rove_protocol::kinds::EventRelation;
 use rove_protocol::limits;
 use rove_protocol::message::{AccountRef, Body as _, CustomData, Event, Post, Right};
 use rove_protocol::registry::{ContentType, ConversationKind, ErrorCode, EventKind, PostExtension, Role};

@@ -1,6 +1,6 @@
 //! Decides which posts an account may still send when it has reached its daily quota.
 
-use rove_kinds::EventRelation;
+use rove_protocol::kinds::EventRelation;
 use rove_protocol::message::Post;
 use rove_protocol::registry::{ContentType, EventKind};
 

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use rove_kinds::EventRelation;
 use rove_protocol::ids::{AccountId, Seq};
+use rove_protocol::kinds::EventRelation;
 use rove_protocol::message::Event;
 use rove_protocol::registry::UnavailableReason;
 

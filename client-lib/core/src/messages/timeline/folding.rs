@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use rove_kinds::EventRelation;
 use rove_protocol::ids::{AccountId, Seq};
+use rove_protocol::kinds::EventRelation;
 use rove_protocol::message::Event;
 use rove_protocol::registry::{ContentType, EventKind, UnavailableReason};
 

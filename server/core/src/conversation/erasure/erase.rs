@@ -8,8 +8,8 @@
 //! An edited message keeps its files ([`Event::replaced`]). An encrypted one stays whole: a device
 //! that has not read it yet needs it to show the edit.
 
-use rove_kinds::EventRelation;
 use rove_protocol::ids::{ConversationId, Seq};
+use rove_protocol::kinds::EventRelation;
 use rove_protocol::message::Event;
 use rove_protocol::registry::{ContentType, PostExtension};
 

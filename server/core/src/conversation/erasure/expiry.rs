@@ -1,7 +1,7 @@
 //! Erases what has expired, and continues postponed erasures.
 
-use rove_kinds::EventRelation;
 use rove_protocol::ids::ConversationId;
+use rove_protocol::kinds::EventRelation;
 use rove_protocol::registry::{ErrorCode, EventKind};
 
 use super::Eraser;

@@ -5,8 +5,8 @@
 //! time have kept them.
 
 use bytes::Bytes;
-use rove_kinds::EventRelation;
 use rove_protocol::ids::{ConversationId, Seq};
+use rove_protocol::kinds::EventRelation;
 use rove_protocol::message::Event;
 use rove_protocol::registry::ContentType;
 

@@ -7,8 +7,8 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use rove_kinds::EventRelation;
 use rove_protocol::ids::{ConversationId, PartitionId, Seq};
+use rove_protocol::kinds::EventRelation;
 use rove_protocol::message::Event;
 use rove_protocol::registry::{ContentType, ErrorCode, EventKind};
 use serde::{Deserialize, Serialize};

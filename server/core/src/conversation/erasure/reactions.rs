@@ -1,7 +1,7 @@
 //! Erases reactions: with their message, and when their author removes them.
 
-use rove_kinds::EventRelation;
 use rove_protocol::ids::{AccountId, ConversationId, Seq};
+use rove_protocol::kinds::EventRelation;
 use rove_protocol::message::Event;
 
 use super::Eraser;

@@ -1,8 +1,8 @@
 //! Applies the effects of a message beside its event: mentions, thread, files and expiry.
 
-use rove_kinds::EventRelation;
 use rove_protocol::file::FileRef;
 use rove_protocol::ids::{AccountId, ConversationId, Seq};
+use rove_protocol::kinds::EventRelation;
 use rove_protocol::limits;
 use rove_protocol::message::Event;
 use rove_protocol::registry::{EventKind, PostExtension};

@@ -13,8 +13,8 @@
 //! - posts whose files must be checked again, or that lack the verdict of their back end
 
 use bytes::Bytes;
-use rove_kinds::EventRelation;
 use rove_protocol::ids::{AccountId, ConversationId, DeviceId, MessageId, PostNo, Seq, WriterId};
+use rove_protocol::kinds::EventRelation;
 use rove_protocol::message::{Body as _, Event, Post};
 use rove_protocol::registry::ErrorCode;
 use rove_protocol::wire::varint_prefix;

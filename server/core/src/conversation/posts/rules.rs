@@ -1,10 +1,10 @@
 //! Checks a new post against the rights of its author, the settings, and the event it refers to.
 
 use bytes::Bytes;
-use rove_kinds::{EventRelation, EventSender};
 use rove_protocol::extension::Extensions;
 use rove_protocol::file::text_of;
 use rove_protocol::ids::{AccountId, ConversationId, Seq, WriterId};
+use rove_protocol::kinds::{EventRelation, EventSender};
 use rove_protocol::limits;
 use rove_protocol::message::{Post, Right};
 use rove_protocol::registry::{ContentType, ErrorCode, EventKind, PostExtension, Role};

@@ -2,9 +2,9 @@
 //! message, even before it is posted.
 
 use bytes::Bytes;
-use rove_kinds::EventRelation;
 use rove_protocol::extension::Extensions;
 use rove_protocol::ids::{ConversationId, PostTag, Seq};
+use rove_protocol::kinds::EventRelation;
 use rove_protocol::limits;
 use rove_protocol::message::Event;
 use rove_protocol::registry::{ContentType, EventKind, PostExtension};

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use rove_kinds::EventRelation;
 use rove_protocol::ids::{AccountId, MessageId, PartitionId, Seq};
+use rove_protocol::kinds::EventRelation;
 use rove_protocol::limits;
 use rove_protocol::message::{Body as _, Event, KnownEvent};
 use rove_protocol::registry::{ContentType, ConversationKind, EventKind, PostExtension, Role};

@@ -14,8 +14,8 @@ mod loaded;
 mod older;
 mod reads;
 
-use rove_kinds::EventRelation;
 use rove_protocol::ids::{ConversationId, Seq};
+use rove_protocol::kinds::EventRelation;
 use rove_protocol::limits;
 use rove_protocol::message::{Event, Fetch};
 use rove_protocol::registry::{Anchor, ErrorCode};

@@ -5,8 +5,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rove_kinds::EventRelation;
 use rove_protocol::ids::{ConversationId, Seq};
+use rove_protocol::kinds::EventRelation;
 use rove_protocol::message::Event;
 
 use super::loaded::{Arrived, FeedPage, LoadedMessage, More, Wanted};
