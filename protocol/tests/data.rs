@@ -64,6 +64,23 @@ fn rove_15_1_1_invalid_data_counts_as_absent() {
     assert_eq!(Extensions::default().with(PostExtension::Data.0, vec![1, b't', 1, 0xff].into()).data(), None);
 }
 
+/// All releases must agree on these texts, which a parsed value cannot tell apart.
+#[test]
+fn rove_15_1_1_the_limits_apply_to_the_text_as_it_is_written() {
+    let digits = |count: usize| "9".repeat(count);
+    let brackets = format!(r#""\"{}1e999""#, "[".repeat(33));
+    let siblings = format!("[{}[]]", "[],".repeat(40));
+    for json in
+        [&digits(308), "[-1E+307 ,1e0000000000000000000000307]", "1e-99999999999999999999", &brackets, &siblings]
+    {
+        assert_eq!(is_read("t", json), [true; 3], "{json}");
+    }
+    let small = digits(309) + "e-9";
+    for json in [&small, "0e308", "0.01e308", "-10e307", r#"{"a":1e308,"a":1}"#, r#"{"\udc00":1}"#, "\u{feff}1"] {
+        assert_eq!(is_read("t", json), [false; 3], "{json}");
+    }
+}
+
 /// Tries every text that differs from a valid one in one or two neighbouring characters.
 #[test]
 fn the_check_of_json_agrees_with_a_parser() {
