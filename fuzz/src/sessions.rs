@@ -93,6 +93,7 @@ fn server_conversation(steps: Steps<'_>) {
                 let Some(message) = message else { continue };
                 match conversation.on_frame(message) {
                     Ok(ConversationUp::Open(_)) => opens += 1,
+                    Ok(ConversationUp::WatchStreamed(_) | ConversationUp::StopStreamed(_)) => {}
                     Ok(_) => assert_eq!(opens, 1),
                     Err(_) => return,
                 }

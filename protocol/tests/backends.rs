@@ -15,20 +15,20 @@ fn raw(frame: Vec<u8>) -> RawFrame {
 }
 
 #[test]
-fn released_decoders_skip_the_frames_of_streamed_messages() {
+fn other_streams_and_directions_skip_the_frames_of_streamed_messages() {
     let frames = [
         WatchStreamed::new(true).to_frame(),
         StopStreamed::new(streamed_info().writer).to_frame(),
         StreamedList::new(Seq(9), vec![streamed_info()].into()).to_frame(),
         StreamedText::new(0, 0, "x".repeat(limits::BODY)).to_frame(),
     ];
-    for (at, frame) in frames.into_iter().enumerate() {
-        assert!(frame.len() <= limits::FRAME);
-        let frame = raw(frame);
+    for (bytes, own_carrier) in frames.into_iter().zip([4, 4, 5, 5]) {
+        assert!(bytes.len() <= limits::FRAME);
+        let frame = raw(bytes.clone());
         assert!(frame.frame_type.0.is_multiple_of(2));
-        assert!((0..CARRIERS).all(|carrier| reencode(carrier, frame.clone()) == Ok(None)));
-        assert_eq!(StreamedUp::decode(&frame).unwrap().is_some(), at < 2);
-        assert_eq!(StreamedDown::decode(&frame).unwrap().is_some(), at >= 2);
+        for carrier in 0..CARRIERS {
+            assert_eq!(reencode(carrier, frame.clone()), Ok((carrier == own_carrier).then(|| bytes.clone())));
+        }
     }
 }
 

@@ -27,7 +27,7 @@ fn signal(data_type: &str, json: &str) -> Vec<u8> {
 fn is_read(data_type: &str, json: &str) -> [bool; 3] {
     [
         Extensions::default().with_data(Some(&CustomData::new(data_type.into(), json.into()))).data().is_some(),
-        Signal::of_frame(&raw(signal(data_type, json))).is_some(),
+        DatagramDown::decode(raw(signal(data_type, json))).unwrap().is_some(),
         Settings { fields: vec![Setting::Data.to_text(json)].into() }.data().is_some(),
     ]
 }
@@ -146,10 +146,20 @@ fn rove_15_5_1_a_policy_has_only_what_differs_from_the_default() {
 }
 
 #[test]
-fn the_longest_signal_fits_a_datagram_and_older_programs_skip_it() {
-    let frame = signal(&"t".repeat(limits::DATA_TYPE), &json_of(limits::SIGNAL));
-    assert!(frame.len() <= limits::DATAGRAM);
-    let frame = raw(frame);
-    assert!(Signal::of_frame(&frame).is_some() && frame.frame_type.0.is_multiple_of(2));
+fn the_longest_signal_fits_a_datagram_and_streams_skip_it() {
+    let bytes = signal(&"t".repeat(limits::DATA_TYPE), &json_of(limits::SIGNAL));
+    assert!(bytes.len() <= limits::DATAGRAM);
+    let frame = raw(bytes.clone());
+    assert!(frame.frame_type.0.is_multiple_of(2));
+    for carrier in 0..CARRIERS {
+        let is_datagram = carrier >= 8;
+        assert_eq!(reencode(carrier, frame.clone()), Ok(is_datagram.then(|| bytes.clone())));
+    }
+}
+
+#[test]
+fn a_signal_that_does_not_decode_is_skipped() {
+    let mut frame = raw(signal("t", "1"));
+    frame.body.truncate(3);
     assert!((0..CARRIERS).all(|carrier| reencode(carrier, frame.clone()) == Ok(None)));
 }

@@ -6,13 +6,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use bytes::Bytes;
 use rove_protocol::error::DecodeError;
 use rove_protocol::frame::RawFrame;
-use rove_protocol::ids::SHARDS;
-use rove_protocol::message::{StreamedDown, StreamedUp};
+use rove_protocol::ids::{AccountId, SHARDS};
+use rove_protocol::message::{Body as _, Signal};
 use rove_protocol::registry::{ALPN, FrameType, MINOR, Method, StreamType};
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
 use crate::common::carriers::{CARRIERS, reencode};
+use crate::common::messages::CONVERSATION;
 use crate::documents::{Table, document, tables_of_code};
 use crate::registry::{Entries, limits_of_code, registries_of_code};
 
@@ -59,15 +60,11 @@ fn the_schema_has_the_numbers_of_frames_and_methods() {
 
 /// Returns the frames whose bodies the decoder of a stream and a direction reads.
 fn carried(carrier: usize) -> BTreeSet<String> {
+    // An invalid signal would be skipped. Other frames fail on this body, or accept it.
+    let body = Bytes::from(Signal::new(CONVERSATION, AccountId(0), "t".into(), "1".into()).encode_body());
     let is_carried = |frame_type| {
-        let frame = RawFrame { frame_type, body: Bytes::new() };
-        // The released enums of a conversation stream cannot grow, so two others read these frames.
-        let is_streamed = match carrier {
-            4 => StreamedUp::decode(&frame) != Ok(None),
-            5 => StreamedDown::decode(&frame) != Ok(None),
-            _ => false,
-        };
-        is_streamed || !matches!(reencode(carrier, frame), Ok(None) | Err(DecodeError::FrameUnexpected(_)))
+        let frame = RawFrame { frame_type, body: body.clone() };
+        !matches!(reencode(carrier, frame), Ok(None) | Err(DecodeError::FrameUnexpected(_)))
     };
     let frames = FrameType::ALL.iter().filter(|(frame_type, ..)| is_carried(*frame_type));
     frames.map(|(_, name, _)| (*name).to_owned()).collect()
@@ -84,10 +81,7 @@ fn the_schema_has_the_frames_of_each_stream_and_direction() {
         assert_eq!(streams[name]["type"], json!(stream_type.map(|(number, ..)| number.0)), "{name}");
         for (direction, carrier) in [("up", 2 * at), ("down", 2 * at + 1)] {
             let listed: BTreeSet<String> = streams[name][direction].as_array().unwrap().iter().map(text).collect();
-            let mut carried = carried(carrier);
-            // The released enums of datagrams cannot grow, so `Signal::of_frame` reads this frame.
-            carried.extend((name == "datagram").then(|| "Signal".to_owned()));
-            assert_eq!(listed, carried, "{name}, {direction}");
+            assert_eq!(listed, carried(carrier), "{name}, {direction}");
         }
     }
 }

@@ -6,7 +6,10 @@ use crate::common::messages::*;
 use rove_protocol::error::Violation;
 use rove_protocol::ids::{ConversationId, PostNo, RequestId, Seq};
 use rove_protocol::limits;
-use rove_protocol::message::{ControlDown, ConversationDown, FetchDown, InboxDown, InboxSynced, Limits, Welcome};
+use rove_protocol::message::{
+    Closed, ControlDown, ConversationDown, FetchDown, InboxDown, InboxSynced, Limits, StreamedList, StreamedText,
+    Welcome,
+};
 use rove_protocol::registry::{ErrorCode, FrameType};
 use rove_protocol::session::Misuse;
 use rove_protocol::session::client::{Control, Conversation, Fetch, Inbox};
@@ -350,5 +353,19 @@ fn related_events_have_gaps_but_ascend_within_their_page() {
     assert!(accepts(&[12, 40], page(10, 100).into()) && accepts(&[], page(0, 0).into()));
     for (seqs, first, last) in [([9, 12], 10, 100), ([40, 12], 10, 100), ([12, 40], 10, 39), ([12, 40], 12, 40)] {
         assert!(!accepts(&seqs, page(first, last).into()), "{seqs:?} {first} {last}");
+    }
+}
+
+#[test]
+fn frames_of_streamed_messages_pass_in_every_state() {
+    let mut closed = open_after(0);
+    closed.on_frame(Closed { code: ErrorCode::Unavailable, last_seq: Seq(0) }.into()).unwrap();
+    let frames: [ConversationDown; 2] =
+        [StreamedList::new(Seq(9), Vec::new().into()).into(), StreamedText::new(0, 0, "x".to_owned()).into()];
+    for mut conversation in [Conversation::new(Seq(0)), open_after(0), closed] {
+        for frame in &frames {
+            assert_eq!(conversation.on_frame(frame.clone()).as_ref(), Ok(frame));
+        }
+        assert_eq!(conversation.cursor(), Seq(0));
     }
 }

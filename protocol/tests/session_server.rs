@@ -5,7 +5,9 @@ use crate::common::messages::*;
 use rove_protocol::error::Violation;
 use rove_protocol::ids::{PostNo, RequestId};
 use rove_protocol::limits;
-use rove_protocol::message::{Confirm, ControlUp, ConversationUp, FetchUp, InboxUp, Limits};
+use rove_protocol::message::{
+    Confirm, ControlUp, ConversationUp, FetchUp, InboxUp, Limits, StopStreamed, WatchStreamed,
+};
 use rove_protocol::registry::{ErrorCode, FrameType, StreamType};
 use rove_protocol::session::server::{Admission, Control, Conversation, Fetch, Inbox, Streams};
 
@@ -273,4 +275,15 @@ fn rove_3_5_1_too_many_unanswered_fetches_are_a_violation() {
     assert!(stream.answered());
     assert!(stream.on_frame(fetch(10).into()).is_ok());
     assert_eq!(stream.unanswered(), limits::FETCHES_IN_FLIGHT);
+}
+
+#[test]
+fn frames_of_streamed_messages_pass_before_and_after_open() {
+    let frames: [ConversationUp; 2] =
+        [WatchStreamed::new(true).into(), StopStreamed::new(streamed_info().writer).into()];
+    for mut conversation in [Conversation::new(&Limits::default()), opening()] {
+        for frame in &frames {
+            assert_eq!(conversation.on_frame(frame.clone()).as_ref(), Ok(frame));
+        }
+    }
 }

@@ -319,8 +319,8 @@ impl Client {
                 self.outbox.confirmed(confirmed.last_post_no, confirmed.head, &mut effects);
                 self.outbox.caught_up(self.held.cursor, &mut effects);
             }
-            // This client does not use fences.
-            ConversationDown::Fence(_) => {}
+            // This client does not use fences or streamed messages.
+            ConversationDown::Fence(_) | ConversationDown::StreamedList(_) | ConversationDown::StreamedText(_) => {}
             ConversationDown::Event(event) => self.event(&event, &mut effects),
             ConversationDown::Unavailable(range) => {
                 let (from, to) = (range.from, range.to);

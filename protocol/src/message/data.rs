@@ -2,13 +2,15 @@
 //!
 //! Servers store it without a check, so each reader checks it. Invalid data counts as absent.
 
-use super::{Body as _, Event, Field, Message as _, Settings, body, message};
+use bytes::Bytes;
+
+use super::{Body as _, Event, Field, Message, Settings, body};
+use crate::error::DecodeError;
 use crate::extension::Extensions;
-use crate::frame::RawFrame;
 use crate::ids::{AccountId, ConversationId};
 use crate::json;
 use crate::limits;
-use crate::registry::{EventKind, PostExtension, Setting};
+use crate::registry::{EventKind, FrameType, PostExtension, Setting};
 use crate::wire::{Wire, sealed_wire_struct};
 
 /// The reason why data is invalid.
@@ -82,9 +84,6 @@ impl Field {
 
 sealed_wire_struct! {
     /// Data for the members who are online, such as a position. It is never stored or encrypted.
-    ///
-    /// [`DatagramUp`](super::DatagramUp) and [`DatagramDown`](super::DatagramDown) skip its frame,
-    /// because a released enum cannot grow. [`Signal::of_frame`] reads it.
     pub struct Signal {
         pub conversation: ConversationId,
         /// 0 if a client sends it: the server fills in the account.
@@ -95,19 +94,22 @@ sealed_wire_struct! {
         pub json: String,
     }
 }
-message!(Signal);
+body!(Signal);
+
+impl Message for Signal {
+    const TYPE: FrameType = FrameType::Signal;
+
+    /// Skips an invalid signal (ROVE-15.1-1).
+    fn receive(body: Bytes) -> Result<Option<Self>, DecodeError> {
+        Ok(Self::decode_body(body).ok().and_then(|signal| signal.checked().ok()))
+    }
+}
 
 impl Signal {
     /// Returns the signal, if receivers accept it.
     pub fn checked(self) -> Result<Self, DataError> {
         check_type(&self.data_type)?;
         check_json(&self.json, limits::SIGNAL).map(|()| self)
-    }
-
-    /// Returns the signal in a frame. `None` for another frame, and for an invalid signal.
-    pub fn of_frame(frame: &RawFrame) -> Option<Self> {
-        let body = (frame.frame_type == Self::TYPE).then(|| frame.body.clone())?;
-        Self::decode_body(body).ok()?.checked().ok()
     }
 }
 

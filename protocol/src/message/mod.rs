@@ -76,7 +76,7 @@ pub use request::{
 pub use restore::{DeviceTimes, NewTokens, Restore, Tokens};
 pub use search::{Search, SearchHit, SearchPage};
 pub use settings::{Asking, ChangeSettings, Join, JoinLink, Joined, LinkPreview, PreviewLink, Right, Settings};
-pub use streamed::{StopStreamed, StreamedDown, StreamedInfo, StreamedList, StreamedText, StreamedUp, WatchStreamed};
+pub use streamed::{StopStreamed, StreamedInfo, StreamedList, StreamedText, WatchStreamed};
 pub use team::{
     CreateSignUpLink, DefaultGroup, GetTeam, RevokeSignUpLink, SetAdmin, SetDefaultGroup, SignUpLinkInfo, SignUpSecret,
     Team,
@@ -160,6 +160,11 @@ pub trait Body: Wire {
 pub trait Message: Body {
     const TYPE: FrameType;
 
+    /// Decodes the body of a received frame. Returns `None` if the receiver must skip the frame.
+    fn receive(body: Bytes) -> Result<Option<Self>, DecodeError> {
+        Self::decode_body(body).map(Some)
+    }
+
     fn put_frame(&self, out: &mut Vec<u8>) {
         let start = out.len();
         out.reserve(FIELD_BYTES);
@@ -180,16 +185,16 @@ pub(crate) fn within(holds: bool) -> Result<(), DecodeError> {
 }
 
 /// Skips a frame of an unknown even type. Any other frame that the stream does not carry is an
-/// error, except those that are newer than the enums below: released programs must still skip them.
+/// error, except the five that ROVE-2.4-3 names.
 fn not_carried(frame_type: FrameType) -> Result<(), DecodeError> {
-    const NEWER: [FrameType; 5] = [
+    const SKIPPED: [FrameType; 5] = [
         FrameType::Signal,
         FrameType::WatchStreamed,
         FrameType::StopStreamed,
         FrameType::StreamedList,
         FrameType::StreamedText,
     ];
-    if frame_type.name().is_some() && !NEWER.contains(&frame_type) {
+    if frame_type.name().is_some() && !SKIPPED.contains(&frame_type) {
         Err(DecodeError::FrameUnexpected(frame_type))
     } else if frame_type.0 % 2 == 1 {
         Err(DecodeError::UnknownFrame(frame_type))
@@ -210,7 +215,7 @@ macro_rules! carried {
             /// Decodes a frame. Returns `None` if the receiver must skip it.
             pub fn decode(frame: RawFrame) -> Result<Option<Self>, DecodeError> {
                 $( if frame.frame_type == <$message as Message>::TYPE {
-                    return <$message as Body>::decode_body(frame.body).map(|message| Some(Self::$message(message)));
+                    return <$message as Message>::receive(frame.body).map(|message| message.map(Self::$message));
                 } )*
                 not_carried(frame.frame_type).map(|()| None)
             }
@@ -245,10 +250,12 @@ carried! {
     InboxDown { InboxLine, InboxSynced, Closed }
 }
 carried! {
-    ConversationUp { Open, Confirm, Fence, Post, Mark }
+    ConversationUp { Open, Confirm, Fence, Post, Mark, WatchStreamed, StopStreamed }
 }
 carried! {
-    ConversationDown { Opened, Confirmed, Fence, Event, Unavailable, Posted, Refused, Receipt, Closed }
+    ConversationDown {
+        Opened, Confirmed, Fence, Event, Unavailable, Posted, Refused, Receipt, StreamedList, StreamedText, Closed
+    }
 }
 carried! {
     FetchUp { Fetch, FetchRelated }
@@ -257,10 +264,10 @@ carried! {
     FetchDown { Event, Unavailable, Page, Closed }
 }
 carried! {
-    DatagramUp { Heartbeat, Typing }
+    DatagramUp { Heartbeat, Typing, Signal }
 }
 carried! {
-    DatagramDown { HeartbeatAck, Presence, Typing }
+    DatagramDown { HeartbeatAck, Presence, Typing, Signal }
 }
 
 /// Implements [`Body`] for a struct, with an optional check of its fields.

@@ -1,11 +1,6 @@
 //! Streamed messages: texts that a backend sends in pieces, before it posts them as one message.
-//!
-//! Their frames travel on a conversation stream. [`ConversationUp`](super::ConversationUp) and
-//! [`ConversationDown`](super::ConversationDown) skip them, because a released enum cannot grow.
 
-use super::{Body, Message, body, message};
-use crate::error::DecodeError;
-use crate::frame::RawFrame;
+use super::{body, message};
 use crate::ids::{AccountId, Seq, WriterId};
 use crate::limits;
 use crate::wire::{List, sealed_wire_struct};
@@ -74,41 +69,3 @@ message!(StreamedText, |piece| {
     (piece.index as usize) < limits::STREAMED_MESSAGES
         && piece.text.len().saturating_add(piece.offset as usize) <= limits::BODY
 });
-
-/// A client's frame about streamed messages.
-#[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum StreamedUp {
-    /// See [`WatchStreamed`].
-    Watch(WatchStreamed),
-    /// See [`StopStreamed`].
-    Stop(StopStreamed),
-}
-
-impl StreamedUp {
-    /// Decodes a frame. Returns `None` if it has another type.
-    pub fn decode(frame: &RawFrame) -> Result<Option<Self>, DecodeError> {
-        Ok(of_frame(frame)?.map(Self::Watch).or(of_frame(frame)?.map(Self::Stop)))
-    }
-}
-
-/// A server's frame about streamed messages.
-#[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum StreamedDown {
-    /// See [`StreamedList`].
-    List(StreamedList),
-    /// See [`StreamedText`].
-    Text(StreamedText),
-}
-
-impl StreamedDown {
-    /// Decodes a frame. Returns `None` if it has another type.
-    pub fn decode(frame: &RawFrame) -> Result<Option<Self>, DecodeError> {
-        Ok(of_frame(frame)?.map(Self::List).or(of_frame(frame)?.map(Self::Text)))
-    }
-}
-
-fn of_frame<M: Message>(frame: &RawFrame) -> Result<Option<M>, DecodeError> {
-    (frame.frame_type == M::TYPE).then(|| <M as Body>::decode_body(frame.body.clone())).transpose()
-}

@@ -150,7 +150,8 @@ impl Conversation {
         Ok(())
     }
 
-    /// Checks a received frame. An event or an unavailable range moves the cursor past it.
+    /// Checks a received frame. An event or an unavailable range moves the cursor past it. The
+    /// frames of streamed messages pass in every state.
     ///
     /// # Errors
     /// - [`Violation::OutOfState`] for any frame except `Closed` before `Opened`, a second
@@ -158,10 +159,9 @@ impl Conversation {
     /// - [`Violation::SeqOrder`] for a seq that is not the next one, or a head below the cursor.
     /// - [`Violation::Unsolicited`] for an answer to no post, and to no `Confirm`.
     pub fn on_frame(&mut self, frame: ConversationDown) -> Result<ConversationDown, Violation> {
-        if self.closed {
-            return out_of_state(frame.frame_type(), "after Closed");
-        }
         match &frame {
+            ConversationDown::StreamedList(_) | ConversationDown::StreamedText(_) => {}
+            _ if self.closed => return out_of_state(frame.frame_type(), "after Closed"),
             ConversationDown::Closed(_) => self.closed = true,
             ConversationDown::Opened(_) if self.opened => return out_of_state(FrameType::Opened, "after Opened"),
             ConversationDown::Opened(opened) => {

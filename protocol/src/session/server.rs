@@ -204,13 +204,15 @@ impl Conversation {
     }
 
     /// Checks a received frame. Posts may arrive before [`Conversation::opened`]; answers must wait
-    /// for it.
+    /// for it. The frames of streamed messages pass in every state; the caller skips them before
+    /// `Open`.
     ///
     /// # Errors
     /// - [`Violation::OutOfState`] for any other frame before `Open`, and for a second `Open`.
     /// - [`Violation::Limit`] for too many unanswered posts, and for a second unanswered `Confirm`.
     pub fn on_frame(&mut self, frame: ConversationUp) -> Result<ConversationUp, Violation> {
         match &frame {
+            ConversationUp::WatchStreamed(_) | ConversationUp::StopStreamed(_) => {}
             ConversationUp::Open(_) if self.open => {
                 return Err(Violation::OutOfState { frame: FrameType::Open, when: "after Open" });
             }

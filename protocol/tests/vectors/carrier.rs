@@ -28,45 +28,10 @@ pub fn receive(stream: &str, direction: &str, bytes: Vec<u8>) -> Result<Received
     let mut received = Received { messages: Vec::new(), again: Vec::new() };
     for frame in frames(stream, bytes)? {
         let frame_type = frame.frame_type;
-        if let Some(signal) = Signal::of_frame(&frame).filter(|_| stream == "datagram") {
-            signal.put_frame(&mut received.again);
-            received.messages.push(json!({ "message": "Signal", "fields": signal.fields() }));
-            continue;
-        }
-        if let Some(message) = streamed(stream, direction, &frame, &mut received.again)? {
-            received.messages.push(message);
-            continue;
-        }
         let message = one(stream, direction, frame, &mut received.again)?;
         received.messages.push(message.unwrap_or_else(|| json!({ "skipped": frame_type.0 })));
     }
     Ok(received)
-}
-
-/// Decodes the frames of streamed messages, which the enums of a conversation stream skip.
-fn streamed(
-    stream: &str,
-    direction: &str,
-    frame: &RawFrame,
-    again: &mut Vec<u8>,
-) -> Result<Option<Value>, DecodeError> {
-    fn described<M: Message + Fields>(message: &M, again: &mut Vec<u8>) -> Value {
-        message.put_frame(again);
-        json!({ "message": M::TYPE.name(), "fields": message.fields() })
-    }
-    Ok(match (stream, direction) {
-        ("conversation", "up") => StreamedUp::decode(frame)?.map(|message| match message {
-            StreamedUp::Watch(watch) => described(&watch, again),
-            StreamedUp::Stop(stop) => described(&stop, again),
-            other => panic!("{other:?}"),
-        }),
-        ("conversation", "down") => StreamedDown::decode(frame)?.map(|message| match message {
-            StreamedDown::List(list) => described(&list, again),
-            StreamedDown::Text(piece) => described(&piece, again),
-            other => panic!("{other:?}"),
-        }),
-        _ => None,
-    })
 }
 
 fn frames(stream: &str, bytes: Vec<u8>) -> Result<Vec<RawFrame>, DecodeError> {
@@ -115,12 +80,14 @@ carriers! {
     "control" "down" ControlDown { Welcome, Response, GoAway, ProfilesChanged, Closed }
     "inbox" "up" InboxUp { InboxOpen }
     "inbox" "down" InboxDown { InboxLine, InboxSynced, Closed }
-    "conversation" "up" ConversationUp { Open, Confirm, Fence, Post, Mark }
-    "conversation" "down" ConversationDown { Opened, Confirmed, Fence, Event, Unavailable, Posted, Refused, Receipt, Closed }
+    "conversation" "up" ConversationUp { Open, Confirm, Fence, Post, Mark, WatchStreamed, StopStreamed }
+    "conversation" "down" ConversationDown {
+        Opened, Confirmed, Fence, Event, Unavailable, Posted, Refused, Receipt, StreamedList, StreamedText, Closed
+    }
     "fetch" "up" FetchUp { Fetch, FetchRelated }
     "fetch" "down" FetchDown { Event, Unavailable, Page, Closed }
-    "datagram" "up" DatagramUp { Heartbeat, Typing }
-    "datagram" "down" DatagramDown { HeartbeatAck, Presence, Typing }
+    "datagram" "up" DatagramUp { Heartbeat, Typing, Signal }
+    "datagram" "down" DatagramDown { HeartbeatAck, Presence, Typing, Signal }
 }
 
 macro_rules! bodies {

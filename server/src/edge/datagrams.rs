@@ -12,9 +12,7 @@ use rove_core::presence::Updates;
 use rove_protocol::error::Violation;
 use rove_protocol::frame::datagram_frames;
 use rove_protocol::limits;
-use rove_protocol::message::{
-    DatagramUp, Heartbeat, HeartbeatAck, Message as _, Presence, PresenceItem, Signal, Typing,
-};
+use rove_protocol::message::{DatagramUp, Heartbeat, HeartbeatAck, Message as _, Presence, PresenceItem, Typing};
 use rove_protocol::registry::{ClientState, FrameType};
 use rove_protocol::transport::Connection as _;
 use rove_protocol::wire::{List, Wire as _};
@@ -101,13 +99,11 @@ impl Datagrams {
             if !is_admitted {
                 break;
             }
-            if let Some(signal) = Signal::of_frame(&frame) {
-                self.signals.add(&self.session, signal);
-            }
             let is_quiet = frame.frame_type == FrameType::Heartbeat && Heartbeat::is_quiet(frame.body.clone());
             match DatagramUp::decode(frame)? {
                 Some(DatagramUp::Heartbeat(heartbeat)) => self.heartbeat(&heartbeat, is_quiet, state),
                 Some(DatagramUp::Typing(typing)) => later = self.typing(&typing).or(later),
+                Some(DatagramUp::Signal(signal)) => self.signals.add(&self.session, signal),
                 None => {}
             }
         }

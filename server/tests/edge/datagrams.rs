@@ -145,7 +145,7 @@ async fn acknowledged(client: &Client, number: u64) -> Vec<Typing> {
         match datagram(client).await {
             DatagramDown::HeartbeatAck(ack) if ack.number == number => return typing,
             DatagramDown::Typing(notice) => typing.push(notice),
-            DatagramDown::HeartbeatAck(_) | DatagramDown::Presence(_) => {}
+            DatagramDown::HeartbeatAck(_) | DatagramDown::Presence(_) | DatagramDown::Signal(_) => {}
         }
     }
 }

@@ -3,7 +3,7 @@
 use futures::FutureExt as _;
 use rove_protocol::frame::datagram_frames;
 use rove_protocol::ids::{AccountId, ConversationId};
-use rove_protocol::message::{Message as _, Signal};
+use rove_protocol::message::{DatagramDown, Message as _, Signal};
 use rove_protocol::transport::Connection as _;
 use rove_tests::cluster::edit;
 use rove_tests::people::logged_in_with;
@@ -24,7 +24,11 @@ async fn pass(from: &Raw, to: &Raw, id: ConversationId, kind: &str) -> Vec<Signa
     let mut all = Vec::new();
     until("a signal", async || {
         while let Some(datagram) = to.connection.read_datagram().now_or_never() {
-            all.extend(datagram_frames(datagram.unwrap()).unwrap().iter().filter_map(Signal::of_frame));
+            for frame in datagram_frames(datagram.unwrap()).unwrap() {
+                if let Some(DatagramDown::Signal(signal)) = DatagramDown::decode(frame).unwrap() {
+                    all.push(signal);
+                }
+            }
         }
         let has_arrived = all.iter().any(|signal| signal.data_type == kind);
         if !has_arrived {

@@ -6,7 +6,9 @@
 use bytes::Bytes;
 use rove_protocol::error::{DecodeError, Violation};
 use rove_protocol::frame::datagram_frames;
-use rove_protocol::message::{ControlDown, DatagramDown, FileLimits, InboxDown, Policy, Restore, Signal, Welcome};
+use rove_protocol::message::{
+    ControlDown, ConversationDown, DatagramDown, FileLimits, InboxDown, Policy, Restore, Welcome,
+};
 use rove_protocol::registry::ErrorCode;
 
 use super::conversations::features::typing;
@@ -53,12 +55,15 @@ impl Client {
                 Frame::Inbox(InboxDown::InboxSynced(synced)) => {
                     conversations.base.exchange.inbox.synced(io, &mut conversations.base.table, synced.version);
                 }
+                Frame::Conversation(conversation, ConversationDown::StreamedList(list), _) => {
+                    conversations.streamed.list_received(io, &mut conversations.base, conversation, &list);
+                }
+                Frame::Conversation(conversation, ConversationDown::StreamedText(piece), _) => {
+                    conversations.streamed.text_received(io, &conversations.base, conversation, &piece)?;
+                }
                 Frame::Conversation(conversation, frame, body) => {
                     moved |= conversations.conversation_frame(io, conversation, frame, body);
                     read = Some(conversation);
-                }
-                Frame::Streamed(conversation, frame) => {
-                    conversations.streamed.frame(io, &mut conversations.base, conversation, frame)?;
                 }
                 Frame::Fetch(frame) => {
                     if let Some(fetched) = conversations.base.exchange.fetches.frame(io, frame) {
@@ -150,15 +155,13 @@ impl Client {
         let Self { io, link, conversations, .. } = self;
         let mut presence = Vec::new();
         for frame in datagram_frames(bytes)? {
-            if let Some(signal) = Signal::of_frame(&frame) {
-                conversations.feeds.signal(io, &conversations.base, &signal);
-            }
             match DatagramDown::decode(frame)? {
                 Some(DatagramDown::HeartbeatAck(ack)) => {
                     link.heartbeat_answered(io, &ack, conversations.base.exchange.inbox.version());
                 }
                 Some(DatagramDown::Presence(message)) => presence.push(message),
                 Some(DatagramDown::Typing(typing)) => typing::received(io, &mut conversations.base, &typing),
+                Some(DatagramDown::Signal(signal)) => conversations.feeds.signal(io, &conversations.base, &signal),
                 None => {}
             }
         }

@@ -24,7 +24,7 @@ use rove_protocol::ids::{
 use rove_protocol::limits;
 use rove_protocol::message::{
     Alternative, Body, ControlUp, ConversationUp, Event as LogEvent, FetchUp, InboxOpen, Limits, Mark, Message, Opened,
-    StreamedUp, Watch, Welcome,
+    Watch, Welcome,
 };
 use rove_protocol::registry::{ContentType, ErrorCode, EventKind, Method, Role, StreamMode, StreamType};
 
@@ -46,7 +46,7 @@ pub(crate) struct Shell {
     pub(crate) streams: BTreeMap<StreamId, (ConnectionId, FrameDecoder, Option<StreamType>)>,
     pub(crate) up: Vec<(StreamId, Up)>,
     pub(crate) fetches: Vec<FetchUp>,
-    pub(crate) streamed: Vec<StreamedUp>,
+    pub(crate) streamed: Vec<ConversationUp>,
     pub(crate) inboxes: Vec<InboxOpen>,
     /// Streams that have just sent bytes.
     pub(crate) sent: Vec<StreamId>,
@@ -177,9 +177,11 @@ impl Shell {
         while let Some(frame) = decoder.next_frame().unwrap() {
             match kind {
                 StreamType::Control => self.up.push((id, Up::Control(ControlUp::decode(frame).unwrap().unwrap()))),
-                StreamType::Conversation => match StreamedUp::decode(&frame).unwrap() {
-                    Some(frame) => self.streamed.push(frame),
-                    None => self.up.push((id, Up::Conversation(ConversationUp::decode(frame).unwrap().unwrap()))),
+                StreamType::Conversation => match ConversationUp::decode(frame).unwrap().unwrap() {
+                    frame @ (ConversationUp::WatchStreamed(_) | ConversationUp::StopStreamed(_)) => {
+                        self.streamed.push(frame)
+                    }
+                    frame => self.up.push((id, Up::Conversation(frame))),
                 },
                 StreamType::Fetch => self.fetches.extend(FetchUp::decode(frame).unwrap()),
                 _ => self.inboxes.push(InboxOpen::decode_body(frame.body).unwrap()),

@@ -8,7 +8,7 @@ use rove_client_core::streamed::StreamedMessage;
 use rove_protocol::ids::{ConversationId, Seq, WriterId};
 use rove_protocol::limits::STREAMED_IDLE_MS;
 use rove_protocol::message::{
-    Event as LogEvent, Message as _, Opened, StopStreamed, StreamedInfo, StreamedList, StreamedText, StreamedUp,
+    ConversationUp, Event as LogEvent, Message as _, Opened, StopStreamed, StreamedInfo, StreamedList, StreamedText,
     WatchStreamed, Welcome,
 };
 use rove_protocol::registry::{ErrorCode, MINOR, StreamMode, StreamType};
@@ -57,12 +57,12 @@ fn texts(shell: &mut Shell) -> Option<Vec<String>> {
     Some(look(shell)?.into_iter().map(|message| message.text).collect())
 }
 
-fn sent(shell: &mut Shell) -> Vec<StreamedUp> {
+fn sent(shell: &mut Shell) -> Vec<ConversationUp> {
     std::mem::take(&mut shell.streamed)
 }
 
-fn watch(watch: bool) -> StreamedUp {
-    StreamedUp::Watch(WatchStreamed::new(watch))
+fn watch(watch: bool) -> ConversationUp {
+    ConversationUp::WatchStreamed(WatchStreamed::new(watch))
 }
 
 fn disconnect(shell: &mut Shell) {
@@ -163,7 +163,7 @@ fn a_message_is_abandoned_after_a_minute_without_a_stream() {
 #[test]
 fn a_stop_is_repeated_until_the_list_has_it() {
     let mut shell = reading();
-    let stop = StreamedUp::Stop(StopStreamed::new(ANSWER));
+    let stop = ConversationUp::StopStreamed(StopStreamed::new(ANSWER));
     sent(&mut shell);
     shell.command(0, Command::StopStreamed(ROOM, "09".repeat(16)));
     assert!(look(&mut shell).unwrap()[0].is_stopping);
@@ -184,7 +184,7 @@ fn a_stop_is_repeated_when_a_lost_message_comes_back() {
     assert_eq!(look(&mut shell), Some(Vec::new()));
     sent(&mut shell);
     list(&mut shell, 0, &[info(false)]);
-    assert_eq!(sent(&mut shell), [StreamedUp::Stop(StopStreamed::new(ANSWER))]);
+    assert_eq!(sent(&mut shell), [ConversationUp::StopStreamed(StopStreamed::new(ANSWER))]);
 }
 
 #[test]

@@ -5,7 +5,7 @@ use proptest::test_runner::RngSeed;
 use rove_protocol::frame::FrameDecoder;
 use rove_protocol::ids::{AccountId, ConversationId, NodeId, Seq, WriterId};
 use rove_protocol::limits::{self, STREAMED_IDLE_MS};
-use rove_protocol::message::StreamedDown;
+use rove_protocol::message::ConversationDown;
 
 use super::*;
 
@@ -40,13 +40,13 @@ impl Screen {
         let mut decoder = FrameDecoder::new(usize::MAX);
         decoder.feed(&frames);
         while let Some(frame) = decoder.next_frame().unwrap() {
-            match StreamedDown::decode(&frame).unwrap() {
-                Some(StreamedDown::List(list)) => {
+            match ConversationDown::decode(frame).unwrap() {
+                Some(ConversationDown::StreamedList(list)) => {
                     let before = self.text.take().unwrap_or_default();
                     self.text = (!list.messages.is_empty()).then_some(before);
                     self.is_stopping = list.messages.iter().any(|info| info.stopping);
                 }
-                Some(StreamedDown::Text(next)) => {
+                Some(ConversationDown::StreamedText(next)) => {
                     let text = self.text.as_mut().unwrap();
                     assert_eq!(next.offset as usize, text.len());
                     text.push_str(&next.text);

@@ -9,7 +9,7 @@ use rove_protocol::error::Violation;
 use rove_protocol::frame::RawFrame;
 use rove_protocol::ids::{AccountId, ConversationId, PostNo, Seq};
 use rove_protocol::limits;
-use rove_protocol::message::{Closed, Confirmed, ConversationUp, Fence, Mark, Message as _, Open, Receipt, StreamedUp};
+use rove_protocol::message::{Closed, Confirmed, ConversationUp, Fence, Mark, Message as _, Open, Receipt};
 use rove_protocol::registry::{ErrorCode, StreamMode};
 use rove_protocol::session::server::Conversation as Protocol;
 
@@ -138,13 +138,6 @@ impl<T> ConversationStream<T> {
             self.has_input_ended = true;
             return Ok(());
         };
-        match StreamedUp::decode(&frame)? {
-            Some(StreamedUp::Watch(wish)) => self.streamed = wish.watch.then(StreamedReader::default),
-            Some(StreamedUp::Stop(stop)) if self.member.role.may_post() && self.member.gets_events() => {
-                host.stop_streamed(stop.writer);
-            }
-            _ => {}
-        }
         let body = frame.body.clone();
         let Some(frame) = ConversationUp::decode(frame)? else { return Ok(()) };
         match self.protocol.on_frame(frame)? {
@@ -159,6 +152,12 @@ impl<T> ConversationStream<T> {
             }
             ConversationUp::Post(post) => self.posts.push(&post, body, host),
             ConversationUp::Mark(mark) => self.mark(&mark, host),
+            ConversationUp::WatchStreamed(wish) => self.streamed = wish.watch.then(StreamedReader::default),
+            ConversationUp::StopStreamed(stop) => {
+                if self.member.role.may_post() && self.member.gets_events() {
+                    host.stop_streamed(stop.writer);
+                }
+            }
             // The protocol machine rejects a second `Open`.
             ConversationUp::Open(_) => {}
         }

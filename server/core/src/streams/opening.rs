@@ -12,7 +12,7 @@ use rove_protocol::frame::RawFrame;
 use rove_protocol::ids::{AccountId, ConversationId, PartitionId, PostNo, Seq, WriterId};
 use rove_protocol::limits;
 use rove_protocol::message::{Closed, ConversationUp, KnownEvent, Limits, Message as _, Open, Opened};
-use rove_protocol::registry::{ErrorCode, Role, StreamMode};
+use rove_protocol::registry::{ErrorCode, FrameType, Role, StreamMode};
 use rove_protocol::session::server::Conversation as Protocol;
 
 use super::{ConversationStream, Host};
@@ -86,6 +86,10 @@ impl OpenQuery {
 impl Opening {
     /// Handles the first frame of a stream. Returns `None` for a frame that is ignored.
     pub fn new(actor: Actor, limits: &Limits, frame: RawFrame) -> Result<Option<Self>, Violation> {
+        // Before `Open`, these are skipped even if they do not decode (ROVE-3.4-1).
+        if matches!(frame.frame_type, FrameType::WatchStreamed | FrameType::StopStreamed) {
+            return Ok(None);
+        }
         let mut protocol = Protocol::new(limits);
         Ok(match ConversationUp::decode(frame)?.map(|frame| protocol.on_frame(frame)).transpose()? {
             Some(ConversationUp::Open(open)) => Some(Self { protocol, actor, open }),

@@ -11,7 +11,7 @@ use rove_benches::load::error::io;
 use rove_benches::load::{Conversation, LoadError, Service, Session, Tally};
 use rove_benches::{Histogram, Report};
 use rove_protocol::ids::WriterId;
-use rove_protocol::message::{ConversationDown, Message as _, StreamedDown, WatchStreamed};
+use rove_protocol::message::{ConversationDown, Message as _, WatchStreamed};
 use rove_protocol::transport::SendStream as _;
 use serde_json::json;
 use tokio::time::{Instant, sleep_until};
@@ -117,8 +117,8 @@ async fn stream(
         let mut delays = Histogram::new();
         let mut arrived = 0;
         while arrived < PIECES {
-            let down = reader.stream.next(|frame| StreamedDown::decode(&frame), "the conversation").await?;
-            let StreamedDown::Text(next) = down else { continue };
+            let down = reader.stream.next(ConversationDown::decode, "the conversation").await?;
+            let ConversationDown::StreamedText(next) = down else { continue };
             let count = next.text.len() / PIECE.len();
             if next.offset as usize != arrived as usize * PIECE.len() || next.text != PIECE.repeat(count) {
                 return Err(LoadError::Lost(format!("{next:?} follows piece {arrived}")));

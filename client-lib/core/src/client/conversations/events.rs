@@ -194,6 +194,8 @@ impl Conversations {
                 }
                 (Next::Continue, false)
             }
+            // The caller gives these to the feeds. They do not change the table.
+            ConversationDown::StreamedList(_) | ConversationDown::StreamedText(_) => return false,
             ConversationDown::Closed(closed) => {
                 self.base.exchange.stream_closed(io, &mut self.base.table, id, closed.code, Some(closed.last_seq));
                 (Next::Continue, false)

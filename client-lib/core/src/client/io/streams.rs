@@ -5,7 +5,7 @@ use rove_protocol::error::Violation;
 use rove_protocol::frame::FrameDecoder;
 use rove_protocol::ids::{ConversationId, Seq};
 use rove_protocol::limits;
-use rove_protocol::message::{ControlDown, ConversationDown, FetchDown, Hello, InboxDown, Message, StreamedDown};
+use rove_protocol::message::{ControlDown, ConversationDown, FetchDown, Hello, InboxDown, Message};
 use rove_protocol::registry::{ErrorCode, StreamMode, StreamType};
 use rove_protocol::session::client as machines;
 use rove_protocol::wire::Wire;
@@ -65,7 +65,6 @@ pub(crate) enum Frame {
     Inbox(InboxDown),
     /// With its body too.
     Conversation(ConversationId, ConversationDown, Bytes),
-    Streamed(ConversationId, StreamedDown),
     Fetch(FetchDown),
 }
 
@@ -152,7 +151,11 @@ impl Stream {
                     }
                     (Question::Open(id), ErrorCode::None)
                 }
-                ConversationDown::Fence(_) | ConversationDown::Receipt(_) | ConversationDown::Closed(_) => return,
+                ConversationDown::Fence(_)
+                | ConversationDown::Receipt(_)
+                | ConversationDown::StreamedList(_)
+                | ConversationDown::StreamedText(_)
+                | ConversationDown::Closed(_) => return,
             },
             _ => return,
         };
@@ -309,13 +312,9 @@ impl Io {
                     Frame::Inbox(machine.on_frame(frame)?)
                 }
                 Kind::Conversation(conversation, machine) => {
-                    if let Some(frame) = StreamedDown::decode(&raw)? {
-                        Frame::Streamed(*conversation, frame)
-                    } else {
-                        let body = raw.body.clone();
-                        let Some(frame) = ConversationDown::decode(raw)? else { continue };
-                        Frame::Conversation(*conversation, machine.on_frame(frame)?, body)
-                    }
+                    let body = raw.body.clone();
+                    let Some(frame) = ConversationDown::decode(raw)? else { continue };
+                    Frame::Conversation(*conversation, machine.on_frame(frame)?, body)
                 }
                 Kind::Fetch(machine) => {
                     let Some(frame) = FetchDown::decode(raw)? else { continue };

@@ -1,6 +1,6 @@
 use rove_protocol::file::{FileHash, FileRef};
 use rove_protocol::ids::{MessageId, Seq};
-use rove_protocol::message::{Confirm, Fence, KnownEvent, Limits, Mark, Open, Post};
+use rove_protocol::message::{Confirm, Fence, KnownEvent, Limits, Mark, Open, Post, WatchStreamed};
 use rove_protocol::registry::{ContentType, ErrorCode, EventKind, Role, StreamMode};
 
 use super::raw;
@@ -13,6 +13,14 @@ use crate::streams::Opening;
 #[test]
 fn a_stream_begins_with_open() {
     assert!(Opening::new(bob(), &Limits::default(), raw(&Confirm {})).is_err());
+}
+
+#[test]
+fn a_frame_of_streamed_messages_is_skipped_unread_before_open() {
+    let mut frame = raw(&WatchStreamed::new(true));
+    assert!(matches!(Opening::new(bob(), &Limits::default(), frame.clone()), Ok(None)));
+    frame.body.clear();
+    assert!(matches!(Opening::new(bob(), &Limits::default(), frame), Ok(None)));
 }
 
 #[test]

@@ -5,7 +5,7 @@
 use rove_protocol::error::Violation;
 use rove_protocol::ids::{ConversationId, Seq};
 use rove_protocol::limits;
-use rove_protocol::message::{StopStreamed, StreamedDown, WatchStreamed};
+use rove_protocol::message::{StopStreamed, StreamedList, StreamedText, WatchStreamed};
 use rove_protocol::registry::Role;
 
 use super::Feature;
@@ -104,36 +104,34 @@ impl Streamed {
         }
     }
 
-    pub(crate) fn frame(
-        &mut self,
-        io: &mut Io,
-        base: &mut Base,
-        id: ConversationId,
-        frame: StreamedDown,
-    ) -> Result<(), Violation> {
-        let Some(watched) = self.of(id) else { return Ok(()) };
-        match frame {
-            StreamedDown::List(list) => {
-                // The event may be older than the feed.
-                if let Some(conv) = base.table.get(id)
-                    && let Some(last) = conv.last.as_ref().filter(|last| last.seq <= conv.row.held.cursor)
-                {
-                    watched.messages.take_event(last.writer);
-                }
-                watched.messages.take_list(&list);
-                watched.abandoned_ms = None;
-                for info in list.messages.iter() {
-                    base.table.profiles_mut().request_name(io, info.author);
-                }
-            }
-            StreamedDown::Text(piece) => {
-                watched.messages.take_text(&piece)?;
-                // The client then notices a dead path while the user waits for the rest.
-                base.exchange.subscriptions.active(io, id, 0);
-            }
-            _ => {}
+    pub(crate) fn list_received(&mut self, io: &mut Io, base: &mut Base, id: ConversationId, list: &StreamedList) {
+        let Some(watched) = self.of(id) else { return };
+        // The event may be older than the feed.
+        if let Some(conv) = base.table.get(id)
+            && let Some(last) = conv.last.as_ref().filter(|last| last.seq <= conv.row.held.cursor)
+        {
+            watched.messages.take_event(last.writer);
+        }
+        watched.messages.take_list(list);
+        watched.abandoned_ms = None;
+        for info in list.messages.iter() {
+            base.table.profiles_mut().request_name(io, info.author);
         }
         // Through the table, each list would send the conversation again.
+        io.act(Action::Updated(id));
+    }
+
+    pub(crate) fn text_received(
+        &mut self,
+        io: &mut Io,
+        base: &Base,
+        id: ConversationId,
+        piece: &StreamedText,
+    ) -> Result<(), Violation> {
+        let Some(watched) = self.of(id) else { return Ok(()) };
+        watched.messages.take_text(piece)?;
+        // The client then notices a dead path while the user waits for the rest.
+        base.exchange.subscriptions.active(io, id, 0);
         io.act(Action::Updated(id));
         Ok(())
     }
