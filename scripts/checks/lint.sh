@@ -23,8 +23,12 @@ cache=$(cache_dir)
 failed=()
 check() { step "$@" || failed+=("$1"); }
 
-# tests/conformance is a program for others, with tests of its own.
-is_test() { [[ /${1#tests/conformance/} =~ /tests?/|_test\.py$|\.test\.tsx?$ ]]; }
+# These folders of tests/ hold programs, which have tests of their own.
+is_test() {
+    local path=$1
+    [[ ! $path =~ ^tests/(conformance|kit|releases)/ ]] || path=${path#tests/}
+    [[ /$path =~ /tests?/|_test\.py$|\.test\.tsx?$ ]]
+}
 
 present=$(git -c core.quotePath=false ls-files --cached --others --exclude-standard)
 web_files=() python_files=() kotlin_files=()
@@ -92,7 +96,6 @@ run_mypy() {
         done
         # The failover benchmark imports modules of the roaming benchmark.
         imports=tests/kit$([ "$folder" != benches/failover ] || echo :benches/roaming)
-        [ "$folder" != scripts/docs/reference ] || imports+=:scripts/api
         [ ${#files[@]} -eq 0 ] || MYPYPATH=$imports "$(python)" -m mypy --strict --follow-imports silent --no-error-summary \
             --cache-dir "$cache/mypy" "${files[@]}" || status=1
     done < <(for file in "${python_files[@]}"; do dirname "$file"; done | sort -u)

@@ -75,8 +75,9 @@ def check_releases(root: Path, version: str) -> Iterator[str]:
         elif released in versions:
             yield f"{RELEASES}: two releases have the version {released}."
         versions.append(released)
-    for record in sorted((root / "tests/interfaces").iterdir()):
-        if record.is_dir() and not any(commit.startswith(record.name) for commit in commits):
+    for record in sorted((root / "tests/fixtures").iterdir()):
+        # The first fixture is named after a month.
+        if re.fullmatch("[0-9a-f]+", record.name) and not any(commit.startswith(record.name) for commit in commits):
             yield f"{RELEASES} lacks the recorded release {record.name}."
     for missing in sorted(set(versions) - set(find(root / "CHANGELOG.md", rf"^## {VERSION}"))):
         yield f"CHANGELOG.md has no section for {missing}."

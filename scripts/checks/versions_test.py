@@ -22,7 +22,7 @@ def read(file: str) -> str:
 def check(changed: dict[str, str], record: str = "9f975ad4") -> str:
     """Runs the script with these contents of files, and returns what it prints."""
     with tempfile.TemporaryDirectory() as folder:
-        Path(folder, "tests/interfaces", record).mkdir(parents=True)
+        Path(folder, "tests/fixtures", record).mkdir(parents=True)
         for file in [*PLACES, RELEASES, "CHANGELOG.md"]:
             Path(folder, file).parent.mkdir(parents=True, exist_ok=True)
             shutil.copy(ROOT / file, Path(folder, file))

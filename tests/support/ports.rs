@@ -5,7 +5,7 @@
 //!
 //! A process owns a block of ports while it listens on the block's first TCP port. So the system
 //! decides between processes, and frees the block however its owner ends. The same blocks are used
-//! by `client-lib/web/test/support/ports.ts` and `scripts/api/ports.py`.
+//! by `client-lib/web/test/support/ports.ts` and `tests/kit/ports.py`.
 
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, UdpSocket};
 use std::ops::Range;

@@ -13,7 +13,7 @@ import tempfile
 from collections.abc import Iterable
 from pathlib import Path
 
-sys.path.append(str(Path(__file__).resolve().parents[2] / "api"))
+sys.path.append(str(Path(__file__).resolve().parents[3] / "tests/kit"))
 import admin_page
 import alerts_page
 import command_page

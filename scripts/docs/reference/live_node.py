@@ -47,7 +47,7 @@ def metrics(node: Node) -> list[metrics_page.Metric]:
 def ask(programs: Programs) -> NodeAnswers:
     """Runs two nodes with push notifications, and ends a session, so that all metrics appear."""
     programs.run("rove-server", "init")
-    programs.run("rove-server", "pki", "ca", "--cluster", "interfaces", "--out", "ca")
+    programs.run("rove-server", "pki", "ca", "--cluster", "test", "--out", "ca")
     peers = {1: free_port(), 2: free_port()}
     webhook_port = free_port()
     node = Node(programs, 1, peers, webhook_port)

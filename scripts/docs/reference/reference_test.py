@@ -2,27 +2,49 @@
 
 import contextlib
 import io
-import re
 import sys
 import tempfile
 import unittest
 from pathlib import Path
 
-sys.path.append(str(Path(__file__).resolve().parents[2] / "api"))
+sys.path.append(str(Path(__file__).resolve().parents[3] / "tests/kit"))
 import admin_page
 import command_page
 import generate
 import metrics_page
+import sdk_additions
 import sdk_page
 import sdk_web
-from pages import IncompleteError, read
+from pages import IncompleteError
 
-# What UniFFI adds by itself, and the hooks of the Python package.
-PLUMBING = {
-    "Python": r"(Change|PushTarget)\.is_",
-    "Kotlin": r"(Interface|\.(Companion|close|destroy|use|value))$|^(Disposable|Internal|libraryWas|stopLibrary)",
-    "Swift": r"(Protocol|\.init)$|^(libraryWas|stopLibrary)",
+KOTLIN = """
+class Model(val title: String, private val phone: Phone) {
+    private val job = Job()
+
+    fun open() {
+        val local = 1
+    }
 }
+
+internal class Hidden {
+    fun open() {}
+}
+
+suspend fun <T> Client.use(block: () -> T): T = block()
+"""
+
+SWIFT = """
+extension Client {
+    public enum Mode {
+        case new
+    }
+
+    public private(set) var mode = Mode.new
+    var seen = false
+
+    public init(mode: Mode) {}
+}
+"""
 
 GROUPED_HELP = """Chat
 
@@ -51,13 +73,6 @@ Exit codes:
 """
 
 
-def released(language: str) -> set[str]:
-    """Returns the types and members of the last release, as recorded from its built package."""
-    commit = read("tests/releases.txt").split()[-1][:8]
-    facts = read(f"tests/interfaces/{commit}/{language.lower()}.txt")
-    return set(re.findall(r"(?m)^(\w+(?:\.[A-Za-z]\w*)?): is ", facts))
-
-
 def documented(language: str) -> set[str]:
     column = sdk_page.LANGUAGES.index(language)
     found = set()
@@ -69,15 +84,20 @@ def documented(language: str) -> set[str]:
 
 
 class ReferenceTest(unittest.TestCase):
-    def test_no_released_member_of_typescript_is_missing(self):
-        self.assertIn("Client.totalUnread", released("TypeScript"))
-        self.assertEqual(released("TypeScript") - documented("TypeScript"), {"RoveError.constructor"})
+    def test_each_language_has_its_own_spelling(self):
+        for language, names in {
+            "TypeScript": {"Client.totalUnread", "Conversation.send", "RoveError.code"},
+            "Python": {"Client.total_unread", "Right.EDIT", "RoveError.LoggedOut"},
+            "Kotlin": {"Client.totalUnread", "Right.EDIT", "RoveException.LoggedOut"},
+            "Swift": {"Client.totalUnread", "Right.edit", "RoveError.loggedOut"},
+        }.items():
+            self.assertEqual(names - documented(language), set(), language)
 
-    def test_the_native_names_are_those_of_the_released_packages(self):
-        additions = "\n".join(sdk_page.page()).partition("## Additions in")[2]
-        for language, plumbing in PLUMBING.items():
-            missing = released(language) - documented(language) - set(re.findall(r"`(.*?)`", additions))
-            self.assertEqual({name for name in missing if not re.search(plumbing, name)}, set(), language)
+    def test_only_public_additions_are_listed(self):
+        kotlin = sdk_additions.public_names(KOTLIN, is_swift=False)
+        self.assertEqual(list(kotlin), ["Model", "Model.title", "Model.open", "Client.use"])
+        swift = sdk_additions.public_names(SWIFT, is_swift=True)
+        self.assertEqual(list(swift), ["Client.Mode", "Client.Mode.new", "Client.mode", "Client.init"])
 
     def test_an_unreadable_member_of_typescript_is_an_error(self):
         with self.assertRaises(IncompleteError):

@@ -5,7 +5,7 @@ import re
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-import native
+import sdk_additions
 import sdk_definitions
 import sdk_native
 import sdk_rust
@@ -126,11 +126,9 @@ def member_table(entry: Entry) -> str:
 
 def additions(language: str, pattern: str) -> Iterator[str]:
     """Lists the public names in the hand-written files of a package."""
-    reader = native.kotlin if language == "Kotlin" else native.swift
     rows = []
     for file in sorted((ROOT / "client-lib/ffi").glob(pattern)):
-        facts = reader({file.name: read(file)})
-        if found := sorted({it[1] for fact in facts if (it := re.match(r"([\w.]+): is ", fact))}):
+        if found := sorted(set(sdk_additions.public_names(read(file), is_swift=language == "Swift"))):
             rows.append([code(file.name), codes(found)])
     yield f"## Additions in {language}"
     yield f"The [{language} guide](../sdk/{language.lower()}.md) explains these streams, view models and helpers."

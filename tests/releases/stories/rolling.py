@@ -1,8 +1,9 @@
-"""Upgrades three nodes one after the other, while an old and a new client post."""
+"""Upgrades three nodes one after the other, while old clients and a new one chat."""
 
 import json
 import threading
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack
 from pathlib import Path
 from typing import Any
 
@@ -12,6 +13,9 @@ from .server import Server, cluster
 from .stage import parse
 
 MIXED = "the nodes run different versions"
+
+# The sequence number and the text of each post.
+Posts = list[tuple[int, str]]
 
 
 def demand(holds: bool, problem: str) -> None:
@@ -23,9 +27,10 @@ def version_of(programs: Programs) -> str:
     return programs.run("rove-server", "--version").stdout.split()[1]
 
 
-def check_guards(nodes: list[Server], is_mixed: bool) -> None:
+def check_guards(nodes: list[Server]) -> None:
     """Demands that each node warns of a mixed cluster, and refuses to change its members."""
     versions = [version_of(node.programs) for node in nodes]
+    is_mixed = len(set(versions)) > 1
     named = ", ".join(sorted(set(versions)))
     for node in nodes:
 
@@ -42,15 +47,27 @@ def check_guards(nodes: list[Server], is_mixed: bool) -> None:
             demand(is_refused, f"{node.name} did not refuse a removal during the upgrade: {done.stderr}")
 
 
+def check_events(reader: str, events: list[Any], sent: dict[str, Posts]) -> None:
+    numbers = [it["seq"] for it in events]
+    demand(numbers == sorted(set(numbers)), f"{reader} reads events twice or out of order: {numbers}")
+    for person, posts in sent.items():
+        read = [(it["seq"], it["text"]) for it in events if it.get("text", "").startswith(f"{person}-")]
+        demand(read == posts, f"{reader} reads {read}, but {person} has posted {posts}")
+
+
 def upgrade(old: Path, new: Path, folder: Path) -> int:
-    """Returns the number of posts. Each must succeed, and be stored once and in order."""
-    clients = {"alice": old, "bob": new}
-    sent: dict[str, list[tuple[int, str]]] = {person: [] for person in clients}
+    """Returns the number of posts. Each must succeed, and reach each reader once and in order."""
+    clients = {"alice": old, "bob": old, "carla": new}
+    sent: dict[str, Posts] = {person: [] for person in clients}
     ended = threading.Event()
-    with cluster(old, folder, 3) as nodes, ThreadPoolExecutor() as pool:
+    with cluster(old, folder, 3) as nodes, ThreadPoolExecutor() as pool, ExitStack() as running:
 
         def rove(person: str, line: str) -> list[Any]:
             return parse(nodes[0].client(clients[person], person, line).stdout)
+
+        def accept(person: str) -> None:
+            until("the invitation", lambda: rove(person, "requests --json"))
+            rove(person, f"accept {group}")
 
         def post(person: str) -> None:
             while not ended.is_set():
@@ -66,15 +83,20 @@ def upgrade(old: Path, new: Path, folder: Path) -> int:
                         poster.result()
                 return all(len(sent[person]) > count + 1 for person, count in before.items())
 
-            until("posts of both clients", have_posted)
+            until("posts of all clients", have_posted)
 
         for person in clients:
             rove(person, f"sign-up {person}")
-        group = rove("alice", "new-group Lunch bob --json")[0]["conversation"]
-        until("the invitation", lambda: rove("bob", "requests --json"))
-        rove("bob", f"accept {group}")
+        group = rove("alice", "new-group Lunch bob carla --json")[0]["conversation"]
+        accept("bob")
+        accept("carla")
         first = rove("bob", f"send {group} Start --json")[0]["seq"]
-        check_guards(nodes, is_mixed=False)
+        # Each post starts a process. This old one stays, and has to move from node to node.
+        nodes[0].client(old, "laptop", "log-in alice")
+        laptop = Programs(old, folder)
+        tail = f"tail {group} --after {first} --json"
+        running.enter_context(laptop.background("heard", "rove", "--profile", "laptop", *tail.split()))
+        check_guards(nodes)
         posters = [pool.submit(post, person) for person in clients]
         try:
             for node in nodes:
@@ -82,7 +104,7 @@ def upgrade(old: Path, new: Path, folder: Path) -> int:
                 wait_for_posts()
                 node.start(new)
                 node.wait_for_cluster()
-                check_guards(nodes, is_mixed=node is not nodes[-1])
+                check_guards(nodes)
                 wait_for_posts()
         finally:
             ended.set()
@@ -91,9 +113,8 @@ def upgrade(old: Path, new: Path, folder: Path) -> int:
 
         last = rove("alice", f"send {group} End --json")[0]["seq"]
         for reader in clients:
-            events = rove(reader, f"tail {group} --after {first} --count {last - first} --json")
-            for person, posts in sent.items():
-                stored = [(it["seq"], it["text"]) for it in events if it.get("text", "").startswith(f"{person}-")]
-                demand(stored == posts, f"{reader} reads {stored}, but {person} has posted {posts}")
+            check_events(reader, rove(reader, f"{tail} --count {last - first}"), sent)
+        until("the last post on the laptop", lambda: any('"End"' in line for line in laptop.lines("heard")))
+        check_events("the laptop", parse("\n".join(laptop.lines("heard"))), sent)
         nodes[0].operate("cluster remove 2")
     return sum(map(len, sent.values()))

@@ -1,12 +1,10 @@
 #!/usr/bin/env python3
-"""Tests that the comparison of stories reports changes, and that its exceptions are documented."""
+"""Tests that the comparison of stories reports changes."""
 
 import unittest
-from pathlib import Path
 from typing import Any
 
 from stories.compare import Step, compare
-from stories.documented import DOCUMENTED
 
 NOW_MS = 1_800_000_000_000
 HOUR_MS = 3_600_000
@@ -48,11 +46,6 @@ class Comparison(unittest.TestCase):
         self.assertEqual(paths({"until_ms": NOW_MS}, {"until_ms": NOW_MS + 900}), [])
         for new in (NOW_MS + HOUR_MS, NOW_MS // 1000):
             self.assertEqual(paths({"until_ms": NOW_MS}, {"until_ms": new}), ["$[0].until_ms"])
-
-    def test_the_upgrade_page_has_each_accepted_difference(self) -> None:
-        page = Path(__file__).resolve().parents[2] / "docs/operating/upgrade.md"
-        text = " ".join(page.read_text(encoding="utf-8").split())
-        self.assertEqual([it.quote for it in DOCUMENTED if it.quote not in text], [])
 
 
 if __name__ == "__main__":

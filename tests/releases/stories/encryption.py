@@ -14,17 +14,10 @@ def begin(stage: Stage) -> None:
     stage.rove("bob", "history alice --json", shows="Secret")
 
 
-def old_app_flag(stage: Stage, command: str, giver: str, taker: str) -> str:
-    """Returns the flag that the upgrade page prescribes for a code that goes to an app of 0.1.0."""
-    is_needed = not stage.offers(taker, "encryption link", "--old-app")
-    return "--old-app" if is_needed and stage.offers(giver, command, "--old-app") else ""
-
-
 def link(stage: Stage, giver: str, taker: str) -> None:
     stage.rove(taker, "log-in alice")
     stage.rove(taker, "encryption status --json")
-    flag = old_app_flag(stage, "encryption link", giver, taker)
-    with stage.background(giver, f"encryption link --json {flag}") as lines:
+    with stage.background(giver, "encryption link --json") as lines:
         stage.rove(taker, "encryption use-code {} --json", until("the link code", lines)[0]["code"])
         stage.record(f"{giver}: rove encryption link", until("the end of the link", lambda: lines()[1:]))
 
@@ -49,16 +42,11 @@ def link_codes(stage: Stage) -> None:
     rove("alice", "encryption status --json")
 
 
-def new_history_code(stage: Stage, giver: str, taker: str) -> str:
-    flag = old_app_flag(stage, "encryption recovery new", giver, taker)
-    return str(stage.rove(giver, "encryption recovery new --json {}", flag)["code"])
-
-
 def history_codes(stage: Stage) -> None:
     """The laptop renews the archive of the first device, which then starts again with the code."""
     rove = stage.rove
     begin(stage)
-    code = new_history_code(stage, "alice", "laptop")
+    code = rove("alice", "encryption recovery new --json")["code"]
     stage.midway()
     rove("alice", "encryption recovery renew --json")
     rove("laptop", "log-in alice")
@@ -74,13 +62,6 @@ def history_codes(stage: Stage) -> None:
     rove("alice", "encryption recovery remove --yes --json")
 
 
-def code_without_flag(stage: Stage) -> None:
-    begin(stage)
-    code = stage.rove("alice", "encryption recovery new --json")["code"]
-    stage.rove("laptop", "log-in alice")
-    stage.rove("laptop", "encryption use-code {} --json", code)
-
-
 def key_reset(stage: Stage) -> None:
     begin(stage)
     stage.midway()
@@ -90,15 +71,9 @@ def key_reset(stage: Stage) -> None:
 
 
 def key_reset_with_proof(stage: Stage) -> None:
-    """An app can post after its reset. If the server has refused that, the app first needs a code."""
     begin(stage)
-    code = stage.rove("alice", "encryption recovery new --json")["code"]
-    if "key_reset_needs_proof" in stage.node.operate("admin settings --json").stdout:
-        stage.node.operate("admin set key_reset_needs_proof true")
+    stage.rove("alice", "encryption recovery new --json")
+    stage.operate("admin set key_reset_needs_proof true")
     stage.rove("alice", "encryption reset --yes")
-    is_refused = stage.steps[-1].code != 0
-    stage.rove("alice", "send bob Meanwhile --timeout 15")
-    if is_refused:
-        stage.node.client(stage.release_of("alice"), "alice", f"encryption use-code {code}")
     stage.rove("alice", "send bob Afterwards")
     stage.rove("bob", "history alice", shows="Afterwards")

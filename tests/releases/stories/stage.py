@@ -96,9 +96,6 @@ class Stage:
         response = raw_request(self.node.port, method, path, body, headers)
         return self.record(f"HTTP: {name}", parse(response.text), response.status, codes, response.text)
 
-    def offers(self, device: str, command: str, flag: str) -> bool:
-        return flag in self.node.client(self.release_of(device), device, f"{command} --help").stdout
-
     @contextmanager
     def background(self, device: str, line: str) -> Iterator[Callable[[], list[Any]]]:
         """Runs a command until the block ends. Yields a function that returns its JSON so far."""

@@ -55,7 +55,7 @@ class Server(Node):
 def cluster(release: Path, folder: Path, size: int) -> Iterator[list[Server]]:
     programs = Programs(release, folder)
     programs.run("rove-server", "init", "--host", HOST)
-    programs.run("rove-server", "pki", "ca", "--cluster", "interfaces", "--out", "ca")
+    programs.run("rove-server", "pki", "ca", "--cluster", "test", "--out", "ca")
     peers = {number: free_port() for number in range(1, size + 1)}
     nodes = [Server(programs, number, peers) for number in peers]
     with ExitStack() as running:

@@ -4,7 +4,6 @@ import http.client
 import json
 import ssl
 import subprocess
-import sys
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
@@ -13,8 +12,6 @@ from pathlib import Path
 from typing import Any, TypeVar
 
 from ports import HOST, free_port
-
-sys.path.append(str(Path(__file__).resolve().parents[2] / "tests/kit"))
 from server_process import ServerProcess
 
 T = TypeVar("T")
@@ -133,7 +130,7 @@ class Node:
             allow = ["{HOST}/32"]
             webhook = {{ enabled = true, ports = [{webhook_port}] }}
             [cluster]
-            name = "interfaces"
+            name = "test"
             listen = "{HOST}:{peers[number]}"
             ca = "ca.pem"
             certificate = "{self.name}.pem"

@@ -10,9 +10,9 @@ from collections.abc import Callable
 from concurrent.futures import Executor, ProcessPoolExecutor
 from pathlib import Path
 
+sys.path.append(str(Path(__file__).resolve().parents[1] / "kit"))
 from stories import chat, encryption, operation, rolling
 from stories.compare import Step, compare
-from stories.documented import DOCUMENTED
 from stories.server import cluster
 from stories.stage import NEW_AMONG_OLD, NEW_CLIENTS, OLD_AMONG_NEW, OLD_CLIENTS, REFERENCE, UPGRADED, Pairing, Stage
 
@@ -29,7 +29,6 @@ STORIES: dict[Story, list[Pairing]] = {
     chat.offline: CLIENTS,
     encryption.link_codes: DEVICES,
     encryption.history_codes: DEVICES,
-    encryption.code_without_flag: [NEW_AMONG_OLD],
     encryption.key_reset: DEVICES,
     encryption.key_reset_with_proof: [OLD_CLIENTS, NEW_CLIENTS, NEW_AMONG_OLD],
     operation.bot: SERVER,
@@ -65,31 +64,22 @@ def check_stories(pool: Executor, stories: list[Story], old: Path, new: Path) ->
         for pairing in [REFERENCE, *STORIES[story]]
     }
     passed = True
-    names = [story.__name__ for story in stories]
-    accepted = {(it.story, it.difference) for it in DOCUMENTED if it.release == old.name and it.story in names}
-    seen = set()
     for (story, pairing), run in runs.items():
         reference, errors_of_reference = runs[story, REFERENCE].result()
         if errors_of_reference and pairing != REFERENCE:
             continue
         steps, errors = run.result()
-        problems = []
-        for difference in compare(reference, steps):
-            entry = (story.__name__, str(difference))
-            seen.add(entry)
-            if entry not in accepted:
-                problems.append(f"{difference} {difference.error}".strip())
-        passed &= report(f"{old.name} {story.__name__}, {pairing.name}: {len(steps)} steps", problems + errors)
-    unused = [difference for _, difference in sorted(accepted - seen)]
-    return report(f"{old.name} has each documented difference", unused) and passed
+        problems = [f"{difference} {difference.error}".strip() for difference in compare(reference, steps)]
+        passed &= report(f"{story.__name__}, {pairing.name}: {len(steps)} steps", problems + errors)
+    return passed
 
 
 def check_rolling(old: Path, new: Path) -> bool:
     with tempfile.TemporaryDirectory(prefix="rove-story.") as folder:
         try:
-            return report(f"{old.name} {ROLLING}: {rolling.upgrade(old, new, Path(folder))} posts", [])
+            return report(f"{ROLLING}: {rolling.upgrade(old, new, Path(folder))} posts", [])
         except (RuntimeError, TimeoutError, subprocess.TimeoutExpired) as error:
-            return report(f"{old.name} {ROLLING}", [str(error)])
+            return report(ROLLING, [str(error)])
 
 
 def main() -> None:
@@ -97,17 +87,16 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--new", type=Path, required=True, help="the directory with the new programs")
     parser.add_argument("--story", action="append", choices=names, help="plays only this story")
-    parser.add_argument("old", type=Path, nargs="+", help="a directory with released programs, named by their commit")
+    parser.add_argument("old", type=Path, help="the directory with the programs of the last release")
     arguments = parser.parse_args()
     selected = arguments.story or names
+    old = arguments.old.resolve()
     new = arguments.new.resolve()
-    passed = True
     # A story waits for about half of its time.
     with ProcessPoolExecutor(min(2 * (os.cpu_count() or 1), 8)) as pool:
-        for old in map(Path.resolve, arguments.old):
-            passed &= check_stories(pool, [story for story in STORIES if story.__name__ in selected], old, new)
-            if ROLLING in selected:
-                passed &= pool.submit(check_rolling, old, new).result()
+        passed = check_stories(pool, [story for story in STORIES if story.__name__ in selected], old, new)
+        if ROLLING in selected:
+            passed &= pool.submit(check_rolling, old, new).result()
     sys.exit(not passed)
 
 
