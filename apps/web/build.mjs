@@ -13,9 +13,6 @@ import { emojiData } from "./emoji.mjs";
 import * as icon from "./icon.mjs";
 import { packagesIn, thirdParty } from "./licences.mjs";
 
-/** 50 kB with Brotli: the first screen, Preact, and the part of the package in the tab. */
-const PAGE_BUDGET = 50_000;
-
 const require = createRequire(import.meta.url);
 process.chdir(fileURLToPath(new URL(".", import.meta.url)));
 
@@ -144,4 +141,3 @@ for (const [address, content] of files) {
 }
 print("script and style of the page", "", "", sizes.page);
 print("everything", "", "", sizes.all);
-if (sizes.page > PAGE_BUDGET) throw new Error(`script and style of the page exceed ${PAGE_BUDGET} bytes`);

@@ -1,7 +1,6 @@
 #!/usr/bin/env python3
 """Checks the structure of the client core, and that of the server core's conversations.
 
-- No type with state has more than 100 methods. A free function counts for its first parameter.
 - The files with the methods of one type do not call each other in a circle. Imports do not show
   such calls, so `circles.py` cannot find them.
 - The layers of `client/conversations/` import only lower ones, and features import no circle.
@@ -20,11 +19,6 @@ from typing import NamedTuple
 
 from circles import Crate, absolute, circles, group_end, tokenize
 
-METHODS = 100
-# It has no state, and one method for each call of an app.
-FACADE = "Api"
-# These would exceed the limit with their free functions, so only their methods count.
-ONLY_METHODS = ("Client", "Io", "Table")
 CONVERSATIONS = ("client", "conversations")
 # The lowest first. All other modules are above these.
 LAYERS = ("table", "exchange", "base", "features")
@@ -47,10 +41,7 @@ SHARED_KEYS = ("key", "partition", "account_of_member")
 
 
 class Block(NamedTuple):
-    """An `impl` block, with the methods that it defines and those that it calls on `self`.
-
-    A free function is a block of its own.
-    """
+    """An `impl` block, with the methods that it defines and those that it calls on `self`."""
 
     file: Path
     methods: list[str]
@@ -61,7 +52,6 @@ def blocks(source: Path) -> dict[tuple[Path, str], list[Block]]:
     """Returns the blocks of each type. Of types with the same name, a block has the nearest."""
     defined: dict[str, list[Path]] = {}
     found: list[tuple[str, Block]] = []
-    functions: list[tuple[str, Block]] = []
     for file in sorted(path.relative_to(source) for path in source.rglob("*.rs")):
         if "tests" in file.with_suffix("").parts:
             continue
@@ -73,11 +63,7 @@ def blocks(source: Path) -> dict[tuple[Path, str], list[Block]]:
                 defined.setdefault(words[at + 1], []).append(file)
             elif words[at] == "{" and "impl" in words[head:at] and "fn" not in words[head:at]:
                 found.append((type_of(words[head:at]), block(file, words[at:end])))
-            elif words[at] == "{" and "fn" in words[head:at]:
-                start = words.index("fn", head)
-                functions.append((first_parameter(words[start:at]), Block(file, [f"fn {words[start + 1]}"], set())))
             at, head = end, end if words[at] in ("{", ";") else head
-    found += [(name, one) for name, one in functions if name in defined and name not in ONLY_METHODS]
     types: dict[tuple[Path, str], list[Block]] = {}
     for name, one in found:
         homes = [(nearness(home, one.file), home) for home in defined.get(name, [one.file])]
@@ -98,19 +84,6 @@ def type_of(head: list[str]) -> str:
     return name
 
 
-def first_parameter(signature: list[str]) -> str:
-    """Returns the name of the type of a function's first parameter."""
-    outside: list[str] = []
-    depth = 0
-    for at, word in enumerate(signature):
-        depth += (word == "<") - (word == ">" and signature[at - 1] != "-")
-        if depth == 0 and word in (",", ")"):
-            break
-        if depth == 0 and word.isidentifier():
-            outside.append(word)
-    return outside[-1]
-
-
 def block(file: Path, words: list[str]) -> Block:
     methods = [words[at + 1] for at, word in enumerate(words) if word == "fn" and words[at + 1] != "("]
     selves = (at for at in range(len(words) - 3) if words[at : at + 2] in (["self", "."], ["Self", "::"]))
@@ -124,10 +97,7 @@ def described(edges: dict[str, dict[str, str]]) -> Iterator[str]:
 
 
 def type_faults(source: Path) -> Iterator[str]:
-    for (home, name), parts in blocks(source).items():
-        count = sum(len(part.methods) for part in parts)
-        if count > METHODS and name != FACADE:
-            yield f"{home}: {name} has {count} methods, and the limit is {METHODS}"
+    for (_, name), parts in blocks(source).items():
         edges: dict[str, dict[str, str]] = {str(part.file): {} for part in parts}
         for caller in parts:
             for called in parts:

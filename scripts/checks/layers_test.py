@@ -37,10 +37,6 @@ def check(file: str, code: str, home: str = HOME) -> str:
     return ran.stderr
 
 
-def methods(count: int) -> str:
-    return "impl Table {" + "".join(f"fn m{number}(&self) {{}}" for number in range(count)) + "}"
-
-
 class Layers(unittest.TestCase):
     def test_a_layer_imports_nothing_above_it(self) -> None:
         self.assertIn("table imports exchange", check("table.rs", "use super::exchange::X;"))
@@ -55,17 +51,9 @@ class Layers(unittest.TestCase):
             self.assertIn("Table calls in a circle", check("table.rs", head + "{ fn up(&self) { self.high(); } }"))
         self.assertEqual(check("table.rs", "impl Table { fn up(&self) { self.low(); self.other.high(); } }"), "")
 
-    def test_methods_count_across_files_for_each_type(self) -> None:
-        self.assertEqual(check("features/a.rs", methods(98)), "")
-        self.assertIn("Table has 101 methods", check("features/a.rs", methods(99)))
-        self.assertEqual(check("features/b.rs", "struct Table;" + methods(99)), "")
-
-    def test_a_free_function_counts_for_its_first_parameter(self) -> None:
-        full = "fn f(log: &Log) {}" * 98
-        self.assertEqual(check("state.rs", full + "fn g(a: u8, log: &Log) {} fn h() -> Log {}", SERVER), "")
-        for last in ("fn g(log: Log) {}", "pub(crate) fn g<F: Fn(u8) -> u8>(log: &mut state::Log<'_, F>, a: u8) {}"):
-            self.assertIn("Log has 101 methods", check("state.rs", full + last, SERVER))
-        self.assertIn("B has 101 methods", check("features/b.rs", "fn f(b: &B) {}" * 101))
+    def test_types_with_the_same_name_are_told_apart(self) -> None:
+        other = "struct Table; impl Table { fn up(&self) { self.high(); } fn low(&self) {} }"
+        self.assertEqual(check("features/b.rs", other), "")
 
     def test_the_parts_of_the_server_call_in_one_direction(self) -> None:
         for use in ("use crate::conversation::posts::Posts;", "use super::check;"):

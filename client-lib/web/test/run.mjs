@@ -1,6 +1,6 @@
 // Runs the tests of the package.
 //
-//   node test/run.mjs node|browser|release|manual [WORD...]   WORD selects the files by their paths
+//   node test/run.mjs node|browser|manual [WORD...]   WORD selects the files by their paths
 
 import { fileURLToPath } from "node:url";
 import { runTests } from "./support/runner.mjs";

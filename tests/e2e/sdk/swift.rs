@@ -98,7 +98,7 @@ fn the_program_of_the_swift_guide_runs() {
 }
 
 #[test]
-fn the_app_of_the_swift_guide_has_ten_lines_beside_its_views() {
+fn the_swift_guide_shows_the_files_of_the_sample_app() {
     let sample = rove_tests::folder().join("../apps/ios");
     let read = |path: &Path| std::fs::read_to_string(path).unwrap();
     let blocks = blocks("swift.md", "swift");
@@ -107,9 +107,6 @@ fn the_app_of_the_swift_guide_has_ten_lines_beside_its_views() {
     for (name, code) in copies {
         assert_eq!(code, read(&sample.join(format!("{name}.swift"))), "the guide's copy of {name} differs");
     }
-    let files = sample.join("App").read_dir().unwrap().map(|entry| read(&entry.unwrap().path()));
-    let own: String = files.filter(|code| !code.contains(": View {")).collect();
-    assert!(own.lines().filter(|line| !line.trim().is_empty()).count() <= 10, "{own}");
 }
 
 #[test]

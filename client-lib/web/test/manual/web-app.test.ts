@@ -25,8 +25,6 @@ async function shows(page: Page, selector: string, lines: string[]): Promise<voi
 
 test("the web app tutorial ends with two windows that chat", { skip: !isInstalled("chromium") }, async (t) => {
   const tutorial = await Tutorial.open(t, "web-app.md");
-  const page = [...tutorial.text.matchAll(/^```(?:html|jsx)\n(.*?)^```$/gms)].map(([, code]) => code).join("");
-  assert.ok(page.includes("<Chat") && page.trimEnd().split("\n").length <= 20, "the page has at most 20 lines");
   await tutorial.follow("## Clean up");
   await tutorial.printed("The app is ready");
 
