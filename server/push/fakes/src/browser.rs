@@ -12,17 +12,21 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use futures::{SinkExt as _, StreamExt as _};
 use parking_lot::Mutex;
 use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::mpsc;
 use tokio::task::{JoinHandle, JoinSet};
+use tokio_tungstenite::WebSocketStream;
+use tokio_tungstenite::tungstenite::handshake::derive_accept_key;
+use tokio_tungstenite::tungstenite::protocol::Role;
+use tokio_tungstenite::tungstenite::{self, Message};
 
 use crate::inbox::Inbox;
 use crate::server::{Http, Server};
 use crate::web_push::{section, status, text};
-use crate::websocket;
 
 /// Limit of messages that are queued for the browser. A test has a few.
 const WAITING: usize = 100;
@@ -149,8 +153,14 @@ impl Site {
             lines.into_iter().find(|(key, _)| key.eq_ignore_ascii_case(name)).map(|(_, value)| value.trim())
         };
         if let Some(key) = header("sec-websocket-key") {
-            stream.write_all(websocket::accepted(key).as_bytes()).await?;
-            return self.autopush(stream).await;
+            let accept = derive_accept_key(key.as_bytes());
+            let answer = format!(
+                "HTTP/1.1 101 Switching Protocols\r\nupgrade: websocket\r\nconnection: Upgrade\r\n\
+                 sec-websocket-accept: {accept}\r\n\r\n"
+            );
+            stream.write_all(answer.as_bytes()).await?;
+            let socket = WebSocketStream::from_raw_socket(stream, Role::Server, None).await;
+            return self.autopush(socket).await.map_err(std::io::Error::other);
         }
         let (code, kind, text) = if method == "POST" {
             let length = header("content-length").and_then(|length| length.parse().ok()).unwrap_or(0);
@@ -170,28 +180,21 @@ impl Site {
         stream.write_all(answer.as_bytes()).await
     }
 
-    async fn autopush(&self, stream: BufReader<TcpStream>) -> std::io::Result<()> {
-        let (mut reader, mut writer) = tokio::io::split(stream);
-        let (sender, mut messages) = mpsc::channel::<String>(WAITING);
-        *self.browser.lock() = Some(sender.clone());
-        let reading = async {
-            while let Some(text) = websocket::read(&mut reader).await? {
-                let message: Value = serde_json::from_str(&text).unwrap_or_default();
-                if let Some(answer) = self.answer(&message) {
-                    let _ = sender.send(answer.to_string()).await;
+    async fn autopush(&self, mut socket: WebSocketStream<BufReader<TcpStream>>) -> tungstenite::Result<()> {
+        let (sender, mut notifications) = mpsc::channel::<String>(WAITING);
+        *self.browser.lock() = Some(sender);
+        loop {
+            tokio::select! {
+                received = socket.next() => {
+                    let Some(message) = received.transpose()? else { return Ok(()) };
+                    if let Message::Text(text) = message
+                        && let Some(answer) = self.answer(&serde_json::from_str(&text).unwrap_or_default())
+                    {
+                        socket.send(Message::text(answer.to_string())).await?;
+                    }
                 }
+                Some(notification) = notifications.recv() => socket.send(Message::text(notification)).await?,
             }
-            Ok(())
-        };
-        let writing = async {
-            while let Some(message) = messages.recv().await {
-                websocket::write(&mut writer, &message).await?;
-            }
-            Ok(())
-        };
-        tokio::select! {
-            ended = reading => ended,
-            ended = writing => ended,
         }
     }
 
@@ -211,5 +214,20 @@ impl Site {
             None => Some(json!({})),
             Some(_) => None,
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn a_browser_registers_over_websocket() {
+        let service = BrowserPush::start(Vec::new()).await;
+        let (mut socket, _) = tokio_tungstenite::connect_async(format!("ws://{}/", service.address)).await.unwrap();
+        let request = json!({ "messageType": "register", "channelID": "7" });
+        socket.send(Message::text(request.to_string())).await.unwrap();
+        let answer: Value = serde_json::from_slice(&socket.next().await.unwrap().unwrap().into_data()).unwrap();
+        assert_eq!(answer["pushEndpoint"], format!("{}/push/7", service.server.url()));
     }
 }

@@ -15,11 +15,9 @@ mod browser;
 mod fcm;
 mod inbox;
 mod jwt;
-mod p256;
 mod server;
 mod web_push;
 mod webhook;
-mod websocket;
 
 pub use apns::{Apns, ApnsPush};
 pub use browser::BrowserPush;

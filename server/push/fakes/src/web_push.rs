@@ -8,6 +8,8 @@ use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use http::request::Parts;
 use http::{HeaderMap, Response, header};
+use p256::elliptic_curve::sec1::ToSec1Point as _;
+use p256::{PublicKey, SecretKey};
 use parking_lot::Mutex;
 use ring::rand::{SecureRandom as _, SystemRandom};
 use ring::signature::ECDSA_P256_SHA256_FIXED;
@@ -16,7 +18,7 @@ use serde_json::Value;
 
 use crate::inbox::Inbox;
 use crate::server::{Http, Server};
-use crate::{jwt, now, p256, write};
+use crate::{jwt, now, write};
 
 /// A message that a browser has decrypted.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -46,7 +48,7 @@ pub struct WebPush {
 
 #[derive(Clone)]
 struct Browser {
-    private: [u8; 32],
+    private: SecretKey,
     auth: [u8; 16],
     subscribed: bool,
 }
@@ -71,7 +73,8 @@ impl WebPush {
         let (mut private, mut auth) = ([0; 32], [0; 16]);
         let random = SystemRandom::new();
         random.fill(&mut private).and(random.fill(&mut auth)).expect("there are random numbers");
-        let p256dh = URL_SAFE_NO_PAD.encode(p256::public_key(&private));
+        let private = SecretKey::from_slice(&private).expect("all but one in 2^32 numbers are keys");
+        let p256dh = URL_SAFE_NO_PAD.encode(private.public_key().to_sec1_point(false));
         let path = format!("/push/{}", &p256dh[70..]);
         self.browsers.lock().insert(path.clone(), Browser { private, auth, subscribed: true });
         let endpoint = format!("{}{path}", self.server.url());
@@ -176,15 +179,16 @@ fn decrypt(browser: &Browser, body: &[u8]) -> Option<Vec<u8>> {
     if text.len() > u32::from_be_bytes(*record) as usize {
         return None;
     }
-    let shared = p256::agree(&browser.private, sender[1..].try_into().ok()?);
+    let shared = browser.private.diffie_hellman(&PublicKey::from_sec1_bytes(sender).ok()?);
     let derive = |salt: &[u8], secret: &[u8], info: &[u8], length: usize| {
         let mut key = vec![0; length];
         let prk = hkdf::Salt::new(hkdf::HKDF_SHA256, salt).extract(secret);
         prk.expand(&[info], Length(length)).and_then(|okm| okm.fill(&mut key)).ok()?;
         Some(key)
     };
-    let info = [b"WebPush: info\0".as_slice(), &p256::public_key(&browser.private), sender].concat();
-    let secret = derive(&browser.auth, &shared, &info, 32)?;
+    let info =
+        [b"WebPush: info\0".as_slice(), browser.private.public_key().to_sec1_point(false).as_bytes(), sender].concat();
+    let secret = derive(&browser.auth, shared.raw_secret_bytes(), &info, 32)?;
     let key = derive(salt, &secret, b"Content-Encoding: aes128gcm\0", 16)?;
     let nonce = derive(salt, &secret, b"Content-Encoding: nonce\0", 12)?;
     let key = aead::LessSafeKey::new(aead::UnboundKey::new(&aead::AES_128_GCM, &key).ok()?);
