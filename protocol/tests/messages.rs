@@ -246,12 +246,19 @@ fn details() -> LineDetails {
         asking: Some(Asking { accounts: Vec::new().into() }),
         changed: Some(MessageId(1 << 41)),
         standing: Some(LineStanding { standing: Standing::Invited, by: AccountId(43) }),
+        last_edit: Some(LastMessage { seq: Seq(9), event: None }),
+        member_count: Some(300),
+        journal: Some(JournalHead::new(MessageId(5), MessageId(4))),
+        is_deleted: true,
+        backdated_ms: Some(1 << 40),
+        last_notice: Some(LastMessage { seq: Seq(10), event: None }),
     }
 }
 
 #[test]
 fn line_details_round_trip_through_extensions() {
     assert_eq!(LineDetails::of(&details().extensions()), details());
+    assert_eq!(details().extensions().iter().count(), LineExtension::ALL.len());
     assert_eq!(LineDetails::of(&Extensions::default()), LineDetails::default(), "an older server sends none");
 }
 
@@ -273,7 +280,12 @@ fn rove_4_9_2_an_invalid_extension_of_an_inbox_entry_is_ignored() {
                 LineExtension::Asking => LineDetails { asking: None, ..details() },
                 LineExtension::Changed => LineDetails { changed: None, ..details() },
                 LineExtension::Standing => LineDetails { standing: None, ..details() },
-                // Released programs build `LineDetails`, so newer extensions are read separately.
+                LineExtension::LastEdit => LineDetails { last_edit: None, ..details() },
+                LineExtension::Members => LineDetails { member_count: None, ..details() },
+                LineExtension::Erasures => LineDetails { journal: None, ..details() },
+                LineExtension::Backdated => LineDetails { backdated_ms: None, ..details() },
+                LineExtension::LastNotice => LineDetails { last_notice: None, ..details() },
+                // `Deleted` counts with any value.
                 _ => details(),
             };
             assert_eq!(read, expected, "{known:?} {damage:?}");

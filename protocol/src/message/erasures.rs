@@ -1,13 +1,13 @@
 //! The journal of a conversation's erased texts, by which devices erase their copies.
 
-use super::{Body as _, InboxLine, body};
+use super::body;
 use crate::ids::{ConversationId, MessageId, Seq};
 use crate::limits;
-use crate::registry::{ErasureKind, LineExtension};
+use crate::registry::ErasureKind;
 use crate::wire::{List, sealed_wire_struct};
 
 sealed_wire_struct! {
-    /// The value of [`LineExtension::Erasures`].
+    /// The value of [`LineExtension::Erasures`](crate::registry::LineExtension::Erasures).
     #[derive(Copy, Default)]
     pub struct JournalHead {
         /// No later erasure concerns the account.
@@ -17,13 +17,6 @@ sealed_wire_struct! {
     }
 }
 body!(JournalHead);
-
-impl InboxLine {
-    /// Returns the end of the conversation's journal. `None` if nothing was erased.
-    pub fn journal(&self) -> Option<JournalHead> {
-        JournalHead::decode_body(self.extensions.get(LineExtension::Erasures.0)?.clone()).ok()
-    }
-}
 
 sealed_wire_struct! {
     /// How far a device has followed a journal.

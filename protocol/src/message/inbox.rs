@@ -7,7 +7,7 @@ use crate::error::DecodeError;
 use crate::extension::{Extension, Extensions};
 use crate::ids::{AccountId, ConversationId, MessageId, PartitionId, Seq};
 use crate::limits;
-use crate::message::{Asking, Field, LineStanding, Notify, Settings};
+use crate::message::{Asking, Field, JournalHead, LineStanding, Notify, Settings};
 use crate::registry::{ConversationKind, FrameType, LineExtension, Preference, Role};
 use crate::wire::{List, Wire, wire_struct};
 
@@ -65,16 +65,6 @@ impl InboxLine {
         /// 1 min: a burst moves the ids ahead of the clock by only 1 ms for 1,024 events.
         const TOLERANCE_MS: u64 = 60_000;
         id.millis().saturating_sub(time_ms) > TOLERANCE_MS
-    }
-
-    /// Returns the value of [`LineExtension::Backdated`].
-    pub fn backdated_ms(&self) -> Option<u64> {
-        self.extensions.get(LineExtension::Backdated.0).and_then(u64::from_bytes)
-    }
-
-    /// Returns the value of [`LineExtension::Members`].
-    pub fn member_count(&self) -> Option<u32> {
-        self.extensions.get(LineExtension::Members.0).and_then(u32::from_bytes)
     }
 }
 
@@ -154,6 +144,18 @@ pub struct LineDetails {
     pub changed: Option<MessageId>,
     /// `None` if the account is simply a member, or has left.
     pub standing: Option<LineStanding>,
+    /// The last edit of the last message. `None` if it is the event at the head.
+    pub last_edit: Option<LastMessage>,
+    /// `None` unless the account is a member of a group.
+    pub member_count: Option<u32>,
+    /// The end of the journal of erased texts. `None` if nothing was erased.
+    pub journal: Option<JournalHead>,
+    /// True if the group was deleted, or its backend has withdrawn it from the account.
+    pub is_deleted: bool,
+    /// The time of the event at the head, if it is much older than its id.
+    pub backdated_ms: Option<u64>,
+    /// The last change of members or settings after the last message.
+    pub last_notice: Option<LastMessage>,
 }
 
 impl LineDetails {
@@ -170,6 +172,12 @@ impl LineDetails {
             one(LineExtension::Asking, self.asking.as_ref().map(Body::encode_body)),
             one(LineExtension::Changed, changed),
             one(LineExtension::Standing, self.standing.as_ref().map(Body::encode_body)),
+            one(LineExtension::LastEdit, self.last_edit.as_ref().map(Body::encode_body)),
+            one(LineExtension::Members, self.member_count.map(|count| count.to_bytes().into())),
+            one(LineExtension::Erasures, self.journal.as_ref().map(Body::encode_body)),
+            one(LineExtension::Deleted, self.is_deleted.then(Vec::new)),
+            one(LineExtension::Backdated, self.backdated_ms.map(|time_ms| time_ms.to_bytes().into())),
+            one(LineExtension::LastNotice, self.last_notice.as_ref().map(Body::encode_body)),
         ])
     }
 
@@ -187,6 +195,12 @@ impl LineDetails {
             asking: body(extensions, LineExtension::Asking),
             changed,
             standing: body(extensions, LineExtension::Standing),
+            last_edit: body(extensions, LineExtension::LastEdit),
+            member_count: extensions.get(LineExtension::Members.0).and_then(u32::from_bytes),
+            journal: body(extensions, LineExtension::Erasures),
+            is_deleted: extensions.get(LineExtension::Deleted.0).is_some(),
+            backdated_ms: extensions.get(LineExtension::Backdated.0).and_then(u64::from_bytes),
+            last_notice: body(extensions, LineExtension::LastNotice),
         }
     }
 }

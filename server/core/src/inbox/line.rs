@@ -3,11 +3,9 @@
 use bytes::Bytes;
 use rove_protocol::ids::{AccountId, ConversationId, MessageId, PartitionId, Seq};
 use rove_protocol::message::{
-    AccountRef, Asking, Body as _, Field, InboxLine, LastMessage, LineDetails, Preferences, Settings, Unread,
-    UnreadMention,
+    AccountRef, Asking, Field, InboxLine, LastMessage, LineDetails, Preferences, Settings, Unread, UnreadMention,
 };
-use rove_protocol::registry::{ConversationKind, LineExtension, Role, Setting};
-use rove_protocol::wire::Wire as _;
+use rove_protocol::registry::{ConversationKind, Role, Setting};
 
 use super::Located;
 use super::last_line::{last_message, last_notice};
@@ -39,7 +37,7 @@ pub(super) fn line(
     };
     let standing = view.standing(account, |other| blocked.binary_search(&other).is_ok());
     let changed = Some(view.changed()).filter(|changed| *changed > last_message_id);
-    let details = if view.member.is_member() {
+    let mut details = if view.member.is_member() {
         LineDetails { changed, standing, ..details(store, partition, id, view, account, held, blocked)? }
     } else if view.member.has_left() {
         // Clients take the preferences only from an entry with `Unread`.
@@ -51,31 +49,20 @@ pub(super) fn line(
     } else {
         LineDetails { changed: changed.filter(|_| standing.is_some()), standing, ..LineDetails::default() }
     };
-    let mut extensions = details.extensions();
     if let Some(last) = details.last_message.as_ref().filter(|_| held == Held::Closed)
         && let Some(edit) = read::last_edit(store, (partition, id), last.seq)?
         && edit.seq != head
         && view.member.may_see(edit.seq)
     {
-        let edit = LastMessage { seq: edit.seq, event: inlined(edit, held) };
-        extensions = extensions.with(LineExtension::LastEdit.0, edit.encode_body().into());
+        details.last_edit = Some(LastMessage { seq: edit.seq, event: inlined(edit, held) });
     }
-    if let Some(seq) = last_notice(view) {
-        let notice = named(store, (partition, id), seq, held)?;
-        extensions = extensions.with(LineExtension::LastNotice.0, notice.encode_body().into());
-    }
+    details.last_notice = last_notice(view).map(|seq| named(store, (partition, id), seq, held)).transpose()?;
     if view.member.is_member() && view.row.kind == ConversationKind::Group {
-        extensions = extensions.with(LineExtension::Members.0, view.row.member_count.to_bytes());
+        details.member_count = Some(view.row.member_count);
     }
-    if view.row.is_deleted() || view.member.drops_group() {
-        extensions = extensions.with(LineExtension::Deleted.0, Bytes::new());
-    }
-    if let Some(journal) = read::journal_head(view, last_message_id) {
-        extensions = extensions.with(LineExtension::Erasures.0, journal.encode_body().into());
-    }
-    if InboxLine::is_backdated(last_message_id, time_ms) {
-        extensions = extensions.with(LineExtension::Backdated.0, time_ms.to_bytes());
-    }
+    details.is_deleted = view.row.is_deleted() || view.member.drops_group();
+    details.journal = read::journal_head(view, last_message_id);
+    details.backdated_ms = InboxLine::is_backdated(last_message_id, time_ms).then_some(time_ms);
     let event = event.map(|event| StoredEvent { body: read::shown_to(&view.member, event.body), ..event });
     Ok(InboxLine {
         conversation: id,
@@ -88,7 +75,7 @@ pub(super) fn line(
         last_message_id,
         read: view.read_position(),
         event: event.filter(|_| view.member.may_see(head)).and_then(|event| inlined(event, held)),
-        extensions,
+        extensions: details.extensions(),
     })
 }
 

@@ -5,7 +5,7 @@ use rove_protocol::ids::{ConversationId, Seq};
 use rove_protocol::message::{
     Body as _, ConversationDown, Event, InboxLine, LastMessage, LineDetails, Opened, Refused, Unavailable,
 };
-use rove_protocol::registry::{ErrorCode, LineExtension, StreamMode};
+use rove_protocol::registry::{ErrorCode, StreamMode};
 
 use super::Conversations;
 use super::exchange::{FetchedPage, WITH_EXTERNAL_IDS};
@@ -43,10 +43,9 @@ impl Conversations {
         // The entry may end a comparison, which changes the keys.
         self.react(io);
         let id = line.conversation;
-        let journal = line.journal();
         let knows_encryption = self.base.exchange.has_minor(WITH_ENCRYPTION);
         let guards_backend_settings = self.base.exchange.has_minor(WITH_EXTERNAL_IDS);
-        let title = self.base.table.get(id).filter(|_| deleted::is_told(&line)).map(|conv| conv.row.title.clone());
+        let title = self.base.table.get(id).filter(|_| details.is_deleted).map(|conv| conv.row.title.clone());
         if self.base.table.take_line(io, &line, &details, (knows_encryption, guards_backend_settings)) {
             self.base.exchange.subscriptions.reopen(io, &mut self.base.table, id);
         }
@@ -55,10 +54,8 @@ impl Conversations {
             self.base.exchange.subscriptions.reopen(io, &mut self.base.table, id);
             deleted::archive(&mut self.base.table, io, id, title);
         }
-        let named_by =
-            |extension: LineExtension| LastMessage::decode_body(line.extensions.get(extension.0)?.clone()).ok();
-        let edit = named_by(LineExtension::LastEdit);
-        let notice = named_by(LineExtension::LastNotice);
+        let edit = details.last_edit.clone();
+        let notice = details.last_notice.clone();
         let head = LastMessage { seq: line.head, event: line.event };
         let shown = if notice.is_some() { [&notice, &None] } else { [&details.last_message, &edit] };
         let named = shown.into_iter().flatten().chain([&head]);
@@ -75,7 +72,7 @@ impl Conversations {
             self.base.table.edit(id).change_last(&edit);
         }
         self.base.table.caught_up(io, id);
-        self.base.table.record(id, Changed::Listed(Box::new(Listing { head: line.head, named, details, journal })));
+        self.base.table.record(id, Changed::Listed(Box::new(Listing { head: line.head, named, details })));
         self.react(io);
     }
 
@@ -121,7 +118,7 @@ impl Conversations {
         let details = LineDetails::of(&line.extensions);
         self.base.exchange.inbox.line(&line, &details);
         let id = line.conversation;
-        if deleted::is_told(&line) && deleted::may_drop(&self.base.table, id) {
+        if details.is_deleted && deleted::may_drop(&self.base.table, id) {
             self.healing.cancel(&mut self.base, id);
             self.base.exchange.subscriptions.reopen(io, &mut self.base.table, id);
             deleted::drop_all(&mut self.base.table, io, &line);

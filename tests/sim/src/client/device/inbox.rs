@@ -8,10 +8,8 @@ use rove_client_core::api::Shell as _;
 use rove_client_core::client::{Client as Core, Conversation, Event as Input, StreamId};
 use rove_client_core::store::Change;
 use rove_protocol::ids::{ConversationId, MessageId, PartitionId, Seq};
-use rove_protocol::message::{
-    Body as _, Event, InboxDown, InboxLine, InboxSynced, LastMessage, LineDetails, Message as _,
-};
-use rove_protocol::registry::{ConversationKind, LineExtension, Role};
+use rove_protocol::message::{Body as _, Event, InboxDown, InboxLine, InboxSynced, LineDetails, Message as _};
+use rove_protocol::registry::{ConversationKind, Role};
 
 use super::Device;
 use crate::bugs::Bug;
@@ -96,9 +94,9 @@ impl Device {
             return;
         }
         let mut cursor = self.cursor();
-        let last_message = LineDetails::of(&line.extensions).last_message.and_then(|last| last.event);
-        let notice = line.extensions.get(LineExtension::LastNotice.0);
-        let notice = notice.and_then(|notice| LastMessage::decode_body(notice.clone()).ok()?.event);
+        let details = LineDetails::of(&line.extensions);
+        let last_message = details.last_message.and_then(|last| last.event);
+        let notice = details.last_notice.and_then(|notice| notice.event);
         for body in [last_message, notice, line.event.clone()].into_iter().flatten() {
             match Event::decode_body(body) {
                 Ok(event) if event.seq == cursor.next() => {

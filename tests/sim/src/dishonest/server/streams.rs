@@ -12,9 +12,7 @@ use rove_protocol::message::{
     InboxSynced, JournalHead, KnownEvent, Limits, LineDetails, Message as _, Open, Opened, Page, ProfilesChanged,
     Refused, Response, Welcome,
 };
-use rove_protocol::registry::{
-    Anchor, ConversationKind, ErrorCode, LineExtension, MINOR, Role, Setting, StreamMode, StreamType,
-};
+use rove_protocol::registry::{Anchor, ConversationKind, ErrorCode, MINOR, Role, Setting, StreamMode, StreamType};
 use rove_protocol::wire::List;
 
 use super::Server;
@@ -51,16 +49,11 @@ fn line(id: ConversationId, log: &Log, actor: Actor) -> Option<InboxLine> {
     if log.mislabels.contains(&Fault::DeniedTimer) {
         settings.set(Setting::Keep.to_default());
     }
-    let mut extensions = LineDetails { settings: Some(settings), ..LineDetails::default() }.extensions();
-    if let Some(newest) = log.journal.last() {
-        let unannounced = log.journal.iter().rfind(|entry| entry.is_false).map_or(MessageId(0), |entry| entry.id);
-        extensions =
-            extensions.with(LineExtension::Erasures.0, JournalHead::new(newest.id, unannounced).encode_body().into());
-    }
+    let unannounced = log.journal.iter().rfind(|entry| entry.is_false).map_or(MessageId(0), |entry| entry.id);
+    let journal = log.journal.last().map(|newest| JournalHead::new(newest.id, unannounced));
     let is_deleted = log.is_deleted || log.mislabels.contains(&Fault::FalseDeletion);
-    if is_deleted {
-        extensions = extensions.with(LineExtension::Deleted.0, Vec::new().into());
-    }
+    let extensions =
+        LineDetails { settings: Some(settings), journal, is_deleted, ..LineDetails::default() }.extensions();
     let event = last.event_for(actor.device).ok().map(Body::encode_body);
     Some(InboxLine {
         conversation: id,

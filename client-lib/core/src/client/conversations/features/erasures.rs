@@ -201,7 +201,7 @@ pub(crate) fn stored(io: &mut Io, base: &mut Base, change: &Change) {
 impl Feature for Erasures {
     fn changed(&mut self, io: &mut Io, base: &mut Base, id: ConversationId, changed: &Changed) {
         let unannounced = match changed {
-            Changed::Listed(listing) => listing.journal.unwrap_or_default().unannounced,
+            Changed::Listed(listing) => listing.details.journal.unwrap_or_default().unannounced,
             Changed::Journal => MessageId(u64::MAX),
             _ => return,
         };

@@ -1,13 +1,13 @@
 //! The place of imported conversations in a list. Their events have old times, but new ids.
 
 use rove_protocol::ids::MessageId;
-use rove_protocol::message::{Event, InboxLine};
+use rove_protocol::message::{Event, InboxLine, LineDetails};
 
 use crate::storage::record::BackdatedHead;
 use crate::storage::store::ConversationRow;
 
-pub(super) fn listed(row: &mut ConversationRow, line: &InboxLine) {
-    if let Some(time_ms) = line.backdated_ms() {
+pub(super) fn listed(row: &mut ConversationRow, line: &InboxLine, details: &LineDetails) {
+    if let Some(time_ms) = details.backdated_ms {
         row.record.backdated = Some(BackdatedHead { id: line.last_message_id, time_ms });
     }
 }

@@ -1,7 +1,7 @@
 //! The changes of a conversation to which the upper layers react.
 
 use rove_protocol::ids::Seq;
-use rove_protocol::message::{Event, JournalHead, LineDetails};
+use rove_protocol::message::{Event, LineDetails};
 
 use crate::messages::erasure::Erasure;
 use crate::messages::timeline::{ItemId, LocalId, UnavailableRange};
@@ -66,5 +66,4 @@ pub(crate) struct Listing {
     /// The seqs that the list may show, ascending, each with whether the entry contains its event.
     pub(crate) named: Vec<(Seq, bool)>,
     pub(crate) details: LineDetails,
-    pub(crate) journal: Option<JournalHead>,
 }

@@ -8,7 +8,7 @@
 
 use rove_protocol::ids::{ConversationId, MessageId, Seq};
 use rove_protocol::message::{Field, InboxLine, Preferences};
-use rove_protocol::registry::{LineExtension, Preference, Role, Setting};
+use rove_protocol::registry::{Preference, Role, Setting};
 use rove_protocol::wire::Wire as _;
 
 use super::{Conversation, Table, erasing, lost};
@@ -21,10 +21,6 @@ use crate::storage::store::ConversationRow;
 /// Returns whether the device has dropped a conversation.
 pub(crate) fn is(table: &Table, id: ConversationId) -> bool {
     table.get(id).is_some_and(Conversation::is_dropped)
-}
-
-pub(crate) fn is_told(line: &InboxLine) -> bool {
-    line.extensions.get(LineExtension::Deleted.0).is_some()
 }
 
 /// Returns false if the device has something of an encrypted conversation.

@@ -75,17 +75,17 @@ impl Table {
         row.partition = line.partition;
         set_kind(row, self.me.account, line.kind, line.peer);
         row.role = line.role;
-        row.member_count = line.member_count().unwrap_or(row.member_count);
+        row.member_count = details.member_count.unwrap_or(row.member_count);
         row.title.clone_from(&line.title);
         row.settings = settings;
         row.check_backend_settings(guards_backend_settings);
         row.record.is_dropped = false;
-        backdated::listed(row, line);
+        backdated::listed(row, line, details);
         row.asking = asking;
         row.last_message_id = row.last_message_id.max(line.last_message_id);
         row.read = row.read.max(line.read);
         row.held.raise_head(line.head);
-        erasing::listed(self.all.edit(id), line.journal().unwrap_or_default().newest);
+        erasing::listed(self.all.edit(id), details.journal.unwrap_or_default().newest);
         if is_new {
             self.choose_start(id);
         }

@@ -1,7 +1,7 @@
 //! Each account learns of the erasures that concern it, and of no others.
 
 use rove_protocol::ids::{ConversationId, MessageId};
-use rove_protocol::message::{Erasure, JournalCursor};
+use rove_protocol::message::{Erasure, JournalCursor, JournalHead, LineDetails};
 use rove_protocol::registry::{EventKind, Role};
 
 use super::retracting::sweep;
@@ -17,10 +17,14 @@ fn entry(world: &World, id: ConversationId, who: Actor) -> Entry {
     entries(&world.store, who.account, &[((PARTITION, id), Held::Closed)], &[]).unwrap().remove(0)
 }
 
+fn journal_head(world: &World, id: ConversationId, who: Actor) -> JournalHead {
+    LineDetails::of(&entry(world, id, who).line.extensions).journal.unwrap()
+}
+
 /// Follows a journal from its beginning to the end that the inbox entry names.
 pub(super) fn told(world: &World, id: ConversationId, who: Actor) -> Vec<String> {
     let (mut after, mut all) = (MessageId(0), Vec::new());
-    while after < entry(world, id, who).line.journal().unwrap().newest {
+    while after < journal_head(world, id, who).newest {
         let found = read::erasures(&world.store, |_| PARTITION, who.account, &[JournalCursor::new(id, after)]);
         let page = found.unwrap().pages.into_vec().remove(0);
         assert!(std::mem::replace(&mut after, page.until) < after);
@@ -42,10 +46,10 @@ fn rove_6_14_1_a_former_member_is_told_only_of_what_it_has_seen() {
     assert_eq!(entry(&world, id, bob()).id, left);
     world.post(id, alice(), &about(6, EventKind::Edit, 4));
     assert!(entry(&world, id, bob()).id > left);
-    assert_eq!(entry(&world, id, carol()).line.journal().unwrap().unannounced, MessageId(0));
+    assert_eq!(journal_head(&world, id, carol()).unannounced, MessageId(0));
     world.now_ms += 1;
     world.run(purge_step(&world.store, PARTITION, world.now_ms, None).unwrap().command.unwrap());
-    let head = entry(&world, id, carol()).line.journal().unwrap();
+    let head = journal_head(&world, id, carol());
     assert_eq!(head.unannounced, head.newest);
     assert_eq!(told(&world, id, bob()), ["Edited 2", "EditedUnseen 4", "Purged 5"]);
     assert_eq!(told(&world, id, carol()), ["Deleted 6", "Purged 6"]);
