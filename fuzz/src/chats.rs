@@ -7,7 +7,7 @@ use rove_import::model::Collector;
 use rove_import::{DateOrder, ReadError, irc, telegram, whatsapp};
 
 pub fn irc(data: &[u8]) {
-    let transcript = irc::parse(data);
+    let transcript = irc::parse(data).unwrap_or_default();
     assert!(transcript.lines.is_sorted_by_key(|line| line.minute));
     assert!(transcript.lines.iter().all(|line| !line.nick.is_empty() && !line.text.trim().is_empty()));
     check("2024-05-31.log", data, |path, into| irc::read("#dock", &[path], &irc::Options::default(), into), true);

@@ -117,11 +117,12 @@ impl Identity {
     pub fn load(cert: &Path, key: &Path) -> Result<Self, TlsError> {
         let bad_cert = |what: String| TlsError::Certificate { path: cert.to_owned(), what };
         let bad_key = |what: String| TlsError::Key { path: key.to_owned(), what };
-        let mut chain = files::certificates(cert).map_err(bad_cert)?;
-        let private_key = files::private_key(key).map_err(|what| match files::private_key(cert) {
-            Ok(_) => bad_key(format!("{what}; tls_cert contains a key, so you can set tls_key to the same file")),
-            Err(_) => bad_key(what),
-        })?;
+        let mut chain = rove_input::pem::certificates(cert).map_err(|error| bad_cert(error.to_string()))?;
+        let private_key =
+            rove_input::pem::private_key(key).map_err(|what| match rove_input::pem::private_key(cert) {
+                Ok(_) => bad_key(format!("{what}; tls_cert contains a key, so you can set tls_key to the same file")),
+                Err(_) => bad_key(what.to_string()),
+            })?;
         files::order(&mut chain, &private_key);
         let own = chain.first().ok_or_else(|| bad_cert("it contains no certificate".to_owned()))?;
         let pin = spki_pin(own).map_err(|error| bad_cert(error.to_string()))?;

@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 use std::io::{self, BufRead, BufReader, Read};
 
+use rove_input::HasNul;
 use serde::de::DeserializeOwned;
 
 use crate::limits::{NESTING, RECORD};
@@ -17,6 +18,24 @@ fn too_long(what: &str, number: u64) -> io::Error {
 
 fn too_deep(what: &str, number: u64) -> io::Error {
     invalid(format!("{what} {number} is nested deeper than the limit of {NESTING} levels"))
+}
+
+/// Drops a byte order mark, and turns marked UTF-16 into UTF-8.
+///
+/// # Errors
+///
+/// `InvalidInput` with [`HasNul`] if there is a NUL in the beginning of the text. A crash leaves
+/// NULs further down in a log, and a rotation leaves them before it. Those are no error.
+pub(crate) fn decoded<R: Read>(content: R) -> io::Result<impl BufRead + use<R>> {
+    /// 64 bytes: in UTF-16, they have a digit or a bracket of any export, and with it a NUL.
+    const BEGINNING: u64 = 64;
+    let mut text = rove_input::decoder(content);
+    let mut start = Vec::new();
+    text.by_ref().take(BEGINNING).read_to_end(&mut start)?;
+    if start.iter().skip_while(|byte| **byte == 0).any(|byte| *byte == 0) {
+        return Err(io::Error::new(io::ErrorKind::InvalidInput, HasNul));
+    }
+    Ok(io::Cursor::new(start).chain(text))
 }
 
 /// Ends the lines of a text with LF if most of them end with a bare CR.

@@ -7,21 +7,19 @@
 mod arguments;
 pub mod console;
 mod date;
-mod decoder;
 mod form;
 mod path;
 pub mod pem;
 mod quantity;
 mod text;
 
-pub use arguments::{arguments, arguments_from};
+pub use arguments::{arguments, path_parser, seconds, trimmed};
 pub use date::{DateError, past, since};
-pub use decoder::{Decoder, Encoding};
 pub use form::{FORM_FIELDS, form, has_member};
 pub use path::{path, path_from};
 pub use quantity::{count_of, duration, exact_duration, size};
 pub use rove_text::{trim, unquote};
-pub use text::{SETTINGS_LIMIT, read_all, read_text};
+pub use text::{HasNul, SETTINGS_LIMIT, decoder, read_all, read_line, read_text};
 
 /// A value that cannot be read. The message names the cause and what to write instead.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

@@ -249,7 +249,7 @@ mod tests {
     use rove_push_fakes::Apns as Service;
 
     use super::*;
-    use crate::key::p256_from_pem;
+    use crate::key::p256;
     use crate::net::{Http, Reach, Roots};
 
     fn gateway(service: &Service) -> (Apns, Target) {
@@ -257,7 +257,7 @@ mod tests {
         std::fs::write(file.path(), service.server.certificate()).unwrap();
         let tls = Roots::system().client(Some(file.path()), Http::Two).unwrap();
         let account = Account {
-            key: p256_from_pem(service.key().as_bytes()).unwrap(),
+            key: p256(rove_input::pem::private_key_in(service.key().as_bytes()).unwrap().secret_der()).unwrap(),
             key_id: "ABC123DEFG".to_owned(),
             team_id: "DEF123GHIJ".to_owned(),
             topics: vec![service.topic().to_owned()],

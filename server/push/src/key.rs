@@ -4,12 +4,11 @@
 use std::path::Path;
 
 use base64::Engine as _;
-use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use ring::rand::SystemRandom;
 use ring::signature::{ECDSA_P256_SHA256_FIXED_SIGNING, EcdsaKeyPair, KeyPair as _};
 use ring::{aead, hkdf, hmac};
-use rustls_pki_types::PrivatePkcs8KeyDer;
-use rustls_pki_types::pem::PemObject as _;
+use rove_input::pem;
 
 use crate::jwt::{self, SigningFailed};
 use crate::seal::Seal;
@@ -26,9 +25,7 @@ const TAGGING: &[u8] = b"rove push: tag tokens, version 1";
 pub enum KeyError {
     #[error("{0}")]
     Read(#[from] std::io::Error),
-    #[error("the file does not begin with -----BEGIN PRIVATE KEY----- (PEM of a PKCS#8 key)")]
-    Pem,
-    #[error("the key is not a private key of the curve P-256")]
+    #[error("the key is not a private key of the curve P-256 in PKCS#8 (BEGIN PRIVATE KEY)")]
     Curve,
     #[error("the system's random number generator failed")]
     Random,
@@ -49,28 +46,17 @@ impl PushKey {
     pub fn generate() -> Result<String, KeyError> {
         let der = EcdsaKeyPair::generate_pkcs8(&ECDSA_P256_SHA256_FIXED_SIGNING, &SystemRandom::new())
             .map_err(|_| KeyError::Random)?;
-        let text = STANDARD.encode(der.as_ref());
-        let mut pem = String::from("-----BEGIN PRIVATE KEY-----\n");
-        let mut rest = text.as_str();
-        while !rest.is_empty() {
-            // 64 characters a line (RFC 7468).
-            let (line, after) = rest.split_at(rest.len().min(64));
-            pem.push_str(line);
-            pem.push('\n');
-            rest = after;
-        }
-        pem.push_str("-----END PRIVATE KEY-----\n");
-        Ok(pem)
+        Ok(pem::encode("PRIVATE KEY", der.as_ref()))
     }
 
     /// Reads the key from a PEM file.
     pub fn load(path: &Path) -> Result<Self, KeyError> {
-        Self::from_pem(rove_input::pem::private_key(path)?.as_bytes())
+        Self::from_pem(std::fs::File::open(path)?)
     }
 
-    pub fn from_pem(pem: &[u8]) -> Result<Self, KeyError> {
-        let der = PrivatePkcs8KeyDer::from_pem_slice(pem).map_err(|_| KeyError::Pem)?;
-        let der = der.secret_pkcs8_der();
+    pub fn from_pem(source: impl std::io::Read) -> Result<Self, KeyError> {
+        let key = pem::private_key_in(source)?;
+        let der = key.secret_der();
         let pair = p256(der)?;
         // Only the private scalar is used, not the whole file. Otherwise the same key in another
         // encoding would not decrypt the stored addresses.
@@ -119,12 +105,8 @@ impl std::fmt::Debug for PushKey {
     }
 }
 
-/// Reads a P-256 key from PEM, such as Apple's `.p8` files.
-pub(crate) fn p256_from_pem(pem: &[u8]) -> Result<EcdsaKeyPair, KeyError> {
-    p256(PrivatePkcs8KeyDer::from_pem_slice(pem).map_err(|_| KeyError::Pem)?.secret_pkcs8_der())
-}
-
-fn p256(der: &[u8]) -> Result<EcdsaKeyPair, KeyError> {
+/// Reads a P-256 key in PKCS#8, such as that of Apple's `.p8` files.
+pub(crate) fn p256(der: &[u8]) -> Result<EcdsaKeyPair, KeyError> {
     EcdsaKeyPair::from_pkcs8(&ECDSA_P256_SHA256_FIXED_SIGNING, der, &SystemRandom::new()).map_err(|_| KeyError::Curve)
 }
 
@@ -153,7 +135,7 @@ mod tests {
     #[test]
     fn a_key_in_apples_encoding_opens_the_same_addresses() {
         let pem = PushKey::generate().unwrap();
-        let mut der = PrivatePkcs8KeyDer::from_pem_slice(pem.as_bytes()).unwrap().secret_pkcs8_der().to_vec();
+        let mut der = pem::private_key_in(pem.as_bytes()).unwrap().secret_der().to_vec();
         // Apple's encoding repeats the curve after the private scalar, which adds 12 bytes.
         let curve = [0xa0, 0x0a, 0x06, 0x08, 0x2a, 0x86, 0x48, 0xce, 0x3d, 0x03, 0x01, 0x07];
         let scalar = der.windows(5).position(|bytes| bytes == BEFORE_SCALAR).unwrap();
@@ -162,7 +144,7 @@ mod tests {
             der[length] += 12;
         }
         der.splice(scalar + 37..scalar + 37, curve);
-        let encoded = format!("-----BEGIN PRIVATE KEY-----\n{}\n-----END PRIVATE KEY-----\n", STANDARD.encode(&der));
+        let encoded = pem::encode("PRIVATE KEY", &der);
         let (one, two) = (PushKey::from_pem(pem.as_bytes()).unwrap(), PushKey::from_pem(encoded.as_bytes()).unwrap());
         let target = crate::Target::fcm("token").unwrap();
         let sealed = one.seal().seal(b"device", &target).unwrap();
@@ -171,10 +153,9 @@ mod tests {
 
     #[test]
     fn a_key_of_another_kind_is_rejected() {
-        assert!(matches!(PushKey::from_pem(b"hello"), Err(KeyError::Pem)));
+        assert!(matches!(PushKey::from_pem(&b"hello"[..]), Err(KeyError::Read(_))));
         let der = ring::signature::Ed25519KeyPair::generate_pkcs8(&SystemRandom::new()).unwrap();
-        let pem =
-            format!("-----BEGIN PRIVATE KEY-----\n{}\n-----END PRIVATE KEY-----\n", STANDARD.encode(der.as_ref()));
+        let pem = pem::encode("PRIVATE KEY", der.as_ref());
         assert!(matches!(PushKey::from_pem(pem.as_bytes()), Err(KeyError::Curve)));
     }
 }

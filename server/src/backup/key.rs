@@ -124,7 +124,10 @@ impl Key {
         let failed = |why: String| BackupError::Key { path: path.to_owned(), why };
         // The operator may name any file, also a large or a binary one.
         let text = match rove_input::read_text(path, 1_024) {
-            Err(error) if matches!(error.kind(), ErrorKind::FileTooLarge | ErrorKind::InvalidData) => String::new(),
+            Err(error) if error.kind() == ErrorKind::FileTooLarge => String::new(),
+            Err(error) if error.kind() == ErrorKind::InvalidData => {
+                return Err(failed(format!("wrong key file, or the right one in a wrong encoding: {error}")));
+            }
             text => text.map_err(|error| failed(error.to_string()))?,
         };
         let secret = URL_SAFE_NO_PAD.decode(rove_input::unquote(&text));

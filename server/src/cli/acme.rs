@@ -13,10 +13,10 @@ pub(super) struct AcmeArgs {
     #[arg(long = "acme", id = "acme", value_name = "EMAIL")]
     email: Option<String>,
     /// Directory of the ACME CA, if it is not Let's Encrypt
-    #[arg(long = "acme-directory", id = "acme_directory", value_name = "URL", requires = "acme")]
+    #[arg(long = "acme-directory", id = "acme_directory", value_name = "URL", requires = "acme", value_parser = rove_input::trimmed)]
     directory: Option<String>,
     /// Root certificate with which to check the server of --acme-directory
-    #[arg(long = "acme-ca", id = "acme_ca", value_name = "FILE", requires = "acme_directory")]
+    #[arg(long = "acme-ca", id = "acme_ca", value_name = "FILE", requires = "acme_directory", value_parser = rove_input::path_parser())]
     ca_file: Option<PathBuf>,
     /// Address for the challenges of the CA, if it is not port 80
     #[arg(long = "acme-listen", id = "acme_listen", value_name = "ADDRESS", requires = "acme")]

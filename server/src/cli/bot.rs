@@ -49,6 +49,7 @@ pub(super) enum BotCommand {
         #[command(flatten)]
         bot: BotArgs,
         /// An https URL, or `off`
+        #[arg(value_parser = rove_input::trimmed)]
         url: String,
     },
     /// Print how many events wait for the webhook of a backend, and the last errors

@@ -153,7 +153,7 @@ struct MemberArgs {
     node: u64,
     /// Address at which the other nodes reach it. Without it, they use the address in its own
     /// configuration (add) or its last one (replace)
-    #[arg(long, value_name = "HOST:PORT")]
+    #[arg(long, value_name = "HOST:PORT", value_parser = rove_input::trimmed)]
     address: Option<String>,
     /// Continue even if another change is in progress or the nodes run different versions
     #[arg(long)]

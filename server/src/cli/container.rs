@@ -31,7 +31,7 @@ pub(super) struct FirstStartArgs {
     /// With --init, make a node of the cluster in ROVE_CLUSTER_PEERS, with the files of `pki
     /// shared` in this directory. Its node_id is ROVE_NODE_ID, or the end of a host name such as
     /// rove-2
-    #[arg(long, value_name = "DIR", requires = "init")]
+    #[arg(long, value_name = "DIR", requires = "init", value_parser = rove_input::path_parser())]
     shared: Option<PathBuf>,
 }
 
@@ -43,16 +43,16 @@ Every node reads these files, with `serve --init --shared DIR`. Keep them secret
 can add a node to the cluster.")]
 pub(super) struct SharedArgs {
     /// Directory to write to; created if it does not exist. Existing files stay as they are
-    #[arg(long, value_name = "DIR")]
+    #[arg(long, value_name = "DIR", value_parser = rove_input::path_parser())]
     out: PathBuf,
     /// Name or address at which clients reach a node; repeat it for each
     #[arg(long = "host", value_name = "NAME", value_parser = site::host)]
     hosts: Vec<String>,
     /// Take the keys for clients and for Web Push from the newest of these backups
-    #[arg(long, value_name = "URL", requires = "key")]
+    #[arg(long, value_name = "URL", requires = "key", value_parser = rove_input::trimmed)]
     from_backup: Option<String>,
     /// The file backup.key, with --from-backup
-    #[arg(long, value_name = "FILE", requires = "from_backup")]
+    #[arg(long, value_name = "FILE", requires = "from_backup", value_parser = rove_input::path_parser())]
     key: Option<PathBuf>,
     #[command(flatten)]
     bucket: BucketArgs,

@@ -37,7 +37,7 @@ pub(super) struct DevArgs {
     #[arg(long, value_name = "ADDRESS", default_value_t = SocketAddr::from((Ipv4Addr::LOCALHOST, DEFAULT_PORT)))]
     listen: SocketAddr,
     /// Directory for the data and the certificate
-    #[arg(long, value_name = "DIR", default_value = "rove-data", conflicts_with = "temporary")]
+    #[arg(long, value_name = "DIR", default_value = "rove-data", conflicts_with = "temporary", value_parser = rove_input::path_parser())]
     data_dir: PathBuf,
     /// Keep the data and the certificate in a temporary directory, and delete it at exit
     #[arg(long)]
@@ -50,20 +50,20 @@ pub(super) struct DevArgs {
     #[arg(long)]
     consent: bool,
     /// File to which the node also writes the line with its addresses
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", value_parser = rove_input::path_parser())]
     ready_file: Option<PathBuf>,
     /// Directory with a web chat to serve in place of the one in this program. `reload` reads it
     /// again
-    #[arg(long, value_name = "DIR", env = "ROVE_WEB_DIR")]
+    #[arg(long, value_name = "DIR", env = "ROVE_WEB_DIR", value_parser = rove_input::path_parser())]
     web_dir: Option<PathBuf>,
     /// Directory with translations of the web chat, such as de.json
-    #[arg(long, value_name = "DIR", env = "ROVE_WEB_LANGUAGES_DIR")]
+    #[arg(long, value_name = "DIR", env = "ROVE_WEB_LANGUAGES_DIR", value_parser = rove_input::path_parser())]
     web_languages_dir: Option<PathBuf>,
     /// Format of log lines: `text` or `json`
     #[arg(long, value_name = "FORMAT", default_value = "text", value_parser = format)]
     log_format: LogFormat,
     /// Log level (error, warn, info, debug, trace), or directives such as `info,rove_server=debug`
-    #[arg(long, value_name = "LEVEL", env = "ROVE_LOG", default_value = "info")]
+    #[arg(long, value_name = "LEVEL", env = "ROVE_LOG", default_value = "info", value_parser = rove_input::trimmed)]
     log_level: String,
 }
 

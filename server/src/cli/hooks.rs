@@ -45,6 +45,7 @@ pub(super) struct HookArgs {
     /// The handle of the backend's bot
     handle: String,
     /// An https URL, or `off`
+    #[arg(value_parser = rove_input::trimmed)]
     url: String,
     /// Replace the secret with a random one. By default, a hook keeps its secret
     #[arg(long)]

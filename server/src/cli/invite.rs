@@ -29,7 +29,7 @@ pub(super) struct InviteArgs {
     #[arg(long, value_name = "ID")]
     replace: Option<u64>,
     /// Seconds for which the tokens are valid; at most a week
-    #[arg(long, value_name = "SECONDS", default_value_t = Invite::default().valid_s)]
+    #[arg(long, value_name = "SECONDS", default_value_t = Invite::default().valid_s, value_parser = rove_input::seconds)]
     valid_s: u64,
     #[command(flatten)]
     config: ConfigArgs,

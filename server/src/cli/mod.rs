@@ -114,7 +114,7 @@ enum Command {
 struct ConfigArgs {
     /// The configuration file. Without it, /etc/rove/rove.toml is read if it exists, unless the
     /// working directory or the environment (`ROVE_…`) has another node. ./rove.toml is not read
-    #[arg(long, value_name = "FILE", env = "ROVE_CONFIG")]
+    #[arg(long, value_name = "FILE", env = "ROVE_CONFIG", value_parser = rove_input::path_parser())]
     config: Option<PathBuf>,
 }
 
@@ -173,10 +173,10 @@ struct ServeArgs {
     #[arg(long, value_name = "ADDRESS")]
     listen_https: Option<SocketAddr>,
     /// File to which the node also writes the line with its addresses
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", value_parser = rove_input::path_parser())]
     ready_file: Option<PathBuf>,
     /// Log level or directives such as `info,rove_server=debug`; overrides log_level
-    #[arg(long, value_name = "LEVEL", env = "ROVE_LOG")]
+    #[arg(long, value_name = "LEVEL", env = "ROVE_LOG", value_parser = rove_input::trimmed)]
     log_level: Option<String>,
 }
 

@@ -41,7 +41,7 @@ struct CaArgs {
     #[arg(long, value_name = "NAME")]
     cluster: String,
     /// Directory to write to; created if it does not exist. Existing files are not overwritten
-    #[arg(long, value_name = "DIR")]
+    #[arg(long, value_name = "DIR", value_parser = rove_input::path_parser())]
     out: PathBuf,
 }
 
@@ -51,13 +51,13 @@ struct CaArgs {
   rove-server pki node --ca ca --node 1 --out node-1-renewed --days 365")]
 struct NodeArgs {
     /// Directory of the CA, from `pki ca`
-    #[arg(long, value_name = "DIR")]
+    #[arg(long, value_name = "DIR", value_parser = rove_input::path_parser())]
     ca: PathBuf,
     /// The id of the node, as in node_id
     #[arg(long, value_name = "N")]
     node: NodeId,
     /// Directory to write to; created if it does not exist. Existing files are not overwritten
-    #[arg(long, value_name = "DIR")]
+    #[arg(long, value_name = "DIR", value_parser = rove_input::path_parser())]
     out: PathBuf,
     /// Days for which the certificate is valid
     #[arg(long, value_name = "DAYS", default_value_t = NODE_DAYS, value_parser = clap::value_parser!(u32).range(1..=3_650))]

@@ -58,6 +58,7 @@ pub(super) struct SaveArgs {
     /// The number of the report, as in the list
     report: u64,
     /// It is created if needed
+    #[arg(value_parser = rove_input::path_parser())]
     directory: PathBuf,
     #[command(flatten)]
     config: ConfigArgs,

@@ -31,17 +31,17 @@ four nodes on, the history is sharded, and each machine needs room only for its 
 Behind a proxy, set ROVE_PROXY_URL and ROVE_PROXY_PASSWORD_FILE, or HTTPS_PROXY.")]
 pub(super) struct RestoreArgs {
     /// Directory or bucket with the backups
-    #[arg(value_name = "URL")]
+    #[arg(value_name = "URL", value_parser = rove_input::trimmed)]
     url: String,
     /// The file backup.key that `backup init` has written
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", value_parser = rove_input::path_parser())]
     key: PathBuf,
     /// Directory for the node; it must be new or empty
-    #[arg(long, value_name = "DIR")]
+    #[arg(long, value_name = "DIR", value_parser = rove_input::path_parser())]
     dir: PathBuf,
     /// Directory for the data, such as a disk of its own [default: ROVE_DATA_DIR; /var/lib/rove
     /// with the package; otherwise `data` in --dir]
-    #[arg(long, value_name = "DIR")]
+    #[arg(long, value_name = "DIR", value_parser = rove_input::path_parser())]
     data_dir: Option<PathBuf>,
     /// Make a test restore: it calls nobody, has another pin, and takes free ports of localhost
     #[arg(long, conflicts_with = "take_bucket")]

@@ -21,6 +21,7 @@ pub(super) struct CompletionsArgs {
   rove-server man /usr/local/share/man/man1")]
 pub(super) struct ManArgs {
     /// Directory to write to; created if it does not exist
+    #[arg(value_parser = rove_input::path_parser())]
     dir: PathBuf,
 }
 

@@ -24,7 +24,7 @@ const PORT_ATTEMPTS: usize = 32;
 #[derive(Debug, Args)]
 pub(super) struct Site {
     /// Directory to write to; created if it does not exist
-    #[arg(long, value_name = "DIR", default_value = ".")]
+    #[arg(long, value_name = "DIR", default_value = ".", value_parser = rove_input::path_parser())]
     pub(super) dir: PathBuf,
     /// Address for both the UDP and the TCP port
     #[arg(long, value_name = "ADDRESS", value_parser = address, default_value_t = SocketAddr::from(([0u16; 8], DEFAULT_PORT)))]

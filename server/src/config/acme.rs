@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 use std::net::{Ipv6Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 
-use rustls_pki_types::pem::PemObject as _;
 use rustls_pki_types::{CertificateDer, DnsName};
 use serde::{Deserialize, Serialize};
 
@@ -86,9 +85,7 @@ impl AcmeSection {
         let bad = |what: &dyn std::fmt::Display| {
             wrong("acme.ca_file", &file.display(), format!("{what}; give the authority's root certificate in PEM"))
         };
-        let pem = rove_input::pem::certificates(file).map_err(|error| bad(&error))?;
-        let roots: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem.as_bytes()).collect();
-        roots.map(Some).map_err(|error| bad(&error))
+        rove_input::pem::certificates(file).map(Some).map_err(|error| bad(&error))
     }
 
     /// Returns the names of a node whose address for clients is `advertise`.

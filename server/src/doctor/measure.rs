@@ -211,7 +211,7 @@ fn cluster_certificates(config: &Config) -> Result<Vec<(&'static str, Validity)>
     let Some(cluster) = &config.cluster else { return Ok(Vec::new()) };
     let periods = |key: &'static str, path: &Path| {
         let wrong = |error: &dyn std::fmt::Display| format!("{key} = {}: {error}", path.display());
-        let all = crate::tls::files::certificates(path).map_err(|error| wrong(&error))?;
+        let all = rove_input::pem::certificates(path).map_err(|error| wrong(&error))?;
         let all: Vec<_> = all.iter().filter_map(Validity::of).collect();
         if all.is_empty() { Err(wrong(&"it contains no certificate")) } else { Ok(all) }
     };

@@ -29,20 +29,12 @@ impl<T: DeserializeOwned, S: Send + Sync> FromRequest<S> for Body<T> {
     async fn from_request(request: Request, state: &S) -> Result<Self, ApiError> {
         let (parts, body) = request.into_parts();
         let bytes = Bytes::from_request(Request::from_parts(parts.clone(), body), state).await;
-        let mut bytes = bytes.map_err(|rejection| refused(&rejection.into()))?;
+        let bytes = bytes.map_err(|rejection| refused(&rejection.into()))?;
         refuse_compressed(&parts.headers, &bytes)?;
         // `curl --data-binary @FILE` sends a file as the editor has saved it.
-        if bytes.iter().take(2).any(|byte| *byte == 0 || !byte.is_ascii()) {
-            let text = rove_input::read_all(&bytes[..], 2 * bytes.len());
-            bytes = text.map_err(|error| ApiError::new(ErrorCode::Malformed, error.to_string()))?.into();
-        }
-        if let Err(error) = std::str::from_utf8(&bytes) {
-            let at = error.valid_up_to();
-            let message =
-                format!("the body is not UTF-8 from byte {at} on; convert it from Latin-1 or its other encoding");
-            return Err(ApiError::new(ErrorCode::Malformed, message));
-        }
-        match Json::from_request(Request::from_parts(parts, bytes.into()), state).await {
+        let text = rove_input::read_all(&bytes[..], 2 * bytes.len());
+        let text = text.map_err(|error| ApiError::new(ErrorCode::Malformed, format!("the body: {error}")))?;
+        match Json::from_request(Request::from_parts(parts, text.into()), state).await {
             Ok(Json(value)) => Ok(Self(value)),
             Err(rejection) => Err(refused(&rejection)),
         }

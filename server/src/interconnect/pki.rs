@@ -12,6 +12,7 @@ use rcgen::{
 };
 use rove_input::pem;
 use rove_protocol::ids::NodeId;
+use rustls_pki_types::CertificateDer;
 
 use super::registry;
 
@@ -117,9 +118,6 @@ pub(super) fn make_node_between(
     if node.0 == 0 || node.0 > registry::LARGEST_NODE {
         return Err(PkiError::Node(node));
     }
-    let of_authority = |path: &Path, read: fn(&Path) -> std::io::Result<String>| {
-        read(path).map_err(|error| PkiError::Authority { path: path.to_owned(), what: error.to_string() })
-    };
     let (cluster_file, key_file) = (ca.join(CA_CLUSTER), ca.join(CA_KEY));
     let cluster = of_authority(&cluster_file, read_cluster_name)?;
     if !is_cluster_name(&cluster) {
@@ -128,9 +126,9 @@ pub(super) fn make_node_between(
             what: "the file contains no valid cluster name".to_owned(),
         });
     }
-    let ca_key = KeyPair::from_pem(&of_authority(&key_file, pem::private_key)?)
+    let ca_key = KeyPair::try_from(&of_authority(&key_file, pem::private_key)?)
         .map_err(|error| PkiError::Authority { path: key_file, what: error.to_string() })?;
-    let ca_pem = of_authority(&ca.join(CA_CERTIFICATE), pem::certificates)?;
+    let authorities = of_authority(&ca.join(CA_CERTIFICATE), pem::certificates)?;
     let key = new_key()?;
     let certificate = sign(&cluster, ca_key, node, &key, from..until)?;
 
@@ -140,11 +138,19 @@ pub(super) fn make_node_between(
     write_all(&[(&written.key, &key.serialize_pem()), (&written.certificate, &certificate)])?;
     let trust = dir.join(CA_CERTIFICATE);
     match pem::certificates(&trust) {
-        Ok(there) if there == ca_pem => {}
+        Ok(there) if there == authorities => {}
         Ok(_) => return Err(PkiError::Exists(trust)),
-        Err(_) => write_all(&[(&trust, &ca_pem)])?,
+        Err(_) => write_all(&[(&trust, &in_pem(&authorities))])?,
     }
     Ok(written)
+}
+
+fn of_authority<T>(path: &Path, read: fn(&Path) -> std::io::Result<T>) -> Result<T, PkiError> {
+    read(path).map_err(|error| PkiError::Authority { path: path.to_owned(), what: error.to_string() })
+}
+
+pub(super) fn in_pem(certificates: &[CertificateDer<'_>]) -> String {
+    certificates.iter().map(|certificate| pem::encode("CERTIFICATE", certificate)).collect()
 }
 
 /// Reads the file with the name of the cluster, beside the certificate of its authority.

@@ -8,13 +8,12 @@ use rcgen::KeyPair;
 use rove_input::pem;
 use rove_protocol::ids::NodeId;
 use rustls_pki_types::CertificateDer;
-use rustls_pki_types::pem::PemObject as _;
 use tokio_util::sync::CancellationToken;
 
 use super::pki::{self, DAY, NODE_DAYS};
 use super::{Files, Interconnect, TrustError};
 use crate::storage::private::write_atomically;
-use crate::tls::{self, Validity};
+use crate::tls::Validity;
 
 /// A certificate is renewed when a third of the usual life is left. So a node that cannot renew it
 /// has months to tell its operator.
@@ -58,21 +57,21 @@ impl Signer {
         let certificates = pem::certificates(ca).map_err(wrong("cluster.ca", ca))?;
         let key = pem::private_key(ca_key).map_err(wrong("cluster.ca_key", ca_key))?;
         let unusable = wrong("cluster.ca_key", ca_key);
-        let pair = KeyPair::from_pem(&key).map_err(|_| unusable("use the file ca.key of `rove-server pki ca`"))?;
+        let pair = KeyPair::try_from(&key).map_err(|_| unusable("use the file ca.key of `rove-server pki ca`"))?;
         let name_if_of_key = |certificate: &CertificateDer<'_>| {
             let (_, parsed) = x509_parser::parse_x509_certificate(certificate).ok()?;
             let name = parsed.subject().iter_common_name().next()?.as_str().ok()?.to_owned();
             (*parsed.public_key().subject_public_key.data == *pair.public_key_raw()).then_some(name)
         };
-        let (name, certificate) = CertificateDer::pem_slice_iter(certificates.as_bytes())
-            .map_while(Result::ok)
-            .find_map(|certificate| Some((name_if_of_key(&certificate)?, certificate)))
+        let (name, certificate) = certificates
+            .iter()
+            .find_map(|certificate| Some((name_if_of_key(certificate)?, certificate.clone())))
             .ok_or_else(|| unusable("it belongs to no certificate in cluster.ca; use the files of one authority"))?;
         if name != pki::authority_name(&self.cluster) {
             let what = format!("the authority is {name:?}, but cluster.name is {:?}; correct the name", self.cluster);
             return Err(wrong("cluster.ca", ca)(what));
         }
-        Ok(Authority { certificates, key, certificate })
+        Ok(Authority { certificates: pki::in_pem(&certificates), key: pair.serialize_pem(), certificate })
     }
 
     /// Signs a certificate if the present one is missing, cannot be used or ends soon. A usable one
@@ -81,7 +80,7 @@ impl Signer {
         if self.files.check(&self.cluster, self.node).is_err() {
             return self.sign();
         }
-        let present = tls::files::certificates(&self.files.certificate).unwrap_or_default();
+        let present = pem::certificates(&self.files.certificate).unwrap_or_default();
         if present.first().and_then(Validity::of).is_none_or(|validity| is_due(validity.until)) {
             self.renew();
         }
@@ -116,7 +115,7 @@ impl Signer {
         let Files { certificate: path, key: key_path, .. } = &self.files;
         let failed = wrong("cluster.certificate", path);
         let ca_key = KeyPair::from_pem(&self.authority()?.key).map_err(&failed)?;
-        let kept = pem::private_key(key_path).ok().and_then(|text| KeyPair::from_pem(&text).ok());
+        let kept = pem::private_key(key_path).ok().and_then(|key| KeyPair::try_from(&key).ok());
         let is_new = kept.is_none();
         let key = kept.map_or_else(pki::new_key, Ok).map_err(&failed)?;
         if is_new {

@@ -9,6 +9,7 @@ use std::time::SystemTime;
 use parking_lot::{Mutex, MutexGuard};
 use quinn::crypto::rustls::{QuicClientConfig, QuicServerConfig};
 use quinn::{ClientConfig, IdleTimeout, ServerConfig, TransportConfig, VarInt};
+use rove_input::pem;
 use rove_protocol::ids::NodeId;
 use rustls::client::WebPkiServerVerifier;
 use rustls::client::danger::ServerCertVerifier as _;
@@ -169,9 +170,7 @@ impl Read {
         let authorities = read_chain("cluster.ca", &files.ca)?;
         let roots = Arc::new(roots(&files.ca, &authorities)?);
         let mut chain = read_chain("cluster.certificate", &files.certificate)?;
-        let key = tls::files::private_key(&files.key).map_err(|error| {
-            wrong("cluster.key", &files.key, &format!("{error}; the file must contain the private key in PEM"))
-        })?;
+        let key = pem::private_key(&files.key).map_err(|error| wrong("cluster.key", &files.key, &error.to_string()))?;
         tls::files::order(&mut chain, &key);
         check_own(&files.certificate, &chain, &roots, &provider, cluster, node)?;
         let configs = configs(&provider, &roots, &authorities, &chain, &key).map_err(|error| {
@@ -187,7 +186,7 @@ pub(super) fn unchecked(files: &Files) -> Configs {
     let provider = rove_quic::provider();
     let roots = Arc::new(roots(&files.ca, &read_chain("cluster.ca", &files.ca).unwrap()).unwrap());
     let chain = read_chain("cluster.certificate", &files.certificate).unwrap();
-    configs(&provider, &roots, &[], &chain, &tls::files::private_key(&files.key).unwrap()).unwrap()
+    configs(&provider, &roots, &[], &chain, &pem::private_key(&files.key).unwrap()).unwrap()
 }
 
 fn wrong(key: &'static str, path: &Path, what: &str) -> TrustError {
@@ -196,7 +195,7 @@ fn wrong(key: &'static str, path: &Path, what: &str) -> TrustError {
 
 fn read_chain(key: &'static str, path: &Path) -> Result<Vec<CertificateDer<'static>>, TrustError> {
     let advised = |error| wrong(key, path, &format!("{error}; make a certificate with `rove-server pki`"));
-    tls::files::certificates(path).map_err(advised)
+    pem::certificates(path).map_err(advised)
 }
 
 fn roots(path: &Path, authorities: &[CertificateDer<'static>]) -> Result<RootCertStore, TrustError> {

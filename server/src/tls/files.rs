@@ -1,22 +1,7 @@
-//! Reads certificates and keys from their files.
+//! Orders the certificates of a file.
 
-use std::path::Path;
-
-use rustls_pki_types::pem::PemObject as _;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer};
 use x509_parser::parse_x509_certificate;
-
-/// Returns the certificates in the order of the file: at least one.
-pub(crate) fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, String> {
-    let pem = rove_input::pem::certificates(path).map_err(|error| error.to_string())?;
-    let all: Result<_, _> = CertificateDer::pem_slice_iter(pem.as_bytes()).collect();
-    all.map_err(|_| "a certificate is incomplete or damaged".to_owned())
-}
-
-pub(crate) fn private_key(path: &Path) -> Result<PrivateKeyDer<'static>, String> {
-    let pem = rove_input::pem::private_key(path).map_err(|error| error.to_string())?;
-    PrivateKeyDer::from_pem_slice(pem.as_bytes()).map_err(|_| "the key is incomplete or damaged".to_owned())
-}
 
 /// Orders a chain as TLS needs it: the certificate of `key`, then the issuer of each certificate.
 /// Other certificates stay at the end.
@@ -52,7 +37,7 @@ mod tests {
     }
 
     #[test]
-    fn a_chain_is_loaded_in_any_order_and_format() {
+    fn a_chain_is_loaded_in_any_order() {
         let [(root, root_key), (middle, middle_key), (own, key)] = ["root", "middle", "own"].map(named);
         let chain = [
             own.signed_by(&key, &Issuer::from_params(&middle, &middle_key)).unwrap(),
@@ -71,7 +56,7 @@ mod tests {
         assert!(message.contains("set tls_key to the same file"), "{message}");
 
         std::fs::write(&both, chain[0].der()).unwrap();
-        std::fs::write(&key_file, key.serialize_der()).unwrap();
-        assert_eq!(Identity::load(&both, &key_file).unwrap().chain(), &clean[..1]);
+        let message = Identity::load(&both, &key_file).unwrap_err().to_string();
+        assert!(message.contains("convert DER with `openssl x509"), "{message}");
     }
 }

@@ -42,7 +42,7 @@ fn a_node_starts_after_an_editor_of_windows_has_saved_its_files() {
     server.restart();
     let home = tempfile::tempdir().unwrap();
     prints(home.path(), &format!("--profile|a|sign-up|ines|--server|{address}|--password-stdin"), b"a password");
-    let (code, printed, error) = server.admin(&["Account", "quota", "@Ines ", "1.5g\r"]);
+    let (code, printed, error) = server.admin(&["account", "quota", "@Ines ", "1.5g\r"]);
     assert!(code == Some(0) && printed.contains("1 GiB"), "{error}");
     assert_eq!(server.admin(&["set", "Accounts.Sign_Up", "Closed"]).1.trim(), "changed: accounts.sign_up");
 }
@@ -52,7 +52,7 @@ fn the_terminal_gives_the_result_of_the_clean_input() {
     let (dir, home) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     let (server, home) = (Server::start(dir.path()), home.path());
     let place = server.address().to_string().replace("rove://", "");
-    let sign_up = format!("--profile=~/a|sign-up|@ines |--server|{place} |--password-stdin\r");
+    let sign_up = format!("--profile=~/a|sign-up|@ines |--server|{place} |--password-stdin");
     assert!(prints(home, &sign_up, "Ko\u{308}lner Hafen".as_bytes()).contains(" as ines "));
     assert!(home.join("a").exists() && !home.join("~").exists());
     let marked = "\u{feff}K\u{f6}lner Hafen\r\n";
@@ -60,7 +60,7 @@ fn the_terminal_gives_the_result_of_the_clean_input() {
         prints(home, &format!("--profile|{profile}|log-in|INES|--server|HTTPS://{place}|--password-stdin"), &password);
     }
 
-    prints(home, "--profile|a|send|ines|-", &utf_16("Grüße\n  aus Köln\n \n\n"));
+    prints(home, "--profile|a|send|ines|-\r", &utf_16("Grüße\n  aus Köln\n \n\n"));
     let history = prints(home, "--profile|a |history|ines\r|--since|3 Days ago|--json", b"");
     let events = history.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
     let texts: Vec<_> = events.filter_map(|event| event["text"].as_str().map(str::to_owned)).collect();
@@ -69,6 +69,8 @@ fn the_terminal_gives_the_result_of_the_clean_input() {
     for (line, input, code, cause) in [
         ("send|ines|-", format!("a{}", "ж".repeat(40_000)).into_bytes(), 5, "longer than"),
         ("send|ines|-", b"Gr\xfc\xdfe".to_vec(), 2, "UTF-8"),
+        ("send|ines|-", utf_16("Hello").split_off(2), 2, "without a byte order mark"),
+        ("Send|ines|hello", Vec::new(), 2, "similar subcommand"),
         ("history|ines|--since|01/02/2024", Vec::new(), 2, "two ways"),
     ] {
         let (exit, printed) = rove(home, &format!("--profile|a|{line}"), &input);

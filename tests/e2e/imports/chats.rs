@@ -78,15 +78,15 @@ async fn a_later_export_of_whatsapp_adds_only_its_new_messages() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_summary_names_a_guessed_encoding_and_a_flag_sets_it() {
+async fn a_log_in_an_old_encoding_is_refused_until_a_flag_names_it() {
     let (dir, logs) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     let server = Server::start(dir.path());
     let reader = sign_up(&server, "reader").await;
     std::fs::write(logs.path().join("#dock.log"), b"--- Log opened Fri May 31 09:58:00 2024\n10:00 <@ines> \xb3ad\n")
         .unwrap();
     let arguments = ["irc", "#dock", logs.path().to_str().unwrap()];
-    let trial = import(&server, &[&arguments[..], &["--dry-run"]].concat()).unwrap();
-    assert!(trial["notes"][0].as_str().unwrap().contains("windows-1252"), "{trial}");
+    let refusal = import(&server, &arguments).unwrap_err();
+    assert!(refusal.contains("#dock.log: line 2") && refusal.contains("--encoding"), "{refusal}");
     import(&server, &[&arguments[..], &["--encoding", "Latin2"]].concat()).unwrap();
     assert_eq!(posts(&reader, "dock", 1).await.1[0].body, "ład");
 }

@@ -129,7 +129,7 @@ fn real_logs_are_parsed_without_faults() {
     let mut sums = irc::Counts::default();
     let mut posted = 0;
     for file in files {
-        let transcript = irc::parse(&std::fs::read(file).unwrap());
+        let transcript = irc::parse(&std::fs::read(file).unwrap()).unwrap();
         assert_eq!(transcript.faults, []);
         sums += transcript.counts;
         posted += transcript.lines.len() as u64;

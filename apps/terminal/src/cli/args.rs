@@ -27,7 +27,7 @@ use crate::demo::DemoArgs;
 pub struct Cli {
     /// The directory with your account and its messages [default: $XDG_DATA_HOME/rove or
     /// ~/.local/share/rove]
-    #[arg(long, global = true, value_name = "DIR", env = "ROVE_PROFILE")]
+    #[arg(long, global = true, value_name = "DIR", env = "ROVE_PROFILE", value_parser = rove_input::path_parser())]
     pub profile: Option<PathBuf>,
 
     #[command(flatten)]
@@ -266,6 +266,7 @@ The exit code is 0 only if no message was lost, duplicated, altered or reordered
     #[command(after_help = "Example:\n  rove man /usr/local/share/man/man1")]
     Man {
         /// Directory to write to; created if it does not exist
+        #[arg(value_parser = rove_input::path_parser())]
         dir: PathBuf,
     },
 }

@@ -25,7 +25,7 @@ const PASSWORD: &str = "a demo password";
 #[derive(Debug, clap::Args)]
 pub struct DemoArgs {
     /// The rove-server program [default: in the same directory as rove]
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", value_parser = rove_input::path_parser())]
     server_binary: Option<PathBuf>,
 
     /// Run the scripted conversation, also on a terminal

@@ -12,13 +12,12 @@ use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use rove_input::Decoder;
 use unicode_normalization::UnicodeNormalization as _;
 
 use self::zipped::Zip;
 use crate::ReadError;
 use crate::limits::{ENTRIES, WRAPPERS};
-use crate::records::{Lines, with_line_feeds};
+use crate::records::{Lines, decoded, with_line_feeds};
 
 pub type Content = Box<dyn Read + Send>;
 
@@ -152,8 +151,8 @@ impl Export {
     }
 
     /// Reads a file without its BOM, and converts UTF-16 to UTF-8.
-    pub fn text(&self, name: &str) -> Result<Decoder<Content>, ReadError> {
-        self.bytes(name).map(Decoder::new)
+    pub fn text(&self, name: &str) -> Result<impl io::BufRead + use<>, ReadError> {
+        decoded(self.bytes(name)?).map_err(|error| self.error(name, error))
     }
 
     /// Reads the lines of a [`Self::text`]. They may end with LF, CRLF or CR.

@@ -41,6 +41,13 @@ fn content(export: &Export, name: &str) -> Result<String, String> {
 }
 
 #[test]
+fn a_text_in_unmarked_utf_16_is_refused_with_its_name() {
+    let dir = folder(&[("main.json", b"[\0]\0")]);
+    let error = content(&Export::open(dir.path()).unwrap(), "main.json").unwrap_err();
+    assert!(error.contains("main.json: ") && error.ends_with("save it as UTF-8"), "{error}");
+}
+
+#[test]
 fn a_folder_and_each_kind_of_zip_have_the_same_files() {
     let files: [(&str, &[u8]); 4] = [
         ("Export/main.json", b"\xff\xfe[\0]\0"),

@@ -4,45 +4,11 @@
 
 use std::borrow::Cow;
 
-use chardetng::{EncodingDetector, Iso2022JpDetection, Utf8Detection};
-use encoding_rs::{Encoding, ISO_2022_JP, WINDOWS_1252};
+use encoding_rs::{Encoding, ISO_2022_JP};
 
-/// Guesses the encoding of the lines that are not UTF-8.
-pub(super) struct Guesser {
-    detector: EncodingDetector,
-    fed: usize,
-    /// The number of bytes above 127, and whether three of them were in a row.
-    high: usize,
-    has_run: bool,
-}
-
-impl Guesser {
-    /// The detector is slow, and sure long before this.
-    const SAMPLE: usize = 256 * 1024;
-
-    pub(super) fn new() -> Self {
-        Self { detector: EncodingDetector::new(Iso2022JpDetection::Deny), fed: 0, high: 0, has_run: false }
-    }
-
-    pub(super) fn see(&mut self, line: &[u8]) {
-        for part in parts(line).into_iter().filter(|part| is_legacy(part)) {
-            let part = &part[..part.len().min(Self::SAMPLE.saturating_sub(self.fed))];
-            self.detector.feed(part, false);
-            self.detector.feed(b"\n", false);
-            self.fed += part.len();
-            self.high += part.iter().filter(|byte| !byte.is_ascii()).count();
-            self.has_run |= part.split(u8::is_ascii).any(|run| run.len() >= 3);
-        }
-    }
-
-    pub(super) fn has_enough(&self) -> bool {
-        self.fed >= Self::SAMPLE
-    }
-
-    /// A few single accents fit many encodings, and Windows-1252 is by far the most common.
-    pub(super) fn guess(&self) -> &'static Encoding {
-        if self.high < 8 && !self.has_run { WINDOWS_1252 } else { self.detector.guess(None, Utf8Detection::Deny) }
-    }
+/// Returns whether a line needs an encoding other than UTF-8.
+pub(super) fn needs_encoding(line: &[u8]) -> bool {
+    str::from_utf8(line).is_err() && parts(line).into_iter().any(is_legacy)
 }
 
 /// Splits a line after its nick. The client encodes the first part, and the sender the second.
@@ -56,32 +22,21 @@ fn is_legacy(bytes: &[u8]) -> bool {
     str::from_utf8(bytes).is_err_and(|error| error.error_len().is_some() || bytes[..error.valid_up_to()].is_ascii())
 }
 
-/// How a line was decoded.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Decoding {
-    Unicode,
-    Legacy,
-    /// Some bytes have become U+FFFD.
-    Damaged,
-}
-
-pub(super) fn decode<'a>(line: &'a [u8], legacy: &'static Encoding) -> (Cow<'a, str>, Decoding) {
+/// Returns the text of a line, and whether some of its bytes have become U+FFFD.
+pub(super) fn decode<'a>(line: &'a [u8], legacy: &'static Encoding) -> (Cow<'a, str>, bool) {
     match str::from_utf8(line) {
         // This encoding has only bytes below 128, and announces itself.
         Ok(text) if text.contains("\x1b$B") => match ISO_2022_JP.decode_without_bom_handling(line) {
-            (japanese, false) => (japanese, Decoding::Unicode),
-            (_, true) => (text.into(), Decoding::Unicode),
+            (japanese, false) => (japanese, false),
+            (_, true) => (text.into(), false),
         },
-        Ok(text) => (text.into(), Decoding::Unicode),
+        Ok(text) => (text.into(), false),
         Err(_) => {
-            let (mut text, mut worst) = (String::new(), Decoding::Legacy);
-            for part in parts(line) {
+            let [(head, is_head_damaged), (tail, is_tail_damaged)] = parts(line).map(|part| {
                 let encoding = if is_legacy(part) { legacy } else { encoding_rs::UTF_8 };
-                let (decoded, is_damaged) = encoding.decode_without_bom_handling(part);
-                text.push_str(&decoded);
-                worst = if is_damaged { Decoding::Damaged } else { worst };
-            }
-            (text.into(), worst)
+                encoding.decode_without_bom_handling(part)
+            });
+            (head + tail, is_head_damaged || is_tail_damaged)
         }
     }
 }

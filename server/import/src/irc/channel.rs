@@ -8,8 +8,8 @@ use jiff::SignedDuration;
 use jiff::tz::TimeZone;
 
 use super::FORMATS;
-use super::bytes::{Decoding, Guesser};
-use super::logs::{self, Log, NO_LOGS, OTHER_CHANNELS, words};
+use super::bytes::needs_encoding;
+use super::logs::{self, BINARY, Log, NO_LOGS, OTHER_CHANNELS, words};
 use super::parser::{Dating, Entry, Nicks, Parser, Said, Survey, WRAP, note};
 use crate::dates::{DateOrder, Timeline, WENT_BACK};
 use crate::model::{ChannelNo, Collector, Message};
@@ -27,7 +27,7 @@ const PRIVATE: &str = "These logs look like private conversations, and are skipp
 pub struct Options {
     /// The zone of times without an offset.
     pub zone: TimeZone,
-    /// The encoding of lines that are not UTF-8. It is guessed if it is `None`.
+    /// The encoding of lines that are not UTF-8. If it is `None`, such a line is an error.
     pub encoding: Option<&'static Encoding>,
     pub date_order: Option<DateOrder>,
 }
@@ -64,57 +64,25 @@ pub fn read(title: &str, paths: &[PathBuf], options: &Options, into: &mut Collec
     into.channel_mut(channel).kind = ChannelKind::Public;
     title.clone_into(&mut into.channel_mut(channel).title);
     let logs = logs::find(title, paths, &mut into.skipped)?;
-    let encoding = options.encoding.map_or_else(|| guess(&logs), Ok)?;
-    let mut reader = Reader {
-        options,
-        encoding,
-        channel,
-        into,
-        authors: Nicks::new(),
-        legacy: None,
-        logs: 0,
-        series: BTreeMap::new(),
-    };
+    let encoding = options.encoding.unwrap_or(encoding_rs::UTF_8);
+    let mut reader =
+        Reader { options, encoding, channel, into, authors: Nicks::new(), logs: 0, series: BTreeMap::new() };
     for log in &logs {
         reader.read(log)?;
     }
-    let Reader { authors, legacy, logs: count, series, .. } = reader;
+    let Reader { authors, logs: count, series, .. } = reader;
     for (named, first) in &series {
         if series.len() > 1 || !(named.is_empty() || format!(" {named}").ends_with(&format!(" {}", words(title)))) {
             into.doubts.add(OTHER_NAMES, first);
         }
     }
     if let (0, Some(log)) = (count, logs.first()) {
+        // If the file was skipped for its encoding, that is the better explanation.
+        log.lines(|_, _| Ok(()))?;
         return Err(no_format(log));
     }
     into.people.extend(authors.into_iter().map(|(id, username)| (id, Person { username, name: String::new() })));
-    if let (None, Some((count, first))) = (options.encoding, legacy) {
-        into.notes.push(format!(
-            "{count} messages are not in UTF-8 (first: {first}). Their encoding was guessed as {}; --encoding sets it.",
-            encoding.name()
-        ));
-    }
     Ok(())
-}
-
-/// Guesses from all logs together, because one day may have only a single accent.
-fn guess(logs: &[Log]) -> Result<&'static Encoding, ReadError> {
-    let mut guesser = Guesser::new();
-    for log in logs {
-        if guesser.has_enough() {
-            break;
-        }
-        // A picture in the folder must not count.
-        let mut is_text = true;
-        log.lines(|_, line| {
-            is_text &= line.len() < 4096 && !line.starts_with(b"\x89PNG") && !line.contains(&0);
-            if is_text {
-                guesser.see(line);
-            }
-            Ok(())
-        })?;
-    }
-    Ok(guesser.guess())
 }
 
 fn no_format(log: &Log) -> ReadError {
@@ -128,8 +96,6 @@ struct Reader<'a> {
     into: &'a mut Collector,
     /// The authors of this log and of those before it.
     authors: Nicks,
-    /// The number of messages that are not UTF-8, and the place of the first.
-    legacy: Option<(u64, String)>,
     /// The number of files in a known format.
     logs: usize,
     /// The first of the logs in folders whose names have the same words.
@@ -152,6 +118,11 @@ impl Reader<'_> {
     fn parser(&self, log: &Log) -> Result<Parser, ReadError> {
         let mut survey = Survey::default();
         log.lines(|number, line| {
+            if self.options.encoding.is_none() && needs_encoding(line) {
+                return Err(log.error(format!(
+                    "line {number} is not in UTF-8; give the encoding of such lines, as in --encoding windows-1252"
+                )));
+            }
             survey.see(number, line, self.encoding);
             Ok(())
         })?;
@@ -186,6 +157,10 @@ impl Reader<'_> {
     }
 
     fn read(&mut self, log: &Log) -> Result<(), ReadError> {
+        if !log.is_named() && log.is_binary()? {
+            self.into.skipped.add_named(BINARY, log.name().unwrap_or_default());
+            return Ok(());
+        }
         let mut parser = self.parser(log)?;
         let Contents { authors, understood, faults, dated, undated, start } = self.contents(log, parser.clone())?;
         // A README in a folder of logs may have a list with `*`.
@@ -255,10 +230,7 @@ impl Reader<'_> {
         };
         skipped.add(WENT_BACK, (instant.ordered_ms != instant.written_ms).into(), location);
         skipped.add(CODES, said.had_codes.into(), location);
-        skipped.add(REPAIRED, (said.decoding == Decoding::Damaged).into(), location);
-        if said.decoding == Decoding::Legacy {
-            self.legacy.get_or_insert_with(|| (0, location.to_string())).0 += 1;
-        }
+        skipped.add(REPAIRED, said.is_damaged.into(), location);
         let (author, text) = (said.nick.to_lowercase(), self.text_of(&said.text));
         let message = Message { id, author, time_ms: instant.ordered_ms, text, ..Message::default() };
         self.into.add(self.channel, message, location).map(drop)

@@ -8,15 +8,17 @@ use std::path::{Path, PathBuf};
 use flate2::bufread::MultiGzDecoder;
 use jiff::civil::Date;
 use jiff::tz::Offset;
-use rove_input::Decoder;
+use rove_input::HasNul;
 
 use crate::dates::{date_of, month, scan};
 use crate::export::{Content, Export};
 use crate::limits::{ENTRIES, EXPANSION, SMALL_ARCHIVE};
-use crate::records::{Lines, with_line_feeds};
+use crate::records::{Lines, decoded, with_line_feeds};
 use crate::{ReadError, Skipped};
 
 pub(super) const NO_LOGS: &str = "files that are not logs";
+pub(super) const BINARY: &str =
+    "files that are binary, UTF-32, or UTF-16 without a byte order mark; save such logs as UTF-8";
 pub(super) const OTHER_CHANNELS: &str = "logs of other channels or of private conversations";
 
 /// Levels of folders. ZNC needs four: user, module, network and channel.
@@ -152,12 +154,22 @@ impl Log {
         ReadError::new(&self.path, problem)
     }
 
+    fn content(&self) -> Result<(Content, u64), ReadError> {
+        match &self.found {
+            Some((export, name)) => Ok((export.bytes(name)?, export.size(name).unwrap_or(0))),
+            None => open(&self.path).map_err(|error| self.error(error)),
+        }
+    }
+
+    /// Returns whether the file is no text in a supported encoding, as a picture is.
+    pub(super) fn is_binary(&self) -> Result<bool, ReadError> {
+        let (content, size) = self.content()?;
+        Ok(text_of(content, size).is_err_and(|error| error.downcast::<HasNul>().is_ok()))
+    }
+
     /// Calls `each` with the number and the bytes of each line.
     pub(super) fn lines(&self, mut each: impl FnMut(u64, &[u8]) -> Result<(), ReadError>) -> Result<(), ReadError> {
-        let (content, size) = match &self.found {
-            Some((export, name)) => (export.bytes(name)?, export.size(name).unwrap_or(0)),
-            None => open(&self.path).map_err(|error| self.error(error))?,
-        };
+        let (content, size) = self.content()?;
         let mut lines = Lines::new(text_of(content, size).map_err(|error| self.error(error))?);
         while let Some((number, line)) = lines.next_line().map_err(|error| self.error(error))? {
             each(number, line)?;
@@ -211,12 +223,11 @@ pub(super) fn text_of<'a>(content: impl Read + 'a, size: u64) -> io::Result<Box<
     } else {
         Box::new(content)
     };
-    let mut text = Decoder::new(unpacked);
-    let start = text.fill_buf()?;
-    if start.get(257..262) == Some(b"ustar") {
+    let mut unpacked = BufReader::new(unpacked);
+    if unpacked.fill_buf()?.get(257..262) == Some(b"ustar") {
         return Err(io::Error::other("this is a tar archive; unpack it, and name the folder"));
     }
-    with_line_feeds(text)
+    with_line_feeds(decoded(unpacked)?)
 }
 
 struct Limited<R> {

@@ -1,7 +1,7 @@
 //! Reads the logs of the common IRC clients and bouncers.
 //!
 //! A log need not say which client has written it, and may mix several. So each line is classified
-//! by its own shape. Logs also contain errors: old encodings, clocks that go back, incomplete
+//! by its own shape. Logs also contain errors: cut characters, clocks that go back, incomplete
 //! lines. The parser never stops at one. It repairs what it can, and counts the rest.
 
 mod bytes;

@@ -9,7 +9,7 @@ use jiff::civil::{Date, DateTime};
 use jiff::tz::Offset;
 
 use super::FaultKind;
-use super::bytes::{Decoding, decode, without_codes};
+use super::bytes::{decode, without_codes};
 use super::line::{Body, bare_nick, classify, is_nick};
 use super::notices::{begins_like_notice, has_host, is_doubtful, is_event};
 use crate::dates::{DateOrder, Day, Evidence, Stamp, at, days_between};
@@ -116,7 +116,8 @@ pub(super) struct Said {
     /// The line has no stamp, or only a time in square brackets.
     pub(super) is_plain: bool,
     pub(super) went_back: bool,
-    pub(super) decoding: Decoding,
+    /// Some bytes have become U+FFFD.
+    pub(super) is_damaged: bool,
     pub(super) had_codes: bool,
 }
 
@@ -167,7 +168,7 @@ impl Parser {
 
     /// `earlier` has the nicks of the channel's other logs.
     pub(super) fn line(&mut self, bytes: &[u8], earlier: &Nicks) -> Entry {
-        let (decoded, decoding) = decode(bytes, self.encoding);
+        let (decoded, is_damaged) = decode(bytes, self.encoding);
         let line = without_codes(&decoded);
         let (stamp, body) = classify(line.trim_end_matches('\r'));
         let ((nick, text), is_action) = match body {
@@ -206,7 +207,7 @@ impl Parser {
             dating,
             is_plain: dating != Dating::Own && (stamp.is_none() || line.starts_with('[')),
             went_back: before.duration_since(local).as_secs() >= 60,
-            decoding,
+            is_damaged,
             had_codes: line.len() != decoded.len(),
         })
     }

@@ -5,6 +5,7 @@ use jiff::tz::{TimeZone, offset};
 use proptest::prelude::*;
 
 use super::channel::{CODES, DOUBTFUL, UNDATED};
+use super::logs::BINARY;
 use super::*;
 use crate::dates::{DateOrder, WENT_BACK};
 use crate::export::tests::{folder, zip};
@@ -163,7 +164,7 @@ fn codes_for_colours_and_styles_are_removed() {
 }
 
 #[test]
-fn old_encodings_are_guessed_and_may_be_mixed_with_utf_8() {
+fn an_old_encoding_must_be_named_and_may_be_mixed_with_utf_8() {
     for (encoding, text) in [
         (encoding_rs::WINDOWS_1252, "Grüße aus dem Café – 5 €"),
         (encoding_rs::WINDOWS_1252, "sì"),
@@ -174,9 +175,11 @@ fn old_encodings_are_guessed_and_may_be_mixed_with_utf_8() {
         (encoding_rs::GBK, "渡轮九点出发，请大家不要迟到"),
     ] {
         let log = ["[10:00] <jörg> ".as_bytes(), &encoding.encode(text).0, "\n[10:01] <jörg> 🎉".as_bytes()].concat();
-        let shown = import("2024-05-31.log", log);
+        let files = [("2024-05-31.log", &log[..])];
+        let error = import_with(&files, &Options::default()).err().unwrap();
+        assert!(error.contains("2024-05-31.log: line 1 is not in UTF-8") && error.contains("--encoding"), "{error}");
+        let shown = import_with(&files, &Options { encoding: Some(encoding), ..Options::default() }).unwrap();
         assert_eq!((shown.texts(), shown.0.people.len()), (vec![text.to_owned(), "🎉".to_owned()], 1));
-        assert!(shown.0.notes[0].contains(encoding.name()), "{:?}", shown.0.notes);
     }
     let options = Options { encoding: Some(encoding(" Latin-2").unwrap()), ..Options::default() };
     let shown =
@@ -184,6 +187,39 @@ fn old_encodings_are_guessed_and_may_be_mixed_with_utf_8() {
     assert_eq!((shown.texts(), shown.0.notes.len()), (vec!["ł".to_owned(), "é \u{fffd}".to_owned()], 0));
     assert_eq!(shown.skipped(), counts([(REPAIRED, 1)]));
     assert_eq!(import("2024-05-31.log", "[10:00] <a> \x1b$B$O$$\x1b(B").texts(), ["はい"]);
+}
+
+/// 0.1.2 guessed Windows-1252 for this log. A later import recognises the lines by these ids.
+#[test]
+fn a_named_encoding_gives_the_ids_of_the_guessed_one() {
+    let log = b"2024-05-31 10:00:00\tJ\xf6rg\tcaf\xe9\n2024-05-31T10:01:00  <Z\xc3\xb6e> s\xec";
+    let options = Options { encoding: Some(encoding_rs::WINDOWS_1252), ..Options::default() };
+    let shown = import_with(&[("dock.log", log)], &options).unwrap();
+    assert_eq!(shown.ids(), ["2024-05-31T10:00:00 1 jörg", "2024-05-31T10:00:00 2 zöe"]);
+}
+
+#[test]
+fn a_cut_character_and_the_nuls_of_a_crash_need_no_encoding() {
+    let first = b"\n[10:00] <ines> the server has cut this line within its last sign: \xc3\xa9 \xe2\x82\n";
+    let shown = import("2024-05-31.log", [&[0; 9][..], first, &[0; 9], b"\n[10:01] <ines> two"].concat());
+    assert_eq!((shown.texts().len(), shown.skipped()[REPAIRED]), (2, 1));
+}
+
+#[test]
+fn unmarked_utf_16_and_utf_32_are_never_read() {
+    let log = "[10:00] <ines> one\n<ines> two\n";
+    let [little, big, _] = saved(log);
+    let utf_32: Vec<u8> = format!("\u{feff}{log}").chars().flat_map(|letter| u32::from(letter).to_le_bytes()).collect();
+    for bytes in [&little[2..], &big[2..], &utf_32] {
+        let wide = ("2024-05-31.log", bytes);
+        for refused in [import_with(&[wide], &Options::default()), import_folder(&[wide])] {
+            assert!(refused.err().unwrap().contains("2024-05-31.log: the text has NUL bytes"));
+        }
+        let picture = ("2024-06-02.png", &b"\x89PNG\r\n\x1a\n\0\0\0\rIHDR"[..]);
+        let shown = import_folder(&[wide, ("2024-06-01.log", log.as_bytes()), picture]).unwrap();
+        assert_eq!((shown.texts().len(), shown.skipped()), (2, counts([(BINARY, 2)])));
+        assert!(parse(bytes).is_err());
+    }
 }
 
 #[test]
@@ -332,7 +368,7 @@ proptest! {
         "PM", "--- ", "Day changed ", "\x03", "\x04", "\x1b", ",", "@", "#", "!", "|", "\u{200f}", "٣",
     ][..]), 0..80)) {
         let log = format!("[10:00] <a> first\n{}", parts.concat());
-        let counts = parse(log.as_bytes()).counts;
+        let counts = parse(log.as_bytes()).unwrap().counts;
         prop_assert_eq!(counts.understood() + counts.blank + counts.malformed, log.lines().count() as u64);
     }
 }

@@ -1,11 +1,11 @@
 //! Parses a whole log in memory, for a replay. Dates only give the distances between lines.
 
 use std::fmt;
-use std::io::Read as _;
+use std::io::{self, Read as _};
 
+use encoding_rs::UTF_8;
 use rove_protocol::limits;
 
-use super::bytes::{Decoding, Guesser};
 use super::logs::text_of;
 use super::parser::{Entry, Nicks, Parser, Survey};
 
@@ -24,7 +24,7 @@ pub struct Line {
     pub text: String,
 }
 
-/// A line that cannot be parsed or posted.
+/// A line that cannot be parsed, or cannot be posted as it is.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Fault {
     /// The number of the line in the file, from 1.
@@ -52,6 +52,8 @@ pub enum FaultKind {
     /// The text is longer than a post may be.
     #[error("the text has {bytes} bytes, and a message can have at most {}: skipped", limits::BODY)]
     TooLong { bytes: usize },
+    #[error("not in UTF-8: posted with U+FFFD; `iconv -f ENCODING -t UTF-8` converts the file")]
+    Encoding,
 }
 
 /// The number of lines of each kind.
@@ -67,7 +69,7 @@ pub struct Counts {
     pub empty: u64,
     pub blank: u64,
     pub malformed: u64,
-    /// Lines with invalid UTF-8. They are posted in the encoding that fits best.
+    /// Lines with invalid UTF-8. They are posted with U+FFFD.
     pub repaired: u64,
     /// Lines with a time less than six hours before that of the line before.
     pub clock_back: u64,
@@ -127,20 +129,18 @@ impl Transcript {
     }
 }
 
-/// Parses a log. This never fails: see [`Transcript::faults`].
-pub fn parse(bytes: &[u8]) -> Transcript {
+/// Parses a log. This fails only if the file is no text. See [`Transcript::faults`] for its lines.
+pub fn parse(bytes: &[u8]) -> io::Result<Transcript> {
     let mut text = Vec::new();
-    let is_read = text_of(bytes, bytes.len() as u64).and_then(|mut reader| reader.read_to_end(&mut text)).is_ok();
+    text_of(bytes, bytes.len() as u64)?.read_to_end(&mut text)?;
     let lines = || {
-        let lines = if is_read { &text[..] } else { bytes }.split_inclusive(|byte| *byte == b'\n');
+        let lines = text.split_inclusive(|byte| *byte == b'\n');
         lines.map(|line| line.strip_suffix(b"\n").unwrap_or(line)).map(|line| line.strip_suffix(b"\r").unwrap_or(line))
     };
-    let mut guesser = Guesser::new();
-    lines().for_each(|line| guesser.see(line));
-    let (encoding, mut survey) = (guesser.guess(), Survey::default());
-    lines().zip(1..).for_each(|(line, number)| survey.see(number, line, encoding));
+    let mut survey = Survey::default();
+    lines().zip(1..).for_each(|(line, number)| survey.see(number, line, UTF_8));
     let orders = survey.evidence.orders();
-    let mut parser = Parser::new(survey, encoding, orders, None).with_any_year();
+    let mut parser = Parser::new(survey, UTF_8, orders, None).with_any_year();
 
     let (mut transcript, mut midnight, mut minute) = (Transcript::default(), None, 0);
     for (line, number) in lines().zip(1..) {
@@ -161,7 +161,10 @@ pub fn parse(bytes: &[u8]) -> Transcript {
             }
             Entry::Said(said) => {
                 *if said.is_action { &mut counts.actions } else { &mut counts.messages } += 1;
-                counts.repaired += u64::from(said.decoding != Decoding::Unicode);
+                if said.is_damaged {
+                    counts.repaired += 1;
+                    transcript.faults.push(Fault { number, kind: FaultKind::Encoding });
+                }
                 counts.clock_back += u64::from(said.went_back);
                 let since = said.local.duration_since(*midnight.get_or_insert(said.local.start_of_day()));
                 minute = u32::try_from(since.as_mins()).unwrap_or(0).max(minute);
@@ -170,12 +173,16 @@ pub fn parse(bytes: &[u8]) -> Transcript {
             }
         }
     }
-    transcript
+    Ok(transcript)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    fn parse(bytes: &[u8]) -> Transcript {
+        super::parse(bytes).unwrap()
+    }
 
     fn lines_of(text: &str) -> Vec<(usize, u32, String, String)> {
         parse(text.as_bytes()).lines.into_iter().map(|line| (line.number, line.minute, line.nick, line.text)).collect()
@@ -256,7 +263,8 @@ mod tests {
     fn invalid_utf_8_is_repaired_and_counted() {
         let transcript = parse(b"\xef\xbb\xbf[00:00] <a> caf\xe9\n[00:00] <a> caf\xc3\xa9\n");
         let texts: Vec<&str> = transcript.lines.iter().map(|line| line.text.as_str()).collect();
-        assert_eq!(texts, ["café", "café"]);
+        assert_eq!(texts, ["caf\u{fffd}", "café"]);
+        assert_eq!(transcript.faults, [Fault { number: 1, kind: FaultKind::Encoding }]);
         assert_eq!(transcript.counts.repaired, 1);
     }
 
@@ -305,7 +313,7 @@ mod tests {
         #[test]
         fn every_line_of_any_input_is_counted_once(bytes in proptest::collection::vec(proptest::num::u8::ANY, 0..2_000)) {
             // The first line excludes UTF-16, gzip and other ends of lines.
-            let bytes = [&b"[10:00] <ada> this line shows the encoding\n"[..], &bytes].concat();
+            let bytes = [&b"[10:00] <ada> this line is so long that it alone shows the encoding\n"[..], &bytes].concat();
             let counts = parse(&bytes).counts;
             let lines = bytes.split_inclusive(|byte| *byte == b'\n').count();
             let counted = counts.messages + counts.actions + counts.notices + counts.empty + counts.blank + counts.malformed;

@@ -17,7 +17,7 @@ use self::messages::History;
 use crate::export::Export;
 use crate::fields::Fields as _;
 use crate::model::{ChannelNo, Collector};
-use crate::records::{Items, json};
+use crate::records::{Items, decoded, json};
 use crate::{ChannelKind, MALFORMED, PINS, PUBLIC_AND_PRIVATE, Person, REPAIRED, ReadError, TOPICS};
 
 const USERS: [&str; 2] = ["users.json", "org_users.json"];
@@ -112,7 +112,10 @@ fn each(
     name: &str,
     mut visit: impl FnMut(Result<(Value, bool), ()>) -> Result<(), ReadError>,
 ) -> Result<io::Result<()>, ReadError> {
-    let mut items = Items::new(export.text(name)?);
+    let mut items = match decoded(export.bytes(name)?) {
+        Ok(text) => Items::new(text),
+        Err(error) => return Ok(Err(error)),
+    };
     loop {
         match items.next_item() {
             Ok(Some(item)) => visit(json(item).map_err(drop))?,

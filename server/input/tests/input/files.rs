@@ -1,24 +1,26 @@
-use std::io::{self, BufRead as _, ErrorKind, Read};
+use std::io::{self, ErrorKind, Read};
 
 use proptest::prelude::*;
-use rove_input::{Decoder, Encoding, pem, read_all};
+use rove_input::{decoder, pem, read_all, read_line};
 
 use crate::invariants::Slow;
 
-/// Returns a text in UTF-8, and in both byte orders of UTF-16 and UTF-32.
-fn encodings(text: &str) -> [Vec<u8>; 5] {
+/// Returns a text in UTF-8, and in both byte orders of UTF-16.
+fn encodings(text: &str) -> [Vec<u8>; 3] {
     [
         text.into(),
         text.encode_utf16().flat_map(u16::to_le_bytes).collect(),
         text.encode_utf16().flat_map(u16::to_be_bytes).collect(),
-        text.chars().flat_map(|c| u32::from(c).to_le_bytes()).collect(),
-        text.chars().flat_map(|c| u32::from(c).to_be_bytes()).collect(),
     ]
+}
+
+fn utf_32(text: &str) -> [Vec<u8>; 2] {
+    [u32::to_le_bytes, u32::to_be_bytes].map(|order| text.chars().map(u32::from).flat_map(order).collect())
 }
 
 fn decoded(bytes: &[u8], step: usize) -> Vec<u8> {
     let mut decoded = Vec::new();
-    Decoder::new(Slow { bytes, step }).read_to_end(&mut decoded).unwrap();
+    decoder(Slow { bytes, step }).read_to_end(&mut decoded).unwrap();
     decoded
 }
 
@@ -31,12 +33,12 @@ proptest! {
     }
 
     #[test]
-    fn the_encoding_of_a_log_is_evident_without_a_mark(
-        text in "(\\[[0-9]{2}:[0-9]{2}\\] <[a-z]{3,8}> [ a-zäöüа-я一-龥😀-😎]{0,20}\r?\n){1,30}",
-        step in 1..2_000_usize,
-    ) {
-        for bytes in encodings(&text) {
-            prop_assert_eq!(decoded(&bytes, step), text.as_bytes());
+    fn utf_32_and_unmarked_utf_16_are_refused(text in "[ a-zäöüа-я😀-😎]{1,20}\r?\n") {
+        let [_, little, big] = encodings(&text);
+        for bytes in [[little, big], utf_32(&text), utf_32(&format!("\u{feff}{text}"))].concat() {
+            for read in [read_all(&bytes[..], 1_000), read_line(&mut decoder(&bytes[..]))] {
+                prop_assert!(read.unwrap_err().to_string().contains("without a byte order mark; save it as UTF-8"));
+            }
         }
     }
 
@@ -64,22 +66,19 @@ fn a_line_of_a_pipe_is_returned_before_more_arrives() {
         }
     }
     for bytes in ["\u{feff}secret\n", "secret\n"].map(str::as_bytes) {
-        let mut line = String::new();
-        Decoder::new(bytes.chain(Silent)).read_line(&mut line).unwrap();
-        assert_eq!(line, "secret\n");
+        assert_eq!(read_line(&mut decoder(bytes.chain(Silent))).unwrap(), "secret");
     }
 }
 
 #[test]
-fn a_damaged_text_is_counted_or_refused() {
-    let bytes = b"\xff\xfea\0\x00\xd8b\0c";
-    let (mut decoder, mut text) = (Decoder::new(&bytes[..]), String::new());
-    decoder.read_to_string(&mut text).unwrap();
-    assert_eq!((text.as_str(), decoder.replaced()), ("a\u{fffd}b\u{fffd}", 2));
-    assert_eq!(decoder.encoding().unwrap(), Encoding::Utf16Le);
-    assert!(read_all(&bytes[..], 100).unwrap_err().to_string().contains("UTF-16"));
-    let latin = read_all(&b"one\ngr\xfc\xdfe"[..], 100).unwrap_err().to_string();
-    assert!(latin.contains("line 2") && latin.contains("UTF-8"), "{latin}");
+fn a_damaged_text_and_an_old_encoding_are_refused() {
+    for bytes in [&b"\xff\xfea\0\n\0\x00\xd8b\0"[..], b"a\ngr\xfc\xdfe"] {
+        let error = read_all(bytes, 100).unwrap_err().to_string();
+        assert!(error.starts_with("line 2 ") && error.ends_with("save the text as UTF-8"), "{error}");
+        let mut input = decoder(bytes);
+        assert_eq!(read_line(&mut input).unwrap(), "a");
+        assert!(read_line(&mut input).unwrap_err().to_string().ends_with("save the text as UTF-8"));
+    }
 }
 
 fn block(label: &str, body: &str) -> String {
@@ -89,35 +88,42 @@ fn block(label: &str, body: &str) -> String {
 #[test]
 fn pem_survives_editors_and_concatenation() {
     let one = block("CERTIFICATE", &format!("{}\nQUJD", "A".repeat(64)));
-    let (two, key) = (block("CERTIFICATE", "REVG"), block("EC PRIVATE KEY", "R0hJ"));
+    let two = block("CERTIFICATE", "REVG");
+    let key = block("EC PRIVATE KEY", "R0hJ");
     let all = format!("{one}{key}{two}");
     for text in [
-        format!("\u{feff}{}", all.replace('\n', "\r\n")),
-        format!("\u{feff}{one}\u{feff}{key}\u{feff}{two}"),
-        format!("Bag Attributes\n{}{key}{two}", one.trim_end()),
+        all.replace('\n', "\r\n"),
+        format!("{one}\u{feff}{key}\u{feff}{two}"),
+        format!("Bag Attributes\n{}{}\u{feff}{two}Issuer: Süd", one.trim_end(), key.trim_end()),
         format!("# {}\n{all}", two.replace('\n', "\n# ")),
         all.replace('\n', " \n\t"),
-        all.replace('\n', " "),
         all.replace('\n', "\r"),
-        all.replace('\n', "\\n"),
     ] {
-        for bytes in encodings(&text) {
-            assert_eq!(pem::certificates_in(&bytes).unwrap(), format!("{one}{two}"), "{text}");
-            assert_eq!(pem::private_key_in(&bytes).unwrap(), key, "{text}");
+        let latin_1 = [b"friendlyName: S\xfcd\n", text.as_bytes()].concat();
+        for bytes in encodings(&format!("\u{feff}{text}")).into_iter().chain([latin_1]) {
+            let certificates = pem::certificates_in(&bytes[..]).unwrap();
+            let written: String = certificates.iter().map(|der| pem::encode("CERTIFICATE", der)).collect();
+            assert_eq!(written, format!("{one}{two}"), "{text}");
+            assert_eq!(pem::private_key_in(&bytes[..]).unwrap().secret_der(), b"GHI", "{text}");
         }
     }
 }
 
 #[test]
-fn a_file_without_a_usable_key_is_named_for_what_it_is() {
-    for (bytes, cause) in [
-        (block("ENCRYPTED PRIVATE KEY", "AAAA").into_bytes(), "passphrase"),
-        (block("RSA PRIVATE KEY", "Proc-Type: 4,ENCRYPTED\nDEK-Info: AES-256-CBC,00\n\nAAAA").into(), "passphrase"),
-        (b"\x30\x08\x30\x03\x06\x01\x2a\x04\x01\0".into(), "passphrase"),
-        (b"\x30\x05\x02\x01\x03\x30\0".into(), "PKCS#12"),
-        (block("PUBLIC KEY", "AAAA").into(), "PUBLIC KEY"),
-        (b"hello".into(), "BEGIN PRIVATE KEY"),
+fn a_file_without_usable_pem_gets_the_command_that_converts_it() {
+    let both = block("CERTIFICATE", "REVG") + &block("PRIVATE KEY", "R0hJ");
+    let [_, unmarked, _] = encodings(&both);
+    for bytes in [
+        block("ENCRYPTED PRIVATE KEY", "AAAA").into_bytes(),
+        block("RSA PRIVATE KEY", "Proc-Type: 4,ENCRYPTED\nDEK-Info: AES-256-CBC,00\n\nAAAA").into(),
+        b"\x30\x05\x02\x01\x03\x30\0".into(),
+        block("PUBLIC KEY", "AAAA").into(),
+        format!("{both}-----BEGIN CERTIFICATE-----\nREVG").into(),
+        both.replace('\n', " ").into(),
+        both.replace('\n', "\\n").into(),
+        unmarked,
     ] {
-        assert!(pem::private_key_in(&bytes).unwrap_err().to_string().contains(cause), "{cause}");
+        assert!(pem::private_key_in(&bytes[..]).unwrap_err().to_string().contains("`openssl pkey -in"));
+        assert!(pem::certificates_in(&bytes[..]).unwrap_err().to_string().contains("`openssl x509 -in"));
     }
 }

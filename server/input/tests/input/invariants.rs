@@ -4,7 +4,7 @@ use std::io::{self, Read};
 
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
-use rove_input::{Decoder, Encoding, pem};
+use rove_input::{decoder, pem};
 
 /// Returns at most `step` bytes for each read, as a pipe does.
 pub(crate) struct Slow<'a> {
@@ -21,16 +21,16 @@ impl Read for Slow<'_> {
 
 /// Panics if a parser panics, or gives a result that contradicts another one.
 pub(crate) fn check(bytes: &[u8]) {
-    let (mut decoder, mut decoded) = (Decoder::new(Slow { bytes, step: 1 + bytes.len() % 7 }), Vec::new());
-    decoder.read_to_end(&mut decoded).unwrap();
-    match decoder.encoding().unwrap() {
-        Encoding::Unmarked => assert_eq!(decoded, bytes),
-        Encoding::Utf8 => assert_eq!(decoded, bytes[3..]),
-        _ => assert!(std::str::from_utf8(&decoded).is_ok()),
+    let mut decoded = Vec::new();
+    decoder(Slow { bytes, step: 1 + bytes.len() % 7 }).read_to_end(&mut decoded).unwrap();
+    match bytes {
+        [0xff, 0xfe, ..] | [0xfe, 0xff, ..] => assert!(std::str::from_utf8(&decoded).is_ok()),
+        [0xef, 0xbb, 0xbf, text @ ..] | text => assert_eq!(decoded, text),
     }
-    assert!(rove_input::read_all(bytes, 100).ok().is_none_or(|text| text.len() <= 100));
-    assert!(pem::certificates_in(bytes).ok().is_none_or(|pem| pem.starts_with("-----BEGIN CERTIFICATE-----\n")));
-    assert!(pem::private_key_in(bytes).ok().is_none_or(|pem| pem.contains("PRIVATE KEY-----\n")));
+    assert!(rove_input::read_all(bytes, 100).ok().is_none_or(|text| text.len() <= 100 && !text.contains('\0')));
+    assert!(rove_input::read_line(&mut decoder(bytes)).ok().is_none_or(|line| !line.contains(['\0', '\u{fffd}'])));
+    assert!(pem::certificates_in(bytes).ok().is_none_or(|all| !all.is_empty()));
+    assert!(pem::private_key_in(bytes).err().is_none_or(|error| error.to_string().contains("openssl")));
 
     let text = String::from_utf8_lossy(bytes);
     assert!(!rove_input::console::escape(&text).contains(|it: char| it.is_control() && !"\n\t".contains(it)));

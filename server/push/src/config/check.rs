@@ -13,7 +13,7 @@ use super::{Apns, Config, Fcm, Web, Webhook};
 use crate::caller::Caller;
 use crate::endpoint::Endpoint;
 use crate::gateway::Gateway;
-use crate::key::{PushKey, p256_from_pem};
+use crate::key::{PushKey, p256};
 use crate::net::{Allowed, Client, Http, Reach, Roots, RootsError};
 use crate::target::{Environment, Service, Target};
 use crate::{apns, fcm, web_push, webhook};
@@ -208,8 +208,8 @@ impl Apns {
             advice: "create a key for APNs at developer.apple.com (Certificates, Identifiers & Profiles, Keys) \
                      and give the .p8 file",
         };
-        let pem = rove_input::pem::private_key(&self.key_file).map_err(|error| entry.wrong(error))?;
-        let key = p256_from_pem(pem.as_bytes()).map_err(|error| entry.wrong(error))?;
+        let key = rove_input::pem::private_key(&self.key_file).map_err(|error| entry.wrong(error))?;
+        let key = p256(key.secret_der()).map_err(|error| entry.wrong(error))?;
         for (key, value) in [("push.apns.key_id", &self.key_id), ("push.apns.team_id", &self.team_id)] {
             let advice = "copy the 10 characters from developer.apple.com: the key's id is shown beside the key, \
                           the team's under Membership";

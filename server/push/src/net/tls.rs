@@ -4,8 +4,6 @@ use std::path::Path;
 use std::sync::Arc;
 
 use rustls::{ClientConfig, RootCertStore};
-use rustls_pki_types::CertificateDer;
-use rustls_pki_types::pem::PemObject as _;
 
 /// An error while loading certificate authorities.
 #[derive(Debug, thiserror::Error)]
@@ -50,8 +48,7 @@ impl Roots {
     pub(crate) fn client(&self, more: Option<&Path>, http: Http) -> Result<Arc<ClientConfig>, RootsError> {
         let mut roots = self.0.clone();
         if let Some(path) = more {
-            let pem = rove_input::pem::certificates(path).map_err(RootsError::Read)?;
-            let certificates = CertificateDer::pem_slice_iter(pem.as_bytes()).filter_map(Result::ok);
+            let certificates = rove_input::pem::certificates(path).map_err(RootsError::Read)?;
             if roots.add_parsable_certificates(certificates).0 == 0 {
                 return Err(RootsError::File);
             }

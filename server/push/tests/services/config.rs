@@ -19,7 +19,7 @@ async fn an_error_names_the_key_and_says_what_to_do() {
     std::fs::write(dir.path().join("wrong"), "hello").unwrap();
     for (from, to, parts) in [
         ("\"push.pem\"", "\"missing.pem\"", ["push.key_file", "missing.pem", "openssl genpkey"]),
-        ("\"push.pem\"", "\"wrong\"", ["push.key_file", "BEGIN PRIVATE KEY", "openssl genpkey"]),
+        ("\"push.pem\"", "\"wrong\"", ["push.key_file", "no private key in PEM", "openssl genpkey"]),
         ("allow = []", "allow = [\"10.0.0.0/99\"]", ["push.allow", "10.0.0.0/99", "networks"]),
         ("mailto:admin@chat.example", "admin", ["push.web.contact", "admin", "mailto:admin@chat.example"]),
         ("ABC123DEFG", "ABC", ["push.apns.key_id", "ABC", "developer.apple.com"]),

@@ -15,7 +15,7 @@ pub(in crate::cli) struct BucketArgs {
     #[arg(long = "option", value_name = "KEY=VALUE", value_parser = option)]
     options: Vec<(String, String)>,
     /// For a bucket: a TOML file with access_key_id and secret_access_key
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", value_parser = rove_input::path_parser())]
     secrets_file: Option<PathBuf>,
 }
 

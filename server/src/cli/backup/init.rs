@@ -45,7 +45,7 @@ this key: the node then continues them, with their schedule, in place of their l
 command refuses backups of other data, and those that a node of another cluster still writes.")]
 pub(super) struct InitArgs {
     /// A directory, s3://BUCKET/PREFIX, gs://BUCKET/PREFIX or az://CONTAINER/PREFIX
-    #[arg(value_name = "URL")]
+    #[arg(value_name = "URL", value_parser = rove_input::trimmed)]
     url: String,
     /// Take the backups also if another cluster still writes them, if they are of other data, or
     /// if they are gone

@@ -87,10 +87,10 @@ struct RunArgs {
   rove-server backup list /mnt/backups/rove --key backup.key    without a configuration")]
 struct ReadArgs {
     /// Directory or bucket with the backups [default: that of the configuration]
-    #[arg(value_name = "URL", requires = "key")]
+    #[arg(value_name = "URL", requires = "key", value_parser = rove_input::trimmed)]
     url: Option<String>,
     /// The file backup.key, with URL
-    #[arg(long, value_name = "FILE", requires = "url")]
+    #[arg(long, value_name = "FILE", requires = "url", value_parser = rove_input::path_parser())]
     key: Option<PathBuf>,
     #[command(flatten)]
     bucket: BucketArgs,

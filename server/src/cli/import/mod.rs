@@ -57,14 +57,15 @@ pub(super) enum ImportCommand {
     /// Import the logs of one IRC channel
     Irc {
         /// The name of the channel
+        #[arg(value_parser = rove_input::trimmed)]
         channel: String,
         /// Logs of any common client or bouncer: files, .gz files, folders or ZIPs
-        #[arg(required = true)]
+        #[arg(required = true, value_parser = rove_input::path_parser())]
         files: Vec<PathBuf>,
         /// The time zone of the logs, such as Europe/Berlin [default: UTC]
         #[arg(long, value_name = "ZONE", value_parser = TimeZone::get)]
         time_zone: Option<TimeZone>,
-        /// The encoding of lines that are not UTF-8, such as koi8-r [default: guessed]
+        /// The encoding of lines that are not UTF-8, such as windows-1252 or koi8-r
         #[arg(long, value_name = "NAME", value_parser = irc::encoding)]
         encoding: Option<&'static irc::Encoding>,
         /// The order in dates such as 01/02/24: dmy, mdy or ymd [default: found from the log]
@@ -76,6 +77,7 @@ pub(super) enum ImportCommand {
     /// Import a bulk export of Mattermost
     Mattermost {
         /// The ZIP of the export, its folder, or its .jsonl file
+        #[arg(value_parser = rove_input::path_parser())]
         file: PathBuf,
         #[command(flatten)]
         options: Options,
@@ -83,6 +85,7 @@ pub(super) enum ImportCommand {
     /// Import an export of Slack
     Slack {
         /// The ZIP of the export, or its folder
+        #[arg(value_parser = rove_input::path_parser())]
         folder: PathBuf,
         #[command(flatten)]
         options: Options,
@@ -90,6 +93,7 @@ pub(super) enum ImportCommand {
     /// Import an export of Telegram Desktop in JSON, of one chat or of an account
     Telegram {
         /// The folder of the export, its result.json, or a ZIP
+        #[arg(value_parser = rove_input::path_parser())]
         export: PathBuf,
         /// The time zone of an export from before 2022, such as Europe/Berlin [default: UTC]
         #[arg(long, value_name = "ZONE", value_parser = TimeZone::get)]
@@ -100,6 +104,7 @@ pub(super) enum ImportCommand {
     /// Import a chat that WhatsApp has exported
     Whatsapp {
         /// The ZIP of the export, its folder, or its .txt file
+        #[arg(value_parser = rove_input::path_parser())]
         export: PathBuf,
         /// The time zone of the phone, such as Europe/Berlin [default: UTC]
         #[arg(long, value_name = "ZONE", value_parser = TimeZone::get)]
@@ -108,7 +113,7 @@ pub(super) enum ImportCommand {
         #[arg(long, value_name = "ORDER")]
         date_order: Option<DateOrder>,
         /// The name of the chat, by which a later import recognises it [default: from the export]
-        #[arg(long)]
+        #[arg(long, value_parser = rove_input::trimmed)]
         title: Option<String>,
         #[command(flatten)]
         options: Options,
@@ -119,7 +124,7 @@ pub(super) enum ImportCommand {
 pub(super) struct Options {
     /// Your name for the workspace, server or network. Use the same name for all its exports, and
     /// for no other system
-    #[arg(long, value_name = "NAME")]
+    #[arg(long, value_name = "NAME", value_parser = rove_input::trimmed)]
     source: String,
     /// This user of the export owns the existing account, which gets the user's private history
     #[arg(long, value_name = "USER[=HANDLE]", value_delimiter = ',')]

@@ -40,7 +40,7 @@ pub struct PasswordInput {
 #[derive(Debug, Args)]
 pub struct LinkIdentityArgs {
     /// A file with a new ID token of the provider; - is standard input
-    #[arg(long, value_name = "PATH")]
+    #[arg(long, value_name = "PATH", value_parser = rove_input::path_parser())]
     pub id_token_file: PathBuf,
 
     #[command(flatten)]
@@ -73,7 +73,7 @@ pub struct LogInArgs {
 
     /// Use an OIDC ID token, or a token from an app's backend, instead of a password; - reads it
     /// from standard input
-    #[arg(long, value_name = "PATH", conflicts_with = "password_stdin")]
+    #[arg(long, value_name = "PATH", conflicts_with = "password_stdin", value_parser = rove_input::path_parser())]
     pub id_token_file: Option<PathBuf>,
 }
 

@@ -1,13 +1,13 @@
 //! Reads a password or an ID token. On a terminal, a password is not shown.
 
-use std::io::{self, IsTerminal as _, Write as _, stderr, stdin};
+use std::io::{self, BufRead, IsTerminal as _, Write as _, stderr, stdin};
 use std::path::{Path, PathBuf};
 
 use clap::Args;
 use crossterm::event::{Event, KeyCode, KeyEventKind, KeyModifiers, read};
 use crossterm::terminal::{disable_raw_mode, enable_raw_mode};
 use rove_client::Proof;
-use rove_input::{Decoder, Encoding, SETTINGS_LIMIT, read_all, read_text};
+use rove_input::{SETTINGS_LIMIT, decoder, read_all, read_line, read_text};
 
 use super::error::Failure;
 
@@ -20,7 +20,7 @@ pub struct ProofArgs {
     pub password_stdin: bool,
 
     /// Use an OIDC ID token instead of a password; - reads it from standard input
-    #[arg(long, value_name = "PATH", conflicts_with = "password_stdin")]
+    #[arg(long, value_name = "PATH", conflicts_with = "password_stdin", value_parser = rove_input::path_parser())]
     pub id_token_file: Option<PathBuf>,
 }
 
@@ -38,7 +38,7 @@ impl ProofArgs {
 /// new password twice.
 pub fn get(from_stdin: bool, new: bool) -> Result<String, Failure> {
     if from_stdin {
-        return first_line(&mut Decoder::new(stdin()));
+        return lines(stdin().lock()).map(|[password]| password);
     }
     if let Ok(password) = std::env::var(VARIABLE)
         && !password.is_empty()
@@ -56,8 +56,7 @@ pub fn get(from_stdin: bool, new: bool) -> Result<String, Failure> {
 /// Returns the present password and a new one, from standard input or from the user.
 pub fn get_both(from_stdin: bool) -> Result<(String, String), Failure> {
     if from_stdin {
-        let mut input = Decoder::new(stdin());
-        return Ok((first_line(&mut input)?, next_line(&mut input)?));
+        return lines(stdin().lock()).map(|[present, new]| (present, new));
     }
     if !stdin().is_terminal() || !stderr().is_terminal() {
         return Err(Failure::usage("there is no terminal to ask for the passwords: use --password-stdin"));
@@ -81,23 +80,26 @@ fn ask_new() -> Result<String, Failure> {
     Err(Failure::usage("the passwords are not the same: try again"))
 }
 
-/// Returns the first line with its byte order mark of UTF-8, which the server ignores. Earlier
-/// releases stored the mark as a part of the password, and the same file must still log in.
-fn first_line(input: &mut Decoder<impl io::Read>) -> Result<String, Failure> {
-    let line = next_line(&mut *input)?;
-    Ok(if matches!(input.encoding(), Ok(Encoding::Utf8)) { format!("\u{feff}{line}") } else { line })
-}
-
-fn next_line(mut input: impl io::BufRead) -> Result<String, Failure> {
-    let mut line = String::new();
-    input
-        .read_line(&mut line)
-        .map_err(|error| Failure::usage(format!("could not read the password from standard input: {error}")))?;
-    let password = line.trim_end_matches(['\n', '\r']);
-    if password.is_empty() {
-        return Err(Failure::usage("standard input must have the password on a line of its own"));
+/// Returns `N` passwords, one from each line.
+///
+/// The first keeps a byte order mark of UTF-8, which the server ignores. Earlier releases stored
+/// the mark as a part of the password, and the same file must still log in.
+fn lines<const N: usize>(mut input: impl BufRead) -> Result<[String; N], Failure> {
+    const MARK: &str = "\u{feff}";
+    let failed = |error: io::Error| Failure::usage(format!("could not read the password from standard input: {error}"));
+    let is_marked = input.fill_buf().map_err(failed)?.starts_with(MARK.as_bytes());
+    let mut input = decoder(input);
+    let mut passwords = [const { String::new() }; N];
+    for password in &mut passwords {
+        *password = read_line(&mut input).map_err(failed)?;
+        if password.is_empty() {
+            return Err(Failure::usage("standard input must have the password on a line of its own"));
+        }
     }
-    Ok(password.to_owned())
+    if is_marked {
+        passwords[0].insert_str(0, MARK);
+    }
+    Ok(passwords)
 }
 
 /// The terminal in raw mode. Drop restores it.
@@ -145,11 +147,12 @@ mod tests {
 
     #[test]
     fn the_password_is_the_first_line_with_its_spaces() {
-        let first = |bytes: &[u8]| first_line(&mut Decoder::new(bytes)).map_err(|failure| failure.exit_code());
+        let first = |bytes: &[u8]| lines(bytes).map(|[password]| password).map_err(|failure| failure.exit_code());
         assert_eq!(first(b"correct horse \r\nmore").unwrap(), "correct horse ");
         assert_eq!(first(b"no newline").unwrap(), "no newline");
         assert_eq!(first(b"\xff\xfea\0\xf6\0\r\0\n\0").unwrap(), "aö");
         assert_eq!(first(b"\xef\xbb\xbfmarked\n").unwrap(), "\u{feff}marked");
         assert_eq!((first(b"\n"), first(b"\xef\xbb\xbf\r\n")), (Err(2), Err(2)));
+        assert_eq!((first(b"a\0b\0\n\0"), first(b"K\xf6ln\n")), (Err(2), Err(2)));
     }
 }

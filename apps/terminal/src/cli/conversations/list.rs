@@ -39,7 +39,7 @@ pub struct ListArgs {
 
     /// Seconds to wait for the server before the list on this device is printed; the default grows
     /// on a slow or stalled link [default: 5]
-    #[arg(long, value_name = "SECONDS")]
+    #[arg(long, value_name = "SECONDS", value_parser = rove_input::seconds)]
     pub wait: Option<u64>,
 }
 

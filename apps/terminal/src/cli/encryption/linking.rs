@@ -121,12 +121,13 @@ async fn link(client: &Client, is_for_old_app: bool, json: bool) -> Result<(), F
 }
 
 fn read_code() -> Result<String, Failure> {
-    if stdin().is_terminal() {
+    let code = if stdin().is_terminal() {
         draw!("Link code or history code: ");
-    }
-    let mut code = String::new();
-    stdin().read_line(&mut code).map_err(|error| Failure::failed(format!("could not read the code: {error}")))?;
-    Ok(code)
+        stdin().lines().next().unwrap_or_else(|| Ok(String::new()))
+    } else {
+        rove_input::read_line(&mut rove_input::decoder(stdin()))
+    };
+    code.map_err(|error| Failure::failed(format!("could not read the code from standard input: {error}")))
 }
 
 async fn recovery(client: &Client, command: Recovery, json: bool) -> Result<(), Failure> {

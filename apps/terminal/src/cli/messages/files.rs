@@ -57,7 +57,7 @@ pub struct DownloadArgs {
     number: Option<usize>,
 
     /// The folder for the files
-    #[arg(long, value_name = "DIR", default_value = ".")]
+    #[arg(long, value_name = "DIR", default_value = ".", value_parser = rove_input::path_parser())]
     to: PathBuf,
 
     /// Write the file to standard output instead
@@ -75,7 +75,7 @@ pub struct AvatarArgs {
     target: Option<String>,
 
     /// Set the picture from this file: JPEG, PNG, WebP or GIF
-    #[arg(long, value_name = "PATH")]
+    #[arg(long, value_name = "PATH", value_parser = rove_input::path_parser())]
     set: Option<PathBuf>,
 
     /// Remove the picture

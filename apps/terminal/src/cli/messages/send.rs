@@ -46,7 +46,7 @@ A rejected message stays on this device: retry or delete it in `rove open`.")]
         #[command(flatten)]
         post: PostArgs,
         /// The message, or the caption of the files; - reads it from standard input
-        #[arg(required_unless_present = "files", value_name = "TEXT")]
+        #[arg(required_unless_present = "files", value_name = "TEXT", value_parser = word)]
         words: Vec<String>,
         #[command(flatten)]
         options: SendArgs,
@@ -64,7 +64,7 @@ An edit also replaces the data of the message. Without --data, it removes the da
         #[command(flatten)]
         message: MessageArgs,
         /// The new text; - reads it from standard input
-        #[arg(required = true, value_name = "TEXT")]
+        #[arg(required = true, value_name = "TEXT", value_parser = word)]
         words: Vec<String>,
         #[command(flatten)]
         data: DataArgs,
@@ -84,7 +84,7 @@ Admins and owners of a group can also delete the messages of others.")]
         #[command(flatten)]
         message: MessageArgs,
         /// Usually one emoji; at most 128 bytes
-        #[arg(required_unless_present = "undo")]
+        #[arg(required_unless_present = "undo", value_parser = rove_input::trimmed)]
         reaction: Option<String>,
         /// Remove your reactions to the message
         #[arg(long, conflicts_with = "reaction")]
@@ -118,7 +118,7 @@ pub struct PostArgs {
 
     /// Seconds to wait for the server, or for progress of an upload; after that, the post stays
     /// queued in the profile; the default grows on a slow link [default: 30]
-    #[arg(long, value_name = "SECONDS")]
+    #[arg(long, value_name = "SECONDS", value_parser = rove_input::seconds)]
     timeout: Option<u64>,
 }
 
@@ -131,7 +131,7 @@ impl PostArgs {
 #[derive(Debug, Args)]
 pub struct SendArgs {
     /// Attach this file; may be given 16 times
-    #[arg(long = "file", value_name = "PATH")]
+    #[arg(long = "file", value_name = "PATH", value_parser = rove_input::path_parser())]
     files: Vec<PathBuf>,
 
     /// Send pictures and videos unchanged [default: they lose their location, and photos are
@@ -378,6 +378,11 @@ fn explain_refusal(command: &Command, conversation: &Conversation, item: Option<
         (_, ErrorCode::NoKeys) => "the conversation is encrypted: see `rove encryption status`".to_owned(),
         _ => conversation.explain_refusal(code),
     }
+}
+
+/// Drops the CR that a script with CRLF passes. `-` must not become the text of a message by it.
+fn word(text: &str) -> Result<String, std::convert::Infallible> {
+    Ok(text.trim_end_matches('\r').to_owned())
 }
 
 /// Joins the words, or reads standard input without the blank lines at its end.

@@ -37,7 +37,7 @@ use report::Report;
 #[derive(Debug, Clone, clap::Args)]
 pub struct ReplayArgs {
     /// Logs of any common IRC client, with lines such as `[HH:MM] <nick> text`
-    #[arg(required = true, value_name = "FILE")]
+    #[arg(required = true, value_name = "FILE", value_parser = rove_input::path_parser())]
     pub files: Vec<PathBuf>,
 
     /// The address of the server, as printed by `rove-server init` or `rove-server dev`
@@ -53,11 +53,11 @@ pub struct ReplayArgs {
     pub json: bool,
 
     /// Give up after this many seconds without progress
-    #[arg(long, value_name = "SECONDS", default_value_t = 120)]
+    #[arg(long, value_name = "SECONDS", default_value_t = 120, value_parser = rove_input::seconds)]
     pub timeout: u64,
 
     /// Keep the clients' data in this directory, as SQLite files [default: in memory]
-    #[arg(long, value_name = "DIR")]
+    #[arg(long, value_name = "DIR", value_parser = rove_input::path_parser())]
     pub stores: Option<PathBuf>,
 
     /// The beginning of all handles in this run [default: made from the time]

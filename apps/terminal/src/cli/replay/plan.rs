@@ -53,16 +53,15 @@ impl Plan {
         let mut errors = Vec::new();
         let mut indices = BTreeMap::new();
         for path in paths {
-            match fs::read(path) {
-                Ok(bytes) => plan.add(path, &bytes, &mut indices),
+            match fs::read(path).and_then(|bytes| irc::parse(&bytes)) {
+                Ok(transcript) => plan.add(path, transcript, &mut indices),
                 Err(error) => errors.push(FileError { path: path.clone(), error }),
             }
         }
         if errors.is_empty() { Ok(plan) } else { Err(errors) }
     }
 
-    fn add(&mut self, path: &Path, bytes: &[u8], indices: &mut BTreeMap<String, usize>) {
-        let transcript = irc::parse(bytes);
+    fn add(&mut self, path: &Path, transcript: irc::Transcript, indices: &mut BTreeMap<String, usize>) {
         self.counts += transcript.counts;
         if transcript.lines.is_empty() {
             self.silent.push(path.to_owned());
@@ -135,7 +134,7 @@ mod tests {
         let mut plan = Plan::default();
         let mut indices = BTreeMap::new();
         for (name, text) in files {
-            plan.add(Path::new(name), text.as_bytes(), &mut indices);
+            plan.add(Path::new(name), irc::parse(text.as_bytes()).unwrap(), &mut indices);
         }
         plan
     }

@@ -210,7 +210,7 @@ mod tests {
     use crate::cli::replay::irc;
 
     fn file(text: &str) -> FilePlan {
-        let transcript = irc::parse(text.as_bytes());
+        let transcript = irc::parse(text.as_bytes()).unwrap();
         FilePlan {
             path: "x".into(),
             title: "x".into(),
