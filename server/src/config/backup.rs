@@ -190,7 +190,7 @@ impl BackupEdit {
         }
         let table = document["backup"].as_table_like_mut().ok_or("`backup` is not a table")?;
         for (key, value) in toml::Table::try_from(&self.section)? {
-            // Release 0.1.0 refuses the keys that are off by default.
+            // A key that is off by default gets no line until somebody sets it.
             let is_off = value.as_integer() == Some(0) && self.section.unset.contains(&key.as_str());
             if is_off || value.as_str() == Some("") || value.as_table().is_some_and(toml::Table::is_empty) {
                 table.remove(&key);

@@ -357,7 +357,7 @@ impl Source {
         }
         // Containers have variables such as ROVE_BACKUP_KEY_FILE before `backup init`.
         table.retain(|key, value| key != "backup" || has_backup || value.get("url").is_some());
-        // Containers may pass on empty variables, and release 0.1.0 refuses the table in a backup.
+        // Containers may pass on empty variables.
         table.retain(|key, value| key != "proxy" || value.get("url") != Some(&"".into()));
         let unset = backup::unset(&table);
         let is_prepared = self.add_prepared(&mut table)?;

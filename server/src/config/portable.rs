@@ -12,10 +12,8 @@ use toml::{Table, Value};
 
 use super::Config;
 use super::environment::{default_of, get, remove_key};
-use super::settings::{self, FirstRelease, SettingLine, SettingScope, TABLES};
+use super::settings::{self, Setting, SettingLine, SettingScope, TABLES};
 
-/// The oldest release that reads a carried configuration: the first with backups and `join`.
-const OLDEST_READER: FirstRelease = FirstRelease::V0_1_0;
 const INTRODUCTION: &str = "# docs/reference/configuration.md describes all keys and their defaults.\n\n";
 
 /// Returns the keys whose files are carried, and the names of these files in the new directory.
@@ -26,12 +24,9 @@ pub(crate) fn packed_files() -> impl Iterator<Item = (&'static str, &'static str
     })
 }
 
-/// Returns the configuration in TOML, and the contents of its files.
+/// Returns the configuration in TOML without its defaults, and the contents of its files.
 pub(crate) fn pack(config: &Config) -> Result<(String, BTreeMap<String, String>), String> {
     let mut table = Value::try_from(Config { backup: None, ..config.clone() }).map_err(|error| error.to_string())?;
-    if let Value::Table(keys) = &mut table {
-        drop_new_defaults(keys);
-    }
     let mut files = BTreeMap::new();
     for (key, name) in packed_files() {
         let Some(Value::String(path)) = key.split('.').try_fold(&mut table, |table, part| table.get_mut(part)) else {
@@ -43,25 +38,20 @@ pub(crate) fn pack(config: &Config) -> Result<(String, BTreeMap<String, String>)
             name.clone_into(path);
         }
     }
+    // Not earlier, because a file is carried also if it has its default path.
+    if let Value::Table(values) = &mut table {
+        drop_defaults(values, settings::all());
+    }
     Ok((toml::to_string(&table).map_err(|error| error.to_string())?, files))
 }
 
-/// Leaves out the tables and keys that an earlier release would refuse, if they have their
-/// defaults.
-fn drop_new_defaults(values: &mut Table) {
-    let mut drop_default = |key: &str| {
+/// Removes all tables that have their defaults, and those of `settings` that have theirs. An
+/// optional table stays even if it becomes empty, because it switches its feature on.
+fn drop_defaults(values: &mut Table, settings: impl Iterator<Item = &'static Setting>) {
+    // The tables come first, because they equal their defaults only while they are whole.
+    for key in TABLES.iter().map(|table| table.name).chain(settings.map(|setting| setting.key)) {
         if default_of(key).is_ok_and(|default| default.as_ref() == get(values, key)) {
             remove_key(values, key);
-        }
-    };
-    for table in TABLES {
-        let since = table.settings().map(|setting| setting.since).min().unwrap_or(OLDEST_READER);
-        if since > OLDEST_READER {
-            drop_default(table.name);
-        }
-        // A release that knows a table knows its first keys.
-        for setting in table.settings().filter(|setting| setting.since > since.max(OLDEST_READER)) {
-            drop_default(setting.key);
         }
     }
 }
@@ -75,15 +65,8 @@ pub(crate) fn unpack(files: &BTreeMap<String, String>) -> Result<Vec<(&'static s
 /// Returns the text of a configuration file, without most keys that have their default values.
 pub(crate) fn text(config: &Config) -> Result<String, String> {
     let mut table = Table::try_from(config).map_err(|error| error.to_string())?;
-    let defaults = Table::try_from(Config::default()).map_err(|error| error.to_string())?;
-    let keys = settings::all().filter(|setting| matches!(setting.line, SettingLine::Comment | SettingLine::Hidden));
-    // The tables come first, because they equal their defaults only while they are whole.
-    for key in TABLES.iter().map(|table| table.name).chain(keys.map(|setting| setting.key)) {
-        if get(&table, key) == get(&defaults, key) {
-            remove_key(&mut table, key);
-        }
-    }
-    drop_new_defaults(&mut table);
+    let optional = settings::all().filter(|setting| matches!(setting.line, SettingLine::Comment | SettingLine::Hidden));
+    drop_defaults(&mut table, optional);
     Ok(format!("{INTRODUCTION}{}", toml::to_string(&table).map_err(|error| error.to_string())?))
 }
 
@@ -92,30 +75,34 @@ mod tests {
     use super::*;
     use crate::config::PolicySection;
     use crate::config::environment::flat;
-    use crate::config::tests::{every_key, repository_file, with_paths};
+    use crate::config::tests::{every_key, with_paths};
 
     #[test]
     fn a_policy_is_carried_unless_it_is_the_default() {
         let plain = Config { tls_cert: "".into(), tls_key: "".into(), ..Config::default() };
-        assert!(!pack(&plain).unwrap().0.contains("policy"), "release 0.1.0 refuses the table");
+        assert!(!pack(&plain).unwrap().0.contains("policy"));
         let packed = pack(&Config { policy: PolicySection::APP, ..plain }).unwrap().0;
         let written = text(&toml::from_str(&packed).unwrap()).unwrap();
         assert_eq!(toml::from_str::<Config>(&written).unwrap().policy, PolicySection::APP);
     }
 
     #[test]
-    fn release_0_1_0_knows_every_packed_key_unless_a_newer_one_is_set() {
-        let mut values = Table::try_from(with_paths("".as_ref())).unwrap();
-        for newer in ["proxy", "oidc.name", "oidc.web_client_id", "oidc.web_secret_file", "push.apns.more_topics"] {
-            remove_key(&mut values, newer);
+    fn only_defaults_are_left_out_and_no_value_changes() {
+        let whole = Config { backup: None, ..with_paths("".as_ref()) };
+        let mut values = Table::try_from(&whole).unwrap();
+        // A file with its default path would be read.
+        let is_packed = |setting: &Setting| matches!(setting.scope, SettingScope::Packed(_));
+        for setting in settings::all().filter(|setting| !is_packed(setting) && default_of(setting.key).is_ok()) {
+            remove_key(&mut values, setting.key);
         }
-        let config = Config { backup: None, ..values.try_into().unwrap() };
-        let packed: Table = pack(&config).unwrap().0.parse().unwrap();
-        let known = std::fs::read_to_string(repository_file("tests/interfaces/8ad7d252/settings.txt")).unwrap();
-        for key in flat(packed.clone()).keys().chain(packed.keys()) {
-            assert!(known.lines().any(|fact| fact.starts_with(&format!("{key}: "))), "{key}");
+        let plain: Config = values.clone().try_into().unwrap();
+        let packed: Table = pack(&plain).unwrap().0.parse().unwrap();
+        assert!(flat(packed).keys().all(|key| get(&values, key).is_some()), "a default is carried");
+        for config in [whole, plain] {
+            for carried in [pack(&config).unwrap().0, text(&config).unwrap()] {
+                assert_eq!(toml::from_str::<Config>(&carried).unwrap(), config, "{carried}");
+            }
         }
-        assert_eq!(packed.try_into::<Config>().unwrap(), config);
     }
 
     #[test]

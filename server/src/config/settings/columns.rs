@@ -10,7 +10,6 @@ pub(crate) struct Setting {
     pub(crate) scope: SettingScope,
     pub(crate) effect: TakesEffect,
     pub(crate) risk: OmissionRisk,
-    pub(crate) since: FirstRelease,
     pub(crate) line: SettingLine,
 }
 
@@ -20,9 +19,8 @@ pub(super) const fn row(
     scope: SettingScope,
     effect: TakesEffect,
     risk: OmissionRisk,
-    since: FirstRelease,
 ) -> Setting {
-    Setting { key, kind, scope, effect, risk, since, line: SettingLine::Comment }
+    Setting { key, kind, scope, effect, risk, line: SettingLine::Comment }
 }
 
 impl Setting {
@@ -112,17 +110,6 @@ pub(crate) enum OmissionRisk {
     Fall,
     /// The key is a list of ports, in which 0 means all.
     NewPort,
-}
-
-/// The first release that knows a key. Earlier ones refuse a configuration that has it. The first
-/// two releases have no version.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum FirstRelease {
-    First,
-    Second,
-    V0_1_0,
-    V0_1_1,
-    V0_1_2,
 }
 
 /// How a new configuration file shows a key that has its default value.

@@ -14,7 +14,7 @@ mod tests;
 mod users;
 
 pub(crate) use columns::{
-    FirstRelease, InitTable, OmissionRisk, Setting, SettingLine, SettingScope, SettingTable, TakesEffect, ValueKind,
+    InitTable, OmissionRisk, Setting, SettingLine, SettingScope, SettingTable, TakesEffect, ValueKind,
 };
 
 /// All tables, in the order of the file of `init` and of the reference.

@@ -1,6 +1,5 @@
 //! The settings of the proxy, of ACME, of the admin interface and of the cluster.
 
-use super::columns::FirstRelease::{First, Second, V0_1_0, V0_1_1};
 use super::columns::OmissionRisk::{Change, Harmless};
 use super::columns::SettingScope::{Assigned, Authority, Copied, Packed, Shared};
 use super::columns::TakesEffect::{Reload, ReloadOrSet, Restart};
@@ -23,20 +22,20 @@ pub(super) const PROXY: SettingTable = SettingTable {
     topics: &[
         topic(
             "The proxy, as `http://HOST:PORT` or `http://USER@HOST:PORT`. If empty, the table is off.",
-            &[row("proxy.url", Plain, Copied, Reload, Change, V0_1_1)],
+            &[row("proxy.url", Plain, Copied, Reload, Change)],
         ),
         topic(
             "A file with the password of that user. The variable `ROVE_PROXY_PASSWORD` overrides it.",
-            &[row("proxy.password_file", SecretFile, Packed("proxy-password"), Reload, Harmless, V0_1_1)],
+            &[row("proxy.password_file", SecretFile, Packed("proxy-password"), Reload, Harmless)],
         ),
         topic(
             "Domains, addresses and networks that the node reaches directly.",
-            &[row("proxy.except", Plain, Copied, Reload, Harmless, V0_1_1)],
+            &[row("proxy.except", Plain, Copied, Reload, Harmless)],
         ),
         topic(
             "Domains of webhooks and push endpoints whose names the proxy resolves. The node does not check
              their addresses.",
-            &[row("proxy.by_name", Plain, Copied, Reload, Harmless, V0_1_1)],
+            &[row("proxy.by_name", Plain, Copied, Reload, Harmless)],
         ),
     ],
 };
@@ -59,21 +58,21 @@ pub(super) const ACME: SettingTable = SettingTable {
         topic(
             "The contact of the account at the CA. The node accepts the CA's terms of service for
              you.",
-            &[row("acme.email", Plain, Copied, Reload, Harmless, V0_1_0)],
+            &[row("acme.email", Plain, Copied, Reload, Harmless)],
         ),
-        topic("The URL of the CA's directory.", &[row("acme.directory", Plain, Shared, Reload, Change, V0_1_0)]),
+        topic("The URL of the CA's directory.", &[row("acme.directory", Plain, Shared, Reload, Change)]),
         topic(
             "For a private CA: the roots, in PEM, with which the node checks the directory's server.
              They replace those of the system.",
-            &[row("acme.ca_file", PublicFile, Packed("acme-ca.pem"), Reload, Change, V0_1_0)],
+            &[row("acme.ca_file", PublicFile, Packed("acme-ca.pem"), Reload, Change)],
         ),
         topic(
             "The TCP address at which the node answers challenges. The CA connects to port 80.",
-            &[row("acme.listen", Plain, Copied, Restart, Change, V0_1_0)],
+            &[row("acme.listen", Plain, Copied, Restart, Change)],
         ),
         topic(
             "Further names for the certificate. It always has the name in `advertise` of each node.",
-            &[row("acme.names", Plain, Copied, Reload, Harmless, V0_1_0)],
+            &[row("acme.names", Plain, Copied, Reload, Harmless)],
         ),
     ],
 };
@@ -96,16 +95,16 @@ pub(super) const ADMIN: SettingTable = SettingTable {
     topics: &[
         topic(
             "The TCP address of the interface, such as `127.0.0.1:7685`.",
-            &[row("admin.listen", Plain, Copied, Restart, Harmless, Second)],
+            &[row("admin.listen", Plain, Copied, Restart, Harmless)],
         ),
         topic(
             "The file with the token that each request must name. It is read for each request, so a new token
              needs no restart.",
-            &[row("admin.token_file", SecretFile, Packed("admin-token"), Restart, Harmless, Second)],
+            &[row("admin.token_file", SecretFile, Packed("admin-token"), Restart, Harmless)],
         ),
         topic(
             "Serve `/metrics` at `listen_https` too, without the token.",
-            &[row("admin.public_metrics", Plain, Copied, ReloadOrSet, Change, Second)],
+            &[row("admin.public_metrics", Plain, Copied, ReloadOrSet, Change)],
         ),
     ],
 };
@@ -140,56 +139,56 @@ pub(super) const CLUSTER: SettingTable = SettingTable {
     topics: &[
         topic(
             "The name of the cluster, as given to `rove-server pki ca --cluster`.",
-            &[row("cluster.name", Plain, Copied, Restart, Harmless, First)],
+            &[row("cluster.name", Plain, Copied, Restart, Harmless)],
         ),
         topic(
             "The address on which this node listens for the other nodes.",
-            &[row("cluster.listen", Plain, Assigned, Restart, Change, First)],
+            &[row("cluster.listen", Plain, Assigned, Restart, Change)],
         ),
         topic(
             "The `host:port` at which the other nodes reach `listen`, if `peers` does not list this node.
              Without it, the node takes the host from `listen` or `advertise`.",
-            &[row("cluster.address", HostAndPort, Assigned, Restart, Harmless, V0_1_0)],
+            &[row("cluster.address", HostAndPort, Assigned, Restart, Harmless)],
         ),
         topic(
             "The certificate of the cluster's CA, in PEM.",
-            &[row("cluster.ca", PublicFile, Authority, Reload, Harmless, First)],
+            &[row("cluster.ca", PublicFile, Authority, Reload, Harmless)],
         ),
         topic(
             "The private key of the CA, in PEM. With it, the node signs and renews its own certificate,
              and can invite other nodes. The node only reads this file.",
-            &[row("cluster.ca_key", SecretFile, Authority, Restart, Harmless, V0_1_0)],
+            &[row("cluster.ca_key", SecretFile, Authority, Restart, Harmless)],
         ),
         topic(
             "The certificate that this node shows to the other nodes, in PEM. Required without `ca_key`;
              otherwise `node.pem` in `data_dir`.",
-            &[row("cluster.certificate", PublicFile, Assigned, Reload, Harmless, First)],
+            &[row("cluster.certificate", PublicFile, Assigned, Reload, Harmless)],
         ),
         topic(
             "The private key of that certificate, in PEM. Required without `ca_key`; otherwise `node.key` in
              `data_dir`.",
-            &[row("cluster.key", SecretFile, Assigned, Reload, Harmless, First)],
+            &[row("cluster.key", SecretFile, Assigned, Reload, Harmless)],
         ),
         topic(
             "Whether a node with an empty data directory forms a new cluster with `peers`, or alone. If false,
              it waits until an existing cluster adds it.",
-            &[row("cluster.may_found", Plain, Assigned, Reload, Harmless, V0_1_0)],
+            &[row("cluster.may_found", Plain, Assigned, Reload, Harmless)],
         ),
         topic(
             "Entries of each log that are kept in memory for a node that lags, and at most 16 MiB of each.",
-            &[row("cluster.keep_log", Plain, Copied, Restart, Harmless, First)],
+            &[row("cluster.keep_log", Plain, Copied, Restart, Harmless)],
         ),
         topic(
             "MiB of older entries, of all logs together, that stay on disk while an absent node needs them. A
              node that needs more gets snapshots.",
-            &[row("cluster.keep_log_mib", Mib, Copied, Restart, Harmless, V0_1_1)],
+            &[row("cluster.keep_log_mib", Mib, Copied, Restart, Harmless)],
         ),
         topic(
             "The nodes that form the cluster, or that a new node dials, including this one. Each entry has
              `node`, the node's id, and `address`, the `host:port` at which the others reach it. The cluster
              itself knows the addresses of nodes that were added later or have moved. A node dials both
              addresses if they differ.",
-            &[row("cluster.peers", HostAndPort, Assigned, Restart, Harmless, First)],
+            &[row("cluster.peers", HostAndPort, Assigned, Restart, Harmless)],
         ),
     ],
 };

@@ -1,6 +1,5 @@
 //! The settings of push notifications.
 
-use super::columns::FirstRelease::{Second, V0_1_1, V0_1_2};
 use super::columns::OmissionRisk::{Change, Harmless, NewPort};
 use super::columns::SettingScope::{Copied, Packed, Shared};
 use super::columns::TakesEffect::Restart;
@@ -41,21 +40,21 @@ pub(super) const PUSH: SettingTable = SettingTable {
     topics: &[
         topic(
             "The push key, in PEM. The same on every node.",
-            &[row("push.key_file", SecretFile, Packed("push.pem"), Restart, Harmless, Second)],
+            &[row("push.key_file", SecretFile, Packed("push.pem"), Restart, Harmless)],
         ),
         topic(
             "Whether pushes contain the sender and the beginning of the text, on devices whose users want that.
              WebPush encrypts them for the device. Apple, Google and webhooks can read them.",
-            &[row("push.preview", Plain, Copied, Restart, Harmless, Second)],
+            &[row("push.preview", Plain, Copied, Restart, Harmless)],
         ),
         topic(
             "Whether all accounts that register one push token get their pushes, and not only the last. See
              [several accounts on one phone](../operating/push.md#several-accounts-on-one-phone).",
-            &[row("push.share_tokens", Plain, Copied, Restart, Harmless, V0_1_2)],
+            &[row("push.share_tokens", Plain, Copied, Restart, Harmless)],
         ),
         topic(
             "Non-public networks and hosts that users' URLs may lead to.",
-            &[row("push.allow", Plain, Copied, Restart, Harmless, Second)],
+            &[row("push.allow", Plain, Copied, Restart, Harmless)],
         ),
     ],
 };
@@ -68,13 +67,13 @@ pub(super) const PUSH_WEB: SettingTable = SettingTable {
     topics: &[
         topic(
             "The operator's contact for push services: a `mailto:` or `https:` URL.",
-            &[row("push.web.contact", Plain, Copied, Restart, Harmless, Second)],
+            &[row("push.web.contact", Plain, Copied, Restart, Harmless)],
         ),
         topic(
             "Ports that endpoints may have. 0 allows every port.",
-            &[row("push.web.ports", Port, Copied, Restart, NewPort, Second)],
+            &[row("push.web.ports", Port, Copied, Restart, NewPort)],
         ),
-        topic(CA_FILE, &[row("push.web.ca_file", PublicFile, Packed("push-web-ca.pem"), Restart, Harmless, Second)]),
+        topic(CA_FILE, &[row("push.web.ca_file", PublicFile, Packed("push-web-ca.pem"), Restart, Harmless)]),
     ],
 };
 
@@ -86,28 +85,25 @@ pub(super) const PUSH_APNS: SettingTable = SettingTable {
     topics: &[
         topic(
             "The key for APNs, as downloaded from Apple: `AuthKey_….p8`.",
-            &[row("push.apns.key_file", SecretFile, Packed("push-apns.p8"), Restart, Harmless, Second)],
+            &[row("push.apns.key_file", SecretFile, Packed("push-apns.p8"), Restart, Harmless)],
         ),
-        topic("The key's id, 10 characters.", &[row("push.apns.key_id", Plain, Copied, Restart, Harmless, Second)]),
-        topic("The team's id, 10 characters.", &[row("push.apns.team_id", Plain, Copied, Restart, Harmless, Second)]),
-        topic("The app's bundle id.", &[row("push.apns.topic", Plain, Copied, Restart, Harmless, Second)]),
+        topic("The key's id, 10 characters.", &[row("push.apns.key_id", Plain, Copied, Restart, Harmless)]),
+        topic("The team's id, 10 characters.", &[row("push.apns.team_id", Plain, Copied, Restart, Harmless)]),
+        topic("The app's bundle id.", &[row("push.apns.topic", Plain, Copied, Restart, Harmless)]),
         topic(
             "The bundle ids of further apps of the same team. These apps name their id when they register.",
-            &[row("push.apns.more_topics", Plain, Copied, Restart, Harmless, V0_1_1)],
+            &[row("push.apns.more_topics", Plain, Copied, Restart, Harmless)],
         ),
         topic(
             "Whether tokens of Apple's sandbox are accepted (apps started from Xcode).",
-            &[row("push.apns.sandbox", Plain, Copied, Restart, Harmless, Second)],
+            &[row("push.apns.sandbox", Plain, Copied, Restart, Harmless)],
         ),
         topic(
             "The text of a notification until the app replaces it.",
-            &[row("push.apns.placeholder", Plain, Copied, Restart, Harmless, Second)],
+            &[row("push.apns.placeholder", Plain, Copied, Restart, Harmless)],
         ),
-        topic(
-            "A server that replaces Apple's, for tests.",
-            &[row("push.apns.url", Plain, Copied, Restart, Change, Second)],
-        ),
-        topic(CA_FILE, &[row("push.apns.ca_file", PublicFile, Packed("push-apns-ca.pem"), Restart, Harmless, Second)]),
+        topic("A server that replaces Apple's, for tests.", &[row("push.apns.url", Plain, Copied, Restart, Change)]),
+        topic(CA_FILE, &[row("push.apns.ca_file", PublicFile, Packed("push-apns-ca.pem"), Restart, Harmless)]),
     ],
 };
 
@@ -119,18 +115,15 @@ pub(super) const PUSH_FCM: SettingTable = SettingTable {
     topics: &[
         topic(
             "The key file of a Google service account, in JSON.",
-            &[row("push.fcm.service_account_file", SecretFile, Packed("push-fcm.json"), Restart, Harmless, Second)],
+            &[row("push.fcm.service_account_file", SecretFile, Packed("push-fcm.json"), Restart, Harmless)],
         ),
         topic(
             "Whether a new message replaces the previous one while the device is offline. FCM delays such
              messages after a burst of 20, which a chat soon has.",
-            &[row("push.fcm.collapse", Plain, Copied, Restart, Harmless, Second)],
+            &[row("push.fcm.collapse", Plain, Copied, Restart, Harmless)],
         ),
-        topic(
-            "A server that replaces Google's, for tests.",
-            &[row("push.fcm.url", Plain, Copied, Restart, Change, Second)],
-        ),
-        topic(CA_FILE, &[row("push.fcm.ca_file", PublicFile, Packed("push-fcm-ca.pem"), Restart, Harmless, Second)]),
+        topic("A server that replaces Google's, for tests.", &[row("push.fcm.url", Plain, Copied, Restart, Change)]),
+        topic(CA_FILE, &[row("push.fcm.ca_file", PublicFile, Packed("push-fcm-ca.pem"), Restart, Harmless)]),
     ],
 };
 
@@ -142,15 +135,12 @@ pub(super) const PUSH_WEBHOOK: SettingTable = SettingTable {
     topics: &[
         topic(
             "Whether users may register webhooks, and whether the node calls backends.",
-            &[row("push.webhook.enabled", Plain, Shared, Restart, Harmless, Second)],
+            &[row("push.webhook.enabled", Plain, Shared, Restart, Harmless)],
         ),
         topic(
             "Ports that their URLs may have. 0 allows every port.",
-            &[row("push.webhook.ports", Port, Copied, Restart, NewPort, Second)],
+            &[row("push.webhook.ports", Port, Copied, Restart, NewPort)],
         ),
-        topic(
-            CA_FILE,
-            &[row("push.webhook.ca_file", PublicFile, Packed("push-webhook-ca.pem"), Restart, Harmless, Second)],
-        ),
+        topic(CA_FILE, &[row("push.webhook.ca_file", PublicFile, Packed("push-webhook-ca.pem"), Restart, Harmless)]),
     ],
 };

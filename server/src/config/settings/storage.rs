@@ -1,6 +1,5 @@
 //! The settings of files and of backups.
 
-use super::columns::FirstRelease::{Second, V0_1_0, V0_1_1};
 use super::columns::OmissionRisk::{Fall, Harmless, Rise};
 use super::columns::SettingScope::{Copied, Local, Packed, Shared};
 use super::columns::TakesEffect::{Reload, Restart};
@@ -24,46 +23,46 @@ pub(super) const MEDIA: SettingTable = SettingTable {
         topic(
             "The directory of the files, which may be on another disk. If empty: media in data_dir. Uploads
              stop when less than 10 times disk_reserve is free there.",
-            &[row("media.dir", Directory, Local, Restart, Harmless, Second)],
+            &[row("media.dir", Directory, Local, Restart, Harmless)],
         ),
         topic(
             "Limits in MiB: of one file, of the posted files of an account, and of its unposted uploads. Use
              the same values on every node.",
             &[
-                row("media.max_file_mib", Mib, Shared, Restart, Rise, Second),
-                row("media.account_mib", Mib, Shared, Restart, Rise, Second),
-                row("media.unposted_mib", Mib, Copied, Restart, Rise, Second),
+                row("media.max_file_mib", Mib, Shared, Restart, Rise),
+                row("media.account_mib", Mib, Shared, Restart, Rise),
+                row("media.unposted_mib", Mib, Copied, Restart, Rise),
             ],
         ),
         topic(
             "Limits of the transfers that run at the same time on this node: of an account, and in total.",
             &[
-                row("media.uploads_per_account", Plain, Copied, Restart, Rise, Second),
-                row("media.downloads_per_account", Plain, Copied, Restart, Rise, Second),
-                row("media.transfers", Plain, Copied, Restart, Rise, Second),
+                row("media.uploads_per_account", Plain, Copied, Restart, Rise),
+                row("media.downloads_per_account", Plain, Copied, Restart, Rise),
+                row("media.transfers", Plain, Copied, Restart, Rise),
             ],
         ),
         topic(
             "Megabytes per second that the node writes or checks. More delays messages on the same disk.",
-            &[row("media.write_mb_per_s", MbPerSecond, Copied, Restart, Harmless, Second)],
+            &[row("media.write_mb_per_s", MbPerSecond, Copied, Restart, Harmless)],
         ),
         topic(
             "Seconds after which an upload that is not posted is deleted: a week.",
-            &[row("media.keep_unposted_s", Seconds, Copied, Restart, Fall, Second)],
+            &[row("media.keep_unposted_s", Seconds, Copied, Restart, Fall)],
         ),
         topic(
             "Seconds between two searches for missing files (a day), and two checks of a file's hash (30 days).",
             &[
-                row("media.repair_every_s", Seconds, Copied, Restart, Harmless, Second),
-                row("media.hash_every_s", Seconds, Copied, Restart, Harmless, Second),
+                row("media.repair_every_s", Seconds, Copied, Restart, Harmless),
+                row("media.hash_every_s", Seconds, Copied, Restart, Harmless),
             ],
         ),
         topic(
             "With a bucket, the node deletes its oldest files when it has more than keep_local_mib. It keeps
              files that are younger than keep_local_s seconds.",
             &[
-                row("media.keep_local_mib", Mib, Copied, Restart, Fall, Second),
-                row("media.keep_local_s", Seconds, Copied, Restart, Fall, Second),
+                row("media.keep_local_mib", Mib, Copied, Restart, Fall),
+                row("media.keep_local_s", Seconds, Copied, Restart, Fall),
             ],
         ),
     ],
@@ -83,12 +82,12 @@ pub(super) const MEDIA_BUCKET: SettingTable = SettingTable {
     init: InitTable::Example(MEDIA_BUCKET_EXAMPLE),
     is_presence_shared: false,
     topics: &[
-        topic(BUCKET_URL, &[row("media.bucket.url", Plain, Shared, Restart, Harmless, Second)]),
+        topic(BUCKET_URL, &[row("media.bucket.url", Plain, Shared, Restart, Harmless)]),
         topic(
             BUCKET_SECRETS,
-            &[row("media.bucket.secrets_file", SecretFile, Packed("bucket-secrets.toml"), Restart, Harmless, Second)],
+            &[row("media.bucket.secrets_file", SecretFile, Packed("bucket-secrets.toml"), Restart, Harmless)],
         ),
-        topic(BUCKET_OPTIONS, &[row("media.bucket.options", Options, Copied, Restart, Harmless, Second)]),
+        topic(BUCKET_OPTIONS, &[row("media.bucket.options", Options, Copied, Restart, Harmless)]),
     ],
 };
 
@@ -98,19 +97,12 @@ pub(super) const MEDIA_OLD_BUCKET: SettingTable = SettingTable {
     init: InitTable::Absent,
     is_presence_shared: false,
     topics: &[
-        topic(BUCKET_URL, &[row("media.old_bucket.url", Plain, Copied, Restart, Harmless, Second)]),
+        topic(BUCKET_URL, &[row("media.old_bucket.url", Plain, Copied, Restart, Harmless)]),
         topic(
             BUCKET_SECRETS,
-            &[row(
-                "media.old_bucket.secrets_file",
-                SecretFile,
-                Packed("old-bucket-secrets.toml"),
-                Restart,
-                Harmless,
-                Second,
-            )],
+            &[row("media.old_bucket.secrets_file", SecretFile, Packed("old-bucket-secrets.toml"), Restart, Harmless)],
         ),
-        topic(BUCKET_OPTIONS, &[row("media.old_bucket.options", Options, Copied, Restart, Harmless, Second)]),
+        topic(BUCKET_OPTIONS, &[row("media.old_bucket.options", Options, Copied, Restart, Harmless)]),
     ],
 };
 
@@ -123,52 +115,52 @@ pub(super) const BACKUP: SettingTable = SettingTable {
     topics: &[
         topic(
             "A directory, or a bucket and a prefix in it: `s3://my-bucket/rove`, `gs://…` or `az://…`.",
-            &[row("backup.url", DirectoryOrUrl, Local, Reload, Harmless, V0_1_0)],
+            &[row("backup.url", DirectoryOrUrl, Local, Reload, Harmless)],
         ),
         topic(
             "The file with the key that encrypts the backups.",
-            &[row("backup.key_file", SecretFile, Local, Reload, Harmless, V0_1_0)],
+            &[row("backup.key_file", SecretFile, Local, Reload, Harmless)],
         ),
         topic(
             "The node that writes the backups. Other nodes ignore this table.",
-            &[row("backup.node", Plain, Local, Reload, Harmless, V0_1_0)],
+            &[row("backup.node", Plain, Local, Reload, Harmless)],
         ),
         topic(
             "A random value that `backup init` also writes beside the backups. A node with another value does
              not write or delete there.",
-            &[row("backup.owner", Plain, Local, Reload, Harmless, V0_1_0)],
+            &[row("backup.owner", Plain, Local, Reload, Harmless)],
         ),
         topic(
             "Seconds from the beginning of one backup to the next.",
-            &[row("backup.every_s", Seconds, Local, Reload, Harmless, V0_1_0)],
+            &[row("backup.every_s", Seconds, Local, Reload, Harmless)],
         ),
         topic(
             "Seconds after which a backup is deleted. The newest backup is never deleted.",
-            &[row("backup.keep_s", Seconds, Local, Reload, Harmless, V0_1_0)],
+            &[row("backup.keep_s", Seconds, Local, Reload, Harmless)],
         ),
         topic(
             "Also keeps the last backup of this many hours that have one, however old it is.",
-            &[row("backup.keep_hourly", Plain, Local, Reload, Harmless, V0_1_1)],
+            &[row("backup.keep_hourly", Plain, Local, Reload, Harmless)],
         ),
         topic(
             "Also keeps the last backup of this many days that have one, in UTC.",
-            &[row("backup.keep_daily", Plain, Local, Reload, Harmless, V0_1_1)],
+            &[row("backup.keep_daily", Plain, Local, Reload, Harmless)],
         ),
         topic(
             "Also keeps the last backup of this many months that have one. Deleted texts stay as long.",
-            &[row("backup.keep_monthly", Plain, Local, Reload, Harmless, V0_1_1)],
+            &[row("backup.keep_monthly", Plain, Local, Reload, Harmless)],
         ),
         topic(
             "Limit of the data that a backup reads, in MB a second.",
-            &[row("backup.mb_per_s", MbPerSecond, Local, Reload, Harmless, V0_1_0)],
+            &[row("backup.mb_per_s", MbPerSecond, Local, Reload, Harmless)],
         ),
         topic(
             "For a bucket: a TOML file with the options that are secret.",
-            &[row("backup.secrets_file", SecretFile, Local, Reload, Harmless, V0_1_0)],
+            &[row("backup.secrets_file", SecretFile, Local, Reload, Harmless)],
         ),
         topic(
             "For a bucket: options of the crate `object_store`, such as `endpoint` and `region`.",
-            &[row("backup.options", Options, Local, Reload, Harmless, V0_1_0)],
+            &[row("backup.options", Options, Local, Reload, Harmless)],
         ),
     ],
 };

@@ -1,4 +1,4 @@
-//! Compares the rows with the types of the configuration, and with the recorded releases.
+//! Compares the rows with the types of the configuration.
 
 use std::any::type_name;
 use std::collections::BTreeMap;
@@ -9,7 +9,7 @@ use serde::de::{Error as _, IntoDeserializer, Visitor};
 use serde::{Deserialize as _, Deserializer};
 
 use super::*;
-use crate::config::tests::{every_key, repository_file, with_paths};
+use crate::config::tests::{every_key, with_paths};
 use crate::config::{Config, keys};
 
 /// What the parser expects at a key.
@@ -144,23 +144,5 @@ fn a_table_needs_a_restart_if_one_of_its_keys_does() {
     }
     for key in ["acme", "admin", "cluster", "oidc", "push", "media.bucket", "media.bucket.options.region"] {
         assert!(!is_at_once(key), "{key}");
-    }
-}
-
-#[test]
-fn the_first_release_of_a_key_is_the_first_that_has_recorded_it() {
-    for (commit, release) in [
-        ("8da8f95", FirstRelease::First),
-        ("5a9476a", FirstRelease::Second),
-        ("8ad7d252", FirstRelease::V0_1_0),
-        ("9f975ad4", FirstRelease::V0_1_1),
-    ] {
-        let path = repository_file(&format!("tests/interfaces/{commit}/settings.txt"));
-        let facts = std::fs::read_to_string(path).unwrap();
-        // The records have only the keys and the tables that the file of `init` names.
-        for setting in all().filter(|setting| setting.key != "rehearsal" && !is_within(setting.key, "backup")) {
-            let is_recorded = facts.lines().any(|fact| fact.split(':').next() == Some(setting.key));
-            assert_eq!(is_recorded, setting.since <= release, "{} in {commit}", setting.key);
-        }
     }
 }
