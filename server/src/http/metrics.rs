@@ -27,7 +27,6 @@ use prometheus_client::registry::{Registry, Unit};
 use crate::cluster::{Nodes, Seen, Waiting};
 use crate::edge::EdgeStats;
 use crate::engine::{Node, Role};
-use crate::limits::Limit;
 use crate::media::Media;
 use crate::metrics::Process;
 use crate::push::Push;
@@ -277,16 +276,6 @@ impl Collector for EdgeCollector {
             "refused",
             "Connections, requests and posts of clients that were refused, by limit",
             stats.refusals.all().map(|(limit, count)| ([("limit", limit)], count)),
-        )?;
-        f.total(
-            "connections_refused",
-            "Deprecated: the same as rove_refused_total for the limit quic_connections",
-            stats.refusals.at(Limit::QuicConnections),
-        )?;
-        f.total(
-            "connections_refused_per_address",
-            "Deprecated: the same as rove_refused_total for the limit quic_connections_per_network",
-            stats.refusals.at(Limit::QuicConnectionsOfNetwork),
         )?;
         f.total(
             "early_rejected",

@@ -103,11 +103,6 @@ impl Refusals {
         });
     }
 
-    /// Returns the number of refusals at one limit.
-    pub(crate) fn at(&self, limit: Limit) -> u64 {
-        self.0[limit as usize].load(Ordering::Relaxed)
-    }
-
     /// Returns the label and the number of refusals of each limit.
     pub fn all(&self) -> impl Iterator<Item = (&'static str, u64)> + '_ {
         Limit::ALL.iter().zip(&self.0).map(|((_, label), count)| (*label, count.load(Ordering::Relaxed)))

@@ -192,7 +192,7 @@ async fn settings_take_effect_or_are_named_as_needing_a_restart() {
     assert!(refused.is_err(), "alice uses the only connection");
     let config = dir.path().join("rove.toml");
     let metrics = rove_tests::server::run(&["admin", "metrics", "--config", config.to_str().unwrap()]);
-    let counted = metrics.lines().find_map(|line| line.strip_prefix("rove_connections_refused_total "));
+    let counted = metrics.lines().find_map(|line| line.strip_prefix("rove_refused_total{limit=\"quic_connections\"} "));
     assert!(counted.is_some_and(|count| count != "0"), "{metrics}");
 }
 

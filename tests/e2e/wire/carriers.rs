@@ -202,8 +202,8 @@ async fn websockets_count_as_sessions_of_the_network_behind_a_proxy() {
     let control = first.hello(&alice).await;
     assert_eq!(carriers::websocket(&server, &proxied(2)).await.err(), Some(UpgradeError::Refused(503)));
     assert_eq!(metric(&server, "rove_refused_total{limit=\"quic_connections_per_network\"}").await, 1);
-    assert_eq!(metric(&server, "rove_connections_refused_per_address_total").await, 1);
-    assert_eq!(metric(&server, "rove_connections_refused_total").await, 0);
+    assert_eq!(metric(&server, "rove_refused_total{limit=\"quic_connections_per_network\"}").await, 1);
+    assert_eq!(metric(&server, "rove_refused_total{limit=\"quic_connections\"}").await, 0);
     assert!(carriers::websocket(&server, &proxied(3)).await.is_ok());
     drop((first, control));
     until("a free place", async || carriers::websocket(&server, &proxied(2)).await.is_ok()).await;
