@@ -13,8 +13,8 @@ fn main() -> Result<ExitCode, &'static str> {
     let (_, newest) = this.speaks;
     let program = PathBuf::from(std::env::args_os().next().unwrap_or_default());
     let release = match program.file_name().and_then(|name| name.to_str()) {
-        // Tests upgrade from it, and use its rules for edits, deletions and reactions as planted
-        // bugs.
+        // This release serves nobody with its apply version. Tests upgrade from it, and use its
+        // rules for edits, deletions and reactions as planted bugs.
         Some("rove-server-previous") => Release { version: "0.1.0-previous", applies: up_to(9), ..this },
         // Its additional apply version changes nothing.
         Some("rove-server-next") => Release {

@@ -13,7 +13,7 @@ use rove_core::directory::{DirectoryCommand, DirectoryError, DirectoryOutcome};
 use rove_protocol::ids::{AccountId, ConversationId, DeviceId, PartitionId, Seq};
 use tokio_util::sync::CancellationToken;
 
-use crate::engine::{CallError, EraseWithin, Node, ProposeError};
+use crate::engine::{CallError, EraseWithin, Node};
 
 /// How often a leader looks for accounts or messages to erase: one read of an index.
 const LOOK_EVERY: Duration = Duration::from_secs(2);
@@ -122,6 +122,8 @@ async fn continue_deletions(node: &Node, partition: PartitionId) -> Result<usize
 }
 
 async fn erase_accounts(node: &Node) {
+    // Before the raise, the log may refuse a step after the first ones have had their effect.
+    node.opened().await;
     loop {
         tokio::time::sleep(LOOK_EVERY).await;
         if let Err(error) = erase_due(node).await {
@@ -145,11 +147,7 @@ async fn erase_due(node: &Node) -> Result<(), Interrupted> {
                 erase_in(node, conversation, account).await?;
             }
         }
-        match change_vaults(node, account, VaultChange::Erase).await {
-            // The apply version has no vaults.
-            Err(Interrupted::Call(CallError::NotProposed(ProposeError::TooEarly(_)))) => {}
-            erased => erased?,
-        }
+        change_vaults(node, account, VaultChange::Erase).await?;
         node.run(&DirectoryCommand::ErasureDone { account }).await?;
         tracing::info!(%account, "an account was erased");
     }

@@ -9,7 +9,9 @@ use rove_protocol::message::{
     Body, ControlDown, ConversationDown, ConversationInfo, CreateDirect, Fetch, FetchDown, Hello, Message, Open, Post,
     Request,
 };
-use rove_protocol::registry::{ALPN, Anchor, ClientState, ContentType, ErrorCode, EventKind, Method, StreamType};
+use rove_protocol::registry::{
+    ALPN, Anchor, ClientState, ContentType, ErrorCode, EventKind, MINOR, Method, StreamType,
+};
 use rove_protocol::transport::{Connection as _, FrameReader, SendStream as _, TransportError};
 use rove_protocol::wire::put_varint;
 use rove_quic::{Carrier, Connection, RecvStream, SESSION_PATH, SendStream, client_tls};
@@ -31,7 +33,7 @@ impl Credentials {
         Hello {
             device: self.device,
             secret: self.secret.clone(),
-            minor: 0,
+            minor: MINOR,
             state: ClientState::Foreground,
             client: "raw".to_owned(),
         }

@@ -13,7 +13,7 @@ use rove_protocol::message::{
     Body, ChangeMembers, ControlDown, ConversationDown, ConversationInfo, CreateGroup, Fetch, Heartbeat, Hello,
     InboxOpen, MemberChange, Message, Open, Request, Welcome,
 };
-use rove_protocol::registry::{ALPN, ClientState, ErrorCode, Method, Role, StreamType};
+use rove_protocol::registry::{ALPN, ClientState, ErrorCode, MINOR, Method, Role, StreamType};
 use rove_protocol::transport::{Connection as _, FrameReader, SendStream as _};
 use rove_protocol::wire::{List, put_varint};
 use rove_quic::{Connection, RecvStream, SendStream, Trust};
@@ -131,7 +131,7 @@ async fn hello(connection: Connection, credentials: &Credentials) -> Result<Sess
     let hello = Hello {
         device: credentials.device,
         secret: credentials.secret.clone(),
-        minor: 0,
+        minor: MINOR,
         state: ClientState::Foreground,
         client: "rove-bench".to_owned(),
     };

@@ -14,45 +14,9 @@ use rove_protocol::message::{self as wire, Body, MemberChange};
 use rove_protocol::registry::{ErrorCode, Method, RequestAnswer, Role, Setting};
 use rove_protocol::wire::List;
 
-use crate::apply_version::{
-    FIRST, TooEarly, WITH_ENCRYPTION, WITH_FILES, WITH_SHARED_HISTORY, WITH_TEAMS, WITH_VERIFICATIONS, WITH_WITHDRAWAL,
-};
+use crate::apply_version::WITH_TEAMS;
 use crate::command::{Actor, ConversationCommand as Command, FileCheck, VaultChange};
 use crate::versioned::RowField;
-
-/// Returns the apply version that a method needs before it reads anything. A command that results
-/// from the request has its own version.
-pub fn needs_version(method: Method) -> u16 {
-    match method {
-        Method::PutKeys
-        | Method::GetKeys
-        | Method::ClaimKeys
-        | Method::GetRoster
-        | Method::Commit
-        | Method::FetchCommit
-        | Method::FetchWelcome
-        | Method::FindWelcome
-        | Method::GetVault
-        | Method::GetArchive => WITH_ENCRYPTION,
-        Method::GetVerifications => WITH_VERIFICATIONS,
-        Method::GetInvitations => WITH_WITHDRAWAL,
-        Method::BrowseGroups
-        | Method::GetTeam
-        | Method::CreateSignUpLink
-        | Method::RevokeSignUpLink
-        | Method::SetAdmin
-        | Method::SetDefaultGroup => WITH_TEAMS,
-        _ => FIRST,
-    }
-}
-
-/// Returns the code for a request whose apply version is not in force.
-///
-/// `Unavailable` makes a client retry until its time-out. It remains only for the requests that
-/// were released with this code.
-pub const fn early_code(early: TooEarly) -> ErrorCode {
-    if early.needed <= WITH_FILES { ErrorCode::Unavailable } else { ErrorCode::Unsupported }
-}
 
 /// The command of a request, without the facts that the node must look up.
 #[derive(Debug)]
@@ -110,14 +74,6 @@ impl CommandDraft {
         self.encrypts
     }
 
-    /// Returns the apply version that the command needs without any facts.
-    pub fn needs_version(&self) -> u16 {
-        let for_history = if self.sets_history { WITH_SHARED_HISTORY } else { FIRST };
-        let for_encryption = if self.encrypts { WITH_ENCRYPTION } else { FIRST };
-        let for_teams = if self.sets_open() { WITH_TEAMS } else { FIRST };
-        self.command.needs_version().max(for_history).max(for_encryption).max(for_teams)
-    }
-
     fn sets_open(&self) -> bool {
         let Command::ChangeSettings { changes, .. } = &self.command else { return false };
         changes.iter().any(|field| field.id == Setting::Open.0)
@@ -135,12 +91,9 @@ impl CommandDraft {
         }
     }
 
-    /// Returns the picture that the request gives a group, if `apply_version` has files.
-    pub fn picture(&self, apply_version: u16) -> Option<FileRef> {
+    /// Returns the picture that the request gives a group.
+    pub fn picture(&self) -> Option<FileRef> {
         let Command::ChangeSettings { changes, .. } = &self.command else { return None };
-        if apply_version < WITH_FILES {
-            return None;
-        }
         let field = changes.iter().rfind(|field| field.id == Setting::Picture.0)?;
         GroupPicture::decode_body(field.value.clone().into()).ok().map(|picture| picture.file)
     }

@@ -6,7 +6,6 @@ use axum::extract::{Path, State};
 use axum::response::{IntoResponse as _, Response};
 use axum::{Json, Router};
 use http::StatusCode;
-use rove_core::apply_version::WITH_EVENT_FILTERS;
 use rove_core::directory::DirectoryCommand;
 use rove_core::directory::backends::{BackendChange, HOOKS, HookKind, HookRow};
 use rove_push::{CallError, Target};
@@ -14,7 +13,7 @@ use serde::{Deserialize, Serialize};
 
 use super::accounts::read;
 use super::bots::{WebhookSecret, find, invalid};
-use super::log::{needs, propose};
+use super::log::propose;
 use super::server::{Admin, failure};
 use crate::backend::event_types::EventFilter;
 use crate::http::{Api, ApiError};
@@ -146,9 +145,6 @@ async fn set(
     }
     let filter = types.map(|types| types.join(",").parse::<EventFilter>()).transpose();
     let filter = filter.map_err(|error| invalid(format!("types: {error}")))?;
-    if filter.is_some_and(|filter| filter.0.is_some()) {
-        needs(api.node(), WITH_EVENT_FILTERS).await?;
-    }
     if new_secret && secret.is_some() {
         return Err(invalid("give either secret or new_secret"));
     }

@@ -6,7 +6,6 @@ use axum::extract::{Path, State};
 use axum::response::{IntoResponse as _, Response};
 use axum::{Json, Router};
 use http::StatusCode;
-use rove_core::apply_version::WITH_BACKENDS;
 use rove_core::directory::DirectoryCommand;
 use rove_core::directory::backends::{AppKeyRow, BackendChange, KEYS, Scopes};
 use rove_protocol::ids::AccountId;
@@ -14,7 +13,7 @@ use serde::{Deserialize, Serialize};
 
 use super::accounts::{read, time};
 use super::bots::{create_bot, find, invalid};
-use super::log::{needs, propose};
+use super::log::propose;
 use super::recorder::Created;
 use super::server::{Admin, failure};
 use crate::http::{Api, ApiError};
@@ -103,8 +102,6 @@ async fn create(
     if expires_in_s.is_some_and(|life_s| !(1..=LIFE_S).contains(&life_s)) {
         return Err(invalid("a key can expire after 1 second to 100 years"));
     }
-    // Otherwise a refused key would leave a new bot behind.
-    needs(api.node(), WITH_BACKENDS).await?;
     let new_bot = find(&api, &handle).await.is_err_and(|error| error.status() == StatusCode::NOT_FOUND);
     if new_bot {
         create_bot(&api, &handle, String::new()).await?;

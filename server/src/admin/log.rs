@@ -14,7 +14,7 @@ use crate::engine::{CallError, Node, ProposeError};
 
 /// How long a request waits for the newest apply version. A new cluster has it a moment after its
 /// start.
-const RISE: Duration = Duration::from_secs(5);
+pub(super) const RISE: Duration = Duration::from_secs(5);
 
 /// Runs a command of the directory whose outcome has no data for the operator.
 pub(super) async fn propose(node: &Node, command: &DirectoryCommand) -> Result<StatusCode, Response> {
@@ -37,7 +37,7 @@ pub(super) async fn run_in(
 }
 
 /// Waits a moment for an apply version, and refuses the request if it does not come.
-pub(super) async fn needs(node: &Node, version: u16) -> Result<(), Response> {
+async fn needs(node: &Node, version: u16) -> Result<(), Response> {
     let mut versions = node.apply_version_changes();
     let check = |in_force| TooEarly::check(version, in_force);
     _ = tokio::time::timeout(RISE, versions.wait_for(|in_force| check(*in_force).is_ok())).await;

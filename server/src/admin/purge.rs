@@ -9,7 +9,6 @@ use axum::extract::State;
 use axum::response::Response;
 use axum::{Json, Router};
 use http::StatusCode;
-use rove_core::apply_version::WITH_RETENTION;
 use rove_core::cluster::time_gap::AGREE_MS;
 use rove_core::command::{ConversationCommand, ConversationOutcome};
 use rove_core::conversation::{PurgeCount, purge_step};
@@ -18,7 +17,6 @@ use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
 use super::import::{Attempt, retried};
-use super::log::needs;
 use super::server::failure;
 use crate::engine::Node;
 use crate::routing::get;
@@ -81,7 +79,6 @@ async fn work(node: &Node, Purge { before_ms, from }: Purge, mode: Mode) -> Resu
     if !(1..=node.partitions()).contains(&first.partition) {
         return Err(failure(StatusCode::UNPROCESSABLE_ENTITY, "`from` must be `next` of an earlier answer"));
     }
-    needs(node, WITH_RETENTION).await?;
     let mut purged = Purged { found: PurgeCount::default(), next: Some(first) };
     let until = Instant::now() + WORK_FOR;
     while let Some(position) = purged.next.filter(|_| Instant::now() < until) {
@@ -164,24 +161,19 @@ mod tests {
         String::from_utf8_lossy(&body.to_bytes()).into_owned()
     }
 
-    /// Nodes of the last release cannot decode the commands of retention.
     #[tokio::test]
-    async fn retention_begins_with_its_apply_version() {
+    async fn a_limit_applies_to_later_posts_and_a_purge_erases_old_ones() {
         let dir = tempfile::tempdir().unwrap();
         let (node, _runner) = Node::start(NodeConfig::new(dir.path(), NodeId(1)), Sinks::none()).unwrap();
         assert!(node.ready().await);
-        let raise = async |version| {
-            node.run(&DirectoryCommand::RaiseApplyVersion { version, members: 0 }).await.unwrap();
-            node.apply_version_changes().wait_for(|in_force| *in_force == version).await.unwrap();
-        };
-        raise(WITH_RETENTION - 1).await;
-        node.set_keep_days(2);
+        let version = node.applies().highest;
+        node.run(&DirectoryCommand::RaiseApplyVersion { version, members: 0 }).await.unwrap();
+        node.apply_version_changes().wait_for(|in_force| *in_force == version).await.unwrap();
         let (group, title) = (ConversationId::group(ALICE.account, [1; 16]), String::new());
         run(&node, ConversationCommand::CreateGroup { actor: ALICE, nonce: [1; 16], title, members: vec![] }).await;
         assert_eq!(expiry_of_post(&node, group, 1).await, None);
-        assert!(refusal(&node, Purge { before_ms: 1, from: None }).await.contains("upgrade all nodes first"));
 
-        raise(WITH_RETENTION).await;
+        node.set_keep_days(2);
         let purge = Purge { before_ms: node.now_ms(), from: None };
         assert_eq!(expiry_of_post(&node, group, 2).await, Some(2 * 86_400));
         assert!(refusal(&node, Purge { before_ms: u64::MAX, ..purge }).await.contains("in the future"));

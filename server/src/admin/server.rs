@@ -21,6 +21,7 @@ use super::backup;
 use super::bots;
 use super::hooks;
 use super::import;
+use super::log::RISE;
 use super::purge;
 use super::push::{PushStatus, PushTested, TestPush};
 use super::remote::AuditSlot;
@@ -31,9 +32,11 @@ use crate::acme::Acme;
 use crate::backup::Backups;
 use crate::cluster::MapKeeper;
 use crate::cluster::change::{Change, ChangeRefused};
+use crate::cluster::opening::why_closed;
 use crate::cluster::spread::Spread;
 use crate::cluster::{DrainProgress, Drainer};
 use crate::cluster::{Nodes, TransferError};
+use crate::engine::Node;
 use crate::http::{self, Api};
 use crate::invitations::{Invite, InviteRefused, Inviter};
 use crate::media::{Media, MediaStatus};
@@ -46,6 +49,24 @@ const WITHOUT_DISK: [&str; 8] = [
     "/v1/alive",
     "/v1/drain",
     "/v1/push",
+    "/v1/reload",
+    "/v1/settings",
+    "/v1/status",
+    "/v1/transfer-leader",
+];
+/// The beginnings of the routes that work while the node is closed for clients. With them, the
+/// operator finds and ends what holds up the raise, or saves the data.
+const WHILE_CLOSED: [&str; 14] = [
+    "/metrics",
+    "/v1/accept-time",
+    "/v1/acme",
+    "/v1/alive",
+    "/v1/audit",
+    "/v1/backup",
+    "/v1/cluster",
+    "/v1/drain",
+    "/v1/media",
+    "/v1/members",
     "/v1/reload",
     "/v1/settings",
     "/v1/status",
@@ -182,9 +203,19 @@ pub(super) fn router(admin: Admin) -> Router {
         .merge(purge)
         .merge(super::groups::router(api.clone()))
         .merge(super::audit::router(api.clone()))
+        .layer(middleware::from_fn_with_state(api.node().clone(), unless_closed))
         .layer(middleware::from_fn_with_state(nodes, unless_hanging))
         .layer(middleware::from_fn_with_state(api.audit().clone(), super::recorder::record))
         .layer(middleware::from_fn(log_change))
+}
+
+/// Holds a request until the node is open, and refuses it if that takes long.
+async fn unless_closed(State(node): State<Node>, request: extract::Request, next: Next) -> Response {
+    let must_wait = !WHILE_CLOSED.iter().any(|path| request.uri().path().starts_with(path));
+    if must_wait && tokio::time::timeout(RISE, node.opened()).await.is_err() {
+        return failure(StatusCode::SERVICE_UNAVAILABLE, format!("this node is not ready: {}", why_closed(&node)));
+    }
+    next.run(request).await
 }
 
 /// Ends a request that waits for a hanging disk, and names the disk.

@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::time::Duration;
 
-use rove_core::apply_version::FIRST;
 use rove_core::cluster::membership::MemberMap;
 use rove_core::cluster::room::Disks;
 use rove_core::thin::Holding;
@@ -163,12 +162,6 @@ impl Status {
             warnings.insert(0, format!("this node's clock is {length} ms {side} the others: it cannot lead"));
         }
         warnings.extend(members.iter().flat_map(MembersStatus::warnings));
-        if nodes.node().is_open() && nodes.node().apply_version() == FIRST {
-            let absent = seen.iter().filter(|seen| seen.link.as_ref().is_some_and(|link| !link.connected));
-            warnings.extend(absent.map(|Seen { node, .. }| {
-                format!("apply version {FIRST} has no consent, files or encryption: start or remove node {node}")
-            }));
-        }
         let (nodes_seen, apply_version) =
             (seen.iter().map(|seen| node(seen, &notes)).collect(), nodes.node().apply_version());
         let node = nodes.node().id().0;

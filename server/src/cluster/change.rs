@@ -92,8 +92,6 @@ pub enum ChangeRefused {
          give it a larger disk, purge old messages, or use --force"
     )]
     NoRoom { node: NodeId, needed: String, spare: String },
-    #[error("apply version {0} cannot spread the history: upgrade all nodes first")]
-    ApplyVersion(u16),
     #[error("{}", super::status::recovery(.0))]
     Lost(Vec<u64>),
     #[error("node {0} cannot remove itself: run this command on another node")]

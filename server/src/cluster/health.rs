@@ -10,6 +10,7 @@ use rove_protocol::ids::NodeId;
 
 use super::Nodes;
 use super::notes::listed;
+use super::opening::why_closed;
 use crate::engine::Role;
 
 /// The time for which a thread must stand still until the node is not alive. A loaded machine
@@ -68,9 +69,7 @@ impl Nodes {
                 format!("its disk is almost full ({free_mib} MiB free), so it rejects messages and cannot lead")
             }
             NotReady::Sick(sickness) => self.describe(sickness),
-            NotReady::Starting if unreachable.is_empty() && node.has_caught_up() => {
-                "the new cluster has not raised its apply version yet".to_owned()
-            }
+            NotReady::Starting if unreachable.is_empty() && node.has_caught_up() => why_closed(node),
             NotReady::Starting if unreachable.is_empty() => "it has not caught up since its start".to_owned(),
             NotReady::Starting | NotReady::NoLeader => {
                 format!("it reaches no leader of {}", listed("partition", &unreachable))

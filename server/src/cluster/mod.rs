@@ -17,7 +17,7 @@
 //! - `drain` moves all leaderships and sessions to other nodes, so that the operator can stop this
 //!   one.
 //! - `leaving` limits how fast sessions are asked to reconnect to other nodes.
-//! - `opening` keeps a new cluster closed until it has raised its apply version.
+//! - `opening` keeps a node closed for clients while the apply version is too low.
 //! - `raising` raises the apply version after an upgrade of all nodes.
 //! - `addresses` remembers the nodes that have moved, and `time` the time of this one.
 

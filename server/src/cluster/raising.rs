@@ -27,7 +27,7 @@ pub async fn raise(node: Node, keeper: Option<Arc<MapKeeper>>, stop: Cancellatio
             () = stop.cancelled() => return,
             Ok(()) = changes.changed() => tracing::info!(version = *changes.borrow(), "the apply version is raised"),
             _ = ticks.tick() => {}
-            // The clients of a new cluster wait for the raise.
+            // The clients of a closed node wait for the raise.
             () = tokio::time::sleep(opening::CHECK_EVERY), if !node.is_open() => {}
         }
         if let Some(keeper) = &keeper {

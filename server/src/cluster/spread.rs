@@ -2,7 +2,6 @@
 
 use std::fmt::Write as _;
 
-use rove_core::apply_version::WITH_SPREAD;
 use rove_core::cluster::membership::MemberMap;
 use rove_core::cluster::room::{Disks, Shortage};
 use rove_core::thin::Holding;
@@ -151,9 +150,6 @@ impl MapKeeper {
         let seen = nodes.seen_afresh().await;
         if map.spread != undo {
             return self.spread_status(nodes);
-        }
-        if node.apply_version() < WITH_SPREAD {
-            return Err(ChangeRefused::ApplyVersion(node.apply_version()));
         }
         let next = map.with_spread(!undo)?;
         if !force {

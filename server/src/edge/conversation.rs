@@ -222,10 +222,6 @@ impl Host for Shell<'_> {
         &self.live
     }
 
-    fn apply_version(&self) -> u16 {
-        self.session.node.apply_version()
-    }
-
     fn room(&self) -> usize {
         self.outgoing.room()
     }

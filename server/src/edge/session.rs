@@ -12,7 +12,6 @@
 //!    read, but no other client and no other part of the server sees it.
 
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -92,10 +91,6 @@ pub(super) struct Session {
     pub(super) writes: Writes,
     inflow: Arc<Inflow>,
     pub(super) commit: Mutex<CommitParts>,
-    /// The minor version in the client's `Hello`.
-    pub(super) minor: u16,
-    /// True if the client has fetched the vault of a code since its last refused reset.
-    pub(super) has_fetched_vault: AtomicBool,
     streams: Mutex<Streams>,
     confirmed: Confirmed,
 }
@@ -203,6 +198,9 @@ async fn greet(
     }
     let (hello, times) = hello(incoming, &mut control).await?;
     incoming.set_passage(confirmed.passage());
+    if !edge.node.is_open() {
+        return Err(Failed::Code(ErrorCode::Unavailable, "the node waits for the upgrade of its cluster"));
+    }
     check_restore(edge, times).await?;
     let authenticated = match authenticate(edge, &hello).await {
         Ok(authenticated) => authenticated,
@@ -262,8 +260,6 @@ async fn greet(
         writes: Writes::default(),
         inflow,
         commit: Mutex::default(),
-        minor,
-        has_fetched_vault: AtomicBool::new(false),
         streams: Mutex::new(streams),
         confirmed,
     };

@@ -284,7 +284,7 @@ impl Node {
         self.has_caught_up() && self.is_open()
     }
 
-    /// Returns false while a new cluster [waits for the raise](rove_core::cluster::opening).
+    /// Returns false while the node [waits for the raise](rove_core::cluster::opening).
     pub fn is_open(&self) -> bool {
         *self.0.shared.open.borrow()
     }

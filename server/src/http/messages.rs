@@ -11,7 +11,6 @@ use axum::Json;
 use axum::extract::rejection::PathRejection;
 use axum::extract::{Path, Request, State};
 use http::StatusCode;
-use rove_core::apply_version::WITH_BOTS;
 use rove_core::command::{ConversationCommand, ConversationOutcome, PostedOutcome};
 use rove_core::conversation::check::Judgement;
 use rove_core::conversation::{ReadError, read};
@@ -113,7 +112,6 @@ pub(super) async fn post_message(
 ) -> Result<(StatusCode, Json<MessagePosted>), ApiError> {
     let (head, body) = request.into_parts();
     let actor = authorise(&api, &head.headers).await?.actor;
-    api.node().require(WITH_BOTS).await?;
     let conversation = id.ok().and_then(|Path(id)| id.parse::<ConversationId>().ok()).ok_or_else(|| {
         ApiError::invalid("the conversation must be 32 hexadecimal digits, as `rove list --json` shows them")
     })?;

@@ -167,8 +167,8 @@ async fn count_and_finish(State(api): State<Api>, request: Request, next: Next) 
     forbid_caching(if streams { notifications::retry_instead_of_error(response) } else { response })
 }
 
-/// The routes of the API that a node with a hanging disk still serves. Both tell clients of other
-/// nodes.
+/// The routes of the API that a node still serves if it is closed or its disk hangs. Both tell
+/// clients of other nodes.
 const WITHOUT_DISK: [&str; 2] = ["/v1/discovery", rove_quic::SESSION_PATH];
 
 /// Admits requests that have arrived completely. Health checks are always answered.
@@ -179,7 +179,7 @@ async fn admit(State(api): State<Api>, Peer(from): Peer, request: Request, next:
     let path = request.uri().path();
     let needs_disk = path.starts_with("/v1/") && !WITHOUT_DISK.contains(&path);
     let work = async {
-        if !request.method().is_safe() {
+        if needs_disk {
             starting::opened(api.node()).await?;
         }
         Ok(next.run(request).await)
@@ -201,6 +201,10 @@ async fn unless_hanging<T>(api: &Api, work: impl Future<Output = Result<T, ApiEr
 
 /// Does the work of a request in one of the places for requests, and within their deadline.
 async fn admitted<T>(api: &Api, from: IpAddr, work: impl Future<Output = Result<T, ApiError>>) -> Result<T, ApiError> {
+    let work = async {
+        starting::opened(api.node()).await?;
+        work.await
+    };
     unless_hanging(api, admitted_within(api, from, DEADLINE, work)).await
 }
 

@@ -16,6 +16,7 @@ use super::api::Api;
 use super::error::{ApiError, ErrorBody};
 use super::extract::Parameters;
 use super::files::FileLimits;
+use crate::cluster::opening::why_closed;
 use crate::metrics::OPEN_METRICS;
 
 /// The response of `/healthz` while the process is alive.
@@ -110,6 +111,9 @@ pub(super) async fn readyz(State(api): State<Api>) -> (StatusCode, Cow<'static, 
         None => return (StatusCode::OK, "ready\n".into()),
         Some(NotReady::Restoring) => "damaged data is being copied from the other nodes\n".into(),
         Some(NotReady::DiskLow) => "the disk is almost full; messages are rejected\n".into(),
+        Some(NotReady::Starting) if api.node().has_caught_up() && api.node().unreachable().is_empty() => {
+            format!("starting: {}\n", why_closed(api.node())).into()
+        }
         Some(NotReady::Starting) => STARTING.into(),
         Some(NotReady::Sick(sickness)) => format!("the node is sick: {}\n", nodes.describe(sickness)).into(),
         Some(NotReady::NoLeader) => {

@@ -18,7 +18,7 @@ use super::request::answer_early;
 use crate::cluster::Waiting;
 use crate::engine::Node;
 
-/// How long a request waits for a new cluster to open: enough for several elections.
+/// How long a request waits for the node to open: enough for several elections.
 const OPENS_WITHIN: Duration = Duration::from_secs(5);
 
 /// A slot for the API's router, which is created when the node has joined its cluster.
@@ -63,8 +63,7 @@ async fn answer(State(slot): State<ApiSlot>, request: Request) -> Response {
     answer_early(head.version, response, body)
 }
 
-/// Holds a request until a new cluster is open. Sessions need no such check: they need an account,
-/// and the sign-up waits here.
+/// Holds a request until the node [is open](Node::is_open).
 pub(super) async fn opened(node: &Node) -> Result<(), ApiError> {
     tokio::time::timeout(OPENS_WITHIN, node.opened()).await.map_err(|_| unavailable())
 }

@@ -79,7 +79,8 @@ impl Media {
     /// Returns whether each of `nodes` has copied the files of the partitions in which it votes. A
     /// node is removed from the cluster only then.
     pub async fn have_settled(&self, nodes: Vec<NodeId>) -> bool {
-        // Nodes of an earlier release do not answer, but then there are no files either.
+        // A lost node must be removable before the raise. Nodes of the first release do not answer,
+        // but then there are no files either.
         self.0.node.apply_version() < WITH_FILES
             || join_all(nodes.into_iter().map(|node| self.ask(node, Question::Settled)))
                 .await

@@ -18,7 +18,6 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use rove_core::apply_version::{WITH_BOTS, WITH_MESSAGE_COUNTS};
 use rove_core::command::ConversationCommand;
 use rove_core::conversation::ReadError;
 use rove_core::conversation::Services;
@@ -143,11 +142,13 @@ impl Leader {
 
     pub(super) async fn run(mut self, shutdown: CancellationToken) {
         let mut leaders = self.push.node.leaders();
-        let mut versions = self.push.node.apply_version_changes();
         // The log is replayed first. Its messages are not new.
         tokio::select! {
             ready = self.push.node.ready() => if !ready { return },
             () = shutdown.cancelled() => return,
+        }
+        if shutdown.run_until_cancelled(self.push.node.opened()).await.is_none() {
+            return;
         }
         self.follow();
         loop {
@@ -159,7 +160,6 @@ impl Leader {
                 () = news.woken() => tokio::time::sleep(GATHER).await,
                 Some(done) = self.tasks.join_next() => self.done(done.ok()),
                 Ok(()) = leaders.changed() => self.follow(),
-                Ok(()) = versions.changed() => self.follow(),
                 () = tokio::time::sleep_until(due) => {}
             }
         }
@@ -169,14 +169,7 @@ impl Leader {
 
     /// Starts with the partitions that this node leads now, and stops with the others.
     fn follow(&mut self) {
-        // Earlier versions cannot store the settled ids, or have no bots.
-        let needed = match self.audience {
-            Audience::People => WITH_MESSAGE_COUNTS,
-            Audience::Bots => WITH_BOTS,
-        };
-        let counted = self.push.node.apply_version() >= needed;
-        let now: Vec<PartitionId> =
-            self.push.node.led().into_iter().filter(|partition| counted && partition.0 > 0).collect();
+        let now: Vec<PartitionId> = self.push.node.led().into_iter().filter(|partition| partition.0 > 0).collect();
         self.led.retain(|partition, _| {
             let leads = now.contains(partition);
             if !leads {

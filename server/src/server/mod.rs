@@ -75,8 +75,8 @@ use stop::{Signals, StartWatch};
 /// How long the announcement waits for the log. A node that still replays it after that time
 /// announces its addresses anyway; `/readyz` reports when it is ready.
 const PATIENCE: Duration = Duration::from_secs(10);
-/// How long the announcement then waits for a new cluster. One that keeps its leaders opens sooner.
-const OPENS_WITHIN: Duration = rove_core::cluster::opening::PATIENCE.saturating_mul(2);
+/// How long the announcement then waits for the raise of the apply version: several elections.
+const OPENS_WITHIN: Duration = Duration::from_secs(20);
 /// The file with the secret for QUIC's connection ids and reset tokens. With it, clients notice at
 /// once that the node was restarted.
 const ENDPOINT_SECRET: &str = "quic.secret";
@@ -149,7 +149,7 @@ pub(crate) fn run(config: &Config, start: Start) -> Result<(), RunError> {
             None => (None, None),
         };
         let keeper = connected.as_ref().map(|(members, ..)| members.keeper().clone());
-        opening::close_if_new(&node, keeper.as_deref()).await;
+        opening::close_until_raised(&node);
         let push = gateways.zip(news);
         let clients = Clients { quic, sessions, udp, https, served, acme: acme.clone(), web };
         let disk_reserve = Arc::new(AtomicU64::new(config.disk_reserve << 20));
@@ -357,7 +357,7 @@ fn upkeep(
     let (node, dir) = (nodes.node(), config.data_dir.clone());
     let duties = carry_out_duties(nodes.clone(), disk_reserve, move || space_of(&dir), shutdown.clone());
     let raising = raise(node.clone(), keeper.cloned(), shutdown.clone());
-    let opening = opening::open(node.clone(), keeper.cloned(), shutdown.clone());
+    let opening = opening::open(node.clone(), shutdown.clone());
     let erasing = erasure::watch(node.clone(), config.erase_within(), shutdown.clone());
     let timing = time::watch(node.clone(), shutdown.clone());
     let auditing = api.audit().clone().start(&config.data_dir, shutdown.clone());
@@ -519,7 +519,7 @@ impl Running {
         if tokio::time::timeout(PATIENCE, self.node.ready()).await.is_err() {
             tracing::warn!("the node is still catching up; /readyz reports when it is ready");
         } else if tokio::time::timeout(OPENS_WITHIN, self.node.opened()).await.is_err() {
-            tracing::warn!("the new cluster has lost a leader; /readyz reports when the node is ready");
+            tracing::warn!("the node still waits for the apply version; /readyz reports when it is ready");
         }
     }
 }

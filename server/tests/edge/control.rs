@@ -9,9 +9,11 @@ use rove_protocol::ids::{AccountId, ConversationId, DeviceId, RequestId, Seq};
 use rove_protocol::limits;
 use rove_protocol::message::{
     Accounts, Body as _, ChangeMembers, ControlDown, ConversationInfo, CreateDirect, CreateGroup, FindAccounts,
-    GetConversation, HandleRef, MemberChange, MemberInfo, Message as _, Request,
+    GetConversation, HandleRef, Hello, MemberChange, MemberInfo, Message as _, Request,
 };
-use rove_protocol::registry::{ALPN, ClientState, ConversationKind, ErrorCode, FrameType, Method, Role, StreamType};
+use rove_protocol::registry::{
+    ALPN, ClientState, ConversationKind, ErrorCode, FrameType, MINOR, Method, Role, StreamType,
+};
 use rove_protocol::transport::{Connection as _, SendStream as _};
 use rove_protocol::wire::List;
 use rove_quic::{Trust, client_tls};
@@ -33,6 +35,22 @@ async fn a_first_flight_with_hello_open_and_post_is_served() {
     assert!(matches!(control.control().await, ControlDown::Welcome(_)));
     assert_eq!(stream.opened().await.head, Seq(1));
     assert_eq!(&stream.event().await.body[..], b"at once");
+    world.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_session_has_the_lower_of_both_minor_versions() {
+    let world = World::start().await;
+    let alice = world.user("alice").await;
+    let bob = world.user("bob").await;
+    for minor in 0..=MINOR + 1 {
+        let connection = world.dial().await;
+        let mut control = Stream::open(&connection, StreamType::Control).await;
+        control.send(&Hello { minor, ..hello(&alice, ClientState::Foreground) }).await;
+        let ControlDown::Welcome(welcome) = control.control().await else { panic!("no Welcome for {minor}") };
+        assert_eq!(welcome.minor, minor.min(MINOR));
+        Client { connection, control, welcome, requests: 0 }.direct(bob.account).await;
+    }
     world.stop().await;
 }
 

@@ -43,7 +43,6 @@ async fn start() -> (World, mpsc::Receiver<Question>) {
     let (questions, asked) = mpsc::channel(8);
     let (uploads, drain) = (Some(Arc::new(Voters(questions)) as _), Duration::from_millis(300));
     let world = World::start_with(EdgeConfig { uploads, drain, ..EdgeConfig::default() }).await;
-    world.raise().await;
     (world, asked)
 }
 

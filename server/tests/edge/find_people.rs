@@ -29,7 +29,6 @@ async fn find(client: &mut Client, text: &str, conversation: Option<Conversation
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn people_are_found_by_the_words_of_their_names_in_every_script() {
     let world = World::start().await;
-    world.raise().await;
     let mut members = Vec::new();
     for (handle, name) in [
         ("ben", "Ben Okafor"),

@@ -1,7 +1,7 @@
 //! Tests of the requests of end-to-end encryption. The server parses no MLS, so any bytes do.
 
 use bytes::Bytes;
-use rove_protocol::ids::{AccountId, ConversationId, RequestId, Seq};
+use rove_protocol::ids::{AccountId, RequestId, Seq};
 use rove_protocol::limits;
 use rove_protocol::message::{
     AccountKeys, Body, ChangeSettings, ClaimKeys, ClaimedKeys, Commit, CommitInfo, CommitPart, CommitRecord,
@@ -53,7 +53,6 @@ async fn commit(client: &mut Client, commit: &Commit) -> Vec<ErrorCode> {
 #[tokio::test]
 async fn the_largest_commit_passes_the_limits_and_reaches_its_device() {
     let world = World::start().await;
-    world.raise().await;
     world.hub.set_rate_limits(true);
     let (alice, bob) = (world.user("alice").await, world.user("bob").await);
     let (mut a, mut b) = (world.session(&alice).await, world.session(&bob).await);
@@ -102,7 +101,6 @@ async fn the_largest_commit_passes_the_limits_and_reaches_its_device() {
 #[tokio::test]
 async fn a_claim_takes_nothing_from_an_account_outside_the_conversation() {
     let world = World::start().await;
-    world.raise().await;
     let (users, mut clients) = ([world.user("a").await, world.user("b").await, world.user("c").await], Vec::new());
     for user in &users {
         let mut client = world.session(user).await;
@@ -117,27 +115,5 @@ async fn a_claim_takes_nothing_from_an_account_outside_the_conversation() {
     assert_eq!(code(&mut clients[2], Method::ClaimKeys, &claim).await, ErrorCode::NotFound);
     let claimed: ClaimedKeys = call(&mut clients[0], Method::ClaimKeys, &claim).await;
     assert_eq!(claimed.keys.iter().map(|key| key.device).collect::<Vec<_>>(), [users[1].device]);
-    world.stop().await;
-}
-
-#[tokio::test]
-async fn encryption_is_unsupported_until_all_nodes_have_it() {
-    let world = World::start().await;
-    let alice = world.user("alice").await;
-    let (mut a, conversation) = (world.session(&alice).await, ConversationId([1; 16]));
-    let switch = ChangeSettings { conversation, changes: vec![Setting::Encrypted.to(&true)].into() };
-    for (method, body) in [
-        (Method::PutKeys, keys().encode_body()),
-        (Method::GetKeys, GetKeys::new(alice.account).encode_body()),
-        (Method::ClaimKeys, ClaimKeys::new(conversation, Vec::new().into()).encode_body()),
-        (Method::GetRoster, GetRoster::new(conversation, AccountId(0)).encode_body()),
-        (Method::Commit, CommitPart::new(0, 9, "a".into()).encode_body()),
-        (Method::FetchCommit, FetchCommit::new(conversation, Seq(0), Seq(9), 0).encode_body()),
-        (Method::FindWelcome, FindWelcome::new(conversation).encode_body()),
-        (Method::CreateGroupWith, group(alice.account, false).encode_body()),
-        (Method::ChangeSettings, switch.encode_body()),
-    ] {
-        assert_eq!(a.ask(method, body).await.code, ErrorCode::Unsupported, "{method}");
-    }
     world.stop().await;
 }

@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use rove_core::apply_version::WITH_QUOTAS;
 use rove_core::directory::{DirectoryCommand, DirectoryOutcome};
 use rove_protocol::ids::{Seq, WriterId};
 use rove_protocol::limits;
@@ -18,7 +17,6 @@ async fn an_account_over_its_quota_posts_again_with_a_higher_one() {
     let world = World::start_with(EdgeConfig { report_every: often, drain: often, ..EdgeConfig::default() }).await;
     let (alice, bob) = (world.user("alice").await, world.user("bob").await);
     let run = async |command| soon("an answer of the directory", world.node.run(&command)).await.unwrap();
-    run(DirectoryCommand::RaiseApplyVersion { version: WITH_QUOTAS, members: 0 }).await;
     let quota = |quota| DirectoryCommand::SetQuota { account: alice.account, quota };
     assert_eq!(run(quota(Some(3 * limits::BODY as u64))).await, DirectoryOutcome::Done);
 

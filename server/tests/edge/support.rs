@@ -18,7 +18,7 @@ use rove_protocol::message::{
     Welcome,
 };
 use rove_protocol::registry::{
-    ALPN, ClientState, ContentType, ErrorCode, EventKind, FrameType, Method, Role, StreamType,
+    ALPN, ClientState, ContentType, ErrorCode, EventKind, FrameType, MINOR, Method, Role, StreamType,
 };
 use rove_protocol::transport::{Connection as _, FrameReader, SendStream as _, TransportError};
 use rove_protocol::wire::{List, put_varint};
@@ -65,13 +65,12 @@ impl World {
     /// Starts a server on which strangers must ask first.
     pub(crate) async fn start_asking() -> Self {
         let world = Self::start().await;
-        world.raise().await;
         world.edge.as_ref().unwrap().limits().set(&EdgeConfig::default());
         world
     }
 
     /// Raises the apply version to the highest one.
-    pub(crate) async fn raise(&self) {
+    async fn raise(&self) {
         let version = ApplyVersions::THIS.highest;
         let mut changes = self.node.apply_version_changes();
         let raise = DirectoryCommand::RaiseApplyVersion { version, members: 0 };
@@ -124,7 +123,10 @@ impl World {
             Edge::start(edge_config, hub.clone(), node.clone(), server, socket, router, shutdown.clone()).unwrap();
         let address = edge.local_addr().unwrap();
         let endpoint = quinn::Endpoint::client("127.0.0.1:0".parse().unwrap()).unwrap();
-        Self { node, runner: Some(runner), edge: Some(edge), hub, address, pin, shutdown, endpoint, _dir: dir }
+        let world =
+            Self { node, runner: Some(runner), edge: Some(edge), hub, address, pin, shutdown, endpoint, _dir: dir };
+        world.raise().await;
+        world
     }
 
     pub(crate) async fn user(&self, handle: &str) -> User {
@@ -182,7 +184,7 @@ pub(crate) fn tls() -> (rustls::ServerConfig, [u8; 32]) {
 
 pub(crate) fn hello(user: &User, state: ClientState) -> Hello {
     let secret = Bytes::copy_from_slice(&user.secret);
-    Hello { device: user.device, secret, minor: 0, state, client: "edge test".to_owned() }
+    Hello { device: user.device, secret, minor: MINOR, state, client: "edge test".to_owned() }
 }
 
 pub(crate) struct Stream {

@@ -1,10 +1,8 @@
 //! A session without the account's keys destroys nothing, and the other devices learn of changes.
 
 use rove_client::{EncryptionStatus, KeyWarning, Proof};
-use rove_client_core::archive::Code;
-use rove_mls::OpenMls;
 use rove_protocol::message::{
-    AccountKeys, Body as _, GetKeys, GetVault, MarkVault, PutArchive, PutKeys, PutVault, PutVerifications,
+    AccountKeys, Body as _, GetKeys, MarkVault, PutArchive, PutKeys, PutVault, PutVerifications,
 };
 use rove_protocol::registry::{Method, VaultStage};
 use rove_tests::Rove;
@@ -70,22 +68,15 @@ async fn a_reset_needs_the_password_each_time_and_a_refusal_keeps_the_keys() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_refused_reset_of_an_old_app_blocks_no_code_and_no_other_device() {
+async fn refused_resets_block_no_code_and_no_other_device() {
     let world = World::start_with(&STRICT);
     let alice = world.keyed("alice").await;
-    let code = alice.create_recovery_code_for_old_app().await.unwrap();
-    let vault = Code::parse(&code).unwrap().key(&OpenMls::new()).unwrap().id;
-    let (mut old_app, leaf) = keyless(&world, &alice).await;
+    let code = alice.create_recovery_code().await.unwrap();
+    let (mut session, leaf) = keyless(&world, &alice).await;
     let reset = PutKeys::new([3; 32], Some(leaf.identity), [2; 32], 1, Vec::new().into(), "key".into());
-    for (id, refusal) in
-        [(None, ErrorCode::NoKeys), (Some([0; 16]), ErrorCode::NoKeys), (Some(vault), ErrorCode::KeysChanged)]
-    {
-        old_app.request(Method::GetVault, GetVault::new(id).encode_body()).await;
-        assert_eq!(old_app.request(Method::PutKeys, reset.encode_body()).await.code, refusal);
-    }
     // An account may upload 200 batches at once.
     for _ in 0..210 {
-        assert_eq!(old_app.request(Method::PutKeys, reset.encode_body()).await.code, ErrorCode::NoKeys);
+        assert_eq!(session.request(Method::PutKeys, reset.encode_body()).await.code, ErrorCode::NoKeys);
     }
     // The code works only while the account has its identity.
     world.log_in("alice", "new").await.use_code(&code).await.unwrap();

@@ -1,4 +1,4 @@
-//! A new cluster is ready only with the newest apply version. Other clusters do not wait for it.
+//! A node serves only from apply version 11 on. It does not wait for a later one.
 
 #![allow(clippy::unwrap_used, clippy::large_futures, reason = "a test fails if something that it needs is missing")]
 
@@ -16,7 +16,7 @@ use crate::messages::healing::{back_up, restore};
 use crate::nodes::waiting::waits;
 
 const NEWEST: u16 = ApplyVersions::THIS.highest;
-const OVERDUE: &str = "serves with the first apply version";
+pub(crate) const CLOSED: &str = "serves no clients until the cluster has apply version 11";
 
 fn apply_version(server: &Server) -> Value {
     let (code, out, error) = block_in_place(|| command(&server.dir().join("rove.toml"), &["status", "--json"]));
@@ -27,6 +27,16 @@ fn apply_version(server: &Server) -> Value {
 async fn is_ready_with(server: &Server, version: u16) {
     assert_eq!(get_text(server, "/readyz").await, (200, "ready\n".to_owned()));
     assert_eq!(apply_version(server), version);
+}
+
+/// Waits until a node says that it waits for the raise.
+pub(crate) async fn is_closed(server: &Server) {
+    until("the reason", async || {
+        let (status, text) = get_text(server, "/readyz").await;
+        assert_eq!(status, 503, "{text}");
+        text.starts_with("starting") && text.contains(CLOSED)
+    })
+    .await;
 }
 
 /// Makes a node a new one.
@@ -86,12 +96,12 @@ async fn upgraded_nodes_are_ready_while_an_absent_node_holds_back_the_raise() {
         let starting = cluster.node(node).begin_upgraded();
         cluster.wait_for_node(node, starting);
         is_ready_with(cluster.node(node), NEWEST).await;
-        assert!(!cluster.node(node).log().contains(OVERDUE));
+        assert!(!cluster.node(node).log().contains(CLOSED));
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_new_cluster_that_loses_a_founder_opens_with_a_warning() {
+async fn a_new_cluster_that_loses_a_founder_opens_after_its_removal() {
     let dir = tempfile::tempdir().unwrap();
     let mut cluster = Cluster::start(dir.path());
     cluster.ids().for_each(|node| erase(cluster.node_mut(node)));
@@ -108,24 +118,20 @@ async fn a_new_cluster_that_loses_a_founder_opens_with_a_warning() {
         for node in [1, 2] {
             cluster.command(node, &["trust"]);
         }
-        cluster.command(1, &["status"]).1.contains("has not raised its apply version")
+        cluster.command(1, &["status"]).1.contains(CLOSED)
     })
     .await;
-    assert_eq!(get_text(cluster.node(1), "/readyz").await, (503, "starting\n".to_owned()));
+    is_closed(cluster.node(1)).await;
+    assert_eq!(apply_version(cluster.node(1)), FIRST);
+    let status = cluster.command(1, &["status"]).1;
+    assert!(status.contains("waits for node 3, which has not connected"), "{status}");
+
+    let (code, _, error) = block_in_place(|| cluster.command(1, &["remove", "3", "--force"]));
+    assert_eq!(code, Some(0), "{error}");
     for (node, starting) in starting {
         cluster.wait_for_node(node, starting);
-        is_ready_with(cluster.node(node), FIRST).await;
-        cluster.node(node).wait_for_log(OVERDUE).await;
-        let status = cluster.command(node, &["status"]).1;
-        assert!(status.contains("no consent, files or encryption: start or remove node 3"), "{status}");
+        until("a ready node", async || get_text(cluster.node(node), "/readyz").await.0 == 200).await;
+        assert_eq!(apply_version(cluster.node(node)), NEWEST);
     }
     credentials(cluster.node(1), "alice").await;
-
-    // The cluster has a user now, so a node that restarts does not wait again.
-    assert!(cluster.node_mut(1).terminate().success());
-    cluster.node_mut(1).restart();
-    is_ready_with(cluster.node(1), FIRST).await;
-    cluster.node_mut(3).restart();
-    cluster.raised().await;
-    assert_eq!(cluster.node(1).log().matches(OVERDUE).count(), 1);
 }

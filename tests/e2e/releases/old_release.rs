@@ -1,4 +1,4 @@
-//! The programs of an earlier release run beside those of this one. `ROVE_OLD_PROGRAMS` names the
+//! The programs of the last release run beside those of this one. `ROVE_OLD_PROGRAMS` names the
 //! directory with the earlier `rove-server` and `rove`.
 
 #![allow(
@@ -11,15 +11,12 @@
 use std::path::PathBuf;
 
 use rove_client::ids::Seq;
-use rove_client::registry::ErrorCode;
 use rove_client::{Conversation, History, PostOptions, SettingChange};
-use rove_core::apply_version::WITH_SHARED_HISTORY;
 use rove_tests::cluster::edit;
 use rove_tests::http3::Metrics;
 use rove_tests::people::sign_up;
 use rove_tests::talk::{say, wait_for_events};
 use rove_tests::{Cluster, Rove, answered, within_patience};
-use serde_json::Value;
 use tokio::task::block_in_place;
 
 /// The directory and the default number of partitions.
@@ -53,19 +50,6 @@ async fn use_everything(group: &Conversation, round: u64) -> Vec<String> {
     texts
 }
 
-/// Waits until a cluster of one release has raised its apply version, and returns that version.
-pub(crate) async fn released_apply_version(cluster: &Cluster) -> u16 {
-    let is_raised = |status: &Value| {
-        status["apply_version"].as_u64() > Some(1)
-            && status["apply_version"] == status["members"]["nodes"][0]["applies"][1]
-    };
-    let mut status = Value::Null;
-    for node in cluster.ids() {
-        status = cluster.status_until(node, "the apply version of the release", is_raised).await;
-    }
-    status["apply_version"].as_u64().unwrap().try_into().unwrap()
-}
-
 pub(crate) async fn assert_equal_hashes(cluster: &Cluster) {
     for partition in 0..PARTITIONS {
         let name = |what| format!("rove_partition_{what}{{partition=\"{partition}\"}}");
@@ -85,7 +69,7 @@ pub(crate) async fn assert_equal_hashes(cluster: &Cluster) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs the programs of an earlier release; scripts/releases.sh runs it"]
+#[ignore = "needs the programs of the last release; scripts/releases.sh runs it"]
 async fn an_upgrade_keeps_equal_hashes_and_an_old_client_all_texts() {
     let dir = tempfile::tempdir().unwrap();
     let mut cluster = Cluster::start_as(
@@ -97,7 +81,6 @@ async fn an_upgrade_keeps_equal_hashes_and_an_old_client_all_texts() {
             edit(home, |text| text.replace("consent = \"open\"\n", ""));
         },
     );
-    let refusal = (released_apply_version(&cluster).await < WITH_SHARED_HISTORY).then_some(ErrorCode::Unsupported);
     let bob = Rove { program: old("rove"), profile: dir.path().join("bob") };
     bob.prints(&format!("sign-up bob --server {}", cluster.address(2)));
     let alice = sign_up(cluster.node(1), "alice").await;
@@ -112,15 +95,14 @@ async fn an_upgrade_keeps_equal_hashes_and_an_old_client_all_texts() {
     for node in cluster.ids() {
         texts.extend(use_everything(&group, node).await);
         assert_equal_hashes(&cluster).await;
-        let results =
-            [group.set_history(History::All).await, alice.create_group_with("", &[], History::All).await.map(drop)];
-        assert_eq!(results.map(|result| result.err().map(|error| error.code())), [refusal; 2]);
+        // No function waits for the end of the upgrade.
+        group.set_history(History::All).await.unwrap();
+        alice.create_group_with("", &[], History::All).await.unwrap();
         bob.prints("send #Lunch still here");
         assert!(block_in_place(|| cluster.node_mut(node).terminate()).success());
         block_in_place(|| cluster.node_mut(node).restart());
     }
     cluster.raised().await;
-    group.set_history(History::All).await.unwrap();
     let pinned = say(&group, "important").await;
     let changes =
         [SettingChange::Topic("food".to_owned()), SettingChange::Pin(pinned), SettingChange::Keep(Some(3_600))];
@@ -136,7 +118,7 @@ async fn an_upgrade_keeps_equal_hashes_and_an_old_client_all_texts() {
     {
         assert!(texts.iter().all(|text| shown.matches(text).count() == 1), "{shown}");
         assert_eq!(shown.matches("still here").count(), 4, "{shown}");
-        // Since 0.1.1, the edited message has the new text too.
+        // The edited message has the new text too.
         let is_edited = |line: &str| line.ends_with("(edited)") || line.contains("\"replaced\":true");
         let edits = shown.lines().filter(|line| line.contains("sorry, @bob and @everyone") && !is_edited(line));
         assert_eq!(edits.count(), 12, "{shown}");

@@ -9,16 +9,21 @@
 
 use std::path::Path;
 
-use rove_client::registry::Role;
+use rove_client::ids::Seq;
+use rove_client::registry::{ErrorCode, Role, StreamType};
 use rove_client::{Conversation, Error, Outcome, PostHandle};
-use rove_core::apply_version::{ApplyVersions, WITH_JOURNAL};
-use rove_tests::people::sign_up;
-use rove_tests::server::other_release;
+use rove_core::apply_version::ApplyVersions;
+use rove_protocol::message::Message as _;
+use rove_tests::http3::get_text;
+use rove_tests::people::{credentials, sign_up};
+use rove_tests::raw::Raw;
+use rove_tests::server::{binary, other_release};
 use rove_tests::talk::{say, texts, wait_for_events};
-use rove_tests::{Cluster, until, within_patience};
+use rove_tests::{Cluster, Server, until, within_patience};
 use serde_json::{Value, json};
 
-use crate::releases::old_release::{assert_equal_hashes, released_apply_version};
+use crate::nodes::opening::{CLOSED, is_closed};
+use crate::releases::old_release::assert_equal_hashes;
 
 /// The newest apply version of the server, and that of `rove-server-next`.
 const OLD: u16 = ApplyVersions::THIS.highest;
@@ -142,7 +147,7 @@ async fn the_apply_version_is_raised_when_all_nodes_are_upgraded() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_single_node_raises_the_apply_version_after_an_upgrade() {
     let dir = tempfile::tempdir().unwrap();
-    let mut server = rove_tests::Server::start(dir.path());
+    let mut server = Server::start(dir.path());
     let status = |wanted: u16| {
         let config = dir.path().join("rove.toml");
         let poll = move || loop {
@@ -189,34 +194,112 @@ async fn change_messages(alice: &Conversation, bob: &Conversation) -> bool {
     could_delete
 }
 
-/// With `ROVE_OLD_PROGRAMS`, the nodes begin with the server of that release.
-#[tokio::test(flavor = "multi_thread")]
-async fn edits_and_reactions_keep_equal_hashes_during_an_upgrade() {
-    let released = std::env::var_os("ROVE_OLD_PROGRAMS").map(|dir| Path::new(&dir).join("rove-server"));
-    let is_released = released.is_some();
-    let (dir, old) = (tempfile::tempdir().unwrap(), released.unwrap_or_else(|| other_release("previous")));
-    let mut cluster = Cluster::start_as(dir.path(), 3, "", |node| node.program(&old), |_| {});
-    let has_new_rules = is_released && released_apply_version(&cluster).await >= WITH_JOURNAL;
+/// Posts a message that Alice edits, and to which Bob reacts.
+async fn begin_talk(cluster: &Cluster) -> (Conversation, Conversation, Seq) {
     let (alice, bob) = tokio::join!(sign_up(cluster.node(1), "alice"), sign_up(cluster.node(2), "bob"));
     let id = within_patience("a group", alice.create_group("Lunch", &[bob.account()])).await.unwrap();
     let (alice, bob) = tokio::try_join!(alice.open_conversation(id), bob.open_conversation(id)).unwrap();
     let early = say(&alice, "from before the upgrade").await;
     tokio::join!(wait_for_events(&alice, early), wait_for_events(&bob, early));
     assert!(is_posted(alice.edit(early, "edited before").await).await && is_posted(bob.react(early, "👍").await).await);
+    (alice, bob, early)
+}
 
+/// Changes messages after an upgrade, also the one of [`begin_talk`].
+async fn end_talk(cluster: &Cluster, alice: &Conversation, bob: &Conversation, early: Seq) {
+    assert!(change_messages(alice, bob).await);
+    assert!(is_posted(alice.edit(early, "edited after").await).await && is_posted(alice.delete(early).await).await);
+    assert_equal_hashes(cluster).await;
+}
+
+/// The nodes go from this server to `rove-server-next`. With `ROVE_OLD_PROGRAMS`, they go from the
+/// server of that release to this one.
+#[tokio::test(flavor = "multi_thread")]
+async fn edits_and_reactions_keep_equal_hashes_during_an_upgrade() {
+    let released = std::env::var_os("ROVE_OLD_PROGRAMS").map(|dir| Path::new(&dir).join("rove-server"));
+    let version = if released.is_some() { OLD } else { NEW };
+    let begin_newer = if released.is_some() { Server::begin } else { Server::begin_upgraded };
+    let old = released.unwrap_or_else(|| binary("rove-server"));
+    let dir = tempfile::tempdir().unwrap();
+    let mut cluster = Cluster::start_as(dir.path(), 3, "", |node| node.program(&old), |_| {});
+    let (alice, bob, early) = begin_talk(&cluster).await;
     for node in cluster.ids() {
-        let could_delete = change_messages(&alice, &bob).await;
-        assert_eq!(could_delete, has_new_rules, "the rules of the old server hold until node {node} is upgraded");
+        assert!(change_messages(&alice, &bob).await);
         assert_equal_hashes(&cluster).await;
         tokio::task::block_in_place(|| {
             assert!(cluster.node_mut(node).terminate().success());
-            cluster.node_mut(node).restart();
+            let starting = begin_newer(cluster.node(node));
+            cluster.wait_for_node(node, starting);
         });
         cluster.status_until(node, "all three being ready", all_ready).await;
     }
     // The version rises between these posts.
-    until("the new rules", async || change_messages(&alice, &bob).await).await;
-    assert!(change_messages(&alice, &bob).await);
-    assert!(is_posted(alice.edit(early, "edited after").await).await && is_posted(alice.delete(early).await).await);
+    until("the raise", async || change_messages(&alice, &bob).await && cluster.status(1)["apply_version"] == version)
+        .await;
+    end_talk(&cluster, &alice, &bob, early).await;
+}
+
+/// Starts a cluster whose apply version is too low for this server.
+fn start_previous(dir: &Path) -> Cluster {
+    Cluster::start_as(dir, 3, "", |node| node.program(&other_release("previous")), |_| {})
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_of_an_older_cluster_serves_nobody_until_all_are_upgraded() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut cluster = start_previous(dir.path());
+    let (alice, bob, early) = begin_talk(&cluster).await;
+    let carol = credentials(cluster.node(3), "carol").await;
+
+    assert!(cluster.node_mut(3).terminate().success());
+    let third = cluster.node(3).begin();
+    let server = cluster.node(3);
+    server.wait_for_log(CLOSED).await;
+    is_closed(server).await;
+    let status = cluster.command(3, &["status"]).1;
+    assert!(status.contains(CLOSED) && status.contains("waits for node 1, which has 9"), "{status}");
+    let raw = Raw::connect(server).await;
+    let _control = raw.stream(StreamType::Control, &carol.hello().to_frame()).await;
+    assert_eq!(raw.close_code().await, ErrorCode::Unavailable);
+    let (devices, users) = tokio::join!(get_text(server, "/v1/devices"), get_text(server, "/v1/app/users"));
+    assert_eq!([devices.0, users.0], [503; 2], "{devices:?} {users:?}");
+    let (code, _, error) = tokio::task::block_in_place(|| server.admin(&["account", "suspend", "carol"]));
+    assert!(code != Some(0) && error.contains(CLOSED), "{error}");
+    // The old nodes still serve, and the new one applies their entries by the old rules.
+    assert!(!change_messages(&alice, &bob).await);
     assert_equal_hashes(&cluster).await;
+
+    tokio::task::block_in_place(|| {
+        assert!(cluster.node_mut(1).terminate().success());
+        assert!(cluster.node_mut(2).terminate().success());
+        let starting = [(1, cluster.node(1).begin()), (2, cluster.node(2).begin()), (3, third)];
+        for (node, starting) in starting {
+            cluster.wait_for_node(node, starting);
+        }
+    });
+    let status = cluster.status_until(3, "all three being ready", all_ready).await;
+    assert_eq!(status["apply_version"], OLD);
+    end_talk(&cluster, &alice, &bob, early).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_older_cluster_opens_when_its_lost_node_is_replaced() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut cluster = start_previous(dir.path());
+    let (alice, bob, early) = begin_talk(&cluster).await;
+    cluster.node_mut(3).kill();
+    std::fs::remove_dir_all(cluster.home(3).join("data")).unwrap();
+    assert!(cluster.node_mut(1).terminate().success());
+    assert!(cluster.node_mut(2).terminate().success());
+    let starting = [1, 2, 3].map(|node| (node, cluster.node(node).begin()));
+    cluster.node(1).wait_for_log(CLOSED).await;
+    cluster.status_until(1, "the new disk", |status| status["members"]["waiting"][0]["node"] == 3).await;
+
+    let (code, _, error) = cluster.command(1, &["replace", "3"]);
+    assert_eq!(code, Some(0), "{error}");
+    for (node, starting) in starting {
+        cluster.wait_for_node(node, starting);
+    }
+    cluster.status_until(1, "all three being ready", all_ready).await;
+    end_talk(&cluster, &alice, &bob, early).await;
 }

@@ -261,11 +261,6 @@ impl Formation {
         self.supported.get(&node).filter(|(reported, _)| *reported == store).map(|(_, applies)| *applies)
     }
 
-    /// Returns the apply versions of those members that have reported them.
-    pub fn reported(&self) -> Vec<ApplyVersions> {
-        self.map().into_iter().flat_map(MemberMap::all_present).filter_map(|(node, _)| self.applies(node)).collect()
-    }
-
     /// Returns the apply version to which the cluster can be raised, and the version of the member
     /// map that this is based on. `None` unless every node of the map has reported that it supports
     /// a higher version.

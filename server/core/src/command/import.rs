@@ -155,10 +155,10 @@ impl Import {
         if has_files || is_large { WITH_IMPORTED_FILES } else { WITH_IMPORT }
     }
 
-    /// Divides the steps among as few commands as `readers` and the apply version allow. The first
-    /// command adds the members.
-    pub fn split(mut self, readers: &Readers, apply_version: u16) -> Vec<Self> {
-        let room = if apply_version < WITH_IMPORTED_FILES { 0 } else { MOST_BYTES.saturating_sub(readers.bytes()) };
+    /// Divides the steps among as few commands as `readers` allow. The first command adds the
+    /// members.
+    pub fn split(mut self, readers: &Readers) -> Vec<Self> {
+        let room = MOST_BYTES.saturating_sub(readers.bytes());
         let (steps, mut bytes, mut parts) = (std::mem::take(&mut self.steps), 0, Vec::new());
         for step in steps {
             if bytes + step.bytes() > room.max(STEP_BYTES) || !self.members.is_empty() {

@@ -295,15 +295,6 @@ pub enum DirectoryCommand {
 }
 
 impl DirectoryCommand {
-    /// Returns the command that exchanges a refresh token while `apply_version` is in force.
-    pub fn refresh(apply_version: u16, presented: Presented, access: NewToken, refresh: NewToken) -> Self {
-        if apply_version < WITH_FAMILY_ROWS {
-            Self::RotateRefresh { presented: presented.token, access, refresh }
-        } else {
-            Self::ExchangeRefresh { presented, access, refresh }
-        }
-    }
-
     /// Returns the apply version that must be in force before the command enters the log. A node
     /// without this version cannot decode the command, and would halt the directory.
     pub fn needs_version(&self) -> u16 {

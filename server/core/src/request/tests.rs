@@ -1,6 +1,7 @@
 use rove_protocol::ids::{ConversationId, DeviceId};
 
 use super::*;
+use crate::apply_version::{WITH_ENCRYPTION, WITH_SHARED_HISTORY};
 
 const ALICE: Actor = Actor { account: AccountId(1), device: DeviceId(1) };
 const BOB: AccountId = AccountId(2);
@@ -33,20 +34,18 @@ fn facts_wrap_a_command_in_the_order_of_apply() {
     assert_eq!(draft.finish(facts), Command::OfBackend { backend, command: Box::new(encrypted) });
 }
 
+/// A partition gets an apply version later than the directory, and would store an unknown setting.
 #[test]
-fn an_early_request_gets_its_released_code() {
-    for (draft, code) in [
-        (draft(Method::Block, &wire::Block { account: BOB, blocked: true }), ErrorCode::Unavailable),
-        (draft(Method::Join, &wire::Join { conversation: GROUP, secret: [1; 16] }), ErrorCode::Unavailable),
-        (group(true, false), ErrorCode::Unsupported),
-        (group(false, true), ErrorCode::Unsupported),
-        (switch_on(Setting::History), ErrorCode::Unsupported),
-        (switch_on(Setting::Encrypted), ErrorCode::Unsupported),
+fn a_command_names_the_apply_version_of_its_settings() {
+    for (draft, version) in [
+        (group(true, false), WITH_SHARED_HISTORY),
+        (group(false, true), WITH_ENCRYPTION),
+        (switch_on(Setting::History), WITH_SHARED_HISTORY),
+        (switch_on(Setting::Encrypted), WITH_ENCRYPTION),
+        (switch_on(Setting::Open), WITH_TEAMS),
     ] {
-        let draft = draft.unwrap();
-        let needed = draft.needs_version();
-        assert_eq!(TooEarly::check(needed, FIRST).map_err(early_code), Err(code), "{draft:?}");
-        assert_eq!(draft.finish(DraftFacts::default()).needs_version(), needed);
+        let command = draft.unwrap().finish(DraftFacts::default());
+        assert_eq!(command.needs_version(), version, "{command:?}");
     }
 }
 

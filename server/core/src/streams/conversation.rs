@@ -16,7 +16,6 @@ use rove_protocol::session::server::Conversation as Protocol;
 use super::posts::{Posts, frame_of};
 use super::reads::{Next, next, unavailable};
 use super::{Confirmation, EventRange, Events, Host, Outcome, Refusal};
-use crate::apply_version::WITH_FENCES;
 use crate::command::{Actor, ConversationCommand, ConversationOutcome, FileCheck};
 use crate::conversation::check::Judgement;
 use crate::conversation::{MemberRow, View};
@@ -143,7 +142,7 @@ impl<T> ConversationStream<T> {
         match self.protocol.on_frame(frame)? {
             // A read that has already begun does not count.
             ConversationUp::Confirm(_) => {
-                let raises_fence = std::mem::take(&mut self.raises_fence) && host.apply_version() >= WITH_FENCES;
+                let raises_fence = std::mem::take(&mut self.raises_fence);
                 self.confirm(raises_fence, host);
             }
             ConversationUp::Fence(fence) => {

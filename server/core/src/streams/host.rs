@@ -41,8 +41,6 @@ pub trait Host {
 
     fn live(&self) -> &Live<Self::Time>;
 
-    fn apply_version(&self) -> u16;
-
     /// Returns how many bytes of events may still be queued (D6).
     fn room(&self) -> usize;
 

@@ -13,7 +13,6 @@ use rove_protocol::message::{Fence, Message as _, Open, Post, Posted, Refused};
 use rove_protocol::registry::{ErrorCode, EventKind};
 
 use super::{Host, QuotaClass, Refusal};
-use crate::apply_version::{WITH_FENCES, WITH_FILES};
 use crate::command::{Actor, ConversationCommand, ConversationOutcome, FileCheck, RefusedOutcome};
 use crate::conversation::check::{Judgement, Question, needs_verdict};
 
@@ -104,7 +103,7 @@ impl<T> Posts<T> {
         host.post_arrived();
         let proposal = self.command(post, body, host).map(|command| Proposal {
             command,
-            files: files_of(post, host),
+            files: files_of(post),
             verdict: None,
             wait: self.wait_of(post, host),
         });
@@ -174,7 +173,7 @@ impl<T> Posts<T> {
         }
         self.limited = None;
         let (conversation, actor, writer) = (self.conversation, self.actor, self.writer);
-        Ok(match self.fence.filter(|_| host.apply_version() >= WITH_FENCES) {
+        Ok(match self.fence {
             Some(fence) => ConversationCommand::FencedPost { conversation, actor, writer, post: body, fence },
             None => ConversationCommand::Post { conversation, actor, writer, post: body },
         })
@@ -234,12 +233,9 @@ impl<T> Posts<T> {
     }
 }
 
-/// Returns the files that must be checked for a post. Apply rejects an invalid list, and every list
-/// in an earlier apply version.
-fn files_of(post: &Post, host: &impl Host) -> Vec<FileRef> {
-    let files = post.extensions.files().unwrap_or_default();
-    let is_checked = !files.is_empty() && post.kind == EventKind::Message && host.apply_version() >= WITH_FILES;
-    if is_checked { files } else { Vec::new() }
+/// Returns the files that must be checked for a post. Apply rejects an invalid list.
+fn files_of(post: &Post) -> Vec<FileRef> {
+    if post.kind == EventKind::Message { post.extensions.files().unwrap_or_default() } else { Vec::new() }
 }
 
 /// Returns the frame that answers a post. `reason` is present if the backend has refused it.

@@ -11,7 +11,6 @@ use axum::extract::State;
 use axum::response::Response;
 use axum::{Json, Router};
 use http::StatusCode;
-use rove_core::apply_version::WITH_IMPORT;
 use rove_core::directory::{
     AccountRow, AccountState, Digest, DirectoryCommand, DirectoryError, Handle, LinkRow, NEVER_MS,
 };
@@ -21,7 +20,6 @@ use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
 pub(crate) use self::parts::{Added, FileLimit, Wanted};
-use super::log::needs;
 use super::server::failure;
 use crate::edge::Hub;
 use crate::engine::Node;
@@ -124,7 +122,6 @@ async fn find(node: &Node, link: Digest, handle: Handle) -> Attempt<Found> {
 }
 
 async fn add_person(State(node): State<Node>, Json(person): Json<Person>) -> Result<Json<Found>, Response> {
-    needs(&node, WITH_IMPORT).await?;
     let (link, handle) = (person.link(), person.checked().ok_or_else(invalid)?);
     let command = match person.same {
         Some(account) => DirectoryCommand::Link(LinkRow { key: link, account, expires_ms: NEVER_MS }),

@@ -8,7 +8,6 @@ use axum::extract::{Path, State};
 use axum::response::Response;
 use bytes::Bytes;
 use http::StatusCode;
-use rove_core::apply_version::{WITH_IMPORT, WITH_IMPORTED_FILES, WITH_SHARED_HISTORY};
 use rove_core::command::import::{Import, Imported, Readers, Step, Target};
 use rove_core::command::{ConversationCommand, ConversationOutcome, FileCheck};
 use rove_core::conversation::read;
@@ -20,7 +19,6 @@ use rove_protocol::registry::ErrorCode;
 use serde::{Deserialize, Serialize};
 
 use super::{Attempt, invalid, retried};
-use crate::admin::log::needs;
 use crate::admin::server::failure;
 use crate::edge::Hub;
 use crate::engine::Node;
@@ -60,10 +58,9 @@ pub(super) async fn is_wanted(State(this): State<Importer>, Json(asked): Json<Wa
     retried(|| this.is_wanted(asked)).await.map(Json)
 }
 
-pub(super) async fn file_limit(State(this): State<Importer>) -> Result<Json<FileLimit>, Response> {
-    needs(&this.node, WITH_IMPORTED_FILES).await?;
+pub(super) async fn file_limit(State(this): State<Importer>) -> Json<FileLimit> {
     let config = this.media.config();
-    Ok(Json(FileLimit { bytes: config.max_file_mib.min(config.unposted_mib) << 20 }))
+    Json(FileLimit { bytes: config.max_file_mib.min(config.unposted_mib) << 20 })
 }
 
 /// Stores a chunk of an upload.
@@ -92,12 +89,10 @@ pub(super) async fn add_shared(
     State(this): State<Importer>,
     Json(import): Json<Import>,
 ) -> Result<Json<Option<Added>>, Response> {
-    needs(&this.node, WITH_SHARED_HISTORY).await?;
     add_with(this, import, true).await
 }
 
 async fn add_with(this: Importer, import: Import, is_shared: bool) -> Result<Json<Option<Added>>, Response> {
-    needs(&this.node, if import.files().next().is_some() { WITH_IMPORTED_FILES } else { WITH_IMPORT }).await?;
     if !import.is_valid() {
         return Err(invalid());
     }
@@ -108,7 +103,7 @@ async fn add_with(this: Importer, import: Import, is_shared: bool) -> Result<Jso
         failure(StatusCode::CONFLICT, why)
     })?;
     let mut readers = retried(|| this.readers(id, None)).await?;
-    for part in import.split(&readers.1, this.node.apply_version()) {
+    for part in import.split(&readers.1) {
         let present = retried(|| this.readers(id, Some(&readers))).await?;
         readers = present;
         let Some(posts) = retried(|| this.propose(&part, &readers.1, is_shared, backend)).await? else {

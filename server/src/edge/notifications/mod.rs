@@ -20,7 +20,6 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use bytes::Bytes;
-use rove_core::apply_version::WITH_MESSAGE_COUNTS;
 use rove_core::command::Actor;
 use rove_core::conversation::read;
 use rove_core::inbox::{Change, ENTRIES, Located, Search, retry_ms};
@@ -139,9 +138,6 @@ impl Feed {
             return Err(full);
         }
         let resumes = cursors.is_some();
-        // Older apply versions give no message id to a change of the read position, so the cursors
-        // cannot find its changes.
-        let whole = !resumes || node.apply_version() < WITH_MESSAGE_COUNTS;
         let cursors = cursors.unwrap_or_else(|| Cursors::at(actor.account, &published(hub)));
         Ok(Self {
             hub: hub.clone(),
@@ -149,7 +145,7 @@ impl Feed {
             subscriber,
             ending,
             cursors,
-            whole,
+            whole: !resumes,
             resumes,
             previews,
             batch: None,
@@ -204,7 +200,7 @@ impl Feed {
                     if batch.newer.is_empty() {
                         // Not earlier: a newer conversation may also have older, unsent changes.
                         self.cursors.raise(&batch.published);
-                        self.whole = self.node.apply_version() < WITH_MESSAGE_COUNTS;
+                        self.whole = false;
                         return Ok(Some(FeedItem::Synced(self.cursors.clone())));
                     }
                     for located in batch.newer {

@@ -21,8 +21,6 @@ pub(super) async fn answer(session: &Arc<Session>, draft: CommandDraft) -> Reply
     if let Command::MarkThread { thread, read: Seq(0), follow: None, .. } = asked {
         return groups::thread_state(session, id, thread).await;
     }
-    // Before the limits, which the retries of an early request would use up.
-    control::require(session, draft.needs_version()).await?;
     let facts = check(session, id, &draft).await?;
     let reply = propose(session, &draft.finish(facts)).await;
     let is_forbidden = reply == Err(ErrorCode::Forbidden.into());
@@ -82,7 +80,7 @@ async fn check(session: &Arc<Session>, id: ConversationId, draft: &CommandDraft)
                 }
             }
             count_changes(changes.len())?;
-            if let Some(picture) = draft.picture(session.node.apply_version()) {
+            if let Some(picture) = draft.picture() {
                 facts.files = Some(files::check(session.clone(), id, vec![picture]).await?);
             }
         }

@@ -7,7 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use rove_core::conversation::{ReadError, View};
 use rove_core::directory::{AccountRow, AccountState, DirectoryError, DirectoryRead, HandleLookup};
-use rove_core::request::{self, CommandDraft};
+use rove_core::request::CommandDraft;
 pub(in crate::edge) use rove_core::streams::Refusal;
 use rove_protocol::error::DecodeError;
 use rove_protocol::ids::{AccountId, ConversationId, RequestId};
@@ -88,7 +88,6 @@ async fn dispatch(session: &Arc<Session>, request: Request) -> Reply {
     if let Some(draft) = CommandDraft::decode(session.actor(), request.method, &body)? {
         return changes::answer(session, draft).await;
     }
-    require(session, request::needs_version(request.method)).await?;
     let code = |error: DecodeError| error.code();
     match request.method {
         Method::GetConversation => get_conversation(session, GetConversation::decode_body(body).map_err(code)?).await,
@@ -147,14 +146,10 @@ pub(in crate::edge) async fn run<C: LogCommand>(session: &Session, command: &C) 
     session.node.run_within(ANSWER_WITHIN, command).await.map_err(code_of)
 }
 
-/// Refuses a request while an apply version is not in force.
-pub(super) async fn require(session: &Session, version: u16) -> Result<(), ErrorCode> {
-    session.node.require(version).await.map_err(code_of)
-}
-
 fn code_of(error: CallError) -> ErrorCode {
     match error {
-        CallError::NotProposed(ProposeError::TooEarly(early)) => request::early_code(early),
+        // After `Unavailable`, a client would retry until its timeout.
+        CallError::NotProposed(ProposeError::TooEarly(_)) => ErrorCode::Unsupported,
         _ => error.code(),
     }
 }

@@ -1,17 +1,14 @@
 //! Answers the requests of end-to-end encryption: keys, rosters and commits.
 
-use std::sync::atomic::Ordering;
-
 use bytes::Bytes;
 use rove_core::command::{CommitParts, ConversationCommand};
 use rove_core::conversation::{ReadError, read};
 use rove_core::directory::{self, DirectoryCommand, DirectoryError, DirectoryOutcome};
-use rove_core::request;
 use rove_protocol::ids::{AccountId, ConversationId, PartitionId};
 use rove_protocol::message::{
     Body as _, ClaimKeys, CommitPart, FetchCommit, FindWelcome, GetKeys, GetRoster, PutKeys, Roster,
 };
-use rove_protocol::registry::{ErrorCode, Method};
+use rove_protocol::registry::ErrorCode;
 
 use super::changes;
 use super::control::{self, Refusal, Reply};
@@ -20,15 +17,12 @@ use crate::engine::CallError;
 use crate::ownership;
 use crate::storage::state::StateSnapshot;
 
-/// The minor version from which a client asks for a permit before it gives up its keys.
-const WITH_PERMITS: u16 = 4;
-
 pub(super) async fn put_keys(session: &Session, mut put: PutKeys) -> Reply {
     if session.edge.key_reset_needs_proof() {
         check_proof(session, &mut put).await?;
     }
-    // A refusal counts only as a call. Version 0.1.0 repeats a refused reset every 15 s, which
-    // would use up this limit for all devices of the account.
+    // A refusal counts only as a call. Otherwise a stolen session could use up this limit for all
+    // devices of the account.
     session.edge.hub.limits().put_keys(session.account(), session.node.now_ms())?;
     // The node returns the outcome only after every partition has applied the gate.
     match control::run(session, &DirectoryCommand::put_keys(session.actor(), &put)).await? {
@@ -55,20 +49,7 @@ async fn check_proof(session: &Session, put: &mut PutKeys) -> Result<(), ErrorCo
     } else if put.replaces.is_none() || may_reset {
         Ok(())
     } else {
-        Err(refusal_of_reset(session))
-    }
-}
-
-/// Returns the code that refuses a reset without a permit.
-///
-/// Version 0.1.0 overwrites its keys before a reset, and repeats the request in each session. Only
-/// a vault brings the keys back, but `NoKeys` also fails the call that is about to take them.
-/// After `KeysChanged`, that call goes on. As the only answer, it would cause retries without end.
-fn refusal_of_reset(session: &Session) -> ErrorCode {
-    if session.minor < WITH_PERMITS && session.has_fetched_vault.swap(false, Ordering::Relaxed) {
-        ErrorCode::KeysChanged
-    } else {
-        ErrorCode::NoKeys
+        Err(ErrorCode::NoKeys)
     }
 }
 
@@ -140,7 +121,6 @@ pub(super) fn take_part(session: &Session, body: Bytes) -> Result<Option<Convers
 
 /// Answers a part of a commit. `taken` is the result of [`take_part`].
 pub(super) async fn commit(session: &Session, taken: Result<Option<ConversationCommand>, Refusal>) -> Reply {
-    control::require(session, request::needs_version(Method::Commit)).await?;
     let Some(command) = taken? else { return Ok(Vec::new()) };
     let reply = changes::propose(session, &command).await;
     let stats = session.edge.stats();

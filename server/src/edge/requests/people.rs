@@ -1,6 +1,5 @@
 //! Answers the requests about consent: requests and invitations, blocks and privacy.
 
-use rove_core::apply_version::WITH_CONSENT;
 use rove_core::command::{ConversationCommand, privacy_home};
 use rove_core::conversation::{ReadError, Standing, read};
 use rove_core::policy::Action;
@@ -33,9 +32,6 @@ pub(super) async fn strangers(
     control::must_exist(session, members.clone()).await?;
     let is_open = session.edge.consents() == Consents::Open;
     let is_group = !matches!(draft.command(), ConversationCommand::CreateDirect { .. });
-    if session.node.apply_version() < WITH_CONSENT {
-        return Ok(None);
-    }
     // A bot is not asked, because it cannot answer.
     let rows = control::directory(session.node.read_directory(move |directory| directory.accounts(&members)).await)?;
     let members = rows.into_iter().filter(|row| !row.is_bot()).map(|row| row.id);

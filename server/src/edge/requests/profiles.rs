@@ -58,8 +58,6 @@ pub(super) async fn set(session: &Session, set: SetProfile) -> Reply {
     }
     let status = set.status.map(|Status { text, until_ms }| StatusRow { text, until_ms });
     let command = DirectoryCommand::SetProfile { actor: session.actor(), name: set.name, status };
-    // Before the limit, which the retries of an early request would use up.
-    control::require(session, command.needs_version()).await?;
     session.edge.hub.limits().profile(session.account(), session.node.now_ms())?;
     match control::run(session, &command).await? {
         DirectoryOutcome::Failed(code) => Err(code.into()),

@@ -1,7 +1,5 @@
 //! Answers the requests for the vaults, archives and verifications of an account.
 
-use std::sync::atomic::Ordering;
-
 use rove_core::command::{VaultChange, privacy_home};
 use rove_core::conversation::{ReadError, archive_part, vault, verifications};
 use rove_protocol::message::{ArchivePart, Body as _, GetArchive, GetVault, GetVerifications};
@@ -43,7 +41,6 @@ pub(super) async fn get_vault(session: &Session, get: GetVault) -> Reply {
     let stale = |_: &Result<_, ReadError>| true;
     let read = node.read_linearizable(partition, stale, move |state| vault(state, partition, actor, get.id, now_ms));
     let found = control::state(read.await)?.ok_or(ErrorCode::NotFound)?;
-    session.has_fetched_vault.fetch_or(get.id.is_some(), Ordering::Relaxed);
     Ok(found.encode_body())
 }
 

@@ -112,17 +112,6 @@ impl Node {
         tokio::time::timeout(limit, outcome).await.unwrap_or(Err(CallError::Unknown))
     }
 
-    /// Fails as a command of this apply version would. A request needs this only if it reads or
-    /// changes something before it has a command.
-    pub async fn require(&self, version: u16) -> Result<(), CallError> {
-        let check = || TooEarly::check(version, self.apply_version()).map_err(ProposeError::from);
-        if check().is_err() {
-            self.catch_up_directory().await?;
-            check()?;
-        }
-        Ok(())
-    }
-
     /// Queues a command for a partition, without waiting. Commands keep the order of the calls.
     ///
     /// The receiver resolves when the command is applied. It fails if the outcome is unknown,

@@ -4,9 +4,8 @@
 //! its node (D8). And the bytes of a post must not change: they identify a repeat, which may reach
 //! a node with another limit.
 
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU64, Ordering};
 
-use rove_core::apply_version::WITH_RETENTION;
 use rove_core::command::ConversationCommand;
 
 use crate::engine::handle::Node;
@@ -17,7 +16,6 @@ const DAY_S: u64 = 24 * 3_600;
 pub(in crate::engine) struct Retention {
     /// 0 means for ever.
     keep_s: AtomicU64,
-    has_warned: AtomicBool,
 }
 
 impl Node {
@@ -28,18 +26,10 @@ impl Node {
 
     /// Returns the command with the limit, or `None` if no limit applies to it.
     pub(in crate::engine) fn limited(&self, command: &ConversationCommand) -> Option<ConversationCommand> {
-        let Retention { keep_s, has_warned } = &self.0.shared.retention;
-        let keep_s = Some(keep_s.load(Ordering::Relaxed)).filter(|keep_s| *keep_s > 0)?;
-        let limited = command.limited(keep_s + self.clock().margin_ms() / 1_000)?;
-        if self.apply_version() >= WITH_RETENTION {
-            return Some(limited);
+        let keep_s = self.0.shared.retention.keep_s.load(Ordering::Relaxed);
+        if keep_s == 0 {
+            return None;
         }
-        if !has_warned.swap(true, Ordering::Relaxed) {
-            tracing::warn!(
-                "keep_days has no effect until every node runs the new release: upgrade all nodes, \
-                 and erase the messages of this time with `rove-server admin purge`"
-            );
-        }
-        None
+        command.limited(keep_s + self.clock().margin_ms() / 1_000)
     }
 }

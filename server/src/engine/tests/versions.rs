@@ -30,11 +30,10 @@ async fn every_command_is_refused_one_version_too_early() {
         for command in of_directory.iter().filter(|command| command.needs_version() == needed) {
             assert_eq!(node.run(command).await, Err(early.into()), "{command:?}");
         }
-        assert_eq!(node.require(needed).await, Err(early.into()));
         assert_eq!(node.stats().commands_queued.get(), queued, "a command is on its way into the log");
 
         node.run(&DirectoryCommand::RaiseApplyVersion { version: needed, members: 0 }).await.unwrap();
         assert_eq!(node.stats().commands_queued.get(), queued + 1);
-        assert_eq!(node.require(needed).await, Ok(()));
+        node.apply_version_changes().wait_for(|version| *version == needed).await.unwrap();
     }
 }

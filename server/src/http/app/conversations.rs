@@ -324,7 +324,6 @@ pub(super) async fn put_conversation(
         }
     }
     let group = Box::new(AppGroup { key: key.clone(), may_create: true, settings, members });
-    // A cluster that is being upgraded still takes the plain command.
     let change =
         if oversight == Oversight::default() { AppChange::Put(group) } else { AppChange::PutWith(group, oversight) };
     let outcome = backend.apply(change, no_conversation(&key)).await?;

@@ -7,7 +7,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use axum::Json;
 use http::StatusCode;
-use rove_core::apply_version::WITH_OVERSIGHT;
 use rove_core::command::import::{Import, Imported, ImportedPost, MessageDetails, Readers, STEP_BYTES, Step, Target};
 use rove_core::command::{ConversationCommand, ConversationOutcome};
 use rove_core::conversation::{ReadError, read};
@@ -303,7 +302,6 @@ pub(super) async fn import_messages(
     Segments(KeyPath { key }): Segments<KeyPath>,
     Object(ImportMessages { messages }): Object<ImportMessages>,
 ) -> Result<Json<ImportCounts>, ApiError> {
-    backend.api.node().require(WITH_OVERSIGHT).await?;
     let place @ Place { partition, id, .. } = backend.place(&key).await?;
     let known = known(&backend, &place, &messages).await?;
     let all = plan(&backend, &place, messages, &known).await?;
@@ -334,7 +332,7 @@ pub(super) async fn import_messages(
     let creator = backend.account();
     let import = Import { key: [0; 16], creator, target, time_ms, members: Vec::new(), steps, append_late: false };
     let mut counts = Imported { repeated: u32::try_from(known.len()).unwrap_or(u32::MAX), ..Imported::default() };
-    for part in import.split(&readers, WITH_OVERSIGHT) {
+    for part in import.split(&readers) {
         let mut command = ConversationCommand::Import { import: Box::new(part), readers: readers.clone() };
         if let Some(check) = check {
             command = ConversationCommand::WithFiles { check, command: Box::new(command) };

@@ -6,7 +6,6 @@
 use axum::Json;
 use axum::response::{IntoResponse, Response};
 use http::StatusCode;
-use rove_core::apply_version::WITH_STREAMED_MESSAGES;
 use rove_core::command::ConversationCommand;
 use rove_core::conversation::check::void;
 use rove_core::conversation::{ReadError, content, read};
@@ -175,7 +174,6 @@ struct Stream {
 impl Stream {
     async fn find(backend: Backend, key: &str, id: &str) -> Result<Self, ApiError> {
         check_id("id", id)?;
-        backend.api.node().require(WITH_STREAMED_MESSAGES).await?;
         let place = backend.place(key).await?;
         let key = (place.id, writer_of(&backend, backend.account(), "app stream", id.as_bytes()));
         Ok(Self { backend, place, key })

@@ -3,12 +3,11 @@
 //! An app sends such a token in the place of an ID token, so released SDKs need no change.
 //!
 //! A token has the form `rove_token_<secret>.<id of its API key>`, and ends with that key. The
-//! directory keeps the digest of both parts. Earlier apply versions issue tokens without a key.
+//! directory keeps the digest of both parts. Earlier releases have issued tokens without a key.
 
 use std::net::IpAddr;
 
 use axum::Json;
-use rove_core::apply_version::WITH_KEYED_TOKENS;
 use rove_core::directory::{
     AccountRow, AccountState, CodePurpose, Digest, DirectoryCommand, DirectoryError, DirectoryRead, NewCode,
 };
@@ -66,10 +65,7 @@ pub(super) async fn create_token(
         return Err(unavailable("id: the user is suspended or deleted; restore it first"));
     }
     let (secret, lifetime_ms) = (Secret::draw()?, u64::from(expires_in_s) * 1_000);
-    let mut token = format!("{PREFIX}{}", secret.text());
-    if backend.api.node().apply_version() >= WITH_KEYED_TOKENS {
-        token = format!("{token}.{}", backend.key.id());
-    }
+    let token = format!("{PREFIX}{}.{}", secret.text(), backend.key.id());
     let (code, _) = parse(&token).ok_or_else(|| ApiError::internal(&"a new token is malformed"))?;
     let code = NewCode { code, purpose: CodePurpose::LogIn, account: user.account, lifetime_ms };
     backend.propose(&id, DirectoryCommand::AddCodes { codes: vec![code] }).await?;

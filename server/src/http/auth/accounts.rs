@@ -5,7 +5,6 @@ use std::net::IpAddr;
 use axum::Json;
 use axum::extract::State;
 use http::StatusCode;
-use rove_core::apply_version::WITH_GUARDED_SECRETS;
 use rove_core::directory::{
     AccountRow, Digest, DirectoryCommand, DirectoryError, DirectoryOutcome, Handle, HandleLookup, NewDevice,
 };
@@ -113,7 +112,7 @@ pub(in crate::http) async fn sign_up(
     let invitation = invitations::begin(&api, from, request.invitation.as_deref())?;
     let typed_handle = rove_text::bare_handle(&request.handle);
     let handle = Handle::parse(typed_handle).map_err(|error| ApiError::invalid(error.to_string()))?;
-    let password = password::to_hash(&request.password, api.node().apply_version())?;
+    let password = password::to_hash(&request.password)?;
     short("name", &request.name)?;
     short("device_name", &request.device_name)?;
     let idempotency = idempotency("sign-up", handle.key(), key);
@@ -143,13 +142,8 @@ pub(in crate::http) async fn sign_up(
     };
     let mut outcome = api.node().run(&command).await?;
     if let DirectoryOutcome::Repeated { account, device } = outcome {
-        let verified = repeated(&api, account, request.password, from).await?;
-        outcome = if api.node().apply_version() < WITH_GUARDED_SECRETS {
-            let credentials = secrets.credentials(lifetimes);
-            api.node().run(&DirectoryCommand::Reissue { account, device, verified, credentials }).await?
-        } else {
-            replace_secrets(&api, account, device, &secrets).await?
-        };
+        repeated(&api, account, request.password, from).await?;
+        outcome = replace_secrets(&api, account, device, &secrets).await?;
     }
     let signed_in = signed_in(&api, outcome, &secrets)?;
     networks::remember(&api, from, typed_handle, signed_in.account).await;
@@ -235,15 +229,8 @@ pub(in crate::http) async fn refresh(
     }
     let (tokens, lifetimes) = (Tokens::draw()?, api.lifetimes());
     let (access, refresh) = (tokens.new_access(lifetimes), tokens.new_refresh(lifetimes));
-    let command = DirectoryCommand::refresh(api.node().apply_version(), presented, access, refresh);
-    let mut outcome = api.node().run(&command).await?;
-    // The apply version was raised before the command reached the log.
-    if outcome == DirectoryOutcome::Overtaken {
-        let command = DirectoryCommand::ExchangeRefresh { presented, access, refresh };
-        outcome = api.node().run(&command).await?;
-    }
+    let outcome = api.node().run(&DirectoryCommand::ExchangeRefresh { presented, access, refresh }).await?;
     let refresh_token = match outcome {
-        DirectoryOutcome::Refreshed { .. } => tokens.refresh.text(),
         DirectoryOutcome::Exchanged(seal) => tokens.sealed_refresh(&token, seal),
         DirectoryOutcome::Failed(ErrorCode::Unauthenticated) => return Err(refresh_refused()),
         other => return Err(unexpected(other)),
@@ -340,11 +327,11 @@ async fn replace_secrets(
 
 /// Verifies the password of a repeated sign-up: only that proves who created the account. Returns
 /// the hash that matched.
-async fn repeated(api: &Api, account: AccountId, password: String, from: IpAddr) -> Result<String, ApiError> {
+async fn repeated(api: &Api, account: AccountId, password: String, from: IpAddr) -> Result<(), ApiError> {
     let account = read(api, move |directory| directory.account(account)).await?;
     let stored = account.map(|account| account.password_hash);
-    if api.0.passwords.verify(password, stored.clone(), from).await? {
-        Ok(stored.unwrap_or_default())
+    if api.0.passwords.verify(password, stored, from).await? {
+        Ok(())
     } else {
         Err(ApiError::invalid("the Idempotency-Key was used for another sign-up"))
     }

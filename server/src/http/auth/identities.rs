@@ -4,7 +4,6 @@ use std::net::IpAddr;
 
 use axum::Json;
 use axum::extract::State;
-use rove_core::apply_version::{WITH_IDENTITY_ALIASES, WITH_LINKS};
 use rove_core::command::Actor;
 use rove_core::directory::identities::account_of;
 use rove_core::directory::{AccountRow, Digest, DirectoryCommand, DirectoryOutcome, Handle, NewDevice};
@@ -71,7 +70,6 @@ pub(in crate::http) async fn log_in_oidc(
     IdempotencyKey(key): IdempotencyKey,
     Body(request): Body<LogInOidc>,
 ) -> Result<Json<SignedInAs>, ApiError> {
-    api.node().require(WITH_LINKS).await?;
     short("device_name", &request.device_name)?;
     let token = rove_text::trim(&request.id_token);
     if tokens::is_token(token) {
@@ -187,9 +185,6 @@ pub(super) async fn verified(api: &Api, from: IpAddr, token: &str, refusal: Erro
     };
     let Some(key) = key else { return Err(ApiError::new(refusal, missing_claim(issuer(api)?.config()))) };
     let alias = owners.iter().find(|(other, owner)| *other != key && owner.is_none()).map(|(other, _)| *other);
-    if alias.is_some() {
-        api.node().require(WITH_IDENTITY_ALIASES).await?;
-    }
     Ok(Verified { identity, account, key, alias })
 }
 

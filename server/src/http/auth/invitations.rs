@@ -2,7 +2,6 @@
 
 use std::net::IpAddr;
 
-use rove_core::apply_version::{WITH_CODES, WITH_TEAMS};
 use rove_core::directory::team::{LinkRefusal, PresentedLink, Team, link_digest};
 use rove_core::directory::{CodePurpose, Digest, DirectoryError, DirectoryRead};
 use rove_protocol::message::SignUpSecret;
@@ -56,7 +55,6 @@ impl Invitation {
     /// Refuses a false invitation, before it reveals whether a handle exists or costs a hash. A
     /// repeated sign-up passes, although it has used up its invitation.
     pub(super) async fn check(self, api: &Api, idempotency: Option<Digest>) -> Result<(), ApiError> {
-        api.node().require(if matches!(self, Self::Code(_)) { WITH_CODES } else { WITH_TEAMS }).await?;
         let now_ms = api.node().now_ms();
         let is_refused = |found: &Result<Option<String>, DirectoryError>| matches!(found, Ok(Some(_)));
         let refusal = api.node().read_directory_linearizable(is_refused, move |rows| {

@@ -19,7 +19,6 @@ use argon2::{Algorithm, Argon2, Block, Params, Version};
 use parking_lot::Mutex;
 use rand::TryRng as _;
 use rand::rngs::SysRng;
-use rove_core::apply_version::WITH_RETENTION;
 use rove_core::directory::AccountRow;
 use rove_protocol::limits::{PASSWORD, PASSWORD_MIN};
 use rove_protocol::registry::ErrorCode;
@@ -33,8 +32,6 @@ use crate::limits::{Limit, Refusals, TurnLimits, Turns};
 const MEMORY_KIB: u32 = 19 * 1024;
 const PASSES: u32 = 2;
 const LANES: u32 = 1;
-/// The first apply version whose nodes all try the normal form of a password.
-const WITH_NORMAL_FORM: u16 = WITH_RETENTION;
 
 #[derive(Debug, Clone)]
 pub(in crate::http) struct Passwords(Arc<Inner>);
@@ -142,14 +139,13 @@ pub(super) fn is_too_long(typed: &str) -> bool {
     typed.len() > PASSWORD && normal(typed).len() > PASSWORD
 }
 
-/// Checks a new password, and returns the form to hash at the cluster's apply version.
-pub(super) fn to_hash(typed: &str, apply_version: u16) -> Result<String, ApiError> {
+/// Checks a new password, and returns the form to hash.
+pub(super) fn to_hash(typed: &str) -> Result<String, ApiError> {
     let normal = normal(typed);
     if normal.len() < PASSWORD_MIN || is_too_long(typed) {
         return Err(ApiError::invalid(format!("the password must have {PASSWORD_MIN} to {PASSWORD} bytes")));
     }
-    // During an upgrade, the next log-in may reach a node that compares only the typed bytes.
-    Ok(if apply_version < WITH_NORMAL_FORM && typed.len() <= PASSWORD { typed.to_owned() } else { normal })
+    Ok(normal)
 }
 
 /// Returns the forms in which the hash of a password may be stored. Their number depends only on
@@ -270,10 +266,8 @@ mod tests {
     }
 
     #[test]
-    fn a_new_password_is_hashed_as_typed_while_old_nodes_may_check_it() {
-        let typed = "Ko\u{308}lner\u{a0}Dom";
-        assert_eq!(to_hash(typed, WITH_NORMAL_FORM - 1).unwrap(), typed);
-        assert_eq!(to_hash(typed, WITH_NORMAL_FORM).unwrap(), "K\u{f6}lner Dom");
+    fn a_new_password_is_hashed_in_its_normal_form() {
+        assert_eq!(to_hash("Ko\u{308}lner\u{a0}Dom").unwrap(), "K\u{f6}lner Dom");
     }
 
     #[tokio::test]

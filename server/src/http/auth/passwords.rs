@@ -3,7 +3,6 @@
 use axum::Json;
 use axum::extract::State;
 use http::StatusCode;
-use rove_core::apply_version::WITH_CODES;
 use rove_core::command::Actor;
 use rove_core::directory::{
     AccountRow, AccountState, Digest, DirectoryCommand, DirectoryError, DirectoryOutcome, HandleLookup,
@@ -76,7 +75,7 @@ pub(in crate::http) async fn change(
     Peer(from): Peer,
     Body(request): Body<ChangePassword>,
 ) -> Result<StatusCode, ApiError> {
-    let password = password::to_hash(&request.new_password, api.node().apply_version())?;
+    let password = password::to_hash(&request.new_password)?;
     let verified = match verified(&api, actor, Peer(from), request.password).await {
         Err(error) if error.code() == ErrorCode::Forbidden => {
             // The client repeats the request because it has not received the response.
@@ -103,8 +102,7 @@ pub(in crate::http) async fn reset(
     Peer(from): Peer,
     Body(request): Body<ResetPassword>,
 ) -> Result<Json<PasswordReset>, ApiError> {
-    api.node().require(WITH_CODES).await?;
-    let password = password::to_hash(&request.new_password, api.node().apply_version())?;
+    let password = password::to_hash(&request.new_password)?;
     api.0.limits.code(from, api.node().now_ms())?;
     let code = codes::digest_of(&request.code).ok_or_else(other_code)?;
     let account = account_to_reset(&api, code).await?;

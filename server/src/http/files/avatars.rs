@@ -8,7 +8,6 @@ use axum::response::Response;
 use bytes::Bytes;
 use http::StatusCode;
 use http::request::Parts;
-use rove_core::apply_version::WITH_FILES;
 use rove_core::policy::Action;
 use rove_protocol::file::FileRef;
 use rove_protocol::ids::AccountId;
@@ -56,7 +55,7 @@ async fn store(api: &Api, from: IpAddr, head: &Parts, body: &mut PacedBody) -> R
         check_head(&head.uri, &head.headers)?;
         let access = Access::of(api, &head.headers).await?;
         fits(content_length(&head.headers).unwrap_or(0))?;
-        may_change(&access).await?;
+        may_change(&access)?;
         Incoming::enter(access, head, from, None).await
     });
     let mut incoming = entered.await?;
@@ -92,9 +91,8 @@ fn fits(bytes: u64) -> Result<(), ApiError> {
 }
 
 /// Checks and counts a change of the profile.
-async fn may_change(Access { api, actor, .. }: &Access) -> Result<(), ApiError> {
+fn may_change(Access { api, actor, .. }: &Access) -> Result<(), ApiError> {
     policy::check(api, Action::EditProfile)?;
-    api.node().require(WITH_FILES).await?;
     Ok(api.hub().limits().profile(actor.account, api.node().now_ms())?)
 }
 
@@ -105,7 +103,7 @@ async fn may_change(Access { api, actor, .. }: &Access) -> Result<(), ApiError> 
         (status = 403, description = "The policy forbids it", body = ErrorBody),
         (status = 503, body = ErrorBody)))]
 pub(in crate::http) async fn remove(access: Access) -> Result<StatusCode, ApiError> {
-    may_change(&access).await?;
+    may_change(&access)?;
     access.api.node().set_avatar(access.actor, None).await.map_err(|code| refused(code, MISSING))?;
     Ok(StatusCode::NO_CONTENT)
 }

@@ -11,8 +11,6 @@ use crate::limits::table::{FAILED_LOG_INS_OF_PAIR, LOG_INS};
 impl Server {
     /// Creates a one-time code, as an operator does.
     async fn code(&self, purpose: CodePurpose, account: AccountId, lifetime_ms: u64) -> String {
-        let raise = DirectoryCommand::RaiseApplyVersion { version: self.node.applies().highest, members: 0 };
-        self.node.run(&raise).await.unwrap();
         let text = codes::draw().unwrap();
         let codes = vec![NewCode { code: codes::digest_of(&text).unwrap(), purpose, account, lifetime_ms }];
         self.node.run(&DirectoryCommand::AddCodes { codes }).await.unwrap();

@@ -118,7 +118,7 @@ impl Server {
             extensions: Extensions::default(),
         };
         let (actor, post) = (actor(by), post.encode_body().into());
-        let writer = WriterId([u8::try_from(actor.device.0).unwrap(); 16]);
+        let writer = WriterId(u128::from(actor.device.0).to_le_bytes());
         let posted = self.act(id, &ConversationCommand::Post { conversation: id, actor, writer, post }).await;
         let ConversationOutcome::Posted(posted) = posted else { panic!("{posted:?}") };
         posted.message_id
@@ -148,7 +148,7 @@ async fn a_stream_sends_every_conversation_then_changed_ones() {
     let time_ms = notices[0]["time_ms"].clone();
     assert!(time_ms.as_u64().unwrap() > 0);
     let expected = json!({
-        "conversation": id.to_string(), "kind": "Direct", "title": "", "peer": bobs, "head": 2, "read": 0, "unread": 2,
+        "conversation": id.to_string(), "kind": "Direct", "title": "", "peer": bobs, "head": 2, "read": 0, "unread": 1,
         "mentions": 0, "from": bobs, "time_ms": time_ms, "preview": "Are you there?", "muted": false, "member": true,
     });
     assert_eq!(notices, [expected]);

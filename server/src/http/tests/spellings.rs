@@ -11,8 +11,6 @@ async fn rove_7_3_5_every_route_accepts_a_password_in_every_form() {
     const FORMS: [&str; 3] =
         ["Ko\u{308}lner\u{a0}Hafen", "K\u{f6}lner Hafen", "\u{feff}Ko\u{308}lner\u{3000}Hafen\r\n"];
     let server = Server::start().await;
-    let raise = DirectoryCommand::RaiseApplyVersion { version: server.node.applies().highest, members: 0 };
-    server.node.run(&raise).await.unwrap();
     let ines = sign_up(&server, " @Ines ", FORMS[0]).await;
     assert_eq!(ines.status, StatusCode::CREATED, "{}", ines.text);
     for (handle, form) in ["ines", "@ines", "INES\r"].into_iter().zip(FORMS) {

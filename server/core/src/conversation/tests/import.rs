@@ -159,15 +159,15 @@ fn direct_messages_are_skipped_during_a_block() {
 #[test]
 fn split_commands_keep_their_steps_and_fit_into_the_log() {
     let whole = channel((0..=255).map(|second| ImportedPost { text: "x".repeat(999), ..old(second) }));
-    for (members, version, commands) in [(2, WITH_IMPORT, 15), (2, WITH_IMPORTED_FILES, 6), (10_000, 9, 15)] {
+    for (members, commands) in [(2, 6), (10_000, 15)] {
         let readers: Readers = (1..=members).map(|number| AccountId(number << 25)).collect();
-        let parts = whole.clone().split(&readers, version);
+        let parts = whole.clone().split(&readers);
         assert_eq!(parts.len(), commands);
         assert!(parts.iter().flat_map(|part| &part.steps).eq(&whole.steps));
         assert!(parts.iter().flat_map(|part| &part.members).eq(&whole.members));
         for part in parts {
             let command = ConversationCommand::Import { import: Box::new(part), readers: readers.clone() };
-            assert!(command.encode().len() <= 64 * 1024 && command.first_version() <= version);
+            assert!(command.encode().len() <= 64 * 1024 && command.first_version() <= WITH_IMPORTED_FILES);
         }
     }
 }

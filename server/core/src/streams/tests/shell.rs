@@ -9,7 +9,6 @@ use rove_protocol::message::{ConversationDown as Down, Limits, Message, Open};
 use rove_protocol::registry::{ErrorCode, Role, StreamMode};
 
 use super::{group, raw, view_of_bob};
-use crate::apply_version::ApplyVersions;
 use crate::command::ConversationCommand;
 use crate::conversation::check::Question;
 use crate::conversation::tests::support::{PARTITION, World, alice, bob, writer_of};
@@ -44,10 +43,6 @@ impl Host for Shell {
 
     fn live(&self) -> &Live<()> {
         &self.live
-    }
-
-    fn apply_version(&self) -> u16 {
-        ApplyVersions::THIS.highest
     }
 
     fn room(&self) -> usize {

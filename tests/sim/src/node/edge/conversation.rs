@@ -5,7 +5,6 @@ use std::collections::VecDeque;
 use std::rc::{Rc, Weak};
 
 use bytes::Bytes;
-use rove_core::apply_version::ApplyVersions;
 use rove_core::command::{ConversationCommand, Effect};
 use rove_core::conversation::check::{Judgement, Question};
 use rove_core::directory::DirectoryRead as _;
@@ -257,11 +256,6 @@ impl Host for Shell<'_, '_> {
 
     fn live(&self) -> &Live<()> {
         &self.io.live
-    }
-
-    /// All simulated nodes understand all commands, also in a run without a directory.
-    fn apply_version(&self) -> u16 {
-        ApplyVersions::THIS.highest
     }
 
     fn room(&self) -> usize {

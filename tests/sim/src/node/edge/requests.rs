@@ -1,5 +1,5 @@
 //! A model of the control stream. It uses the server's commands and reads, without its checks of
-//! limits, accounts and apply versions.
+//! limits and accounts.
 
 use bytes::Bytes;
 use rove_core::cluster::placement::DIRECTORY;

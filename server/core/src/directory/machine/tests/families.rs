@@ -40,7 +40,13 @@ impl World {
     /// Exchanges a token as a node does that has applied the version `known`.
     fn refresh(&mut self, bytes: &[u8], known: u16, number: usize, lifetime_ms: u64) -> Result<Vec<u8>, ErrorCode> {
         let (old, (secret, access, refresh)) = (RefreshToken::parse(bytes).unwrap(), draw(number, lifetime_ms));
-        match self.run(&DirectoryCommand::refresh(known, old.presented(), access, refresh)) {
+        let presented = old.presented();
+        let command = if known < WITH_FAMILY_ROWS {
+            DirectoryCommand::RotateRefresh { presented: presented.token, access, refresh }
+        } else {
+            DirectoryCommand::ExchangeRefresh { presented, access, refresh }
+        };
+        match self.run(&command) {
             DirectoryOutcome::Refreshed { .. } => Ok(secret.to_vec()),
             DirectoryOutcome::Exchanged(seal) => Ok(old.successor(&secret, seal)),
             DirectoryOutcome::Overtaken => self.refresh(bytes, WITH_FAMILY_ROWS, number, lifetime_ms),
