@@ -29,7 +29,7 @@ export function stagedPath(page) {
 }
 
 /**
- * Returns the address of a page or a section within the site.
+ * Returns the address of a page within the site.
  * @param {string} page
  */
-export const urlOf = (page) => stagedPath(page).replace(/\.md(?=#|$)/, ".html");
+export const urlOf = (page) => stagedPath(page).replace(/\.md$/, ".html");

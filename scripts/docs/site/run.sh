@@ -9,7 +9,7 @@ cd "$(dirname "$0")/../../.."
 [[ $* =~ ^(--check)?$ ]] || { echo "usage: $0 [--check]" >&2 && exit 2; }
 has_node || { echo "The manual needs Node.js 20 or newer, with npm." >&2 && exit 1; }
 
-# The search box and the styles depend on the markup of this version.
+# The styles and the tests depend on the markup of this version.
 mdbook_version=0.5.2
 mdbook_home=$(cache_dir)/mdbook-$mdbook_version
 site=$(target_dir)
