@@ -36,7 +36,7 @@ struct Bound {
 }
 
 fn socket_error(error: &io::Error) -> Error {
-    Error::Socket(crate::system::explained(error))
+    Error::Socket(crate::DeviceFailure::new(error, crate::system::obstacle(error)))
 }
 
 /// Fails if the process may use neither UDP nor TCP, like an Android app without the permission

@@ -87,7 +87,10 @@ pub use rove_client_core::drafts::{DraftSubject, RefusedEdit, SavedDraft};
 pub use rove_client_core::encryption::{
     EncryptionNotice, EncryptionStatus, HistoryNote, KeyWarning, Protection, Readers, SafetyNumber,
 };
-pub use rove_client_core::error::{Error, ErrorKind, Obstacle, Outage, OutageCause, describe, describe_wait};
+pub use rove_client_core::error::{
+    ConnectionFailure, DeviceFailure, Error, ErrorKind, Obstacle, Outage, OutageCause, RefusalCause, TimedOut,
+    describe, describe_wait,
+};
 pub use rove_client_core::feed::watch::{MessageWatch, WatchedMessage};
 pub use rove_client_core::feed::{Change, FeedState};
 pub use rove_client_core::files::{AvatarId, Format, Progress, clean_name};

@@ -132,7 +132,7 @@ impl Early {
 }
 
 fn is_paused() -> Error {
-    Error::Socket("the client is paused; resume it first".to_owned())
+    Error::Socket(crate::DeviceFailure::new("the client is paused; resume it first", None))
 }
 
 impl Network {
@@ -322,7 +322,8 @@ impl QuicConfig<'_> {
     /// Returns the configuration for one connection.
     fn begin(&self) -> Result<(quinn::ClientConfig, Handshake), Error> {
         let handshake = self.tls.begin()?;
-        let crypto = QuicClientConfig::try_from(handshake.config()).map_err(|error| Error::Tls(error.to_string()))?;
+        let crypto =
+            QuicClientConfig::try_from(handshake.config()).map_err(|error| Error::Tls(Outage::tls_setup(error)))?;
         let mut config = quinn::ClientConfig::new(Arc::new(crypto));
         config.transport_config(self.transport.clone());
         Ok((config, handshake))

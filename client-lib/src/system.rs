@@ -4,21 +4,21 @@ use std::fs::File;
 use std::io;
 use std::time::{Instant, SystemTime, UNIX_EPOCH};
 
-use rove_client_core::error::{Error, Obstacle};
+use rove_client_core::error::{DeviceFailure, Error, Obstacle};
 
-/// Returns the text of an error of the system, with the advice for its [`Obstacle`].
-pub(crate) fn explained(error: &io::Error) -> String {
+/// Returns the condition of the device behind an error of the system.
+pub(crate) fn obstacle(error: &io::Error) -> Option<Obstacle> {
     use io::ErrorKind::{PermissionDenied, QuotaExceeded, ReadOnlyFilesystem, StorageFull};
     match error.kind() {
-        StorageFull | QuotaExceeded => Obstacle::DiskFull.explain(&error.to_string()),
-        PermissionDenied | ReadOnlyFilesystem => Obstacle::NoPermission.explain(&error.to_string()),
-        _ => error.to_string(),
+        StorageFull | QuotaExceeded => Some(Obstacle::DiskFull),
+        PermissionDenied | ReadOnlyFilesystem => Some(Obstacle::NoPermission),
+        _ => None,
     }
 }
 
 /// Returns the error for a failed access to the disk. `what` names the file or the step.
 pub(crate) fn disk_error(what: impl std::fmt::Display, error: &io::Error) -> Error {
-    Error::Store(format!("{what}: {}", explained(error)))
+    Error::Store(DeviceFailure::new(format!("{what}: {error}"), obstacle(error)))
 }
 
 /// Returns bytes that cannot be guessed.

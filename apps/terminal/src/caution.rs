@@ -3,7 +3,7 @@
 //! A mark stands before the author's name, where the text of a message cannot reach.
 
 use rove_client::ids::ConversationId;
-use rove_client::{Client, Content, Conversation, ConversationSummary, Event, Protection, TimelineItem};
+use rove_client::{Client, Conversation, ConversationSummary, Event, Protection, TimelineItem};
 use serde_json::Value;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -24,16 +24,16 @@ impl Caution {
         }
     }
 
-    pub fn within(client: &Client, summary: &ConversationSummary, item: &TimelineItem) -> Option<Self> {
-        item.text().filter(|_| summary.is_encrypted()).and_then(|_| Self::new(client.protection(summary.id, item)))
+    pub fn within(summary: &ConversationSummary, item: &TimelineItem) -> Option<Self> {
+        item.text().filter(|_| summary.is_encrypted()).and_then(|_| Self::new(item.protection))
     }
 
     pub fn of(client: &Client, id: ConversationId, item: &TimelineItem) -> Option<Self> {
-        Self::within(client, &client.summary(id)?, item)
+        Self::within(&client.summary(id)?, item)
     }
 
-    pub fn of_last(client: &Client, summary: &ConversationSummary) -> Option<Self> {
-        Self::within(client, summary, summary.last.as_ref()?)
+    pub fn of_last(summary: &ConversationSummary) -> Option<Self> {
+        Self::within(summary, summary.last.as_ref()?)
     }
 
     pub fn words(self) -> &'static str {
@@ -51,13 +51,10 @@ impl Caution {
 
 /// Returns the protection of a stored event. One that this device cannot open counts as encrypted.
 pub fn protection_of(conversation: &Conversation, event: &Event) -> Protection {
-    // Version 0.1.0 stored the epoch that a plain text claimed, so its place in the log counts too.
-    let place = TimelineItem::new(event.seq.into(), Some(event.seq), event.author, Content::Text(String::new()));
     match Protection::of(event) {
         Protection::Plain if event.crypto_epoch == 0 => Protection::Plain,
         Protection::Plain if conversation.summary().is_some_and(|it| it.is_encrypted()) => Protection::Encrypted,
-        claimed if conversation.client().protection(conversation.id(), &place).is_encrypted() => claimed,
-        _ => Protection::Plain,
+        _ => conversation.client().event_protection(conversation.id(), event),
     }
 }
 

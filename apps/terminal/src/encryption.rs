@@ -5,7 +5,9 @@ use std::time::Duration;
 
 use rove_client::ids::{AccountId, ConversationId};
 use rove_client::registry::{ConversationKind, ErrorCode};
-use rove_client::{AccountInfo, Client, Conversation, EncryptionNotice, EncryptionStatus, Error, SafetyNumber};
+use rove_client::{
+    AccountInfo, Client, Conversation, EncryptionNotice, EncryptionStatus, Error, RefusalCause, SafetyNumber,
+};
 
 use crate::consent;
 
@@ -86,11 +88,12 @@ pub fn notice_text(notice: &EncryptionNotice, names: &BTreeMap<AccountId, String
 }
 
 /// Explains an error with the code `NoKeys`. `message` is the text of the client library.
-pub fn explain_no_keys(message: &str) -> String {
-    let own = [EncryptionStatus::Off, EncryptionStatus::NeedsLink, EncryptionStatus::Replaced];
-    match own.into_iter().find(|status| status.obstacle() == Some(message)) {
-        Some(status) => describe(status).to_owned(),
-        None if message.contains("this device") => message.to_owned(),
+pub fn explain_no_keys(message: &str, cause: Option<&RefusalCause>) -> String {
+    match cause {
+        Some(RefusalCause::EncryptionOff) => describe(EncryptionStatus::Off).to_owned(),
+        Some(RefusalCause::NeedsLink) => describe(EncryptionStatus::NeedsLink).to_owned(),
+        Some(RefusalCause::DeviceReplaced) => describe(EncryptionStatus::Replaced).to_owned(),
+        Some(_) => message.to_owned(),
         None => format!("{message}; each member must first run `rove encryption on`"),
     }
 }
@@ -113,11 +116,7 @@ pub async fn name_keyless(client: &Client, accounts: &[AccountId], error: Error)
         1 => "has",
         _ => "have",
     };
-    Error::Server {
-        code: ErrorCode::NoKeys,
-        message: format!("{} {verb} no keys", names.join(", ")),
-        retry_after_ms: 0,
-    }
+    Error::refused(ErrorCode::NoKeys, format!("{} {verb} no keys", names.join(", ")))
 }
 
 /// Encrypts a direct conversation. A repeated call succeeds too.

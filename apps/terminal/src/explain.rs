@@ -1,7 +1,7 @@
 //! Error messages with advice for the user.
 
 use rove_client::registry::ErrorCode;
-use rove_client::{Conversation, ConversationSummary, Error, Outage, OutageCause, Right, Standing};
+use rove_client::{Conversation, ConversationSummary, Error, Outage, OutageCause, RefusalCause, Right, Standing};
 use rove_protocol::limits::REACTION;
 
 const IS_IT_RUNNING: &str = "is the server running, and is its port open?";
@@ -49,7 +49,7 @@ pub fn refused_reaction(conversation: &Conversation, code: ErrorCode) -> String 
 
 /// Returns whether the library names the server's policy as the reason. No advice helps then.
 pub fn is_by_policy(error: &Error) -> bool {
-    matches!(error, Error::Server { code: ErrorCode::Forbidden, message, .. } if message.contains("policy"))
+    matches!(error, Error::Server { cause: Some(RefusalCause::Policy), .. })
 }
 
 /// Returns the message of a client library error, with advice on what to do.
@@ -81,8 +81,10 @@ pub fn error(error: &Error) -> String {
         Error::Server { code: ErrorCode::NameTaken, .. } => {
             "choose another handle, or use `rove log-in` if the account is yours"
         }
-        Error::Server { code: ErrorCode::NoKeys, message, .. } => return crate::encryption::explain_no_keys(message),
-        Error::Server { code: ErrorCode::RateLimited, message, retry_after_ms: wait_ms @ 1_000.. } => {
+        Error::Server { code: ErrorCode::NoKeys, message, cause, .. } => {
+            return crate::encryption::explain_no_keys(message, cause.as_ref());
+        }
+        Error::Server { code: ErrorCode::RateLimited, message, retry_after_ms: wait_ms @ 1_000.., .. } => {
             return format!("{message}: try again in {}", rove_client::describe_wait(*wait_ms));
         }
         Error::Server { code: ErrorCode::RateLimited | ErrorCode::Busy, .. } => "try again in a moment",

@@ -14,11 +14,6 @@ pub const UNFINISHED: &str = "unfinished";
 /// The largest picture that is read for an avatar. 64 MiB: more than any camera writes as JPEG.
 const AVATAR_SOURCE: u64 = 64 << 20;
 
-/// Returns whether a picture that was refused for this reason can still be sent unchanged.
-pub fn needs_as_file(why: &str) -> bool {
-    why.contains("can only be sent as a file")
-}
-
 /// A file on this device that the user wants to send.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Chosen {

@@ -114,7 +114,10 @@ pub async fn create_with(
     history: History,
 ) -> Result<(ConversationId, usize), Error> {
     if members.len() >= limits::MEMBERS as usize {
-        return Err(refusal(ErrorCode::TooManyMembers, format!("a group has at most {} members", limits::MEMBERS)));
+        return Err(Error::refused(
+            ErrorCode::TooManyMembers,
+            format!("a group has at most {} members", limits::MEMBERS),
+        ));
     }
     let mut batches = members.chunks(limits::MEMBERS_PER_REQUEST);
     let id = client.create_group_with(title, batches.next().unwrap_or_default(), history).await?;
@@ -130,11 +133,6 @@ pub async fn create_with(
         further += 1;
     }
     Ok((id, further))
-}
-
-/// Returns the error for a request that the server would refuse or ignore.
-fn refusal(code: ErrorCode, message: String) -> Error {
-    Error::Server { code, message, retry_after_ms: 0 }
 }
 
 /// A role that a member can get.
@@ -298,7 +296,7 @@ impl MemberAction {
         result.map_err(|error| match error {
             error if crate::explain::is_by_policy(&error) => error,
             Error::Server { code: code @ ErrorCode::Forbidden, retry_after_ms, .. } => {
-                Error::Server { code, message: rule.to_owned(), retry_after_ms }
+                Error::Server { code, message: rule.to_owned(), retry_after_ms, cause: None }
             }
             error => error,
         })
@@ -332,7 +330,8 @@ async fn remove(client: &Client, id: ConversationId, handles: &[String]) -> Resu
     let (invited, asking) = (invited(client, id).await?, asking(client, id));
     let is_admin = before.get(&client.account()).is_some_and(|role| role.may_manage());
     // The server ignores a withdrawal that the user may not make, so that it reveals nothing.
-    let ignored = |why: String| Err(refusal(ErrorCode::NotFound, format!("nothing was changed: {why}; ask an admin")));
+    let ignored =
+        |why: String| Err(Error::refused(ErrorCode::NotFound, format!("nothing was changed: {why}; ask an admin")));
     let results = accounts.iter().map(|(handle, account)| match &invited {
         _ if before.contains_key(account) => Ok(format!("removed {handle}")),
         _ if *account == client.account() => Ok(format!("{handle} is not a member")),
@@ -377,7 +376,7 @@ async fn leave(client: &Client, id: ConversationId, owner: Option<String>) -> Re
     let is_outside = |role, standing: Standing| role == Role::None && standing != Standing::Normal;
     if client.summary(id).is_some_and(|summary| is_outside(summary.role, summary.standing)) {
         let why = "you are not a member; `rove decline` and /decline end an invitation or a request to join";
-        return Err(refusal(ErrorCode::InvalidArgument, why.to_owned()));
+        return Err(Error::refused(ErrorCode::InvalidArgument, why.to_owned()));
     }
     let mut changes = Vec::new();
     if let Some(handle) = owner {

@@ -24,8 +24,8 @@ pub fn author(item: &TimelineItem) -> String {
 }
 
 /// Returns the [`author`], after the caution of the message if it has one.
-pub fn marked_author(conversation: &Conversation, item: &TimelineItem) -> String {
-    Caution::prefix(Caution::new(conversation.client().protection(conversation.id(), item))) + &author(item)
+pub fn marked_author(item: &TimelineItem) -> String {
+    Caution::prefix(Caution::new(item.protection)) + &author(item)
 }
 
 /// Returns what the user must know before removing them.

@@ -9,7 +9,7 @@ use std::sync::{Arc, Once, Weak};
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use rove_client::{Client, Error, Options, Phone, PhoneSystem, StoreLocation, Unsent};
+use rove_client::{Client, DeviceFailure, Error, Options, Phone, PhoneSystem, StoreLocation, Unsent};
 use tokio::runtime::{Builder, Handle, Runtime};
 use tokio::time::{Instant, sleep};
 
@@ -60,7 +60,8 @@ fn own_runtime() -> Result<Handle, Error> {
         return Ok(runtime.handle().clone());
     }
     let started = Builder::new_multi_thread().worker_threads(2).thread_name("rove").enable_all().build();
-    let started = started.map_err(|error| Error::Socket(format!("could not start threads: {error}")))?;
+    let started = started
+        .map_err(|error| Error::Socket(DeviceFailure::new(format!("could not start threads: {error}"), None)))?;
     Ok(runtime.insert(started).handle().clone())
 }
 
@@ -134,7 +135,7 @@ impl Store {
             _ = tokio::fs::remove_dir_all(self.copies()).await;
             is_revoked
         };
-        tokio::spawn(log_out).await.map_err(|error| Error::Store(error.to_string()))?
+        tokio::spawn(log_out).await.map_err(|error| Error::store(error))?
     }
 
     /// Closes a device if this was its last user.

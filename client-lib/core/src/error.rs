@@ -3,17 +3,20 @@
 mod obstacle;
 mod outage;
 
+use std::fmt;
+
 use rove_protocol::error::Violation;
 use rove_protocol::message::DataError;
 use rove_protocol::registry::ErrorCode;
 use rove_protocol::transport::TransportError;
 
-pub use self::obstacle::Obstacle;
-pub use self::outage::{Outage, OutageCause};
+pub use self::obstacle::{DeviceFailure, Obstacle};
+pub use self::outage::{ConnectionFailure, Outage, OutageCause, TimedOut};
 
 /// The reason why a call failed. Without a connection, calls that only need the store still work.
 /// Others wait for a connection until they time out.
 #[derive(Debug, Clone, thiserror::Error)]
+#[non_exhaustive]
 pub enum Error {
     /// The server refused a request.
     #[error("{message} ({code})")]
@@ -23,6 +26,8 @@ pub enum Error {
         message: String,
         /// When to try again, in milliseconds; 0 if the server gave no advice.
         retry_after_ms: u32,
+        /// What the client knows beyond the code.
+        cause: Option<RefusalCause>,
     },
     /// The outbox is full. Nothing was queued.
     #[error("the outbox is full: {limit} posts are queued; wait until some are sent")]
@@ -37,6 +42,9 @@ pub enum Error {
     /// An argument that is never valid.
     #[error("{0}")]
     InvalidArgument(String),
+    /// A picture cannot be prepared for sending. It can still be sent unchanged, as a file.
+    #[error("{name} can only be sent as a file: {reason}")]
+    UnusablePicture { name: String, reason: String },
     /// The conversation, account or message is unknown to the store or to the server.
     #[error("not found: {0}")]
     NotFound(String),
@@ -59,18 +67,17 @@ pub enum Error {
     },
     /// The disk or the database failed.
     #[error("the store failed: {0}")]
-    Store(String),
+    Store(DeviceFailure),
     /// The server's certificate is not trusted, or its keys are not the pinned ones. The
     /// device is still logged in, although the [code](Self::code) is `Unauthenticated`.
     #[error("the server is not trusted: {0}")]
-    Tls(String),
+    Tls(Outage),
     /// There is no connection, or it was lost before the answer to a request.
-    #[error("no connection to the server: {}", lost(.0))]
-    Transport(TransportError),
-    /// The server did not answer in time. The field is what the client tried to do, followed by
-    /// the [outage](Self::outage) if one is known.
-    #[error("{0}{advice}", advice = outage::timeout_advice(.0))]
-    Timeout(&'static str),
+    #[error("no connection to the server: {0}")]
+    Transport(ConnectionFailure),
+    /// The server did not answer in time.
+    #[error("{0}")]
+    Timeout(TimedOut),
     #[error("the server violated the protocol: {0}; please report it")]
     Violation(Violation),
     /// The client is closed: by the app, or permanently by the server. See
@@ -79,7 +86,53 @@ pub enum Error {
     Closed(ErrorCode),
     /// The socket could not be bound or replaced.
     #[error("the socket failed: {0}")]
-    Socket(String),
+    Socket(DeviceFailure),
+}
+
+/// The cause of an [`Error::Server`], where its code has several.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum RefusalCause {
+    /// The server's policy does not let users do this.
+    Policy,
+    /// The app was built without the feature `encryption`.
+    EncryptionNotBuilt,
+    /// The user has not turned encryption on.
+    EncryptionOff,
+    /// The account has keys, and this device needs a link code or the history code to get them.
+    NeedsLink,
+    /// A copy of this device has taken over its keys.
+    DeviceReplaced,
+    /// This device lacks another key that the call needs, such as that of the history code.
+    DeviceLacksKey,
+    /// A file is larger than the server's `limit`, in bytes.
+    FileTooLarge { name: String, limit: u64 },
+}
+
+/// Constructors for shells and for the tests of apps.
+impl Error {
+    /// Returns an [`Error::Server`] without a cause or a time to wait.
+    pub fn refused(code: ErrorCode, message: impl Into<String>) -> Self {
+        Self::Server { code, message: message.into(), retry_after_ms: 0, cause: None }
+    }
+
+    pub(crate) fn refused_for(cause: RefusalCause, code: ErrorCode, message: impl Into<String>) -> Self {
+        Self::Server { code, message: message.into(), retry_after_ms: 0, cause: Some(cause) }
+    }
+
+    pub(crate) fn lacks_key(message: &str) -> Self {
+        Self::refused_for(RefusalCause::DeviceLacksKey, ErrorCode::NoKeys, message)
+    }
+
+    /// Returns an [`Error::Store`] without an obstacle.
+    pub fn store(text: impl fmt::Display) -> Self {
+        Self::Store(DeviceFailure::new(text, None))
+    }
+
+    /// Returns an [`Error::Timeout`] without an outage.
+    pub const fn timeout(activity: &'static str) -> Self {
+        Self::Timeout(TimedOut { activity, outage: None })
+    }
 }
 
 impl From<DataError> for Error {
@@ -117,6 +170,7 @@ impl Error {
             Self::Server { code: ErrorCode::InvalidArgument | ErrorCode::BodyTooLarge, .. }
             | Self::TooLong { .. }
             | Self::InvalidArgument(_)
+            | Self::UnusablePicture { .. }
             | Self::Address(_)
             | Self::AlreadyLoggedIn => ErrorKind::InvalidInput,
             Self::Server { .. } | Self::OutboxFull { .. } => ErrorKind::Refused,
@@ -144,7 +198,7 @@ impl Error {
     pub(crate) fn of_device(self) -> Self {
         match self {
             Self::Server { code: code @ (ErrorCode::Unauthenticated | ErrorCode::Revoked), retry_after_ms, .. } => {
-                Self::Server { code, message: LOGGED_OUT.to_owned(), retry_after_ms }
+                Self::Server { code, message: LOGGED_OUT.to_owned(), retry_after_ms, cause: None }
             }
             error => error,
         }
@@ -156,17 +210,17 @@ impl Error {
             Self::Server { code, .. } | Self::Closed(code) => *code,
             Self::OutboxFull { .. } => ErrorCode::OutboxFull,
             Self::TooLong { .. } => ErrorCode::BodyTooLarge,
-            Self::InvalidArgument(_) | Self::Address(_) => ErrorCode::InvalidArgument,
+            Self::InvalidArgument(_) | Self::UnusablePicture { .. } | Self::Address(_) => ErrorCode::InvalidArgument,
             Self::NotFound(_) => ErrorCode::NotFound,
             Self::NotLoggedIn | Self::Tls(_) => ErrorCode::Unauthenticated,
             Self::AlreadyLoggedIn => ErrorCode::Forbidden,
             Self::StoreLocked => ErrorCode::Busy,
             Self::StoreVersion { .. } => ErrorCode::Unsupported,
             Self::Store(_) => ErrorCode::Internal,
-            Self::Transport(error) => transport_code(error),
+            Self::Transport(ConnectionFailure::Ended(error)) => transport_code(error),
             Self::Timeout(_) => ErrorCode::Timeout,
             Self::Violation(violation) => violation.code(),
-            Self::Socket(_) => ErrorCode::Unavailable,
+            Self::Transport(ConnectionFailure::Unreachable(_)) | Self::Socket(_) => ErrorCode::Unavailable,
         }
     }
 }
@@ -183,14 +237,6 @@ fn closed(code: ErrorCode) -> String {
             .to_owned(),
         ErrorCode::Revoked => LOGGED_OUT.to_owned(),
         code => format!("the client is closed: {}", describe(code)),
-    }
-}
-
-fn lost(error: &TransportError) -> String {
-    match error {
-        TransportError::Lost(reason) => reason.clone(),
-        TransportError::Closed { reason, .. } if !reason.is_empty() => reason.clone(),
-        error => error.to_string(),
     }
 }
 
@@ -242,7 +288,7 @@ pub fn transport_code(error: &TransportError) -> ErrorCode {
 
 impl From<TransportError> for Error {
     fn from(error: TransportError) -> Self {
-        Self::Transport(error)
+        Self::Transport(ConnectionFailure::Ended(error))
     }
 }
 

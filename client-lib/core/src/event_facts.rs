@@ -1,6 +1,6 @@
 //! The local facts of an event, and the filter that removes forged ones from received events.
 //!
-//! Stores, archives and the released `Protection::of` take an [`Event`], so these facts are
+//! Stores, archives and `Protection::of` take an [`Event`], so these facts are
 //! extensions of it. Only this module has their ids. They lie in a range that no kind of event
 //! carries, and [`received`] removes that whole range.
 

@@ -32,7 +32,7 @@ pub use location::{LocationScan, Patch, Removal};
 pub use name::clean_name;
 pub use picture::{OutgoingPicture, PHOTO_SIDE, PICTURE_BYTES, Treatment};
 pub use sizes::check_sizes;
-pub(crate) use sizes::describe_limit;
+pub use sizes::describe_limit;
 pub use upload::{Piece, Progress, TransferAnswer, TransferFailure, TransferId, TransferRequest};
 
 /// 1 TiB: more than any server accepts. Sums of such sizes are exact even in JavaScript.

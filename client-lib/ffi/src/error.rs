@@ -1,9 +1,51 @@
 //! Errors, grouped by what an app does next.
 
+use std::collections::VecDeque;
+
+use parking_lot::Mutex;
 use rove_client::{Error, ErrorKind};
+use rove_protocol::registry::ErrorCode as Registered;
 
 use crate::types::Show as _;
 use crate::types::app::{ErrorCode, Outage};
+
+/// Limit of the different errors whose causes are kept: far more than an app holds at one time.
+const KEPT_CAUSES: usize = 1_024;
+
+/// The causes of the newest errors, each with its `reason`. [`RoveError`] has no fields for them:
+/// Swift matches the values of a case by position, so another one would break the apps' patterns.
+static CAUSES: Mutex<VecDeque<(String, Cause)>> = Mutex::new(VecDeque::new());
+
+#[derive(Clone)]
+enum Cause {
+    Obstacle(Obstacle),
+    Outage(rove_client::Outage),
+}
+
+impl Cause {
+    fn of(error: &Error) -> Option<Self> {
+        let obstacle = match error.obstacle() {
+            Some(rove_client::Obstacle::SecretsLocked) => Obstacle::SecretsLocked,
+            Some(rove_client::Obstacle::DiskFull) => Obstacle::DiskFull,
+            Some(rove_client::Obstacle::NoPermission) => Obstacle::NoPermission,
+            _ if error.code() == Registered::NoKeys => Obstacle::NoKeys,
+            _ => return error.outage().map(Self::Outage),
+        };
+        Some(Self::Obstacle(obstacle))
+    }
+
+    fn keep(self, reason: &str) {
+        let mut causes = CAUSES.lock();
+        causes.retain(|(known, _)| known != reason);
+        causes.truncate(KEPT_CAUSES - 1);
+        causes.push_front((reason.to_owned(), self));
+    }
+
+    fn kept(error: &RoveError) -> Option<Self> {
+        let reason = error.to_string();
+        CAUSES.lock().iter().find(|(known, _)| *known == reason).map(|(_, cause)| cause.clone())
+    }
+}
 
 /// The reason why a call failed. Each error has a code of the protocol and a text for developers.
 #[derive(Debug, thiserror::Error, uniffi::Error)]
@@ -55,10 +97,7 @@ impl RoveError {
         if error.is_signed_out() {
             return Self::Refused { code, reason, retry_after_ms: 0 };
         }
-        match error.into() {
-            Self::Offline { code, reason } => Self::Offline { code, reason: format!("{address}: {reason}") },
-            error => error,
-        }
+        Self::new(&error, if error.kind() == ErrorKind::Offline { format!("{address}: {reason}") } else { reason })
     }
 
     pub(crate) fn closed(what: &str) -> Self {
@@ -76,11 +115,12 @@ impl RoveError {
     pub(crate) fn internal(reason: String) -> Self {
         Self::Internal { code: ErrorCode::Internal, reason }
     }
-}
 
-impl From<Error> for RoveError {
-    fn from(error: Error) -> Self {
-        let (code, reason) = (error.code().show(), error.to_string());
+    fn new(error: &Error, reason: String) -> Self {
+        if let Some(cause) = Cause::of(error) {
+            cause.keep(&reason);
+        }
+        let code = error.code().show();
         match error.kind() {
             ErrorKind::Offline => Self::Offline { code, reason },
             ErrorKind::LoggedOut => Self::LoggedOut { code, reason },
@@ -92,6 +132,12 @@ impl From<Error> for RoveError {
             ErrorKind::Closed => Self::Closed { code, reason },
             ErrorKind::Internal => Self::Internal { code, reason },
         }
+    }
+}
+
+impl From<Error> for RoveError {
+    fn from(error: Error) -> Self {
+        Self::new(&error, error.to_string())
     }
 }
 
@@ -111,22 +157,25 @@ pub enum Obstacle {
 /// Returns the condition that has caused an error, if there is one.
 #[uniffi::export]
 pub fn obstacle_of(error: RoveError) -> Option<Obstacle> {
-    // The text of a refusal ends with the code of the protocol.
-    if matches!(&error, RoveError::Refused { reason, .. } if reason.ends_with("(NoKeys)")) {
-        return Some(Obstacle::NoKeys);
-    }
-    let (RoveError::StoreFailed { reason, .. } | RoveError::Offline { reason, .. }) = error else { return None };
-    match rove_client::Obstacle::named_in(&reason)? {
-        rove_client::Obstacle::SecretsLocked => Some(Obstacle::SecretsLocked),
-        rove_client::Obstacle::DiskFull => Some(Obstacle::DiskFull),
-        rove_client::Obstacle::NoPermission => Some(Obstacle::NoPermission),
-        _ => None,
-    }
+    if let Cause::Obstacle(obstacle) = Cause::kept(&error)? { Some(obstacle) } else { None }
 }
 
 /// Returns the reason why a call did not reach the server, if it is known.
 #[uniffi::export]
 pub fn outage_of(error: RoveError) -> Option<Outage> {
-    let RoveError::Offline { reason, .. } = error else { return None };
-    rove_client::Outage::named_in(&reason).show()
+    if let Cause::Outage(outage) = Cause::kept(&error)? { Some(outage.show()) } else { None }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_error_keeps_its_cause_and_its_words_give_none() {
+        let closed = || Error::from(rove_client::Outage::port_closed("a:1"));
+        assert!(outage_of(RoveError::entering(closed(), "rove://a:1")).is_some());
+        assert!(outage_of(Error::store(closed()).into()).is_none());
+        assert_eq!(obstacle_of(Error::refused(Registered::NoKeys, "a").into()), Some(Obstacle::NoKeys));
+        assert_eq!(obstacle_of(Error::refused(Registered::Forbidden, "a (NoKeys)").into()), None);
+    }
 }

@@ -4,7 +4,7 @@ import "./async-iterator.ts";
 
 export { Client, type ConversationOptions, type LogInOptions } from "../../web/src/client.ts";
 export { Conversation, type Post } from "../../web/src/conversation.ts";
-export { type ErrorKind, RoveError } from "../../web/src/error.ts";
+export { type ErrorDetail, type ErrorKind, RoveError } from "../../web/src/error.ts";
 export { Feed } from "../../web/src/feed.ts";
 export { type Options, onLogIn } from "../../web/src/open.ts";
 export type * from "../../web/src/types.ts";

@@ -2,8 +2,8 @@
 
 use std::rc::Rc;
 
-use rove_client_core::encryption::EncryptionStatus;
-use rove_client_core::error::{Error, ErrorKind};
+use rove_client_core::error::{Error, ErrorKind, RefusalCause};
+use rove_client_core::files::describe_limit;
 use rove_protocol::registry::ErrorCode;
 
 use crate::types::{LOADS_ENCRYPTION, Show, app};
@@ -19,11 +19,6 @@ pub(crate) struct Failure(Rc<Value>);
 
 impl Failure {
     pub(crate) fn new(kind: &'static str, code: ErrorCode, message: String, retry_after_ms: u32) -> Self {
-        // To an app, the small wasm is a device without keys.
-        let (code, message) = match EncryptionStatus::Unsupported.obstacle() {
-            Some(unsupported) if LOADS_ENCRYPTION && message == unsupported => (ErrorCode::NoKeys, NO_KEYS.to_owned()),
-            _ => (code, message),
-        };
         let lacks_keys = (code == ErrorCode::NoKeys).then_some(Value::Boolean(true));
         Self(Rc::new(record! {
             "kind": kind, "code": code, "message": message, "retryAfterMs": retry_after_ms, "lacksKeys": lacks_keys,
@@ -59,6 +54,10 @@ impl From<Error> for Failure {
             ErrorKind::Internal => "internal",
         };
         let message = match &error {
+            // To an app, the small wasm is a device without keys.
+            Error::Server { cause: Some(RefusalCause::EncryptionNotBuilt), .. } if LOADS_ENCRYPTION => {
+                return Self::new(kind, ErrorCode::NoKeys, NO_KEYS.to_owned(), 0);
+            }
             // The code is a field of its own, so that a page can show the text.
             Error::Server { message, .. } => message.clone(),
             error => error.to_string(),
@@ -67,10 +66,26 @@ impl From<Error> for Failure {
         // would mean a wrong password.
         let code = if matches!(error, Error::Tls(_)) { ErrorCode::Unavailable } else { error.code() };
         let mut failure = Self::new(kind, code, message, error.retry_after_ms());
-        if let (Some(outage), Some(Value::Record(fields))) = (error.outage(), Rc::get_mut(&mut failure.0)) {
-            add(fields, "outage", Show::<app::Outage>::show(&outage));
+        if let Some(Value::Record(fields)) = Rc::get_mut(&mut failure.0) {
+            if let Some(outage) = error.outage() {
+                add(fields, "outage", Show::<app::Outage>::show(&outage));
+            }
+            if let Some(detail) = detail(error) {
+                add(fields, "detail", detail);
+            }
         }
         failure
+    }
+}
+
+/// Returns `ErrorDetail` of `web/src/error.ts`.
+fn detail(error: Error) -> Option<Value> {
+    match error {
+        Error::TooLong { what, .. } => Some(record! { "cause": "tooLong", "subject": what }),
+        Error::Server { cause: Some(RefusalCause::FileTooLarge { name, limit }), .. } => {
+            Some(record! { "cause": "fileTooLarge", "subject": name, "limit": describe_limit(limit) })
+        }
+        _ => None,
     }
 }
 

@@ -16,18 +16,8 @@ fn as_list<T>(item: Option<T>) -> Vec<Change<T>> {
 }
 
 impl Client {
-    /// Returns the custom data of a message, in its newest version. Any member can write any data,
-    /// so trust it only if its author [is a bot](Client::is_bot).
-    ///
-    /// The call reads only memory. It knows the items of open timelines and of the list, queued
-    /// posts, and at least the last 1,000 messages with data from [`Conversation::items`] and
-    /// [`Conversation::message`]. For a result of a search, load its message first.
-    pub fn item_data(&self, conversation: ConversationId, item: &TimelineItem) -> Option<CustomData> {
-        self.inner.client_listing(conversation).item_data(conversation, item)
-    }
-
-    /// Returns whether an account is a bot, such as the app's back end. It works offline, and is
-    /// false until the device has loaded the profile once. Feeds then send the items again.
+    /// Returns whether an account is a bot, such as the author of a signal. It works offline, and
+    /// is false until the device has loaded the profile once.
     pub fn is_bot(&self, account: AccountId) -> bool {
         self.inner.client_naming(account).is_bot(account)
     }
@@ -87,8 +77,8 @@ impl Client {
 }
 
 impl Conversation {
-    /// Queues a message like [`Conversation::post_with`], with data for [`Client::item_data`]. The
-    /// text is for notifications, lists, the search, and apps that do not know the type.
+    /// Queues a message like [`Conversation::post_with`], with [data](crate::TimelineItem::data).
+    /// The text is for notifications, lists, the search, and apps that do not know the type.
     ///
     /// # Errors
     /// The errors of [`Conversation::reply`], and:

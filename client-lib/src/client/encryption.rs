@@ -149,10 +149,10 @@ impl Client {
         self.inner.client_listing(conversation).trust().history_note(conversation, seq)
     }
 
-    /// Returns whether a message of this conversation was encrypted. In an encrypted conversation,
-    /// mark every other result than [`Protection::Encrypted`]: the server may have written it.
-    pub fn protection(&self, conversation: ConversationId, item: &TimelineItem) -> Protection {
-        self.inner.client_listing(conversation).protection(conversation, item)
+    /// Returns whether a stored event was encrypted, for an app that reads events instead of items.
+    /// The result is [`Protection::Plain`] for an event without readable content.
+    pub fn event_protection(&self, conversation: ConversationId, event: &crate::Event) -> Protection {
+        self.inner.client_listing(conversation).event_protection(conversation, event)
     }
 
     /// Returns who can open the messages that this device sends in an encrypted conversation. The

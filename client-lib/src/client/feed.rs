@@ -157,12 +157,6 @@ impl<T> Feed<T> {
 }
 
 impl Client {
-    /// Returns the tick of an own message that is not refused. Only a message in an open timeline
-    /// gets beyond [`Tick::Stored`]. That feed sends the item again when its tick changes.
-    pub fn tick(&self, conversation: ConversationId, item: &TimelineItem) -> Option<Tick> {
-        self.inner.client_now().tick(conversation, item)
-    }
-
     /// Returns the seq from which a conversation, or the thread of this root, has unread messages.
     pub fn unread_from(&self, conversation: ConversationId, thread: Option<Seq>) -> Option<Seq> {
         self.inner.client_listing(conversation).unread_from(conversation, thread)

@@ -12,7 +12,7 @@ use crate::store::Store;
 
 fn events(store: &Store, id: ConversationId, query: Query) -> Result<Vec<Event>, Error> {
     let Rows::Events(rows) = store.read(id, query)? else {
-        return Err(Error::Store("a query for events returned other rows".to_owned()));
+        return Err(Error::store("a query for events returned other rows"));
     };
     Ok(rows.into_iter().filter_map(|(_, encoded)| Event::decode_body(encoded).ok()).collect())
 }
@@ -132,7 +132,7 @@ impl Client {
             _ = state.wait_for(|state| *state != ConnectionState::Paused).await;
             let (store, me, wanted) = (self.inner.store.clone(), self.account(), wanted.clone());
             let searched = tokio::task::spawn_blocking(move || search(&store, me, &wanted)).await;
-            let found = searched.map_err(|error| Error::Store(error.to_string()))?;
+            let found = searched.map_err(|error| Error::store(error))?;
             if found.is_ok() || *state.borrow() != ConnectionState::Paused {
                 return found;
             }

@@ -246,7 +246,7 @@ impl Attachment {
         let mut bytes = Vec::new();
         let mut source = contents.source.take(PICTURE_BYTES as u64 + 1);
         source.read_to_end(&mut bytes).map_err(|error| self.unreadable(&error))?;
-        let advice = |error| Error::InvalidArgument(format!("{} can only be sent as a file: {error}", self.name));
+        let advice = |error: Error| Error::UnusablePicture { name: self.name.clone(), reason: error.to_string() };
         let (bytes, details) = super::picture::prepare(&bytes).map_err(advice)?;
         let mut name = PathBuf::from(self.name);
         if details.media_type != format.media_type() {
@@ -455,7 +455,9 @@ mod tests {
     #[test]
     fn the_error_for_a_damaged_picture_begins_with_its_name() {
         let photo = super::super::picture::tests::photo(64, 32);
-        let error = sealed(Attachment::from_bytes("lake.jpg", photo[..40].to_vec())).unwrap_err().to_string();
+        let error = sealed(Attachment::from_bytes("lake.jpg", photo[..40].to_vec())).unwrap_err();
+        assert!(matches!(&error, Error::UnusablePicture { name, .. } if name == "lake.jpg"));
+        let error = error.to_string();
         assert!(error.starts_with("lake.jpg can only be sent as a file: ") && !error.contains('\n'), "{error}");
     }
 

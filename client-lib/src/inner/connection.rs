@@ -15,7 +15,7 @@ use tokio_util::sync::CancellationToken;
 use super::Inner;
 use super::portions::Portion;
 use crate::net::{Dialled, Early, EarlyData, Step};
-use crate::{Error, Outage};
+use crate::{ConnectionFailure, Error, Outage};
 
 /// Limit of streams that wait to be opened: more than a session has.
 const MAX_OPENING: usize = 256;
@@ -83,7 +83,7 @@ impl ConnectionHandle {
 
 /// Reports the end of a connection whose peer has proved to be the server.
 fn lost(inner: &Arc<Inner>, connection: ConnectionId, error: &Error) {
-    let by_peer = matches!(error, Error::Transport(TransportError::Closed { .. }));
+    let by_peer = matches!(error, Error::Transport(ConnectionFailure::Ended(TransportError::Closed { .. })));
     inner.lost(connection, Event::ConnectionLost { connection, code: error.code(), by_peer });
 }
 
@@ -93,8 +93,10 @@ fn failed(inner: &Arc<Inner>, connection: ConnectionId, node: &str, error: &Erro
         return lost(inner, connection, error);
     }
     let outage = error.outage().unwrap_or_else(|| match error {
-        Error::Transport(TransportError::Closed { .. }) => Outage::foreign_answer("it has ended the handshake"),
-        Error::Transport(TransportError::Lost(why)) => Outage::no_answer(node, why),
+        Error::Transport(ConnectionFailure::Ended(TransportError::Closed { .. })) => {
+            Outage::foreign_answer("it has ended the handshake")
+        }
+        Error::Transport(ConnectionFailure::Ended(TransportError::Lost(why))) => Outage::no_answer(node, why),
         error => Outage::no_answer(node, &error.to_string()),
     });
     inner.handle(Event::Outage { connection, outage });
@@ -106,7 +108,7 @@ fn failed(inner: &Arc<Inner>, connection: ConnectionId, node: &str, error: &Erro
 fn is_refusal(error: &Error) -> bool {
     let later =
         [ErrorCode::None, ErrorCode::Unavailable, ErrorCode::GoingAway, ErrorCode::Busy, ErrorCode::RateLimited];
-    matches!(error, Error::Transport(TransportError::Closed { code, .. }) if later.contains(code))
+    matches!(error, Error::Transport(ConnectionFailure::Ended(TransportError::Closed { code, .. })) if later.contains(code))
 }
 
 /// Returns false for a connection with early data whose handshake never completed. TLS exports keys

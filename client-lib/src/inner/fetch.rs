@@ -23,7 +23,7 @@ use super::{Inner, Native};
 use crate::net::{Body, LINES, Line, Payload};
 use crate::{ConnectionState, Error};
 
-const TIMED_OUT: Error = Error::Timeout("a download");
+const TIMED_OUT: Error = Error::timeout("a download");
 
 /// Receives the number of bytes that have arrived.
 pub(super) type Progress<'a> = &'a mut (dyn FnMut(u64) + Send);

@@ -5,7 +5,7 @@
 use std::io;
 
 use quinn::{ConnectionError, TransportErrorCode};
-use rove_client_core::error::Outage;
+use rove_client_core::error::{ConnectionFailure, Outage};
 use rove_protocol::registry::ErrorCode;
 use rove_protocol::transport::TransportError;
 use tokio_rustls::rustls::{self, AlertDescription};
@@ -14,21 +14,24 @@ use super::certificate;
 use crate::Error;
 
 pub(super) fn lost(error: impl std::fmt::Display) -> Error {
-    Error::Transport(TransportError::Lost(error.to_string()))
+    TransportError::Lost(error.to_string()).into()
 }
 
 /// Returns the error for a server that is full, or not ready.
 pub(super) fn refusal() -> Error {
     let reason = "it accepts no new connections at present; try again later".to_owned();
-    Error::Transport(TransportError::Closed { code: ErrorCode::Unavailable, reason })
+    TransportError::Closed { code: ErrorCode::Unavailable, reason }.into()
 }
 
 pub(super) fn is_refusal(error: &Error) -> bool {
-    matches!(error, Error::Transport(TransportError::Closed { code: ErrorCode::Unavailable, .. }))
+    matches!(
+        error,
+        Error::Transport(ConnectionFailure::Ended(TransportError::Closed { code: ErrorCode::Unavailable, .. }))
+    )
 }
 
 pub(super) fn timed_out(outage: &Outage) -> Error {
-    Error::Timeout("connecting to the server").during(Some(outage))
+    Error::timeout("connecting to the server").during(Some(outage))
 }
 
 /// Returns the error for two failed attempts. A time-out stays one, and names the clearer cause.
@@ -44,6 +47,10 @@ pub(super) fn clearer(first: Error, second: Error) -> Error {
     }
 }
 
+fn refused_certificate(at: &str, text: &str) -> Outage {
+    certificate::refusal(at, text).unwrap_or_else(|| Outage::certificate(at, text, None))
+}
+
 /// Explains why a TCP connection or its TLS handshake has failed.
 pub(super) fn tcp_error(at: &str, error: &io::Error) -> Error {
     let text = error.to_string();
@@ -53,7 +60,9 @@ pub(super) fn tcp_error(at: &str, error: &io::Error) -> Error {
             Outage::no_tls(at, "it offers only older versions than TLS 1.3")
         }
         Some(rustls::Error::InvalidMessage(_)) => Outage::no_tls(at, "it speaks another protocol, such as plain HTTP"),
-        Some(_) => certificate::refusal(at, &text).unwrap_or_else(|| Outage::no_tls(at, &format!("TLS 1.3: {text}"))),
+        // The client's verifiers report this kind.
+        Some(rustls::Error::General(_)) => refused_certificate(at, &text),
+        Some(_) => Outage::no_tls(at, &format!("TLS 1.3: {text}")),
         None if error.kind() == io::ErrorKind::ConnectionRefused => Outage::port_closed(at),
         None => Outage::no_answer(at, &text),
     };
@@ -68,11 +77,9 @@ pub(super) fn quic_error(at: &str, error: ConnectionError) -> Error {
         }
         // TLS alerts: the certificate is not trusted, or the server uses another protocol.
         ConnectionError::TransportError(error) if (0x100..0x200).contains(&u64::from(error.code)) => {
-            certificate::refusal(at, &error.reason)
-                .unwrap_or_else(|| Outage::certificate(at, &error.reason, None))
-                .into()
+            refused_certificate(at, &error.reason).into()
         }
-        ConnectionError::ApplicationClosed(close) => Error::Transport(TransportError::Closed {
+        ConnectionError::ApplicationClosed(close) => Error::from(TransportError::Closed {
             code: u32::try_from(close.error_code.into_inner()).map_or(ErrorCode::Internal, ErrorCode),
             reason: String::from_utf8_lossy(&close.reason).into_owned(),
         }),

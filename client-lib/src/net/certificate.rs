@@ -29,7 +29,9 @@ pub(super) struct PinVerifier(Arc<dyn ServerCertVerifier>);
 
 impl PinVerifier {
     pub(super) fn new(pins: &[[u8; 32]]) -> Result<Self, Error> {
-        rove_quic::tls::verifier(&Trust::Pins(pins.to_vec())).map(Self).map_err(|error| Error::Tls(error.to_string()))
+        rove_quic::tls::verifier(&Trust::Pins(pins.to_vec()))
+            .map(Self)
+            .map_err(|error| Error::Tls(Outage::tls_setup(error)))
     }
 }
 

@@ -48,7 +48,9 @@ pub(super) enum Handshake {
 }
 
 fn config(verifier: Arc<dyn ServerCertVerifier>, alpn: &[u8]) -> Result<Arc<ClientConfig>, Error> {
-    rove_quic::tls::rustls_config_with(verifier, alpn).map(Arc::new).map_err(|error| Error::Tls(error.to_string()))
+    rove_quic::tls::rustls_config_with(verifier, alpn)
+        .map(Arc::new)
+        .map_err(|error| Error::Tls(Outage::tls_setup(error)))
 }
 
 impl Tls {

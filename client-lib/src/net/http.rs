@@ -178,7 +178,7 @@ impl Http {
 
     /// Returns the error for a request that the node has not answered in time.
     pub(crate) fn silence(&self, request: &'static str) -> Error {
-        Error::Timeout(request).during(Some(&Outage::no_answer(&self.at, "")))
+        Error::timeout(request).during(Some(&Outage::no_answer(&self.at, "")))
     }
 
     /// Returns the body of an answer of the JSON API, if it reports success. `silence` replaces

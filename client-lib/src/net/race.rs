@@ -211,7 +211,7 @@ mod tests {
         let (race, works) = (Race::new(&pace, None), || ready(Ok(())).boxed());
         race.first_of(vec![works(), async { panic!("it was tried") }.boxed()]).await.unwrap();
         race.first_of(vec![pending().boxed(), works()]).await.unwrap();
-        let portal = ready(Err(Error::Tls(String::new()))).boxed();
+        let portal = ready(Err(Error::Tls(Outage::tls_setup("")))).boxed();
         race.staggered(Duration::MAX, vec![portal, works()]).await.unwrap();
     }
 

@@ -87,7 +87,7 @@ impl Stream {
                 return Ok(Some(event));
             }
             let received = tokio::time::timeout(SILENCE, self.http.read(&mut self.body)).await;
-            let Some(bytes) = received.map_err(|_| Error::Timeout("notifications"))?? else { return Ok(None) };
+            let Some(bytes) = received.map_err(|_| Error::timeout("notifications"))?? else { return Ok(None) };
             self.events.push(&bytes).map_err(|_| invalid_answer("an oversized event"))?;
         }
     }

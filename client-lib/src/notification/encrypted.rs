@@ -29,7 +29,7 @@ async fn in_time<T: Send + 'static>(
     end: Instant,
     work: impl FnOnce() -> Result<T, Error> + Send + 'static,
 ) -> Option<T> {
-    let done = timeout_at(end, blocking(work)).await.unwrap_or(Err(Error::Timeout("opening messages")));
+    let done = timeout_at(end, blocking(work)).await.unwrap_or(Err(Error::timeout("opening messages")));
     logged(done)
 }
 

@@ -165,7 +165,7 @@ async fn fetch(
     cursor: Option<Seq>,
     end: Instant,
 ) -> (Notification, Vec<String>) {
-    match timeout_at(end, ask(access, &push, cursor)).await.unwrap_or(Err(Error::Timeout("a notification"))) {
+    match timeout_at(end, ask(access, &push, cursor)).await.unwrap_or(Err(Error::timeout("a notification"))) {
         Ok(mut answer) => {
             let events = std::mem::take(&mut answer.events);
             (answer.into_notification(&push), events)

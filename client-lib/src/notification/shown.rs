@@ -28,7 +28,7 @@ const ENTRY: usize = 16 + 8;
 const LOCK_RETRY: Duration = Duration::from_millis(5);
 
 fn failed(path: &Path, error: &std::io::Error) -> Error {
-    Error::Store(format!("{}: {error}", path.display()))
+    Error::store(format!("{}: {error}", path.display()))
 }
 
 /// The contents of the file, locked against other processes.

@@ -336,7 +336,7 @@ impl<'a> Hold<'a> {
             biased;
             result = call => result,
             () = self.shared.until(|phone, now_ms| phone.is_overdue(self.task, now_ms)) => {
-                Err(Error::Timeout("a call in the background"))
+                Err(Error::timeout("a call in the background"))
             }
         }
     }
@@ -356,7 +356,7 @@ impl<'a> Hold<'a> {
             finished = self.shared.finish_log_outs() => finished,
             () = self.shared.until(|phone, now_ms| phone.must_stop(self.task, now_ms)) => {
                 let is_empty = LogOuts::of(&self.shared.options.store).is_empty().await;
-                if is_empty { Ok(()) } else { Err(Error::Timeout("finishing a logout")) }
+                if is_empty { Ok(()) } else { Err(Error::timeout("finishing a logout")) }
             }
         }
     }

@@ -78,7 +78,10 @@ pub(crate) fn log_outs_of(path: &Path) -> PathBuf {
 fn in_file(path: &Path, error: Error) -> Error {
     let path = path.display().to_string();
     match error {
-        Error::Store(reason) if !reason.contains(&path) => Error::Store(format!("{path}: {reason}")),
+        Error::Store(mut failure) if !failure.text.contains(&path) => {
+            failure.text = format!("{path}: {}", failure.text);
+            Error::Store(failure)
+        }
         error => error,
     }
 }
@@ -111,7 +114,7 @@ impl Store {
     pub(crate) fn load_whole(&self, account: AccountRow) -> Result<Loaded, Error> {
         match self {
             Self::Sqlite(store) => store.load_whole(account).map_err(|error| self.named(error)),
-            Self::Memory(_) => Err(Error::Store("a store in memory has no first page".to_owned())),
+            Self::Memory(_) => Err(Error::store("a store in memory has no first page")),
         }
     }
 
@@ -208,7 +211,7 @@ impl Store {
             Self::Sqlite(store) => {
                 let store = store.clone();
                 let wiped = tokio::task::spawn_blocking(move || store.wipe()).await;
-                wiped.map_err(|error| Error::Store(error.to_string()))?.map_err(|error| self.named(error))
+                wiped.map_err(|error| Error::store(error))?.map_err(|error| self.named(error))
             }
         }
     }

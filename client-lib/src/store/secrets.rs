@@ -7,7 +7,7 @@ use bytes::Bytes;
 use rove_client_core::store::AccountRow;
 use serde::{Deserialize, Serialize};
 
-use crate::{Error, Obstacle};
+use crate::{DeviceFailure, Error, Obstacle};
 
 /// A store for secrets that the app provides, such as the key chain of iOS and macOS, Android's key
 /// store or the Secret Service.
@@ -51,16 +51,16 @@ pub(super) struct Secrets(pub(super) Arc<dyn SecretStore>);
 const SUBJECT: &str = "the app's secret store";
 
 pub(crate) fn failed(error: impl fmt::Display) -> Error {
-    Error::Store(Obstacle::SecretsLocked.explain(&format!("{SUBJECT}: {error}")))
+    Error::Store(DeviceFailure::of_secrets(format!("{SUBJECT}: {error}"), Some(Obstacle::SecretsLocked)))
 }
 
 fn damaged(error: impl fmt::Display) -> Error {
-    Error::Store(format!("the entry in {SUBJECT} is damaged: {error}"))
+    Error::Store(DeviceFailure::of_secrets(format!("the entry in {SUBJECT} is damaged: {error}"), None))
 }
 
 /// Returns whether the error is about the app's secret store.
 pub(crate) fn is_failure(error: &Error) -> bool {
-    matches!(error, Error::Store(text) if text.contains(SUBJECT))
+    matches!(error, Error::Store(failure) if failure.is_of_secrets)
 }
 
 fn name(row: &AccountRow) -> String {

@@ -30,7 +30,7 @@ use rove_protocol::ids::WriterId;
 use tokio::sync::watch;
 
 use crate::system::{disk_error, try_lock, unlock};
-use crate::{Error, Obstacle};
+use crate::{DeviceFailure, Error, Obstacle};
 
 /// The format: a tag, the writer, and the count.
 const MAGIC: &[u8; 8] = b"rovewri1";
@@ -50,7 +50,7 @@ pub(super) fn check_not_moved(path: &Path) -> Result<(), Error> {
     for entry in entries.flatten() {
         text.extend([" ", &entry.file_name().to_string_lossy()]);
     }
-    Err(Error::Store(Obstacle::NoPermission.explain(&text)))
+    Err(Error::Store(DeviceFailure::new(text, Some(Obstacle::NoPermission))))
 }
 
 /// Appends `.extension` to the whole file name of `path`.

@@ -199,5 +199,5 @@ async fn the_system_refuses_a_certificate_of_an_unknown_issuer() {
     let server = without_pin(fake.address.port);
     let network = Network::new(&Trust::System, None).unwrap();
     let refused = soon(network.connect(&server, &fake.socket_address().to_string(), true, &|_| {})).await.map(drop);
-    assert!(matches!(&refused, Err(Error::Tls(why)) if why.contains("rcgen")), "{refused:?}");
+    assert!(matches!(&refused, Err(Error::Tls(why)) if why.to_string().contains("rcgen")), "{refused:?}");
 }

@@ -138,14 +138,7 @@ async fn follow<T>(feed: &mut Feed<T>, mut list: Vec<T>) -> Vec<T> {
 /// Describes an entry with all that the SDKs add to it.
 fn entry(client: &Client, summary: &ConversationSummary) -> String {
     let id = summary.id;
-    let item = summary.last.as_ref().map(|last| {
-        (
-            client.protection(id, last),
-            client.item_data(id, last),
-            client.is_bot(last.author),
-            client.user_id(last.author),
-        )
-    });
+    let item = summary.last.as_ref().map(|last| client.user_id(last.author));
     let posts = (client.refused_messages(id), client.refused_edits(id), client.drafts(id), client.lost_count(id));
     format!("{:?}", (summary, item, posts, client.readers(id), client.unsent(), client.outage()))
 }

@@ -5,7 +5,7 @@
 
 import type { Target } from "./calls.ts";
 import { type Failure, RoveError, closed, toFailure, unreadable } from "./error.ts";
-import type { Seen } from "./obstacle.ts";
+import { ExplainedObstacle, type Seen, explainedFacts } from "./obstacle.ts";
 import type { Args, Examined, Removal } from "./port.ts";
 import type { Carrier } from "./types.ts";
 import { decode, encode } from "./values.ts";
@@ -96,8 +96,8 @@ export interface Transferred {
   readonly body?: Uint8Array;
   /** True if the vault does not have the piece. */
   readonly isFileLost?: boolean;
-  /** The reason why there is no answer. */
-  readonly failure?: Failure;
+  /** The reason why there is no answer, if it is known. */
+  readonly seen?: Seen;
 }
 
 export type FileAction =
@@ -313,7 +313,9 @@ export class Engine {
 
   /** Rejects with the error that names an obstacle, in the same words as on other platforms. */
   explain(seen: Seen): Promise<never> {
-    return this.#ask({ type: "explain", seen }) as Promise<never>;
+    return this.#ask({ type: "explain", seen }).catch((error: RoveError) => {
+      throw error.outage ? new ExplainedObstacle(error, seen) : error;
+    }) as Promise<never>;
   }
 
   handle(event: NetworkEvent | Transferred): void {
@@ -401,7 +403,7 @@ export class Engine {
     try {
       this.#step({ type: "done", id, value: await work() });
     } catch (thrown) {
-      this.#step({ type: "done", id, error: toFailure(thrown).message });
+      this.#step({ type: "done", id, error: toFailure(thrown).message, seen: explainedFacts(thrown) });
     }
   }
 

@@ -29,6 +29,24 @@ export type ErrorKind =
   | "interrupted"
   | "internal";
 
+/** What an app needs to explain an error in its own words. */
+export interface ErrorDetail {
+  /**
+   * - `tooLong`: a text is longer than its limit.
+   * - `fileTooLarge`: a file is larger than the server allows.
+   * - `fileChanged`: a file has changed since the user chose it, or is gone.
+   * - `storeBlocked`, `storeFull`, `storeBroken`: the store cannot be opened, because the browser's
+   *   settings forbid it, because the storage is full, or for another reason.
+   * - `wasmMissing`: the server answers the request for the wasm with the status 404.
+   */
+  readonly cause:
+    "tooLong" | "fileTooLarge" | "fileChanged" | "storeBlocked" | "storeFull" | "storeBroken" | "wasmMissing";
+  /** The name of the file, or of the text in English, such as "the title". */
+  readonly subject?: string;
+  /** The server's limit for a file, such as "4 MiB". */
+  readonly limit?: string;
+}
+
 /** An error as plain data, which can be sent between tabs. */
 export interface Failure {
   readonly kind: ErrorKind;
@@ -38,6 +56,7 @@ export interface Failure {
   readonly retryAfterMs?: number;
   readonly lacksKeys?: boolean;
   readonly outage?: Outage;
+  readonly detail?: ErrorDetail;
 }
 
 /** The reason why a call failed. */
@@ -51,23 +70,33 @@ export class RoveError extends Error implements Failure {
   readonly lacksKeys?: boolean;
   /** The reason why the server was not reached, if the kind is `offline` and it is known. */
   readonly outage?: Outage;
+  /** The exact cause, for some errors whose kind and code have several. */
+  readonly detail?: ErrorDetail;
 
-  constructor({ kind, message, code = "none", retryAfterMs = 0, lacksKeys, outage }: Failure) {
+  constructor({ kind, message, code = "none", retryAfterMs = 0, lacksKeys, outage, detail }: Failure) {
     super(message);
     this.kind = kind;
     this.code = code;
     this.retryAfterMs = retryAfterMs;
     this.lacksKeys = lacksKeys;
     this.outage = outage;
+    this.detail = detail;
   }
 }
 
 /** Converts anything that was thrown to plain data. A value without a kind is a bug. */
 export function toFailure(thrown: unknown): Failure {
   const failure = Object(thrown) as Partial<Failure>;
-  const { kind = "internal", message = String(thrown), code, retryAfterMs, lacksKeys, outage } = failure;
-  const more = { ...(lacksKeys && { lacksKeys }), ...(outage && { outage }) };
+  const { kind = "internal", message = String(thrown), code, retryAfterMs, lacksKeys, outage, detail } = failure;
+  const more = { ...(lacksKeys && { lacksKeys }), ...(outage && { outage }), ...(detail && { detail }) };
   return { kind, message, code: typeof code === "string" ? code : "none", retryAfterMs: retryAfterMs ?? 0, ...more };
+}
+
+/** Explains an error of the platform that keeps a store from opening. */
+export function storeDetail(thrown: unknown): ErrorDetail {
+  const { name } = Object(thrown) as Partial<Error>;
+  if (name === "SecurityError") return { cause: "storeBlocked" };
+  return { cause: name === "QuotaExceededError" ? "storeFull" : "storeBroken" };
 }
 
 export function damaged(message: string): RoveError {

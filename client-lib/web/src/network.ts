@@ -80,7 +80,7 @@ export async function readBody(
     progress();
     length += piece.length;
     if (length > Math.max(MAX_ANSWER, expectedBytes)) {
-      throw new Obstacle({ cause: "foreignAnswer", detail: `HTTP status ${status}, and too large` });
+      throw new Obstacle({ cause: "foreignAnswer", status, detail: `HTTP status ${status}, and too large` });
     }
     pieces.push(piece);
   };

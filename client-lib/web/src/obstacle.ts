@@ -1,5 +1,6 @@
 // The facts that a platform has about a failed attempt. The wasm makes an `Outage` of them.
 
+import { type Failure, RoveError } from "./error.ts";
 import type { OutageCause } from "./types.ts";
 
 export interface Seen {
@@ -9,6 +10,8 @@ export interface Seen {
   readonly at?: string;
   readonly detail?: string;
   readonly status?: number;
+  /** True if a browser has failed to open a WebSocket, and hides why. */
+  readonly isOfWebSocket?: boolean;
   /** The names in a certificate. */
   readonly subject?: string;
   readonly issuer?: string;
@@ -19,6 +22,20 @@ export class Obstacle extends Error {
   constructor(readonly seen: Seen) {
     super(seen.detail ?? seen.cause);
   }
+}
+
+/** The error that the wasm has made of an obstacle. It keeps the facts for the wasm's next input. */
+export class ExplainedObstacle extends RoveError {
+  constructor(
+    failure: Failure,
+    readonly seen: Seen,
+  ) {
+    super(failure);
+  }
+}
+
+export function explainedFacts(thrown: unknown): Seen | undefined {
+  return thrown instanceof ExplainedObstacle ? thrown.seen : undefined;
 }
 
 export function portOf(url: URL): number {

@@ -5,7 +5,7 @@
 // For the tabs, that is a takeover like any other.
 
 import { Engine, type Host, type HttpAnswer, type HttpRequest, type Store, hasEncryption } from "./engine.ts";
-import { RoveError } from "./error.ts";
+import { RoveError, storeDetail } from "./error.ts";
 import { FileService, type FileStorage } from "./files/service.ts";
 import { type Dialer, Network } from "./network.ts";
 import { seenIn } from "./obstacle.ts";
@@ -125,5 +125,6 @@ async function load(upgrade: Upgrade): Promise<WebAssembly.Module> {
 /** Returns the error for a store that cannot be opened. */
 export function storeFailed(name: string, cause: unknown): RoveError {
   if (cause instanceof RoveError) return cause;
-  return new RoveError({ kind: "storeFailed", message: `the store ${name} cannot be opened: ${cause}` });
+  const message = `the store ${name} cannot be opened: ${cause}`;
+  return new RoveError({ kind: "storeFailed", message, detail: storeDetail(cause) });
 }

@@ -24,9 +24,9 @@ async fn posted(post: Result<PostHandle, Error>) -> Seq {
 }
 
 async fn has_cards(chat: &Conversation, words: &[&str]) {
-    let data = |item| chat.client().item_data(chat.id(), &item);
     let expected = || words.iter().copied().map(card);
-    until("the data", async || chat.items(50).await.unwrap().into_iter().filter_map(data).eq(expected())).await;
+    until("the data", async || chat.items(50).await.unwrap().into_iter().filter_map(|item| item.data).eq(expected()))
+        .await;
 }
 
 async fn exported(client: &Client) -> Vec<Value> {
@@ -131,9 +131,9 @@ async fn a_device_knows_bots_user_ids_and_data_also_offline() {
 
     let knows_all = async |chat: &Conversation| {
         let (client, items) = (chat.client(), chat.items(2).await.unwrap());
-        let authors = items.iter().map(|item| (client.is_bot(item.author), client.user_id(item.author)));
+        let authors = items.iter().map(|item| (item.is_from_bot, client.user_id(item.author)));
         authors.eq([(true, None), (false, Some("dev".to_owned()))])
-            && items.iter().all(|item| client.item_data(id, item).is_some_and(|data| data.json == "12"))
+            && items.iter().all(|item| item.data.as_ref().is_some_and(|data| data.json == "12"))
             && chat.summary().unwrap().settings.data() == Some("82")
     };
     let chat = ria.open_conversation(id).await.unwrap();

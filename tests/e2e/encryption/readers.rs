@@ -19,7 +19,7 @@ async fn reset(world: &World, handle: &str) -> Client {
 
 async fn protections(conversation: &Conversation) -> Vec<Protection> {
     let messages = posted_items(conversation).await.into_iter().filter(|item| item.text().is_some());
-    messages.map(|item| conversation.client().protection(conversation.id(), &item)).collect()
+    messages.map(|item| item.protection).collect()
 }
 
 #[tokio::test(flavor = "multi_thread")]

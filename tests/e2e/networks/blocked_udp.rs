@@ -225,5 +225,5 @@ async fn a_wrong_pin_is_refused_over_tcp_too() {
     let address = ServerAddress::pinned(world.network.here.to_string(), world.server.quic.port(), vec![[0; 32]]);
     let options = world.options();
     let refused = world.inside(async move { Client::sign_up(&address, "alice", PASSWORD, options).await }).await;
-    assert!(matches!(&refused, Err(Error::Tls(why)) if why.contains("pin")), "{refused:?}");
+    assert!(matches!(&refused, Err(Error::Tls(why)) if why.to_string().contains("pin")), "{refused:?}");
 }

@@ -197,7 +197,6 @@ pub fn items(
     timeline: &[TimelineItem],
     me: AccountId,
     names: &mut Names,
-    tick: &dyn Fn(&TimelineItem) -> Option<Tick>,
     forbidden: &str,
     caution: &dyn Fn(&TimelineItem) -> Option<Caution>,
 ) -> Vec<Item> {
@@ -223,7 +222,7 @@ pub fn items(
             is_warning: item.notice().is_some_and(|notice| notice.is_warning()),
             mark: match item.delivery {
                 Delivery::Refused(ErrorCode::Forbidden) => Mark::Failed(forbidden.to_owned()),
-                delivery => mark(delivery, tick(item)),
+                delivery => mark(delivery, item.tick),
             },
             reply_to: (item.refers_to > Seq(0)).then(|| {
                 let quoted = texts.get(&item.refers_to).copied();
@@ -390,11 +389,16 @@ mod tests {
     use rove_client::ItemId;
 
     fn own(delivery: Delivery, seq: Option<u64>) -> TimelineItem {
-        TimelineItem {
-            mine: true,
-            delivery,
-            ..TimelineItem::new(ItemId::Event(Seq(0)), seq.map(Seq), AccountId(1), Content::Text("hi".into()))
-        }
+        let mut item = TimelineItem::new(ItemId::Event(Seq(0)), seq.map(Seq), AccountId(1), Content::Text("hi".into()));
+        item.mine = true;
+        item.delivery = delivery;
+        item
+    }
+
+    fn posted(content: Content, seq: u64) -> TimelineItem {
+        let mut item = own(Delivery::Posted, Some(seq));
+        item.content = content;
+        item
     }
 
     #[test]
@@ -422,14 +426,14 @@ mod tests {
         assert_eq!(mark(refused, None), Mark::Failed("not a member, or no permission".into()));
         let mut names = Names::default();
         let cancelled = own(Delivery::Refused(ErrorCode::Cancelled), None);
-        assert_eq!(items(&[cancelled], AccountId(1), &mut names, &|_| None, "", &|_| None), []);
+        assert_eq!(items(&[cancelled], AccountId(1), &mut names, "", &|_| None), []);
     }
 
     #[test]
     fn consecutive_messages_of_blocked_accounts_are_folded() {
-        let blocked = |seq| TimelineItem { content: Content::Blocked, ..own(Delivery::Posted, Some(seq)) };
+        let blocked = |seq| posted(Content::Blocked, seq);
         let timeline = [blocked(1), blocked(2), own(Delivery::Posted, Some(3)), blocked(4)];
-        let items = items(&timeline, AccountId(1), &mut Names::default(), &|_| None, "", &|_| None);
+        let items = items(&timeline, AccountId(1), &mut Names::default(), "", &|_| None);
         assert_eq!((items.len(), &items[0].body), (3, &Body::Notice("2 messages of blocked accounts".into())));
     }
 
@@ -451,8 +455,7 @@ mod tests {
             names.learn(AccountId(account), name);
         }
         let role = |account| (AccountId(account), Role::Member);
-        let mut text_of = |content| match body(&TimelineItem { content, ..own(Delivery::Posted, Some(3)) }, &mut names)
-        {
+        let mut text_of = |content| match body(&posted(content, 3), &mut names) {
             Body::Notice(text) | Body::Text(text) => text,
         };
         let members = vec![role(1), role(2), role(3), role(4), role(5)];

@@ -27,11 +27,10 @@ const ADVICE: Partial<Record<StoreState | "blocked", string>> = {
 };
 
 function storageTrouble(): StoreState | "blocked" {
-  const { kind, message = "" } = (failure.value ?? {}) as Partial<RoveError>;
-  if (isBlocked || /SecurityError|denied/.test(message)) return "blocked";
-  if (kind === "storeFailed" && message.includes("cannot be opened"))
-    return message.includes("Quota") ? "full" : "failing";
-  return storeState.value;
+  const { name, detail } = (failure.value ?? {}) as Partial<Error & Pick<RoveError, "detail">>;
+  if (isBlocked || name === "SecurityError" || detail?.cause === "storeBlocked") return "blocked";
+  if (detail?.cause === "storeFull") return "full";
+  return detail?.cause === "storeBroken" ? "failing" : storeState.value;
 }
 
 export function Troubles() {

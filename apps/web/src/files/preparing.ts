@@ -1,6 +1,6 @@
 // Prepares the files of a tray, asks about their locations, and sends them.
 
-import type { OutgoingFile, Post, SendFilesOptions } from "rove-client";
+import type { OutgoingFile, Post, RoveError, SendFilesOptions } from "rove-client";
 import { use } from "../actions/actions.tsx";
 import { t } from "../base/language.ts";
 import { client } from "../state/session.ts";
@@ -60,7 +60,7 @@ export async function sendPrepared(
   ).catch(explainChange);
 }
 
-function explainChange(error: Error): never {
-  const file = /^the file (.+) has changed or/s.exec(error.message)?.[1];
+function explainChange(error: RoveError): never {
+  const file = error.detail?.cause === "fileChanged" && error.detail.subject;
   throw file ? new Error(t("{file} has changed or is gone. Remove it, and attach it again.", { file })) : error;
 }

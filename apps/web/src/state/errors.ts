@@ -36,10 +36,10 @@ const KINDS: Explanations = {
 };
 
 /** Returns the advice for an outage. A browser shows a portal's certificate only as no answer. */
-export function advise({ mayNeedNetworkLogIn, status, text }: Partial<Outage>): string {
+export function advise({ mayNeedNetworkLogIn, status, isOfWebSocket }: Partial<Outage>): string {
   const reason = mayNeedNetworkLogIn
     ? t("This network may need a log-in. Open another website to find out.")
-    : status || text?.includes("WebSocket")
+    : status || isOfWebSocket
       ? t("The server is unavailable, or a proxy blocks it.")
       : t("The server does not answer. A public Wi-Fi may need a log-in first.");
   return status ? t("{reason} ({detail})", { reason, detail: `HTTP ${status}` }) : reason;
@@ -47,9 +47,9 @@ export function advise({ mayNeedNetworkLogIn, status, text }: Partial<Outage>): 
 
 /** Returns a sentence about an error. `special` has the meanings of codes for one call. */
 export function describe(error: unknown, special: Explanations = {}): string {
-  const { kind, message, retryAfterMs, lacksKeys, outage } = error as RoveError;
+  const { kind, message, retryAfterMs, lacksKeys, outage, detail } = error as RoveError;
   if (outage && navigator.onLine) return advise(outage);
-  if (/\/assets\/.*status 404/.test(message)) return OUTDATED;
+  if (detail?.cause === "wasmMissing") return OUTDATED;
   const code = lacksKeys ? "noKeys" : (error as RoveError).code;
   if (retryAfterMs) {
     return t("Too many attempts. Try again in {duration}.", {
@@ -57,20 +57,21 @@ export function describe(error: unknown, special: Explanations = {}): string {
     });
   }
   // The limits count bytes, so a number would mislead the writers of most scripts.
-  const long = /^the (.+) is longer than \d+ bytes/.exec(String(message))?.[1];
+  const long = detail?.cause === "tooLong" && detail.subject?.replace(/^the /, "");
   if (long && !special[code])
     return isEnglish() ? t("The {field} is too long.", { field: long }) : t("The text is too long.");
-  const [, file, limit] = /^(.+) is larger .*limit of (\d+ \w+);/.exec(String(message)) ?? [];
-  if (file && limit) return t("{file} is larger than this server allows: {limit}.", { file, limit });
+  if (detail?.cause === "fileTooLarge")
+    return t("{file} is larger than this server allows: {limit}.", { file: detail.subject!, limit: detail.limit! });
   const known = special[code] ?? special[kind] ?? GENERAL[code] ?? GENERAL[kind];
   // The errors of the page and of the browser have no kind, and are sentences already.
   if (known || !kind) return known ?? String(message);
   // The page says "username" where the server says "handle".
-  const detail = message
+  const sentence = message
     .replace(/\b(a|the) handle\b/g, "$1 username")
     .replace(/^(.)(.*?)\.?$/s, (_, first, rest) => `${first.toUpperCase()}${rest}.`);
-  if (isEnglish()) return detail;
-  return t("{reason} ({detail})", { reason: KINDS[code] ?? KINDS[kind] ?? t("Something went wrong."), detail });
+  if (isEnglish()) return sentence;
+  const reason = KINDS[code] ?? KINDS[kind] ?? t("Something went wrong.");
+  return t("{reason} ({detail})", { reason, detail: sentence });
 }
 
 /** Waits for an action of the user, and shows its error. Returns whether it has succeeded. */

@@ -70,7 +70,7 @@ impl Session {
         let new = || Kind::Copy(FileCopy { folder: self.device.folder_for_copy(), saved_bytes: watch::Sender::new(0) });
         let handle = self.handle(number, new)?;
         let Kind::Copy(FileCopy { folder, saved_bytes }) = &handle.kind else { return Err(other_kind()) };
-        let failed = |error| Error::Store(format!("{}: {error}", folder.display()));
+        let failed = |error| Error::store(format!("{}: {error}", folder.display()));
         create_private(folder).map_err(failed)?;
         if is_picture {
             let path = folder.join("picture.jpg");
@@ -109,7 +109,7 @@ fn read_up_to(path: &Path, limit: u64) -> io::Result<Vec<u8>> {
 async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> std::result::Result<T, Error> + Send + 'static,
 ) -> Result<T> {
-    Ok(tokio::task::spawn_blocking(work).await.map_err(|error| Error::Store(error.to_string()))??)
+    Ok(tokio::task::spawn_blocking(work).await.map_err(|error| Error::store(error))??)
 }
 
 pub(super) async fn location_warning(file: Attachment) -> Result<Option<String>> {

@@ -22,7 +22,7 @@ fn set_data(core: &Client, conversation: ConversationId, json: Option<&str>) -> 
 
 /// Returns whether there is a session, or why the server would drop a signal without an answer.
 fn can_signal(core: &Client, id: ConversationId) -> Result<bool, Error> {
-    let refused = |code, why: &str| Err(Error::Server { code, message: why.to_owned(), retry_after_ms: 0 });
+    let refused = |code, why: &str| Err(Error::refused(code, why));
     if let Some(code) = core.closed() {
         return Err(Error::Closed(code));
     }

@@ -12,10 +12,6 @@ use crate::client::{Client, Command};
 use crate::encryption::{EncryptionStatus, IS_BUILT, KeysCommand, PublicKey, SafetyNumber};
 use crate::error::Error;
 
-fn refused(code: ErrorCode, why: &str) -> Error {
-    Error::Server { code, message: why.to_owned(), retry_after_ms: 0 }
-}
-
 impl<S: Shell> Api<S> {
     /// Returns whether this device takes part in encrypted conversations. A device without keys
     /// asks the server whether the account has some.
@@ -114,10 +110,10 @@ impl<S: Shell> Api<S> {
         if account == self.0.look(|core| core.account().account) {
             return Err(Error::InvalidArgument("a safety number belongs to two accounts: name the other".to_owned()));
         }
-        let no_keys = || refused(ErrorCode::NoKeys, "the other account has not turned on encryption");
+        let no_keys = || Error::refused(ErrorCode::NoKeys, "the other account has not turned on encryption");
         let identity = self.identity_of(account).await?.ok_or_else(no_keys)?;
         self.run(Command::Keys(KeysCommand::Seen(account, identity))).await?;
         let number = self.0.look(|core| core.safety_number(account, identity));
-        Ok((number.ok_or_else(|| refused(ErrorCode::NoKeys, "this device has lost its keys"))?, identity))
+        Ok((number.ok_or_else(|| Error::lacks_key("this device has lost its keys"))?, identity))
     }
 }

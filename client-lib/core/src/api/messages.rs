@@ -138,7 +138,7 @@ impl<S: Shell> Api<S> {
                 match self.within(SESSION_CHECK_MS, &mut page).await {
                     Some(loaded) => break loaded,
                     None if may_fetch && self.0.look(Client::session_id).is_none() => {
-                        break Err(Error::Timeout("loading unread messages"));
+                        break Err(Error::timeout("loading unread messages"));
                     }
                     None => {}
                 }

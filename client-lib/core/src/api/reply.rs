@@ -66,7 +66,7 @@ pub(super) use only;
 pub(super) fn wrong(answer: Answer) -> Error {
     drop(answer);
     let message = "the library gave a call the wrong kind of answer; please report it".to_owned();
-    Error::Server { code: ErrorCode::Internal, message, retry_after_ms: 0 }
+    Error::refused(ErrorCode::Internal, message)
 }
 
 pub(super) fn done(answer: Answer) -> Result<(), Error> {

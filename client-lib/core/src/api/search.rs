@@ -76,7 +76,7 @@ impl<S: Shell> Api<S> {
                         let end = (!page.done).then_some((page.before_ms, page.before_id));
                         if end >= Some(cursor.before) {
                             let message = "the server does not advance the search".to_owned();
-                            return Err(Error::Server { code: ErrorCode::Internal, message, retry_after_ms: 0 });
+                            return Err(Error::refused(ErrorCode::Internal, message));
                         }
                         let mut part = Part { found: self.hits(&page, &wanted).await, end };
                         if IS_BUILT {

@@ -137,7 +137,7 @@ pub(crate) fn check_reset_code(text: &str) -> Result<(), Error> {
     }
     let why = "this looks like a history code or a link code, which you enter after the log-in to get your encrypted \
                messages; a new password needs a password reset code, which has 4 groups of 4 characters";
-    Err(Error::Server { code: ErrorCode::Unauthenticated, message: why.to_owned(), retry_after_ms: 0 })
+    Err(Error::refused(ErrorCode::Unauthenticated, why))
 }
 
 impl Code {

@@ -126,7 +126,7 @@ pub enum LinkingCommand {
 pub(crate) fn damaged(what: &str) -> Error {
     let message =
         format!("the {what} at the server is damaged, or needs a newer app: update this app, or make a new code");
-    Error::Server { code: ErrorCode::Malformed, message, retry_after_ms: 0 }
+    Error::refused(ErrorCode::Malformed, message)
 }
 
 /// Returns whether an event is a message that the device can read.

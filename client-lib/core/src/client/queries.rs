@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use rove_protocol::file::FileHash;
 use rove_protocol::ids::{AccountId, ConversationId, Seq};
-use rove_protocol::message::{FileLimits, Status};
+use rove_protocol::message::{Event, FileLimits, Status};
 use rove_protocol::registry::ErrorCode;
 
 use super::conversations::features::{linking, pages, posts, reading};
@@ -20,7 +20,6 @@ use crate::error::{Error, Outage};
 use crate::feed::watch::WatchedMessage;
 use crate::feed::{Change, FeedState};
 use crate::files::describe_limit;
-use crate::messages::receipts::Tick;
 use crate::messages::search::{Found, Wanted};
 use crate::messages::timeline::{ItemId, TimelineItem};
 use crate::requests::http::{HttpRequest, Route};
@@ -123,7 +122,9 @@ impl Client {
 
     /// Prepares a match of a search for the app. Returns `None` if the message is hidden.
     pub fn found(&self, wanted: &Wanted, found: Found) -> Option<Found> {
-        view::found(self.table(), wanted, found, self.io.clock.hidden_ms())
+        let mut found = view::found(self.table(), wanted, found, self.io.clock.hidden_ms())?;
+        self.conversations.feeds.add_tick(found.conversation, &mut found.item);
+        Some(found)
     }
 
     /// Returns a number for each message, which changes when its text may have changed.
@@ -150,7 +151,7 @@ impl Client {
     }
 
     pub fn summary(&self, conv: &Conversation, wall_ms: u64) -> ConversationSummary {
-        view::summary(self.table(), conv, wall_ms)
+        self.conversations.feeds.with_tick(view::summary(self.table(), conv, wall_ms))
     }
 
     pub fn list_changes(&mut self, feed: FeedId, wall_ms: u64) -> Vec<Change<ConversationSummary>> {
@@ -160,12 +161,6 @@ impl Client {
     /// Returns the state of a feed after the changes that were taken last.
     pub fn feed_state(&self, feed: FeedId) -> FeedState {
         self.conversations.feeds.state(feed)
-    }
-
-    /// Returns the tick of an own message. Only a message in an open timeline gets beyond
-    /// [`Tick::Stored`].
-    pub fn tick(&self, id: ConversationId, item: &TimelineItem) -> Option<Tick> {
-        Tick::of(item, |seq| self.conversations.feeds.tick(id, seq))
     }
 
     /// Returns the seq from which a timeline or a thread has unread messages, if it has any.
@@ -274,14 +269,14 @@ impl Client {
 
     /// Returns whether a message that the server has found in plain must be forged.
     pub(crate) fn is_forged(&self, id: ConversationId, item: &TimelineItem) -> bool {
-        item.seq.is_some_and(|seq| witness::forbids_plain(self.table(), id, seq))
-            || self.protection(id, item).is_encrypted()
+        let Some(seq) = item.seq else { return false };
+        witness::forbids_plain(self.table(), id, seq)
+            || witness::allowed(self.table(), id, seq, item.author).is_encrypted()
     }
 
-    /// Returns whether a message of this conversation was encrypted.
-    pub fn protection(&self, id: ConversationId, item: &TimelineItem) -> Protection {
-        let of_lost = super::conversations::lost::of(self.table(), id).and_then(|lost| lost.protection(item));
-        of_lost.unwrap_or_else(|| witness::protection(self.table(), id, item))
+    /// Returns the protection of a stored event. It is `Plain` without readable content.
+    pub fn event_protection(&self, id: ConversationId, event: &Event) -> Protection {
+        Protection::of(event).at_most(witness::allowed(self.table(), id, event.seq, event.author))
     }
 
     /// Returns who can open the messages that this device sends in an encrypted conversation.

@@ -161,7 +161,7 @@ impl Keyring {
         };
         let (of_mls, own): (Vec<_>, Vec<_>) = rows.into_iter().partition(|(key, _)| key.first() < Some(&OWN));
         for (key, value) in own {
-            let damaged = |error| Error::Store(format!("a row of the encryption keys is damaged: {error}"));
+            let damaged = |error| Error::store(format!("a row of the encryption keys is damaged: {error}"));
             keyring.take_row(&key, value).map_err(damaged)?;
         }
         keyring.mls.load(of_mls);

@@ -70,7 +70,7 @@ pub(crate) use self::reading::{Committed, Reading};
 pub(crate) use self::removed::{RemovedLeaves, Siblings};
 pub(crate) use self::sending::{Draw, Plan};
 pub use self::warning::{KeyWarning, RecoveryNews};
-use crate::error::Error;
+use crate::error::{Error, RefusalCause};
 use crate::event_facts::received;
 
 /// Whether this build has the feature `encryption`.
@@ -163,8 +163,14 @@ impl EncryptionStatus {
 
     /// Returns an error that names the [obstacle](Self::obstacle), if there is one.
     pub fn check(self) -> Result<(), Error> {
-        let code = if self == Self::Unsupported { ErrorCode::Unsupported } else { ErrorCode::NoKeys };
-        self.obstacle().map_or(Ok(()), |why| Err(Error::Server { code, message: why.to_owned(), retry_after_ms: 0 }))
+        let (cause, code) = match self {
+            Self::Unsupported => (RefusalCause::EncryptionNotBuilt, ErrorCode::Unsupported),
+            Self::Off => (RefusalCause::EncryptionOff, ErrorCode::NoKeys),
+            Self::NeedsLink => (RefusalCause::NeedsLink, ErrorCode::NoKeys),
+            Self::Replaced => (RefusalCause::DeviceReplaced, ErrorCode::NoKeys),
+            Self::Registering | Self::On => return Ok(()),
+        };
+        Err(Error::refused_for(cause, code, self.obstacle().unwrap_or_default()))
     }
 }
 
@@ -197,13 +203,13 @@ pub enum KeysCommand {
 /// Returns the error of a call that needs the feature.
 #[cfg(not(feature = "encryption"))]
 pub(crate) fn unsupported() -> Error {
-    Error::Server { code: ErrorCode::Unsupported, message: NOT_BUILT.to_owned(), retry_after_ms: 0 }
+    Error::refused_for(RefusalCause::EncryptionNotBuilt, ErrorCode::Unsupported, NOT_BUILT)
 }
 
 /// Returns the error for a store with keys in an app without the feature. That app would move the
 /// cursors past commits, and the messages after them could never be opened.
 pub fn unsupported_store() -> Error {
-    Error::Store("it has keys for end-to-end encryption, and this app was built without that feature".to_owned())
+    Error::store("it has keys for end-to-end encryption, and this app was built without that feature")
 }
 
 /// Opens the events after the cursor on a copy of a device's keys, for a notification. `rows` are

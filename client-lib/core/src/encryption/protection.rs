@@ -35,6 +35,11 @@ impl Protection {
     pub fn is_encrypted(self) -> bool {
         self != Self::Plain
     }
+
+    /// Returns the weaker of two protections.
+    pub(crate) fn at_most(self, other: Self) -> Self {
+        if self == Self::Encrypted || other == Self::Plain { other } else { self }
+    }
 }
 
 /// Returns whether an event is a message, an edit or a reaction that an app can show.

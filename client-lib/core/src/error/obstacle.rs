@@ -1,5 +1,7 @@
 //! Conditions of the device that make a call fail, and that its user can change.
 
+use std::fmt;
+
 use super::Error;
 
 /// A condition of the device that made a call fail. The store is unchanged, and the call can be
@@ -14,25 +16,38 @@ pub enum Obstacle {
     NoPermission,
 }
 
-impl Obstacle {
-    fn advice(self) -> &'static str {
-        match self {
-            Self::SecretsLocked => "; unlock the device, and try again",
-            Self::DiskFull => "; free some space, and try again",
-            Self::NoPermission => "; grant the permission, and try again",
-        }
+/// A failure of the disk, the app's secret store or a socket. `Display` adds the advice for the
+/// obstacle to the text.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct DeviceFailure {
+    /// What has failed, in English.
+    pub text: String,
+    pub obstacle: Option<Obstacle>,
+    /// True if the app's secret store has failed, or has returned a damaged entry.
+    pub is_of_secrets: bool,
+}
+
+impl DeviceFailure {
+    pub fn new(text: impl fmt::Display, obstacle: Option<Obstacle>) -> Self {
+        Self { text: text.to_string(), obstacle, is_of_secrets: false }
     }
 
-    /// Adds the advice to the text of an error. Released error types cannot get a field, so the
-    /// advice also identifies the obstacle.
-    pub fn explain(self, text: &str) -> String {
-        [text, self.advice()].concat()
+    #[doc(hidden)]
+    pub fn of_secrets(text: String, obstacle: Option<Obstacle>) -> Self {
+        Self { text, obstacle, is_of_secrets: true }
     }
+}
 
-    /// Returns the obstacle that the text of an error names.
-    pub fn named_in(text: &str) -> Option<Self> {
-        let all = [Self::SecretsLocked, Self::DiskFull, Self::NoPermission];
-        all.into_iter().find(|obstacle| text.ends_with(obstacle.advice()))
+impl fmt::Display for DeviceFailure {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.text)?;
+        f.write_str(match self.obstacle {
+            Some(Obstacle::SecretsLocked) => "; unlock the device, and try again",
+            Some(Obstacle::DiskFull) => "; free some space, and try again",
+            Some(Obstacle::NoPermission) => "; grant the permission, and try again",
+            None => "",
+        })
     }
 }
 
@@ -40,7 +55,7 @@ impl Error {
     /// Returns the condition of the device that has caused this error, if there is one.
     pub fn obstacle(&self) -> Option<Obstacle> {
         match self {
-            Self::Store(text) | Self::Socket(text) => Obstacle::named_in(text),
+            Self::Store(failure) | Self::Socket(failure) => failure.obstacle,
             _ => None,
         }
     }

@@ -1,10 +1,6 @@
 //! The reasons why a client does not reach its server.
-//!
-//! Released error types cannot get a field. So an error carries an outage as its text, and the
-//! first words of that text identify the cause.
 
 use std::fmt;
-use std::sync::{Mutex, PoisonError};
 
 use rove_protocol::transport::TransportError;
 
@@ -13,10 +9,6 @@ use super::Error;
 /// The most characters of a detail that a stranger may have chosen, such as the names in a
 /// certificate. It is enough for two names and the reason.
 const MAX_DETAIL: usize = 400;
-/// The most texts of time-outs that a process keeps: some dozen kinds of call in a few outages.
-const MAX_TIMEOUT_TEXTS: usize = 256;
-const STATUS: &str = "HTTP status ";
-const TIMED_OUT: &str = " timed out: ";
 const PORTAL: &str = "; the network may need a log-in in a browser";
 
 /// The kind of an [`Outage`].
@@ -42,18 +34,22 @@ pub enum OutageCause {
     ProxyRefused,
 }
 
-/// The first words of the text for each cause.
-const OPENINGS: [(OutageCause, &str); 9] = [
-    (OutageCause::NoAnswer, "no answer from "),
-    (OutageCause::NameNotResolved, "cannot resolve "),
-    (OutageCause::PortClosed, "the TCP port is closed at "),
-    (OutageCause::NoTls, "there is no TLS on the port of "),
-    (OutageCause::Certificate, "an untrusted certificate came from "),
-    (OutageCause::HttpStatus, "the answer to "),
-    (OutageCause::ForeignAnswer, "the answer is not from a Rove server"),
-    (OutageCause::ProxyUnreachable, "cannot reach the proxy "),
-    (OutageCause::ProxyRefused, "no tunnel through the proxy "),
-];
+impl OutageCause {
+    /// Returns the first words of the text.
+    fn opening(self) -> &'static str {
+        match self {
+            Self::NoAnswer => "no answer from ",
+            Self::NameNotResolved => "cannot resolve ",
+            Self::PortClosed => "the TCP port is closed at ",
+            Self::NoTls => "there is no TLS on the port of ",
+            Self::Certificate => "an untrusted certificate came from ",
+            Self::HttpStatus => "the answer to ",
+            Self::ForeignAnswer => "the answer is not from a Rove server",
+            Self::ProxyUnreachable => "cannot reach the proxy ",
+            Self::ProxyRefused => "no tunnel through the proxy ",
+        }
+    }
+}
 
 /// The reason why the client does not reach its server. The device stays logged in, and its work
 /// waits. `Display` names the certificate, the port or the status that was seen, in English.
@@ -61,6 +57,11 @@ const OPENINGS: [(OutageCause, &str); 9] = [
 #[non_exhaustive]
 pub struct Outage {
     pub cause: OutageCause,
+    status: Option<u16>,
+    has_detail: bool,
+    /// True if a browser has failed to open a WebSocket, which a proxy may block.
+    #[doc(hidden)]
+    pub is_of_websocket: bool,
     text: String,
 }
 
@@ -69,19 +70,19 @@ pub struct Outage {
 #[doc(hidden)]
 impl Outage {
     pub fn no_answer(at: &str, detail: &str) -> Self {
-        Self::new(OutageCause::NoAnswer, &[at], detail)
+        Self::new(OutageCause::NoAnswer, None, &[at], detail)
     }
 
     pub fn name_not_resolved(at: &str, detail: &str) -> Self {
-        Self::new(OutageCause::NameNotResolved, &[at, "; check the name and the network"], detail)
+        Self::new(OutageCause::NameNotResolved, None, &[at, "; check the name and the network"], detail)
     }
 
     pub fn port_closed(at: &str) -> Self {
-        Self::new(OutageCause::PortClosed, &[at], "")
+        Self::new(OutageCause::PortClosed, None, &[at], "")
     }
 
     pub fn no_tls(at: &str, detail: &str) -> Self {
-        Self::new(OutageCause::NoTls, &[at], detail)
+        Self::new(OutageCause::NoTls, None, &[at], detail)
     }
 
     /// `names` are the subject and the issuer. In `why`, advice may follow a semicolon.
@@ -89,10 +90,16 @@ impl Outage {
         let names = names.map(|(subject, issuer)| ["issued to ", subject, " by ", issuer].concat());
         match (why.split_once(';'), names) {
             (Some((reason, advice)), Some(names)) => {
-                Self::new(OutageCause::Certificate, &[at, ": ", reason, " (", &names, ");", advice], "")
+                Self::new(OutageCause::Certificate, None, &[at, ": ", reason, " (", &names, ");", advice], "")
             }
-            (_, names) => Self::new(OutageCause::Certificate, &[at, ": ", why], &names.unwrap_or_default()),
+            (_, names) => Self::new(OutageCause::Certificate, None, &[at, ": ", why], &names.unwrap_or_default()),
         }
+    }
+
+    /// The client cannot set up TLS, so it can trust no certificate.
+    pub fn tls_setup(error: impl fmt::Display) -> Self {
+        let text = error.to_string();
+        Self { cause: OutageCause::Certificate, status: None, has_detail: false, is_of_websocket: false, text }
     }
 
     pub fn http_status(status: u16) -> Self {
@@ -105,18 +112,23 @@ impl Outage {
     }
 
     pub fn foreign_answer(detail: &str) -> Self {
-        Self::new(OutageCause::ForeignAnswer, &[], detail)
+        Self::foreign_answer_with(None, detail)
+    }
+
+    /// `status` is that of the answer, if it is known.
+    pub fn foreign_answer_with(status: Option<u16>, detail: &str) -> Self {
+        Self::new(OutageCause::ForeignAnswer, status, &[], detail)
     }
 
     pub fn proxy_unreachable(proxy: &str, detail: &str) -> Self {
-        Self::new(OutageCause::ProxyUnreachable, &[proxy], detail)
+        Self::new(OutageCause::ProxyUnreachable, None, &[proxy], detail)
     }
 
     /// `status` is that of the answer to `CONNECT`, if it is known.
     pub fn proxy_refused(proxy: &str, status: Option<u16>) -> Self {
         let advice = if matches!(status, Some(401 | 407)) { ": check the proxy's user name and password" } else { "" };
-        let detail = status.map(|status| format!("{STATUS}{status}{advice}"));
-        Self::new(OutageCause::ProxyRefused, &[proxy], &detail.unwrap_or_default())
+        let detail = status.map(|status| format!("HTTP status {status}{advice}"));
+        Self::new(OutageCause::ProxyRefused, status, &[proxy], &detail.unwrap_or_default())
     }
 
     /// Returns how much the outage explains. Of several failed attempts, the highest is reported.
@@ -134,28 +146,19 @@ impl Outage {
             OutageCause::HttpStatus | OutageCause::ForeignAnswer => 8,
         }
     }
-
-    /// Returns the outage that the text of an error names.
-    pub fn named_in(mut text: &str) -> Option<Self> {
-        loop {
-            if let Some((cause, _)) = OPENINGS.iter().find(|(_, opening)| text.starts_with(opening)) {
-                return Some(Self { cause: *cause, text: text.to_owned() });
-            }
-            text = text.split_once(": ")?.1;
-        }
-    }
 }
 
 impl Outage {
-    fn new(cause: OutageCause, parts: &[&str], detail: &str) -> Self {
-        let mut text = OPENINGS[cause as usize].1.to_owned();
-        let detail: &[&str] = if detail.is_empty() { &[] } else { &[" (", detail, ")"] };
+    fn new(cause: OutageCause, status: Option<u16>, parts: &[&str], detail: &str) -> Self {
+        let mut text = cause.opening().to_owned();
+        let has_detail = !detail.is_empty();
+        let detail: &[&str] = if has_detail { &[" (", detail, ")"] } else { &[] };
         // A stranger's text must not control a terminal, or reverse the words around it.
         let plain = |c: char| if matches!(c, ' '..='~' | '\u{a1}'..='\u{52f}' | '…') { c } else { '?' };
         for part in parts.iter().chain(detail) {
             text.extend(part.chars().take(MAX_DETAIL).map(plain));
         }
-        let mut outage = Self { cause, text };
+        let mut outage = Self { cause, status, has_detail, is_of_websocket: false, text };
         if outage.may_need_network_log_in() {
             outage.text.push_str(PORTAL);
         }
@@ -168,20 +171,22 @@ impl Outage {
             500..=504 | 520.. => "the server is unavailable, or a proxy cannot reach it",
             _ => otherwise,
         };
-        Self::new(OutageCause::HttpStatus, &[request, " has ", STATUS, &status.to_string(), ": ", meaning], "")
+        Self::new(
+            OutageCause::HttpStatus,
+            Some(status),
+            &[request, " has HTTP status ", &status.to_string(), ": ", meaning],
+            "",
+        )
     }
 
-    /// Orders outages by their weight, and then by their details.
+    /// Orders outages by their weight, and then by their details, except for those of a portal.
     pub(crate) fn clarity(&self) -> (u8, bool) {
-        (self.weight(), self.text.ends_with(')'))
+        (self.weight(), self.has_detail && !self.may_need_network_log_in())
     }
 
     /// Returns the HTTP status that was seen, if there was one.
     pub fn status(&self) -> Option<u16> {
-        if !matches!(self.cause, OutageCause::HttpStatus | OutageCause::ForeignAnswer | OutageCause::ProxyRefused) {
-            return None;
-        }
-        self.text.split_once(STATUS)?.1.get(..3)?.parse().ok()
+        self.status
     }
 
     /// Returns whether the portal of a Wi-Fi may be the cause. The app can then ask its user to
@@ -201,11 +206,49 @@ impl fmt::Display for Outage {
     }
 }
 
+/// The reason for an [`Error::Transport`].
+#[derive(Debug, Clone)]
+#[non_exhaustive]
+pub enum ConnectionFailure {
+    /// The client has not reached the server.
+    Unreachable(Outage),
+    /// The connection or the stream has ended.
+    Ended(TransportError),
+}
+
+impl fmt::Display for ConnectionFailure {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Unreachable(outage) => outage.fmt(f),
+            Self::Ended(TransportError::Lost(reason)) => f.write_str(reason),
+            Self::Ended(TransportError::Closed { reason, .. }) if !reason.is_empty() => f.write_str(reason),
+            Self::Ended(error) => error.fmt(f),
+        }
+    }
+}
+
+/// The details of an [`Error::Timeout`].
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct TimedOut {
+    /// What the client tried to do, such as "a download".
+    pub activity: &'static str,
+    /// The reason why the server was not reached, if it is known.
+    pub outage: Option<Outage>,
+}
+
+impl fmt::Display for TimedOut {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let silence = "the server does not answer; try again later, or check its address and its port";
+        write!(f, "{} timed out: {}", self.activity, self.outage.as_ref().map_or(silence, |outage| &outage.text))
+    }
+}
+
 impl From<Outage> for Error {
     fn from(outage: Outage) -> Self {
         match outage.cause {
-            OutageCause::Certificate => Self::Tls(outage.text),
-            _ => Self::Transport(TransportError::Lost(outage.text)),
+            OutageCause::Certificate => Self::Tls(outage),
+            _ => Self::Transport(ConnectionFailure::Unreachable(outage)),
         }
     }
 }
@@ -214,9 +257,8 @@ impl Error {
     /// Returns the reason why the call did not reach the server, if it is known.
     pub fn outage(&self) -> Option<Outage> {
         match self {
-            Self::Tls(text) => Some(Outage { cause: OutageCause::Certificate, text: text.clone() }),
-            Self::Transport(TransportError::Lost(text)) => Outage::named_in(text),
-            Self::Timeout(text) => Outage::named_in(text.split_once(TIMED_OUT)?.1),
+            Self::Tls(outage) | Self::Transport(ConnectionFailure::Unreachable(outage)) => Some(outage.clone()),
+            Self::Timeout(timed_out) => timed_out.outage.clone(),
             _ => None,
         }
     }
@@ -225,11 +267,11 @@ impl Error {
     #[doc(hidden)]
     #[must_use]
     pub fn during(self, outage: Option<&Outage>) -> Self {
-        match (&self, outage) {
-            (Self::Timeout(activity), Some(outage)) if self.outage().is_none() => {
-                interned([*activity, TIMED_OUT, &outage.text].concat()).map_or(self, Self::Timeout)
+        match self {
+            Self::Timeout(TimedOut { activity, outage: None }) => {
+                Self::Timeout(TimedOut { activity, outage: outage.cloned() })
             }
-            _ => self,
+            error => error,
         }
     }
 
@@ -240,25 +282,4 @@ impl Error {
         let weight = |error: &Self| error.outage().map_or(0, |outage| outage.weight());
         if weight(&other) > weight(&self) { other } else { self }
     }
-}
-
-/// Returns the end of the message of [`Error::Timeout`], unless its field names an outage.
-pub(super) fn timeout_advice(text: &str) -> &'static str {
-    if text.split_once(TIMED_OUT).is_some() {
-        return "";
-    }
-    " timed out: the server does not answer; try again later, or check its address and its port"
-}
-
-/// Keeps a text until the process ends, because apps match on [`Error::Timeout`], whose released
-/// field is static. Returns `None` after [`MAX_TIMEOUT_TEXTS`] different texts.
-fn interned(text: String) -> Option<&'static str> {
-    static TEXTS: Mutex<Vec<&str>> = Mutex::new(Vec::new());
-    let mut texts = TEXTS.lock().unwrap_or_else(PoisonError::into_inner);
-    let known = texts.iter().copied().find(|known| *known == text);
-    if known.is_some() || texts.len() == MAX_TIMEOUT_TEXTS {
-        return known;
-    }
-    texts.push(text.leak());
-    texts.last().copied()
 }

@@ -25,10 +25,11 @@ use super::{Change, Feed, FeedState};
 use crate::messages::erasure::Erasure;
 use crate::messages::receipts::TickBorders;
 use crate::messages::timeline::{
-    ItemId, Source, TimelineItem, UnavailableRange, fold, is_item, is_line, newest, thread_of,
+    ItemId, Protection, Source, TimelineItem, UnavailableRange, fold, is_item, is_line, newest, thread_of,
 };
 use crate::outbox::{Delivery, Draft, LocalId, Pending};
 use crate::small;
+use crate::storage::record::SeenProtection;
 pub(crate) use line::size;
 use line::{Line, Origin};
 
@@ -89,6 +90,8 @@ pub struct Timeline {
     /// The state when the app last got changes.
     state: FeedState,
     ticks: TickBorders,
+    /// The record of an encrypted conversation with which the app got its items.
+    protection: Option<SeenProtection>,
     /// No line or reply expires before this time.
     next_expiry_ms: u64,
     lines: BTreeMap<Seq, Line>,
@@ -122,6 +125,7 @@ impl Timeline {
             unread_from: None,
             state: FeedState::default(),
             ticks: TickBorders::default(),
+            protection: None,
             next_expiry_ms: u64::MAX,
             lines: BTreeMap::new(),
             tags: BTreeMap::new(),
@@ -347,6 +351,29 @@ impl Timeline {
         }
         for (id, _, draft) in self.pending.values() {
             if account == self.me || draft.mentions.contains(&account) {
+                self.feed.mark(*id);
+            }
+        }
+    }
+
+    /// Takes the conversation's record, and sends the messages again whose protection it changes.
+    pub(crate) fn set_protection(&mut self, record: Option<SeenProtection>) {
+        if record == self.protection {
+            return;
+        }
+        let old = std::mem::replace(&mut self.protection, record);
+        for line in self.lines.values() {
+            let Some(event) = line.origin.event() else { continue };
+            let shown = |record: &Option<SeenProtection>| {
+                let allowed = record.as_ref().map(|record| record.allowed(event.seq, event.author));
+                Protection::of(event).at_most(allowed.unwrap_or_default())
+            };
+            if shown(&old) != shown(&self.protection) {
+                self.feed.mark(line.id);
+            }
+        }
+        if old.is_some() != self.protection.is_some() {
+            for (id, ..) in self.pending.values() {
                 self.feed.mark(*id);
             }
         }

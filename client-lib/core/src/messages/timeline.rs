@@ -16,7 +16,7 @@ use rove_protocol::extension::Extensions;
 use rove_protocol::file;
 use rove_protocol::ids::{AccountId, MessageId, PostTag, Seq};
 use rove_protocol::limits;
-use rove_protocol::message::{Body, Created, Event, MemberChange, MembersChanged, SettingsChanged};
+use rove_protocol::message::{Body, Created, CustomData, Event, MemberChange, MembersChanged, SettingsChanged};
 use rove_protocol::registry::{ContentType, EventKind, FileKind, PostExtension, Role, UnavailableReason};
 use rove_protocol::wire::List;
 
@@ -26,6 +26,7 @@ use crate::encryption::is_meant_for;
 use crate::error::Error;
 use crate::files::{self, Attachment, AvatarId, Progress};
 use crate::messages::format::{Span, SpanKind};
+use crate::messages::receipts::Tick;
 use crate::outbox::Pending;
 pub use crate::outbox::{Delivery, LocalId};
 pub use folding::fold;
@@ -119,6 +120,7 @@ impl FromStr for ItemId {
 
 /// A message or another event of a conversation, as the user sees it.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct TimelineItem {
     pub id: ItemId,
     /// `None` for an own post that is not in the log yet.
@@ -173,6 +175,18 @@ pub struct TimelineItem {
     pub files: Vec<Attachment>,
     /// Present while an own message waits for the upload of its files.
     pub upload: Option<Progress>,
+    /// The app's data, in the newest version of the message. Any member can write any data, so
+    /// trust it only with [`TimelineItem::is_from_bot`]. A result of a search may lack it.
+    pub data: Option<CustomData>,
+    /// In an encrypted conversation, mark each message that is not [`Protection::Encrypted`]:
+    /// another person may have written it.
+    pub protection: Protection,
+    /// Present for an own message that is not refused. Only a message in an open timeline gets
+    /// beyond [`Tick::Stored`].
+    pub tick: Option<Tick>,
+    /// True if the author is a bot, such as the app's backend. False until the device has loaded
+    /// the author's profile once; feeds then send the item again.
+    pub is_from_bot: bool,
 }
 
 /// The replies in the thread of a message.
@@ -216,6 +230,10 @@ impl TimelineItem {
             replies: None,
             files: Vec::new(),
             upload: None,
+            data: None,
+            protection: Protection::Plain,
+            tick: None,
+            is_from_bot: false,
         }
     }
 
@@ -225,6 +243,10 @@ impl TimelineItem {
             && let Some((caption, files)) = files::attachments(body, extensions).filter(|_| are_known(extensions))
         {
             (self.content, self.files) = (Content::Text(caption), files);
+        }
+        // The data of a replaced text is outdated.
+        if self.text().is_some() && !extensions.has(PostExtension::Replaced) {
+            self.data = extensions.data();
         }
         self.formatted = extensions.is_formatted();
         self.mention(me, mentions, extensions);
@@ -261,6 +283,8 @@ impl TimelineItem {
         self.reactions.clear();
         self.spans.clear();
         self.files.clear();
+        self.data = None;
+        self.protection = Protection::Plain;
     }
 
     pub fn text(&self) -> Option<&str> {
@@ -376,6 +400,7 @@ pub fn line(event: &Event, me: AccountId) -> TimelineItem {
         refers_to: event.refers_to,
         edited: event.extensions.has(PostExtension::Replaced) && has_text(event),
         forwarded: event.kind == EventKind::Message && event.extensions.is_forwarded(),
+        protection: Protection::of(event),
         ..TimelineItem::new(id, Some(event.seq), event.author, content)
     };
     if event.kind != EventKind::Message {

@@ -144,9 +144,10 @@ impl Retries {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::error::Outage;
 
     fn refused(code: ErrorCode, retry_after_ms: u32) -> Error {
-        Error::Server { code, message: String::new(), retry_after_ms }
+        Error::Server { code, message: String::new(), retry_after_ms, cause: None }
     }
 
     #[test]
@@ -159,7 +160,7 @@ mod tests {
             [(good, 3), (good, 1), (slow, 3)].map(|(link, n)| retries.hang_ms(link, n)),
             [Some(5_000), None, None]
         );
-        retries.failed(&Error::Timeout("a download"), 5_000);
+        retries.failed(&Error::timeout("a download"), 5_000);
         assert_eq!(retries.hang_ms(good, 3), None);
     }
 
@@ -167,7 +168,7 @@ mod tests {
     fn pauses_grow_and_nodes_alternate_until_the_patience_ends() {
         let nodes = ["a", "b"].map(str::to_owned);
         let (mut retries, mut now_ms, mut steps) = (Retries::new(1_000), 1_000, Vec::new());
-        while let Next::Pause(ms) = retries.failed(&Error::Timeout("a download"), now_ms) {
+        while let Next::Pause(ms) = retries.failed(&Error::timeout("a download"), now_ms) {
             now_ms += ms;
             steps.push((ms, retries.node(&nodes)));
         }
@@ -175,7 +176,7 @@ mod tests {
         assert_eq!(steps.iter().map(|step| step.0).max(), Some(5_000));
         assert_eq!((now_ms, retries.left_ms(now_ms)), (91_000, 0));
         retries.extend(5_000);
-        assert_eq!(retries.failed(&Error::Timeout("a download"), now_ms), Next::Pause(5_000));
+        assert_eq!(retries.failed(&Error::timeout("a download"), now_ms), Next::Pause(5_000));
         assert_eq!(retries.node(&[]), "");
     }
 
@@ -189,7 +190,7 @@ mod tests {
             }
             assert_eq!(Retries::new(0).failed(&crate::requests::http::refused(status, b"<html>"), 0), Next::Pause(200));
         }
-        assert_eq!(Retries::new(0).failed(&Error::Tls(String::new()), 0), Next::Pause(200));
+        assert_eq!(Retries::new(0).failed(&Error::Tls(Outage::tls_setup("")), 0), Next::Pause(200));
     }
 
     #[test]

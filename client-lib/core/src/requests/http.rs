@@ -97,11 +97,7 @@ struct ErrorDetail {
 
 /// Returns the error for an answer that does not follow the API.
 pub fn invalid_answer(what: &str) -> Error {
-    Error::Server {
-        code: ErrorCode::Malformed,
-        message: format!("the server sent {what} that this client cannot read"),
-        retry_after_ms: 0,
-    }
+    Error::refused(ErrorCode::Malformed, format!("the server sent {what} that this client cannot read"))
 }
 
 /// Returns the outage for a successful answer whose body does not fit the request.
@@ -134,8 +130,9 @@ pub fn refused(status: u16, answer: &[u8]) -> Error {
             code: ErrorCode(body.error.number),
             message: body.error.message,
             retry_after_ms: u32::try_from(body.error.retry_after_ms).unwrap_or(u32::MAX),
+            cause: None,
         },
-        (200..300, _) => Outage::foreign_answer(&format!("HTTP status {status}")).into(),
+        (200..300, _) => Outage::foreign_answer_with(Some(status), &format!("HTTP status {status}")).into(),
         _ => Outage::http_status(status).into(),
     }
 }
@@ -147,7 +144,8 @@ mod tests {
     #[test]
     fn a_call_is_repeated_after_the_short_wait_of_a_rate_limit() {
         let again = |retry_after_ms| {
-            let error = Error::Server { code: ErrorCode::RateLimited, message: String::new(), retry_after_ms };
+            let error =
+                Error::Server { code: ErrorCode::RateLimited, message: String::new(), retry_after_ms, cause: None };
             Attempts::default().again_after_ms(&HttpFailure { error, was_reached: true }, 7)
         };
         assert_eq!((again(500), again(60_000)), (Some(507), None));

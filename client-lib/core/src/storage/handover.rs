@@ -40,7 +40,7 @@ pub struct Kept {
 pub fn other_account() -> Error {
     let message = "this store has the messages of another account or server; log in as that account, or use another \
                    store";
-    Error::Server { code: ErrorCode::Forbidden, message: message.to_owned(), retry_after_ms: 0 }
+    Error::refused(ErrorCode::Forbidden, message)
 }
 
 fn pins(address: &str) -> impl Iterator<Item = &str> {

@@ -243,18 +243,6 @@ impl Lost {
         self.order.iter().rev().filter_map(|(_, key)| self.messages.get(key))
     }
 
-    /// Returns the protection of a lost message. A claimed restore must not remove its mark.
-    pub(crate) fn protection(&self, item: &TimelineItem) -> Option<Protection> {
-        self.event_of(item).map(Protection::of)
-    }
-
-    /// Returns the event of an item, if it is a lost message with a text.
-    pub(crate) fn event_of(&self, item: &TimelineItem) -> Option<&Event> {
-        let ItemId::Post(tag) = item.id else { return None };
-        let message = self.messages.get(&(item.author, tag)).filter(|_| item.is_lost() && item.text().is_some())?;
-        Some(&message.event)
-    }
-
     pub(crate) fn authors(&self) -> impl Iterator<Item = AccountId> {
         let from = |number| {
             let first = (AccountId(number), PostTag([0; 16]));

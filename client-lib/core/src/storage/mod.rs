@@ -1,7 +1,6 @@
 //! The rows on the device, and what happens to them at a login or after a restore.
 
 pub(crate) mod comparison;
-pub(crate) mod data;
 pub(crate) mod decisions;
 pub mod handover;
 pub mod loss;

@@ -72,7 +72,7 @@ proptest! {
     fn each_item_has_the_data_of_its_newest_text(steps in prop::collection::vec((0..6, 0..3, 0..9_usize), 1..25)) {
         let ((mut watching, _), (mut reading, _)) = (Shell::in_room(&[]), Shell::in_room(&[]));
         open_timeline(&mut watching);
-        let (mut log, mut shown, mut snapshot) = (Vec::new(), Vec::new(), Vec::new());
+        let (mut log, mut shown) = (Vec::new(), Vec::new());
         // The seq of each message, its data, and whether it is deleted.
         let mut model: Vec<(Seq, Option<CustomData>, bool)> = Vec::new();
         for (seq, (action, sort, at)) in (1..).zip(steps) {
@@ -96,15 +96,11 @@ proptest! {
                 shell.store();
             }
             log.push(new);
-            for (old, (_, data, _)) in snapshot.iter().zip(&model) {
-                let kept = reading.client.item_data(ROOM, old);
-                prop_assert!(kept.is_none() || kept == *data, "erased data stays in memory");
-            }
             look(&mut watching, &mut shown);
-            snapshot = read(&mut reading, &log);
+            let snapshot = read(&mut reading, &log);
             let expected: Vec<_> = model.iter().map(|(seq, data, _)| (Some(*seq), data.clone())).collect();
             for (client, items) in [(&watching.client, &shown), (&reading.client, &snapshot)] {
-                let with_data = |item: &TimelineItem| (item.seq, client.item_data(ROOM, item));
+                let with_data = |item: &TimelineItem| (item.seq, item.data.clone());
                 prop_assert_eq!(&items.iter().map(with_data).collect::<Vec<_>>(), &expected);
                 let last = client.summary(client.conversation(ROOM).unwrap(), 0).last;
                 prop_assert_eq!(last.as_ref().map(with_data), expected.last().cloned());
@@ -127,7 +123,7 @@ fn a_feed_shows_the_new_data_of_a_queued_message() {
         }
         shell.store();
         assert!(look(&mut shell, &mut items));
-        assert_eq!((items.len(), shell.client.item_data(ROOM, &items[0])), (1, data));
+        assert_eq!((items.len(), items[0].data.clone()), (1, data));
     }
 }
 
@@ -144,12 +140,12 @@ fn an_item_is_sent_again_when_its_known_author_turns_out_to_be_a_bot() {
     let person = FoundPerson::new(BOB, "bob".to_owned(), String::new(), None, Role::Member);
     assert!(answer(&mut shell, Method::FindPeople, FoundPeople::new(vec![person].into(), 1, true).encode_body()));
     shell.down(StreamType::Conversation, &event(1, 1));
-    assert!(look(&mut shell, &mut items) && !shell.client.is_bot(BOB));
+    assert!(look(&mut shell, &mut items) && !items[0].is_from_bot);
 
     let profile = Profile { account: BOB, handle: "bob".to_owned(), name: String::new(), status: None };
     let profiles = Profiles::with_extras(vec![(profile, ProfileExtras { is_bot: true, avatar: None })]);
     assert!(answer(&mut shell, Method::GetProfiles, profiles.encode_body()));
-    assert!(look(&mut shell, &mut items) && shell.client.is_bot(BOB));
+    assert!(look(&mut shell, &mut items) && items[0].is_from_bot);
 }
 
 #[test]

@@ -511,7 +511,7 @@ fn a_post_that_cannot_be_stored_uploads_nothing() {
     shell.command(1, Command::Post(ROOM, draft(&shell, "", vec![photo(1, 100)])));
     let put = shell.writes.remove(0);
     assert!(matches!(put[0], Change::Outbox { change: outbox::Change::Put(_), .. }));
-    shell.handle(Event::Stored(Err(Error::Store("full".into()))));
+    shell.handle(Event::Stored(Err(Error::store("full"))));
     shell.now_ms += 2_000;
     shell.handle(Event::Woke);
     shell.store();

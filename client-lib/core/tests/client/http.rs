@@ -35,7 +35,7 @@ fn calls_with_an_expired_token_share_one_exchange() {
 fn a_call_does_not_wait_for_tokens_that_cannot_be_stored() {
     let (mut shell, _) = Shell::in_room(&[]);
     shell.exchange_tokens(1);
-    shell.handle(Event::Stored(Err(Error::Store("full".to_owned()))));
+    shell.handle(Event::Stored(Err(Error::store("full"))));
     assert!(matches!(shell.done(1), Some(Err(Error::Store(_)))));
 }
 

@@ -148,8 +148,11 @@ impl World {
     }
 }
 
-fn without_spans(items: Vec<TimelineItem>) -> Vec<TimelineItem> {
-    items.into_iter().map(|item| TimelineItem { spans: Vec::new(), ..item }).collect()
+fn without_spans(mut items: Vec<TimelineItem>) -> Vec<TimelineItem> {
+    for item in &mut items {
+        item.spans.clear();
+    }
+    items
 }
 
 pub(crate) fn about(seq: u64, kind: EventKind, refers_to: Seq) -> Event {

@@ -3,12 +3,13 @@
 use bytes::Bytes;
 use rove_client_core::carriers::Carriers;
 use rove_client_core::client::{Action, CallId, Command, Credentials, Event, Proof};
-use rove_client_core::error::{Error, ErrorKind, Outage, OutageCause};
+use rove_client_core::error::{DeviceFailure, Error, ErrorKind, Obstacle, Outage, OutageCause};
 use rove_client_core::http::{HttpFailure, answer};
 use rove_client_core::store::Loaded;
 use rove_client_core::types::{Carrier, ConnectionState};
 use rove_protocol::ids::DeviceId;
 use rove_protocol::registry::{ErrorCode, Method};
+use rove_protocol::transport::TransportError;
 
 use super::shell::Shell;
 
@@ -45,16 +46,38 @@ fn every_outage_is_read_back_from_its_error() {
         (Outage::http_status(511), Some(511), true),
         (Outage::websocket_refused(502), Some(502), false),
         (Outage::foreign_answer(""), None, true),
+        (Outage::foreign_answer("HTTP status 511"), None, true),
+        (Outage::foreign_answer_with(Some(200), ""), Some(200), true),
         (Outage::proxy_unreachable("p:1", ""), None, false),
         (Outage::proxy_refused("p:1", Some(407)), Some(407), false),
     ] {
         assert_eq!((outage.status(), outage.may_need_network_log_in()), (status, is_portal), "{outage}");
-        for error in [outage.clone().into(), Error::Timeout("a call").during(Some(&outage))] {
+        for error in [outage.clone().into(), Error::timeout("a call").during(Some(&outage))] {
             let text = error.to_string();
             assert_eq!((error.kind(), error.outage()), (ErrorKind::Offline, Some(outage.clone())));
-            assert_eq!(Outage::named_in(&text), Some(outage.clone()));
+            assert!(text.ends_with(&outage.to_string()), "{text}");
             assert!(text.len() < 1_000 && !text.contains(['\u{1b}', '\u{202e}']), "{text}");
         }
+    }
+}
+
+#[test]
+fn the_words_of_an_error_decide_no_cause() {
+    let lost = Error::from(TransportError::Lost(Outage::port_closed("a:1").to_string()));
+    assert_eq!(lost.outage(), None);
+    let full = Error::Store(DeviceFailure::new("a.db", Some(Obstacle::DiskFull)));
+    assert_eq!(full.to_string(), "the store failed: a.db; free some space, and try again");
+    assert_eq!(full.obstacle(), Some(Obstacle::DiskFull));
+    assert_eq!(Error::store(full).obstacle(), None);
+}
+
+#[test]
+fn any_number_of_time_outs_keep_their_first_outage() {
+    for port in 0..1_000 {
+        let outage = Outage::port_closed(&format!("a:{port}"));
+        let error = Error::timeout("a call").during(Some(&outage)).during(Some(&Outage::http_status(502)));
+        assert_eq!(error.to_string(), format!("a call timed out: the TCP port is closed at a:{port}"));
+        assert_eq!(error.outage(), Some(outage));
     }
 }
 

@@ -80,7 +80,7 @@ fn a_client_can_be_closed_during_a_pause() {
     shell.command(1, Command::Pause);
     shell.command(2, hello());
     shell.command(3, Command::Close);
-    shell.handle(Event::Stored(Err(Error::Store("paused".to_owned()))));
+    shell.handle(Event::Stored(Err(Error::store("paused"))));
     assert!(matches!((shell.done(2), shell.client.is_closed()), (Some(Err(Error::Store(_))), true)));
     assert!(shell.done(3).is_some());
 }

@@ -316,10 +316,9 @@ impl Shell {
     }
 
     pub(crate) fn answer(&mut self, call: CallId, answer: Result<&str, ErrorCode>) {
-        let answer = answer.map(|json| Bytes::copy_from_slice(json.as_bytes())).map_err(|code| HttpFailure {
-            error: Error::Server { code, message: String::new(), retry_after_ms: 0 },
-            was_reached: true,
-        });
+        let answer = answer
+            .map(|json| Bytes::copy_from_slice(json.as_bytes()))
+            .map_err(|code| HttpFailure { error: Error::refused(code, ""), was_reached: true });
         self.handle(Event::HttpAnswered { call, answer });
     }
 }

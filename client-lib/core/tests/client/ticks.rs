@@ -46,8 +46,7 @@ fn receipt(world: &mut World, account: AccountId, delivered: u64, read: u64) {
 }
 
 fn ticks(world: &mut World) -> Vec<Tick> {
-    let items = world.look();
-    items.iter().filter_map(|item| world.shell.client.tick(ROOM, item)).collect()
+    world.look().iter().filter_map(|item| item.tick).collect()
 }
 
 #[test]
@@ -61,6 +60,15 @@ fn a_tick_is_true_for_all_other_members_and_only_its_item_changes() {
     receipt(&mut world, CARLA, 3, 3);
     let changes = world.shell.client.timeline_changes(TIMELINE);
     assert!(matches!(changes[..], [Change::Splice { at: 1, remove: 1, .. }]), "{changes:?}");
+}
+
+#[test]
+fn the_last_message_of_the_list_has_the_tick_of_the_open_timeline() {
+    let mut world = group(2, vec![own(1)]);
+    world.say(own(2));
+    receipt(&mut world, BOB, 2, 2);
+    let client = &world.shell.client;
+    assert_eq!(client.summary(client.conversation(ROOM).unwrap(), 0).last.unwrap().tick, Some(Read));
 }
 
 #[test]

@@ -122,7 +122,7 @@ fn a_failed_load_is_repeated_after_a_pause() {
     world.shell.store();
     let read = world.shell.actions.extract_if(.., |action| matches!(action, Action::Read { .. })).next();
     let Some(Action::Read { call, .. }) = read else { panic!("no read") };
-    world.shell.handle(Input::Read { call, rows: Err(Error::Timeout("reading")) });
+    world.shell.handle(Input::Read { call, rows: Err(Error::timeout("reading")) });
     world.settle();
     assert_eq!(list.look(&mut world.shell), []);
     wake_at(&mut world.shell, 6_000);

@@ -60,6 +60,6 @@ fn the_opened_messages_of_a_released_store_count_as_encrypted() {
         shell.handle(Input::Read { call, rows: Ok(rows(&log, query)) });
     }
     let Some(Ok(Answer::Timeline(items))) = shell.done(1) else { panic!() };
-    let protections: Vec<_> = items.iter().map(|item| shell.client.protection(ROOM, item)).collect();
+    let protections: Vec<_> = items.iter().map(|item| item.protection).collect();
     assert_eq!(protections, [Protection::Plain, Protection::Encrypted]);
 }

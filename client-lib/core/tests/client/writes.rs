@@ -67,12 +67,12 @@ fn a_post_that_cannot_be_stored_is_not_queued() {
     shell.down(StreamType::Conversation, &event(1, 1));
     shell.writes.clear();
     shell.command(1, hello());
-    shell.handle(Event::Stored(Err(Error::Store("full".to_owned()))));
+    shell.handle(Event::Stored(Err(Error::store("full"))));
     assert!(shell.done(1).is_none(), "it is in the next transaction");
     shell.now_ms += 1_000;
     shell.handle(Event::Woke);
     shell.writes.clear();
-    shell.handle(Event::Stored(Err(Error::Store("full".to_owned()))));
+    shell.handle(Event::Stored(Err(Error::store("full"))));
     assert!(matches!(shell.done(1), Some(Err(Error::Store(_)))));
     shell.now_ms += 1_000;
     shell.handle(Event::Woke);
@@ -97,7 +97,7 @@ fn a_timeline_has_the_events_that_a_full_store_refuses() {
         shell.command(1, Command::Timeline(ROOM, Seq(u64::MAX), 9));
         for _ in 0..2 {
             shell.writes.clear();
-            shell.handle(Event::Stored(Err(Error::Store("full".to_owned()))));
+            shell.handle(Event::Stored(Err(Error::store("full"))));
             shell.now_ms += 1_000;
             shell.handle(Event::Woke);
         }
@@ -118,10 +118,10 @@ fn a_client_closes_after_a_disk_failure() {
     shell.command(1, Command::MarkRead(ROOM, Seq(0).into()));
     shell.down(StreamType::Conversation, &event(1, 1));
     shell.command(2, Command::Close);
-    shell.handle(Event::Stored(Err(Error::Store("gone".to_owned()))));
+    shell.handle(Event::Stored(Err(Error::store("gone"))));
     while shell.writes.len() > 1 {
         shell.writes.remove(0);
-        shell.handle(Event::Stored(Err(Error::Store("gone".to_owned()))));
+        shell.handle(Event::Stored(Err(Error::store("gone"))));
     }
     assert!(shell.done(2).is_some());
     assert_eq!((shell.client.is_closed(), shell.client.next_wake_ms()), (true, None), "there is nothing to wait for");
@@ -139,7 +139,7 @@ fn a_slow_disk_pauses_the_reading_of_streams() {
     // Retries on a failing disk do not resume the streams.
     for _ in 0..3 {
         shell.writes.clear();
-        shell.handle(Event::Stored(Err(Error::Store("full".to_owned()))));
+        shell.handle(Event::Stored(Err(Error::store("full"))));
         shell.now_ms += 1_000;
         shell.handle(Event::Woke);
     }
@@ -154,7 +154,7 @@ fn a_locked_key_chain_delays_only_the_account() {
     shell.exchange_tokens(1);
     for _ in 0..3 {
         assert!(matches!(shell.writes.remove(0)[..], [Change::Account(_)]));
-        shell.handle(Event::Stored(Err(Error::Store("locked".to_owned()))));
+        shell.handle(Event::Stored(Err(Error::store("locked"))));
         shell.command(2, hello());
         shell.store();
         assert!(matches!(shell.done(2), Some(Ok(_))));
@@ -182,7 +182,7 @@ fn a_refused_message_stays_if_its_retry_fails() {
     shell.store();
     let texts = |shell: &Shell| shell.client.conversation(ROOM).unwrap().outbox.pending().len();
     shell.command(2, Command::Change(ROOM, item, ItemChange::Retry));
-    shell.handle(Event::Stored(Err(Error::Store("full".to_owned()))));
+    shell.handle(Event::Stored(Err(Error::store("full"))));
     assert!(matches!((shell.done(2), texts(&shell)), (Some(Err(_)), 1)));
     shell.writes.clear();
     shell.now_ms += 1_000;

@@ -28,10 +28,10 @@ impl Conversation {
     /// Dropping the future stops the encryption.
     ///
     /// # Errors
-    /// The errors of [`Conversation::reply`], and [`Error::InvalidArgument`] if a file or a picture
-    /// cannot be read, or [changes](Attachment::from_path) meanwhile. Before anything is encrypted,
-    /// [`Error::Server`] names a limit that the server has announced: `BodyTooLarge` for one file,
-    /// and `LimitExceeded` for all together.
+    /// The errors of [`Conversation::reply`], [`Error::UnusablePicture`], and
+    /// [`Error::InvalidArgument`] if a file cannot be read, or [changes](Attachment::from_path)
+    /// meanwhile. Before anything is encrypted, [`Error::Server`] names a limit that the server has
+    /// announced: `BodyTooLarge` for one file, and `LimitExceeded` for all together.
     pub async fn send_files(
         &self,
         files: Vec<Attachment>,

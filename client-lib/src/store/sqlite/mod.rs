@@ -162,9 +162,9 @@ impl SqliteStore {
                 vacuum(&inner.connection, &inner.checkpoints)
             }
             Some(secrets) => secrets.fill_in(row),
-            None if row.secret.is_empty() => Err(Error::Store(
-                "the device's secrets are in the app's secret store: add it to the options".to_owned(),
-            )),
+            None if row.secret.is_empty() => {
+                Err(Error::store("the device's secrets are in the app's secret store: add it to the options"))
+            }
             None => Ok(()),
         }
     }
@@ -195,7 +195,7 @@ impl SqliteStore {
         if [numbers(&connection)?, beside] != [Some((writer, commits)); 2] {
             let changed =
                 "another program has changed it while the client was paused: close the client and open it again";
-            return Err(Error::Store(changed.to_owned()));
+            return Err(Error::store(changed));
         }
         let inner = Inner { connection, checkpoints, sidecar, commits, writer, synchronous: None, _lock: lock };
         *state = State::Open(Box::new(inner));
@@ -249,7 +249,7 @@ impl SqliteStore {
         schema::empty(&mut connection)?;
         vacuum(&connection, &checkpoints)?;
         match std::fs::remove_dir_all(super::files_of(&self.path)) {
-            Err(error) if error.kind() != std::io::ErrorKind::NotFound => Err(Error::Store(error.to_string())),
+            Err(error) if error.kind() != std::io::ErrorKind::NotFound => Err(Error::store(error)),
             _ => Ok(()),
         }
     }

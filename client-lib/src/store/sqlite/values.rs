@@ -3,19 +3,19 @@
 use bytes::Bytes;
 use rusqlite::Row;
 
-use crate::{Error, Obstacle};
+use crate::{DeviceFailure, Error, Obstacle};
 
 #[allow(clippy::needless_pass_by_value, reason = "it is given to map_err")]
 pub(super) fn failed(error: rusqlite::Error) -> Error {
     use rusqlite::ErrorCode::{DiskFull, NotADatabase, PermissionDenied, ReadOnly};
-    let text = error.to_string();
-    Error::Store(match error.sqlite_error().map(|error| (error.code, error.extended_code)) {
-        Some((NotADatabase, _)) => "the file is not a store, or it is damaged; use another path".to_owned(),
+    let obstacle = match error.sqlite_error().map(|error| (error.code, error.extended_code)) {
+        Some((NotADatabase, _)) => return Error::store("the file is not a store, or it is damaged; use another path"),
         // The second error means that the index of the WAL could not grow.
-        Some((DiskFull, _) | (_, rusqlite::ffi::SQLITE_IOERR_SHMSIZE)) => Obstacle::DiskFull.explain(&text),
-        Some((PermissionDenied | ReadOnly, _)) => Obstacle::NoPermission.explain(&text),
-        _ => text,
-    })
+        Some((DiskFull, _) | (_, rusqlite::ffi::SQLITE_IOERR_SHMSIZE)) => Some(Obstacle::DiskFull),
+        Some((PermissionDenied | ReadOnly, _)) => Some(Obstacle::NoPermission),
+        _ => None,
+    };
+    Error::Store(DeviceFailure::new(error, obstacle))
 }
 
 /// Converts to SQLite's signed integers. The registry's numbers and ids fit (D10); a larger value

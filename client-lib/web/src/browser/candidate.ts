@@ -1,6 +1,6 @@
 // A tab's attempt to lead: it waits for the lock of the store, and then starts the engine.
 
-import { type Failure, toFailure } from "../error.ts";
+import { type Failure, storeDetail, toFailure } from "../error.ts";
 import type { Options } from "../open.ts";
 import { type Answer, type FromWorker, type ToWorker, namesOf } from "./messages.ts";
 
@@ -88,7 +88,8 @@ export class Candidate {
     };
     navigator.locks.request(namesOf(this.options).lead, how, lead).catch((error) => {
       if (signal.aborted) return;
-      if (!this.leads) return this.listener.failed({ ...toFailure(error), kind: "storeFailed" });
+      if (!this.leads)
+        return this.listener.failed({ ...toFailure(error), kind: "storeFailed", detail: storeDetail(error) });
       this.stop();
       this.listener.deposed();
     });

@@ -53,7 +53,7 @@ async function probe(origin: string): Promise<Seen> {
   if (response.status !== 400 || !text.includes('"retry_after_ms"'))
     return { cause: "httpStatus", status: statusOf(response) };
   const detail = "HTTP works, but the WebSocket is refused; perhaps a proxy does not pass WebSockets on";
-  return { cause: "noAnswer", at: authorityOf(origin), detail };
+  return { cause: "noAnswer", at: authorityOf(origin), detail, isOfWebSocket: true };
 }
 
 /**

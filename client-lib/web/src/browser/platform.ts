@@ -122,19 +122,21 @@ function compile(files: Files, withEncryption: boolean): Promise<WebAssembly.Mod
 
 /** Compiles a wasm. A page in its place and a download that breaks off are outages. */
 async function download(wasm: string | URL, cache: RequestCache): Promise<WebAssembly.Module> {
-  let seen = "no answer";
+  let status: number | undefined;
   let isWasm = false;
   try {
     const response = await fetch(wasm, { cache });
-    seen = `HTTP status ${response.status}`;
+    status = response.status;
     // Browsers cache the code only of a stream, and accept a stream only with exactly this type.
     isWasm = response.headers.get("content-type") === "application/wasm";
     return await (isWasm ? WebAssembly.compileStreaming(response) : WebAssembly.compile(await response.arrayBuffer()));
   } catch (error) {
     if (isWasm && error instanceof WebAssembly.CompileError) throw error;
+    const seen = status === undefined ? "no answer" : `HTTP status ${status}`;
     throw new RoveError({
       kind: "offline",
       message: `${wasm} cannot be loaded (${seen}); check the network, or see \`configure\``,
+      detail: status === 404 ? { cause: "wasmMissing" } : undefined,
     });
   }
 }

@@ -4,6 +4,7 @@ import type { Stride, Target } from "../calls.ts";
 import type { HttpAnswer, HttpRequest, Transfer, Transferred } from "../engine.ts";
 import { RoveError, toFailure } from "../error.ts";
 import { HTTP_TIMEOUT_MS } from "../network.ts";
+import { explainedFacts } from "../obstacle.ts";
 import type { Io } from "../shell.ts";
 import { unlessSilent } from "../silence.ts";
 import type { Vault } from "./vault.ts";
@@ -58,7 +59,7 @@ export class Transfers {
         isComplete: complete === "?1",
       };
     } catch (error) {
-      return { type: "transferred", transfer, failure: toFailure(error) };
+      return { type: "transferred", transfer, seen: explainedFacts(error) };
     } finally {
       this.#uploads.delete(transfer);
     }

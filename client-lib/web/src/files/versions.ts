@@ -14,7 +14,8 @@ const DELETED = ["NotFoundError", "AbortError"];
 
 export function changed(name = ""): never {
   const file = `the file ${name}`.trim();
-  throw new RoveError({ kind: "invalidInput", message: `${file} has changed or cannot be read; choose it again` });
+  const message = `${file} has changed or cannot be read; choose it again`;
+  throw new RoveError({ kind: "invalidInput", message, detail: { cause: "fileChanged", subject: name || undefined } });
 }
 
 /** Reads a slice of a file. Fails if bytes are missing. */

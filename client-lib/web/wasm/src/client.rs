@@ -373,7 +373,7 @@ impl Client {
                     of_server => return of_server,
                 },
                 Ok(_) => break,
-                Err(text) => Outage::named_in(&text).map_or(Error::Transport(TransportError::Lost(text)), Error::from),
+                Err(failed) => failed.outage.map_or(TransportError::Lost(failed.text).into(), Error::from),
             };
             if has_hung {
                 self.handle(Event::NodeFailed { node });

@@ -8,7 +8,7 @@ use rove_protocol::registry::ErrorCode;
 
 use crate::failure::Result;
 pub(crate) use crate::io::MAX_CALLS;
-use crate::io::{Io, Task};
+use crate::io::{FailedAction, Io, Task};
 use crate::outage;
 use crate::tabs::Tabs;
 use crate::value::{Value, record};
@@ -48,11 +48,12 @@ impl Engine {
             ("explain", _) => answer(&io, &input, Err(Error::from(outage::seen(input.field("seen"))).into())),
             ("done", _) => {
                 let error: Option<String> = input.get("error")?;
+                let error = error.map(|text| FailedAction { text, outage: outage::reported(&input) });
                 io.results.resolve(input.get("id")?, error.map_or_else(|| Ok(input.field("value").clone()), Err));
             }
             ("call", _) if self.tasks.len() >= MAX_CALLS => {
                 let message = "too many calls wait for their answers".to_owned();
-                let error = Error::Server { code: ErrorCode::LimitExceeded, message, retry_after_ms: 0 };
+                let error = Error::refused(ErrorCode::LimitExceeded, message);
                 answer(&io, &input, Err(error.into()));
             }
             ("call" | "release" | "close", Some(tabs)) => {

@@ -13,6 +13,7 @@ use std::task::Poll;
 use rand_chacha::ChaCha12Rng;
 use rand_chacha::rand_core::{Rng as _, SeedableRng as _};
 use rove_client_core::client::Now;
+use rove_client_core::error::Outage;
 use rove_protocol::ids::ConversationId;
 
 use crate::value::{Value, add};
@@ -21,6 +22,12 @@ use crate::value::{Value, add};
 pub(crate) const MAX_CALLS: usize = 8_192;
 
 pub(crate) type Task = Pin<Box<dyn Future<Output = ()>>>;
+
+/// The reason why TypeScript could not complete an action.
+pub(crate) struct FailedAction {
+    pub(crate) text: String,
+    pub(crate) outage: Option<Outage>,
+}
 
 /// The place of a result that has not arrived yet.
 pub(crate) type Slot<T> = Rc<RefCell<Option<T>>>;
@@ -82,8 +89,8 @@ pub(crate) struct Io {
     /// The seed of the next random bytes.
     pub(crate) seed: Cell<[u8; 32]>,
     pub(crate) actions: RefCell<Vec<Value>>,
-    /// The results of the store and of HTTP. An error is a text.
-    pub(crate) results: Expected<Result<Value, String>>,
+    /// The results of the store and of HTTP.
+    pub(crate) results: Expected<Result<Value, FailedAction>>,
     pub(crate) spawned: RefCell<Vec<Task>>,
     pub(crate) has_changed: Cell<bool>,
     /// The earliest time for which a task waits.
@@ -132,7 +139,7 @@ impl Io {
     }
 
     /// Adds an id to an action, and waits for its result.
-    pub(crate) fn ask(&self, mut action: Value) -> impl Future<Output = Result<Value, String>> + use<> {
+    pub(crate) fn ask(&self, mut action: Value) -> impl Future<Output = Result<Value, FailedAction>> + use<> {
         let id = self.next_id();
         if let Value::Record(fields) = &mut action {
             add(fields, "id", id);

@@ -8,15 +8,23 @@ use crate::value::Value;
 pub(crate) fn seen(seen: &Value) -> Outage {
     let text = |name| seen.field(name).to::<&str>();
     let (at, detail) = (text("at").unwrap_or_default(), text("detail").unwrap_or_default());
-    match (text("cause").unwrap_or_default(), seen.field("status").to::<u16>()) {
+    let mut outage = match (text("cause").unwrap_or_default(), seen.field("status").to::<u16>()) {
         ("nameNotResolved", _) => Outage::name_not_resolved(at, detail),
         ("portClosed", _) => Outage::port_closed(at),
         ("noTls", _) => Outage::no_tls(at, detail),
         ("certificate", _) => Outage::certificate(at, detail, text("subject").zip(text("issuer"))),
         ("httpStatus", Some(status)) => Outage::websocket_refused(status),
-        ("foreignAnswer", _) => Outage::foreign_answer(detail),
+        ("foreignAnswer", status) => Outage::foreign_answer_with(status, detail),
         ("proxyUnreachable", _) => Outage::proxy_unreachable(at, detail),
         ("proxyRefused", status) => Outage::proxy_refused(at, status),
         _ => Outage::no_answer(at, detail),
-    }
+    };
+    outage.is_of_websocket = seen.flag("isOfWebSocket");
+    outage
+}
+
+/// Returns the outage of an input that reports a failed request, if TypeScript has seen one.
+pub(crate) fn reported(input: &Value) -> Option<Outage> {
+    let facts = input.field("seen");
+    matches!(facts, Value::Record(_)).then(|| seen(facts))
 }

@@ -1,11 +1,11 @@
 //! The core's actions on files, as `FileAction` of `web/src/engine.ts`, and their results.
 
-use rove_client_core::error::Outage;
 use rove_client_core::files::{FileAction, TransferAnswer, TransferFailure, TransferRequest, file_path};
 use rove_protocol::file::FileHash;
 use rove_protocol::ids::Seq;
 
 use crate::failure::Result;
+use crate::outage;
 use crate::value::{Value, add, record};
 
 /// Wraps an action for TypeScript.
@@ -49,8 +49,7 @@ pub(crate) fn file_action(action: &FileAction) -> Value {
 /// Converts `Transferred` of `web/src/engine.ts`.
 pub(crate) fn result(input: &Value) -> Result<std::result::Result<TransferAnswer, TransferFailure>> {
     let Some(status) = input.get("status")? else {
-        let outage = input.field("failure").field("message").to::<&str>().and_then(Outage::named_in);
-        let failure = outage.map_or(TransferFailure::Network, TransferFailure::Outage);
+        let failure = outage::reported(input).map_or(TransferFailure::Network, TransferFailure::Outage);
         return Ok(Err(if input.flag("isFileLost") { TransferFailure::FileLost } else { failure }));
     };
     let (offset, body) = (input.get("offset")?, input.get("body")?);

@@ -28,7 +28,7 @@ impl World {
         let (Some(words), Some(seq), None) = (item.text(), item.seq, item.local) else { return Ok(false) };
         let stored = self.devices[at].handset.disk.written.event(id, seq).filter(|event| event.body == words);
         let stored_mark = stored.map(|event| Protection::of(&event));
-        let mut mark = self.look(at, |core| core.protection(id, item)).unwrap_or(Protection::Plain);
+        let mut mark = item.protection;
         if mark == Protection::Plain && stored_mark.is_some_and(Protection::is_encrypted) {
             broken("authentic", (at, id), &format!("{words} was opened, and is marked as plain"))?;
         }

@@ -155,7 +155,7 @@ impl World {
             return Ok(());
         };
         if self.strikes(Fault::FailedWrite, 15) {
-            return self.handle(at, ClientEvent::Stored(Err(Error::Store("the disk is full".to_owned()))));
+            return self.handle(at, ClientEvent::Stored(Err(Error::store("the disk is full"))));
         }
         self.write(at, &changes)?;
         self.handle(at, ClientEvent::Stored(Ok(())))

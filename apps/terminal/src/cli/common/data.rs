@@ -56,7 +56,3 @@ pub fn with_data(mut value: Value, client: &Client, author: AccountId, data: Opt
     value["user_id"] = json!(client.user_id(author));
     value
 }
-
-pub fn with_data_of(value: Value, client: &Client, id: ConversationId, item: &TimelineItem) -> Value {
-    with_data(value, client, item.author, client.item_data(id, item))
-}

@@ -106,7 +106,7 @@ impl std::fmt::Display for Failure {
 impl From<Error> for Failure {
     fn from(error: Error) -> Self {
         let code = match &error {
-            Error::InvalidArgument(_) | Error::Address(_) => 2,
+            Error::InvalidArgument(_) | Error::UnusablePicture { .. } | Error::Address(_) => 2,
             Error::NotLoggedIn | Error::Tls(_) => 3,
             Error::Server { code, .. } | Error::Closed(code) => match *code {
                 ErrorCode::Unauthenticated | ErrorCode::Revoked => 3,
@@ -116,13 +116,7 @@ impl From<Error> for Failure {
             },
             Error::Transport(_) | Error::Timeout(_) => 4,
             Error::NotFound(_) | Error::TooLong { .. } => 5,
-            Error::OutboxFull { .. }
-            | Error::AlreadyLoggedIn
-            | Error::StoreLocked
-            | Error::StoreVersion { .. }
-            | Error::Store(_)
-            | Error::Violation(_)
-            | Error::Socket(_) => 1,
+            _ => 1,
         };
         Self { message: explain::error(&error), code }
     }
@@ -144,10 +138,10 @@ mod tests {
     #[test]
     fn exit_codes_show_the_kind_of_error() {
         let code = |error: Error| Failure::from(error).exit_code();
-        let server = |code| Error::Server { code, message: "sign up".into(), retry_after_ms: 0 };
+        let server = |code| Error::refused(code, "sign up");
         assert_eq!(code(Error::NotLoggedIn), 3);
         assert_eq!(code(server(ErrorCode::Unauthenticated)), 3);
-        assert_eq!(code(Error::Timeout("sign up")), 4);
+        assert_eq!(code(Error::timeout("sign up")), 4);
         assert_eq!(code(server(ErrorCode::NameTaken)), 5);
         assert_eq!(code(Error::StoreLocked), 1);
         assert_eq!(code(Error::Address("no host".into())), 2);

@@ -54,9 +54,8 @@ async fn with_newest_text(conversation: &Conversation, stored: &StoredEvent) -> 
     } else {
         caption.into()
     };
-    let data = conversation.client().item_data(conversation.id(), &item);
-    newest.event.extensions = newest.event.extensions.with_data(data.as_ref());
-    Some((newest, conversation.client().protection(conversation.id(), &item)))
+    newest.event.extensions = newest.event.extensions.with_data(item.data.as_ref());
+    Some((newest, item.protection))
 }
 
 /// Prints an event. Returns false if it has no line.

@@ -419,7 +419,7 @@ mod tests {
 
     #[test]
     fn a_bare_name_is_no_title_while_the_server_does_not_answer() {
-        let failure = group_instead("tea", "tea", Error::Timeout("a request"), &[summary(1, "tea", "")]).unwrap_err();
+        let failure = group_instead("tea", "tea", Error::timeout("a request"), &[summary(1, "tea", "")]).unwrap_err();
         assert_eq!(failure.exit_code(), 4);
         assert!(failure.to_string().contains("'#tea'"), "{failure}");
     }

@@ -196,7 +196,7 @@ async fn requests(client: &Client, filter: Filter, json: bool) -> Result<(), Fai
             print_json(&list::to_json(client, summary))?;
         } else {
             let shown = crate::users::summary_by_ids(client, summary.clone());
-            print_line(&request_text(&shown, Caution::of_last(client, summary)))?;
+            print_line(&request_text(&shown, Caution::of_last(summary)))?;
         }
     }
     match (json, all.is_empty()) {

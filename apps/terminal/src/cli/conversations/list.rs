@@ -109,7 +109,7 @@ pub async fn run(at: Option<&Path>, args: &ListArgs) -> Result<(), Failure> {
         } else {
             let summary = crate::users::summary_by_ids(&client, summary);
             let last = describe(&client, summary.last.as_ref()).await;
-            print_line(&to_text(&summary, &last, refused, Caution::of_last(&client, &summary), &TimeZone::system()))?;
+            print_line(&to_text(&summary, &last, refused, Caution::of_last(&summary), &TimeZone::system()))?;
         }
     }
     if all_refused > 0 && !args.json {
@@ -171,13 +171,13 @@ pub fn to_json(client: &Client, summary: &ConversationSummary) -> serde_json::Va
         "asked_to_join": summary.standing == Standing::Asked,
         "asking": summary.asking.iter().map(account_json).collect::<Vec<_>>(),
         "settings": settings::to_json(summary),
-        "last": summary.last.as_ref().map(|last| with_protection(crate::cli::common::data::with_data_of(json!({
+        "last": summary.last.as_ref().map(|last| with_protection(crate::cli::common::data::with_data(json!({
             "seq": last.seq.map(|seq| seq.0),
             "time_ms": last.time_ms,
             "author": last.author.0,
             "text": last.text(),
             "files": last.files.iter().map(|file| file_json(&file.info)).collect::<Vec<_>>(),
-        }), client, summary.id, last), client.protection(summary.id, last))),
+        }), client, last.author, last.data.clone()), last.protection)),
     })
 }
 

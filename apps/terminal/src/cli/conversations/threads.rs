@@ -52,8 +52,8 @@ pub async fn run(client: &Client, args: &ThreadsArgs) -> Result<(), Failure> {
                 "thread": root.0,
                 "time_ms": last_ms,
                 "unread": unread,
-                "message": to_json(client, conversation, thread.message.as_ref()).await,
-                "last_reply": to_json(client, conversation, thread.last_reply.as_ref()).await,
+                "message": to_json(client, thread.message.as_ref()).await,
+                "last_reply": to_json(client, thread.last_reply.as_ref()).await,
             }))?;
         } else {
             let unread = if unread > 0 { format!("[{unread} unread] ") } else { String::new() };
@@ -65,10 +65,10 @@ pub async fn run(client: &Client, args: &ThreadsArgs) -> Result<(), Failure> {
     Ok(())
 }
 
-async fn to_json(client: &Client, id: ConversationId, item: Option<&TimelineItem>) -> Value {
+async fn to_json(client: &Client, item: Option<&TimelineItem>) -> Value {
     let Some(item) = item else { return Value::Null };
     let handle = handle_of(client, item.author).await;
     let message =
         json!({ "seq": item.seq.map(|seq| seq.0), "author": item.author.0, "handle": handle, "text": item.text() });
-    with_protection(message, client.protection(id, item))
+    with_protection(message, item.protection)
 }

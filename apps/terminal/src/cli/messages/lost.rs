@@ -13,7 +13,7 @@ use crate::wrap::{clean, clean_line};
 pub fn print(conversation: &Conversation, item: &TimelineItem, json: bool, zone: &TimeZone) -> Result<(), Failure> {
     if !json {
         let text = clean(&item.summary().unwrap_or_default()).replace('\n', "\n    ");
-        let author = clean_line(&marked_author(conversation, item));
+        let author = clean_line(&marked_author(item));
         return print_line(&format!("{} {author} ({MARK}): {text}", local(item.time_ms, zone)));
     }
     let message = json!({
@@ -28,7 +28,7 @@ pub fn print(conversation: &Conversation, item: &TimelineItem, json: bool, zone:
         "edited": item.edited,
         "files": item.files.iter().map(|file| file_json(&file.info)).collect::<Vec<_>>(),
     });
-    print_json(&with_protection(message, conversation.client().protection(conversation.id(), item)))
+    print_json(&with_protection(message, item.protection))
 }
 
 /// Deletes the lost message with this id, or `all`.

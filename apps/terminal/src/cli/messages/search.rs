@@ -119,7 +119,7 @@ async fn search(client: &Client, args: &SearchArgs) -> Result<(), Failure> {
             };
             meter.erase();
             if args.json {
-                let protection = client.protection(found.conversation, &found.item);
+                let protection = found.item.protection;
                 print_json(&with_protection(to_json(found, &author, name), protection))?;
             } else {
                 let author = Caution::prefix(Caution::of(client, found.conversation, &found.item)) + &author;

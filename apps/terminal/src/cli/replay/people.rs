@@ -299,7 +299,7 @@ mod tests {
     use super::*;
 
     fn busy(retry_after_ms: u32) -> Error {
-        Error::Server { code: ErrorCode::Busy, message: String::new(), retry_after_ms }
+        Error::Server { code: ErrorCode::Busy, message: String::new(), retry_after_ms, cause: None }
     }
 
     #[tokio::test]
@@ -316,9 +316,7 @@ mod tests {
         let mut tries = 0;
         let refused = retry(&progress, || {
             tries += 1;
-            async {
-                Err::<(), _>(Error::Server { code: ErrorCode::Forbidden, message: String::new(), retry_after_ms: 0 })
-            }
+            async { Err::<(), _>(Error::refused(ErrorCode::Forbidden, "")) }
         })
         .await;
         assert!(refused.is_err());

@@ -193,7 +193,7 @@ impl App {
                 self.transfers.preparing -= 1;
                 match result {
                     Ok(()) => return self.queued(&conversation, &message).await,
-                    Err(Error::InvalidArgument(why)) if files::needs_as_file(&why) => {
+                    Err(why @ Error::UnusablePicture { .. }) => {
                         let error = Error::InvalidArgument(format!("{why}; attach it with /file"));
                         self.give_back((conversation.id(), root), message, &error).await;
                     }
@@ -463,6 +463,6 @@ mod tests {
     fn only_a_preview_that_may_still_come_is_requested_again() {
         let damaged = || Err(Error::InvalidArgument(String::new()));
         assert!(matches!(unless_damaged(damaged(), true), Ok(None)));
-        assert!(unless_damaged(damaged(), false).is_err() && unless_damaged(Err(Error::Timeout("")), true).is_err());
+        assert!(unless_damaged(damaged(), false).is_err() && unless_damaged(Err(Error::timeout("")), true).is_err());
     }
 }

@@ -145,7 +145,7 @@ impl App {
                 has_draft: !(self.client.drafts(summary.id).is_empty()
                     && self.client.refused_edits(summary.id).is_empty()),
                 name: name_of_peer(&self.client, summary),
-                caution: Caution::of_last(&self.client, summary),
+                caution: Caution::of_last(summary),
                 ..view::row(summary, self.client.refused_messages(summary.id) > 0, &mut self.names, &online)
             })
             .collect();

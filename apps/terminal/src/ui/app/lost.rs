@@ -49,7 +49,7 @@ impl App {
             let label = format!(
                 "{:<12}{}: {}",
                 layout::when(&self.state, item.time_ms),
-                marked_author(conversation, item),
+                marked_author(item),
                 view::words(item)
             );
             page.add(label, Action::Lost(LostAction::Show(id, Some(item.id))));
@@ -82,10 +82,9 @@ impl App {
         for (index, one) in lost.iter().enumerate().rev() {
             let has_older = index + 1 == lost.len() && open.lost > SHOWN;
             let more = if has_older { "; `rove history --lost` prints older ones" } else { "" };
-            let text = format!("{} ({MARK}{more}): {}", marked_author(&open.conversation, one), view::words(one));
+            let text = format!("{} ({MARK}{more}): {}", marked_author(one), view::words(one));
             let at = items.iter().position(|item| item.local.is_some() || item.time_ms > one.time_ms);
-            let shown =
-                view::items(std::slice::from_ref(one), self.state.me, &mut self.names, &|_| None, "", &|_| None).pop();
+            let shown = view::items(std::slice::from_ref(one), self.state.me, &mut self.names, "", &|_| None).pop();
             if let Some(item) = shown {
                 let item = Item { body: Body::Notice(text), mark: Mark::None, files: Vec::new(), ..item };
                 items.insert(at.unwrap_or(items.len()), item);
@@ -99,7 +98,7 @@ impl App {
 fn removal(conversation: &Conversation, item: Option<ItemId>) -> Picker {
     let text = match all(conversation).iter().find(|one| Some(one.id) == item) {
         Some(one) => {
-            format!("{}: {}\n\nThis device may have the only copy.", marked_author(conversation, one), view::words(one))
+            format!("{}: {}\n\nThis device may have the only copy.", marked_author(one), view::words(one))
         }
         None => explain(conversation.client().lost_count(conversation.id())),
     };

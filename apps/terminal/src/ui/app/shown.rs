@@ -185,15 +185,8 @@ impl App {
         }
         let forbidden = open.conversation.explain_refusal(ErrorCode::Forbidden);
         let summary = open.conversation.summary();
-        let caution = |item: &_| Caution::within(&self.client, summary.as_ref()?, item);
-        let mut items = view::items(
-            &open.shown.items,
-            self.state.me,
-            &mut self.names,
-            &|item| self.client.tick(open.conversation.id(), item),
-            &forbidden,
-            &caution,
-        );
+        let caution = |item: &_| Caution::within(summary.as_ref()?, item);
+        let mut items = view::items(&open.shown.items, self.state.me, &mut self.names, &forbidden, &caution);
         for item in &mut items {
             if let Mark::Failed(why) = &mut item.mark
                 && let Some(cause) = self.client.explain_backend_refusal(open.conversation.id(), item.id)

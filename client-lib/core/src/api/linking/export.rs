@@ -89,7 +89,7 @@ impl<S: Shell> Api<S> {
             }
             stalled_ms = if std::mem::replace(&mut before, left) == left { stalled_ms + LOOK_EVERY_MS } else { 0 };
             if stalled_ms > STALLED_MS {
-                return Err(Error::Timeout("reading the new messages"));
+                return Err(Error::timeout("reading the new messages"));
             }
             total = total.max(left);
             turn.report(HistoryStep::Reading, total - left, total);

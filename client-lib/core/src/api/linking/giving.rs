@@ -4,7 +4,7 @@ use rove_protocol::limits;
 use rove_protocol::message::{Vault, VaultId};
 use rove_protocol::registry::{ErrorCode, VaultStage};
 
-use super::{ASK_EVERY_MS, USED, not_found, refused};
+use super::{ASK_EVERY_MS, USED, not_found};
 use crate::api::{Api, Shell};
 use crate::archive::{ArchiveKey, Code, Contents, Envelope, Giving, HistoryStep, HistorySummary, VaultKey};
 use crate::client::Client;
@@ -62,11 +62,11 @@ impl<S: Shell> Api<S> {
             if silent_ms > self.0.look(Client::patience).allow_ms(OFFER_MS, 10) {
                 let why = "the new device has taken the code, but did not answer; if it asks for a newer app, update \
                            it, or make a link code for an old app";
-                return Err(refused(ErrorCode::Timeout, why));
+                return Err(Error::refused(ErrorCode::Timeout, why));
             }
             self.0.sleep(ASK_EVERY_MS).await;
         }
-        Err(refused(ErrorCode::Timeout, "the new device did not go on; make a new code"))
+        Err(Error::refused(ErrorCode::Timeout, "the new device did not go on; make a new code"))
     }
 
     /// Returns the vault of a code that the user sees. It outlasts an outage, as the code does.
@@ -90,7 +90,7 @@ impl<S: Shell> Api<S> {
         let to = match self.open_envelope(&self.envelope_key(key)?, &sealed) {
             Some(Envelope::Offer(to)) if self.answered(key).is_none_or(|first| first == to) => to,
             _ => {
-                return Err(refused(
+                return Err(Error::refused(
                     ErrorCode::Malformed,
                     "another device has interfered with this link; make a new code",
                 ));
@@ -137,7 +137,7 @@ mod tests {
 
         fn call(&self, _command: Command) -> Self::Pending {
             let left = self.0.replace(self.0.get().saturating_sub(20));
-            ready(Err(if left > 0 { Error::Timeout("a request") } else { not_found(USED) }))
+            ready(Err(if left > 0 { Error::timeout("a request") } else { not_found(USED) }))
         }
 
         fn look<T>(&self, _look: impl FnOnce(&Client) -> T) -> T {

@@ -12,7 +12,7 @@ use rove_protocol::registry::{ContentType, ErrorCode, UnavailableReason};
 
 use super::export::CHUNK_EVENTS;
 use super::rescue::Rescue;
-use super::{Turn, lasting, refused};
+use super::{Turn, lasting};
 use crate::api::reply::only;
 use crate::api::{Api, Shell};
 use crate::archive::{ArchiveKey, Chunk, HistoryStep, Later, LinkingCommand, Opener, merge};
@@ -32,7 +32,7 @@ struct Target {
 }
 
 fn changed() -> Error {
-    refused(ErrorCode::LogReplaced, "a conversation has changed during the import; use the code again")
+    Error::refused(ErrorCode::LogReplaced, "a conversation has changed during the import; use the code again")
 }
 
 impl<S: Shell> Api<S> {

@@ -120,6 +120,6 @@ impl<S: Shell> Api<S> {
                 break;
             }
         }
-        Err(Error::Timeout("saving the history"))
+        Err(Error::timeout("saving the history"))
     }
 }

@@ -46,17 +46,13 @@ const USED: &str = "this code was already used; make a new one on the other devi
 const CANCELLED: &str = "this code was cancelled; make a new one on the other device";
 const EXPIRED: &str = "this code has expired; make a new one on the other device, and use it within 10 minutes";
 
-fn refused(code: ErrorCode, why: &str) -> Error {
-    Error::Server { code, message: why.to_owned(), retry_after_ms: 0 }
-}
-
 fn not_found(why: &str) -> Error {
-    refused(ErrorCode::NotFound, why)
+    Error::refused(ErrorCode::NotFound, why)
 }
 
 impl From<MlsError> for Error {
     fn from(error: MlsError) -> Self {
-        refused(ErrorCode::Internal, &format!("the encryption failed: {error}"))
+        Error::refused(ErrorCode::Internal, format!("the encryption failed: {error}"))
     }
 }
 

@@ -9,7 +9,7 @@ use rove_protocol::wire::Wire as _;
 
 use super::lasting;
 use super::steps::TRIES;
-use super::{Turn, not_found, refused};
+use super::{Turn, not_found};
 use crate::api::key_changes::note;
 use crate::api::{Api, Shell};
 use crate::archive::{
@@ -55,7 +55,7 @@ impl<S: Shell> Api<S> {
 
     pub(super) async fn renewable(&self) -> Result<(Vault, RenewalKey), Error> {
         let (vault, key) = self.recovery().await?.ok_or_else(|| not_found("this account has no history code"))?;
-        Ok((vault, key.ok_or_else(|| refused(ErrorCode::NoKeys, UNKNOWN))?))
+        Ok((vault, key.ok_or_else(|| Error::lacks_key(UNKNOWN))?))
     }
 
     pub(super) async fn renew_archive(&self) -> Result<(HistorySummary, bool), Error> {
@@ -102,7 +102,7 @@ impl<S: Shell> Api<S> {
         let known = self.0.look(Client::known_vaults);
         // A reset meanwhile has removed the key, and its code must not get the new identity.
         if new.is_none() && known.recovery != Some(key) {
-            return Err(refused(ErrorCode::NoKeys, UNKNOWN));
+            return Err(Error::lacks_key(UNKNOWN));
         }
         let recovery = new.map_or(known.simple, |new| new.simple);
         let contents = Contents { shared, recovery, archive: Some(archive), renewal: Some(key) };
@@ -165,7 +165,7 @@ impl<S: Shell> Api<S> {
             }
             return Ok((key, (archive, tally), renewed_at));
         }
-        Err(refused(ErrorCode::Busy, "another device is saving the history; try again"))
+        Err(Error::refused(ErrorCode::Busy, "another device is saving the history; try again"))
     }
 
     /// Returns `None` if version 0.1.0 has written the vault, or if this device cannot open it.
@@ -245,6 +245,6 @@ impl<S: Shell> Api<S> {
     async fn leave_fuller<T>(&self, vault: &Vault) -> Result<T, Error> {
         let wall_ms = self.0.look(Client::wall_ms);
         self.keep(|vaults| (vaults.fuller, vaults.tended_ms) = (Some(vault.archive), wall_ms)).await?;
-        Err(refused(ErrorCode::NoKeys, FULLER))
+        Err(Error::lacks_key(FULLER))
     }
 }

@@ -6,7 +6,7 @@ use rove_protocol::limits;
 use rove_protocol::message::{ArchivePart, Body, GetArchive, GetVault, MarkVault, PutVault, Vault, VaultId};
 use rove_protocol::registry::{ErrorCode, Method, VaultStage};
 
-use super::{Turn, WRONG, check_stage, not_found, refused};
+use super::{Turn, WRONG, check_stage, not_found};
 use crate::api::reply::{Read, body, only, response};
 use crate::api::{Api, Shell, request};
 use crate::archive::{ArchiveKey, Code, Envelope, EnvelopeKey, HistoryStep, KnownVaults, LinkingCommand, VaultKey};
@@ -38,7 +38,7 @@ impl<S: Shell> Api<S> {
     }
 
     pub(super) fn with_mls<T>(&self, work: impl FnOnce(&dyn Mls) -> Result<T, Error>) -> Result<T, Error> {
-        let unsupported = || refused(ErrorCode::Unsupported, "this app runs without end-to-end encryption");
+        let unsupported = || Error::refused(ErrorCode::Unsupported, "this app runs without end-to-end encryption");
         self.0.look(|core| work(core.mls().ok_or_else(unsupported)?))
     }
 
@@ -137,7 +137,7 @@ impl<S: Shell> Api<S> {
     pub(super) fn shared(&self) -> Result<Shared, Error> {
         let (status, shared) = self.0.look(|core| (core.encryption_status(), core.shared_keys()));
         status.check()?;
-        shared.ok_or_else(|| refused(ErrorCode::NoKeys, "this device has lost its keys"))
+        shared.ok_or_else(|| Error::lacks_key("this device has lost its keys"))
     }
 
     pub(super) fn key_of(&self, code: &str) -> Result<VaultKey, Error> {

@@ -4,7 +4,7 @@ use rove_protocol::message::{PutArchive, PutVault, Vault};
 use rove_protocol::registry::{ErrorCode, Method, VaultStage};
 
 use super::steps::TRIES;
-use super::{ASK_EVERY_MS, Turn, USED, not_found, refused};
+use super::{ASK_EVERY_MS, Turn, USED, not_found};
 use crate::api::reply::body;
 use crate::api::{Api, Shell};
 use crate::archive::{ArchiveKey, Contents, Envelope, HistoryStep, HistorySummary, Importing, Taking, damaged};
@@ -91,7 +91,7 @@ impl<S: Shell> Api<S> {
         } else {
             "the other device has not answered; make a new code there, and keep it on the screen"
         };
-        Err(refused(ErrorCode::Timeout, why))
+        Err(Error::refused(ErrorCode::Timeout, why))
     }
 
     /// Fetches a vault. A one-time vault then belongs to this device.
@@ -156,7 +156,7 @@ impl<S: Shell> Api<S> {
         if adopted.as_ref().is_err_and(|error| error.code() == ErrorCode::NoKeys) {
             let why = "the keys of this account were reset after this code was made: link this device or reset the \
                        keys, and then use the code again for its history";
-            shared.identity = self.shared().map_err(|_| refused(ErrorCode::NoKeys, why))?.identity;
+            shared.identity = self.shared().map_err(|_| Error::lacks_key(why))?.identity;
             return self.run(Command::Keys(KeysCommand::Adopt(shared))).await;
         }
         adopted

@@ -15,7 +15,7 @@ use crate::requests::http::invalid_answer;
 use crate::storage::store::AccountRow;
 
 fn signed_out() -> Error {
-    Error::Server { code: ErrorCode::Unauthenticated, message: String::new(), retry_after_ms: 0 }.of_device()
+    Error::refused(ErrorCode::Unauthenticated, "").of_device()
 }
 
 /// Returns whether a session has ended because the server rejects the device.

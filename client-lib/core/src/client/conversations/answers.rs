@@ -189,7 +189,7 @@ impl Conversations {
     /// Continues the edit that has waited for a message, or else gives the message to the app.
     fn message_loaded(&mut self, io: &mut Io, call: CallId, message: LoadedMessage) {
         if !self.posts.continue_edit(io, &mut self.base, call, &message, self.encryption.expects_keys()) {
-            message.answer(io, &mut self.base, call);
+            message.answer(io, &mut self.base, &self.feeds, call);
         }
     }
 

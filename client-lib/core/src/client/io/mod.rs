@@ -20,7 +20,6 @@ use super::{Action, Answer, CallId, ConnectionId, Note, Now, StreamId, TraceEntr
 use crate::clock::Clock;
 use crate::error::Error;
 use crate::requests::patience::Patience;
-use crate::storage::data::LoadedData;
 use crate::storage::decisions::Decisions;
 use crate::storage::revisions::Revisions;
 pub(super) use output::{AccountEvent, ConversationsEvent, LinkEvent, Output, Session, StoreEvent};
@@ -70,7 +69,6 @@ pub(super) struct Io {
     pub(super) waits: Waits,
     pub(super) progress: Progress,
     pub(super) revisions: Revisions,
-    pub(super) loaded_data: LoadedData,
     /// The policy of the last `Welcome`.
     pub(super) policy: Option<Policy>,
     /// The time of the last restore of the cluster that the client knows of; 0 if none.
@@ -98,7 +96,6 @@ impl Io {
             waits: Waits::default(),
             progress: Progress::default(),
             revisions: Revisions::default(),
-            loaded_data: LoadedData::default(),
             policy: None,
         }
     }

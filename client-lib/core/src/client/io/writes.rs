@@ -129,7 +129,6 @@ impl Io {
 
     pub(crate) fn write(&mut self, change: Change) {
         self.revisions.follow(&change);
-        self.loaded_data.follow(&change);
         if let Change::Erase { conversation, .. } = change {
             // The row has the last message and the unread ones.
             self.write_row(conversation);

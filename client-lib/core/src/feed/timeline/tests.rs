@@ -20,6 +20,18 @@ fn pending(local: u64, tag: u8, draft: &Draft, delivery: Delivery) -> Pending<'_
     Pending { local: LocalId(local), tag: Some(PostTag([tag; 16])), draft, created_ms: 7, delivery, seq: None }
 }
 
+#[test]
+fn a_new_record_of_protection_sends_only_the_messages_that_it_changes() {
+    let opened = |seq| Event { crypto_epoch: 1, ..event(seq, BOB, EventKind::Message, 0, None) };
+    let mut world = World::new((1..=3).map(opened).collect());
+    world.load(1, u64::MAX, End::Older);
+    world.timeline.set_protection(Some(SeenProtection::default()));
+    world.look(&[]);
+    world.timeline.set_protection(Some(SeenProtection { plain_until: Seq(1), ..SeenProtection::default() }));
+    let changes = world.look(&[]);
+    assert!(matches!(changes[..], [Change::Splice { at: 0, remove: 1, .. }]), "{changes:?}");
+}
+
 /// A log, its timeline, and the app's copy of the timeline.
 struct World {
     log: Vec<Event>,

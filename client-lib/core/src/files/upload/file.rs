@@ -66,7 +66,7 @@ pub(super) enum Verdict {
 }
 
 pub(super) fn failure(code: ErrorCode) -> Error {
-    Error::Server { code, message: describe(code), retry_after_ms: 0 }
+    Error::refused(code, describe(code))
 }
 
 /// Returns the error of a final answer of the server.

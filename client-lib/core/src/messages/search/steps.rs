@@ -140,7 +140,11 @@ impl Filters {
 /// Returns a hit of the server as a match. `None` if this version cannot show the message.
 pub(crate) fn found(hit: &SearchHit, me: AccountId, query: &Query) -> Option<Found> {
     let event = received(Event::decode_body(hit.event.clone()).ok()?);
-    let item = TimelineItem { edited: hit.edited, ..line(&event, me) };
+    let mut item = TimelineItem { edited: hit.edited, ..line(&event, me) };
+    // Only the edit has the data of the newest version.
+    if hit.edited {
+        item.data = None;
+    }
     matched(hit.conversation, item, query)
 }
 

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
+use rove_protocol::extension::Extensions;
 use rove_protocol::ids::{AccountId, Seq};
 use rove_protocol::kinds::EventRelation;
 use rove_protocol::message::Event;
@@ -130,11 +131,12 @@ fn apply_changes(lines: &mut BTreeMap<Seq, TimelineItem>, source: &Source<'_>) {
 /// Applies an edit or a deletion of the log.
 fn apply_event(target: &mut TimelineItem, event: &Event, me: AccountId) {
     if is_understood(event) || event.kind.relation() == EventRelation::Erases {
-        apply(target, event.kind, event.author, event.content_type, &event.body);
+        apply(target, event.kind, event.author, event.content_type, &event.body, &event.extensions);
     } else if may_edit(target, event.author) {
         target.content = not_understood(event);
         target.edited = true;
         target.files.clear();
+        target.data = None;
     }
     if target.takes_mentions(event.kind, event.author, &event.extensions) {
         target.mention(me, event.mentions.iter().map(|one| one.account).collect(), &event.extensions);
@@ -143,14 +145,21 @@ fn apply_event(target: &mut TimelineItem, event: &Event, me: AccountId) {
 
 /// Applies an edit or a deletion of the outbox.
 fn apply_own(target: &mut TimelineItem, draft: &Draft, me: AccountId) {
-    apply(target, draft.kind, me, draft.content_type, &draft.body);
+    apply(target, draft.kind, me, draft.content_type, &draft.body, &draft.extensions);
     if target.takes_mentions(draft.kind, me, &draft.extensions) {
         target.mention(me, draft.mentions.clone(), &draft.extensions);
     }
 }
 
 /// Applies an edit or a deletion to an item.
-fn apply(target: &mut TimelineItem, kind: EventKind, author: AccountId, content_type: ContentType, body: &Bytes) {
+fn apply(
+    target: &mut TimelineItem,
+    kind: EventKind,
+    author: AccountId,
+    content_type: ContentType,
+    body: &Bytes,
+    extensions: &Extensions,
+) {
     if target.is_final() {
         return;
     }
@@ -161,6 +170,7 @@ fn apply(target: &mut TimelineItem, kind: EventKind, author: AccountId, content_
             {
                 target.content = Content::Text(text);
                 target.edited = true;
+                target.data = extensions.data();
             }
         }
         // The server has checked that the author or an admin deletes it.

@@ -112,15 +112,15 @@ fn a_lost_message_of_unverified_keys_keeps_its_mark() {
     // The stored mark of `Protection::Unverified`.
     doubtful.extensions = doubtful.extensions.with(u32::MAX - 15, Bytes::new());
     let lost = lost([message(5, "a"), doubtful]);
-    let marks: Vec<_> = lost.newest().map(|one| lost.protection(&one.item(AccountId(1)))).collect();
-    assert_eq!(marks, [Some(Protection::Unverified), Some(Protection::Encrypted)]);
+    let marks: Vec<_> = lost.newest().map(|one| one.item(AccountId(1)).protection).collect();
+    assert_eq!(marks, [Protection::Unverified, Protection::Encrypted]);
 }
 
 #[test]
 fn an_edit_with_unverified_keys_marks_its_lost_message() {
     let lost = lost([message(5, "a"), unverified(edit(6, 5, "b"))]);
     let item = lost.newest().next().unwrap().item(AccountId(1));
-    assert_eq!(lost.protection(&item), Some(Protection::Unverified));
+    assert_eq!(item.protection, Protection::Unverified);
 }
 
 #[test]

@@ -116,6 +116,12 @@ impl Call<'_> {
         };
         outcome.map_err(|code| {
             let core = client.core();
+            if is_message
+                && code == ErrorCode::NoKeys
+                && let Err(error) = core.encryption_status().check()
+            {
+                return error.into();
+            }
             let other = || if is_message { core.explain_refusal(id, code) } else { describe(code) };
             let cause =
                 if code == ErrorCode::Forbidden { BackendView::of(&core).explain_forbidden(id, item) } else { None };

@@ -18,7 +18,7 @@ use bytes::Bytes;
 use rove_client_core::error::Error;
 use rove_protocol::ids::ConversationId;
 
-use crate::io::Io;
+use crate::io::{FailedAction, Io};
 use crate::value::{Value, record};
 pub(crate) use load::{has_keys, load};
 pub(crate) use read::{find_own, read};
@@ -36,7 +36,7 @@ const PAGE: usize = 512;
 
 type Result<T> = std::result::Result<T, Error>;
 /// The answer of TypeScript to a scan.
-type Scanned = std::result::Result<Value, String>;
+type Scanned = std::result::Result<Value, FailedAction>;
 
 /// The first byte of a key. The comments name the rest of the key. Never change a number.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -143,7 +143,7 @@ struct Row {
 }
 
 fn damaged() -> Error {
-    Error::Store("a row is damaged".to_owned())
+    Error::store("a row is damaged")
 }
 
 /// Reads the keys from `from` up to, but not including, `to`, page by page.
@@ -188,7 +188,7 @@ impl<'a> Scan<'a> {
     }
 
     fn take(&mut self, answer: Scanned) -> Result<Vec<Row>> {
-        let (limit, answer) = (self.left.min(PAGE), answer.map_err(Error::Store)?);
+        let (limit, answer) = (self.left.min(PAGE), answer.map_err(|failed| Error::store(failed.text))?);
         let mut rows = Vec::new();
         for row in answer.to::<&[Value]>().ok_or_else(damaged)? {
             let Some([Value::Bytes(key), Value::Bytes(value)]) = row.to::<&[Value]>() else { return Err(damaged()) };

@@ -49,7 +49,7 @@ pub(crate) async fn reset(io: &Io, writer: Option<WriterId>) -> Result<()> {
 impl Transaction {
     async fn commit(self, io: &Io, durable: bool) -> Result<()> {
         let write = record! { "type": "write", "changes": Value::List(self.0), "durable": durable };
-        io.ask(write).await.map(|_| ()).map_err(Error::Store)
+        io.ask(write).await.map(|_| ()).map_err(|failed| Error::store(failed.text))
     }
 
     fn put(&mut self, key: &Key, value: Bytes) {

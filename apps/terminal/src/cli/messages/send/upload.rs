@@ -52,7 +52,7 @@ pub(super) async fn send(
         }
         let attachments = files.iter().map(Chosen::attachment).collect();
         let id = match conversation.send_files_data(attachments, caption, data, options).await {
-            Err(Error::InvalidArgument(why)) if files::needs_as_file(&why) => {
+            Err(why @ Error::UnusablePicture { .. }) => {
                 return Err(Error::InvalidArgument(format!("{why}; --as-file sends it with any location data")).into());
             }
             queued => queued?.item(),

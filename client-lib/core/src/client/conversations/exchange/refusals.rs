@@ -7,7 +7,7 @@ use rove_protocol::registry::{ErrorCode, Method, Role, Setting};
 
 use crate::client::conversations::table::Table;
 use crate::client::conversations::table::view::PRESERVED;
-use crate::error::{Error, describe};
+use crate::error::{Error, RefusalCause, describe};
 
 /// Returns what a request does, as the subject of an error message.
 fn activity(method: Method) -> &'static str {
@@ -49,6 +49,11 @@ fn activity(method: Method) -> &'static str {
     }
 }
 
+fn lacks_own_keys(method: Method, code: ErrorCode) -> bool {
+    code == ErrorCode::NoKeys
+        && matches!(method, Method::PutVault | Method::PutArchive | Method::MarkVault | Method::PutVerifications)
+}
+
 /// Explains to an app why the server refused a request.
 fn reason(method: Method, code: ErrorCode) -> String {
     // These methods fail for the same reasons.
@@ -62,7 +67,7 @@ fn reason(method: Method, code: ErrorCode) -> String {
         (Method::CreateGroup | Method::ChangeSettings, ErrorCode::Unsupported) => {
             "this server cannot encrypt, open a group, or show the history to new members, until all its nodes are upgraded"
         }
-        (Method::PutVault | Method::PutArchive | Method::MarkVault | Method::PutVerifications, ErrorCode::NoKeys) => {
+        _ if lacks_own_keys(method, code) => {
             "this device lacks the keys of the account; first give it a link code or the history code"
         }
         (_, ErrorCode::NoKeys) => "every member of an encrypted conversation must turn on encryption first",
@@ -193,7 +198,7 @@ pub(crate) fn refusal_by_policy(policy: Policy, me: AccountId, method: Method, b
         _ => return None,
     };
     let message = format!("{} failed: the policy of this server does not let users {action}", activity(method));
-    Some(Error::Server { code: ErrorCode::Forbidden, message, retry_after_ms: 0 })
+    Some(Error::refused_for(RefusalCause::Policy, ErrorCode::Forbidden, message))
 }
 
 /// Explains `Forbidden`, if the request sets the timer of a preserved conversation.
@@ -203,14 +208,20 @@ pub(crate) fn refusal_by_preservation(table: &Table, method: Method, body: &Byte
         && request.changes.iter().any(|change| change.id == Setting::Keep.0)
         && table.get(request.conversation)?.row.settings.is_preserved();
     let message = format!("{} failed: {PRESERVED}", activity(method));
-    applies.then_some(Error::Server { code: ErrorCode::Forbidden, message, retry_after_ms: 0 })
+    applies.then_some(Error::refused(ErrorCode::Forbidden, message))
 }
 
 pub(crate) fn timed_out(method: Method) -> Error {
-    Error::Timeout(activity(method))
+    Error::timeout(activity(method))
 }
 
 pub(crate) fn refusal_of(method: Method, response: &Response) -> Error {
     let Response { code, retry_after_ms, .. } = *response;
-    Error::Server { code, message: format!("{} failed: {}", activity(method), reason(method, code)), retry_after_ms }
+    let cause = lacks_own_keys(method, code).then_some(RefusalCause::DeviceLacksKey);
+    Error::Server {
+        code,
+        message: format!("{} failed: {}", activity(method), reason(method, code)),
+        retry_after_ms,
+        cause,
+    }
 }

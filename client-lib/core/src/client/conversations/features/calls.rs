@@ -98,7 +98,7 @@ impl Calls {
         if is_misdirected(base, &asked, &response.body) {
             let message =
                 "the server has answered with another conversation than the one that it was to create".to_owned();
-            return io.done(call, Err(Error::Server { code: ErrorCode::Malformed, message, retry_after_ms: 0 }));
+            return io.done(call, Err(Error::refused(ErrorCode::Malformed, message)));
         }
         encryption::request_accepted(io, base, &asked, &response.body);
         take_answer(io, base, &asked, &response.body);

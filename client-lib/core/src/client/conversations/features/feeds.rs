@@ -10,7 +10,7 @@ use super::Feature;
 use crate::client::Action;
 use crate::client::conversations::base::Base;
 use crate::client::conversations::table::{
-    Changed, Conversation, ConversationQuery, Filter, Selection, Table, mentions, view,
+    Changed, Conversation, ConversationQuery, Filter, Selection, Table, mentions, view, witness,
 };
 use crate::client::io::Io;
 use crate::feed::list::List;
@@ -239,7 +239,7 @@ impl Feeds {
             let whole_after = whole_after.min(conv.receipts.noted_after(conv.row.held.head));
             // A backend's bot is a member of each of its conversations, and reads none.
             let has_backend = conv.row.settings.key().is_some();
-            let is_service = |account| has_backend && table.profiles().app_info(account).is_some_and(|it| it.is_bot);
+            let is_service = |account| has_backend && table.profiles().is_bot(account);
             let me = table.me().account;
             let borders = conv.members_with_receipts().map(|all| conv.receipts.borders(me, all, is_service));
             for (_, timeline) in self.timelines.values_mut().filter(|(id, _)| *id == conv.row.id) {
@@ -254,9 +254,25 @@ impl Feeds {
         }
     }
 
-    /// Returns the tick of a posted message that an open timeline has.
-    pub(crate) fn tick(&self, id: ConversationId, message: Seq) -> Option<Tick> {
-        self.timelines.values().filter(|(of, _)| *of == id).filter_map(|(_, timeline)| timeline.tick(message)).max()
+    /// Gives an own message the tick that it has in the open timelines.
+    pub(crate) fn add_tick(&self, id: ConversationId, item: &mut TimelineItem) {
+        let timelines = self.timelines.values().filter(|(of, _)| *of == id);
+        item.tick = Tick::of(item, |seq| timelines.filter_map(|(_, timeline)| timeline.tick(seq)).max());
+    }
+
+    /// Like [`view::shown`], with the tick of the open timelines.
+    pub(crate) fn shown(&self, table: &Table, id: ConversationId, item: TimelineItem) -> TimelineItem {
+        let mut item = view::shown(table, id, item);
+        self.add_tick(id, &mut item);
+        item
+    }
+
+    /// Gives the last message of a summary the tick that it has in the open timelines.
+    pub(crate) fn with_tick(&self, mut summary: ConversationSummary) -> ConversationSummary {
+        if let Some(last) = &mut summary.last {
+            self.add_tick(summary.id, last);
+        }
+        summary
     }
 
     fn end_typing(&mut self, io: &mut Io, base: &mut Base) {
@@ -274,7 +290,8 @@ impl Feeds {
 
     pub(crate) fn list_changes(&mut self, base: &Base, feed: FeedId, wall_ms: u64) -> Vec<Change<ConversationSummary>> {
         let Some((_, list)) = self.lists.get_mut(&feed) else { return Vec::new() };
-        list.changes(|id| base.table.get(id).map(|conv| view::summary(&base.table, conv, wall_ms)))
+        let changes = list.changes(|id| base.table.get(id).map(|conv| view::summary(&base.table, conv, wall_ms)));
+        changes.into_iter().map(|change| change.map(|summary| self.with_tick(summary))).collect()
     }
 
     pub(crate) fn state(&self, feed: FeedId) -> FeedState {
@@ -286,13 +303,14 @@ impl Feeds {
         let id = *id;
         let conv = base.table.get(id);
         let pending = conv.map(|conv| conv.outbox.pending()).unwrap_or_default();
+        timeline.set_protection(witness::record(&base.table, id));
         let Some(mut changes) = timeline.changes(&pending) else { return Vec::new() };
         let floor = conv.filter(|conv| !conv.is_dropped()).map(|conv| conv.row.held.floor);
         // An app learns of a new state only with a change.
         if timeline.update_state(floor, &|author| base.table.hides(id, author)) && changes.is_empty() {
             changes.push(Change::Splice { at: 0, remove: 0, insert: Vec::new() });
         }
-        changes.into_iter().map(|change| change.map(|item| view::shown(&base.table, id, item))).collect()
+        changes.into_iter().map(|change| change.map(|item| self.shown(&base.table, id, item))).collect()
     }
 
     pub(crate) fn people_changes(&mut self, io: &Io, base: &Base, feed: FeedId) -> Vec<Change<Person>> {

@@ -193,7 +193,7 @@ impl Files {
             match base.exchange.closed() {
                 Some(code) => self.end_upload(io, call, Err(Error::Closed(code))),
                 None if deadline_ms <= io.now_ms() => {
-                    let error = Error::Timeout("the upload").during(self.outage());
+                    let error = Error::timeout("the upload").during(self.outage());
                     self.end_upload(io, call, Err(error));
                 }
                 None => io.wake_at(deadline_ms),

@@ -30,7 +30,7 @@ use crate::client::{Action, Note, Query, Rows};
 use crate::conversation::consent::Standing;
 use crate::conversation::preference::{Flags, Preference};
 use crate::error::Error;
-use crate::messages::timeline::{Content, TimelineItem, has_expired};
+use crate::messages::timeline::has_expired;
 use crate::outbox::Effects;
 use crate::storage::comparison::{Comparison, Difference, Step, id_of};
 use crate::storage::lost::LostMessage;
@@ -140,9 +140,7 @@ impl Healing {
         };
         let keep = |event: &Event| {
             // Version 0.1.0 stored the epoch that a plain text claimed. Only its seq tells that.
-            let place =
-                TimelineItem::new(event.seq.into(), Some(event.seq), event.author, Content::Text(String::new()));
-            let is_encrypted = witness::protection(&base.table, id, &place).is_encrypted();
+            let is_encrypted = witness::allowed(&base.table, id, event.seq, event.author).is_encrypted();
             let crypto_epoch = if is_encrypted { event.crypto_epoch } else { 0 };
             LostMessage::new(Event { crypto_epoch, ..event.clone() }, common, now_ms, handle(event.author))
         };

@@ -12,7 +12,6 @@ use rove_protocol::registry::{ContentType, ConversationKind, EventKind, PostExte
 use super::backdated;
 use super::concern::Concern;
 use super::marks::Marks;
-use super::opened_texts::OpenedTexts;
 use crate::client::{CallId, ConnectionId};
 use crate::conversation::consent::Standing;
 use crate::conversation::preference::Flag;
@@ -81,7 +80,6 @@ pub(crate) struct Transit {
     pub(super) marks: Marks,
     /// The highest seq of a plain text that the app has got from the server in this run.
     pub(super) plain_until: Seq,
-    pub(super) opened_texts: OpenedTexts,
     /// True if the event of the user's return has overtaken the inbox entry with the settings.
     pub(super) has_former_settings: bool,
     /// The timer of an own event that has overtaken the answer to its request.

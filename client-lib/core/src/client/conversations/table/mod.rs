@@ -17,7 +17,7 @@
 //! | `outboxes` | queued posts, and the commands that wait for them |
 //! | `streams` | how a conversation's stream begins and ends |
 //! | `profiles`, `own` | the names and the presence of accounts; own messages by tag |
-//! | `witness`, `opened_texts` | the device's own record of plain and unverified messages |
+//! | `witness` | the device's own record of plain and unverified messages |
 //! | `handles` | which account a handle means |
 //! | `timer` | the timer of an encrypted conversation, as the user has seen it |
 //! | `view`, `mentions` | items and summaries, as the app sees them |
@@ -35,7 +35,6 @@ mod log;
 pub(crate) mod lost;
 mod marks;
 pub(crate) mod mentions;
-mod opened_texts;
 mod outboxes;
 mod own;
 mod profiles;

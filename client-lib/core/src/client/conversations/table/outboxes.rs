@@ -264,6 +264,7 @@ impl Table {
             code: ErrorCode::RateLimited,
             message: format!("limit reached: queued messages are sent in {}", describe_wait(retry_after_ms)),
             retry_after_ms,
+            cause: None,
         })
     }
 

@@ -83,8 +83,8 @@ impl Profiles {
         self.names.get(&account).cloned().unwrap_or(unknown)
     }
 
-    pub(crate) fn app_info(&self, account: AccountId) -> Option<&AppInfo> {
-        self.apps.get(&account)
+    pub(crate) fn is_bot(&self, account: AccountId) -> bool {
+        self.apps.get(&account).is_some_and(|info| info.is_bot)
     }
 
     pub(crate) fn user_id(&self, account: AccountId) -> Option<&str> {

@@ -10,15 +10,16 @@ use rove_protocol::message::{Body as _, Event, Right, Settings};
 use rove_protocol::registry::{ConversationKind, ErrorCode, EventKind, NotifyLevel, PostExtension, Role, Setting};
 
 use super::conversation::Conversation;
-use super::{Concern, Table, mentions, timer};
+use super::{Concern, Table, mentions, timer, witness};
 use crate::conversation::consent::Standing;
 use crate::conversation::preference::{Flag, Preference};
 use crate::conversation::settings;
 use crate::encryption::IS_BUILT;
 use crate::error::{Error, describe};
 use crate::files::Progress;
+use crate::messages::receipts::Tick;
 use crate::messages::search::{Found, Wanted};
-use crate::messages::timeline::{self, Content, TimelineItem};
+use crate::messages::timeline::{self, Content, Protection, TimelineItem};
 use crate::outbox::{Delivery, Pending};
 use crate::types::{ConversationSummary, NotifyPreference, StoredEvent, Unsent, is_generated_handle};
 
@@ -110,22 +111,39 @@ fn standing(table: &Table, conv: &Conversation) -> Standing {
     }
 }
 
-/// Prepares an item for the app: adds names and spans, and hides what blocked accounts wrote.
+/// Prepares an item for the app: adds what its events do not tell, such as names and spans, and
+/// hides what blocked accounts wrote.
 pub(crate) fn shown(table: &Table, id: ConversationId, mut item: TimelineItem) -> TimelineItem {
     item.upload = progress(table, id, &item);
     add_author(table, &mut item);
     mentions::add_spans(table, id, &mut item);
     item.reactions.retain(|(account, _)| !table.hides(id, *account));
-    let content = match item.content {
+    let replacement = match item.content {
         // An open timeline still has the texts that were erased in the store.
-        Content::Text(_) if table.profiles.is_deleted(item.author) => Content::Deleted,
+        Content::Text(_) if table.profiles.is_deleted(item.author) => Some(Content::Deleted),
         // A block hides no notice about keys.
-        Content::Other { kind: EventKind::Commit, .. } => return item,
-        Content::Text(_) | Content::Other { .. } if table.hides(id, item.author) => Content::Blocked,
-        _ => return item,
+        Content::Other { kind: EventKind::Commit, .. } => None,
+        Content::Text(_) | Content::Other { .. } if table.hides(id, item.author) => Some(Content::Blocked),
+        _ => None,
     };
-    item.clear(content);
-    TimelineItem { refers_to: Seq(0), ..item }
+    if let Some(content) = replacement {
+        item.clear(content);
+        item.refers_to = Seq(0);
+    }
+    item.protection = protection(table, id, &item);
+    item.tick = Tick::of(&item, |_| None);
+    item
+}
+
+fn protection(table: &Table, id: ConversationId, item: &TimelineItem) -> Protection {
+    match (item.seq, item.local) {
+        _ if item.text().is_none() => Protection::Plain,
+        // A claimed restore must not remove the mark of a lost message.
+        _ if item.is_lost() => item.protection,
+        (Some(seq), None) => item.protection.at_most(witness::allowed(table, id, seq, item.author)),
+        _ if IS_BUILT && table.get(id).is_some_and(Conversation::is_encrypted) => Protection::Encrypted,
+        _ => Protection::Plain,
+    }
 }
 
 fn add_author(table: &Table, item: &mut TimelineItem) {
@@ -137,6 +155,7 @@ fn add_author(table: &Table, item: &mut TimelineItem) {
         None => String::new(),
     };
     item.author_avatar = info.and_then(|info| info.avatar);
+    item.is_from_bot = table.profiles.is_bot(item.author);
 }
 
 /// Returns the progress of an item that waits for its files.
@@ -170,7 +189,7 @@ pub(crate) fn found(table: &Table, wanted: &Wanted, found: Found, now_ms: u64) -
 /// Returns an error if the user must accept or unblock before a post.
 pub(crate) fn check_consent(table: &Table, id: ConversationId) -> Result<(), Error> {
     match table.get(id).and_then(missing_consent) {
-        Some(why) => Err(Error::Server { code: ErrorCode::Forbidden, message: why.to_owned(), retry_after_ms: 0 }),
+        Some(why) => Err(Error::refused(ErrorCode::Forbidden, why)),
         None => Ok(()),
     }
 }
@@ -189,7 +208,7 @@ pub(crate) fn check_reaction(table: &Table, id: ConversationId, kind: &KindRow, 
         && kind.needs_right_for_words(body)
     {
         let message = "you cannot post in this group: react with an emoji".to_owned();
-        return Err(Error::Server { code: ErrorCode::Forbidden, message, retry_after_ms: 0 });
+        return Err(Error::refused(ErrorCode::Forbidden, message));
     }
     Ok(())
 }
@@ -262,7 +281,7 @@ pub(crate) fn notify(preference: &Preference, now_ms: u64) -> NotifyPreference {
 pub(crate) fn decode(rows: &[(Seq, Bytes)]) -> Result<Vec<Event>, Error> {
     let event = |(_, encoded): &(Seq, Bytes)| Event::decode_body(encoded.clone());
     let events: Result<_, _> = rows.iter().map(event).collect();
-    events.map_err(|error| Error::Store(format!("a stored event is damaged: {error}")))
+    events.map_err(|error| Error::store(format!("a stored event is damaged: {error}")))
 }
 
 /// Returns the events among rows of the store, up to the cursor.

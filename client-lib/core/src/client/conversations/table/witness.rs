@@ -1,8 +1,9 @@
 //! The device's own record of an encrypted conversation, which overrides the server's answers:
 //! which messages were plain or unverified.
 //!
-//! The released `TimelineItem` has no field for its [`Protection`], so this module finds it by the
-//! item's seq.
+//! A message gets its [`Protection`] from its event, and this record can only lower it. Version
+//! 0.1.0 stored the epoch that a plain text claimed, and the event of a message does not always
+//! show an unverified edit.
 
 use bytes::Bytes;
 use rove_protocol::ids::{AccountId, ConversationId, PartitionId, Seq};
@@ -12,11 +13,13 @@ use rove_protocol::registry::{ConversationKind, EventKind};
 use super::{Conversation, Table, view};
 use crate::encryption::{IS_BUILT, Protection, is_plain_text, unopened};
 use crate::event_facts::received;
-use crate::messages::timeline::TimelineItem;
-use crate::storage::record::{SeenProtection, UnverifiedRun};
+use crate::storage::record::{OpenedRun, SeenProtection, UnverifiedRun};
 
 /// Limit of the runs of unverified messages. Beyond it, the oldest two become one for all authors.
 const RUNS: usize = 32;
+/// Limit of the runs of opened messages before a plain text, which only a dishonest server causes.
+/// Each write of the row repeats them. Beyond the limit, the shortest counts as plain.
+const OPENED_RUNS: usize = 64;
 
 impl SeenProtection {
     /// Without a record, all that the device has from before the first commit counts as plain.
@@ -27,6 +30,55 @@ impl SeenProtection {
             let plain_until = first.unwrap_or(conv.row.held.cursor).max(last).max(conv.transit.plain_until);
             Self { plain_until, is_guessed: true, ..Self::default() }
         })
+    }
+
+    /// Returns whether the text at this seq may be plain.
+    fn may_be_plain(&self, seq: Seq) -> bool {
+        seq <= self.plain_until && !self.opened_runs.iter().any(|run| (run.from..=run.to).contains(&seq))
+    }
+
+    fn mark_plain(&mut self, seq: Seq) {
+        let before = Seq(seq.0.saturating_sub(1));
+        if seq > self.plain_until {
+            self.mark_opened(self.plain_until.next(), before);
+            self.plain_until = seq;
+        } else if let Some(at) = self.opened_runs.iter().position(|run| (run.from..=run.to).contains(&seq)) {
+            let run = self.opened_runs.remove(at);
+            self.mark_opened(run.from, before);
+            self.mark_opened(seq.next(), run.to);
+        }
+    }
+
+    /// Adds seqs that are in no run.
+    fn mark_opened(&mut self, mut from: Seq, mut to: Seq) {
+        if from > to || self.is_guessed {
+            return;
+        }
+        let runs = &mut self.opened_runs;
+        while let Some(at) = runs.iter().position(|run| run.to.next() == from || to.next() == run.from) {
+            let neighbour = runs.remove(at);
+            from = from.min(neighbour.from);
+            to = to.max(neighbour.to);
+        }
+        if runs.len() >= OPENED_RUNS
+            && let Some(shortest) = (0..runs.len()).min_by_key(|at| runs[*at].to.0 - runs[*at].from.0)
+        {
+            runs.remove(shortest);
+        }
+        runs.push(OpenedRun { from, to });
+    }
+
+    /// Returns the highest protection that a message at this place can have.
+    pub(crate) fn allowed(&self, seq: Seq, author: AccountId) -> Protection {
+        let has_message =
+            |run: &UnverifiedRun| (run.from..=run.to).contains(&seq) && [author, AccountId(0)].contains(&run.author);
+        if self.may_be_plain(seq) {
+            Protection::Plain
+        } else if self.unverified.0.iter().any(has_message) {
+            Protection::Unverified
+        } else {
+            Protection::Encrypted
+        }
     }
 
     fn opened(&mut self, event: &Event, is_unverified: bool) {
@@ -67,28 +119,15 @@ pub(crate) fn switched(table: &mut Table, id: ConversationId) {
 pub(super) fn shown(table: &mut Table, id: ConversationId, event: &Event) {
     change(table, id, &mut |seen| match Protection::of(event) {
         Protection::Plain if is_plain_text(event) => seen.mark_plain(event.seq),
-        protection if IS_BUILT && protection.is_encrypted() => seen.opened(event, protection == Protection::Unverified),
+        protection if IS_BUILT && protection.is_encrypted() => {
+            seen.opened(event, protection == Protection::Unverified);
+            // The message takes the place of a plain text.
+            if event.kind == EventKind::Message && seen.may_be_plain(event.seq) {
+                seen.mark_opened(event.seq, event.seq);
+            }
+        }
         _ => {}
     });
-    if IS_BUILT && Protection::of(event).is_encrypted() {
-        replace_plain(table, id, event);
-    }
-}
-
-/// Notes an opened message at the seq of a plain text, or an edit of such a message.
-fn replace_plain(table: &mut Table, id: ConversationId, opened: &Event) {
-    let Conversation { row, transit, .. } = table.all.untracked(id);
-    let was_plain =
-        row.record.protection.as_ref().is_some_and(|seen| !seen.is_guessed && seen.may_be_plain(opened.seq));
-    let texts = &mut transit.opened_texts;
-    if opened.kind == EventKind::Edit && texts.has(opened.refers_to) {
-        texts.add(opened.refers_to, opened);
-    } else if opened.kind == EventKind::Message && was_plain {
-        texts.add(opened.seq, opened);
-        if texts.has(opened.seq) {
-            change(table, id, &mut |seen| seen.mark_opened(opened.seq, opened.seq));
-        }
-    }
 }
 
 /// Notes the events that the store has returned, in ascending order.
@@ -108,7 +147,6 @@ pub(crate) fn read(table: &mut Table, id: ConversationId, rows: &[(Seq, Bytes)])
 /// Notes that the device no longer has the events after `last`.
 pub(super) fn truncated(table: &mut Table, id: ConversationId, last: Seq) {
     table.all.untracked(id).transit.plain_until = Seq(0);
-    table.all.untracked(id).transit.opened_texts.truncate(last);
     change(table, id, &mut |seen| {
         seen.plain_until = seen.plain_until.min(last);
         seen.opened_runs.retain(|run| run.from <= last);
@@ -144,22 +182,16 @@ pub(crate) fn without_keys(table: &mut Table, id: ConversationId, event: Event) 
     event
 }
 
-pub(crate) fn protection(table: &Table, id: ConversationId, item: &TimelineItem) -> Protection {
-    let Some(conv) = table.get(id).filter(|conv| IS_BUILT && conv.is_encrypted() && item.text().is_some()) else {
-        return Protection::Plain;
-    };
-    let Some(seq) = item.seq.filter(|_| item.local.is_none()) else { return Protection::Encrypted };
-    let (seen, held) = (SeenProtection::of(table, conv), conv.row.held);
-    let has_item =
-        |run: &UnverifiedRun| (run.from..=run.to).contains(&seq) && [item.author, AccountId(0)].contains(&run.author);
-    let is_plain = seen.may_be_plain(seq)
-        || conv.transit.opened_texts.contradicts(seq, item)
-        || conv.last.as_ref().is_some_and(|last| last.seq == seq && is_plain_text(last));
-    if is_plain || seq <= held.floor || seq > held.cursor {
-        Protection::Plain
-    } else if seen.unverified.0.iter().any(has_item) {
-        Protection::Unverified
-    } else {
-        Protection::Encrypted
+/// Returns the record, if the conversation is encrypted.
+pub(crate) fn record(table: &Table, id: ConversationId) -> Option<SeenProtection> {
+    table.get(id).filter(|conv| IS_BUILT && conv.is_encrypted()).map(|conv| SeenProtection::of(table, conv))
+}
+
+/// Like [`SeenProtection::allowed`]. The device has opened no message outside of its store.
+pub(crate) fn allowed(table: &Table, id: ConversationId, seq: Seq, author: AccountId) -> Protection {
+    let is_held = table.get(id).is_some_and(|conv| conv.row.held.floor < seq && seq <= conv.row.held.cursor);
+    match record(table, id) {
+        Some(seen) if is_held => seen.allowed(seq, author),
+        _ => Protection::Plain,
     }
 }

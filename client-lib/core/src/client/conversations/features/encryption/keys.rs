@@ -74,7 +74,7 @@ fn refusal(code: ErrorCode) -> Error {
         ErrorCode::Forbidden => "a bot cannot have keys".to_owned(),
         code => describe(code),
     };
-    Error::Server { code, message: format!("turning on encryption failed: {why}"), retry_after_ms: 0 }
+    Error::refused(code, format!("turning on encryption failed: {why}"))
 }
 
 impl Encryption {
@@ -165,7 +165,7 @@ impl Encryption {
         self.keys.calls.retain(|(call, deadline_ms, _)| {
             let is_overdue = io.is_overdue(*deadline_ms);
             if is_overdue {
-                io.done(*call, Err(Error::Timeout("turning on encryption")));
+                io.done(*call, Err(Error::timeout("turning on encryption")));
             }
             !is_overdue
         });
@@ -270,7 +270,7 @@ impl Encryption {
             Ok(Check::Done) => self.keys_checked(io, base),
             Ok(Check::Put(request, change)) => self.keys.step = Step::Storing(request, change),
             Ok(Check::IsCopy) => base.table.mint_writer(io),
-            Err(error) => self.keys_failed(io, base, Error::Store(format!("the keys could not be made: {error}"))),
+            Err(error) => self.keys_failed(io, base, Error::store(format!("the keys could not be made: {error}"))),
         }
     }
 

@@ -138,10 +138,10 @@ impl Jumps {
             if let Some(code) = base.exchange.closed() {
                 jump.fail(io, feeds, call, Error::Closed(code));
             } else if io.is_overdue(jump.deadline_ms) {
-                jump.fail(io, feeds, call, Error::Timeout("loading old messages"));
+                jump.fail(io, feeds, call, Error::timeout("loading old messages"));
             } else if is_too_old && matches!(jump.request, FetchUp::FetchRelated(_)) {
                 let why = "the server is too old for jumps: scroll back to the message instead";
-                jump.fail(io, feeds, call, refused(ErrorCode::Unsupported, why));
+                jump.fail(io, feeds, call, Error::refused(ErrorCode::Unsupported, why));
             } else {
                 if jump.not_before_ms > now_ms {
                     io.wake_at(jump.not_before_ms);
@@ -169,7 +169,7 @@ impl Jumps {
                 return None;
             }
             Err(code) => {
-                jump.fail(io, feeds, call, refused(code, "old messages could not be loaded"));
+                jump.fail(io, feeds, call, Error::refused(code, "old messages could not be loaded"));
                 return None;
             }
         };
@@ -181,7 +181,7 @@ impl Jumps {
             (_, Goal::Page) => io.done(call, Ok(Answer::Log(jump.page.events, jump.page.unavailable))),
             _ if jump.related_bytes > RELATED_BYTES => {
                 let why = "these messages have too many replies and reactions for a jump: scroll back instead";
-                jump.fail(io, feeds, call, refused(ErrorCode::LimitExceeded, why));
+                jump.fail(io, feeds, call, Error::refused(ErrorCode::LimitExceeded, why));
             }
             (Some(next), _) => {
                 self.0.insert(call, Jump { request: FetchUp::FetchRelated(next), is_fetching: false, ..jump });
@@ -210,8 +210,4 @@ impl Jumps {
             }
         }
     }
-}
-
-fn refused(code: ErrorCode, why: &str) -> Error {
-    Error::Server { code, message: why.to_owned(), retry_after_ms: 0 }
 }

@@ -6,7 +6,7 @@ use rove_protocol::message::Event;
 use rove_protocol::registry::EventKind;
 
 use crate::client::conversations::base::Base;
-use crate::client::conversations::table::view;
+use crate::client::conversations::features::feeds::Feeds;
 use crate::client::io::Io;
 use crate::client::{Answer, CallId};
 use crate::error::Error;
@@ -96,7 +96,7 @@ impl LoadedMessage {
     }
 
     /// Answers a command with the message's item.
-    pub(crate) fn answer(self, io: &mut Io, base: &mut Base, call: CallId) {
+    pub(crate) fn answer(self, io: &mut Io, base: &mut Base, feeds: &Feeds, call: CallId) {
         let Self { conversation: id, event, mut references } = self;
         let me = base.table.me().account;
         let now_ms = io.clock.hidden_ms();
@@ -106,9 +106,8 @@ impl LoadedMessage {
             base.table.profiles_mut().request_names(io, &event);
             base.table.profiles_mut().request_edited_names(io, &references);
             references.retain(|event| !timeline::has_expired(event, now_ms));
-            io.loaded_data.note(id, std::slice::from_ref(&event), &references);
             let source = Source { me, events: &[event], references: &references, unavailable: &[], pending: &[] };
-            items.extend(timeline::fold(&source).into_iter().map(|item| view::shown(&base.table, id, item)));
+            items.extend(timeline::fold(&source).into_iter().map(|item| feeds.shown(&base.table, id, item)));
         }
         io.done(call, Ok(Answer::Timeline(items)));
     }

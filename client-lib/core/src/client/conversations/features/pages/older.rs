@@ -50,7 +50,7 @@ struct Waiting {
 pub(super) struct Older(Vec<Waiting>);
 
 impl Older {
-    pub(super) const TIMEOUT: Error = Error::Timeout("loading older messages");
+    pub(super) const TIMEOUT: Error = Error::timeout("loading older messages");
 
     pub(super) fn begin(&mut self, io: &Io, scroll: Scroll, before: Seq, limit: u32) {
         let wanted = Seq(before.0.saturating_sub(1).saturating_sub(u64::from(limit)));
@@ -166,7 +166,7 @@ impl Older {
             }
             Err(code) => {
                 let message = "older messages could not be loaded".to_owned();
-                Some(Err(Error::Server { code, message, retry_after_ms: 0 }))
+                Some(Err(Error::refused(code, message)))
             }
         };
         // Another page may have answered this command already.

@@ -183,6 +183,7 @@ impl Lines {
         self,
         io: &mut Io,
         table: &mut Table,
+        feeds: &Feeds,
         call: CallId,
         id: ConversationId,
         unavailable: Vec<UnavailableRange>,
@@ -194,10 +195,12 @@ impl Lines {
             for event in &self.events {
                 table.remember(id, event);
             }
-            for author in io.loaded_data.note(id, &self.events, &self.references) {
-                table.profiles_mut().request_name(io, author);
+            let items = self.fold(table, feeds, id, &unavailable);
+            // An app must know whether data comes from a bot.
+            for item in items.iter().filter(|item| item.data.is_some()) {
+                table.profiles_mut().request_name(io, item.author);
             }
-            io.done(call, Ok(Answer::Timeline(self.fold(table, id, &unavailable))));
+            io.done(call, Ok(Answer::Timeline(items)));
             return None;
         };
         let Some((loading, floor)) = self.begun else {
@@ -216,7 +219,13 @@ impl Lines {
         Some(Arrived::Page(FeedPage { conversation: id, more, page, failed: self.failed }))
     }
 
-    fn fold(&self, table: &Table, id: ConversationId, unavailable: &[UnavailableRange]) -> Vec<TimelineItem> {
+    fn fold(
+        &self,
+        table: &Table,
+        feeds: &Feeds,
+        id: ConversationId,
+        unavailable: &[UnavailableRange],
+    ) -> Vec<TimelineItem> {
         let pending = self.outbox.as_ref().map(Outbox::pending).unwrap_or_default();
         let items = timeline::fold(&Source {
             me: table.me().account,
@@ -225,7 +234,7 @@ impl Lines {
             unavailable,
             pending: &pending,
         });
-        items.into_iter().filter(|item| item.thread.is_none()).map(|item| view::shown(table, id, item)).collect()
+        items.into_iter().filter(|item| item.thread.is_none()).map(|item| feeds.shown(table, id, item)).collect()
     }
 }
 
@@ -252,7 +261,7 @@ impl Reads {
         let events = match rows {
             Ok(Rows::Events(rows)) => view::decode(&rows),
             Ok(Rows::Unavailable(ranges)) => {
-                return lines.complete(io, &mut base.table, call, read.conversation, ranges);
+                return lines.complete(io, &mut base.table, feeds, call, read.conversation, ranges);
             }
             Err(error) => Err(error),
         };
