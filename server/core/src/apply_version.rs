@@ -14,60 +14,13 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-/// The first apply version that stores message counts, mentions and preferences.
-pub const WITH_MESSAGE_COUNTS: u16 = 2;
-
-/// The first apply version in which the directory takes the time of each entry as it is. Before,
-/// its time never went back, so a single wrong time lasted until the clocks reached it. The
-/// directory also derives the numbers of accounts and devices from the time.
-pub const WITH_ENTRY_TIME: u16 = 3;
-
-/// The first apply version with one-time codes: passwords can be changed and reset, and sign-ups
-/// can need an invitation. A log-in beyond the limit of devices revokes the oldest one.
-pub const WITH_CODES: u16 = 4;
-
-/// The first apply version that erases the text of deleted messages.
-pub const WITH_ERASURE: u16 = 4;
-
-/// The first apply version with consent: requests, invitations and blocks.
-pub const WITH_CONSENT: u16 = 5;
-
-/// The first apply version that rejects posts with a type of content that only servers create.
-pub const WITH_CHECKED_CONTENT: u16 = 5;
-
-/// The first apply version in which the directory counts what accounts post.
-pub const WITH_QUOTAS: u16 = 5;
-
-/// The first apply version with fences, which stop late posts of a client's earlier run.
-pub const WITH_FENCES: u16 = 5;
-
-/// The first apply version in which accounts can be deleted.
-pub const WITH_DELETION: u16 = 5;
-
-/// The first apply version in which the directory links identities and networks to accounts.
-pub const WITH_LINKS: u16 = 5;
-
-/// The first apply version in which own messages never count as unread, and in which messages from
-/// before a block stay unread.
-pub const WITH_EXACT_UNREAD: u16 = 6;
-
-/// The first apply version with bots.
-pub const WITH_BOTS: u16 = 7;
-
-/// The first apply version in which accounts can change their name and their status.
-pub const WITH_PROFILES: u16 = 6;
-
-/// The first apply version in which history can be imported from other chat systems.
-pub const WITH_IMPORT: u16 = 7;
-
-/// The first apply version with settings and join links.
-pub const WITH_SETTINGS: u16 = 7;
-
-/// The first apply version with threads, `@everyone` and disappearing messages.
-pub const WITH_THREADS: u16 = 7;
-
-/// The first apply version with files: those of messages, the pictures of groups, and avatars.
-pub const WITH_FILES: u16 = 8;
+/// The apply version of the second release. No release had the versions 2 to 7, and no log has
+/// them, because a raise goes straight to the highest version that all members support.
+///
+/// It adds message counts, mentions, preferences, consent, fences, settings, threads, files, the
+/// erasure of texts and accounts, one-time codes, quotas, profiles, bots and imports. The directory
+/// takes the time of each entry as it is, and derives the numbers of accounts and devices from it.
+pub const SECOND_RELEASE: u16 = 8;
 
 /// The first apply version in which operators can limit the life of messages and purge old ones,
 /// and in which reactions expire with their message.
@@ -139,14 +92,6 @@ pub const WITH_IDENTITY_ALIASES: u16 = 11;
 /// conversations, and gets their reports.
 pub const WITH_OVERSIGHT: u16 = 11;
 
-/// The first apply version in which all nodes share streamed messages.
-pub const WITH_STREAMED_MESSAGES: u16 = 11;
-
-/// The first apply version in which all nodes read a login token that names its API key.
-pub const WITH_KEYED_TOKENS: u16 = 11;
-
-/// The first apply version in which a webhook can be limited to some types of events.
-pub const WITH_EVENT_FILTERS: u16 = 11;
 /// The first apply version with open groups, admins of the server, and signup links.
 pub const WITH_TEAMS: u16 = 11;
 

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use futures::StreamExt as _;
 use futures::future::{BoxFuture, join_all};
 use futures::stream::FuturesUnordered;
-use rove_core::apply_version::WITH_FILES;
+use rove_core::apply_version::SECOND_RELEASE;
 use rove_core::media::{Holding, Question, Scope, Survey, decode_answer, encode_answer};
 use rove_protocol::ids::NodeId;
 use serde::de::DeserializeOwned;
@@ -81,7 +81,7 @@ impl Media {
     pub async fn have_settled(&self, nodes: Vec<NodeId>) -> bool {
         // A lost node must be removable before the raise. Nodes of the first release do not answer,
         // but then there are no files either.
-        self.0.node.apply_version() < WITH_FILES
+        self.0.node.apply_version() < SECOND_RELEASE
             || join_all(nodes.into_iter().map(|node| self.ask(node, Question::Settled)))
                 .await
                 .into_iter()

@@ -4,7 +4,7 @@ use std::convert::Infallible;
 use std::time::Duration;
 
 use bytes::Bytes;
-use rove_core::apply_version::WITH_FILES;
+use rove_core::apply_version::SECOND_RELEASE;
 use rove_core::command::{Actor, ConversationCommand, ConversationOutcome, FileCheck};
 use rove_core::conversation::read;
 use rove_core::directory::DirectoryCommand;
@@ -67,9 +67,9 @@ async fn start(dir: &Path) -> (Media, ConversationId, impl Sized + use<>) {
     let config = Config { data_dir: dir.to_owned(), ..Config::default() };
     let media = Media::new(node.clone(), None, changes, &config, Arc::default(), Buckets::default());
     let group = ConversationId::group(ALICE.account, [1; 16]);
-    node.run(&DirectoryCommand::RaiseApplyVersion { version: WITH_FILES, members: 0 }).await.unwrap();
+    node.run(&DirectoryCommand::RaiseApplyVersion { version: SECOND_RELEASE, members: 0 }).await.unwrap();
     let row = || read::partition(node.state(), node.partition_of(group)).unwrap();
-    until("the apply version", || row().is_some_and(|row| row.apply_version == WITH_FILES)).await;
+    until("the apply version", || row().is_some_and(|row| row.apply_version == SECOND_RELEASE)).await;
     let (title, members) = (String::new(), Vec::new());
     run(&node, group, &ConversationCommand::CreateGroup { actor: ALICE, nonce: [1; 16], title, members }).await;
     (media, group, runner)

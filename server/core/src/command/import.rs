@@ -5,7 +5,7 @@ use rove_protocol::ids::{AccountId, ConversationId, WriterId};
 use rove_protocol::registry::{EventKind, Role};
 use serde::{Deserialize, Serialize};
 
-use crate::apply_version::{WITH_IMPORT, WITH_IMPORTED_FILES, WITH_OVERSIGHT};
+use crate::apply_version::{SECOND_RELEASE, WITH_IMPORTED_FILES, WITH_OVERSIGHT};
 
 /// Bytes of steps that fit into every command. They have room for the longest post. A command has
 /// at most 64 KiB, and the [`Readers`] of the largest group need 40 KiB.
@@ -152,7 +152,7 @@ impl Import {
         }
         let has_files = self.steps.iter().any(|step| matches!(step, Step::Files { .. }));
         let is_large = self.steps.iter().map(Step::bytes).sum::<usize>() > STEP_BYTES;
-        if has_files || is_large { WITH_IMPORTED_FILES } else { WITH_IMPORT }
+        if has_files || is_large { WITH_IMPORTED_FILES } else { SECOND_RELEASE }
     }
 
     /// Divides the steps among as few commands as `readers` allow. The first command adds the

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use super::import::Imported;
 use super::{Consent, Origin, PrivacyRow};
 #[cfg(doc)]
-use crate::apply_version::WITH_MESSAGE_COUNTS;
+use crate::apply_version::SECOND_RELEASE;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PostedOutcome {
@@ -85,7 +85,7 @@ pub enum Effect {
         conversation: ConversationId,
         account: AccountId,
         read: Seq,
-        /// The message id of this change. 0 before apply version [`WITH_MESSAGE_COUNTS`].
+        /// The message id of this change. 0 before apply version [`SECOND_RELEASE`].
         changed: MessageId,
     },
     /// The own state of an account in a conversation has changed, such as its preferences or an

@@ -2,9 +2,8 @@
 
 use super::{ConversationCommand, Gate, VaultChange};
 use crate::apply_version::{
-    FIRST, WITH_BACKENDS, WITH_BACKLOG_SWEEP, WITH_CONSENT, WITH_DELETION, WITH_ENCRYPTION, WITH_FENCES, WITH_FILES,
-    WITH_MESSAGE_COUNTS, WITH_RETENTION, WITH_SETTINGS, WITH_SHARED_HISTORY, WITH_TEAMS, WITH_THREADS,
-    WITH_VERIFICATIONS,
+    FIRST, SECOND_RELEASE, WITH_BACKENDS, WITH_BACKLOG_SWEEP, WITH_ENCRYPTION, WITH_RETENTION, WITH_SHARED_HISTORY,
+    WITH_TEAMS, WITH_VERIFICATIONS,
 };
 
 impl ConversationCommand {
@@ -25,16 +24,21 @@ impl ConversationCommand {
                 Gate::Leaves { .. } => WITH_ENCRYPTION,
                 Gate::Check { .. } => WITH_BACKENDS,
             },
-            Self::SetPreferences { .. } | Self::PushSettled { .. } => WITH_MESSAGE_COUNTS,
-            Self::Answer { .. }
+            Self::SetPreferences { .. }
+            | Self::PushSettled { .. }
+            | Self::Answer { .. }
             | Self::Block { .. }
             | Self::Report { .. }
             | Self::CloseReport { .. }
-            | Self::SetPrivacy { .. } => WITH_CONSENT,
-            Self::FencedPost { .. } | Self::RaiseFence { .. } => WITH_FENCES,
-            Self::EraseEvents { .. } | Self::EraseMember { .. } => WITH_DELETION,
-            Self::ChangeSettings { .. } | Self::Join { .. } => WITH_SETTINGS,
-            Self::MarkThread { .. } | Self::Expire { .. } => WITH_THREADS,
+            | Self::SetPrivacy { .. }
+            | Self::FencedPost { .. }
+            | Self::RaiseFence { .. }
+            | Self::EraseEvents { .. }
+            | Self::EraseMember { .. }
+            | Self::ChangeSettings { .. }
+            | Self::Join { .. }
+            | Self::MarkThread { .. }
+            | Self::Expire { .. } => SECOND_RELEASE,
             Self::Import { import, .. } => import.first_version(),
             Self::Purge { .. } => WITH_RETENTION,
             Self::Commit { .. } | Self::ReportWith { .. } => WITH_ENCRYPTION,
@@ -50,8 +54,7 @@ impl ConversationCommand {
             Self::App { change, .. } => change.needs_version(),
             Self::SweepBacklog { .. } => WITH_BACKLOG_SWEEP,
             Self::Since { version, command } => command.needs_version().max(*version).max(WITH_TEAMS),
-            Self::Ask { command, .. } => command.needs_version().max(WITH_CONSENT),
-            Self::WithFiles { command, .. } => command.needs_version().max(WITH_FILES),
+            Self::Ask { command, .. } | Self::WithFiles { command, .. } => command.needs_version().max(SECOND_RELEASE),
             Self::Limited { command, .. } => command.needs_version().max(WITH_RETENTION),
             Self::WithHistory { command } => command.needs_version().max(WITH_SHARED_HISTORY),
             Self::Encrypted { command } => command.needs_version().max(WITH_ENCRYPTION),
@@ -69,8 +72,8 @@ impl ConversationCommand {
             Self::Gate { .. } | Self::SetPreferences { .. } | Self::PushSettled { .. } | Self::FencedPost { .. } => {
                 FIRST
             }
-            Self::Ask { .. } => WITH_CONSENT,
-            Self::WithFiles { command, .. } => command.first_version().max(WITH_FILES),
+            Self::Ask { .. } => SECOND_RELEASE,
+            Self::WithFiles { command, .. } => command.first_version().max(SECOND_RELEASE),
             Self::Limited { .. } => WITH_RETENTION,
             Self::WithHistory { .. } => WITH_SHARED_HISTORY,
             Self::Encrypted { .. } => WITH_ENCRYPTION,

@@ -10,14 +10,12 @@ use rove_protocol::limits;
 use rove_protocol::message::{Event, Post};
 use rove_protocol::registry::{ContentType, ErrorCode, EventKind, PostExtension};
 
-use crate::apply_version::{
-    WITH_CHECKED_CONTENT, WITH_ENCRYPTION, WITH_FILES, WITH_JOURNAL, WITH_KIND_ROWS, WITH_READABLE_POSTS,
-};
+use crate::apply_version::{SECOND_RELEASE, WITH_ENCRYPTION, WITH_JOURNAL, WITH_KIND_ROWS, WITH_READABLE_POSTS};
 
 /// Checks a post against the row of its kind, as far as an apply version does, and removes the
 /// extensions that the kind does not carry.
 pub(super) fn fit_to_kind(post: &mut Post, must_be_sealed: bool, apply: u16) -> Result<(), ErrorCode> {
-    let known: &[u32] = if apply < WITH_FILES { &[] } else { &[PostExtension::Files.0] };
+    let known: &[u32] = if apply < SECOND_RELEASE { &[] } else { &[PostExtension::Files.0] };
     post.extensions.refuse_critical(known).map_err(|_| ErrorCode::CriticalExtension)?;
     check_type(post, must_be_sealed, apply)?;
     let row = post.kind.row();
@@ -39,7 +37,7 @@ pub(super) fn fit_to_kind(post: &mut Post, must_be_sealed: bool, apply: u16) -> 
 fn check_type(post: &Post, must_be_sealed: bool, apply: u16) -> Result<(), ErrorCode> {
     let is_forged = match post.content_type {
         // Only the server erases a text.
-        ContentType::Erased => apply >= WITH_CHECKED_CONTENT,
+        ContentType::Erased => apply >= SECOND_RELEASE,
         // Only a client's own store has notices.
         ContentType::Notice => apply >= WITH_ENCRYPTION,
         _ => false,

@@ -17,7 +17,7 @@ use rove_protocol::registry::{ContentType, ErrorCode, EventKind, Setting};
 use super::rows::{FileRow, FreedRow, Row as _, UsedRow};
 use super::state::{Transaction, decoded};
 use super::{ReadError, keys};
-use crate::apply_version::WITH_FILES;
+use crate::apply_version::SECOND_RELEASE;
 use crate::command::{Effect, FileCheck};
 use crate::store::StateRead;
 
@@ -55,7 +55,7 @@ impl<'t, 'a, S: StateRead> Files<'t, 'a, S> {
     ) -> Result<Option<ErrorCode>, ReadError> {
         const INVALID: Option<ErrorCode> = Some(ErrorCode::InvalidArgument);
         let Ok(files) = post.extensions.files() else { return Ok(INVALID) };
-        if post.kind == EventKind::Edit && self.tx.version() >= WITH_FILES {
+        if post.kind == EventKind::Edit && self.tx.version() >= SECOND_RELEASE {
             let message = decoded(&self.tx.event(id, post.refers_to)?)?;
             // Device and server may differ about the previews that an edit has removed.
             let is_valid = message.content_type == ContentType::Erased
@@ -131,7 +131,7 @@ impl<'t, 'a, S: StateRead> Files<'t, 'a, S> {
     ) -> Result<Option<ErrorCode>, ReadError> {
         let old = picture_of(&self.tx.conversation(id)?.settings());
         let new = picture_of(settings);
-        if self.tx.version() < WITH_FILES || old == new {
+        if old == new {
             return Ok(None);
         }
         if let Some(code) = new.map(|new| self.absence(id, &[new], check)).transpose()?.flatten() {
@@ -149,7 +149,7 @@ impl<'t, 'a, S: StateRead> Files<'t, 'a, S> {
     /// Removes the picture of a group whose last member has left. Only members could download it.
     pub(crate) fn remove_picture(&mut self, id: ConversationId) -> Result<(), ReadError> {
         let mut settings = self.tx.conversation(id)?.settings();
-        if self.tx.version() < WITH_FILES || settings.get(Setting::Picture).is_none() {
+        if settings.get(Setting::Picture).is_none() {
             return Ok(());
         }
         self.release_picture(id)?;

@@ -2,7 +2,7 @@
 //! format, see [`event`].
 //!
 //! Conversations, members and events have a second version, which is written from apply version
-//! [`WITH_MESSAGE_COUNTS`] on. Rows of the first version are converted when they are read, so an
+//! [`SECOND_RELEASE`] on. Rows of the first version are converted when they are read, so an
 //! upgrade rewrites nothing. The second version of conversations and members ends with `more`, a
 //! list of numbered fields. Later additions go there and need no third version.
 
@@ -35,7 +35,7 @@ use self::first::{FirstConversationRow, FirstMemberRow};
 pub(crate) use self::journal::{BacklogRow, Erased, Journal, JournalRow, SweepRow};
 pub(crate) use self::open::OpenGroupRow;
 use super::ReadError;
-use crate::apply_version::WITH_MESSAGE_COUNTS;
+use crate::apply_version::SECOND_RELEASE;
 pub use crate::command::{Consent, PrivacyRow};
 use crate::versioned::{self, RowField, VersionedError};
 
@@ -567,7 +567,7 @@ macro_rules! rows_with_a_second_version {
             const TABLE: &'static str = $table;
 
             fn encode(&self, apply: u16) -> Vec<u8> {
-                if apply < WITH_MESSAGE_COUNTS {
+                if apply < SECOND_RELEASE {
                     versioned::encode(FIRST, &$first::from(self))
                 } else {
                     versioned::encode(SECOND, self)

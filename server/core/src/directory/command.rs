@@ -16,9 +16,8 @@ use super::refresh::{Presented, Seal};
 use super::rows::{CodePurpose, Digest, LinkRow, PushTargetRow, StatusRow};
 use super::team::{PresentedLink, TeamChange};
 use crate::apply_version::{
-    FIRST, WITH_BACKENDS, WITH_BOTS, WITH_CODES, WITH_DELETION, WITH_ENCRYPTION, WITH_FAMILY_ROWS, WITH_FILES,
-    WITH_GUARDED_SECRETS, WITH_IDENTITY_ALIASES, WITH_IMPORT, WITH_INVITATIONS, WITH_LINKED_IDENTITIES, WITH_LINKS,
-    WITH_MESSAGE_COUNTS, WITH_PROFILES, WITH_PUSH_CLAIMS, WITH_QUOTAS, WITH_SPREAD, WITH_TEAMS,
+    FIRST, SECOND_RELEASE, WITH_BACKENDS, WITH_ENCRYPTION, WITH_FAMILY_ROWS, WITH_GUARDED_SECRETS,
+    WITH_IDENTITY_ALIASES, WITH_INVITATIONS, WITH_LINKED_IDENTITIES, WITH_PUSH_CLAIMS, WITH_SPREAD, WITH_TEAMS,
 };
 use crate::cluster::membership::MemberMap;
 use crate::command::{Actor, CommandError, Origin};
@@ -66,7 +65,7 @@ pub struct NewCode {
 impl NewCode {
     fn needs_version(&self) -> u16 {
         match self.purpose {
-            CodePurpose::Recovery | CodePurpose::Reset | CodePurpose::Invitation => WITH_CODES,
+            CodePurpose::Recovery | CodePurpose::Reset | CodePurpose::Invitation => SECOND_RELEASE,
             CodePurpose::LogIn => WITH_BACKENDS,
             CodePurpose::Identity => WITH_LINKED_IDENTITIES,
         }
@@ -310,19 +309,25 @@ impl DirectoryCommand {
             | Self::GateDone { .. }
             | Self::ChangeMembers { .. }
             | Self::RaiseApplyVersion { .. } => FIRST,
-            Self::RegisterPush { .. } | Self::DropPush { .. } => WITH_MESSAGE_COUNTS,
-            Self::SignUpInvited { .. }
+            Self::RegisterPush { .. }
+            | Self::DropPush { .. }
+            | Self::SignUpInvited { .. }
             | Self::ChangePassword { .. }
             | Self::ResetPassword { .. }
-            | Self::SetRecoveryCodes { .. } => WITH_CODES,
-            Self::AddCodes { codes } => codes.iter().map(NewCode::needs_version).fold(WITH_CODES, u16::max),
-            Self::CountPosted { .. } | Self::SetQuota { .. } => WITH_QUOTAS,
-            Self::DeleteAccount { .. } | Self::EraseAccount { .. } | Self::ErasureDone { .. } => WITH_DELETION,
-            Self::LogInIdentity { .. } | Self::Link(_) => WITH_LINKS,
-            Self::SetProfile { .. } => WITH_PROFILES,
-            Self::CreateBot { .. } | Self::SetBotToken { .. } => WITH_BOTS,
-            Self::ImportAccount { .. } => WITH_IMPORT,
-            Self::SetAvatar { .. } => WITH_FILES,
+            | Self::SetRecoveryCodes { .. }
+            | Self::CountPosted { .. }
+            | Self::SetQuota { .. }
+            | Self::DeleteAccount { .. }
+            | Self::EraseAccount { .. }
+            | Self::ErasureDone { .. }
+            | Self::LogInIdentity { .. }
+            | Self::Link(_)
+            | Self::SetProfile { .. }
+            | Self::CreateBot { .. }
+            | Self::SetBotToken { .. }
+            | Self::ImportAccount { .. }
+            | Self::SetAvatar { .. } => SECOND_RELEASE,
+            Self::AddCodes { codes } => codes.iter().map(NewCode::needs_version).fold(SECOND_RELEASE, u16::max),
             Self::ChangeInvitations { .. } => WITH_INVITATIONS,
             Self::PutKeys { .. } | Self::ClaimKeys { .. } => WITH_ENCRYPTION,
             Self::Backend { .. } | Self::LogInCode { .. } => WITH_BACKENDS,

@@ -25,7 +25,7 @@ use super::error::DirectoryError;
 use super::rows::{AccountRow, AccountState, DeviceRow, Meta, OutboxRow, StatusRow};
 use super::store::{DirectoryRead, DirectoryTx};
 use super::{DEVICES, KEPT_MS, NUMBER_EVERY_MS, NUMBERS_SINCE_MS, PURGED_PER_COMMAND};
-use crate::apply_version::{ApplyVersions, WITH_ENTRY_TIME, WITH_SPREAD};
+use crate::apply_version::{ApplyVersions, SECOND_RELEASE, WITH_SPREAD};
 use crate::cluster::membership::MemberMap;
 use crate::command::{Actor, Batch, Gate};
 use crate::directory::invitations::Invitations;
@@ -117,7 +117,7 @@ impl DirectoryMachine {
         let mut step = Step { tx: recorder, versions: self.versions, meta, effects };
         if !data.is_empty() {
             let batch = Batch::decode(data).map_err(|source| DirectoryError::Entry { index, source })?;
-            let keeps_latest = self.meta.apply_version < WITH_ENTRY_TIME;
+            let keeps_latest = self.meta.apply_version < SECOND_RELEASE;
             step.meta.time_ms = if keeps_latest { self.meta.time_ms.max(batch.time_ms) } else { batch.time_ms };
             // A single entry with a wrong time must not remove leaves.
             step.remove_stale_leaves(self.meta.time_ms.min(batch.time_ms))?;
@@ -379,7 +379,7 @@ impl<T: DirectoryTx + ?Sized> Step<'_, T> {
     /// for the lost account to a stranger.
     fn number_after(&self, last: u64) -> u64 {
         let by_time = self.meta.time_ms.saturating_sub(NUMBERS_SINCE_MS) / NUMBER_EVERY_MS;
-        if self.meta.apply_version < WITH_ENTRY_TIME { last + 1 } else { by_time.max(last + 1) }
+        if self.meta.apply_version < SECOND_RELEASE { last + 1 } else { by_time.max(last + 1) }
     }
 
     fn has_max_devices(&self, account: AccountId) -> Result<bool, DirectoryError> {

@@ -1,6 +1,6 @@
 //! No command enters the log before its apply version is in force.
 
-use rove_core::apply_version::{ApplyVersions, FIRST, TooEarly};
+use rove_core::apply_version::{ApplyVersions, SECOND_RELEASE, TooEarly};
 use rove_core::command::CommandError;
 
 use super::*;
@@ -19,8 +19,8 @@ async fn every_command_is_refused_one_version_too_early() {
     let of_directory = variants(DirectoryCommand::decode);
     assert!(of_conversations.len() >= 37 && of_directory.len() >= 37, "a variant has no sample");
     let partition = PartitionId(1);
-    for in_force in FIRST..ApplyVersions::THIS.highest {
-        let needed = in_force + 1;
+    for needed in SECOND_RELEASE..=ApplyVersions::THIS.highest {
+        let in_force = node.apply_version();
         let early = ProposeError::TooEarly(TooEarly { needed, in_force });
         let queued = node.stats().commands_queued.get();
         for command in of_conversations.iter().filter(|command| command.needs_version() == needed) {

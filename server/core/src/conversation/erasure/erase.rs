@@ -3,7 +3,7 @@
 //! The event stays, without its text ([`Event::erased`]): its seq must not be missing, and a repeat
 //! of the post gets the same answer. Each message has at most one edit with a text, the last one.
 //! So a deletion changes two events, however often the message was edited. Edits from before
-//! [`WITH_ERASURE`] are not found this way, but by the [sweep](super::backlog).
+//! [`SECOND_RELEASE`] are not found this way, but by the [sweep](super::backlog).
 //!
 //! An edited message keeps its files ([`Event::replaced`]). An encrypted one stays whole: a device
 //! that has not read it yet needs it to show the edit.
@@ -14,7 +14,7 @@ use rove_protocol::message::Event;
 use rove_protocol::registry::{ContentType, PostExtension};
 
 use super::Eraser;
-use crate::apply_version::WITH_ERASURE;
+use crate::apply_version::SECOND_RELEASE;
 use crate::conversation::files::{Files, files_of};
 use crate::conversation::rows::Erased;
 use crate::conversation::state::decoded;
@@ -25,7 +25,7 @@ impl<S: StateRead> Eraser<'_, '_, S> {
     /// Removes from a new event the text that no reader may get: that of a change to a deleted
     /// message, and the previews that an edit repeats.
     pub(crate) fn without_lost_text(&self, id: ConversationId, event: Event) -> Result<Event, ReadError> {
-        if self.tx.version() < WITH_ERASURE || !event.kind.adds_text() {
+        if self.tx.version() < SECOND_RELEASE || !event.kind.adds_text() {
             return Ok(event);
         }
         let rest = if decoded(&self.tx.event(id, event.refers_to)?)?.content_type == ContentType::Erased {
@@ -89,7 +89,7 @@ impl<S: StateRead> Eraser<'_, '_, S> {
 
     /// Records the new edit of a message, and removes the text of the previous one.
     pub(super) fn set_last_edit(&mut self, id: ConversationId, message: Seq, last: Seq) -> Result<(), ReadError> {
-        if self.tx.version() >= WITH_ERASURE {
+        if self.tx.version() >= SECOND_RELEASE {
             self.erase_last_edit(id, message)?;
             self.tx.put_last_edit(id, message, last);
         }

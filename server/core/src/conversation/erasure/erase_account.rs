@@ -8,7 +8,7 @@ use rove_protocol::message::{Body as _, Event};
 use rove_protocol::registry::Role;
 
 use super::Eraser;
-use crate::apply_version::{WITH_FILES, WITH_JOURNAL};
+use crate::apply_version::WITH_JOURNAL;
 use crate::command::{ConversationCommand, ConversationOutcome};
 use crate::conversation::rows::Erased;
 use crate::conversation::state::decoded;
@@ -96,12 +96,8 @@ impl<S: StateRead> Eraser<'_, '_, S> {
                 erased.extend(event.without_text().map(|_| Erased::Deleted(seq)));
                 self.erase_reactions(id, seq, None)?;
                 self.retract(id, seq)?;
-                if self.tx.version() < WITH_FILES {
-                    self.erase_one(id, seq)?;
-                } else {
-                    // The last edit has the keys too, and may belong to a later step.
-                    self.erase_with_edit(id, seq)?;
-                }
+                // The last edit has the keys too, and may belong to a later step.
+                self.erase_with_edit(id, seq)?;
             }
         }
         self.record(id, None, erased)?;

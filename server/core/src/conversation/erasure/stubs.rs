@@ -5,7 +5,7 @@ use rove_protocol::message::Event;
 use rove_protocol::registry::EventKind;
 
 use super::Eraser;
-use crate::apply_version::{WITH_ERASURE, WITH_THREADS};
+use crate::apply_version::SECOND_RELEASE;
 use crate::conversation::ReadError;
 use crate::conversation::files::Files;
 use crate::conversation::rows::event::EventRow;
@@ -14,13 +14,9 @@ use crate::conversation::unread::Unread;
 use crate::store::StateRead;
 
 impl<S: StateRead> Eraser<'_, '_, S> {
-    /// Returns the event without its text. Earlier apply versions keep only its tag.
+    /// Returns the event without its text.
     pub(super) fn stub(&self, event: &Event) -> Option<Event> {
-        let mut stub = if self.tx.has_journal() { event.without_text() } else { event.erased() }?;
-        if self.tx.version() < WITH_THREADS {
-            stub.extensions = stub.extensions.with_thread(None).with_expiry(None);
-        }
-        Some(stub)
+        if self.tx.has_journal() { event.without_text() } else { event.erased() }
     }
 
     pub(super) fn erase_one(&mut self, id: ConversationId, seq: Seq) -> Result<(), ReadError> {
@@ -42,7 +38,7 @@ impl<S: StateRead> Eraser<'_, '_, S> {
 
     /// Removes the text of an event, and that of its last edit.
     pub(super) fn erase_with_edit(&mut self, id: ConversationId, seq: Seq) -> Result<(), ReadError> {
-        if self.tx.version() < WITH_ERASURE {
+        if self.tx.version() < SECOND_RELEASE {
             return Ok(());
         }
         self.erase_last_edit(id, seq)?;

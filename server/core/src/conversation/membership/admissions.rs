@@ -3,7 +3,7 @@
 use rove_protocol::ids::{AccountId, ConversationId, Seq};
 use rove_protocol::registry::Role;
 
-use crate::apply_version::{WITH_SETTINGS, WITH_WITHDRAWAL};
+use crate::apply_version::{SECOND_RELEASE, WITH_WITHDRAWAL};
 use crate::command::{ConversationOutcome, Effect};
 use crate::conversation::state::Transaction;
 use crate::conversation::{Consent, Departure, MemberRow, ReadError, Standing, read};
@@ -114,7 +114,7 @@ impl<'t, 'a, S: StateRead> Admissions<'t, 'a, S> {
     /// leaving first does not avoid a removal.
     pub(super) fn exclude(&mut self, id: ConversationId, account: AccountId) -> Result<(), ReadError> {
         let member = self.tx.find_member(id, account)?.cloned();
-        if let Some(member) = member.filter(|_| self.tx.version() >= WITH_SETTINGS) {
+        if let Some(member) = member.filter(|_| self.tx.version() >= SECOND_RELEASE) {
             let departure = Departure { role: Role::None, title: self.tx.conversation(id)?.title_for(&member) };
             if member.departure().as_ref() != Some(&departure) {
                 self.tx.own_change(id, account, |member| member.set_departure(Some(&departure)))?;

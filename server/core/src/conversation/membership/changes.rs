@@ -8,7 +8,7 @@ use rove_protocol::wire::List;
 
 use super::Membership;
 use super::admissions::Admissions;
-use crate::apply_version::WITH_SETTINGS;
+use crate::apply_version::SECOND_RELEASE;
 use crate::command::Effect;
 use crate::conversation::encryption::Rosters;
 use crate::conversation::erasure::Eraser;
@@ -100,7 +100,7 @@ impl<S: StateRead> Membership<'_, '_, S> {
     ) -> Result<(), ReadError> {
         let roles: Vec<(AccountId, Role)> = changes.iter().map(|change| (change.account, change.new)).collect();
         // The body has only the new roles, so a demotion would look like an addition.
-        let changes_roles = self.tx.version() >= WITH_SETTINGS
+        let changes_roles = self.tx.version() >= SECOND_RELEASE
             && changes.iter().all(|change| change.old != Role::None)
             && changes.iter().any(|change| change.new != Role::None);
         let extensions = extensions.with_flag(PostExtension::RolesChanged, changes_roles);
@@ -176,7 +176,7 @@ impl<S: StateRead> Membership<'_, '_, S> {
         }
         (row.role, row.standing) = (change.new, Standing::Joined);
         row.left = (change.new == Role::None).then_some(seq);
-        row.set_departure((apply >= WITH_SETTINGS && change.new == Role::None).then_some(&departure));
+        row.set_departure((apply >= SECOND_RELEASE && change.new == Role::None).then_some(&departure));
         let row = row.encode(apply);
         self.tx.hash_member(id, change.account, &row);
         Ok(())

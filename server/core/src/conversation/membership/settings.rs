@@ -13,7 +13,7 @@ use rove_protocol::wire::Wire as _;
 
 use super::Membership;
 use crate::apply_version::{
-    WITH_BACKENDS, WITH_ENCRYPTION, WITH_FILES, WITH_OVERSIGHT, WITH_SETTINGS, WITH_SHARED_HISTORY, WITH_TEAMS,
+    SECOND_RELEASE, WITH_BACKENDS, WITH_ENCRYPTION, WITH_OVERSIGHT, WITH_SHARED_HISTORY, WITH_TEAMS,
 };
 use crate::command::{Actor, ConversationOutcome, FileCheck};
 use crate::conversation::encryption::Rosters;
@@ -146,7 +146,7 @@ impl SettingValues {
                 self.settings.set(setting.to(&JoinLink { used, ..link }));
                 return Ok(setting.to(&JoinLink { secret: [0; 16], used, ..link }));
             }
-            Setting::Picture if apply >= WITH_FILES => {
+            Setting::Picture => {
                 let picture = GroupPicture::decode_body(value.clone()).map_err(|_| INVALID)?;
                 self.settings.set(setting.to(&picture));
                 // The event stays for ever, but the key must end with the picture.
@@ -332,7 +332,7 @@ impl<S: StateRead> Membership<'_, '_, S> {
         blocker: AccountId,
         blocked: bool,
     ) -> Result<(), ReadError> {
-        if self.tx.version() < WITH_SETTINGS {
+        if self.tx.version() < SECOND_RELEASE {
             return Ok(());
         }
         let present = self.tx.conversation(id)?.settings.clone();

@@ -7,7 +7,7 @@ use rove_protocol::limits;
 use rove_protocol::message::Event;
 use rove_protocol::registry::{EventKind, PostExtension};
 
-use crate::apply_version::{WITH_RETENTION, WITH_THREADS};
+use crate::apply_version::{SECOND_RELEASE, WITH_RETENTION};
 use crate::command::Expiry;
 use crate::conversation::erasure::Eraser;
 use crate::conversation::files::{Files, files_of};
@@ -29,7 +29,7 @@ pub(crate) struct Extras {
 impl Extras {
     pub(crate) fn of(event @ Event { kind, mentions, extensions, .. }: &Event, apply: u16) -> Self {
         let mentioned = mentions.iter().map(|one| one.account).collect();
-        if apply < WITH_THREADS {
+        if apply < SECOND_RELEASE {
             return Self { mentioned, ..Self::default() };
         }
         let everyone = extensions.has(PostExtension::Everyone);
@@ -112,7 +112,7 @@ impl<'t, 'a, S: StateRead> Messages<'t, 'a, S> {
 
     /// Returns the message of a reaction, or the root of a reply.
     fn owner_of(&self, id: ConversationId, seq: Seq) -> Result<Option<Seq>, ReadError> {
-        if self.tx.version() < WITH_THREADS {
+        if self.tx.version() < SECOND_RELEASE {
             return Ok(None);
         }
         let event = decoded(&self.tx.event(id, seq)?)?;

@@ -10,7 +10,7 @@ use rove_protocol::message::{Post, Right};
 use rove_protocol::registry::{ContentType, ErrorCode, EventKind, PostExtension, Role};
 
 use super::Posts;
-use crate::apply_version::{WITH_JOURNAL, WITH_READABLE_POSTS, WITH_THREADS};
+use crate::apply_version::{SECOND_RELEASE, WITH_JOURNAL, WITH_READABLE_POSTS};
 use crate::command::Actor;
 use crate::conversation::encryption::Rosters;
 use crate::conversation::erasure::Eraser;
@@ -90,7 +90,7 @@ impl<S: StateRead> Posts<'_, '_, S> {
         }
         let must_be_readable = encryption.is_none() && apply >= WITH_READABLE_POSTS;
         // The author of a reply need not see the root, which `admit` checks.
-        let names_root = apply >= WITH_THREADS
+        let names_root = apply >= SECOND_RELEASE
             && post.kind == EventKind::Message
             && post.extensions.thread() == Some(post.refers_to);
         let refers = if names_root { Refers::ToNothing } else { reference(head, member, post, apply) };
@@ -125,7 +125,7 @@ impl<S: StateRead> Posts<'_, '_, S> {
         (author, role): (AccountId, Role),
         post: &mut Post,
     ) -> Result<Option<ErrorCode>, ReadError> {
-        if self.tx.version() < WITH_THREADS {
+        if self.tx.version() < SECOND_RELEASE {
             return Ok(None);
         }
         let keep_s = self.terms.keep_s;

@@ -6,7 +6,7 @@ use rove_protocol::message::Right;
 use rove_protocol::registry::{ConversationKind, ErrorCode, EventKind};
 
 use super::{all, conversation, event, member, row};
-use crate::apply_version::WITH_FILES;
+use crate::apply_version::SECOND_RELEASE;
 use crate::conversation::files::files_of;
 use crate::conversation::rows::UsedRow;
 use crate::conversation::{FileRow, ReadError, keys};
@@ -72,7 +72,7 @@ pub fn may_upload(
     if !(is_wanted && (row.allows(Right::Post, member.role) || may_set_picture)) {
         return Ok(Err(ErrorCode::Forbidden));
     }
-    let has_files = super::partition(store, partition)?.is_some_and(|row| row.apply_version >= WITH_FILES);
+    let has_files = super::partition(store, partition)?.is_some_and(|row| row.apply_version >= SECOND_RELEASE);
     Ok(if has_files { Ok(()) } else { Err(ErrorCode::Unavailable) })
 }
 

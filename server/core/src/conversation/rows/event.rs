@@ -1,7 +1,7 @@
 //! The row of an event: a version byte, the number of messages up to the event (from the second
 //! version on), and the body of its `Event` frame. So an event is sent as it is stored.
 
-use crate::apply_version::WITH_MESSAGE_COUNTS;
+use crate::apply_version::SECOND_RELEASE;
 use bytes::Bytes;
 use rove_protocol::ids::Seq;
 use rove_protocol::message::Event;
@@ -28,7 +28,7 @@ impl EventRow {
     /// including it.
     pub(crate) fn new(event: &Event, messages: u64, apply: u16) -> Self {
         let mut bytes = Vec::with_capacity(event.body.len() + FIXED);
-        let messages = (apply >= WITH_MESSAGE_COUNTS).then_some(messages);
+        let messages = (apply >= SECOND_RELEASE).then_some(messages);
         match messages {
             None => bytes.push(FIRST),
             Some(messages) => {

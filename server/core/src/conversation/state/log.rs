@@ -10,7 +10,7 @@ use rove_protocol::wire::List;
 
 use super::Transaction;
 use super::conversations::End;
-use crate::apply_version::{FIRST, WITH_LAST_NOTICE, WITH_OVERSIGHT, WITH_THREADS};
+use crate::apply_version::{FIRST, SECOND_RELEASE, WITH_LAST_NOTICE, WITH_OVERSIGHT};
 use crate::command::Effect;
 use crate::conversation::rows::event::EventRow;
 use crate::conversation::rows::event_table::EventPointerRow;
@@ -55,7 +55,7 @@ impl<S: StateRead> Transaction<'_, S> {
         event.seq = end.head.next();
         event.message_id = message_id;
         event.time_ms = self.row.last_time_ms;
-        let is_reply = self.row.apply_version >= WITH_THREADS && event.extensions.thread().is_some();
+        let is_reply = self.row.apply_version >= SECOND_RELEASE && event.extensions.thread().is_some();
         let message_of = (event.kind.counts_as_unread() && !is_reply).then_some(event.author);
         let messages = end.messages + u64::from(message_of.is_some());
         let row = EventRow::new(&event, messages, self.row.apply_version);

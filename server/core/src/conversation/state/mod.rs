@@ -22,7 +22,7 @@ use self::cache::CacheKey;
 use self::gates::Gates;
 use super::rows::Row;
 use super::{ApplyError, PartitionRow, ReadError, keys};
-use crate::apply_version::{ApplyVersions, WITH_JOURNAL, WITH_MESSAGE_COUNTS};
+use crate::apply_version::{ApplyVersions, SECOND_RELEASE, WITH_JOURNAL};
 use crate::command::{ConversationOutcome, Effect};
 use crate::store::{StateRead, WriteBatch};
 
@@ -148,7 +148,7 @@ impl<'a, S: StateRead> Transaction<'a, S> {
 
     /// Returns whether message counts, mentions and preferences are stored.
     pub(crate) fn counts(&self) -> bool {
-        self.row.apply_version >= WITH_MESSAGE_COUNTS
+        self.row.apply_version >= SECOND_RELEASE
     }
 
     pub(crate) fn has_journal(&self) -> bool {

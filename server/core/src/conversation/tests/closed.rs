@@ -12,8 +12,7 @@ use super::files::with_files;
 use super::freeing::picture;
 use super::support::*;
 use crate::apply_version::{
-    ApplyVersions, CannotApply, FIRST, WITH_BACKENDS, WITH_EXACT_UNREAD, WITH_FILES, WITH_RETENTION, WITH_THREADS,
-    WITH_VISIBLE_UNREAD,
+    ApplyVersions, CannotApply, FIRST, SECOND_RELEASE, WITH_BACKENDS, WITH_RETENTION, WITH_VISIBLE_UNREAD,
 };
 use crate::command::app::{AppChange, AppGroup};
 use crate::command::audit::{AuditBatch, AuditId, AuditKind, AuditRecord};
@@ -39,13 +38,11 @@ fn eventful(mut world: World) -> World {
             world.post(direct, alice(), &message(no - 9, "direct"));
         }
     }
-    if world.machine.apply_version() >= WITH_EXACT_UNREAD {
+    if world.machine.apply_version() >= SECOND_RELEASE {
         world.say(direct, bob(), 16, "without reading");
         for blocked in [true, false] {
             world.run(ConversationCommand::Block { actor: bob(), peer: alice().account, blocked });
         }
-    }
-    if world.machine.apply_version() > FIRST {
         let mention = Post { mentions: vec![AccountRef { account: bob().account }].into(), ..message(151, "@bob") };
         world.post(group, carol(), &mention);
         world.post(group, carol(), &about(152, EventKind::Deletion, world.conversation(group).head.0));
@@ -53,8 +50,6 @@ fn eventful(mut world: World) -> World {
         let preferences = vec![RowField { id: 1, value: vec![3, 0] }];
         world.run(ConversationCommand::SetPreferences { conversation: direct, account: bob().account, preferences });
         world.run(ConversationCommand::PushSettled { service: 1, up_to: world.conversation(direct).last_message_id });
-    }
-    if world.machine.apply_version() >= WITH_THREADS {
         let link = JoinLink { secret: [7; 16], until_ms: 0, max_uses: 0, used: 0, approval: true };
         world.set(alice(), group, &[Setting::Keep.to(&1u64), Setting::Link.to(&link), Setting::Pin.to(&Seq(2))]);
         world.run(ConversationCommand::Join { actor: dave(), conversation: group, secret: link.secret });
@@ -65,8 +60,6 @@ fn eventful(mut world: World) -> World {
         world.now_ms += 1_000;
         world
             .run(ConversationCommand::Expire { due: read::expired(&world.store, PARTITION, world.now_ms, 1).unwrap() });
-    }
-    if world.machine.apply_version() >= WITH_FILES {
         let seq = posted(world.send(direct, bob(), &with_files(17, &[1, 2]))).seq;
         posted(world.send(direct, bob(), &with_files(18, &[2, 3])));
         world.report_bob(direct, &[seq.0 + 1]);
@@ -191,19 +184,6 @@ fn the_behaviour_of_each_apply_version_is_pinned() {
     assert_eq!((FIRST, ApplyVersions::THIS.highest), (1, 11), "pin the new version beside the old ones");
     let first = eventful(World::new()).machine.state_hash();
     assert_eq!(first, 0xbebd_138a_2d5f_b3df, "the state hash is {first:#x}");
-    let second = eventful(World::raised_to(2)).machine.state_hash();
-    assert_eq!(second, 0x6629_3328_7dad_6baa, "the state hash is {second:#x}");
-    // Only the directory differs from the second version.
-    let third = eventful(World::raised_to(3)).machine.state_hash();
-    assert_eq!(third, 0xb9fe_1054_c1be_ebb3, "the state hash is {third:#x}");
-    let fourth = eventful(World::raised_to(4)).machine.state_hash();
-    assert_eq!(fourth, 0x0620_1abe_5aad_915c, "the state hash is {fourth:#x}");
-    let fifth = eventful(World::raised_to(5)).machine.state_hash();
-    assert_eq!(fifth, 0x9611_6505_5e55_e208, "the state hash is {fifth:#x}");
-    let sixth = eventful(World::raised_to(6)).machine.state_hash();
-    assert_eq!(sixth, 0x80d2_a0e1_3421_9d6c, "the state hash is {sixth:#x}");
-    let seventh = eventful(World::raised_to(7)).machine.state_hash();
-    assert_eq!(seventh, 0xf092_ad29_d8af_1e8c, "the state hash is {seventh:#x}");
     let eighth = eventful(World::raised_to(8)).machine.state_hash();
     assert_eq!(eighth, 0xbbf6_f44d_b286_21b5, "the state hash is {eighth:#x}");
     let ninth = eventful(World::raised_to(9)).machine.state_hash();

@@ -7,7 +7,7 @@ use rove_protocol::message::Post;
 use rove_protocol::registry::{ContentType, ErrorCode, EventKind, PostExtension, Role, Setting};
 
 use super::support::*;
-use crate::apply_version::WITH_FILES;
+use crate::apply_version::FIRST;
 use crate::command::{Actor, ConversationCommand, ConversationOutcome, Effect, FileCheck};
 use crate::conversation::read;
 
@@ -160,7 +160,7 @@ fn a_post_that_was_not_checked_is_refused_for_now() {
 
 #[test]
 fn earlier_apply_versions_know_no_files() {
-    let mut world = World::raised_to(WITH_FILES - 1);
+    let mut world = World::raised_to(FIRST);
     let id = world.direct(alice(), bob());
     assert_eq!(world.send(id, bob(), &with_files(1, &[1])), failed(ErrorCode::Unavailable));
     assert_eq!(world.post(id, bob(), &with_files(1, &[1])), refused_permanently(1, ErrorCode::CriticalExtension));

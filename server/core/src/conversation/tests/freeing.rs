@@ -7,7 +7,6 @@ use rove_protocol::registry::{ErrorCode, EventKind, ReportReason, Role, Setting}
 
 use super::files::{edit, file, group, with_files};
 use super::support::*;
-use crate::apply_version::WITH_FILES;
 use crate::command::{Actor, ConversationCommand, ConversationOutcome, Effect};
 use crate::conversation::{erasure_step, read};
 
@@ -283,16 +282,4 @@ fn the_picture_is_freed_when_the_last_member_leaves() {
     world.change(alice(), id, &[(alice(), Role::None)]);
     assert!(world.freed() == [1] && !world.has_bytes(&[!1; 32]));
     assert!(world.may_download(id, bob(), 3, 2), "former members still read their messages");
-}
-
-#[test]
-fn a_picture_of_an_earlier_apply_version_neither_shows_nor_frees() {
-    let mut world = World::raised_to(WITH_FILES - 1);
-    let id = world.group(alice(), &[(bob(), Role::Member)]);
-    assert_eq!(world.set(alice(), id, &[picture(1)]), DONE);
-    world.raise();
-    world.send(id, bob(), &with_files(1, &[1]));
-    assert!(!world.may_download(id, alice(), 0, 1));
-    assert_eq!(world.set(alice(), id, &[Setting::Picture.to_default()]), DONE);
-    assert_eq!(world.held(), [1]);
 }

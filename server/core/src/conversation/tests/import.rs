@@ -5,7 +5,7 @@ use rove_protocol::ids::{AccountId, MessageId, Seq, WriterId};
 use rove_protocol::registry::{Anchor, ErrorCode, EventKind, Role, Setting};
 
 use super::support::*;
-use crate::apply_version::{WITH_IMPORT, WITH_IMPORTED_FILES};
+use crate::apply_version::{FIRST, WITH_IMPORTED_FILES};
 use crate::command::import::{Import, Imported, ImportedPost, Readers, STEP_BYTES, Step, Target};
 use crate::command::{ConversationCommand, ConversationOutcome, FileCheck};
 use crate::conversation::read;
@@ -124,7 +124,7 @@ fn an_import_never_writes_to_a_conversation_that_it_has_not_created() {
 
 #[test]
 fn an_import_waits_for_its_apply_version() {
-    assert_eq!(World::raised_to(WITH_IMPORT - 1).run(command(channel([]))), failed(ErrorCode::Unavailable));
+    assert_eq!(World::raised_to(FIRST).run(command(channel([]))), failed(ErrorCode::Unavailable));
 }
 
 #[test]

@@ -1,8 +1,9 @@
 //! Compares the state machine with a simple model, by random commands. The model has only maps and
 //! lists: no store, no rounds, no cache.
 
-use crate::apply_version::{WITH_EXACT_UNREAD, WITH_MESSAGE_COUNTS};
+use crate::apply_version::SECOND_RELEASE;
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::RangeInclusive;
 
 use bytes::Bytes;
 use proptest::prelude::*;
@@ -89,6 +90,8 @@ struct Entry {
     mentions: Vec<AccountId>,
     /// Whether the event counts as a message.
     counts: bool,
+    /// Whether the event is from the first apply version.
+    is_old: bool,
 }
 
 /// A conversation in the model.
@@ -139,7 +142,8 @@ impl Talk {
         }
     }
 
-    fn post(&mut self, actor: Actor, writer: WriterId, post: &Post) -> ConversationOutcome {
+    /// `stored_unread` is the number that the machine has for the author.
+    fn post(&mut self, actor: Actor, writer: WriterId, post: &Post, stored_unread: u64) -> ConversationOutcome {
         let no = post.post_no.0;
         if !self.members.contains_key(&actor.account) {
             let own = self.writers.get(&writer).filter(|(device, _)| *device == actor.device.0);
@@ -161,7 +165,8 @@ impl Talk {
                 Err(code) => refusal(no, *code, true, last + 1),
             };
         }
-        let up_to_date = self.unread(actor.account) == 0;
+        let unread = self.unread(actor.account);
+        let up_to_date = stored_unread.clamp(*unread.start(), *unread.end()) == 0;
         let decided = self.decide(actor.account, post).map(|()| {
             let mentions = post.mentions.iter().map(|one| one.account).collect();
             self.push(post.kind, actor.account, if self.counted { mentions } else { Vec::new() });
@@ -182,7 +187,13 @@ impl Talk {
     }
 
     fn push(&mut self, kind: EventKind, author: AccountId, mentions: Vec<AccountId>) {
-        self.log.push(Entry { kind, author, mentions, counts: !self.counted || kind == EventKind::Message });
+        self.log.push(Entry {
+            kind,
+            author,
+            mentions,
+            counts: !self.counted || kind == EventKind::Message,
+            is_old: !self.counted,
+        });
         self.stay_on();
     }
 
@@ -191,8 +202,14 @@ impl Talk {
         self.log.iter().enumerate().skip(self.read.get(&account).copied().unwrap_or(0) as usize)
     }
 
-    fn unread(&self, account: AccountId) -> u64 {
-        self.after(account).filter(|(_, entry)| entry.counts).count() as u64
+    /// Returns the possible numbers of unread messages. After the raise, own messages do not count,
+    /// but those from before it may keep the number too high.
+    fn unread(&self, account: AccountId) -> RangeInclusive<u64> {
+        let is_own = |entry: &Entry| self.counted && entry.kind == EventKind::Message && entry.author == account;
+        let all = self.after(account).filter(|(_, entry)| entry.counts).count() as u64;
+        let exact = all - self.after(account).filter(|(_, entry)| is_own(entry)).count() as u64;
+        let has_old_messages = self.log.iter().any(|entry| entry.is_old && is_own(entry));
+        exact..=if has_old_messages { all } else { exact }
     }
 
     /// Returns the seqs of unread messages that mention the account.
@@ -278,8 +295,8 @@ fn device(who: u64, device: u64) -> Actor {
 /// depends on the rounds.
 fn newest(store: &MemoryStore) -> Vec<(Bytes, Vec<u8>)> {
     let again = |key: &Bytes, value: &Bytes| match key[2] {
-        2 => ConversationRow::decode(value).unwrap().encode(WITH_MESSAGE_COUNTS),
-        3 => MemberRow::decode(value).unwrap().encode(WITH_MESSAGE_COUNTS),
+        2 => ConversationRow::decode(value).unwrap().encode(SECOND_RELEASE),
+        3 => MemberRow::decode(value).unwrap().encode(SECOND_RELEASE),
         _ => value.to_vec(),
     };
     store.rows().iter().map(|(key, value)| (key.clone(), again(key, value))).collect()
@@ -300,7 +317,13 @@ impl Play {
             [world.direct(alice(), bob()), world.group(alice(), &[(bob(), Role::Member), (carol(), Role::Admin)])];
         let member = |who: Actor, role| (who.account, (role, vec![(1, 1)]));
         let talk = |members: Vec<_>| Talk {
-            log: vec![Entry { kind: EventKind::Created, author: alice().account, mentions: Vec::new(), counts: true }],
+            log: vec![Entry {
+                kind: EventKind::Created,
+                author: alice().account,
+                mentions: Vec::new(),
+                counts: true,
+                is_old: true,
+            }],
             members: members.into_iter().collect(),
             read: BTreeMap::from([(alice().account, 1)]),
             ..Talk::default()
@@ -330,13 +353,16 @@ impl Play {
                 {
                     post = Post::decode_body(bytes.clone().into()).unwrap();
                 }
+                let messages = self.world.conversation(self.ids[index]).messages;
+                let unread =
+                    self.world.member(self.ids[index], actor).map_or(0, |row| messages.saturating_sub(row.seen));
                 let outcome = self.world.post_as(self.ids[index], actor, writer, &post);
                 if let ConversationOutcome::Posted(posted) = outcome {
                     let event = (posted.seq, posted.message_id);
                     let first = *self.acknowledged.entry((index, writer, no)).or_insert(event);
                     assert_eq!(first, event, "I2: every acknowledgement of a post names the same event");
                 }
-                assert_eq!(plain(outcome), self.talks[index].post(actor, writer, &post), "{act:?}");
+                assert_eq!(plain(outcome), self.talks[index].post(actor, writer, &post, unread), "{act:?}");
             }
             Act::Change { who, subject, role } => {
                 let outcome = self.world.change(person(who), self.ids[1], &[(person(subject), Role(role))]);
@@ -367,8 +393,7 @@ impl Play {
                 assert_eq!(outcome, expected, "{act:?}");
             }
             Act::Raise => {
-                // Exact numbers need a log without old events: see the tests in `unread`.
-                self.world.raise_to(WITH_EXACT_UNREAD - 1);
+                self.world.raise_to(SECOND_RELEASE);
                 self.talks.iter_mut().for_each(|talk| talk.counted = true);
             }
             Act::Restart => {
@@ -415,7 +440,8 @@ impl Play {
                 assert_eq!(member.read.0, talk.read.get(account).copied().unwrap_or(0));
                 assert!(member.read <= row.head, "I11: never passes the head");
                 if *role != Role::None {
-                    assert_eq!(row.messages - member.seen, talk.unread(*account), "unread of {account}");
+                    let unread = row.messages - member.seen;
+                    assert!(talk.unread(*account).contains(&unread), "{account} has {unread} unread");
                     let mentions: Vec<u64> = member.mentions.iter().map(|mention| mention.seq.0).collect();
                     assert_eq!(mentions, talk.mentions(*account), "unread mentions of {account}");
                 }

@@ -282,7 +282,7 @@ fn only_the_server_creates_system_events() {
 
 #[test]
 fn released_apply_versions_refuse_every_later_kind() {
-    for version in 1..=9 {
+    for version in [1, 8, 9] {
         let mut world = if version == 1 { World::new() } else { World::raised_to(version) };
         let id = world.direct(alice(), bob());
         for (no, kind) in (1..).zip((10..64).map(EventKind)) {

@@ -13,7 +13,7 @@
 use rove_protocol::ids::{AccountId, ConversationId, Seq};
 
 use super::Unread;
-use crate::apply_version::{WITH_EXACT_UNREAD, WITH_VISIBLE_UNREAD};
+use crate::apply_version::WITH_VISIBLE_UNREAD;
 use crate::conversation::rows::{ErasedRow, Row as _};
 use crate::conversation::state::End;
 use crate::conversation::{ReadError, keys, read};
@@ -35,12 +35,10 @@ impl<S: StateRead> Unread<'_, '_, S> {
         end: End,
     ) -> Result<bool, ReadError> {
         let is_read = seen == end.messages;
-        if is_read || self.tx.version() >= WITH_EXACT_UNREAD {
-            let member = self.tx.member_mut(id, author)?;
-            member.seen += 1;
-            if is_read {
-                member.read = end.head.next();
-            }
+        let member = self.tx.member_mut(id, author)?;
+        member.seen += 1;
+        if is_read {
+            member.read = end.head.next();
         }
         Ok(is_read)
     }
@@ -60,9 +58,6 @@ impl<S: StateRead> Unread<'_, '_, S> {
             return Ok(end.messages);
         }
         let up_to_mark = self.messages_up_to(id, read)?;
-        if self.tx.version() < WITH_EXACT_UNREAD {
-            return Ok(up_to_mark);
-        }
         let (before, seen) = self.tx.member_mut(id, account).map(|member| (member.read, member.seen))?;
         if seen == self.messages_up_to(id, before)? {
             // The usual case: no own or hidden message follows.
@@ -77,12 +72,11 @@ impl<S: StateRead> Unread<'_, '_, S> {
 
     /// Ends the hidden range of a block. Its messages are not unread.
     pub(crate) fn end_hiding(&mut self, id: ConversationId, account: AccountId, end: End) -> Result<(), ReadError> {
-        let is_exact = self.tx.version() >= WITH_EXACT_UNREAD;
         let member = self.tx.member_mut(id, account)?;
         member.hide_until(end.head);
-        member.mentions = member.mentions.iter().copied().filter(|one| is_exact && member.may_see(one.seq)).collect();
+        member.mentions = member.mentions.iter().copied().filter(|one| member.may_see(one.seq)).collect();
         let read = member.read;
-        let unread = if is_exact { self.count_unread(id, account, read, end.head)? } else { 0 };
+        let unread = self.count_unread(id, account, read, end.head)?;
         self.tx.member_mut(id, account)?.seen = end.messages.saturating_sub(unread);
         Ok(())
     }

@@ -4,7 +4,7 @@ use rove_protocol::ids::{AccountId, DeviceId};
 use rove_protocol::registry::ErrorCode;
 
 use super::Step;
-use crate::apply_version::{WITH_CODES, WITH_GUARDED_SECRETS};
+use crate::apply_version::{SECOND_RELEASE, WITH_GUARDED_SECRETS};
 use crate::directory::command::{Credentials, DirectoryOutcome, NewDevice};
 use crate::directory::error::DirectoryError;
 use crate::directory::handle::Handle;
@@ -72,7 +72,7 @@ impl<T: DirectoryTx + ?Sized> Step<'_, T> {
             return self.repeat_log_in(known, &device.credentials);
         }
         if self.has_max_devices(account)? {
-            if self.meta.apply_version < WITH_CODES {
+            if self.meta.apply_version < SECOND_RELEASE {
                 return Ok(DirectoryOutcome::Failed(ErrorCode::LimitExceeded));
             }
             // The owner must always get in.

@@ -19,7 +19,7 @@ use super::super::{
     DEVICES, Digest, DirectoryCommand, DirectoryEffect, DirectoryError, DirectoryMachine, DirectoryOutcome,
     DirectoryRead, DirectoryTx, HandleLookup, IDEMPOTENCY_MS, MemoryDirectory, NewDevice, NewToken, REFRESH_GRACE_MS,
 };
-use crate::apply_version::{ApplyVersions, CannotApply, WITH_ENTRY_TIME};
+use crate::apply_version::{ApplyVersions, CannotApply, FIRST, SECOND_RELEASE};
 use crate::cluster::formation::StoreId;
 use crate::cluster::membership::MemberMap;
 use crate::command::{Actor, Batch, Envelope, Gate, Origin};
@@ -479,14 +479,14 @@ fn after_a_wrong_time(version: u16) -> (bool, bool) {
 
 #[test]
 fn a_single_wrong_time_neither_removes_nor_prolongs_tokens() {
-    assert_eq!(after_a_wrong_time(WITH_ENTRY_TIME - 1), (false, false), "the earlier effect stays the same");
-    assert_eq!(after_a_wrong_time(WITH_ENTRY_TIME), (true, true));
+    assert_eq!(after_a_wrong_time(FIRST), (false, false), "the earlier effect stays the same");
+    assert_eq!(after_a_wrong_time(SECOND_RELEASE), (true, true));
 }
 
 #[test]
 fn expired_tokens_are_removed_after_a_day() {
     let mut world = World::with_alice();
-    world.run(&DirectoryCommand::RaiseApplyVersion { version: WITH_ENTRY_TIME, members: 0 });
+    world.run(&DirectoryCommand::RaiseApplyVersion { version: SECOND_RELEASE, members: 0 });
     let known = |world: &World| world.rows.access_token(&token("alice access")).unwrap().is_some();
     for (days, is_known) in [(1, true), (1, true), (1, false)] {
         world.now_ms += days * 86_400_000;
@@ -499,7 +499,7 @@ fn expired_tokens_are_removed_after_a_day() {
 #[test]
 fn a_restored_directory_does_not_repeat_the_number_of_a_lost_account() {
     let mut world = World::with_alice();
-    world.run(&DirectoryCommand::RaiseApplyVersion { version: WITH_ENTRY_TIME, members: 0 });
+    world.run(&DirectoryCommand::RaiseApplyVersion { version: SECOND_RELEASE, members: 0 });
     world.now_ms = 1_800_000_000_000;
     let signed_up = |outcome| match outcome {
         DirectoryOutcome::SignedIn { account, device } => (account, device),

@@ -12,7 +12,7 @@ use rove_protocol::registry::{ContentType, EventKind, Role};
 use super::erasing::{erase_alice, text, texts};
 use super::journal::told;
 use super::retracting::reaction;
-use crate::apply_version::{WITH_DELETION, WITH_JOURNAL};
+use crate::apply_version::{SECOND_RELEASE, WITH_JOURNAL};
 use crate::command::ConversationCommand;
 use crate::conversation::tests::files::{edit, with_files};
 use crate::conversation::tests::support::*;
@@ -100,7 +100,7 @@ proptest! {
                     old.raise_to(RELEASES[release]);
                     continue;
                 }
-                32 if number > 40 && RELEASES[release] >= WITH_DELETION => {
+                32 if number > 40 && RELEASES[release] >= SECOND_RELEASE => {
                     erase_alice(&mut old, id);
                     erase_alice(&mut new, id);
                     is_erased = true;

@@ -4,7 +4,7 @@ use rove_protocol::ids::{ConversationId, Seq};
 use rove_protocol::message::{Event, Post};
 use rove_protocol::registry::{ContentType, ErrorCode, EventKind, PostExtension, Role};
 
-use crate::apply_version::{WITH_CHECKED_CONTENT, WITH_ERASURE};
+use crate::apply_version::FIRST;
 use crate::command::{ConversationOutcome, Effect};
 use crate::conversation::erasure_step;
 use crate::conversation::tests::support::*;
@@ -58,7 +58,7 @@ fn rove_6_8_5_a_deletion_erases_the_message_and_its_edits() {
 #[test]
 fn rove_6_8_7_a_client_cannot_post_an_erased_message() {
     let erased = |no| Post { content_type: ContentType::Erased, ..message(no, "") };
-    let mut world = World::raised_to(WITH_CHECKED_CONTENT - 1);
+    let mut world = World::raised_to(FIRST);
     let id = world.direct(alice(), bob());
     posted(world.post(id, alice(), &erased(1)));
     world.raise();
@@ -79,7 +79,7 @@ fn a_deleted_reaction_erases_no_message() {
 
 #[test]
 fn older_apply_versions_erase_nothing() {
-    let mut world = World::raised_to(WITH_ERASURE - 1);
+    let mut world = World::raised_to(FIRST);
     let id = world.direct(alice(), bob());
     let seq = world.say(id, alice(), 1, "hidden").seq.0;
     world.post(id, alice(), &text(about(2, EventKind::Edit, seq), "hidden too"));

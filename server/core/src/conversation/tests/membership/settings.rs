@@ -5,7 +5,7 @@ use rove_protocol::limits;
 use rove_protocol::message::{Field, JoinLink};
 use rove_protocol::registry::{ErrorCode, EventKind, Role, Setting};
 
-use crate::apply_version::WITH_SETTINGS;
+use crate::apply_version::FIRST;
 use crate::command::ConversationOutcome::Done;
 use crate::command::{Actor, ConversationCommand};
 use crate::conversation::tests::support::*;
@@ -101,7 +101,7 @@ fn rove_8_1_3_a_deletion_makes_room_for_another_pin() {
 
 #[test]
 fn settings_wait_for_their_apply_version() {
-    let mut world = World::raised_to(WITH_SETTINGS - 1);
+    let mut world = World::raised_to(FIRST);
     let id = world.group(alice(), &[]);
     assert_eq!(world.set(alice(), id, &[Setting::Topic.to_text("early")]), failed(ErrorCode::Unavailable));
 }

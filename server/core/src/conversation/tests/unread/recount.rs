@@ -7,7 +7,7 @@ use rove_protocol::ids::{ConversationId, DeviceId, Seq};
 use rove_protocol::message::{AccountRef, Event, Post};
 use rove_protocol::registry::{ContentType, EventKind, Role};
 
-use crate::apply_version::WITH_EXACT_UNREAD;
+use crate::apply_version::FIRST;
 use crate::command::{Actor, ConversationCommand};
 use crate::conversation::tests::support::*;
 use crate::conversation::unread::SEARCHED_EVENTS;
@@ -105,7 +105,7 @@ proptest! {
 
 #[test]
 fn own_messages_from_before_an_upgrade_hide_no_unread_ones() {
-    let mut story = Story::new(World::raised_to(WITH_EXACT_UNREAD - 1), false);
+    let mut story = Story::new(World::raised_to(FIRST), false);
     for who in [alice(), bob()] {
         story.act(who, SAY);
     }
@@ -117,7 +117,7 @@ fn own_messages_from_before_an_upgrade_hide_no_unread_ones() {
         story.act(bob(), Act::Read(events));
         story.surplus(bob())
     });
-    assert_eq!(surplus, [1, 1, 0]);
+    assert_eq!(surplus, [2, 1, 0], "the first version has counted the creation and own messages");
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! Tests of passwords and one-time codes.
 
 use super::*;
-use crate::apply_version::WITH_CODES;
+use crate::apply_version::SECOND_RELEASE;
 use crate::directory::{CodePurpose, NewCode};
 
 const ACTOR: Actor = Actor { account: ALICE, device: PHONE };
@@ -10,7 +10,7 @@ const FORBIDDEN: DirectoryOutcome = DirectoryOutcome::Failed(ErrorCode::Forbidde
 /// Creates a directory in which Alice has a phone and a laptop.
 fn world() -> (World, DeviceId) {
     let mut world = World::with_alice();
-    world.run(&DirectoryCommand::RaiseApplyVersion { version: WITH_CODES, members: 0 });
+    world.run(&DirectoryCommand::RaiseApplyVersion { version: SECOND_RELEASE, members: 0 });
     let DirectoryOutcome::SignedIn { device, .. } = world.log_in("laptop", None) else { panic!("no log-in") };
     (world, device)
 }
