@@ -8,7 +8,9 @@ pub(crate) use rove_client_core::client::{
 pub(crate) use rove_client_core::compose::PostOptions;
 pub(crate) use rove_client_core::consent::{Report, Standing};
 pub(crate) use rove_client_core::drafts::{DraftSubject, RefusedEdit, SavedDraft};
-pub(crate) use rove_client_core::encryption::{EncryptionNotice, EncryptionStatus, HistoryNote, KeyWarning, Readers, SafetyNumber};
+pub(crate) use rove_client_core::encryption::{
+    EncryptionNotice, EncryptionStatus, HistoryNote, KeyWarning, Readers, SafetyNumber,
+};
 pub(crate) use rove_client_core::error::{Error, Outage, OutageCause};
 pub(crate) use rove_client_core::feed::FeedState;
 pub(crate) use rove_client_core::feed::timeline::{End, LINES};
@@ -21,19 +23,18 @@ pub(crate) use rove_client_core::outbox::Cancel;
 pub(crate) use rove_client_core::people::{FoundPeople, FoundPerson, PeopleOptions};
 pub(crate) use rove_client_core::preference::Flag;
 pub(crate) use rove_client_core::push::{PushRegistration, PushTarget};
-pub(crate) use rove_client_core::receipts::Tick;
 pub(crate) use rove_client_core::search::{
     Found, Part, Partial, SearchDate, SearchQuery, SearchResults, TypedSearch, Wanted,
 };
 pub(crate) use rove_client_core::settings::{History, SettingChange};
 pub(crate) use rove_client_core::streamed::StreamedMessage;
 pub(crate) use rove_client_core::team::{BrowseOptions, GroupsPage, PeoplePage, SignUpLink, SignUpLinkOptions, Team};
-pub(crate) use rove_protocol::message::OpenGroup;
 pub(crate) use rove_client_core::threads::FollowedThread;
-pub(crate) use rove_client_core::timeline::{Content, Delivery, ItemId, Protection, Replies, TimelineItem};
+pub(crate) use rove_client_core::timeline::{Content, Delivery, ItemId, Protection, Replies, Tick, TimelineItem};
 pub(crate) use rove_client_core::types::*;
 pub(crate) use rove_protocol::file::{FileHash, FileInfo, FileKey, GroupPicture, segments};
 pub(crate) use rove_protocol::ids::*;
+pub(crate) use rove_protocol::message::OpenGroup;
 pub(crate) use rove_protocol::message::{
     AvatarId, CustomData, JoinLink, Policy, Right, SetPrivacy, Signal, Status, UnreadMention,
 };

@@ -114,7 +114,7 @@ async fn open_extent(options: &Options, extent: Extent) -> Result<(Store, Loaded
     let (location, secrets) = (options.store.clone(), options.secrets.clone());
     tokio::task::spawn_blocking(move || Store::open(&location, secrets, WriterId(random_bytes()), extent))
         .await
-        .map_err(|error| Error::store(error))?
+        .map_err(Error::store)?
 }
 
 impl Client {

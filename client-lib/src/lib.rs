@@ -101,13 +101,12 @@ pub use rove_client_core::outbox::{Cancel, Outcome};
 pub use rove_client_core::people::{FoundPeople, FoundPerson, PeopleOptions};
 pub use rove_client_core::preference::Flag;
 pub use rove_client_core::push::{PushRegistration, PushTarget};
-pub use rove_client_core::receipts::Tick;
 pub use rove_client_core::search::{Found, Part, Partial, SearchDate, SearchQuery, SearchResults, TypedSearch, Wanted};
 pub use rove_client_core::settings::{History, SettingChange, describe_seconds};
 pub use rove_client_core::streamed::StreamedMessage;
 pub use rove_client_core::team::{BrowseOptions, GroupsPage, PeoplePage, SignUpLink, SignUpLinkOptions, Team};
 pub use rove_client_core::threads::FollowedThread;
-pub use rove_client_core::timeline::{Content, Delivery, ItemId, LocalId, Replies, TimelineItem};
+pub use rove_client_core::timeline::{Content, Delivery, ItemId, LocalId, Replies, Tick, TimelineItem};
 pub use rove_client_core::types::{
     AccountInfo, Carrier, ClientStats, ConnectionState, ConversationDetails, ConversationSummary, DELETED_ACCOUNT,
     DeviceDetails, DeviceInfo, ExportPage, NotifyPreference, Person, PresenceInfo, PresenceMap, Profile, StoredEvent,

@@ -135,7 +135,7 @@ impl Store {
             _ = tokio::fs::remove_dir_all(self.copies()).await;
             is_revoked
         };
-        tokio::spawn(log_out).await.map_err(|error| Error::store(error))?
+        tokio::spawn(log_out).await.map_err(Error::store)?
     }
 
     /// Closes a device if this was its last user.

@@ -123,7 +123,7 @@ impl Attachment {
         let attachment = self.0.clone();
         wait(async move {
             let scan = tokio::task::spawn_blocking(move || attachment.location_warning());
-            Ok(scan.await.map_err(|error| rove_client::Error::store(error))??)
+            Ok(scan.await.map_err(rove_client::Error::store)??)
         })
         .await
     }

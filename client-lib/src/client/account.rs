@@ -332,6 +332,6 @@ impl Client {
             Ok(erase_at_ms)
         };
         // A separate task empties the store even if the caller drops the future.
-        self.inner.runtime.spawn(delete).await.map_err(|error| Error::store(error))?
+        self.inner.runtime.spawn(delete).await.map_err(Error::store)?
     }
 }

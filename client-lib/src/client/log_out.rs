@@ -40,7 +40,7 @@ impl Client {
         };
         // A separate task completes even if the caller drops the future: the user wants the store
         // to be empty.
-        runtime.spawn(log_out).await.map_err(|error| Error::store(error))?
+        runtime.spawn(log_out).await.map_err(Error::store)?
     }
 
     fn log_outs(&self) -> LogOuts {

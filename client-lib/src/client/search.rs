@@ -132,7 +132,7 @@ impl Client {
             _ = state.wait_for(|state| *state != ConnectionState::Paused).await;
             let (store, me, wanted) = (self.inner.store.clone(), self.account(), wanted.clone());
             let searched = tokio::task::spawn_blocking(move || search(&store, me, &wanted)).await;
-            let found = searched.map_err(|error| Error::store(error))?;
+            let found = searched.map_err(Error::store)?;
             if found.is_ok() || *state.borrow() != ConnectionState::Paused {
                 return found;
             }

@@ -45,7 +45,7 @@ pub(crate) fn cut(text: &str, limit: usize) -> String {
 pub(crate) async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, Error> + Send + 'static,
 ) -> Result<T, Error> {
-    tokio::task::spawn_blocking(work).await.map_err(|error| Error::store(error))?
+    tokio::task::spawn_blocking(work).await.map_err(Error::store)?
 }
 
 /// Returns a picture for an account or a group: a JPEG that its readers accept.

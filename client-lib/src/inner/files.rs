@@ -21,7 +21,7 @@ pub(super) async fn in_folder<T: Send + 'static>(
                 if inner.stop.is_cancelled() { Err(Error::Closed(ErrorCode::None)) } else { work(inner) }
             },
         );
-    work.await.map_err(|error| Error::store(error))?
+    work.await.map_err(Error::store)?
 }
 
 /// Carries out an action on the folder in the background, after all earlier ones.

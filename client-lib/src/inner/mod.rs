@@ -301,7 +301,7 @@ impl Inner {
         let (store, network) = (self.store.clone(), self.network.pause(patience));
         let closed = tokio::task::spawn_blocking(move || store.pause());
         let (closed, ()) = tokio::join!(closed, network);
-        closed.map_err(|error| Error::store(error))?;
+        closed.map_err(Error::store)?;
         paused.map(|_| ())
     }
 
@@ -312,7 +312,7 @@ impl Inner {
         }
         let store = self.store.clone();
         let opened = tokio::task::spawn_blocking(move || store.resume()).await;
-        opened.map_err(|error| Error::store(error))??;
+        opened.map_err(Error::store)??;
         self.resume_scrub();
         self.network.resume();
         self.name_network();

@@ -211,7 +211,7 @@ impl Store {
             Self::Sqlite(store) => {
                 let store = store.clone();
                 let wiped = tokio::task::spawn_blocking(move || store.wipe()).await;
-                wiped.map_err(|error| Error::store(error))?.map_err(|error| self.named(error))
+                wiped.map_err(Error::store)?.map_err(|error| self.named(error))
             }
         }
     }

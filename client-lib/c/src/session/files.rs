@@ -109,7 +109,7 @@ fn read_up_to(path: &Path, limit: u64) -> io::Result<Vec<u8>> {
 async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> std::result::Result<T, Error> + Send + 'static,
 ) -> Result<T> {
-    Ok(tokio::task::spawn_blocking(work).await.map_err(|error| Error::store(error))??)
+    Ok(tokio::task::spawn_blocking(work).await.map_err(Error::store)??)
 }
 
 pub(super) async fn location_warning(file: Attachment) -> Result<Option<String>> {

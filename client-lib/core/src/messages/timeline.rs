@@ -7,6 +7,7 @@ mod folding;
 mod notices;
 mod pages;
 mod reactions;
+mod tick;
 
 use std::fmt;
 use std::str::FromStr;
@@ -26,11 +27,11 @@ use crate::encryption::is_meant_for;
 use crate::error::Error;
 use crate::files::{self, Attachment, AvatarId, Progress};
 use crate::messages::format::{Span, SpanKind};
-use crate::messages::receipts::Tick;
 use crate::outbox::Pending;
 pub use crate::outbox::{Delivery, LocalId};
 pub use folding::fold;
 pub(crate) use reactions::MessageReactions;
+pub use tick::Tick;
 
 /// The content of a timeline item.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -4,7 +4,7 @@ use rove_client_core::client::Shows;
 use rove_client_core::consent::Standing;
 use rove_client_core::feed::Change;
 use rove_client_core::feed::timeline::End;
-use rove_client_core::receipts::Tick::{self, Delivered, Read, Stored};
+use rove_client_core::timeline::Tick::{self, Delivered, Read, Stored};
 use rove_protocol::extension::Extensions;
 use rove_protocol::ids::{AccountId, PostNo, Seq};
 use rove_protocol::message::{Body as _, Event, InboxLine, MemberChange, MembersChanged, Receipt};

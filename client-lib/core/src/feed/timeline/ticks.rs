@@ -3,7 +3,8 @@
 use rove_protocol::ids::{AccountId, Seq};
 
 use super::Timeline;
-use crate::messages::receipts::{Tick, TickBorders};
+use crate::messages::receipts::TickBorders;
+use crate::messages::timeline::Tick;
 
 impl Timeline {
     pub(crate) fn tick(&self, message: Seq) -> Option<Tick> {

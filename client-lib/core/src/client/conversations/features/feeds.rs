@@ -18,8 +18,7 @@ use crate::feed::timeline::{Loading, Timeline};
 use crate::feed::total::{Share, Total};
 use crate::feed::{Change, Feed, FeedState};
 pub use crate::ids::FeedId;
-use crate::messages::receipts::Tick;
-use crate::messages::timeline::{TimelineItem, thread_of};
+use crate::messages::timeline::{Tick, TimelineItem, thread_of};
 use crate::types::{ConversationSummary, Person, TotalUnread};
 
 /// Limit of the signals that wait for the app in one feed: two of each member of the largest group.

@@ -17,9 +17,8 @@ use crate::conversation::settings;
 use crate::encryption::IS_BUILT;
 use crate::error::{Error, describe};
 use crate::files::Progress;
-use crate::messages::receipts::Tick;
 use crate::messages::search::{Found, Wanted};
-use crate::messages::timeline::{self, Content, Protection, TimelineItem};
+use crate::messages::timeline::{self, Content, Protection, Tick, TimelineItem};
 use crate::outbox::{Delivery, Pending};
 use crate::types::{ConversationSummary, NotifyPreference, StoredEvent, Unsent, is_generated_handle};
 
