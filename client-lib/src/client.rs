@@ -285,14 +285,6 @@ impl Client {
         client.conversation(id).map(|conv| client.summary(conv, wall_ms()))
     }
 
-    /// Returns a number for each message, which changes when the message may have been edited or
-    /// removed. It starts at 0.
-    ///
-    /// Deprecated: [`Client::watch_messages`] reports the changes without polling.
-    pub fn revisions(&self, id: ConversationId, seqs: &[Seq]) -> Vec<u64> {
-        self.inner.client().revisions(id, seqs)
-    }
-
     /// Returns the number of own messages in a conversation that the server has refused, or has
     /// lost in a restore from a backup. They stay in the timeline until [`Conversation::retry`] or
     /// [`Conversation::cancel`].

@@ -35,7 +35,6 @@
 
 mod address;
 mod client;
-mod deprecated;
 mod endpoint;
 mod files;
 mod http_api;
@@ -68,8 +67,6 @@ struct Recipes;
 pub use address::{DEFAULT_PORT, ServerAddress, Trust};
 pub use bytes::Bytes;
 pub use client::{Client, Conversation, Feed, PostHandle, Signals};
-#[allow(deprecated, reason = "older programs use them")]
-pub use deprecated::{Conversations, ReceiptInfo};
 pub use files::{AttachedFile, Attachment, MediaDetails, Pixels, Preview, original_picture, preview_page, thumbhash};
 pub use notices::{ConversationNotice, Notice, Notifications};
 pub use notification::{Notification, NotificationAccess, NotificationSource, NotifiedMessage, read_notification};

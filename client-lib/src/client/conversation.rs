@@ -10,7 +10,7 @@ use rove_client_core::api::Api;
 use rove_client_core::client::{self as core, BackendView, Command, ItemChange, Shows};
 use rove_client_core::compose::{Message, PostOptions, forwarded};
 use rove_client_core::outbox::{Cancel, Outcome};
-use rove_client_core::timeline::{ItemId, LocalId, TimelineItem};
+use rove_client_core::timeline::{ItemId, TimelineItem};
 use rove_protocol::ids::{AccountId, ConversationId, Seq};
 use rove_protocol::registry::ErrorCode;
 use tokio::sync::{oneshot, watch};
@@ -336,7 +336,6 @@ impl Conversation {
 #[derive(Debug)]
 pub struct PostHandle {
     item: ItemId,
-    pub(crate) local: LocalId,
     outcome: oneshot::Receiver<Result<Outcome, Error>>,
     conversation: ConversationId,
     /// A handle must not keep its client open.
@@ -388,5 +387,5 @@ fn queue(client: &Client, command: Command) -> impl Future<Output = Result<PostH
     };
     let queued = Api::<Native>::queued(client.inner.post(command, sender));
     let client = Arc::downgrade(&client.guard);
-    async move { queued.await.map(|(item, local)| PostHandle { item, local, outcome, conversation, client }) }
+    async move { queued.await.map(|(item, _)| PostHandle { item, outcome, conversation, client }) }
 }

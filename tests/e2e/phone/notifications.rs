@@ -1,7 +1,7 @@
 //! Notifications that are on the screen while their messages change.
 
 use rove_tests::talk::say;
-use rove_tests::{until, within_patience};
+use rove_tests::within_patience;
 
 use super::{World, client, phone};
 
@@ -18,14 +18,12 @@ async fn a_phone_learns_which_notified_messages_have_changed() {
 
     let phone = phone(world.dir.path(), None);
     phone.set_on_screen(true);
-    let alice = client(&phone).await;
+    let _alice = client(&phone).await;
     assert_eq!(within_patience("the changes", phone.outdated(id, &shown)).await, [deleted, edited]);
 
     // The conversation is closed, and the store lacks the message.
-    let before = alice.revisions(id, &[later]);
     "new".clone_into(&mut shown[1].1);
     let (outdated, _) =
         tokio::join!(within_patience("the deletion", phone.outdated(id, &shown[1..])), bob.delete(later));
     assert_eq!(outdated, [later]);
-    until("a new revision", async || alice.revisions(id, &[later]) != before).await;
 }

@@ -127,11 +127,6 @@ impl Client {
         Some(found)
     }
 
-    /// Returns a number for each message, which changes when its text may have changed.
-    pub fn revisions(&self, id: ConversationId, seqs: &[Seq]) -> Vec<u64> {
-        seqs.iter().map(|seq| self.io.revisions.of(id, *seq)).collect()
-    }
-
     pub fn watched_changes(&mut self, feed: FeedId) -> Vec<Change<WatchedMessage>> {
         self.conversations.watches.changes(feed)
     }

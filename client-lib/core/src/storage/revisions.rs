@@ -51,11 +51,6 @@ impl Revisions {
         let mut later = self.changed.iter().skip(usize::try_from(seen).unwrap_or(CHANGES));
         later.any(|(other, from, to)| (from..=to).contains(&&seq) && *other == id)
     }
-
-    pub(crate) fn of(&self, id: ConversationId, seq: Seq) -> u64 {
-        let last = self.changed.iter().rposition(|(other, from, to)| (from..=to).contains(&&seq) && *other == id);
-        self.forgotten + last.map_or(0, |index| index as u64 + 1)
-    }
 }
 
 #[cfg(test)]
@@ -68,13 +63,13 @@ mod tests {
         let (mut revisions, erase) =
             (Revisions::default(), Change::Erase { conversation, erasure: Erasure::Deleted(Seq(3)) });
         revisions.follow(&erase);
-        assert_eq!([2, 3, 4].map(|seq| revisions.of(conversation, Seq(seq))), [0, 1, 0]);
-        assert_eq!(revisions.of(other, Seq(3)), 0);
+        assert_eq!([2, 3, 4].map(|seq| revisions.has_changed_since(0, conversation, Seq(seq))), [false, true, false]);
+        assert!(!revisions.has_changed_since(0, other, Seq(3)));
         revisions.follow(&erase);
         for _ in 0..CHANGES {
             revisions.follow(&Change::Forget(other));
         }
-        assert!(revisions.of(conversation, Seq(3)) > 1 && revisions.changed.len() < CHANGES);
+        assert!(revisions.changed.len() < CHANGES);
         assert!(revisions.has_changed_since(1, conversation, Seq(3)));
         assert!(!revisions.has_changed_since(revisions.newest(), other, Seq(3)));
     }
