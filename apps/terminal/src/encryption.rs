@@ -62,7 +62,6 @@ pub fn code_advice(error: &Error) -> Option<&'static str> {
     let advice = [
         ("looks like a password reset code", "give this one to `rove reset-password`"),
         ("looks like a history code", "give this one to `rove encryption use-code`"),
-        ("for an old app", "use `rove encryption link --old-app`"),
         ("enter the code here once", "use `rove encryption use-code` or `rove encryption recovery new`"),
         ("has no history code", "`rove encryption recovery new` creates one"),
         ("were reset after this code", "see `rove encryption status`"),

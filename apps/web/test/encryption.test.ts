@@ -232,10 +232,10 @@ async function verify({ step, alice, bob }: World): Promise<void> {
   });
 
   await step("after his reset, her message waits until she accepts the new number", async () => {
-    await bob.click("Settings", "Create a history code", "Code for an old app", "Create code");
+    await bob.click("Settings", "Create a history code", "Create code");
     await bob.element(".secret");
     await bob.click("Close");
-    await bob.sees("This code was made for an old app", ".hint");
+    await bob.sees("Remove the history code", "button");
     await bob.click("Reset keys");
     await bob.element("form");
     await bob.click("Reset keys");

@@ -29,13 +29,6 @@ impl Client {
         self.api().create_link_code().await
     }
 
-    /// Like [`Client::create_link_code`], for a new device whose app has version 0.1.0 of this
-    /// library. Such a code must stay secret after its use: with a copy of the server's data, it
-    /// opens the keys and the history. Call this only if the user asks for it.
-    pub async fn create_link_code_for_old_app(&self) -> Result<String, Error> {
-        self.api().create_link_code_for_old_app().await
-    }
-
     /// Waits until a new device has used the code, and then sends it the keys and the messages of
     /// the encrypted conversations. Disappearing messages are left out.
     ///
@@ -76,13 +69,6 @@ impl Client {
     /// server's help, that device could forge an archive.
     pub async fn create_recovery_code(&self) -> Result<String, Error> {
         self.api().create_recovery_code().await
-    }
-
-    /// Like [`Client::create_recovery_code`], but apps with version 0.1.0 of this library can use
-    /// the code too. A copy of the store of a device that renews the archive then opens all later
-    /// archives. Call this only if the user asks for it.
-    pub async fn create_recovery_code_for_old_app(&self) -> Result<String, Error> {
-        self.api().create_recovery_code_for_old_app().await
     }
 
     /// Replaces the archive of the history code with the present history.

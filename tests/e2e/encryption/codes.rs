@@ -6,12 +6,11 @@ use bytes::Bytes;
 use ring::aead::{Aad, CHACHA20_POLY1305, LessSafeKey, Nonce, UnboundKey};
 use rove_client::ErrorKind;
 use rove_client::ids::AccountId;
-use rove_client_core::archive::{Code, Contents, Envelope, VaultKey};
+use rove_client_core::archive::{ArchiveKey, Code, Contents, Envelope, VaultKey};
 use rove_client_core::encryption::{Mls as _, Secret};
 use rove_mls::OpenMls;
 use rove_protocol::message::{ArchivePart, Body, GetArchive, GetVault, MarkVault, PutArchive, PutVault, Vault};
 use rove_protocol::registry::{Method, VaultStage};
-use rove_tests::Rove;
 use rove_tests::person::{Person, Session};
 use rove_tests::raw::Credentials;
 
@@ -68,6 +67,27 @@ async fn plant(world: &World, (client, name): (Client, &str), code: &str, sealed
     world.reopen(name).await
 }
 
+/// Returns Alice's device and a history code as earlier releases made it for version 0.1.0: its
+/// vault is a simple one, and the device has stored its key.
+async fn code_for_old_app(world: &World, alice: Client) -> (Client, String) {
+    let mls = OpenMls::new();
+    let code = alice.create_recovery_code().await.unwrap();
+    let key = key_of(&code);
+    let account = alice.account();
+    let mut old = Taker { session: take_session(world, alice, "alice").await, account, key };
+    let Envelope::Lasting(inner, inventory) = old.envelope().await else { panic!("the vault is not a lasting one") };
+    let contents = Contents::open_with(&mls, &key.seed(&mls).unwrap(), account, &inner).unwrap();
+    let archive = old.copy_archive(contents.archive.unwrap(), 9).await;
+    let renewal = Some(key.renewal(&mls, true).unwrap());
+    let contents = Contents { recovery: Some(key), archive: Some(archive), renewal, ..contents };
+    let sealed = contents.seal_with_inventory(&mls, &key, account, [0; 12], &inventory).unwrap();
+    old.ask(Method::PutVault, PutVault::new(key.id, true, true, archive.id, 1, sealed)).await;
+    drop(old);
+    let alice = world.reopen("alice").await;
+    alice.use_code(&code).await.unwrap();
+    (alice, code)
+}
+
 /// Closes a client, and returns a session of its device.
 async fn take_session(world: &World, client: Client, name: &str) -> Session {
     let (account, device) = (client.account(), client.device());
@@ -110,6 +130,15 @@ impl Taker {
     async fn envelope(&mut self) -> Envelope {
         let (sealed, mls) = (self.sealed().await, OpenMls::new());
         Envelope::open(&mls, &self.key.envelope(&mls).unwrap(), self.account, &sealed).unwrap()
+    }
+
+    /// Uploads an archive of one part again as `id`: a vault is replaced only with its archive.
+    async fn copy_archive(&mut self, mut archive: ArchiveKey, id: u64) -> ArchiveKey {
+        let part =
+            ArchivePart::decode_body(self.ask(Method::GetArchive, GetArchive::new(archive.id, 0)).await).unwrap();
+        archive.id = id;
+        self.ask(Method::PutArchive, PutArchive::new(true, id, 0, part.bytes)).await;
+        archive
     }
 
     /// Offers the key of `seed`, in an envelope of `code`.
@@ -189,7 +218,13 @@ async fn rove_13_4_4_a_link_for_an_old_app_has_nothing_of_the_history_code() {
     let world = World::start();
     let alice = world.keyed("alice").await;
     alice.create_recovery_code().await.unwrap();
-    let code = alice.create_link_code_for_old_app().await.unwrap();
+    // An earlier release has begun the link.
+    let code = Code([7; 16]).to_string();
+    let mut old = take_session(&world, alice, "alice").await;
+    let put = PutVault::new(key_of(&code).id, false, false, 0, 0, "the first vault".into()).encode_body();
+    assert_eq!(old.request(Method::PutVault, put).await.code, ErrorCode::None);
+    drop(old);
+    let alice = world.reopen("alice").await;
     let mut taker = Taker::take(&world, &alice, &code).await;
     taker.mark(VaultStage::Registered).await;
     alice.send_history(&code).await.unwrap();
@@ -218,8 +253,9 @@ async fn rove_13_7_3_no_store_opens_the_vault_of_the_history_code() {
 async fn rove_13_7_6_a_code_for_an_old_app_keeps_its_form_until_replaced() {
     let world = World::start();
     let alice = world.keyed("alice").await;
-    let diary = open(&alice, alice.create_encrypted_group("Diary", &[]).await.unwrap()).await;
-    let code = alice.create_recovery_code_for_old_app().await.unwrap();
+    let id = alice.create_encrypted_group("Diary", &[]).await.unwrap();
+    let (alice, code) = code_for_old_app(&world, alice).await;
+    let diary = open(&alice, id).await;
     assert_eq!(messages_for_old_app(&world, &alice, &code).await, Some(0));
     let recovered = world.log_in("alice", "recovered").await;
     recovered.use_code(&code).await.unwrap();
@@ -259,11 +295,7 @@ async fn rove_13_7_6_a_forged_envelope_leads_to_no_simple_vault() {
     let Envelope::Lasting(inner, inventory) = forger.envelope().await else { panic!("the vault is not a lasting one") };
     let contents = Contents::open_with(&mls, &key.seed(&mls).unwrap(), account, &inner).unwrap();
 
-    // The server replaces a vault only together with its archive.
-    let mut archive = contents.archive.unwrap();
-    let part = ArchivePart::decode_body(forger.ask(Method::GetArchive, GetArchive::new(archive.id, 0)).await).unwrap();
-    archive.id = 1;
-    forger.ask(Method::PutArchive, PutArchive::new(true, archive.id, 0, part.bytes)).await;
+    let archive = forger.copy_archive(contents.archive.unwrap(), 1).await;
     let renewal = key.renewal(&mls, true).unwrap();
     let claim = Contents { recovery: Some(key), archive: Some(archive), renewal: Some(renewal), ..contents };
     let envelope = Envelope::Lasting(claim.seal_to(&mls, &renewal.public, account, 0).unwrap(), inventory);
@@ -280,23 +312,12 @@ async fn rove_13_7_6_a_forged_envelope_leads_to_no_simple_vault() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_terminal_makes_a_history_code_for_an_old_app_only_on_request() {
-    let world = World::start();
-    let terminal = Rove::sign_up(&world.server, &world.dir.path().join("terminal"), "alice");
-    terminal.prints("encryption on");
-    let alice = world.log_in("alice", "other").await;
-    for (flag, messages) in [("--old-app", Some(0)), ("--yes", None)] {
-        let code = terminal.prints(&format!("encryption recovery new {flag}"));
-        assert_eq!(messages_for_old_app(&world, &alice, &code).await, messages);
-    }
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn the_inventory_of_a_simple_vault_decides_about_a_renewal() {
     let world = World::start();
     let alice = world.keyed("alice").await;
-    let diary = open(&alice, alice.create_encrypted_group("Diary", &[]).await.unwrap()).await;
-    let code = alice.create_recovery_code_for_old_app().await.unwrap();
+    let id = alice.create_encrypted_group("Diary", &[]).await.unwrap();
+    let (alice, code) = code_for_old_app(&world, alice).await;
+    let diary = open(&alice, id).await;
     let missed = say(&diary, "missed").await;
     let new = world.log_in("alice", "new").await;
     new.use_code(&code).await.unwrap();
@@ -316,10 +337,7 @@ async fn renew_as_old_app(world: &World, alice: Client, code: &str, id: u64) -> 
     let account = alice.account();
     let mut old = Taker { session: take_session(world, alice, "alice").await, account, key };
     let contents = Contents::open(&mls, &key, account, &old.sealed().await).unwrap();
-    let mut archive = contents.archive.unwrap();
-    let part = ArchivePart::decode_body(old.ask(Method::GetArchive, GetArchive::new(archive.id, 0)).await).unwrap();
-    archive.id = id;
-    old.ask(Method::PutArchive, PutArchive::new(true, id, 0, part.bytes)).await;
+    let archive = old.copy_archive(contents.archive.unwrap(), id).await;
     let contents = Contents { archive: Some(archive), renewal: None, ..contents };
     let sealed = contents.seal(&mls, &key, account, [0; 12]).unwrap();
     old.ask(Method::PutVault, PutVault::new(key.id, true, true, id, 1, sealed)).await;
@@ -332,7 +350,7 @@ async fn after_an_old_app_only_a_device_with_all_its_messages_renews() {
     let world = World::start();
     let alice = world.keyed("alice").await;
     let id = alice.create_encrypted_group("Diary", &[]).await.unwrap();
-    let code = alice.create_recovery_code_for_old_app().await.unwrap();
+    let (alice, code) = code_for_old_app(&world, alice).await;
     let diary = open(&alice, id).await;
     let missed = say(&diary, "missed").await;
     let new = world.log_in("alice", "new").await;

@@ -21,7 +21,7 @@ export const askToUseCode = (code: string) => show(<ScannedDialog code={code} />
 
 const SEND_ERRORS: Explanations = {
   notFound: t("The code has expired, or another code has replaced it."),
-  timeout: t("The new device did not answer. If it asks for a newer app, update it, or make a code for an old app."),
+  timeout: t("The new device did not answer. If it asks for a newer app, update it."),
 };
 const CODE_ERRORS: Explanations = {
   invalidInput: t("The code is mistyped. It has 7 groups of 4 characters."),
@@ -35,7 +35,7 @@ const CODE_ERRORS: Explanations = {
 const addressOfCode = (code: string) => `${location.origin}/#link=${code}`;
 
 /** Shows a one-time code, and sends the history to the device that uses it. */
-function LinkDialog({ isForOldApp = false }) {
+function LinkDialog() {
   const [{ code, done, error }, setState] = useState<{ code?: string; done?: string; error?: string }>({});
   useLayoutEffect(() => {
     let isOpen = true;
@@ -48,8 +48,7 @@ function LinkDialog({ isForOldApp = false }) {
       await client.cancelLinkCode(waiting);
     }
     async function run() {
-      const creating = isForOldApp ? client.createLinkCodeForOldApp() : client.createLinkCode();
-      const code = (waiting = await withProgress(t("Creating a code…"), creating));
+      const code = (waiting = await withProgress(t("Creating a code…"), client.createLinkCode()));
       if (!isOpen) return cancel();
       setState({ code });
       const sending = withProgress(t("Waiting for the other device…"), client.sendHistory(code));
@@ -72,24 +71,11 @@ function LinkDialog({ isForOldApp = false }) {
     <Dialog title={t("Link a new device")}>
       {code && (
         <>
-          {!isForOldApp && (
-            <>
-              <p>{t("Scan this QR code with the camera of the new device, and log in there.")}</p>
-              <QrCode text={addressOfCode(code)} label={t("QR code of the link code below")} />
-            </>
-          )}
-          <p>
-            {isForOldApp
-              ? t("Log in on the new device, choose “Enter a code” in its settings, and type this link code.")
-              : t("Or log in there, choose “Enter a code” in the settings, and type this link code.")}
-          </p>
+          <p>{t("Scan this QR code with the camera of the new device, and log in there.")}</p>
+          <QrCode text={addressOfCode(code)} label={t("QR code of the link code below")} />
+          <p>{t("Or log in there, choose “Enter a code” in the settings, and type this link code.")}</p>
           <Code code={code} />
           <p>{t("It works once, within 10 minutes. Give it to nobody else, and keep this dialog open.")}</p>
-          {isForOldApp && (
-            <p class="error">
-              {t("Keep this code secret after its use too: with the server's data, it opens your messages.")}
-            </p>
-          )}
         </>
       )}
       {error ? (
@@ -105,11 +91,6 @@ function LinkDialog({ isForOldApp = false }) {
         {code && (
           <button class="button" onClick={() => void copy(code)}>
             {t("Copy")}
-          </button>
-        )}
-        {error === SEND_ERRORS.timeout && (
-          <button class="button" onClick={() => show(<LinkDialog isForOldApp />)}>
-            {t("Code for an old app")}
           </button>
         )}
         {error && (

@@ -10,7 +10,6 @@ import { client } from "../state/session.ts";
 import { LineButton } from "../ui/basics.tsx";
 import { Dialog, FormDialog, confirm, show } from "../ui/dialog.tsx";
 import { copy, download } from "../ui/files.ts";
-import { Switch } from "../ui/form.tsx";
 import { Code, Progress, useLateError, withProgress } from "./transfer.tsx";
 
 /** Counts the changes of the code, so that the settings load its status again. */
@@ -84,9 +83,8 @@ export async function offerNewRecovery(reason: keyof typeof REASONS): Promise<vo
 
 function CreateDialog({ title, text }: { title: string; text: string }) {
   const lateError = useLateError();
-  async function create({ oldApp }: Record<string, string>) {
-    const creating = oldApp ? client.createRecoveryCodeForOldApp() : client.createRecoveryCode();
-    const code = await withProgress(t("Creating a code…"), creating).catch(lateError);
+  async function create() {
+    const code = await withProgress(t("Creating a code…"), client.createRecoveryCode()).catch(lateError);
     noteRecoveryChange();
     // Also if the user has closed this dialog: the old code has stopped working.
     show(<CodeDialog code={code} />);
@@ -95,10 +93,6 @@ function CreateDialog({ title, text }: { title: string; text: string }) {
     <FormDialog title={title} submit={t("Create code")} action={create}>
       <p>{text}</p>
       <p>{t("The server keeps an encrypted copy of your messages, which only the code opens.")}</p>
-      <Switch name="oldApp" label={t("Code for an old app")} />
-      <small class="hint">
-        {t("Only apps of version 0.1.0 need this. A stolen device can then open later copies too.")}
-      </small>
       <Progress />
     </FormDialog>
   );

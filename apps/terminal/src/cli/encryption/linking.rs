@@ -25,10 +25,6 @@ pub enum Command {
 
 The code works once, within 10 minutes. Disappearing messages are not sent.")]
     Link {
-        /// Make a code for an app that asks to be updated; such a code must stay secret for ever
-        #[arg(long)]
-        old_app: bool,
-
         /// Print JSON: one line with the code, and one when the history is sent
         #[arg(long)]
         json: bool,
@@ -64,10 +60,6 @@ pub enum Recovery {
     Status,
     /// Create a code, in place of the present one
     New {
-        /// Make a weaker code that apps of version 0.1.0 can use too
-        #[arg(long)]
-        old_app: bool,
-
         /// Do not ask before an existing code is replaced
         #[arg(long)]
         yes: bool,
@@ -84,7 +76,7 @@ pub enum Recovery {
 
 pub(super) async fn run(client: &Client, command: Command) -> Result<(), Failure> {
     match command {
-        Command::Link { old_app, json } => link(client, old_app, json).await,
+        Command::Link { json } => link(client, json).await,
         Command::UseCode { code, json } => {
             let code = if code.is_empty() { read_code()? } else { code.join(" ") };
             if !json {
@@ -96,14 +88,9 @@ pub(super) async fn run(client: &Client, command: Command) -> Result<(), Failure
     }
 }
 
-async fn link(client: &Client, is_for_old_app: bool, json: bool) -> Result<(), Failure> {
+async fn link(client: &Client, json: bool) -> Result<(), Failure> {
     client.encryption_status().await?.check()?;
-    let code = if is_for_old_app {
-        note!("rove: keep this code secret after its use too: with the server's data, it opens your messages");
-        client.create_link_code_for_old_app().await?
-    } else {
-        client.create_link_code().await?
-    };
+    let code = client.create_link_code().await?;
     let lost = |failure: Failure| failure.prefixed("the link code is created, but lost; create another");
     if json {
         print_json(&json!({ "code": code })).map_err(lost)?;
@@ -133,20 +120,12 @@ fn read_code() -> Result<String, Failure> {
 async fn recovery(client: &Client, command: Recovery, json: bool) -> Result<(), Failure> {
     match command {
         Recovery::Status => {}
-        Recovery::New { old_app, yes } => {
+        Recovery::New { yes } => {
             client.encryption_status().await?.check()?;
             if client.recovery_status().await?.is_some() {
                 confirm(REPLACE_WARNING, "Replace the history code?", yes)?;
             }
-            let code = if old_app {
-                note!(
-                    "rove: a stolen device can open later copies too, and an old app saves only the messages that it \
-                     has; replace this code when all apps are updated"
-                );
-                with_meter(client, client.create_recovery_code_for_old_app()).await?
-            } else {
-                with_meter(client, client.create_recovery_code()).await?
-            };
+            let code = with_meter(client, client.create_recovery_code()).await?;
             let lost = |failure: Failure| failure.prefixed("only the new code works, and it is lost; create another");
             if json {
                 return print_json(&json!({ "code": code })).map_err(lost);

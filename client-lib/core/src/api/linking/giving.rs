@@ -17,16 +17,12 @@ const OFFER_MS: u64 = 30_000;
 const FAILED_LOOKS: u64 = limits::LINK_MS / 60_000;
 
 impl<S: Shell> Api<S> {
-    pub(super) async fn invite(&self, is_bound: bool) -> Result<String, Error> {
+    pub(super) async fn invite(&self) -> Result<String, Error> {
         self.shared()?;
-        let code = Code::new(self.0.random(), is_bound);
+        let code = Code::new(self.0.random(), true);
         let key = self.with_mls(|mls| Ok(code.key(mls)?))?;
-        if is_bound {
-            let sealed = self.seal_envelope(&self.envelope_key(&key)?, &Envelope::Invitation)?;
-            self.put_vault(key.id, false, false, None, sealed).await?;
-        } else {
-            self.put_simple(&key, None).await?;
-        }
+        let sealed = self.seal_envelope(&self.envelope_key(&key)?, &Envelope::Invitation)?;
+        self.put_vault(key.id, false, false, None, sealed).await?;
         Ok(code.to_string())
     }
 
@@ -40,7 +36,7 @@ impl<S: Shell> Api<S> {
         let (archive, _) = self.write_archive(&turn, false).await?;
         match to {
             Some(to) => self.put_bound(&key, &to, Some(archive)).await?,
-            None => self.put_simple(&key, Some(archive)).await?,
+            None => self.put_simple(&key, archive).await?,
         }
         Ok(archive.summary)
     }
@@ -61,7 +57,7 @@ impl<S: Shell> Api<S> {
             }
             if silent_ms > self.0.look(Client::patience).allow_ms(OFFER_MS, 10) {
                 let why = "the new device has taken the code, but did not answer; if it asks for a newer app, update \
-                           it, or make a link code for an old app";
+                           it, and make a new code";
                 return Err(Error::refused(ErrorCode::Timeout, why));
             }
             self.0.sleep(ASK_EVERY_MS).await;
@@ -109,12 +105,13 @@ impl<S: Shell> Api<S> {
         self.put_vault(key.id, false, true, archive, sealed).await
     }
 
-    /// Writes a vault that the code alone opens. So it has nothing of the history code.
-    async fn put_simple(&self, key: &VaultKey, archive: Option<ArchiveKey>) -> Result<(), Error> {
+    /// Completes a simple link, which only earlier releases begin. The code alone opens its vault,
+    /// so the vault has nothing of the history code.
+    async fn put_simple(&self, key: &VaultKey, archive: ArchiveKey) -> Result<(), Error> {
         let (account, nonce) = (self.vault_owner(), self.random_bytes());
-        let contents = Contents { shared: self.shared()?, recovery: None, archive, renewal: None };
+        let contents = Contents { shared: self.shared()?, recovery: None, archive: Some(archive), renewal: None };
         let sealed = self.with_mls(|mls| Ok(contents.seal(mls, key, account, nonce)?))?;
-        self.put_vault(key.id, false, archive.is_some(), archive, sealed).await
+        self.put_vault(key.id, false, true, Some(archive), sealed).await
     }
 }
 

@@ -84,13 +84,7 @@ impl<S: Shell> Api<S> {
     /// Returns a code with which one new device of this account gets the keys, within 10 minutes.
     /// It replaces an earlier one. [`Api::send_history`] must follow.
     pub async fn create_link_code(&self) -> Result<String, Error> {
-        if_built(|| self.invite(true)).await
-    }
-
-    /// Like [`Api::create_link_code`], for a new device with version 0.1.0. The code stays a secret
-    /// for ever: with a copy of the server's data, it opens the keys and the history.
-    pub async fn create_link_code_for_old_app(&self) -> Result<String, Error> {
-        if_built(|| self.invite(false)).await
+        if_built(|| self.invite()).await
     }
 
     /// Waits until a new device has used the code, and then sends it the keys and the history.
@@ -130,13 +124,7 @@ impl<S: Shell> Api<S> {
 
     /// Uploads the history, and returns a lasting code that opens it. It replaces an earlier one.
     pub async fn create_recovery_code(&self) -> Result<String, Error> {
-        if_built(|| self.create_recovery(false)).await
-    }
-
-    /// Like [`Api::create_recovery_code`], but version 0.1.0 can use the code too. Each device that
-    /// renews the archive then stores a key that opens it.
-    pub async fn create_recovery_code_for_old_app(&self) -> Result<String, Error> {
-        if_built(|| self.create_recovery(true)).await
+        if_built(|| self.create_recovery()).await
     }
 
     /// Replaces the archive of the history code with the present history.
@@ -152,7 +140,6 @@ impl<S: Shell> Api<S> {
             if self.recovery().await?.is_none() {
                 return Ok(());
             }
-            // An older server does not check this.
             self.encryption_status().await?.check()?;
             self.mark(None, VaultStage::Ended).await?;
             self.keep(|vaults| vaults.recovery = None).await?;

@@ -14,7 +14,6 @@ use crate::api::key_changes::note;
 use crate::api::{Api, Shell};
 use crate::archive::{
     ArchiveKey, Code, Contents, Envelope, HistoryStep, HistorySummary, Inventory, Opener, RenewalKey, Span, Tally,
-    VaultKey,
 };
 use crate::client::Client;
 use crate::encryption::RecoveryNews;
@@ -23,14 +22,6 @@ use crate::error::Error;
 const UNKNOWN: &str = "this device does not know the history code: enter the code here once, or create a new one";
 const FULLER: &str = "the history code opens messages that this device lacks, so its copy stays as it is: enter the \
     code here once, or give those messages up and create a new code";
-
-/// The keys that a device keeps of a history code that it creates.
-#[derive(Clone, Copy)]
-pub(super) struct NewCode {
-    renewal: RenewalKey,
-    /// Only a code for version 0.1.0 has it.
-    simple: Option<VaultKey>,
-}
 
 impl<S: Shell> Api<S> {
     /// Returns the lasting vault, and the key for its renewal if this device has it.
@@ -77,24 +68,24 @@ impl<S: Shell> Api<S> {
         Ok(())
     }
 
-    pub(super) async fn create_recovery(&self, is_for_old_app: bool) -> Result<String, Error> {
+    pub(super) async fn create_recovery(&self) -> Result<String, Error> {
         let code = Code::new(self.0.random(), false);
         let key = self.with_mls(|mls| Ok(code.key(mls)?))?;
-        let renewal = self.with_mls(|mls| Ok(key.renewal(mls, is_for_old_app)?))?;
-        self.write_recovery(Some(NewCode { renewal, simple: is_for_old_app.then_some(key) })).await?;
+        let renewal = self.with_mls(|mls| Ok(key.renewal(mls, false)?))?;
+        self.write_recovery(Some(renewal)).await?;
         note(self, RecoveryNews::Changed { exists: true }).await?;
         Ok(code.to_string())
     }
 
     /// Writes the vault of a `new` code, or else renews the present one. Also returns whether the
     /// archive leaves out disappearing messages.
-    pub(super) async fn write_recovery(&self, new: Option<NewCode>) -> Result<(HistorySummary, bool), Error> {
+    pub(super) async fn write_recovery(&self, new: Option<RenewalKey>) -> Result<(HistorySummary, bool), Error> {
         self.shared()?;
         let turn = self.turn(HistoryStep::Reading).await?;
         let (key, (archive, tally), renewed_at) = if let Some(new) = new {
             self.read_to_confirmed_ends(&turn).await?;
             let renewed_at = self.cursors();
-            (new.renewal, self.write_archive(&turn, true).await?, renewed_at)
+            (new, self.write_archive(&turn, true).await?, renewed_at)
         } else {
             self.write_no_less(&turn).await?
         };
@@ -104,7 +95,7 @@ impl<S: Shell> Api<S> {
         if new.is_none() && known.recovery != Some(key) {
             return Err(Error::lacks_key(UNKNOWN));
         }
-        let recovery = new.map_or(known.simple, |new| new.simple);
+        let recovery = if new.is_some() { None } else { known.simple };
         let contents = Contents { shared, recovery, archive: Some(archive), renewal: Some(key) };
         let wall_ms = self.0.look(Client::wall_ms);
         let has_disappearing = tally.has_disappearing;
@@ -112,8 +103,8 @@ impl<S: Shell> Api<S> {
         self.put_vault(key.envelope.id, true, new.is_none(), Some(archive), sealed).await?;
         self.keep(|vaults| {
             if let Some(new) = new {
-                vaults.recovery = Some(new.renewal);
-                vaults.simple = new.simple;
+                vaults.recovery = Some(new);
+                vaults.simple = None;
             }
             vaults.renewed_at = renewed_at;
             vaults.tended_ms = wall_ms;
