@@ -57,7 +57,7 @@ impl LogOut {
                 // If the file stays, the server gets a repeat.
                 blocking(move || Ok(std::fs::remove_file(file))).await.map(drop)
             }
-            // A suspension may end, and a server without this route may be upgraded.
+            // A suspension may end.
             Err(error) => Err(error),
         }
     }

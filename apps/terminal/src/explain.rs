@@ -29,6 +29,7 @@ pub fn outage_briefly(outage: &Outage) -> String {
         (OutageCause::NoTls | OutageCause::ForeignAnswer, _) => "not a Rove server",
         (OutageCause::ProxyUnreachable, _) => "the proxy cannot be reached",
         (OutageCause::ProxyRefused, _) => "the proxy refuses",
+        (OutageCause::ServerTooOld, _) => "the server needs an upgrade",
         _ => "the server cannot be reached",
     };
     [cause, if outage.may_need_network_log_in() { "; the network may need a log-in" } else { "" }].concat()

@@ -178,16 +178,15 @@ pub async fn members(client: &Client, id: ConversationId) -> Result<Vec<(Account
 /// Returns the [`members`], and then with [`Role::None`] the invitations that the user may see.
 pub async fn members_and_invited(group: &Conversation) -> Result<Vec<(AccountInfo, Role)>, Error> {
     let mut all = members(group.client(), group.id()).await?;
-    all.extend(invited(group.client(), group.id()).await?.into_iter().flatten().map(|info| (info, Role::None)));
+    all.extend(invited(group.client(), group.id()).await?.into_iter().map(|info| (info, Role::None)));
     Ok(all)
 }
 
-/// Returns the invitations that the user may withdraw. `None` if the server is too old to say.
-async fn invited(client: &Client, id: ConversationId) -> Result<Option<Vec<AccountInfo>>, Error> {
+/// Returns the invitations that the user may withdraw.
+async fn invited(client: &Client, id: ConversationId) -> Result<Vec<AccountInfo>, Error> {
     match client.open_conversation(id).await?.invitations().await {
-        Err(error) if error.code() == ErrorCode::Unsupported => Ok(None),
-        Err(error) if error.code() == ErrorCode::Forbidden => Ok(Some(Vec::new())),
-        invited => invited.map(Some),
+        Err(error) if error.code() == ErrorCode::Forbidden => Ok(Vec::new()),
+        invited => invited,
     }
 }
 
@@ -220,14 +219,8 @@ pub async fn outsiders(client: &Client, id: ConversationId, handles: &[String]) 
     let mut members = BTreeSet::new();
     for info in &found {
         // An exact handle is the first match.
-        match client.find_people(&info.handle, rove_client::PeopleOptions::new(Some(id), 0, 1)).await {
-            Ok(first) => members.extend(first.people.iter().map(|person| person.info.account)),
-            Err(Error::Server { code: rove_client::registry::ErrorCode::Unsupported, .. }) => {
-                members = member_ids(client, id).await?;
-                break;
-            }
-            Err(error) => return Err(error),
-        }
+        let first = client.find_people(&info.handle, rove_client::PeopleOptions::new(Some(id), 0, 1)).await?;
+        members.extend(first.people.iter().map(|person| person.info.account));
     }
     found.retain(|info| !members.contains(&info.account));
     Ok(found.into_iter().map(|info| info.handle).collect())
@@ -305,7 +298,7 @@ impl MemberAction {
 
 async fn add(client: &Client, id: ConversationId, handles: &[String]) -> Result<String, Error> {
     let (accounts, before) = (find(client, handles).await?, member_ids(client, id).await?);
-    let invited = invited(client, id).await?.unwrap_or_default();
+    let invited = invited(client, id).await?;
     // An admin who is added again would lose the role.
     let new = accounts.values().filter(|account| !before.contains(account));
     let changes: Vec<_> = new.map(|account| (*account, Role::Member)).collect();
@@ -332,15 +325,20 @@ async fn remove(client: &Client, id: ConversationId, handles: &[String]) -> Resu
     // The server ignores a withdrawal that the user may not make, so that it reveals nothing.
     let ignored =
         |why: String| Err(Error::refused(ErrorCode::NotFound, format!("nothing was changed: {why}; ask an admin")));
-    let results = accounts.iter().map(|(handle, account)| match &invited {
-        _ if before.contains_key(account) => Ok(format!("removed {handle}")),
-        _ if *account == client.account() => Ok(format!("{handle} is not a member")),
-        _ if has(&asking, *account) => Ok(format!("declined the request of {handle}")),
-        Some(invited) if has(invited, *account) => Ok(format!("withdrew the invitation of {handle}")),
-        Some(_) if is_admin => Ok(format!("{handle} is not a member, and has no invitation")),
-        None if is_admin => Ok(format!("{handle} is not a member; any invitation is withdrawn")),
-        Some(_) => ignored(format!("{handle} is not a member, and has no invitation from you")),
-        None => ignored(format!("{handle} is not a member, and this server lets only admins withdraw invitations")),
+    let results = accounts.iter().map(|(handle, account)| {
+        if before.contains_key(account) {
+            Ok(format!("removed {handle}"))
+        } else if *account == client.account() {
+            Ok(format!("{handle} is not a member"))
+        } else if has(&asking, *account) {
+            Ok(format!("declined the request of {handle}"))
+        } else if has(&invited, *account) {
+            Ok(format!("withdrew the invitation of {handle}"))
+        } else if is_admin {
+            Ok(format!("{handle} is not a member, and has no invitation"))
+        } else {
+            ignored(format!("{handle} is not a member, and has no invitation from you"))
+        }
     });
     let results = results.collect::<Result<Vec<_>, _>>()?;
     let changes: Vec<_> = accounts.values().map(|account| (*account, Role::None)).collect();

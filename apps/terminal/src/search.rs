@@ -2,7 +2,9 @@
 
 use jiff::tz::TimeZone;
 use rove_client::ids::AccountId;
-use rove_client::{Client, ConversationQuery, Error, Filter, Partial, SearchQuery};
+use rove_client::{Client, ConversationQuery, Error, Filter, SearchQuery};
+
+pub const WHY_PARTIAL: &str = "only the messages on this device were searched, because there is no connection";
 
 /// A search as the user has typed it in the chat.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -42,13 +44,6 @@ pub fn among_all(words: &str) -> ConversationQuery {
     let mut query = ConversationQuery::new(words);
     (query.filter, query.limit) = (Filter::AnyStanding, usize::MAX);
     query
-}
-
-pub fn why_partial(partial: Partial) -> &'static str {
-    match partial {
-        Partial::OldServer => "only the messages on this device were searched, because the server is too old",
-        _ => "only the messages on this device were searched, because there is no connection",
-    }
 }
 
 #[cfg(test)]

@@ -167,15 +167,11 @@ pub struct ConversationSummary {
     /// The number of unread messages from other accounts. Membership changes, edits, reactions,
     /// replies in threads and this account's own messages do not count. Nor do deleted and expired
     /// messages, those of blocked accounts, and anything in a group that the account has left.
-    ///
-    /// Older servers do not send this number. Then each event that this device does not have counts
-    /// as a message, so the number may be too high: offline, for some seconds after many events at
-    /// once, and if more than 512 events are missing.
     pub unread: u64,
     /// The length of `unread_mentions`.
     pub mentions: u64,
     /// The newest unread messages that mention this account, and the first unread reply of each
-    /// thread that it follows, ascending. With older servers, only messages on this device count.
+    /// thread that it follows, ascending.
     pub unread_mentions: Vec<UnreadMention>,
     pub notify: NotifyPreference,
     pub last: Option<TimelineItem>,
@@ -352,8 +348,7 @@ pub struct DeviceDetails {
     pub name: String,
     /// When the device logged in, in milliseconds of the Unix epoch.
     pub created_ms: u64,
-    /// Whether the server lists keys of the device for encrypted conversations. An older server
-    /// does not say.
+    /// Whether the server lists keys of the device for encrypted conversations, if it says so.
     pub has_keys: Option<bool>,
 }
 

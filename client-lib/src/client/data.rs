@@ -44,8 +44,7 @@ impl Client {
     /// conversation is on this device.
     ///
     /// # Errors
-    /// [`Error::Server`] with `NotFound` if there is none, or this account was never a member, and
-    /// with `Unsupported` if the server is too old.
+    /// [`Error::Server`] with `NotFound` if there is none, or this account was never a member.
     pub async fn conversation_by_key(&self, key: &str) -> Result<Conversation, Error> {
         self.inner.loaded().await?;
         self.open_conversation(self.api().conversation_by_key(key).await?).await

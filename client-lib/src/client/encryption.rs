@@ -48,7 +48,6 @@ impl Client {
     /// # Errors
     /// - [`Error::Server`] with `NoKeys` if another device has created the keys. Link this device,
     ///   or call [`Client::reset_encryption`].
-    /// - [`Error::Server`] with `Unsupported` if the server is too old.
     /// - [`Error::Timeout`] if there is no connection.
     pub async fn enable_encryption(&self) -> Result<(), Error> {
         self.api().enable_encryption().await
@@ -61,7 +60,7 @@ impl Client {
     /// # Errors
     /// - [`Error::Server`] with `Forbidden` if the server demands a proof. Nothing has changed
     ///   then: call [`Client::reset_encryption_with`].
-    /// - The errors of the network, and `Unsupported` from an old server.
+    /// - The errors of the network.
     pub async fn reset_encryption(&self) -> Result<(), Error> {
         self.api().reset_encryption().await
     }

@@ -24,7 +24,7 @@ impl Client {
     /// Returns the title, the picture and the size of a link's group, without joining it.
     ///
     /// # Errors
-    /// The errors of [`Client::join`], and [`Error::Server`] with `Unsupported` from an old server.
+    /// The errors of [`Client::join`].
     pub async fn preview_link(&self, link: &GroupLink) -> Result<GroupPreview, Error> {
         self.api().preview_link(link, &self.inner.server.nodes()).await
     }
@@ -32,8 +32,7 @@ impl Client {
     /// Like [`Client::create_group`], with a rule for what new members see of the history.
     ///
     /// # Errors
-    /// The errors of [`Client::create_group`], and [`Error::Server`] with `Unsupported` if the
-    /// server is too old for [`History::All`]. No group is created then.
+    /// The errors of [`Client::create_group`].
     pub async fn create_group_with(
         &self,
         title: &str,
@@ -80,7 +79,6 @@ impl Conversation {
     ///
     /// # Errors
     /// The errors of [`Conversation::change_settings`]: it needs an admin who may add members.
-    /// [`Error::Server`] with `Unsupported` if the server is too old.
     pub async fn set_history(&self, history: History) -> Result<(), Error> {
         self.api().set_history(self.id(), history).await
     }
@@ -125,9 +123,6 @@ impl Conversation {
 
     /// Returns the accounts that this account has invited to the group. Admins get all invited
     /// accounts. The list does not show who has declined.
-    ///
-    /// # Errors
-    /// [`Error::Server`] with `Unsupported` if the server is too old.
     pub async fn invitations(&self) -> Result<Vec<AccountInfo>, Error> {
         self.api().invitations(self.id()).await
     }

@@ -25,7 +25,7 @@ impl Client {
     ///
     /// # Errors
     /// [`Error::Server`] with `NotFound` or `Forbidden` if the account is not a member of the
-    /// conversation, and with `Unsupported` if the server is older than this call.
+    /// conversation.
     pub async fn find_people(&self, text: &str, options: PeopleOptions) -> Result<FoundPeople, Error> {
         self.api().find_people(text, options).await
     }

@@ -48,8 +48,8 @@ impl Client {
     /// messages are left out as in [`Client::search`].
     ///
     /// The first step returns at once, with the matches on this device as a preview. In each later
-    /// step, the server searches a further part of the history. Without a connection, or with an
-    /// older server, the device answers, and [`SearchResults::partial`] says so.
+    /// step, the server searches a further part of the history. Without a connection, the device
+    /// answers, and [`SearchResults::partial`] says so.
     /// The device searches the encrypted conversations. The server gets the words, unless the query
     /// names an encrypted conversation or is [`local`](SearchQuery::local).
     /// [`Conversation::timeline_at`](crate::Conversation::timeline_at) shows a match at its place.

@@ -11,8 +11,7 @@ impl Client {
     /// the handle, so an empty text matches everybody.
     ///
     /// # Errors
-    /// [`Error::Server`] with `Forbidden` unless the [policy](Client::policy) has `browse`, and
-    /// with `Unsupported` from an old server.
+    /// [`Error::Server`] with `Forbidden` unless the [policy](Client::policy) has `browse`.
     pub async fn browse_people(&self, text: &str, options: BrowseOptions) -> Result<PeoplePage, Error> {
         self.api().browse_people(text, options).await
     }

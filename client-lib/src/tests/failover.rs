@@ -177,3 +177,21 @@ async fn a_log_in_leaves_a_node_that_is_unavailable() {
     })
     .await;
 }
+
+#[tokio::test]
+async fn a_post_waits_for_the_upgrade_of_an_old_server() {
+    let fake = Fake::start();
+    let client = in_memory(&fake.address).await;
+    let room = room(&client).await;
+    soon(client.connected()).await.unwrap();
+    fake.world.lock().old_minor = Some(4);
+    fake.hang_up();
+    let is_too_old =
+        |_: &ConnectionState| client.outage().is_some_and(|it| it.cause == crate::OutageCause::ServerTooOld);
+    soon(client.state().wait_for(is_too_old)).await.unwrap();
+    let post = room.post("queued").await.unwrap();
+    fake.world.lock().old_minor = None;
+    soon(post.outcome()).await.unwrap();
+    assert_eq!(fake.world.lock().texts(), ["queued"]);
+    assert_eq!(client.outage(), None);
+}

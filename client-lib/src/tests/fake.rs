@@ -13,11 +13,12 @@ use rove_protocol::ids::{
     AccountId, ConversationId, DeviceId, MessageId, NodeId, PartitionId, PostNo, Seq, SessionId, WriterId,
 };
 use rove_protocol::message::{
-    Accounts, Alternative, Body, Closed, ControlUp, ConversationUp, DatagramUp, Event, FetchUp, GoAway, HeartbeatAck,
-    InboxLine, InboxSynced, InboxUp, Limits, Message, Open, Opened, Page, Post, Posted, Refused, Response, Welcome,
+    Accounts, Alternative, Body, Closed, Confirmed, ControlUp, ConversationUp, DatagramUp, Event, FetchUp, GoAway,
+    HeartbeatAck, InboxLine, InboxSynced, InboxUp, Limits, Message, Open, Opened, Page, Post, Posted, Refused,
+    Response, SearchPage, Welcome,
 };
 use rove_protocol::registry::{
-    ALPN, Anchor, ConversationKind, ErrorCode, EventKind, Method, Role, StreamMode, StreamType,
+    ALPN, Anchor, ConversationKind, ErrorCode, EventKind, MINOR, Method, Role, StreamMode, StreamType,
 };
 use rove_protocol::transport::{Connection as _, FrameReader, SendStream as _};
 use rove_protocol::wire::List;
@@ -45,13 +46,13 @@ pub(super) struct World {
     pub(super) busy_every: Option<u64>,
     /// Refuse `Hello` with this code.
     pub(super) reject_hello: Option<ErrorCode>,
+    /// Name this minor version in `Welcome`, like an old server.
+    pub(super) old_minor: Option<u16>,
     /// The other nodes to name in `Welcome`.
     pub(super) others: Vec<SocketAddr>,
     /// Refuse posts with this text permanently.
     pub(super) forbidden: Option<&'static str>,
-    /// The account's own state. `None` simulates an older server without unread counts, preferences
-    /// and push registration.
-    pub(super) own: Option<Own>,
+    pub(super) own: Own,
     /// The account's read position.
     pub(super) read: Seq,
     /// The cursor of the last `InboxOpen`.
@@ -400,10 +401,10 @@ async fn control(
 ) -> Option<()> {
     let mut go_away = orders.go_away.subscribe();
     let Some(ControlUp::Hello(_)) = ControlUp::decode(next(reader).await?).unwrap() else { return None };
-    let (refused, others) = {
+    let (refused, others, minor) = {
         let mut world = world.lock();
         world.sessions += 1;
-        (world.reject_hello, world.others.clone())
+        (world.reject_hello, world.others.clone(), world.old_minor.unwrap_or(MINOR))
     };
     if let Some(code) = refused {
         connection.close(code, "turned away");
@@ -413,7 +414,7 @@ async fn control(
         session: SessionId(1),
         account: ALICE.0,
         node: NodeId(u64::from(connection.remote_address().port())),
-        minor: 0,
+        minor,
         server_time_ms: 0,
         heartbeat_ms: 20_000,
         limits: Limits::default(),
@@ -436,7 +437,9 @@ async fn control(
                     let answer = if [Method::SetPreferences, Method::RegisterPush].contains(&request.method) {
                         world.lock().answer_own(&request)
                     } else if request.method == Method::Search {
-                        Err(ErrorCode::Unsupported)
+                        let mut page = SearchPage::default();
+                        page.done = true;
+                        Ok(page.encode_body())
                     } else {
                         Ok(Accounts { accounts: List::default() }.encode_body())
                     };
@@ -523,6 +526,11 @@ async fn conversation(
             if read {
                 orders.line.send_replace(());
             }
+        }
+        if let Some(ConversationUp::Confirm(_)) = frame {
+            let world = world.lock();
+            Confirmed { head: Seq(world.log.len() as u64), last_post_no: world.last_post_no(writer) }
+                .put_frame(&mut out);
         }
         if let Some(ConversationUp::Post(post)) = frame {
             hold.wait_for(|hold| !hold).await.ok()?;

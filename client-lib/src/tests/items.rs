@@ -114,7 +114,7 @@ async fn a_queued_message_is_still_forwarded_after_a_restart() {
 }
 
 #[tokio::test]
-async fn a_server_without_the_search_gives_a_partial_result() {
+async fn a_search_continues_only_at_its_own_cursor() {
     let (fake, folder) = (Fake::start(), Folder::new());
     fake.world.lock().others_post("a boat");
     let client = logged_in(&fake.address, folder.options());
@@ -123,7 +123,7 @@ async fn a_server_without_the_search_gives_a_partial_result() {
     query.after = client.search_history(&query).await.unwrap().next;
     soon(client.connected()).await.unwrap();
     let results = soon(client.search_history(&query)).await.unwrap();
-    assert_eq!((results.messages.len(), results.partial, results.next), (1, Some(crate::Partial::OldServer), None));
+    assert_eq!((results.partial, results.next), (None, None));
     query.after = Some("12".to_owned());
     assert!(matches!(client.search_history(&query).await, Err(crate::Error::InvalidArgument(_))));
 }

@@ -17,12 +17,14 @@ pub(super) struct Own {
     /// The preferences that clients have sent.
     pub(super) set: Vec<Notify>,
     pub(super) push: Option<RegisterPush>,
+    /// Refuse preferences and push registrations.
+    pub(super) is_refusing: bool,
 }
 
 impl World {
-    /// Returns the account's own state for the inbox entry. An older server sends none.
+    /// Returns the account's own state for the inbox entry.
     pub(super) fn details(&self) -> LineDetails {
-        let Some(own) = &self.own else { return LineDetails::default() };
+        let own = &self.own;
         let unread =
             |event: &&Event| event.seq > self.read && event.kind == EventKind::Message && event.author != ALICE.0;
         let mentions = |event: &&Event| event.mentions.iter().any(|mention| mention.account == ALICE.0);
@@ -42,7 +44,10 @@ impl World {
 
     /// Answers a request about preferences or push registration.
     pub(super) fn answer_own(&mut self, request: &Request) -> Result<Vec<u8>, ErrorCode> {
-        let own = self.own.as_mut().ok_or(ErrorCode::Unsupported)?;
+        let own = &mut self.own;
+        if own.is_refusing {
+            return Err(ErrorCode::Unsupported);
+        }
         if request.method == Method::RegisterPush {
             own.push = Some(RegisterPush::decode_body(request.body.clone()).unwrap());
             return Ok(PushRegistered { reader: "reader".to_owned() }.encode_body());

@@ -3,7 +3,6 @@
 use rove_protocol::message::Notify;
 use rove_protocol::registry::{NotifyLevel, PushService};
 
-use super::own::Own;
 use super::*;
 use crate::{Filter, NotifyPreference, PushRegistration, PushTarget};
 
@@ -25,14 +24,8 @@ async fn prefers(client: &Client, level: NotifyLevel, unsent: bool) {
     .await;
 }
 
-fn counting() -> Fake {
-    let fake = Fake::start();
-    fake.world.lock().own = Some(Own::default());
-    fake
-}
-
 fn set(fake: &Fake) -> Vec<Notify> {
-    fake.world.lock().own.as_ref().unwrap().set.clone()
+    fake.world.lock().own.set.clone()
 }
 
 /// Returns a client that knows the conversation and is offline.
@@ -46,7 +39,7 @@ async fn offline(fake: &Fake, folder: &Folder) -> Client {
 
 #[tokio::test]
 async fn muting_and_unmuting_apply_at_once_and_reach_the_server() {
-    let fake = counting();
+    let fake = Fake::start();
     let client = in_memory(&fake.address).await;
     soon(client.synced()).await.unwrap();
     client.set_notify(ROOM, NotifyLevel::Muted, None).await.unwrap();
@@ -64,17 +57,17 @@ async fn muting_and_unmuting_apply_at_once_and_reach_the_server() {
 
 #[tokio::test]
 async fn a_setting_of_another_device_is_shown() {
-    let fake = counting();
+    let fake = Fake::start();
     let client = in_memory(&fake.address).await;
     soon(client.synced()).await.unwrap();
-    fake.world.lock().own.as_mut().unwrap().notify = MENTIONS;
+    fake.world.lock().own.notify = MENTIONS;
     fake.send_line();
     prefers(&client, NotifyLevel::Mentions, false).await;
 }
 
 #[tokio::test]
 async fn an_offline_setting_is_sent_after_a_restart() {
-    let (fake, folder) = (counting(), Folder::new());
+    let (fake, folder) = (Fake::start(), Folder::new());
     let client = offline(&fake, &folder).await;
     client.set_notify(ROOM, NotifyLevel::Muted, None).await.unwrap();
     assert!(preference(&client).unsent);
@@ -88,12 +81,12 @@ async fn an_offline_setting_is_sent_after_a_restart() {
 
 #[tokio::test]
 async fn a_setting_made_offline_gives_way_to_a_change_by_another_device() {
-    let (fake, folder) = (counting(), Folder::new());
+    let (fake, folder) = (Fake::start(), Folder::new());
     let client = offline(&fake, &folder).await;
     client.set_notify(ROOM, NotifyLevel::Muted, None).await.unwrap();
     {
         let mut world = fake.world.lock();
-        world.own.as_mut().unwrap().notify = MENTIONS;
+        world.own.notify = MENTIONS;
         world.reject_hello = None;
     }
     prefers(&client, NotifyLevel::Mentions, false).await;
@@ -104,6 +97,7 @@ async fn a_setting_made_offline_gives_way_to_a_change_by_another_device() {
 #[tokio::test]
 async fn a_preference_is_kept_until_the_server_supports_it() {
     let (fake, folder) = (Fake::start(), Folder::new());
+    fake.world.lock().own.is_refusing = true;
     let client = logged_in(&fake.address, folder.options());
     soon(client.synced()).await.unwrap();
     client.set_notify(ROOM, NotifyLevel::Muted, None).await.unwrap();
@@ -113,7 +107,7 @@ async fn a_preference_is_kept_until_the_server_supports_it() {
     post_all(&room(&client).await, 1, 3).await;
     assert_eq!(client.stats().reconnects, 0);
     assert_eq!((preference(&client).level, preference(&client).unsent), (NotifyLevel::Muted, true));
-    fake.world.lock().own = Some(Own::default());
+    fake.world.lock().own.is_refusing = false;
     fake.hang_up();
     prefers(&client, NotifyLevel::Muted, false).await;
     assert_eq!(set(&fake), [MUTED]);
@@ -126,7 +120,7 @@ fn fcm() -> PushTarget {
 
 #[tokio::test]
 async fn registering_for_push_returns_the_notification_access() {
-    let fake = counting();
+    let fake = Fake::start();
     let other = std::net::SocketAddr::from(([127, 0, 0, 1], 9));
     fake.world.lock().others = vec![other];
     let client = in_memory(&fake.address).await;
@@ -134,7 +128,7 @@ async fn registering_for_push_returns_the_notification_access() {
     let access = soon(client.register_push(registration.clone())).await.unwrap();
     let cluster = ServerAddress { others: vec![other.to_string()], ..fake.address.clone() };
     assert_eq!(access, crate::NotificationAccess::new(cluster, "reader".to_owned()));
-    let pushed = |fake: &Fake| fake.world.lock().own.as_ref().unwrap().push.clone().unwrap();
+    let pushed = |fake: &Fake| fake.world.lock().own.push.clone().unwrap();
     let push = pushed(&fake);
     assert_eq!((push.service, push.address.as_str(), push.preview), (PushService::Fcm, "phone", true));
     soon(client.unregister_push()).await.unwrap();

@@ -4,7 +4,6 @@ use rove_protocol::ids::{AccountId, MessageId};
 use rove_protocol::message::AccountRef;
 use rove_protocol::registry::EventKind;
 
-use super::own::Own;
 use super::*;
 
 const BOB: AccountId = AccountId(2);
@@ -53,7 +52,6 @@ async fn the_servers_unread_count_is_shown_until_the_events_are_fetched() {
     let fake = Fake::start();
     {
         let mut world = fake.world.lock();
-        world.own = Some(Own::default());
         // More than a page of events. The client does not load them to count.
         for seq in 1..=900 {
             world.append(BOB, if seq % 3 == 0 { EventKind::MembersChanged } else { EventKind::Message });
@@ -96,7 +94,7 @@ async fn the_cursor_of_the_inbox_covers_what_another_device_has_read() {
     {
         let mut world = fake.world.lock();
         world.read = Seq(1);
-        world.own = Some(Own { changed: Some(MessageId(170)), ..Own::default() });
+        world.own.changed = Some(MessageId(170));
     }
     let client = folder.open().await;
     soon(client.synced()).await.unwrap();

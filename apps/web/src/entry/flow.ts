@@ -24,7 +24,7 @@ export interface Trip {
   account?: string;
   /** The address in the page to return to. */
   hash: string;
-  provider: { issuer: string; authorization_endpoint: string; client_id: string; scope?: string };
+  provider: { issuer: string; authorization_endpoint: string; client_id: string; scope: string };
   state: string;
   verifier: string;
 }
@@ -73,8 +73,7 @@ export async function start(purpose: Purpose, asksAgain = purpose !== "logIn"): 
     response_type: "code",
     client_id: provider.client_id,
     redirect_uri: REDIRECT,
-    // A node of an earlier release names no scope.
-    scope: provider.scope ?? "openid profile",
+    scope: provider.scope,
     state,
     nonce: challenge,
     code_challenge: challenge,

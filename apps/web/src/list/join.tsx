@@ -1,7 +1,7 @@
 // Shows the group of a join link, and joins it.
 
 import { useLayoutEffect, useRef } from "preact/hooks";
-import type { GroupPreview, RoveError } from "rove-client";
+import type { GroupPreview } from "rove-client";
 import { plural, t } from "../base/language.ts";
 import { describe } from "../state/errors.ts";
 import { useBlobUrl, useLoad } from "../state/hooks.ts";
@@ -16,21 +16,11 @@ const ERRORS = {
   forbidden: t("This join link has expired or is used up. Ask for a new one."),
 };
 
-/** Returns `{}` for a server that is too old for previews. The link works there too. */
-async function lookAt(link: string): Promise<{ group?: GroupPreview }> {
-  try {
-    return { group: await client.previewLink(link) };
-  } catch (error) {
-    if ((error as RoveError).code === "unsupported") return {};
-    throw error;
-  }
-}
-
 export const showJoin = (link: string) => show(<JoinDialog link={link} />);
 
 /** Asks for a link. The dialog stays after an error, so that the user can correct it. */
 export function EnterLinkDialog() {
-  const next = async ({ link = "" }) => show(<JoinDialog link={link} known={await lookAt(link)} />);
+  const next = async ({ link = "" }) => show(<JoinDialog link={link} known={await client.previewLink(link)} />);
   return (
     <FormDialog title={t("Join a group")} submit={t("Continue")} action={next} errors={ERRORS}>
       <Field label={t("Join link")} name="link" dir="ltr" placeholder={`${location.origin}/j#…`} required />
@@ -39,11 +29,10 @@ export function EnterLinkDialog() {
 }
 
 /** Asks before it joins: otherwise any web site could put a visitor into a group. */
-function JoinDialog({ link, known }: { link: string; known?: { group?: GroupPreview } }) {
+function JoinDialog({ link, known }: { link: string; known?: GroupPreview }) {
   const isClosed = useRef(false);
   useLayoutEffect(() => () => void ((pendingLink.value = ""), (isClosed.current = true)), []);
-  const { value = known, error } = useLoad(() => (known ? undefined : lookAt(link)), []);
-  const group = value?.group;
+  const { value: group = known, error } = useLoad(() => (known ? undefined : client.previewLink(link)), []);
   async function join() {
     const { conversation } = await client.join(link);
     // The user may be writing in another chat by now.
@@ -56,10 +45,10 @@ function JoinDialog({ link, known }: { link: string; known?: { group?: GroupPrev
     <Dialog title={t("Join a group")}>
       {!may("createConversations") ? (
         <p>{t("On this server, you cannot join a group with a link.")}</p>
-      ) : value ? (
+      ) : group ? (
         <Form submit={submit} action={join} errors={ERRORS} onCancel={dismiss}>
-          {group && <Group group={group} />}
-          <p>{group?.isMember ? t("You are a member.") : t("If you join, the members see your name and username.")}</p>
+          <Group group={group} />
+          <p>{group.isMember ? t("You are a member.") : t("If you join, the members see your name and username.")}</p>
         </Form>
       ) : error ? (
         <p class="error" role="alert">

@@ -162,10 +162,7 @@ export function Results() {
 }
 
 function Status({ search: { isRunning, percent, partial, error } }: { search: ReturnType<typeof useMatches> }) {
-  const limited =
-    partial === "oldServer"
-      ? t("Only the messages on this device were searched, because the server is too old.")
-      : t("Only the messages on this device were searched, because there is no connection.");
+  const limited = t("Only the messages on this device were searched, because there is no connection.");
   return (
     <div class="search-status" role="status">
       {error ? describe(error) : partial ? limited : isRunning && t("Searching all messages…")}

@@ -153,7 +153,7 @@ function actions(chat: Chat, member: Member, offersBlock: boolean): Actions {
   ];
 }
 
-/** The invitations that the user may withdraw. An older server lists none. */
+/** The invitations that the user may withdraw. */
 function Invited() {
   const chat = useChat();
   const { conversation, members } = chat;

@@ -36,7 +36,8 @@ const KINDS: Explanations = {
 };
 
 /** Returns the advice for an outage. A browser shows a portal's certificate only as no answer. */
-export function advise({ mayNeedNetworkLogIn, status, isOfWebSocket }: Partial<Outage>): string {
+export function advise({ cause, mayNeedNetworkLogIn, status, isOfWebSocket }: Partial<Outage>): string {
+  if (cause === "serverTooOld") return t("The server is too old for this app. Its operator must upgrade it.");
   const reason = mayNeedNetworkLogIn
     ? t("This network may need a log-in. Open another website to find out.")
     : status || isOfWebSocket

@@ -23,11 +23,8 @@ impl<S: Shell> Api<S> {
     /// Asks the server whether a device without keys is `Off` or `NeedsLink`. It works without the
     /// feature too, for a shell that loads the encryption on demand.
     pub async fn status_without_keys(&self) -> Result<EncryptionStatus, Error> {
-        match self.identity_of(self.0.look(|core| core.account().account)).await {
-            Ok(Some(_)) => Ok(EncryptionStatus::NeedsLink),
-            Err(error) if error.code() != ErrorCode::Unsupported => Err(error),
-            _ => Ok(EncryptionStatus::Off),
-        }
+        let identity = self.identity_of(self.0.look(|core| core.account().account)).await?;
+        Ok(if identity.is_some() { EncryptionStatus::NeedsLink } else { EncryptionStatus::Off })
     }
 
     /// Creates the keys of the account, unless this device has them. Fails with

@@ -1,7 +1,7 @@
 //! A reset of the account's keys, and the warnings about changes by other devices.
 
 use rove_protocol::message::{AccountKeys, GetKeys};
-use rove_protocol::registry::{ErrorCode, Method};
+use rove_protocol::registry::Method;
 
 use super::opened::if_built;
 use super::reply::response;
@@ -13,7 +13,7 @@ use crate::error::Error;
 
 impl<S: Shell> Api<S> {
     /// Gives the account a new identity. Its other devices must be linked again, and its contacts
-    /// see that its safety number has changed. Fails with [`ErrorCode::Forbidden`] if the server
+    /// see that its safety number has changed. Fails with `Forbidden` if the server
     /// demands a proof.
     pub async fn reset_encryption(&self) -> Result<(), Error> {
         if_built(|| reset(self, None)).await
@@ -37,11 +37,8 @@ impl<S: Shell> Api<S> {
 
 /// The permit comes first, because a refusal must leave the device its keys.
 async fn reset<S: Shell>(api: &Api<S>, proof: Option<Proof>) -> Result<(), Error> {
-    match api.run(Command::PermitKeyReset(proof)).await {
-        // An older server lacks the route, and needs no permit.
-        Err(error) if error.code() != ErrorCode::NotFound => Err(error),
-        _ => api.run(Command::Keys(KeysCommand::Reset)).await,
-    }
+    api.run(Command::PermitKeyReset(proof)).await?;
+    api.run(Command::Keys(KeysCommand::Reset)).await
 }
 
 pub(super) fn note<S: Shell>(api: &Api<S>, news: RecoveryNews) -> Reply<S::Pending, ()> {

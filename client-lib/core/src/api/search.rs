@@ -143,10 +143,7 @@ impl<S: Shell> Api<S> {
                 return Ok(Some(info.account));
             }
             // The client keeps the names of the answer.
-            match self.find_people(name, PeopleOptions::new(None, 0, limits::FOUND_PEOPLE as usize)).await {
-                Ok(_) | Err(Error::Server { code: ErrorCode::Unsupported, .. }) => {}
-                Err(error) => return Err(error),
-            }
+            self.find_people(name, PeopleOptions::new(None, 0, limits::FOUND_PEOPLE as usize)).await?;
         }
         Ok(self.0.look(|core| {
             let named = by_handle(core).or_else(|| only_one_named(name, core.names().values()));
@@ -197,10 +194,7 @@ impl<S: Shell> Api<S> {
                 break answer;
             }
         };
-        match answer {
-            Err(Error::Server { code: ErrorCode::Unsupported, .. }) => Ok(Err(Partial::OldServer)),
-            other => other.map(Ok),
-        }
+        answer.map(Ok)
     }
 
     /// Prepares the hits for the app, with the names of their authors and of mentioned accounts.

@@ -13,6 +13,7 @@ use rove_protocol::registry::ErrorCode;
 
 use super::conversations::features::typing;
 use super::io::{Frame, Kind};
+use super::link::OLDEST_MINOR;
 use super::{Client, ConnectionId, StreamId};
 
 impl Client {
@@ -30,8 +31,14 @@ impl Client {
         let (mut read, mut moved) = (None, false);
         // A frame may end its stream.
         while let Some((connection, frame)) = self.io.next_frame(id)? {
-            let Self { io, link, conversations, .. } = self;
+            let Self { io, link, conversations, outages, .. } = self;
             match frame {
+                Frame::Control(ControlDown::Welcome(welcome), _) if welcome.minor < OLDEST_MINOR => {
+                    if let Some(outage) = link.refuse_old_node(io, connection, &welcome) {
+                        outages.reported(io, connection, outage);
+                    }
+                    self.relay();
+                }
                 Frame::Control(ControlDown::Welcome(welcome), body) => {
                     link.file_limits = Some(FileLimits::of_welcome(body.clone()));
                     let policy = Policy::of_welcome(body.clone());

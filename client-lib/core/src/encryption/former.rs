@@ -41,9 +41,4 @@ impl Keyring {
             && self.groups.get(&id).is_none_or(|group| group.leaf != self.leaf_key())
             && info.welcomed.iter().any(|one| self.former.0.contains(&one.device))
     }
-
-    /// Ignores the former devices in this run, because the server cannot send their Welcomes.
-    pub(crate) fn ignore_former_devices(&mut self) {
-        self.former.0.clear();
-    }
 }

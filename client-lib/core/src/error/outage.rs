@@ -32,6 +32,8 @@ pub enum OutageCause {
     ProxyUnreachable,
     /// The client's outgoing proxy opens no tunnel. With status 407, it needs another password.
     ProxyRefused,
+    /// The server is older than release 0.1.2. The client connects once it is upgraded.
+    ServerTooOld,
 }
 
 impl OutageCause {
@@ -47,6 +49,7 @@ impl OutageCause {
             Self::ForeignAnswer => "the answer is not from a Rove server",
             Self::ProxyUnreachable => "cannot reach the proxy ",
             Self::ProxyRefused => "no tunnel through the proxy ",
+            Self::ServerTooOld => "the server at ",
         }
     }
 }
@@ -131,6 +134,11 @@ impl Outage {
         Self::new(OutageCause::ProxyRefused, status, &[proxy], &detail.unwrap_or_default())
     }
 
+    pub fn server_too_old(at: &str) -> Self {
+        let advice = " is too old for this app; its operator must upgrade the server to Rove 0.1.2 or later";
+        Self::new(OutageCause::ServerTooOld, None, &[at, advice], "")
+    }
+
     /// Returns how much the outage explains. Of several failed attempts, the highest is reported.
     pub fn weight(&self) -> u8 {
         match self.cause {
@@ -144,6 +152,7 @@ impl Outage {
             OutageCause::ProxyRefused => 5,
             OutageCause::Certificate => 6,
             OutageCause::HttpStatus | OutageCause::ForeignAnswer => 8,
+            OutageCause::ServerTooOld => 9,
         }
     }
 }

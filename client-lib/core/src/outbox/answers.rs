@@ -38,22 +38,15 @@ fn dispute_all(entries: &mut VecDeque<Entry>, writer: Option<WriterId>) {
 }
 
 impl Outbox {
-    /// Handles `Opened`. `last` is the writer's last number at the server, and `head` the last seq
-    /// of the log. The server's replica may lag, so both may be too low and prove nothing.
-    pub fn stream_opened(&mut self, last: PostNo, head: Seq) {
+    /// Handles `Opened`. Its numbers prove nothing, because the server's replica may lag.
+    pub fn stream_opened(&mut self) {
         if let Some(stream) = &mut self.stream {
-            stream.opened = Some((last, head));
+            stream.is_opened = true;
         }
     }
 
-    /// Returns the values of `Opened`, unless they are confirmed. For a server that does not know
-    /// `Confirm`, the caller passes them to [`Outbox::confirmed`]. If the server's replica lags, a
-    /// post of an earlier run may then appear twice.
-    pub fn unconfirmed(&self) -> Option<(PostNo, Seq)> {
-        self.stream.as_ref().filter(|stream| stream.confirmed.is_none()).and_then(|stream| stream.opened)
-    }
-
-    /// Handles `Confirmed`, which has the same two values, from a linearizable read.
+    /// Handles `Confirmed`. `last` is the writer's last number at the server, and `head` the last
+    /// seq of the log, both from a linearizable read.
     pub fn confirmed(&mut self, last: PostNo, head: Seq, effects: &mut Effects) {
         let Some(stream) = &mut self.stream else { return };
         stream.confirmed = Some((last, head));

@@ -54,7 +54,7 @@
 //! - **Only a linearizable read is a proof.** `Opened` comes at once, from a replica that may lag
 //!   and lack the posts. `Confirmed` has the same values after a linearizable read
 //!   ([`Outbox::confirmed`]). Without a leader it does not come, but then no post could enter the
-//!   log anyway. Old servers do not know `Confirm`: see [`Outbox::unconfirmed`].
+//!   log anyway.
 //! - **Old posts wait for the log.** Posts that were in the store when the program started are not
 //!   sent until the client has every event up to the confirmed head ([`Outbox::caught_up`]). If
 //!   another copy has posted them, their events come after the stored cursor, because a post is
@@ -225,12 +225,11 @@ impl Kept {
 #[derive(Debug, Clone)]
 struct Stream {
     writer: WriterId,
-    /// From `Opened`: the writer's last number at the server, and the head of the log. The replica
-    /// may have lagged, so both can be too low.
-    opened: Option<(PostNo, Seq)>,
+    is_opened: bool,
     /// The client has requested the next field.
     confirming: bool,
-    /// The same two values, from a linearizable read that began after the stream.
+    /// The writer's last number at the server, and the head of the log, from a linearizable read
+    /// that began after the stream.
     confirmed: Option<(PostNo, Seq)>,
     /// Whether the client has every event up to the confirmed head.
     seen_all: bool,

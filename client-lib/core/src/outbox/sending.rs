@@ -21,7 +21,7 @@ impl Outbox {
         self.window = window.clamp(1, limits::UNANSWERED_POSTS);
         self.stream = Some(Box::new(Stream {
             writer: self.open_writer(),
-            opened: None,
+            is_opened: false,
             confirming: false,
             confirmed: None,
             seen_all: false,

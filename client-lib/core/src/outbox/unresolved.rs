@@ -22,7 +22,7 @@ impl Outbox {
     /// Returns the unresolved posts among the next ones to send. There are none before `Opened`,
     /// which tells whether the conversation was encrypted in the meantime.
     pub(crate) fn to_resolve(&self) -> Vec<(Item, Unresolved)> {
-        let is_open = self.stream.as_ref().is_some_and(|stream| stream.opened.is_some());
+        let is_open = self.stream.as_ref().is_some_and(|stream| stream.is_opened);
         let next = self.entries.iter().take(if is_open { self.window } else { 0 }).filter(|entry| !entry.unchecked);
         next.filter_map(|entry| entry.item.draft.state.unresolved.clone().map(|open| (entry.item.clone(), open)))
             .collect()

@@ -49,7 +49,7 @@ impl Stream {
     }
 
     /// Notes a temporary refusal of a post. Returns whether it delays only the posts that need
-    /// quota. An old server refuses the others too.
+    /// quota.
     pub(super) fn note_quota(&mut self, sent: InFlight, refused: &Refused, now_ms: u64, random: u64) -> bool {
         let is_quota =
             refused.code == ErrorCode::RateLimited && refused.retry_after_ms > QUOTA_WAIT_MS && sent.needs_quota;

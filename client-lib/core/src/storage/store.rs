@@ -143,8 +143,8 @@ impl ConversationRow {
         }
     }
 
-    /// Removes the settings of a backend, unless they are trusted: before minor version 5, any
-    /// admin could write them.
+    /// Removes the settings of a backend, unless they are trusted: a stored row may be from a
+    /// server before minor version 5, where any admin could write them.
     pub(crate) fn check_backend_settings(&mut self, are_trusted: bool) {
         let settings = [Setting::Key, Setting::Preserve, Setting::Handover];
         let has_any = settings.iter().any(|setting| self.settings.get(*setting).is_some());

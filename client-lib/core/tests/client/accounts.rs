@@ -8,10 +8,11 @@ use rove_client_core::store::Change;
 use rove_client_core::types::ConnectionState;
 use rove_protocol::extension::Extensions;
 use rove_protocol::ids::Seq;
-use rove_protocol::message::{AccountInfo, Accounts, Body, Event as LogEvent, InboxLine};
+use rove_protocol::message::{Body, Event as LogEvent, InboxLine};
 use rove_protocol::registry::{ErrorCode, EventKind, Method, PostExtension, StreamType};
 
 use super::consent::{group, respond, room};
+use super::profiles::bobs_profile;
 use super::shell::{Shell, event};
 use super::{BOB, ROOM};
 
@@ -98,7 +99,6 @@ fn an_account_without_a_handle_is_shown_as_deleted() {
     let (mut shell, _) = Shell::in_room(&[]);
     shell.down(StreamType::Inbox, &group(Standing::Request(BOB)));
     assert!(!room(&shell).asked_by.unwrap().is_deleted());
-    let accounts = vec![AccountInfo { account: BOB, handle: String::new(), name: String::new() }].into();
-    respond(&mut shell, Method::GetAccounts, Accounts { accounts }.encode_body());
+    respond(&mut shell, Method::GetProfiles, bobs_profile("", ""));
     assert_eq!(room(&shell).asked_by.unwrap().shown_name(), "Deleted account");
 }

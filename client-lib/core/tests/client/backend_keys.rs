@@ -5,7 +5,7 @@ use rove_client_core::consent::Standing;
 use rove_client_core::store::{Change, ConversationRow, DeviceRecord, Loaded};
 use rove_protocol::ids::Seq;
 use rove_protocol::message::{InboxLine, LineDetails, Settings};
-use rove_protocol::registry::{MINOR, Role, Setting, StreamType};
+use rove_protocol::registry::{Role, Setting, StreamType};
 use rove_protocol::wire::Wire as _;
 
 use super::consent::{group, room};
@@ -33,18 +33,15 @@ fn opened_with(row: ConversationRow) -> Shell {
 }
 
 #[test]
-fn only_a_server_that_guards_key_and_preservation_is_believed() {
-    for minor in [4, MINOR] {
-        let mut shell = synced(minor);
-        shell.store();
-        shell.down(StreamType::Inbox, &line(Role::Member, 0, 0));
-        assert_eq!(is_trusted(&shell), minor == MINOR);
-        let row = |change: &Change| if let Change::Conversation(row) = change { Some(row.clone()) } else { None };
-        let mut row = *shell.writes.iter().flat_map(|all| all.iter()).filter_map(row).next_back().unwrap();
-        (row.record, row.settings) =
-            DeviceRecord::split(Settings::from_bytes(&row.record.encode(&row.settings)).unwrap());
-        assert_eq!(is_trusted(&opened_with(row)), minor == MINOR);
-    }
+fn a_stored_key_and_preservation_count_only_from_a_server_that_guards_them() {
+    let mut shell = synced();
+    shell.store();
+    shell.down(StreamType::Inbox, &line(Role::Member, 0, 0));
+    assert!(is_trusted(&shell));
+    let row = |change: &Change| if let Change::Conversation(row) = change { Some(row.clone()) } else { None };
+    let mut row = *shell.writes.iter().flat_map(|all| all.iter()).filter_map(row).next_back().unwrap();
+    (row.record, row.settings) = DeviceRecord::split(Settings::from_bytes(&row.record.encode(&row.settings)).unwrap());
+    assert!(is_trusted(&opened_with(row)));
     assert!(!is_trusted(&opened_with(ConversationRow { settings: of_backend(), ..ConversationRow::new(ROOM) })));
 }
 
@@ -57,7 +54,7 @@ fn a_group_that_is_handed_back_is_unread_from_its_beginning() {
     // A device that was offline sees no removal.
     for removal in [line(Role::Member, 3, 3), line(Role::None, 4, 3), deletion()] {
         let is_withdrawn = removal == deletion();
-        let mut shell = Shell::in_room_of(MINOR, Loaded::default());
+        let mut shell = Shell::in_room_of(Loaded::default());
         for seq in 1..=3 {
             shell.down(StreamType::Conversation, &event(seq, 1));
         }

@@ -59,7 +59,7 @@ impl Device {
     }
 
     fn open_room(&mut self) {
-        self.shell.down(StreamType::Conversation, &opened(0));
+        self.shell.open_stream(&opened(0));
         self.pass(10);
     }
 

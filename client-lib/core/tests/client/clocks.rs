@@ -42,7 +42,7 @@ impl Device {
         let mut device = Self { shell, disk: Disk::default(), timeline: Vec::new() };
         device.run(Command::Open(ROOM));
         device.connect(BOOT_MS);
-        device.shell.down(StreamType::Conversation, &opened(0));
+        device.shell.open_stream(&opened(0));
         device.open_timeline();
         device
     }
@@ -216,7 +216,7 @@ fn a_new_message_of_a_stopped_server_gets_its_timer_and_no_more() {
     device.restart(5, BOOT_MS);
     device.run(Command::Open(ROOM));
     device.connect(BOOT_MS - 5 * DAY_MS);
-    device.shell.down(StreamType::Conversation, &opened(0));
+    device.shell.open_stream(&opened(0));
     device.receive(event(1, 0), 1);
     assert_eq!(device.shown(), [Seq(1)]);
     device.restart(1, BOOT_MS);

@@ -19,7 +19,7 @@ fn late_events_of_a_lost_connection_are_ignored() {
     shell.now_ms += 1_000;
     shell.handle(Event::Woke);
     shell.welcome(&["b"]);
-    shell.down(StreamType::Conversation, &opened(0));
+    shell.open_stream(&opened(0));
     shell.store();
     shell.actions.clear();
     shell.up.clear();

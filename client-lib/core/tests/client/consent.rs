@@ -9,7 +9,7 @@ use rove_client_core::timeline::Content;
 use rove_client_core::types::ConversationSummary;
 use rove_protocol::ids::{AccountId, ConversationId, MessageId, PartitionId, PostNo, RequestId, Seq};
 use rove_protocol::message::{
-    AccountRef, Accounts, Body, ControlUp, ConversationUp, Event as LogEvent, InboxLine, LineDetails, Refused, Response,
+    AccountRef, Body, ControlUp, ConversationUp, Event as LogEvent, InboxLine, LineDetails, Profiles, Refused, Response,
 };
 use rove_protocol::registry::{ConversationKind, ErrorCode, EventKind, Method, Role, StreamType};
 
@@ -172,7 +172,7 @@ fn a_name_that_the_server_leaves_out_is_not_requested_in_a_loop() {
     let (mut shell, _) = Shell::in_room(&[]);
     shell.command(0, Command::OpenFeed(FeedId(1), Shows::Conversations(Filter::All, 10)));
     shell.down(StreamType::Conversation, &event(1, 1));
-    respond(&mut shell, Method::GetAccounts, Accounts { accounts: Vec::new().into() }.encode_body());
+    respond(&mut shell, Method::GetProfiles, Profiles { profiles: Vec::new().into() }.encode_body());
     shell.down(StreamType::Conversation, &event(2, 1));
-    assert_eq!(requests(&shell, Method::GetAccounts).len(), 1);
+    assert_eq!(requests(&shell, Method::GetProfiles).len(), 1);
 }

@@ -11,9 +11,9 @@ use rove_protocol::extension::Extensions;
 use rove_protocol::ids::{AccountId, ConversationId, Seq};
 use rove_protocol::message::{
     Body as _, CustomData, Event as LogEvent, FoundPeople, FoundPerson, Message as _, Profile, ProfileExtras, Profiles,
-    Settings, SettingsChanged, Signal, Welcome,
+    Settings, SettingsChanged, Signal,
 };
-use rove_protocol::registry::{ContentType, EventKind, MINOR, Method, PostExtension, Role, Setting, StreamType};
+use rove_protocol::registry::{ContentType, EventKind, Method, PostExtension, Role, Setting, StreamType};
 use rove_protocol::wire::Wire as _;
 
 use super::feeds::{TIMELINE, more};
@@ -133,8 +133,8 @@ fn an_item_is_sent_again_when_its_known_author_turns_out_to_be_a_bot() {
     shell.command(0, Command::Start);
     shell.command(0, Command::Open(ROOM));
     shell.handle(Event::Connected { connection: shell.connections[0].0, early: None });
-    shell.down(StreamType::Control, &Welcome { minor: MINOR, ..welcome(&[]) });
-    shell.down(StreamType::Conversation, &opened(0));
+    shell.down(StreamType::Control, &welcome(&[]));
+    shell.open_stream(&opened(0));
     open_timeline(&mut shell);
     shell.command(3, Command::Request(Method::FindPeople, Vec::new().into()));
     let person = FoundPerson::new(BOB, "bob".to_owned(), String::new(), None, Role::Member);
@@ -178,7 +178,7 @@ fn the_total_covers_all_conversations_and_follows_them() {
     shell.command(0, Command::Start);
     shell.command(0, Command::Open(ROOM));
     shell.welcome(&[]);
-    shell.down(StreamType::Conversation, &opened(0));
+    shell.open_stream(&opened(0));
     shell.down(StreamType::Conversation, &data_change(1));
     assert_eq!(total(&mut shell), None);
     shell.down(StreamType::Conversation, &event(2, 1));

@@ -9,7 +9,7 @@ use rove_client_core::store::{Change, ConversationRow, Loaded};
 use rove_client_core::sync::Held;
 use rove_protocol::ids::Seq;
 use rove_protocol::message::{Event, InboxLine, LineDetails, Settings};
-use rove_protocol::registry::{ErrorCode, EventKind, LineExtension, MINOR, Role, Setting, StreamType};
+use rove_protocol::registry::{ErrorCode, EventKind, LineExtension, Role, Setting, StreamType};
 
 use super::consent::{group, room};
 use super::deliveries::{session, synced};
@@ -108,7 +108,7 @@ fn a_deleted_encrypted_group_keeps_its_lines_in_the_archive() {
     row.settings.set(Setting::Encrypted.to(&true));
     let mut shell = Shell::with(&["a"], Loaded { conversations: vec![row], ..Loaded::default() });
     shell.command(0, Command::Start);
-    session(&mut shell, MINOR);
+    session(&mut shell);
     shell.store();
     shell.down(StreamType::Inbox, &deletion());
     assert!(!shell.writes.iter().flat_map(|all| all.iter()).any(|change| matches!(change, Change::Forget(_))));
@@ -119,7 +119,7 @@ fn a_deleted_encrypted_group_keeps_its_lines_in_the_archive() {
 
 #[test]
 fn an_admin_cannot_set_the_mark_of_a_dropped_group() {
-    let (mut shell, mut settings) = (synced(MINOR), Settings::default());
+    let (mut shell, mut settings) = (synced(), Settings::default());
     settings.set(Setting(u32::MAX - 9).to(&true));
     let extensions = LineDetails { settings: Some(settings), ..LineDetails::default() }.extensions();
     shell.down(StreamType::Inbox, &InboxLine { role: Role::Member, extensions, ..deletion() });

@@ -5,10 +5,9 @@ use rove_client_core::consent::Standing;
 use rove_protocol::file::{Attachments, FileHash, FileInfo, FileKind, FileRef, segments};
 use rove_protocol::ids::{ConversationId, MessageId, Seq};
 use rove_protocol::message::{
-    Body as _, ControlUp, Event, FetchUp, GetProfiles, InboxLine, InboxSynced, LineDetails, MarkDelivered, Page,
-    Unread, Welcome,
+    Body as _, ControlUp, Event, FetchUp, GetProfiles, InboxLine, InboxSynced, LineDetails, MarkDelivered, Page, Unread,
 };
-use rove_protocol::registry::{ContentType, LineExtension, MINOR, Method, Role, StreamType};
+use rove_protocol::registry::{ContentType, LineExtension, Method, Role, StreamType};
 use rove_protocol::wire::Wire as _;
 
 use super::consent::{group, respond, room};
@@ -17,16 +16,16 @@ use super::{BOB, ROOM};
 
 const OTHER: ConversationId = ConversationId([0xee; 16]);
 
-pub(super) fn session(shell: &mut Shell, minor: u16) {
+pub(super) fn session(shell: &mut Shell) {
     shell.handle(Input::Connected { connection: shell.connections.last().unwrap().0, early: None });
-    shell.down(StreamType::Control, &Welcome { minor, ..welcome(&[]) });
+    shell.down(StreamType::Control, &welcome(&[]));
     shell.down(StreamType::Inbox, &InboxSynced { version: 1 });
 }
 
-pub(super) fn synced(minor: u16) -> Shell {
+pub(super) fn synced() -> Shell {
     let mut shell = Shell::new(&["a"]);
     shell.command(0, Command::Start);
-    session(&mut shell, minor);
+    session(&mut shell);
     shell
 }
 
@@ -69,7 +68,7 @@ fn reports(shell: &Shell) -> Vec<Vec<(ConversationId, u64)>> {
 
 #[test]
 fn rove_6_7_3_a_delivery_is_reported_when_it_is_in_the_store() {
-    let mut shell = synced(MINOR);
+    let mut shell = synced();
     tell(&mut shell, ROOM, 2, 1);
     assert!(shell.client.next_wake_ms().is_some_and(|at_ms| at_ms <= shell.now_ms + 250));
     wait(&mut shell, 250);
@@ -80,7 +79,7 @@ fn rove_6_7_3_a_delivery_is_reported_when_it_is_in_the_store() {
 
 #[test]
 fn many_messages_cause_one_report_a_second() {
-    let mut shell = synced(MINOR);
+    let mut shell = synced();
     for seq in 1..=200 {
         for id in [ROOM, OTHER] {
             tell(&mut shell, id, 2, seq);
@@ -101,7 +100,7 @@ fn many_messages_cause_one_report_a_second() {
 
 #[test]
 fn missing_events_are_fetched_before_the_report() {
-    let mut shell = synced(MINOR);
+    let mut shell = synced();
     tell(&mut shell, ROOM, 2, 3);
     shell.store();
     wait(&mut shell, 250);
@@ -116,23 +115,21 @@ fn missing_events_are_fetched_before_the_report() {
 }
 
 #[test]
-fn large_groups_requests_and_older_servers_get_no_report() {
-    for (minor, members, standing) in
-        [(MINOR, 101, Standing::Normal), (MINOR, 2, Standing::Request(BOB)), (2, 2, Standing::Normal)]
-    {
-        let mut shell = synced(minor);
+fn large_groups_and_requests_get_no_report() {
+    for (members, standing) in [(101, Standing::Normal), (2, Standing::Request(BOB))] {
+        let mut shell = synced();
         for seq in [1, 5] {
             shell.down(StreamType::Inbox, &line(ROOM, members, standing, &event(seq, 1)));
             shell.store();
             wait(&mut shell, 15_000);
         }
-        assert!(reports(&shell).is_empty() && shell.fetches.is_empty(), "{minor} {members} {standing:?}");
+        assert!(reports(&shell).is_empty() && shell.fetches.is_empty(), "{members} {standing:?}");
     }
 }
 
 #[test]
 fn a_client_that_closes_reports_at_once_and_waits_for_the_answer() {
-    let mut shell = synced(MINOR);
+    let mut shell = synced();
     tell(&mut shell, ROOM, 100, 1);
     shell.store();
     shell.command(7, Command::Settle);
@@ -145,7 +142,7 @@ fn a_client_that_closes_reports_at_once_and_waits_for_the_answer() {
 #[test]
 fn a_list_requests_the_author_of_a_last_message_after_a_gap() {
     for is_list_first in [true, false] {
-        let mut shell = synced(MINOR);
+        let mut shell = synced();
         let list = Command::OpenFeed(FeedId(1), Shows::Conversations(Filter::All, 10));
         let (first, second) = if is_list_first { (Some(list), None) } else { (None, Some(list)) };
         if let Some(list) = first {
@@ -171,7 +168,7 @@ fn the_summary_of_a_single_file_has_its_name() {
         let body = Attachments { caption: caption.into(), files: vec![info].into() }.encode_body().into();
         let mut message = Event { content_type: ContentType::Files, body, ..event(1, 0) };
         message.extensions = message.extensions.with_files(&[file]);
-        let mut shell = synced(MINOR);
+        let mut shell = synced();
         shell.down(StreamType::Inbox, &line(ROOM, 2, Standing::Normal, &message));
         assert_eq!(room(&shell).last.unwrap().summary().unwrap(), expected);
     }

@@ -83,7 +83,7 @@ impl Device {
         self.shell.command(0, Command::Start);
         self.shell.command(0, Command::Open(ROOM));
         self.shell.welcome(&[]);
-        self.shell.down(StreamType::Conversation, &opened(0));
+        self.shell.open_stream(&opened(0));
         self.store();
     }
 

@@ -11,7 +11,7 @@ use rove_protocol::message::{
     self, Body as _, Closed, Confirmed, ControlUp, ConversationUp, Erasures, Event, GetErasures, InboxLine,
     JournalCursor, JournalHead, JournalPage, Opened, Posted, Response,
 };
-use rove_protocol::registry::{ErasureKind, ErrorCode, EventKind, LineExtension, MINOR, Method, Role, StreamType};
+use rove_protocol::registry::{ErasureKind, ErrorCode, EventKind, LineExtension, Method, Role, StreamType};
 
 use super::deliveries::{line, session, synced, wait};
 use super::many::store;
@@ -64,13 +64,13 @@ pub(super) fn erased(shell: &mut Shell) -> Vec<Erasure> {
 
 #[test]
 fn rove_6_14_3_a_restart_and_a_lagging_node_only_delay_an_erasure() {
-    let mut first = synced(MINOR);
+    let mut first = synced();
     tell(&mut first, ROOM, &event(1, 5), None);
     tell(&mut first, ROOM, &event(3, 5), Some((2, 0)));
     let conversations = vec![first.client.conversation(ROOM).unwrap().row.clone()];
     let mut shell = Shell::with(&["a"], Loaded { conversations, ..Loaded::default() });
     shell.command(0, Command::Start);
-    session(&mut shell, MINOR);
+    session(&mut shell);
     assert_eq!([0, 2].map(|until| answer(&mut shell, until, ErasureKind::Deleted)), [1, 0]);
     wait(&mut shell, 5_000);
     assert_eq!(answer(&mut shell, 2, ErasureKind::Deleted), 1);
@@ -79,7 +79,7 @@ fn rove_6_14_3_a_restart_and_a_lagging_node_only_delay_an_erasure() {
 
 #[test]
 fn only_changed_conversations_cost_a_request_and_they_share_it() {
-    let mut shell = synced(MINOR);
+    let mut shell = synced();
     let all: Vec<_> = (100..200).map(|byte| ConversationId([byte; 16])).collect();
     for id in &all {
         tell(&mut shell, *id, &event(1, 5), Some((1, 1)));
@@ -96,7 +96,7 @@ fn only_changed_conversations_cost_a_request_and_they_share_it() {
 
 #[test]
 fn a_closed_conversation_fetches_the_edit_for_which_it_lost_a_text() {
-    let mut shell = synced(MINOR);
+    let mut shell = synced();
     tell(&mut shell, ROOM, &event(1, 5), None);
     tell(&mut shell, ROOM, &event(3, 5), Some((2, 0)));
     assert!(shell.fetches.is_empty());
@@ -107,7 +107,7 @@ fn a_closed_conversation_fetches_the_edit_for_which_it_lost_a_text() {
 
 #[test]
 fn rove_6_14_4_a_deletion_cancels_the_queued_edit_of_its_message() {
-    let mut shell = synced(MINOR);
+    let mut shell = synced();
     tell(&mut shell, ROOM, &event(1, 5), None);
     for (call, kind) in [(1, EventKind::Edit), (2, EventKind::Reaction), (3, EventKind::Message)] {
         shell.command(call, Command::Post(ROOM, Draft::text(kind, Seq(1), "text")));
@@ -122,7 +122,7 @@ fn rove_6_14_4_a_deletion_cancels_the_queued_edit_of_its_message() {
 #[test]
 fn a_queued_deletion_outlives_the_removal_from_its_group() {
     for is_old_server in [false, true] {
-        let mut shell = synced(MINOR);
+        let mut shell = synced();
         tell(&mut shell, ROOM, &event(1, 5), None);
         shell.command(1, hello());
         shell.command(2, Command::Post(ROOM, Draft::text(EventKind::Deletion, Seq(1), "")));
@@ -152,7 +152,7 @@ fn a_row_of_an_earlier_release_asks_for_its_journal_once() {
     for expected in [[1, 1, 0], [0; 3]] {
         let mut shell = Shell::with(&["a"], Loaded { conversations: vec![row], ..Loaded::default() });
         shell.command(0, Command::Start);
-        session(&mut shell, MINOR);
+        session(&mut shell);
         assert_eq!([(); 3].map(|()| answer(&mut shell, 7, ErasureKind::Deleted)), expected);
         assert_eq!(erased(&mut shell).len(), expected[0]);
         row = shell.client.conversation(ROOM).unwrap().row.clone();
@@ -186,7 +186,7 @@ fn a_client_settles_only_when_it_has_the_event_of_its_edit() {
 #[test]
 fn an_erasure_of_the_journal_lowers_the_stored_count() {
     for kind in [ErasureKind::Deleted, ErasureKind::Purged] {
-        let (mut shell, mut disk) = (synced(MINOR), Disk::default());
+        let (mut shell, mut disk) = (synced(), Disk::default());
         shell.down(StreamType::Inbox, &line(ROOM, 3, Standing::Normal, &event(1, 5)));
         let (mut line, journal) =
             (line(ROOM, 3, Standing::Normal, &event(2, 5)), JournalHead::new(MessageId(9), MessageId(9)));

@@ -89,7 +89,7 @@ fn an_early_welcome_delays_no_timer_of_an_encrypted_conversation() {
     shell.command(0, Command::Open(ROOM));
     shell.handle(Input::Connected { connection: shell.connections[0].0, early: None });
     shell.down(StreamType::Control, &Welcome { server_time_ms: 1, ..welcome(&[]) });
-    shell.down(StreamType::Conversation, &opened(0));
+    shell.open_stream(&opened(0));
     shell.down(StreamType::Conversation, &Event { time_ms: 1_000, ..brief(1, None) });
     shell.store();
     assert_eq!([1_999, 2_000].map(|now_ms| erases_at(&mut shell, now_ms)), [false, true]);

@@ -99,7 +99,7 @@ fn a_new_message_sends_one_item_of_a_long_list() {
     shell.command(0, Command::Start);
     shell.command(0, Command::Open(ROOM));
     shell.welcome(&[]);
-    shell.down(StreamType::Conversation, &opened(10_000));
+    shell.open_stream(&opened(10_000));
     shell.command(0, Command::OpenFeed(LIST, Shows::Conversations(Filter::All, 2_000)));
     shell.command(0, Command::OpenFeed(TIMELINE, Shows::Timeline(ROOM)));
     let log: Vec<LogEvent> = (1..=10_000).map(|seq| event(seq, 1)).collect();
@@ -152,7 +152,7 @@ fn a_message_that_arrives_during_a_write_is_shown() {
     shell.command(0, Command::Start);
     shell.command(0, Command::Open(ROOM));
     shell.welcome(&[]);
-    shell.down(StreamType::Conversation, &opened(3));
+    shell.open_stream(&opened(3));
     shell.store();
     let log: Vec<LogEvent> = (1..=4).map(|seq| event(seq, 1)).collect();
     shell.command(0, Command::OpenFeed(TIMELINE, Shows::Timeline(ROOM)));

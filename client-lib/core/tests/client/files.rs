@@ -18,7 +18,7 @@ use rove_protocol::frame::datagram_frames;
 use rove_protocol::ids::{AccountId, MessageId, PostNo, PostTag, Seq, WriterId};
 use rove_protocol::message::{
     AccountInfo, Accounts, Body as _, Closed, ConversationUp, Event as LogEvent, Heartbeat, HeartbeatAck, Message as _,
-    Post, Posted, Profile, ProfileExtras, Profiles, Refused, Welcome,
+    Post, Posted, Profile, ProfileExtras, Profiles, Refused,
 };
 use rove_protocol::registry::{ContentType, ErrorCode, EventKind, Method, StreamType};
 
@@ -313,7 +313,7 @@ fn restored(head: u64) -> (Shell, LogEvent) {
     let mut shell = Shell::with(&["a"], Loaded { outbox, last_local: 1, ..Loaded::default() });
     shell.command(0, Command::Start);
     shell.welcome(&[]);
-    shell.down(StreamType::Conversation, &opened(head));
+    shell.open_stream(&opened(head));
     (shell, posted)
 }
 
@@ -496,7 +496,7 @@ fn rove_10_7_6_a_deletion_removes_the_key_and_the_cached_files() {
     shell.now_ms += 2_000;
     shell.handle(Event::Woke);
     shell.welcome(&[]);
-    shell.down(StreamType::Conversation, &opened(1));
+    shell.open_stream(&opened(1));
     shell.down(StreamType::Conversation, &LogEvent { kind: EventKind::Deletion, refers_to: Seq(1), ..event(2, 0) });
     shell.store();
     assert_eq!(shell.file_actions(), [FileAction::Evict { conversation: ROOM, seq: Some(Seq(1)) }]);
@@ -573,7 +573,7 @@ fn an_answer_without_avatars_does_not_remove_one() {
     let mut shell = Shell::new(&["a"]);
     shell.command(0, Command::Start);
     shell.handle(Event::Connected { connection: shell.connections[0].0, early: None });
-    shell.down(StreamType::Control, &Welcome { minor: 2, ..welcome(&[]) });
+    shell.down(StreamType::Control, &welcome(&[]));
     let (handle, avatar) = ("bob".to_owned(), Some(AvatarId([7; 8])));
     let profile = Profile { account: BOB, handle: handle.clone(), name: String::new(), status: None };
     let profiles = Profiles::with_extras(vec![(profile, ProfileExtras { is_bot: false, avatar })]);

@@ -93,6 +93,6 @@ fn an_entry_that_overtakes_opened_keeps_its_newer_role() {
         extensions: Extensions::default(),
     };
     shell.down(StreamType::Inbox, &line);
-    shell.down(StreamType::Conversation, &opened(1));
+    shell.open_stream(&opened(1));
     assert_eq!(shell.client.conversation(ROOM).unwrap().row.role, Role::Admin);
 }

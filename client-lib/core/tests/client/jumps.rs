@@ -14,7 +14,7 @@ use rove_protocol::extension::Extensions;
 use rove_protocol::ids::{AccountId, Seq};
 use rove_protocol::limits::ACCOUNT_REACTIONS;
 use rove_protocol::message::{Closed, Event, FetchUp, Page, Welcome};
-use rove_protocol::registry::{ErrorCode, EventKind, MINOR, StreamType};
+use rove_protocol::registry::{ErrorCode, EventKind, StreamType};
 
 use super::feeds::TIMELINE;
 use super::shell::{Shell, event, opened, welcome};
@@ -30,7 +30,7 @@ pub(crate) struct World {
 
 impl World {
     pub(crate) fn new(log: Vec<Event>, floor: usize) -> Self {
-        Self::with(log, floor, &Welcome { minor: MINOR, ..welcome(&[]) })
+        Self::with(log, floor, &welcome(&[]))
     }
 
     pub(crate) fn with(log: Vec<Event>, floor: usize, welcome: &Welcome) -> Self {
@@ -42,7 +42,7 @@ impl World {
         shell.command(0, Command::Open(ROOM));
         shell.handle(Input::Connected { connection: shell.connections[0].0, early: None });
         shell.down(StreamType::Control, welcome);
-        shell.down(StreamType::Conversation, &opened(head.0));
+        shell.open_stream(&opened(head.0));
         Self { shell, log, floor, app: Vec::new() }
     }
 
@@ -246,12 +246,6 @@ fn a_long_page_appears_only_with_its_edits_even_after_a_refusal() {
     world.shell.handle(Input::Woke);
     world.finish().unwrap();
     assert_eq!(world.look().iter().filter(|item| item.edited).count(), 300);
-}
-
-#[test]
-fn a_jump_fails_at_a_server_that_cannot_send_the_edits() {
-    let mut world = World::with(edited(), 600, &welcome(&[]));
-    assert_eq!(world.run(Command::Message(ROOM, Seq(1))).unwrap_err().code(), ErrorCode::Unsupported);
 }
 
 #[test]

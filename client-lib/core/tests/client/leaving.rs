@@ -5,7 +5,7 @@ use rove_client_core::outbox::Outcome;
 use rove_protocol::extension::Extensions;
 use rove_protocol::ids::{AccountId, DeviceId, MessageId, PostNo, Seq, WriterId};
 use rove_protocol::message::{Closed, Confirmed, ConversationUp, Event, Message as _, Opened, Posted, Refused};
-use rove_protocol::registry::{ErrorCode, MINOR, Role, StreamType};
+use rove_protocol::registry::{ErrorCode, Role, StreamType};
 
 use super::deleted::deletion;
 use super::deliveries::{synced, wait};
@@ -66,10 +66,10 @@ fn outcome(shell: &Shell) -> Option<Outcome> {
     })
 }
 
-fn with_sent_post(minor: u16) -> Shell {
-    let mut shell = synced(minor);
+fn with_sent_post() -> Shell {
+    let mut shell = synced();
     shell.command(0, Command::Open(ROOM));
-    receive(&mut shell, &[opened(0).to_frame(), if minor > 0 { confirmed(0, 0) } else { Vec::new() }]);
+    receive(&mut shell, &[opened(0).to_frame(), confirmed(0, 0)]);
     shell.command(1, hello());
     shell.store();
     assert_eq!(shell.posts(), 1);
@@ -78,7 +78,7 @@ fn with_sent_post(minor: u16) -> Shell {
 
 /// Returns a client that has just opened the stream on which it asks.
 fn asking(lose: fn(&mut Shell)) -> Shell {
-    let mut shell = with_sent_post(MINOR);
+    let mut shell = with_sent_post();
     lose(&mut shell);
     receive(&mut shell, &[closed(ErrorCode::Forbidden)]);
     assert_eq!((outcome(&shell), shell.posts()), (None, 0));
@@ -113,7 +113,7 @@ fn a_copy_that_enters_the_log_after_a_return_counts_as_posted() {
 
 #[test]
 fn a_used_number_without_a_visible_event_gets_the_servers_answer() {
-    // A server below minor version 4 closes the stream again.
+    // The server may also close the stream again.
     for (answer, expected) in answers().into_iter().chain([(closed(ErrorCode::Forbidden), REFUSED)]) {
         let mut shell = asking(LOSSES[0]);
         receive(&mut shell, &[left(), confirmed(0, 1), closed(ErrorCode::Forbidden)]);
@@ -126,19 +126,16 @@ fn a_used_number_without_a_visible_event_gets_the_servers_answer() {
 }
 
 #[test]
-fn no_question_is_asked_without_a_copy_or_without_fences() {
-    let mut old = with_sent_post(0);
-    LOSSES[0](&mut old);
-    for mut shell in [old, with_sent_post(MINOR)] {
-        receive(&mut shell, &[closed(ErrorCode::Forbidden)]);
-        assert_eq!(outcome(&shell), Some(REFUSED));
-    }
+fn no_question_is_asked_without_a_copy() {
+    let mut shell = with_sent_post();
+    receive(&mut shell, &[closed(ErrorCode::Forbidden)]);
+    assert_eq!(outcome(&shell), Some(REFUSED));
 }
 
 #[test]
 fn a_post_whose_answer_a_deletion_overtakes_gets_its_outcome() {
     for (answer, expected) in answers() {
-        let mut shell = with_sent_post(MINOR);
+        let mut shell = with_sent_post();
         shell.down(StreamType::Inbox, &deletion());
         wait(&mut shell, 400);
         assert_eq!((outcome(&shell), shell.posts()), (None, 2));

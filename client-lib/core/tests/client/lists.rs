@@ -4,11 +4,11 @@ use rove_client_core::client::{Command, ConversationQuery, Event, FeedId, Shows}
 use rove_client_core::store::Loaded;
 use rove_protocol::extension::Extensions;
 use rove_protocol::ids::{AccountId, ConversationId, MessageId, PartitionId, Seq};
-use rove_protocol::message::{AccountInfo, Accounts, Body as _, InboxLine, Notify};
+use rove_protocol::message::{Body as _, InboxLine, Notify};
 use rove_protocol::registry::{ConversationKind, LineExtension, Method, NotifyLevel, Role, StreamType};
 use rove_protocol::wire::Wire as _;
 
-use crate::profiles::answer;
+use crate::profiles::{answer, bobs_profile};
 use crate::shell::{BOB, Shell};
 
 const FEED: FeedId = FeedId(1);
@@ -73,8 +73,7 @@ fn a_query_finds_old_titles_and_names_that_arrive_after_it() {
     for line in (10..140).map(|day| group(day, "Shift")).chain(old) {
         shell.down(StreamType::Inbox, &line);
     }
-    let accounts = vec![AccountInfo { account: BOB, handle: "bob".to_owned(), name: "Zoë Müller".to_owned() }].into();
-    assert!(answer(&mut shell, Method::GetAccounts, Accounts { accounts }.encode_body()));
+    assert!(answer(&mut shell, Method::GetProfiles, bobs_profile("bob", "Zoë Müller")));
     for (feed, (text, expected)) in feeds {
         assert_eq!(titles(&mut shell, feed), expected, "{text}");
     }

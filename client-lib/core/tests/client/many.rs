@@ -8,7 +8,7 @@ use rove_client_core::sync::Held;
 use rove_protocol::extension::Extensions;
 use rove_protocol::ids::{AccountId, ConversationId, PostNo, Seq};
 use rove_protocol::message::{Event, InboxLine, Page};
-use rove_protocol::registry::{ErrorCode, EventKind, MINOR, PostExtension, StreamType};
+use rove_protocol::registry::{ErrorCode, EventKind, PostExtension, StreamType};
 
 use super::consent::direct;
 use super::deliveries::{line, session, synced, wait};
@@ -27,7 +27,7 @@ pub(super) fn store(shell: &mut Shell, disk: &mut Disk) -> u64 {
 
 /// Returns the visits for a message, a post, a reconnect and a close, beside `read` conversations.
 fn visits(read: u128) -> u64 {
-    let (mut shell, last) = (synced(MINOR), event(1, 5));
+    let (mut shell, last) = (synced(), event(1, 5));
     shell.checks_updates = false;
     for id in (0..read).map(|number| ConversationId(number.to_be_bytes())) {
         shell.down(StreamType::Inbox, &InboxLine { read: last.seq, ..line(id, 3, Standing::Normal, &last) });
@@ -42,7 +42,7 @@ fn visits(read: u128) -> u64 {
     let connection = shell.client.session_id().unwrap();
     shell.handle(Input::ConnectionLost { connection, code: ErrorCode::None, by_peer: false });
     wait(&mut shell, 1_000);
-    session(&mut shell, MINOR);
+    session(&mut shell);
     assert!(shell.client.is_up_to_date() && shell.client.unsent().posts == 1);
     for command in [Command::Settle, Command::Foreground(false), Command::Close] {
         shell.command(0, command);
@@ -65,7 +65,7 @@ fn a_deletion_that_overtakes_an_older_page_lowers_the_count() {
     shell.command(0, Command::Start);
     shell.command(0, Command::Open(ROOM));
     shell.welcome(&[]);
-    shell.down(StreamType::Conversation, &opened(2));
+    shell.open_stream(&opened(2));
     shell.command(1, Command::FetchOlder(ROOM, Seq(3), 2));
     shell.down(StreamType::Conversation, &Event { kind: EventKind::Deletion, refers_to: Seq(1), ..event(3, 0) });
     (1..=2).for_each(|seq| shell.down(StreamType::Fetch, &event(seq, 5)));

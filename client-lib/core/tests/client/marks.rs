@@ -6,7 +6,7 @@ use rove_client_core::store::{Change, Loaded};
 use rove_protocol::frame::datagram_frames;
 use rove_protocol::ids::{AccountId, DeviceId, PostNo, Seq};
 use rove_protocol::message::{Closed, ConversationUp, DatagramUp, Event, InboxLine, Opened};
-use rove_protocol::registry::{ErrorCode, MINOR, StreamType};
+use rove_protocol::registry::{ErrorCode, StreamType};
 
 use super::deliveries::{line, session, wait};
 use super::shell::{Shell, Up, event, opened};
@@ -159,10 +159,10 @@ fn a_read_position_is_sent_in_each_session_until_it_is_confirmed() {
                 shell.down(StreamType::Inbox, &entry);
             }
             let mut shell = next(shell);
-            session(&mut shell, MINOR);
+            session(&mut shell);
             assert_eq!(has_opened(&shell), !is_confirmed);
             if !is_confirmed {
-                shell.down(StreamType::Conversation, &Opened { read: Seq(1), ..opened(2) });
+                shell.open_stream(&Opened { read: Seq(1), ..opened(2) });
                 assert_eq!(marks(&mut shell), [(2, 2)]);
             }
         }
@@ -197,7 +197,7 @@ fn the_mark_of_an_ended_stream_is_repeated_until_it_is_confirmed() {
         assert_eq!(shell.client.next_wake_ms(), Some(shell.now_ms + 1));
         wait(&mut shell, 1);
         assert!(has_opened(&shell));
-        shell.down(StreamType::Conversation, &Opened { read: Seq(1), ..opened(2) });
+        shell.open_stream(&Opened { read: Seq(1), ..opened(2) });
         assert_eq!(marks(&mut shell), [(2, 2)]);
     }
     confirm(&mut shell, &event(2, 1), 2);

@@ -7,17 +7,16 @@ use rove_client_core::store::{Change, Loaded, OutboxRow};
 use rove_client_core::timeline::ItemId;
 use rove_protocol::extension::Extensions;
 use rove_protocol::ids::{AccountId, DeviceId, MessageId, PostNo, Seq, WriterId};
-use rove_protocol::message::{Confirmed, Event as LogEvent, Message as _, Posted, Refused};
-use rove_protocol::registry::{ErrorCode, EventKind, MINOR, StreamType};
+use rove_protocol::message::{Event as LogEvent, Message as _, Posted, Refused};
+use rove_protocol::registry::{ErrorCode, EventKind, StreamType};
 use rove_protocol::wire::Wire as _;
 
 use super::feeds::{TIMELINE, more};
 use super::shell::{ROOM, Shell, event, hello};
 
 fn sending(post: Command) -> (Shell, ItemId) {
-    let mut shell = Shell::in_room_of(MINOR, Loaded::default());
+    let mut shell = Shell::in_room_of(Loaded::default());
     shell.command(1, post);
-    shell.down(StreamType::Conversation, &Confirmed { head: Seq(0), last_post_no: PostNo(0) });
     shell.store();
     let item = newest(&shell);
     (shell, item)

@@ -136,7 +136,7 @@ fn posts_are_numbered_after_the_writer_is_confirmed() {
     outbox.restore_number(WRITER, PostNo(6));
     outbox.stream_opening(64);
     outbox.enqueue(name(1), hello(), 0, &mut effects).unwrap();
-    outbox.stream_opened(PostNo(6), Seq(6));
+    outbox.stream_opened();
     assert!(outbox.needs_confirmation());
     assert!(sent(&mut outbox).is_empty());
     // The replica lagged: another copy of the store has used two more numbers.
@@ -157,7 +157,7 @@ fn a_head_without_a_linearizable_read_releases_no_post() {
     outbox.restore_item(item(1, None), None);
     outbox.stream_opening(64);
     assert!(outbox.needs_confirmation() && !outbox.needs_confirmation(), "once on each stream");
-    outbox.stream_opened(PostNo(0), Seq(8));
+    outbox.stream_opened();
     outbox.caught_up(Seq(8), &mut effects);
     assert!(sent(&mut outbox).is_empty());
     // The replica lagged: the log has another event.

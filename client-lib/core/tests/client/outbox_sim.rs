@@ -96,7 +96,7 @@ struct Sim {
     late: Option<Vec<Late>>,
     /// The same, of earlier processes.
     dead: Vec<Late>,
-    /// The client takes `Opened` as a proof, as with a server that does not know `Confirm`.
+    /// The client takes `Opened` as a proof. That is wrong, and the checks must notice it.
     trusts_opened: bool,
     server: Server,
     disk: Disk,
@@ -299,7 +299,7 @@ impl Sim {
         let (last, head) = self.server.state(writer, applied);
         self.held.raise_head(head);
         let mut effects = Effects::default();
-        self.outbox.stream_opened(last, head);
+        self.outbox.stream_opened();
         if self.trusts_opened {
             self.outbox.confirmed(last, head, &mut effects);
         }

@@ -46,7 +46,7 @@ fn a_paused_client_does_not_use_the_store() {
     shell.store();
     assert!(matches!(shell.done(2), Some(Ok(Answer::Queued(..)))));
     shell.welcome(&["b"]);
-    shell.down(StreamType::Conversation, &opened(1));
+    shell.open_stream(&opened(1));
     shell.store();
     assert_eq!(shell.posts(), 1);
 }

@@ -3,9 +3,7 @@
 use rove_client_core::client::{Command, Event, FeedId, Filter, Shows};
 use rove_client_core::feed::timeline::End;
 use rove_protocol::ids::AccountId;
-use rove_protocol::message::{
-    AccountInfo, AccountRef, Accounts, Body as _, ControlUp, Profile, Profiles, ProfilesChanged, Response, Status,
-};
+use rove_protocol::message::{AccountRef, Body as _, ControlUp, Profile, Profiles, ProfilesChanged, Response, Status};
 use rove_protocol::registry::{ErrorCode, Method, StreamType};
 
 use super::jumps::World;
@@ -21,6 +19,12 @@ pub(crate) fn answer(shell: &mut Shell, method: Method, body: Vec<u8>) -> bool {
     let response = Response { id: request.id, code: ErrorCode::None, retry_after_ms: 0, body: body.into() };
     shell.down(StreamType::Control, &response);
     true
+}
+
+/// Returns the result of `GetProfiles` with these names of Bob.
+pub(crate) fn bobs_profile(handle: &str, name: &str) -> Vec<u8> {
+    let profile = Profile { account: BOB, handle: handle.to_owned(), name: name.to_owned(), status: None };
+    Profiles { profiles: vec![profile].into() }.encode_body()
 }
 
 fn answer_status(shell: &mut Shell, until_ms: u64) -> bool {
@@ -63,8 +67,7 @@ fn the_name_of_an_author_is_loaded_again_after_an_hour() {
     let asked = [(1, 0), (2, 100), (3, 3_600_000)].map(|(seq, later_ms)| {
         shell.now_ms += later_ms;
         shell.down(StreamType::Conversation, &event(seq, 1));
-        let accounts = vec![AccountInfo { account: BOB, handle: "bob".to_owned(), name: String::new() }].into();
-        answer(&mut shell, Method::GetAccounts, Accounts { accounts }.encode_body())
+        answer(&mut shell, Method::GetProfiles, bobs_profile("bob", ""))
     });
     assert_eq!(asked, [true, false, true]);
 }

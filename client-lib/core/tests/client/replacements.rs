@@ -4,8 +4,8 @@ use rove_client_core::client::{Command, Event as Input, Shows};
 use rove_client_core::consent::Standing;
 use rove_client_core::feed::timeline::End;
 use rove_protocol::ids::{MessageId, Seq};
-use rove_protocol::message::{Body as _, Event, InboxLine, InboxSynced, JournalHead, Page, Welcome};
-use rove_protocol::registry::{ErasureKind, EventKind, LineExtension, MINOR, StreamType};
+use rove_protocol::message::{Body as _, Event, InboxLine, InboxSynced, JournalHead, Page};
+use rove_protocol::registry::{ErasureKind, EventKind, LineExtension, StreamType};
 
 use super::ROOM;
 use super::consent::room;
@@ -59,7 +59,7 @@ fn an_old_text_waits_longer_for_its_edit_on_a_slow_link() {
         shell.now_ms += 2 * round_trip_ms;
         shell.handle(Input::Connected { connection: shell.connections[0].0, early: None });
         shell.now_ms += round_trip_ms;
-        shell.down(StreamType::Control, &Welcome { minor: MINOR, ..welcome(&[]) });
+        shell.down(StreamType::Control, &welcome(&[]));
         shell.down(StreamType::Inbox, &InboxSynced { version: 1 });
         let mut shell = awaiting_a_long_edit(shell);
         wait(&mut shell, 4_000);
@@ -69,7 +69,7 @@ fn an_old_text_waits_longer_for_its_edit_on_a_slow_link() {
 
 #[test]
 fn only_the_list_keeps_the_old_text_until_a_long_edit_is_fetched() {
-    let mut shell = awaiting_a_long_edit(synced(MINOR));
+    let mut shell = awaiting_a_long_edit(synced());
     assert_eq!(listed(&shell), "x");
     assert!(erased(&mut shell)[0].apply(&event(1, 1)).unwrap().body.is_empty());
     let stored = shell.client.conversation(ROOM).unwrap().row.last_event.clone();

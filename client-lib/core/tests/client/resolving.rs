@@ -37,7 +37,7 @@ fn connect(shell: &mut Shell, mode: StreamMode) {
     shell.welcome(&[]);
     shell.store();
     assert!(look_ups(shell).is_empty(), "the room may be encrypted by now");
-    shell.down(StreamType::Conversation, &Opened { mode, ..opened(0) });
+    shell.open_stream(&Opened { mode, ..opened(0) });
     shell.store();
 }
 

@@ -9,9 +9,9 @@ use rove_client_core::store::{Change, ConversationRow, Loaded, OutboxRow};
 use rove_client_core::unread::counts;
 use rove_protocol::ids::{AccountId, ConversationId, DeviceId, MessageId, PartitionId, PostNo, Seq, WriterId};
 use rove_protocol::message::{
-    Accounts, Body, Closed, ControlUp, ConversationInfo, ConversationUp, Event as LogEvent, Fetch, FetchUp,
-    GetAccounts, InboxLine, InboxSynced, LineDetails, Message, Open, Opened, Page, Post, Posted, Refused, Request,
-    Response, Restore, Unread,
+    Body, Closed, Confirmed, ControlUp, ConversationInfo, ConversationUp, Event as LogEvent, Fetch, FetchUp,
+    GetProfiles, InboxLine, InboxSynced, LineDetails, Message, Open, Opened, Page, Post, Posted, Profile, Profiles,
+    Refused, Request, Response, Restore, Unread,
 };
 use rove_protocol::registry::{ConversationKind, ErrorCode, EventKind, LineExtension, Method, Role, StreamType};
 
@@ -356,6 +356,11 @@ impl World {
             (Up::Control(ControlUp::Request(request)), _) => self.request(stream, request),
             (Up::Conversation(ConversationUp::Open(open)), _) => self.open(stream, open),
             (Up::Conversation(ConversationUp::Post(post)), Some(open)) => self.post(stream, &open, post),
+            (Up::Conversation(ConversationUp::Confirm(_)), Some(open)) => {
+                let head = Seq(self.log(open.conversation, open.seen).unwrap().len() as u64);
+                let last_post_no = self.cluster.numbers.get(&(open.conversation, open.writer)).copied();
+                self.send(stream, &Confirmed { head, last_post_no: last_post_no.unwrap_or_default() });
+            }
             (Up::Conversation(ConversationUp::Mark(mark)), Some(open)) => {
                 let read = self.cluster.read.entry(open.conversation).or_default();
                 *read = mark.read.max(*read);
@@ -413,14 +418,15 @@ impl World {
 
     fn request(&mut self, stream: StreamId, request: Request) {
         let body = match request.method {
-            Method::GetAccounts => {
-                let wanted = GetAccounts::decode_body(request.body).unwrap().accounts.into_vec().into_iter();
+            Method::GetProfiles => {
+                let wanted = GetProfiles::decode_body(request.body).unwrap().accounts.into_vec().into_iter();
                 let info = |account| {
                     let handle = (*self.cluster.handles.get(&account)?).to_owned();
-                    Some(rove_protocol::message::AccountInfo { account, handle, name: String::new() })
+                    Some(Profile { account, handle, name: String::new(), status: None })
                 };
-                Accounts { accounts: wanted.filter_map(|one| info(one.account)).collect() }.encode_body()
+                Profiles { profiles: wanted.filter_map(|one| info(one.account)).collect() }.encode_body()
             }
+            Method::MarkDelivered => Vec::new(),
             Method::CreateDirect => {
                 let head = self.append(direct(), LogEvent { kind: EventKind::Created, ..event(1, 0) }).seq;
                 let (kind, title, members) = (ConversationKind::Direct, String::new(), Vec::new().into());

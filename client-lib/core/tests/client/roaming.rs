@@ -242,7 +242,7 @@ fn a_part_of_a_fetched_page_is_stored_with_its_cursor() {
     let mut shell = Shell::with_encryption(Loaded::default());
     shell.command(0, Command::Start);
     shell.handle(Event::Connected { connection: shell.connections[0].0, early: None });
-    shell.down(StreamType::Control, &Welcome { minor: 3, ..welcome(&[]) });
+    shell.down(StreamType::Control, &welcome(&[]));
     shell.command(1, Command::Keys(KeysCommand::Enable));
     while let Some((_, up)) = shell.up.pop() {
         if let Up::Control(ControlUp::Request(request)) = up
@@ -256,7 +256,7 @@ fn a_part_of_a_fetched_page_is_stored_with_its_cursor() {
         }
     }
     shell.command(0, Command::Open(ROOM));
-    shell.down(StreamType::Conversation, &Opened { mode: StreamMode::Encrypted, ..opened(0) });
+    shell.open_stream(&Opened { mode: StreamMode::Encrypted, ..opened(0) });
     shell.store();
     shell.command(0, Command::NetworkChanged);
     shell.down(StreamType::Fetch, &event(1, 1));

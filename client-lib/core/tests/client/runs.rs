@@ -6,7 +6,7 @@ use rove_client_core::feed::timeline::End;
 use rove_protocol::extension::Extensions;
 use rove_protocol::ids::Seq;
 use rove_protocol::message::{Body as _, Event, Settings};
-use rove_protocol::registry::{ErrorCode, EventKind, MINOR, PostExtension, Setting};
+use rove_protocol::registry::{ErrorCode, EventKind, PostExtension, Setting};
 
 use super::ROOM;
 use super::deliveries::{session, wait};
@@ -56,7 +56,7 @@ fn the_first_list_gets_the_messages_before_1200_edits() {
             world.shell.fetches.clear();
             world.settle();
             wait(&mut world.shell, 2_000);
-            session(&mut world.shell, MINOR);
+            session(&mut world.shell);
         }
         world.settle();
         assert_eq!(world.look().iter().map(|item| item.text().unwrap()).collect::<Vec<_>>(), ["x", "1202", "x"]);

@@ -1,6 +1,6 @@
 //! The shell of a client without a disk or a network. The test plays the store and the server.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -23,10 +23,10 @@ use rove_protocol::ids::{
 };
 use rove_protocol::limits;
 use rove_protocol::message::{
-    Alternative, Body, ControlUp, ConversationUp, Event as LogEvent, FetchUp, InboxOpen, Limits, Mark, Message, Opened,
-    Watch, Welcome,
+    Alternative, Body, Confirmed, ControlUp, ConversationUp, Event as LogEvent, FetchUp, InboxOpen, Limits, Mark,
+    Message, Opened, Watch, Welcome,
 };
-use rove_protocol::registry::{ContentType, ErrorCode, EventKind, Method, Role, StreamMode, StreamType};
+use rove_protocol::registry::{ContentType, ErrorCode, EventKind, MINOR, Method, Role, StreamMode, StreamType};
 
 pub(crate) const ROOM: ConversationId = ConversationId([7; 16]);
 pub(crate) const BOB: AccountId = AccountId(2);
@@ -48,6 +48,8 @@ pub(crate) struct Shell {
     pub(crate) fetches: Vec<FetchUp>,
     pub(crate) streamed: Vec<ConversationUp>,
     pub(crate) inboxes: Vec<InboxOpen>,
+    /// The streams on which the client has sent `Confirm`.
+    confirming: BTreeSet<StreamId>,
     /// Streams that have just sent bytes.
     pub(crate) sent: Vec<StreamId>,
     pub(crate) writes: Vec<Arc<Vec<Change>>>,
@@ -122,6 +124,7 @@ impl Shell {
             fetches: Vec::new(),
             streamed: Vec::new(),
             inboxes: Vec::new(),
+            confirming: BTreeSet::new(),
             sent: Vec::new(),
             writes: Vec::new(),
         }
@@ -181,7 +184,12 @@ impl Shell {
                     frame @ (ConversationUp::WatchStreamed(_) | ConversationUp::StopStreamed(_)) => {
                         self.streamed.push(frame)
                     }
-                    frame => self.up.push((id, Up::Conversation(frame))),
+                    frame => {
+                        if matches!(frame, ConversationUp::Confirm(_)) {
+                            self.confirming.insert(id);
+                        }
+                        self.up.push((id, Up::Conversation(frame)));
+                    }
                 },
                 StreamType::Fetch => self.fetches.extend(FetchUp::decode(frame).unwrap()),
                 _ => self.inboxes.push(InboxOpen::decode_body(frame.body).unwrap()),
@@ -222,6 +230,16 @@ impl Shell {
         self.handle(Event::Received { stream, bytes: message.to_frame().into() });
     }
 
+    /// Answers the newest `Open`, and its `Confirm` if there is one, like a replica that does not lag.
+    pub(crate) fn open_stream(&mut self, opened: &Opened) {
+        let stream = self.stream(StreamType::Conversation);
+        self.handle(Event::Received { stream, bytes: opened.to_frame().into() });
+        if self.confirming.remove(&stream) {
+            let confirmed = Confirmed { head: opened.head, last_post_no: opened.last_post_no };
+            self.handle(Event::Received { stream, bytes: confirmed.to_frame().into() });
+        }
+    }
+
     pub(crate) fn welcome(&mut self, others: &[&str]) -> ConnectionId {
         let connection = self.connections.last().unwrap().0;
         self.handle(Event::Connected { connection, early: None });
@@ -235,7 +253,7 @@ impl Shell {
         shell.command(0, Command::Start);
         shell.command(0, Command::Open(ROOM));
         let connection = shell.welcome(others);
-        shell.down(StreamType::Conversation, &opened(0));
+        shell.open_stream(&opened(0));
         shell.store();
         shell.up.clear();
         (shell, connection)
@@ -245,16 +263,16 @@ impl Shell {
     pub(crate) fn enter_room(&mut self, welcome: Vec<u8>, head: u64) {
         self.handle(Event::Connected { connection: self.connections.last().unwrap().0, early: None });
         self.handle(Event::Received { stream: self.stream(StreamType::Control), bytes: welcome.into() });
-        self.down(StreamType::Conversation, &opened(head));
+        self.open_stream(&opened(head));
         self.store();
     }
 
-    /// Creates a client with this store, a session of this minor version, and the open room.
-    pub(crate) fn in_room_of(minor: u16, loaded: Loaded) -> Self {
+    /// Creates a client with this store, a session, and the open room.
+    pub(crate) fn in_room_of(loaded: Loaded) -> Self {
         let mut shell = Self::with(&["a"], loaded);
         shell.command(0, Command::Start);
         shell.command(0, Command::Open(ROOM));
-        shell.enter_room(Welcome { minor, ..welcome(&[]) }.to_frame(), 0);
+        shell.enter_room(welcome(&[]).to_frame(), 0);
         shell
     }
 
@@ -332,7 +350,7 @@ pub(crate) fn welcome(others: &[&str]) -> Welcome {
         session: SessionId(1),
         account: AccountId(1),
         node: NodeId(1),
-        minor: 0,
+        minor: MINOR,
         server_time_ms: 0,
         heartbeat_ms: 20_000,
         limits: Limits::default(),

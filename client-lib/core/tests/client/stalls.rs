@@ -16,9 +16,8 @@ use rove_client_core::types::Carrier;
 use rove_protocol::ids::Seq;
 use rove_protocol::message::{
     Closed, ControlUp, ConversationUp, FetchUp, GoAway, InboxSynced, Message as _, Opened, Page, Refused, Response,
-    Welcome,
 };
-use rove_protocol::registry::{ErrorCode, MINOR, Method, StreamMode, StreamType};
+use rove_protocol::registry::{ErrorCode, Method, StreamMode, StreamType};
 
 use super::room::{Room, heartbeat_ack};
 use super::shell::{Shell, Up, alternatives, opened, welcome};
@@ -140,7 +139,7 @@ impl World {
         let mut work_ms = 0;
         match &frame {
             Up::Control(ControlUp::Hello(_)) if !self.fails(stream, Work::Hello, closed) => {
-                return self.put(stream, 0, Welcome { minor: MINOR, ..welcome(self.nodes) }.to_frame());
+                return self.put(stream, 0, welcome(self.nodes).to_frame());
             }
             Up::Control(ControlUp::Request(request)) => {
                 let refusal = |code| Response { id: request.id, code, retry_after_ms: 250, body: Vec::new().into() };

@@ -9,17 +9,17 @@ use rove_protocol::ids::{ConversationId, Seq, WriterId};
 use rove_protocol::limits::STREAMED_IDLE_MS;
 use rove_protocol::message::{
     ConversationUp, Event as LogEvent, Message as _, Opened, StopStreamed, StreamedInfo, StreamedList, StreamedText,
-    WatchStreamed, Welcome,
+    WatchStreamed,
 };
-use rove_protocol::registry::{ErrorCode, MINOR, StreamMode, StreamType};
+use rove_protocol::registry::{ErrorCode, StreamMode, StreamType};
 
 use super::shell::{BOB, ROOM, Shell, event, opened, welcome};
 
 const FEED: FeedId = FeedId(7);
 const ANSWER: WriterId = WriterId([9; 16]);
 
-fn watching(minor: u16, loaded: Loaded) -> Shell {
-    let mut shell = Shell::in_room_of(minor, loaded);
+fn watching(loaded: Loaded) -> Shell {
+    let mut shell = Shell::in_room_of(loaded);
     shell.command(0, Command::WatchStreamed(FEED, ROOM));
     assert_eq!(look(&mut shell), Some(Vec::new()));
     shell
@@ -27,7 +27,7 @@ fn watching(minor: u16, loaded: Loaded) -> Shell {
 
 /// Returns a client that shows the streamed text "Héllo".
 fn reading() -> Shell {
-    let mut shell = watching(MINOR, Loaded::default());
+    let mut shell = watching(Loaded::default());
     list(&mut shell, 0, &[info(false)]);
     piece(&mut shell, 0, "Hé");
     piece(&mut shell, 3, "llo");
@@ -73,18 +73,17 @@ fn disconnect(shell: &mut Shell) {
 fn connect(shell: &mut Shell) {
     shell.now_ms += 2_000;
     shell.handle(Event::Woke);
-    shell.enter_room(Welcome { minor: MINOR, ..welcome(&[]) }.to_frame(), 0);
+    shell.enter_room(welcome(&[]).to_frame(), 0);
 }
 
 #[test]
 fn a_stream_is_watched_from_the_first_feed_to_the_last() {
-    let mut shell = watching(MINOR, Loaded::default());
+    let mut shell = watching(Loaded::default());
     shell.command(0, Command::WatchStreamed(FeedId(8), ROOM));
     shell.command(0, Command::CloseFeed(FEED));
     assert_eq!(sent(&mut shell), [watch(true)]);
     shell.command(0, Command::CloseFeed(FeedId(8)));
     assert_eq!(sent(&mut shell), [watch(false)]);
-    assert_eq!(sent(&mut watching(4, Loaded::default())), []);
 }
 
 #[test]
@@ -201,13 +200,13 @@ fn a_feed_that_opens_again_takes_the_pieces_of_its_predecessor() {
 #[test]
 fn blocked_authors_and_encrypted_conversations_show_nothing() {
     let direct = ConversationRow { standing: Standing::Blocked(BOB), ..ConversationRow::new(ConversationId([8; 16])) };
-    let blocking = watching(MINOR, Loaded { conversations: vec![direct], ..Loaded::default() });
-    let mut encrypted = watching(MINOR, Loaded::default());
+    let blocking = watching(Loaded { conversations: vec![direct], ..Loaded::default() });
+    let mut encrypted = watching(Loaded::default());
     disconnect(&mut encrypted);
     encrypted.now_ms += 2_000;
     encrypted.handle(Event::Woke);
     encrypted.welcome(&[]);
-    encrypted.down(StreamType::Conversation, &Opened { mode: StreamMode::Encrypted, ..opened(0) });
+    encrypted.open_stream(&Opened { mode: StreamMode::Encrypted, ..opened(0) });
     for mut shell in [blocking, encrypted] {
         list(&mut shell, 0, &[info(false)]);
         piece(&mut shell, 0, "Hello");

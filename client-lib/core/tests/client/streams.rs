@@ -7,7 +7,7 @@ use rove_client_core::error::Error;
 use rove_protocol::extension::Extensions;
 use rove_protocol::ids::{AccountId, MessageId, PartitionId, PostNo, Seq};
 use rove_protocol::message::{
-    Body, Closed, Confirmed, ControlUp, ConversationUp, InboxLine, Message as _, Response, Typing, Welcome,
+    Body, Closed, Confirmed, ControlUp, ConversationUp, InboxLine, Message as _, Response, Typing,
 };
 use rove_protocol::registry::{ConversationKind, ErrorCode, Method, Role, StreamType};
 
@@ -39,7 +39,7 @@ fn rove_6_2_6_events_from_the_inbox_do_not_identify_a_log() {
     shell.down(StreamType::Inbox, &line);
     let held = shell.client.conversation(ROOM).unwrap().row.held;
     assert_eq!((held.cursor, held.known.unwrap().seq), (Seq(2), Seq(1)));
-    shell.down(StreamType::Conversation, &opened(3));
+    shell.open_stream(&opened(3));
     for seq in [2, 3] {
         shell.down(StreamType::Conversation, &event(seq, 1));
     }
@@ -63,7 +63,7 @@ fn a_long_log_is_opened_near_its_head() {
     shell.command(0, Command::Start);
     shell.command(0, Command::Open(ROOM));
     shell.welcome(&[]);
-    shell.down(StreamType::Conversation, &opened(5_000));
+    shell.open_stream(&opened(5_000));
     shell.now_ms += 2_000;
     shell.up.clear();
     shell.handle(Event::Woke);
@@ -75,27 +75,22 @@ fn a_long_log_is_opened_near_its_head() {
 }
 
 #[test]
-fn only_an_old_servers_opened_replaces_the_confirmation() {
-    for minor in [0, 1] {
-        let mut shell = Shell::new(&["a"]);
-        shell.command(0, Command::Start);
-        shell.command(0, Command::Open(ROOM));
-        let connection = shell.connections.last().unwrap().0;
-        shell.handle(Event::Connected { connection, early: None });
-        // `Opened` overtakes `Welcome`.
-        shell.down(StreamType::Conversation, &opened(0));
-        shell.command(1, hello());
-        shell.store();
-        assert_eq!(shell.posts(), 0);
-        shell.down(StreamType::Control, &Welcome { minor, ..welcome(&[]) });
-        shell.store();
-        assert_eq!(shell.posts(), usize::from(minor == 0));
-        if minor == 1 {
-            shell.down(StreamType::Conversation, &Confirmed { head: Seq(0), last_post_no: PostNo(0) });
-            shell.store();
-            assert_eq!(shell.posts(), 1);
-        }
-    }
+fn opened_does_not_replace_the_confirmation() {
+    let mut shell = Shell::new(&["a"]);
+    shell.command(0, Command::Start);
+    shell.command(0, Command::Open(ROOM));
+    let connection = shell.connections.last().unwrap().0;
+    shell.handle(Event::Connected { connection, early: None });
+    // `Opened` overtakes `Welcome`.
+    shell.down(StreamType::Conversation, &opened(0));
+    shell.command(1, hello());
+    shell.store();
+    shell.down(StreamType::Control, &welcome(&[]));
+    shell.store();
+    assert_eq!(shell.posts(), 0);
+    shell.down(StreamType::Conversation, &Confirmed { head: Seq(0), last_post_no: PostNo(0) });
+    shell.store();
+    assert_eq!(shell.posts(), 1);
 }
 
 #[test]

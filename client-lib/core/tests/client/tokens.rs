@@ -4,8 +4,8 @@ use rove_client_core::client::{Action, CallId, Command, Event};
 use rove_client_core::error::ErrorKind;
 use rove_client_core::store::{AccountRow, Change, Loaded};
 use rove_protocol::ids::RequestId;
-use rove_protocol::message::{Body as _, ControlUp, Response, Tokens};
-use rove_protocol::registry::{ErrorCode, Method, StreamType};
+use rove_protocol::message::{Body as _, ControlUp, Tokens};
+use rove_protocol::registry::{ErrorCode, Method};
 
 use super::consent::respond;
 use super::shell::{Shell, Up};
@@ -52,17 +52,10 @@ fn calls_continue_with_tokens_from_the_session() {
 
 #[test]
 fn without_tokens_from_the_session_the_device_is_logged_out() {
-    for is_revoked in [false, true] {
-        let (mut shell, connection) = Shell::in_room(&[]);
-        refuse_tokens(&mut shell);
-        if is_revoked {
-            shell.handle(Event::ConnectionLost { connection, code: ErrorCode::Revoked, by_peer: true });
-        } else {
-            let (id, code) = (requests(&shell)[0], ErrorCode::Unsupported);
-            shell.down(StreamType::Control, &Response { id, code, retry_after_ms: 0, body: Vec::new().into() });
-        }
-        assert_eq!(shell.done(1).unwrap().unwrap_err().kind(), ErrorKind::LoggedOut);
-    }
+    let (mut shell, connection) = Shell::in_room(&[]);
+    refuse_tokens(&mut shell);
+    shell.handle(Event::ConnectionLost { connection, code: ErrorCode::Revoked, by_peer: true });
+    assert_eq!(shell.done(1).unwrap().unwrap_err().kind(), ErrorKind::LoggedOut);
 }
 
 #[test]

@@ -87,7 +87,7 @@ fn device(start: Seq) -> Shell {
     shell.command(0, Command::Start);
     shell.command(0, Command::Open(ROOM));
     shell.welcome(&[]);
-    shell.down(StreamType::Conversation, &opened(HEAD));
+    shell.open_stream(&opened(HEAD));
     shell
 }
 

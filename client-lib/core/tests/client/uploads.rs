@@ -87,7 +87,7 @@ impl World {
         self.shell.command(0, Command::Open(ROOM));
         self.shell.welcome(&["b"]);
         let last_post_no = PostNo(self.server.outcomes.len() as u64);
-        self.shell.down(StreamType::Conversation, &Opened { last_post_no, ..opened(self.server.log.len() as u64) });
+        self.shell.open_stream(&Opened { last_post_no, ..opened(self.server.log.len() as u64) });
     }
 
     fn post(&mut self, number: u8) {

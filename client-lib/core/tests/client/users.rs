@@ -6,12 +6,11 @@ use rove_client_core::format::SpanKind;
 use rove_client_core::store::{AccountRow, AppInfo, FIXED_NAMES, Loaded, NameRow};
 use rove_client_core::types::AccountInfo;
 use rove_client_core::users::mention_of;
-use rove_protocol::ids::{AccountId, MessageId, PostNo, Seq};
+use rove_protocol::ids::{AccountId, MessageId};
 use rove_protocol::message::{
-    AccountRef, Accounts, Body as _, Confirmed, ControlUp, Event as LogEvent, FindUsers, Profile, ProfileExtras,
-    Profiles,
+    AccountRef, Accounts, Body as _, ControlUp, Event as LogEvent, FindUsers, Profile, ProfileExtras, Profiles,
 };
-use rove_protocol::registry::{MINOR, Method, StreamType};
+use rove_protocol::registry::{Method, StreamType};
 
 use super::consent::room;
 use super::profiles::answer;
@@ -71,7 +70,7 @@ fn namesakes_have_their_ids_only_where_users_choose_names() {
 fn a_handle_that_looks_generated_waits_for_the_profile() {
     let ordinary = format!("@{} (Anna)", handle(3));
     for (user_id, name, expected) in [(Some("ben"), "", "ben"), (None, "Anna", &ordinary)] {
-        let mut shell = Shell::in_room_of(MINOR, knowing(&[("anna", "Anna")]));
+        let mut shell = Shell::in_room_of(knowing(&[("anna", "Anna")]));
         shell.command(1, Command::Request(Method::FindAccounts, Vec::new().into()));
         let found =
             rove_protocol::message::AccountInfo { account: AccountId(3), handle: handle(3), name: name.to_owned() };
@@ -87,7 +86,7 @@ fn any_id_can_be_mentioned_and_is_shown_as_the_name() {
     let long = "x".repeat(128);
     for id in ["agent", "Agent-7.", "a b", "anna@example.org", "auth0|1:2", "say \"hi\" @me", "everyone", "山田", &long]
     {
-        let mut shell = Shell::in_room_of(MINOR, knowing(&[(id, "Ava"), ("a", "Other")]));
+        let mut shell = Shell::in_room_of(knowing(&[(id, "Ava"), ("a", "Other")]));
         let text = format!("{}, help", mention_of(id));
         let draft = post(&shell, &text);
         assert_eq!(draft.mentions, [BOB], "{text}");
@@ -109,9 +108,8 @@ fn an_id_is_compared_exactly_and_as_a_whole_word() {
 #[test]
 fn an_unknown_id_is_looked_up_before_the_post_is_sent() {
     for (text, id) in [("@Agent, help", "Agent"), ("@\"a b\" help", "a b")] {
-        let mut shell = Shell::in_room_of(MINOR, knowing(&[]));
+        let mut shell = Shell::in_room_of(knowing(&[]));
         shell.command(1, Command::Post(ROOM, post(&shell, text)));
-        shell.down(StreamType::Conversation, &Confirmed { head: Seq(0), last_post_no: PostNo(0) });
         shell.store();
         let asked = shell.up.iter().find_map(|(_, up)| match up {
             Up::Control(ControlUp::Request(one)) if one.method == Method::FindUsers => Some(one.body.clone()),
@@ -128,7 +126,7 @@ fn an_unknown_id_is_looked_up_before_the_post_is_sent() {
 
 #[test]
 fn the_list_gets_the_name_of_a_mentioned_user() {
-    let mut shell = Shell::in_room_of(MINOR, knowing(&[]));
+    let mut shell = Shell::in_room_of(knowing(&[]));
     shell.command(0, Command::OpenFeed(FeedId(1), Shows::Conversations(Filter::All, 10)));
     let mentions = vec![AccountRef { account: AccountId(3) }].into();
     shell.down(

@@ -7,7 +7,7 @@ use rove_client_core::feed::watch::{MessageWatch, MessageWatches, WatchedMessage
 use rove_protocol::extension::Extensions;
 use rove_protocol::ids::Seq;
 use rove_protocol::message::Event;
-use rove_protocol::registry::{ErasureKind, ErrorCode, EventKind, MINOR, StreamType};
+use rove_protocol::registry::{ErasureKind, ErrorCode, EventKind, StreamType};
 
 use super::consent::direct;
 use super::deliveries::synced;
@@ -102,7 +102,7 @@ fn messages_outside_of_the_store_expire_at_their_time() {
 
 #[test]
 fn the_journal_removes_a_watched_text_although_the_load_fails() {
-    let mut shell = synced(MINOR);
+    let mut shell = synced();
     tell(&mut shell, ROOM, &event(5, 5), None);
     let mut list = WatchList::open(&mut shell, &[MessageWatch::of_copy(ROOM, Seq(1), None)]);
     tell(&mut shell, ROOM, &event(7, 5), Some((2, 0)));

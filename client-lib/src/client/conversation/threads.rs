@@ -12,8 +12,7 @@ impl Client {
     /// with the newest reply first. It returns at most `limit` threads, and never more than 500.
     ///
     /// # Errors
-    /// [`Error::Timeout`] if there is no connection, [`Error::Server`] with `Unsupported` if the
-    /// server is too old.
+    /// [`Error::Timeout`] if there is no connection.
     pub async fn followed_threads(&self, limit: usize) -> Result<Vec<FollowedThread>, Error> {
         self.api().followed_threads(limit).await
     }

@@ -152,8 +152,7 @@ pub async fn link_identity(at: Option<&Path>, args: &LinkIdentityArgs) -> Result
     let token = password::id_token(&args.id_token_file)?;
     let password = password::get(args.input.password_stdin, false)?;
     profile::run(at, async |client| {
-        // An older server cannot tell.
-        let was_linked = client.log_in_methods().await.is_ok_and(|methods| methods.is_linked);
+        let was_linked = client.log_in_methods().await?.is_linked;
         client.link_identity(&password, &token).await?;
         if was_linked {
             note!("rove: an identity was linked before; if it is another one, it can no longer log in");

@@ -53,7 +53,7 @@ async fn remove(client: &Client, device: DeviceId) -> Result<(), Failure> {
         removed => removed?,
     }
     note!("rove: device {device} is logged out");
-    // An older server has no history codes.
+    // The device is logged out, even if this question fails.
     if client.recovery_status().await.is_ok_and(|status| status.is_some()) {
         note!("rove: if it was stolen, replace your history code too: `rove encryption recovery new`");
     }

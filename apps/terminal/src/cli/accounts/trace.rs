@@ -111,6 +111,7 @@ fn cause_name(cause: OutageCause) -> &'static str {
         OutageCause::ForeignAnswer => "foreign_answer",
         OutageCause::ProxyUnreachable => "proxy_unreachable",
         OutageCause::ProxyRefused => "proxy_refused",
+        OutageCause::ServerTooOld => "server_too_old",
         _ => "no_answer",
     }
 }

@@ -135,7 +135,7 @@ async fn search(client: &Client, args: &SearchArgs) -> Result<(), Failure> {
     if partial.is_some() && !is_local {
         target::note_outage(client);
     }
-    match (printed, partial.filter(|_| !is_local).map(crate::search::why_partial)) {
+    match (printed, (partial.is_some() && !is_local).then_some(crate::search::WHY_PARTIAL)) {
         (0, Some(why)) => Err(Failure::failed(format!("no message found; {why}"))),
         (0, None) if is_local => Err(Failure::failed("no message found on this device")),
         (0, None) => Err(Failure::failed("no message found")),

@@ -1,7 +1,6 @@
 //! Creates and joins groups, and lists the followed threads.
 
 use rove_client::ids::{ConversationId, Seq};
-use rove_client::registry::ErrorCode;
 use rove_client::{Client, Error, FollowedThread, History, Preview, UnreadMention};
 
 use super::copies::Listed;
@@ -95,12 +94,11 @@ impl App {
 }
 
 async fn preview(client: &Client, link: String, draws_pictures: bool) -> Result<Offer, Error> {
-    let group = match client.preview_link(&link.parse()?).await {
-        Err(Error::Server { code: ErrorCode::Unsupported, .. }) => return Ok(Offer::Page(Picker::join(link, None))),
-        Ok(group) if group.is_member => return Ok(Offer::Member(group.conversation)),
-        result => result?,
-    };
-    let mut page = Picker::join(link, Some(&group));
+    let group = client.preview_link(&link.parse()?).await?;
+    if group.is_member {
+        return Ok(Offer::Member(group.conversation));
+    }
+    let mut page = Picker::join(link, &group);
     if let Some(picture) = group.picture.filter(|_| draws_pictures).and_then(Preview::checked) {
         page.picture = Picture::decode(picture).await;
     }

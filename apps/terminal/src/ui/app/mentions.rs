@@ -2,7 +2,7 @@
 //! large one, the server searches for the typed letters, unless it is encrypted.
 
 use rove_client::ids::ConversationId;
-use rove_client::registry::{ErrorCode, Role};
+use rove_client::registry::Role;
 use rove_client::{AccountInfo, Error, FoundPeople, PeopleOptions};
 
 use super::{App, Done};
@@ -19,7 +19,6 @@ pub(super) struct Searches {
     typed: Option<String>,
     /// One search runs at a time, so fast typing skips letters.
     is_running: bool,
-    is_unsupported: bool,
 }
 
 impl App {
@@ -27,7 +26,7 @@ impl App {
     pub(super) fn load_handles(&mut self) {
         let (Some(open), Some(pane)) = (&mut self.open, &self.state.pane) else { return };
         let (id, searches) = (open.conversation.id(), &mut open.searches);
-        if pane.member_count <= SMALL_GROUP || pane.settings.is_encrypted() || searches.is_unsupported {
+        if pane.member_count <= SMALL_GROUP || pane.settings.is_encrypted() {
             if !open.has_handles && self.state.input.text().contains(rove_text::AT) {
                 open.has_handles = true;
                 let client = self.client.clone();
@@ -60,7 +59,6 @@ impl App {
         open.searches.is_running = false;
         match found {
             Ok(found) => self.keep_people(found.people.into_iter().map(|person| person.info)),
-            Err(Error::Server { code: ErrorCode::Unsupported, .. }) => open.searches.is_unsupported = true,
             // The next key retries.
             Err(_) => return open.searches.typed = None,
         }

@@ -7,7 +7,7 @@ use super::copies::MessageKey;
 use super::{App, Done, UiError};
 use crate::caution::Caution;
 use crate::explain;
-use crate::search::{TypedSearch, author, why_partial};
+use crate::search::{TypedSearch, WHY_PARTIAL, author};
 use crate::ui::layout;
 use crate::ui::state::{Action, LostAction, Overlay, Picker};
 
@@ -160,7 +160,7 @@ impl App {
             (Some(failure), _) => format!("The search has stopped: {failure}"),
             _ if search.is_running => format!("Searching: {}%", search.last.percent),
             _ if is_local => format!("Found on this device: {count}. The server has not seen these words."),
-            (_, Some(partial)) => format!("Found: {count}; {}.", why_partial(partial)),
+            (_, Some(_)) => format!("Found: {count}; {WHY_PARTIAL}."),
             _ if count == 0 => "Nothing found.".to_owned(),
             _ => format!("Found: {count}. /search without words returns here."),
         };

@@ -84,13 +84,12 @@ impl Picker {
         page
     }
 
-    /// Offers to use a join link. An old server has no preview.
-    pub fn join(link: String, preview: Option<&GroupPreview>) -> Self {
-        let title = preview.map_or_else(|| "Join a group".to_owned(), |preview| format!("Join #{}", preview.title));
-        let facts = preview.map(crate::group::describe).unwrap_or_default();
+    /// Offers to use a join link.
+    pub fn join(link: String, preview: &GroupPreview) -> Self {
+        let title = format!("Join #{}", preview.title);
+        let facts = crate::group::describe(preview);
         let mut page = Self::new(title, format!("{facts}\nIf you join, the members see your name and handle."));
-        let asks = preview.is_some_and(|preview| preview.approval);
-        page.add(if asks { "Ask to join" } else { "Join" }, Action::Group(GroupAction::Join(link)));
+        page.add(if preview.approval { "Ask to join" } else { "Join" }, Action::Group(GroupAction::Join(link)));
         page
     }
 

@@ -70,10 +70,7 @@ impl Account {
                 io.wake_at(io.now_ms());
             }
             Err(error @ Error::Closed(ErrorCode::None)) if !self.is_leaving() => self.no_tokens(io, &error),
-            // An older server has no other way to new tokens than a log-in.
-            Err(Error::Closed(_) | Error::Server { code: ErrorCode::Unsupported, .. }) => {
-                self.no_tokens(io, &signed_out());
-            }
+            Err(Error::Closed(_)) => self.no_tokens(io, &signed_out()),
             Err(error) => self.no_tokens(io, &error.of_device()),
         }
     }

@@ -8,8 +8,8 @@ use rove_protocol::message::{
 use rove_protocol::registry::{ErrorCode, StreamMode};
 
 use super::Conversations;
-use super::exchange::{FetchedPage, WITH_EXTERNAL_IDS};
-use super::features::encryption::{self, WITH_ENCRYPTION};
+use super::exchange::FetchedPage;
+use super::features::encryption;
 use super::table::{Changed, Listing, Next, deleted, witness};
 use crate::client::io::Io;
 use crate::outbox::Effects;
@@ -43,10 +43,8 @@ impl Conversations {
         // The entry may end a comparison, which changes the keys.
         self.react(io);
         let id = line.conversation;
-        let knows_encryption = self.base.exchange.has_minor(WITH_ENCRYPTION);
-        let guards_backend_settings = self.base.exchange.has_minor(WITH_EXTERNAL_IDS);
         let title = self.base.table.get(id).filter(|_| details.is_deleted).map(|conv| conv.row.title.clone());
-        if self.base.table.take_line(io, &line, &details, (knows_encryption, guards_backend_settings)) {
+        if self.base.table.take_line(io, &line, &details) {
             self.base.exchange.subscriptions.reopen(io, &mut self.base.table, id);
         }
         if let Some(title) = title {
@@ -59,7 +57,7 @@ impl Conversations {
         let head = LastMessage { seq: line.head, event: line.event };
         let shown = if notice.is_some() { [&notice, &None] } else { [&details.last_message, &edit] };
         let named = shown.into_iter().flatten().chain([&head]);
-        // A server without the extension `Unread` does not say which event is the last message.
+        // An entry without the extension `Unread` does not say which event is the last message.
         let named: Vec<_> =
             named.filter(|_| details.unread.is_some()).map(|one| (one.seq, one.event.is_some())).collect();
         let message = details.last_message.as_ref().and_then(|last| last.event.clone());

@@ -55,12 +55,8 @@ impl Conversations {
 
     /// Sends the requests that are due, and answers commands whose effect has arrived.
     pub(crate) fn advance_control(&mut self, io: &mut Io) {
-        if let Some(&Session { control, minor, .. }) = self.base.exchange.session() {
+        if let Some(&Session { control, .. }) = self.base.exchange.session() {
             self.names.advance(&mut self.base);
-            while let Some(refusal) = self.base.exchange.requests.unsupported(minor) {
-                // Only the body of a success can be invalid.
-                _ = self.answered(io, refusal);
-            }
             self.base.exchange.requests.send(io, control);
         }
         self.calls.advance(io, &mut self.base);

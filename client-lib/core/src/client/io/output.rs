@@ -49,7 +49,6 @@ pub(crate) enum LinkEvent {
 pub(crate) struct Session {
     pub(crate) id: ConnectionId,
     pub(crate) control: StreamId,
-    pub(crate) minor: u16,
     pub(crate) limits: Limits,
     /// The server's clock at `welcomed_at_ms`; 0 if the server does not tell it.
     pub(crate) server_time_ms: u64,

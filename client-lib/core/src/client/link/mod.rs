@@ -38,6 +38,7 @@ use connections::{Connection, Connections, client_state};
 use liveness::Liveness;
 use roaming::Roaming;
 pub use roaming::SLEPT_MS;
+pub(super) use session::OLDEST_MINOR;
 use sleep::Sleep;
 use stalls::Stalls;
 use time_outs::{CONNECT_MS, RoundTrip};

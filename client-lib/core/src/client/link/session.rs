@@ -16,9 +16,13 @@ use super::{Link, begin_session, trace_lost};
 use crate::client::io::{Io, Kind, LinkEvent, Output, Session};
 use crate::client::{Action, Answer, CallId, ConnectionId, Early, TraceEvent};
 use crate::connection::nodes::Attempt;
+use crate::error::Outage;
 use crate::storage::store::{AccountRow, Change};
 use crate::types::{Carrier, ConnectionState};
 
+/// The lowest minor version of a server that the client works with: that of release 0.1.2. Older
+/// servers lack methods, and let any admin write the settings of a backend.
+pub(crate) const OLDEST_MINOR: u16 = 5;
 /// How long the address that answered last may take for a handshake, before the node's other
 /// addresses are tried. One packet in each direction may be lost and sent again.
 const EARLY_MS: u64 = 1_000;
@@ -168,8 +172,8 @@ impl Link {
         let Some(current) = &self.connections.current else { return };
         let (Some(welcome), Some(control)) = (&current.welcome, current.control) else { return };
         let (node, heartbeat_ms) = (welcome.node, welcome.heartbeat_ms);
-        let (minor, limits, server_time_ms) = (welcome.minor, welcome.limits.clone(), welcome.server_time_ms);
-        let session = Session { id, control, minor, limits, server_time_ms, welcomed_at_ms: now_ms };
+        let limits = welcome.limits.clone();
+        let session = Session { id, control, limits, server_time_ms: welcome.server_time_ms, welcomed_at_ms: now_ms };
         let (took_ms, early) = (now_ms.saturating_sub(current.began_ms), current.is_early);
         let connected = TraceEvent::Connected { node: current.node.clone(), carrier, took_ms, early, from };
         let others = welcome.alternatives.iter().map(|alternative| alternative.address.clone());
@@ -191,6 +195,19 @@ impl Link {
         io.emit(Output::Link(LinkEvent::Welcomed(session)));
         let rtt = std::time::Duration::ZERO;
         io.act(Action::Connection(ConnectionState::Connected { node, rtt, carrier }));
+    }
+
+    /// Ends a connection whose `Welcome` is below [`OLDEST_MINOR`], and returns the outage. The
+    /// client retries with its backoff, also at the nodes that this one names: they may be newer.
+    pub(crate) fn refuse_old_node(&mut self, io: &mut Io, id: ConnectionId, welcome: &Welcome) -> Option<Outage> {
+        let node = self.connections.get_mut(id)?.node.clone();
+        let others = welcome.alternatives.iter().map(|alternative| alternative.address.clone());
+        if let Some(nodes) = self.connections.nodes.add_reported(others) {
+            io.write(Change::Nodes(nodes));
+        }
+        self.avoid(io, &node);
+        self.refused(io, id, ErrorCode::Unsupported);
+        Some(Outage::server_too_old(&node))
     }
 
     /// Ends all connections, because their streams began with a wrong state, and connects to the

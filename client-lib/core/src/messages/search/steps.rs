@@ -48,8 +48,6 @@ pub struct SearchQuery {
 pub enum Partial {
     /// There is no connection, or the app has asked for this device only.
     Offline,
-    /// The server is too old to search.
-    OldServer,
 }
 
 /// The result of one step of a search. An app shows the `messages` of all steps so far, and then
@@ -183,7 +181,6 @@ impl fmt::Display for Cursor {
         let (kind, id) = match self.source {
             Source::Server { has_local } => (u8::from(has_local), 0),
             Source::Device(Partial::Offline, id) => (2, id.0),
-            Source::Device(Partial::OldServer, id) => (3, id.0),
         };
         write!(f, "{}.{}.{}.{kind}.{id}", self.before.0, self.before.1, self.percent)
     }
@@ -195,10 +192,9 @@ impl FromStr for Cursor {
     fn from_str(text: &str) -> Result<Self, Error> {
         let invalid = || Error::InvalidArgument("the cursor is not `next` of a search result".to_owned());
         let numbers: Option<Vec<u64>> = text.split('.').map(|number| number.parse().ok()).collect();
-        let Some(&[time_ms, id, percent, kind @ 0..=3, below]) = numbers.as_deref() else { return Err(invalid()) };
+        let Some(&[time_ms, id, percent, kind @ 0..=2, below]) = numbers.as_deref() else { return Err(invalid()) };
         let source = match kind {
             2 => Source::Device(Partial::Offline, MessageId(below)),
-            3 => Source::Device(Partial::OldServer, MessageId(below)),
             _ => Source::Server { has_local: kind == 1 },
         };
         Ok(Self { before: (time_ms, MessageId(id)), percent: percent.try_into().map_err(|_| invalid())?, source })

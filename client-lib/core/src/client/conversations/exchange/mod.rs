@@ -20,7 +20,7 @@ mod unconfirmed;
 
 use rove_protocol::ids::{ConversationId, MessageId, PartitionId, Seq};
 use rove_protocol::limits;
-use rove_protocol::message::{Body as _, Confirmed, CreateDirect, Fetch, Limits};
+use rove_protocol::message::{Body as _, CreateDirect, Fetch, Limits};
 use rove_protocol::registry::{ConversationKind, ErrorCode, Method};
 
 use super::table::{Conversation, Table, deleted};
@@ -36,15 +36,13 @@ pub(crate) use fetches::{Fetched, FetchedPage, events_from};
 use inbox::Inbox;
 pub(crate) use refusals::{refusal_by_policy, refusal_by_preservation, refusal_of, timed_out};
 use requests::Requests;
-pub(crate) use requests::{Asked, PATIENCE_MS, WITH_EXTERNAL_IDS, WITH_PROFILES, is_overload, overload_ms};
+pub(crate) use requests::{Asked, PATIENCE_MS, is_overload, overload_ms};
 use subscriptions::Subscriptions;
 pub(crate) use tickets::{FetchTicket, Job, RequestTicket};
 
 /// The wait before a conversation is opened again if the account is not a member. An inbox entry
 /// reports a change earlier, unless it is lost.
 const SHUT_OUT_MS: u64 = 60_000;
-/// The first minor version of the protocol with `Fence`.
-const WITH_FENCES: u16 = 2;
 
 #[derive(Debug, Default)]
 pub(crate) struct Exchange {
@@ -75,11 +73,6 @@ impl Exchange {
 
     pub(crate) fn session_id(&self) -> Option<ConnectionId> {
         self.session().map(|session| session.id)
-    }
-
-    /// Returns whether there is a session with at least this minor version of the protocol.
-    pub(crate) fn has_minor(&self, minor: u16) -> bool {
-        self.session().is_some_and(|session| session.minor >= minor)
     }
 
     /// Returns the reason why the client will never connect again.
@@ -210,11 +203,6 @@ impl Exchange {
             || (self.session.is_none() && conv.outbox.refers_after(known))
     }
 
-    /// Returns false for a server that is too old for `Confirm`.
-    fn may_confirm(&self) -> bool {
-        self.session().is_none_or(|session| session.minor > 0)
-    }
-
     /// Prepares a conversation that is due for its posts: it must exist, and have a stream.
     pub(crate) fn prepare_stream(&mut self, io: &mut Io, table: &mut Table, id: ConversationId) {
         self.create_again(table, id);
@@ -223,12 +211,6 @@ impl Exchange {
             && !self.is_healing(id)
         {
             self.subscriptions.open_stream(io, table, id, connection, &self.limits());
-        }
-        if !self.may_confirm()
-            && let Some((last_post_no, head)) = table.outbox(id).unconfirmed()
-        {
-            table.confirmed(io, id, &Confirmed { head, last_post_no });
-            table.caught_up(io, id);
         }
     }
 
@@ -239,7 +221,7 @@ impl Exchange {
         if !effects.changes.is_empty() {
             table.outbox_effects(io, id, effects);
         }
-        if self.subscriptions.send(io, table, id, self.may_confirm()) {
+        if self.subscriptions.send(io, table, id) {
             let held = table.get_or_add(id).row.held;
             self.fetches.fetch(FetchTicket::Pull, events_from(id, held.cursor.next(), limits::PAGE_EVENTS, held.head));
         }
@@ -294,7 +276,7 @@ impl Exchange {
     /// Returns whether the posts of an account that has left need another stream before they can be
     /// called refused. `is_drained`: the server has answered all posts that it has read.
     fn ask_for_outcomes(&self, io: &mut Io, table: &mut Table, id: ConversationId, is_drained: bool) -> bool {
-        if deleted::is(table, id) || self.session().is_some_and(|session| session.minor < WITH_FENCES) {
+        if deleted::is(table, id) {
             return false;
         }
         // `Confirmed` and the last events may have arrived together with the end.

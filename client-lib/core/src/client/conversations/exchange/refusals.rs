@@ -64,26 +64,16 @@ fn reason(method: Method, code: ErrorCode) -> String {
         _ => method,
     };
     let reason = match (method, code) {
-        (Method::CreateGroup | Method::ChangeSettings, ErrorCode::Unsupported) => {
-            "this server cannot encrypt, open a group, or show the history to new members, until all its nodes are upgraded"
-        }
         _ if lacks_own_keys(method, code) => {
             "this device lacks the keys of the account; first give it a link code or the history code"
         }
         (_, ErrorCode::NoKeys) => "every member of an encrypted conversation must turn on encryption first",
-        (Method::GetKeys | Method::GetVault | Method::PutVault | Method::MarkVault, ErrorCode::Unsupported) => {
-            "this server has no end-to-end encryption"
-        }
         (Method::PutVault | Method::PutArchive, ErrorCode::Gap) => {
             "another device does the same, or the code has ended"
         }
         (Method::PutVault | Method::MarkVault | Method::GetArchive, ErrorCode::NotFound) => {
             "the code has ended, or was replaced"
         }
-        (
-            Method::Join | Method::GetThreads | Method::GetInvitations | Method::FindByKey | Method::FindUsers,
-            ErrorCode::Unsupported,
-        ) => "the server is too old for this",
         (Method::CreateDirect, ErrorCode::InvalidArgument) => {
             "an account cannot chat with itself; use a group for notes"
         }
@@ -120,7 +110,6 @@ fn reason(method: Method, code: ErrorCode) -> String {
         (Method::FindPeople | Method::GetInvitations, ErrorCode::NotFound | ErrorCode::Forbidden) => {
             "this account is not a member"
         }
-        (Method::FindPeople, ErrorCode::Unsupported) => "the server is too old; it finds only whole handles",
         (Method::MarkThread, ErrorCode::InvalidArgument) => "no thread can begin at this position",
         (Method::MarkThread, ErrorCode::LimitExceeded) => "the thread has too many followers",
         (Method::RegisterPush, ErrorCode::Unsupported) => {
@@ -131,9 +120,6 @@ fn reason(method: Method, code: ErrorCode) -> String {
             "there is no request or invitation for this conversation"
         }
         (Method::Block, ErrorCode::InvalidArgument) => "an account cannot block itself",
-        (Method::Report, ErrorCode::Unsupported) => {
-            "this server is too old for copies of encrypted messages; report without them, and quote them in the comment"
-        }
         (Method::Report, ErrorCode::InvalidArgument) => "a message does not exist, or is not visible",
         (Method::Report, ErrorCode::LimitExceeded) => "the messages are too large; report fewer",
         (Method::SetProfile, ErrorCode::InvalidArgument) => "line breaks and control characters are not allowed",
@@ -150,8 +136,7 @@ fn reason_in_team(method: Method, code: ErrorCode) -> Option<&'static str> {
         Method::CreateSignUpLink | Method::RevokeSignUpLink | Method::SetAdmin | Method::SetDefaultGroup
     );
     Some(match (method, code) {
-        (Method::CreateSignUpLink, ErrorCode::Unsupported) => "signup is closed on this server, or it is too old",
-        (_, ErrorCode::Unsupported) if browses || manages => "the server is too old for this",
+        (Method::CreateSignUpLink, ErrorCode::Unsupported) => "signup is closed on this server",
         (_, ErrorCode::Forbidden) if browses => {
             "this server lists no people or groups; its operator can set policy.browse"
         }

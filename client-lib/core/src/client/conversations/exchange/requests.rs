@@ -6,8 +6,8 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use rove_protocol::ids::RequestId;
 use rove_protocol::limits;
-use rove_protocol::message::{Body as _, ChangeSettings, Field, Message as _, NewTokens, Request, Response};
-use rove_protocol::registry::{ErrorCode, Method, Setting};
+use rove_protocol::message::{Body as _, Message as _, NewTokens, Request, Response};
+use rove_protocol::registry::{ErrorCode, Method};
 
 use super::refusals::timed_out;
 use super::tickets::RequestTicket;
@@ -21,18 +21,6 @@ pub(crate) const PATIENCE_MS: u64 = 20_000;
 /// The shortest wait before a retry at an overloaded server. A replica that lags by a few entries
 /// has caught up by then.
 const OVERLOAD_MS: u64 = 100;
-/// The first minor version of the protocol in which every server has `GetProfiles`.
-pub(crate) const WITH_PROFILES: u16 = 2;
-/// The first minor version with `Setting::History` and `Setting::Encrypted`. Older servers store
-/// them without an effect.
-const WITH_NEW_SETTINGS: u16 = 3;
-/// The first minor version in which the devices of an account share their verifications.
-const WITH_VERIFICATIONS: u16 = 4;
-/// The first minor version with look-ups by a backend's ids, and with the settings that only a
-/// backend writes.
-pub(crate) const WITH_EXTERNAL_IDS: u16 = 5;
-/// The first minor version with `Setting::Open`.
-const WITH_OPEN_GROUPS: u16 = 5;
 
 /// Returns whether the server is overloaded or lags. Both are temporary.
 pub(crate) fn is_overload(code: ErrorCode) -> bool {
@@ -53,23 +41,6 @@ pub(crate) struct Asked {
     not_before_ms: u64,
     /// Whether it was sent in this session.
     is_sent: bool,
-}
-
-impl Asked {
-    fn is_too_new_for(&self, minor: u16) -> bool {
-        match self.method {
-            Method::GetVerifications | Method::PutVerifications => minor < WITH_VERIFICATIONS,
-            Method::FindByKey | Method::FindUsers => minor < WITH_EXTERNAL_IDS,
-            _ if minor < WITH_OPEN_GROUPS && self.sets_any(&[Setting::Open]) => true,
-            _ => minor < WITH_NEW_SETTINGS && self.sets_any(&[Setting::History, Setting::Encrypted]),
-        }
-    }
-
-    fn sets_any(&self, settings: &[Setting]) -> bool {
-        let is_new = |field: &Field| settings.contains(&Setting(field.id));
-        self.method == Method::ChangeSettings
-            && ChangeSettings::decode_body(self.body.clone()).is_ok_and(|change| change.changes.iter().any(is_new))
-    }
 }
 
 /// Unanswered requests, oldest first.
@@ -107,12 +78,6 @@ impl Requests {
 
     pub(crate) fn has(&self, ticket: RequestTicket) -> bool {
         self.all.values().any(|asked| asked.ticket == ticket)
-    }
-
-    /// Returns a refusal for a change of settings that an old server would store without an effect.
-    pub(crate) fn unsupported(&self, minor: u16) -> Option<Response> {
-        let (id, _) = self.all.iter().find(|(_, asked)| asked.is_too_new_for(minor))?;
-        Some(Response { id: RequestId(*id), code: ErrorCode::Unsupported, retry_after_ms: 0, body: Bytes::new() })
     }
 
     /// Sends the requests that are due.

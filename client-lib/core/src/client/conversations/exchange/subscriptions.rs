@@ -225,7 +225,7 @@ impl Subscriptions {
 
     /// Sends the posts whose numbers are stored, and the marks and the end of typing that are due.
     /// Returns whether new events of a large group have to be fetched.
-    pub(super) fn send(&mut self, io: &mut Io, table: &mut Table, id: ConversationId, may_confirm: bool) -> bool {
+    pub(super) fn send(&mut self, io: &mut Io, table: &mut Table, id: ConversationId) -> bool {
         let now_ms = io.now_ms();
         let Some(subscription) = self.all.get_mut(&id) else { return false };
         subscription.look_at_ms = None;
@@ -237,7 +237,7 @@ impl Subscriptions {
         };
         let outbox = table.outbox(id);
         let (mut is_misused, mut has_posted) = (false, false);
-        let confirms = may_confirm && outbox.needs_confirmation();
+        let confirms = outbox.needs_confirmation();
         if confirms {
             is_misused |= machine.confirms().is_err();
             if outbox.has_old_posts() {

@@ -26,7 +26,7 @@ use super::{Feature, encryption, undone_blocks};
 use crate::accounts::people::FoundPeople;
 use crate::accounts::team::PeoplePage;
 use crate::client::conversations::base::Base;
-use crate::client::conversations::exchange::{Asked, PATIENCE_MS, WITH_PROFILES, refusal_of, timed_out};
+use crate::client::conversations::exchange::{Asked, PATIENCE_MS, refusal_of, timed_out};
 use crate::client::io::{ConversationsEvent, Io, LinkEvent, Output};
 use crate::client::{Answer, CallId, ConnectionId};
 use crate::conversation::consent::Standing;
@@ -195,7 +195,6 @@ fn is_listed(base: &Base, decision: &Decision) -> bool {
 /// Stores the conversations and accounts in an answer for the app, and a change of the own
 /// profile. An invalid body is ignored here: the app gets the same body, and an error.
 fn take_answer(io: &mut Io, base: &mut Base, asked: &Asked, body: &Bytes) {
-    let has_profiles = base.exchange.has_minor(WITH_PROFILES);
     match asked.method {
         Method::CreateDirect
         | Method::CreateGroup
@@ -243,7 +242,7 @@ fn take_answer(io: &mut Io, base: &mut Base, asked: &Asked, body: &Bytes) {
         }
         Method::FindAccounts | Method::GetAccounts | Method::GetInvitations => {
             if let Ok(accounts) = Accounts::decode_body(body.clone()) {
-                base.table.profiles_mut().take_accounts(io, accounts, has_profiles);
+                base.table.profiles_mut().take_accounts(io, accounts);
             }
             if asked.method == Method::GetAccounts
                 && let Ok(get) = GetAccounts::decode_body(asked.body.clone())

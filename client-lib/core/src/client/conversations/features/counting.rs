@@ -1,7 +1,7 @@
 //! Fetches missing events if it is unknown how many of them are unread messages.
 //!
-//! Older servers, without the extension `Unread`, never count them. With newer servers this happens
-//! for a moment after the user has read something here, until the server knows about it.
+//! This happens for a moment after the user has read something here, until the server knows about
+//! it, and for an inbox entry without the extension `Unread`.
 
 use std::collections::{BTreeSet, VecDeque};
 

@@ -18,8 +18,6 @@ use crate::client::conversations::exchange::{FetchTicket, RequestTicket};
 use crate::client::conversations::table::{Changed, Concern};
 use crate::client::io::{Io, LinkEvent};
 
-/// The first minor version of the protocol with `MarkDelivered`.
-const WITH_DELIVERIES: u16 = 3;
 /// The wait before a report, for each member. So all members of a busy conversation together cause
 /// at most eight reports a second, and a direct message is reported after 250 ms.
 const WAIT_PER_MEMBER_MS: u64 = 125;
@@ -73,8 +71,7 @@ impl Deliveries {
     /// Fetches the missing events of one conversation that is due, and reports those that are
     /// stored. Before the client closes, it reports what it has without a wait.
     pub(crate) fn advance(&mut self, io: &mut Io, base: &mut Base, is_closing: bool) {
-        let is_supported = base.exchange.has_minor(WITH_DELIVERIES);
-        if !is_supported || !base.exchange.has_all_lines() {
+        if base.exchange.session().is_none() || !base.exchange.has_all_lines() {
             return;
         }
         if !self.has_begun {

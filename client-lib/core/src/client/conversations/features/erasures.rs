@@ -24,8 +24,6 @@ use crate::outbox::Pending;
 use crate::storage::record::JournalProgress;
 use crate::storage::store::Change;
 
-/// The first minor version of the protocol with `GetErasures`.
-const WITH_JOURNAL: u16 = 4;
 /// The wait after a refusal, or an answer of a node that lags.
 const RETRY_MS: u64 = 5_000;
 /// The longest wait for each member during a session: 50 s in the largest group. So its devices
@@ -72,7 +70,7 @@ impl Erasures {
         if !self.asked.is_empty() || io.has_read(ReadTicket::Edit) || !base.exchange.has_all_lines() {
             return;
         }
-        if !self.due.is_empty() && base.exchange.has_minor(WITH_JOURNAL) {
+        if !self.due.is_empty() && base.exchange.session().is_some() {
             self.ask(io, base);
         }
         while !self.is_fetching

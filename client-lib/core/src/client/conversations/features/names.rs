@@ -3,13 +3,13 @@
 use rove_protocol::error::Violation;
 use rove_protocol::ids::AccountId;
 use rove_protocol::limits;
-use rove_protocol::message::{AccountRef, Accounts, Body as _, GetAccounts, GetProfiles, Profiles, Response, Watch};
+use rove_protocol::message::{AccountRef, Body as _, GetProfiles, Profiles, Response, Watch};
 use rove_protocol::registry::{ErrorCode, Method};
 use rove_protocol::wire::List;
 
 use super::Feature;
 use crate::client::conversations::base::Base;
-use crate::client::conversations::exchange::{Asked, RequestTicket, WITH_PROFILES, is_overload, overload_ms};
+use crate::client::conversations::exchange::{Asked, RequestTicket, is_overload, overload_ms};
 use crate::client::io::{Io, LinkEvent};
 use crate::client::{Action, Note};
 
@@ -37,15 +37,9 @@ impl Names {
         if !base.table.profiles().needs_names() || base.exchange.requests.has(RequestTicket::Names) {
             return;
         }
-        // Only profiles have avatars. Both methods have the same request.
-        let (method, limit) = if base.exchange.has_minor(WITH_PROFILES) {
-            (Method::GetProfiles, limits::PROFILES_WITH_IDS)
-        } else {
-            (Method::GetAccounts, limits::ACCOUNTS_PER_REQUEST)
-        };
-        self.asked = base.table.profiles_mut().take_nameless(limit);
-        let body = GetAccounts { accounts: account_refs(&self.asked) }.encode_body();
-        base.exchange.requests.ask(RequestTicket::Names, method, body.into());
+        self.asked = base.table.profiles_mut().take_nameless(limits::PROFILES_WITH_IDS);
+        let body = GetProfiles { accounts: account_refs(&self.asked) }.encode_body();
+        base.exchange.requests.ask(RequestTicket::Names, Method::GetProfiles, body.into());
     }
 
     pub(crate) fn answered(
@@ -66,15 +60,7 @@ impl Names {
             // after a change.
             _ if code != ErrorCode::None => io.act(Action::Note(Note::Refused { method: asked.method, code })),
             RequestTicket::Names => {
-                if asked.method == Method::GetProfiles {
-                    profiles.store_profiles(io, Profiles::decode_body(response.body)?);
-                } else {
-                    profiles.take_accounts(
-                        io,
-                        Accounts::decode_body(response.body)?,
-                        base.exchange.has_minor(WITH_PROFILES),
-                    );
-                }
+                profiles.store_profiles(io, Profiles::decode_body(response.body)?);
                 profiles.note_left_out(io, accounts);
                 base.table.show_list_again();
             }

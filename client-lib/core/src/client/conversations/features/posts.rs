@@ -10,7 +10,7 @@ use rove_protocol::message::Event;
 use rove_protocol::registry::{ContentType, EventKind, PostExtension};
 
 use super::feeds::Feeds;
-use super::pages::{LoadedMessage, Pages, has_related};
+use super::pages::{LoadedMessage, Pages};
 use crate::client::conversations::base::Base;
 use crate::client::conversations::table::{Conversation, Location, mentions, view};
 use crate::client::io::Io;
@@ -173,7 +173,7 @@ impl Posts {
         let last = conv.and_then(|conv| conv.last.as_ref()).filter(|last| last.seq == seq);
         let message = last.cloned().or_else(|| feeds.newest_event(id, seq));
         let is_stored = conv.is_some_and(|conv| conv.row.held.floor < seq && seq <= conv.row.held.cursor);
-        if message.is_none() && (is_stored || has_related(base)) {
+        if message.is_none() && (is_stored || base.exchange.session().is_some()) {
             self.edits.push((origin, draft));
             // A message never gains a file, so a store that is behind is good enough.
             if is_stored {

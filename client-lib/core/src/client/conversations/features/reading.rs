@@ -7,7 +7,6 @@ use rove_protocol::ids::{ConversationId, Seq};
 use rove_protocol::registry::ContentType;
 
 use super::feeds::Feeds;
-use super::pages::has_related;
 use crate::client::conversations::base::Base;
 use crate::client::conversations::table::Conversation;
 use crate::client::io::Io;
@@ -55,7 +54,7 @@ pub(crate) fn find_unread(
             let events = usize::try_from(held.head.next().0.saturating_sub(first.0)).unwrap_or(usize::MAX);
             after = (held.floor < first && events <= items && timeline.range().is_none()).then_some(events);
             // The device cannot open the encrypted messages before its range.
-            if first <= held.floor && may_fetch && has_related(base) && !base.table.opens(*id) {
+            if first <= held.floor && may_fetch && base.exchange.session().is_some() && !base.table.opens(*id) {
                 timeline.begin_at(first, true);
             } else if after.is_none() {
                 timeline.begin_at(first.max(held.floor.next()).min(held.cursor.next()), false);

@@ -20,7 +20,7 @@ use super::Feature;
 use crate::accounts::people::{FoundPeople, PeopleOptions};
 use crate::client::conversations::base::Base;
 use crate::client::conversations::exchange::{
-    FetchTicket, FetchedPage, RequestTicket, WITH_PROFILES, events_from, is_overload, overload_ms,
+    FetchTicket, FetchedPage, RequestTicket, events_from, is_overload, overload_ms,
 };
 use crate::client::conversations::table::{Table, mentions};
 use crate::client::io::{Io, LinkEvent};
@@ -132,7 +132,7 @@ impl Resolving {
         posts.retain(|(post, _)| look_up.posts.contains(post));
         if method == Method::FindAccounts {
             let Some(Ok(accounts)) = body.map(Body::decode_body) else { return ask_for_members(base, id, 0) };
-            base.table.profiles_mut().take_accounts(io, accounts, base.exchange.has_minor(WITH_PROFILES));
+            base.table.profiles_mut().take_accounts(io, accounts);
         } else if method == Method::FindUsers {
             let Some(Ok(profiles)) = body.map(Body::decode_body) else { return ask_for_members(base, id, 0) };
             base.table.profiles_mut().store_profiles(io, profiles);

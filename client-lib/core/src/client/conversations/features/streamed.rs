@@ -18,9 +18,6 @@ use crate::ids::FeedId;
 use crate::messages::mention;
 use crate::messages::streamed::{PartialMessage, PartialMessages, StreamedMessage};
 
-/// The first minor version of the protocol with streamed messages.
-const WITH_STREAMED: u16 = 5;
-
 #[derive(Debug, Default)]
 pub(crate) struct Streamed {
     feeds: Vec<StreamedFeed>,
@@ -152,7 +149,7 @@ impl Streamed {
                     io.put(stream, &StopStreamed::new(writer));
                 }
                 let watches =
-                    has_feed && base.exchange.has_minor(WITH_STREAMED) && !conv.is_some_and(Conversation::is_encrypted);
+                    has_feed && base.exchange.session().is_some() && !conv.is_some_and(Conversation::is_encrypted);
                 if std::mem::replace(&mut watched.is_watching, watches) != watches {
                     io.put(stream, &WatchStreamed::new(watches));
                 }

@@ -180,15 +180,15 @@ impl Profiles {
         self.nameless.extend(accounts);
     }
 
-    /// Stores the names of an answer that has no avatars. If the server `has_profiles`, it requests
-    /// the avatars that are not fresh.
-    pub(crate) fn take_accounts(&mut self, io: &mut Io, accounts: message::Accounts, has_profiles: bool) {
+    /// Stores the names of an answer that has no avatars. It requests the avatars that are not
+    /// fresh.
+    pub(crate) fn take_accounts(&mut self, io: &mut Io, accounts: message::Accounts) {
         for info in accounts.accounts.into_vec().into_iter().map(AccountInfo::from) {
             let account = info.account;
             let is_fresh = self.is_fresh(io, account) && !self.nameless.contains(&account);
             let avatar = self.names.get(&account).and_then(|known| known.avatar).filter(|_| !info.is_deleted());
             self.store_name(io, AccountInfo { avatar, ..info });
-            if has_profiles && !is_fresh {
+            if !is_fresh {
                 self.nameless.insert(account);
             }
         }

@@ -34,16 +34,9 @@ fn is_handed_back(conv: &Conversation, details: &LineDetails) -> bool {
 
 impl Table {
     /// Takes an inbox entry, without its events. Returns whether the device's range has changed.
-    /// A server that is too old for encryption stores any value of that setting, without effect.
-    pub(crate) fn take_line(
-        &mut self,
-        io: &mut Io,
-        line: &InboxLine,
-        details: &LineDetails,
-        (knows_encryption, guards_backend_settings): (bool, bool),
-    ) -> bool {
+    pub(crate) fn take_line(&mut self, io: &mut Io, line: &InboxLine, details: &LineDetails) -> bool {
         let id = line.conversation;
-        let is_handed_back = guards_backend_settings && self.get(id).is_some_and(|conv| is_handed_back(conv, details));
+        let is_handed_back = self.get(id).is_some_and(|conv| is_handed_back(conv, details));
         if is_handed_back {
             self.forget(io, id);
         }
@@ -64,7 +57,7 @@ impl Table {
         self.set_standing(io, id, standing);
         let mut settings = details.settings.clone().unwrap_or_default();
         timer::keep_listed(self, id);
-        let has_moved = self.set_encrypted(id, knows_encryption && settings.is_encrypted());
+        let has_moved = self.set_encrypted(id, settings.is_encrypted());
         let encrypted = Setting::Encrypted;
         settings.set(if self.all.edit(id).is_encrypted() { encrypted.to(&true) } else { encrypted.to_default() });
         let row = &mut self.all.edit(id).row;
@@ -78,7 +71,7 @@ impl Table {
         row.member_count = details.member_count.unwrap_or(row.member_count);
         row.title.clone_from(&line.title);
         row.settings = settings;
-        row.check_backend_settings(guards_backend_settings);
+        row.check_backend_settings(true);
         row.record.is_dropped = false;
         backdated::listed(row, line, details);
         row.asking = asking;
@@ -95,8 +88,8 @@ impl Table {
         has_moved || is_handed_back
     }
 
-    /// Handles the account's own state in an inbox entry. Servers without the extension `Unread` do
-    /// not send it.
+    /// Handles the account's own state in an inbox entry. An entry without the extension `Unread`
+    /// has none.
     fn counted(&mut self, id: ConversationId, (head, read): (Seq, Seq), details: &LineDetails) {
         let conv = self.all.edit(id);
         conv.confirm_read(head, read);

@@ -58,7 +58,7 @@ impl Table {
         conv.row.read_sent = conv.row.read_sent.max(opened.read);
         conv.transit.pulls = opened.mode == StreamMode::Pull;
         conv.transit.marks.opened(opened.read);
-        conv.outbox.stream_opened(opened.last_post_no, opened.head);
+        conv.outbox.stream_opened();
         self.store_row(io, id);
         Next::Continue
     }

@@ -10,7 +10,6 @@ use rove_protocol::message::{
 use rove_protocol::registry::{ConversationKind, EventKind, Method, PostExtension, Role, Setting};
 use rove_text::name_key;
 
-use super::WITH_ENCRYPTION;
 use super::streams::keyring_for;
 use crate::client::conversations::base::Base;
 use crate::client::conversations::exchange::Asked;
@@ -132,8 +131,7 @@ pub(super) fn event_shown(io: &mut Io, base: &mut Base, id: ConversationId, even
     if event.kind == EventKind::SettingsChanged {
         let (changes, conv) = (event.extensions.changed_settings()?, base.table.get(id)?);
         let (is_direct, before) = (conv.row.kind == ConversationKind::Direct, timer::seconds(conv).unwrap_or(0));
-        let may_switch =
-            base.exchange.has_minor(WITH_ENCRYPTION) && base.table.keyring().is_some_and(Keyring::has_keys);
+        let may_switch = base.exchange.session().is_some() && base.table.keyring().is_some_and(Keyring::has_keys);
         if changes.is_encrypted() && is_direct && may_switch {
             switch(io, base, id);
         }

@@ -6,7 +6,7 @@ use rove_protocol::registry::{ErrorCode, Method};
 
 use super::asking::ask_for;
 use super::streams::{encrypted, note_queue};
-use super::{Encryption, REFUSED_MS, WITH_ENCRYPTION};
+use super::{Encryption, REFUSED_MS};
 use crate::client::conversations::base::Base;
 use crate::client::conversations::exchange::{Job, PATIENCE_MS, RequestTicket, overload_ms};
 use crate::client::conversations::table::handles;
@@ -69,7 +69,6 @@ fn secret(io: &mut Io) -> Secret {
 
 fn refusal(code: ErrorCode) -> Error {
     let why = match code {
-        ErrorCode::Unsupported => "this server cannot do it until all its nodes are upgraded".to_owned(),
         ErrorCode::LimitExceeded => "too many devices of this account have keys; log one out first".to_owned(),
         ErrorCode::Forbidden => "a bot cannot have keys".to_owned(),
         code => describe(code),
@@ -169,9 +168,8 @@ impl Encryption {
             }
             !is_overdue
         });
-        let Some(minor) = base.exchange.session().map(|session| session.minor) else { return };
-        if minor < WITH_ENCRYPTION {
-            return self.end_keys_calls(io, &Err(refusal(ErrorCode::Unsupported)));
+        if base.exchange.session().is_none() {
+            return;
         }
         let Some(keyring) = base.table.keyring() else { return };
         let keys = &self.keys;

@@ -41,8 +41,6 @@ pub(crate) use choices::{request_accepted, request_made};
 pub(crate) use reading::show_hidden_commits;
 pub(crate) use sending::wrong_epoch;
 
-/// The first minor version of the protocol with encryption.
-pub(crate) const WITH_ENCRYPTION: u16 = 3;
 /// The wait after a refusal that a quick repeat would get again.
 pub(super) const REFUSED_MS: u64 = 15_000;
 

@@ -14,7 +14,7 @@ use rove_protocol::registry::{
 use super::Encryption;
 use super::asking::{Fetch, Goal};
 use super::streams::keyring_for;
-use super::verifications::{WITH_VERIFICATIONS, take_record};
+use super::verifications::take_record;
 use crate::client::conversations::base::Base;
 use crate::client::conversations::table::{Conversation, timer, witness};
 use crate::client::io::Io;
@@ -93,7 +93,7 @@ impl Encryption {
     /// Asks once for the user's actions on other devices, which may explain the next event.
     /// Returns whether the log has to wait for the answer.
     fn awaits_actions(&mut self, io: &mut Io, base: &mut Base, id: ConversationId) -> bool {
-        let awaits = base.exchange.has_minor(WITH_VERIFICATIONS)
+        let awaits = base.exchange.session().is_some()
             && base.table.keyring().is_some_and(Keyring::has_keys)
             && self.actions_asked.get(&id) != base.table.get(id).map(|conv| &conv.row.held.cursor);
         if awaits {
@@ -149,11 +149,6 @@ impl Encryption {
         let body = Some(response.body.clone()).filter(|_| response.code == ErrorCode::None);
         if fetch.cursor != base.table.get_or_add(id).row.held.cursor || base.exchange.doubts.has(id) {
             return base.exchange.subscriptions.wake(io, id);
-        }
-        if (fetch.method, response.code) == (Method::FetchWelcome, ErrorCode::Unsupported)
-            && let Some(keyring) = base.table.keyring_mut()
-        {
-            keyring.ignore_former_devices();
         }
         let is_taken = match fetch.goal {
             Goal::Actions => {

@@ -15,8 +15,6 @@ use crate::client::io::Io;
 use crate::client::{Answer, CallId};
 use crate::encryption::EncryptionStatus;
 
-/// The first minor version of the protocol with the record.
-pub(super) const WITH_VERIFICATIONS: u16 = 4;
 /// How long a command waits for the exchange, so that a program may end after it. It succeeds
 /// anyway, because the store has the decision.
 const WAIT_MS: u64 = 5_000;
@@ -63,13 +61,12 @@ impl Sharing {
 
     pub(super) fn holds_posts(&self, base: &Base) -> bool {
         let is_behind = self.holds_posts || base.table.keyring().is_some_and(|keyring| keyring.lacks_verifications);
-        is_behind && base.exchange.has_minor(WITH_VERIFICATIONS)
+        is_behind && base.exchange.session().is_some()
     }
 
     /// `is_checked`: the directory has confirmed the device's keys in this session.
     pub(super) fn advance(&mut self, io: &mut Io, base: &mut Base, is_checked: bool) {
-        let works =
-            base.exchange.has_minor(WITH_VERIFICATIONS) && base.table.encryption_status() == EncryptionStatus::On;
+        let works = base.exchange.session().is_some() && base.table.encryption_status() == EncryptionStatus::On;
         self.answer_calls(io, if works { io.now_ms() } else { u64::MAX });
         self.has_action &= works;
         let Some(keyring) = base.table.keyring_mut().filter(|_| works) else { return self.begin_again() };

@@ -21,8 +21,6 @@ use crate::error::Error;
 use crate::feed::timeline::{Page, size};
 use crate::messages::timeline::UnavailableRange;
 
-/// The first minor version of the protocol with `FetchRelated`.
-const WITH_RELATED: u16 = 2;
 /// Limit of the events that belong to one page. 16 MiB are about 40,000 replies or reactions.
 const RELATED_BYTES: usize = 16 << 20;
 
@@ -106,11 +104,6 @@ fn is_last(page: &message::Page) -> bool {
     page.last == Seq(0) || page.last >= page.head
 }
 
-/// Returns whether there is a session in which the server can send related events.
-pub(crate) fn has_related(base: &Base) -> bool {
-    base.exchange.has_minor(WITH_RELATED)
-}
-
 #[derive(Debug, Default)]
 pub(super) struct Jumps(BTreeMap<CallId, Jump>);
 
@@ -132,16 +125,12 @@ impl Jumps {
         if self.0.is_empty() {
             return;
         }
-        let is_too_old = base.exchange.session().is_some() && !has_related(base);
         let now_ms = io.now_ms();
         for (call, mut jump) in std::mem::take(&mut self.0) {
             if let Some(code) = base.exchange.closed() {
                 jump.fail(io, feeds, call, Error::Closed(code));
             } else if io.is_overdue(jump.deadline_ms) {
                 jump.fail(io, feeds, call, Error::timeout("loading old messages"));
-            } else if is_too_old && matches!(jump.request, FetchUp::FetchRelated(_)) {
-                let why = "the server is too old for jumps: scroll back to the message instead";
-                jump.fail(io, feeds, call, Error::refused(ErrorCode::Unsupported, why));
             } else {
                 if jump.not_before_ms > now_ms {
                     io.wake_at(jump.not_before_ms);

@@ -32,7 +32,6 @@ use crate::feed::timeline::{End, Page};
 use crate::ids::FeedId;
 use crate::messages::timeline;
 use fills::Fills;
-pub(crate) use jumps::has_related;
 use jumps::{Goal, Jumps};
 pub(crate) use loaded::LoadedMessage;
 use loaded::{Arrived, FeedPage, More, Wanted};
@@ -345,7 +344,7 @@ pub(crate) fn can_load_before(base: &Base, id: ConversationId, seq: Seq) -> bool
 /// which may have newer edits, unless only the store has the texts.
 pub(super) fn reads_store(base: &Base, id: ConversationId, seq: Seq) -> bool {
     base.table.get(id).map(|conv| conv.row.held).is_some_and(|held| {
-        let is_best = held.is_up_to_date() || !has_related(base) || base.table.opens(id);
+        let is_best = held.is_up_to_date() || base.exchange.session().is_none() || base.table.opens(id);
         held.floor < seq && seq <= held.cursor && is_best
     })
 }
