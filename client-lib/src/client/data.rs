@@ -7,8 +7,7 @@ use rove_protocol::ids::{AccountId, ConversationId};
 
 use super::{Client, Conversation, Feed, PostHandle};
 use crate::{
-    AccountInfo, Change, CustomData, Error, ItemId, Policy, PostOptions, Signal, StreamedMessage, TimelineItem,
-    TotalUnread,
+    AccountInfo, Change, CustomData, Error, ItemId, Policy, PostOptions, Signal, StreamedMessage, TotalUnread,
 };
 
 fn as_list<T>(item: Option<T>) -> Vec<Change<T>> {

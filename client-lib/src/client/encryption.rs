@@ -8,7 +8,6 @@ use rove_protocol::registry::{ConversationKind, ErrorCode, Role};
 use super::{Client, Conversation};
 use crate::{
     AccountInfo, EncryptionStatus, Error, HistoryNote, KeyWarning, Proof, Protection, Readers, SafetyNumber, Standing,
-    TimelineItem,
 };
 
 /// Returns whether the device has opened all known events of its encrypted conversations.

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::sync::Mutex;
 
 use clap::Args;
-use rove_client::ids::{AccountId, ConversationId};
-use rove_client::{Client, ConnectionState, CustomData, TimelineItem};
+use rove_client::ids::AccountId;
+use rove_client::{Client, ConnectionState, CustomData};
 use serde_json::{Value, json};
 
 use super::error::Failure;

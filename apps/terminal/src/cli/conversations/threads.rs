@@ -2,7 +2,6 @@
 
 use clap::Args;
 use jiff::tz::TimeZone;
-use rove_client::ids::ConversationId;
 use rove_client::{Client, FollowedThread, TimelineItem};
 use serde_json::{Value, json};
 

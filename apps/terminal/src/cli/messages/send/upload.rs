@@ -19,7 +19,7 @@ use crate::cli::common::error::Failure;
 use crate::cli::common::meter::Meter;
 use crate::cli::common::target;
 use crate::cli::common::waiting::Limit;
-use crate::files::{self, Chosen};
+use crate::files::Chosen;
 use crate::wrap::clean_line;
 
 /// The newest items among which a repeated command looks for its message: the default of a page.
