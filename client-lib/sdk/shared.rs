@@ -1,13 +1,19 @@
 // The names that the expressions of the definitions can use. All shells include this file.
 
+pub(crate) use rove_client_core::accounts::people::{FoundPeople, FoundPerson, PeopleOptions};
+pub(crate) use rove_client_core::accounts::team::{
+    BrowseOptions, GroupsPage, PeoplePage, SignUpLink, SignUpLinkOptions, Team,
+};
 pub(crate) use rove_client_core::archive::{HistoryProgress, HistoryStep, HistorySummary, RecoveryStatus};
 pub(crate) use rove_client_core::client::ConversationQuery;
 pub(crate) use rove_client_core::client::{
     Command, Filter, ItemChange, LogInMethods, PasswordChange, Proof, Shows, TraceEntry,
 };
 pub(crate) use rove_client_core::compose::PostOptions;
-pub(crate) use rove_client_core::consent::{Report, Standing};
-pub(crate) use rove_client_core::drafts::{DraftSubject, RefusedEdit, SavedDraft};
+pub(crate) use rove_client_core::conversation::consent::{Report, Standing};
+pub(crate) use rove_client_core::conversation::join::{GroupLink, GroupPreview, Joined, LinkOptions};
+pub(crate) use rove_client_core::conversation::preference::Flag;
+pub(crate) use rove_client_core::conversation::settings::{History, SettingChange};
 pub(crate) use rove_client_core::encryption::{
     EncryptionNotice, EncryptionStatus, HistoryNote, KeyWarning, Readers, SafetyNumber,
 };
@@ -16,21 +22,19 @@ pub(crate) use rove_client_core::feed::FeedState;
 pub(crate) use rove_client_core::feed::timeline::{End, LINES};
 pub(crate) use rove_client_core::feed::watch::{MessageWatch, MessageWatches, WatchedMessage};
 pub(crate) use rove_client_core::files::{Attachment, Progress};
-pub(crate) use rove_client_core::format::{Span, SpanKind, spans};
-pub(crate) use rove_client_core::join::{GroupLink, GroupPreview, Joined, LinkOptions};
-pub(crate) use rove_client_core::loss::{Loss, LossReason, UnsentItem, UnsentKind};
-pub(crate) use rove_client_core::outbox::Cancel;
-pub(crate) use rove_client_core::people::{FoundPeople, FoundPerson, PeopleOptions};
-pub(crate) use rove_client_core::preference::Flag;
-pub(crate) use rove_client_core::push::{PushRegistration, PushTarget};
-pub(crate) use rove_client_core::search::{
+pub(crate) use rove_client_core::messages::drafts::{DraftSubject, RefusedEdit, SavedDraft};
+pub(crate) use rove_client_core::messages::format::{Span, SpanKind, spans};
+pub(crate) use rove_client_core::messages::search::{
     Found, Part, Partial, SearchDate, SearchQuery, SearchResults, TypedSearch, Wanted,
 };
-pub(crate) use rove_client_core::settings::{History, SettingChange};
-pub(crate) use rove_client_core::streamed::StreamedMessage;
-pub(crate) use rove_client_core::team::{BrowseOptions, GroupsPage, PeoplePage, SignUpLink, SignUpLinkOptions, Team};
-pub(crate) use rove_client_core::threads::FollowedThread;
-pub(crate) use rove_client_core::timeline::{Content, Delivery, ItemId, Protection, Replies, Tick, TimelineItem};
+pub(crate) use rove_client_core::messages::streamed::StreamedMessage;
+pub(crate) use rove_client_core::messages::threads::FollowedThread;
+pub(crate) use rove_client_core::messages::timeline::{
+    Content, Delivery, ItemId, Protection, Replies, Tick, TimelineItem,
+};
+pub(crate) use rove_client_core::outbox::Cancel;
+pub(crate) use rove_client_core::requests::push::{PushRegistration, PushTarget};
+pub(crate) use rove_client_core::storage::loss::{Loss, LossReason, UnsentItem, UnsentKind};
 pub(crate) use rove_client_core::types::*;
 pub(crate) use rove_protocol::file::{FileHash, FileInfo, FileKey, GroupPicture, segments};
 pub(crate) use rove_protocol::ids::*;

@@ -6,9 +6,9 @@ use std::str::FromStr;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-pub use rove_client_core::address::DEFAULT_PORT;
-pub(crate) use rove_client_core::address::authority;
-use rove_client_core::address::{Address, canonical};
+pub use rove_client_core::connection::address::DEFAULT_PORT;
+pub(crate) use rove_client_core::connection::address::authority;
+use rove_client_core::connection::address::{Address, canonical};
 pub use rove_quic::Trust;
 
 use crate::Error;

@@ -44,7 +44,7 @@ use crate::system::{random_bytes, wall_ms};
 use crate::{Error, Options, ServerAddress, SharedEndpoint};
 use rove_client_core::client::{Command, Filter, Shows, TraceEntry};
 use rove_client_core::first_page;
-use rove_client_core::store::Loaded;
+use rove_client_core::storage::store::Loaded;
 use rove_client_core::types::{
     ClientStats, ConnectionState, ConversationSummary, DeviceDetails, DeviceInfo, PresenceMap, Version,
 };

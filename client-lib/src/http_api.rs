@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use http::{Request, header};
-use rove_client_core::http::{Attempts, HttpFailure, HttpRequest, Route, is_fault_of_node};
+use rove_client_core::requests::http::{Attempts, HttpFailure, HttpRequest, Route, is_fault_of_node};
 use rove_client_core::types::Carrier;
 
 use crate::net::{Http, Network};

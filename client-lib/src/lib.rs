@@ -73,14 +73,19 @@ pub use notification::{Notification, NotificationAccess, NotificationSource, Not
 pub use options::{Options, SharedEndpoint};
 pub use phone::{Phone, PhoneSystem};
 pub use proxy::{Proxy, set_proxy};
+pub use rove_client_core::accounts::people::{FoundPeople, FoundPerson, PeopleOptions};
+pub use rove_client_core::accounts::team::{
+    BrowseOptions, GroupsPage, PeoplePage, SignUpLink, SignUpLinkOptions, Team,
+};
 pub use rove_client_core::archive::{HistoryProgress, HistoryStep, HistorySummary, RecoveryStatus};
 pub use rove_client_core::client::{
     ConversationQuery, Filter, LogInMethods, PasswordChange, Proof, TRACE_ENTRIES, TraceEntry, TraceEvent,
 };
 pub use rove_client_core::compose::PostOptions;
-pub use rove_client_core::composer::{Composer, ComposerMessage, DraftSave};
-pub use rove_client_core::consent::{Report, Standing};
-pub use rove_client_core::drafts::{DraftSubject, RefusedEdit, SavedDraft};
+pub use rove_client_core::conversation::consent::{Report, Standing};
+pub use rove_client_core::conversation::join::{GroupLink, GroupPreview, Joined, LinkOptions};
+pub use rove_client_core::conversation::preference::Flag;
+pub use rove_client_core::conversation::settings::{History, SettingChange, describe_seconds};
 pub use rove_client_core::encryption::{
     EncryptionNotice, EncryptionStatus, HistoryNote, KeyWarning, Protection, Readers, SafetyNumber,
 };
@@ -91,19 +96,18 @@ pub use rove_client_core::error::{
 pub use rove_client_core::feed::watch::{MessageWatch, WatchedMessage};
 pub use rove_client_core::feed::{Change, FeedState};
 pub use rove_client_core::files::{AvatarId, Format, Progress, clean_name};
-pub use rove_client_core::format::{Span, SpanKind, Style, has_marks, spans};
-pub use rove_client_core::join::{GroupLink, GroupPreview, Joined, LinkOptions};
-pub use rove_client_core::loss::{Loss, LossReason, UnsentItem, UnsentKind};
+pub use rove_client_core::messages::composer::{Composer, ComposerMessage, DraftSave};
+pub use rove_client_core::messages::drafts::{DraftSubject, RefusedEdit, SavedDraft};
+pub use rove_client_core::messages::format::{Span, SpanKind, Style, has_marks, spans};
+pub use rove_client_core::messages::search::{
+    Found, Part, Partial, SearchDate, SearchQuery, SearchResults, TypedSearch, Wanted,
+};
+pub use rove_client_core::messages::streamed::StreamedMessage;
+pub use rove_client_core::messages::threads::FollowedThread;
+pub use rove_client_core::messages::timeline::{Content, Delivery, ItemId, LocalId, Replies, Tick, TimelineItem};
 pub use rove_client_core::outbox::{Cancel, Outcome};
-pub use rove_client_core::people::{FoundPeople, FoundPerson, PeopleOptions};
-pub use rove_client_core::preference::Flag;
-pub use rove_client_core::push::{PushRegistration, PushTarget};
-pub use rove_client_core::search::{Found, Part, Partial, SearchDate, SearchQuery, SearchResults, TypedSearch, Wanted};
-pub use rove_client_core::settings::{History, SettingChange, describe_seconds};
-pub use rove_client_core::streamed::StreamedMessage;
-pub use rove_client_core::team::{BrowseOptions, GroupsPage, PeoplePage, SignUpLink, SignUpLinkOptions, Team};
-pub use rove_client_core::threads::FollowedThread;
-pub use rove_client_core::timeline::{Content, Delivery, ItemId, LocalId, Replies, Tick, TimelineItem};
+pub use rove_client_core::requests::push::{PushRegistration, PushTarget};
+pub use rove_client_core::storage::loss::{Loss, LossReason, UnsentItem, UnsentKind};
 pub use rove_client_core::types::{
     AccountInfo, Carrier, ClientStats, ConnectionState, ConversationDetails, ConversationSummary, DELETED_ACCOUNT,
     DeviceDetails, DeviceInfo, ExportPage, NotifyPreference, Person, PresenceInfo, PresenceMap, Profile, StoredEvent,

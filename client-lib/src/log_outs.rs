@@ -12,8 +12,8 @@ use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use futures::FutureExt as _;
 use ring::digest::{SHA256, digest};
-use rove_client_core::http::HttpRequest;
-use rove_client_core::store::AccountRow;
+use rove_client_core::requests::http::HttpRequest;
+use rove_client_core::storage::store::AccountRow;
 use rove_protocol::registry::ErrorCode;
 use serde::{Deserialize, Serialize};
 

@@ -4,9 +4,9 @@ mod stream;
 
 use std::time::Duration;
 
-use rove_client_core::event_stream::ServerEvent;
-use rove_client_core::http::{invalid_answer, parse};
-use rove_client_core::nodes::Nodes;
+use rove_client_core::connection::nodes::Nodes;
+use rove_client_core::requests::event_stream::ServerEvent;
+use rove_client_core::requests::http::{invalid_answer, parse};
 use rove_protocol::ids::{AccountId, ConversationId, Seq};
 use rove_protocol::registry::ErrorCode;
 use serde::Deserialize;

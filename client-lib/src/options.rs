@@ -4,9 +4,9 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
-use rove_client_core::carriers::QUIC_RETRY_MS;
 use rove_client_core::client::{INITIAL_EVENTS, OUTBOX_POSTS};
-use rove_client_core::reconnect::CAP_MS;
+use rove_client_core::connection::carriers::QUIC_RETRY_MS;
+use rove_client_core::requests::reconnect::CAP_MS;
 
 use crate::endpoint::Endpoint;
 use crate::{SecretStore, StoreLocation};

@@ -1,7 +1,7 @@
 //! A client that follows the life of a phone app.
 //!
-//! [`rove_client_core::lifecycle`] decides, and `driver` carries its actions out. This file has the
-//! calls of the app.
+//! [`rove_client_core::connection::lifecycle`] decides, and `driver` carries its actions out. This
+//! file has the calls of the app.
 
 mod driver;
 mod outdated;
@@ -16,7 +16,7 @@ use std::time::Duration;
 
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
-use rove_client_core::lifecycle::{Event, Lifecycle, Task};
+use rove_client_core::connection::lifecycle::{Event, Lifecycle, Task};
 use rove_protocol::ids::ConversationId;
 use tokio_util::sync::DropGuard;
 

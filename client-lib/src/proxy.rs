@@ -11,7 +11,7 @@ use http::HeaderValue;
 use ipnet::IpNet;
 use parking_lot::Mutex;
 use percent_encoding::percent_decode_str;
-use rove_client_core::address::{authority, node};
+use rove_client_core::connection::address::{authority, node};
 
 use crate::Error;
 

@@ -14,7 +14,7 @@ mod forged;
 use bytes::Bytes;
 use rove_client_core::archive::{ArchiveKey, Chunk, Code, Contents, Envelope, HistorySummary, Inventory};
 use rove_client_core::encryption::{EncryptionNotice, Pin, Shared, open_ahead};
-use rove_client_core::timeline::{Content, UnavailableRange};
+use rove_client_core::messages::timeline::{Content, UnavailableRange};
 use rove_mls::OpenMls;
 use rove_mls::api::{FIRST_CORE_KEY, Mls, MlsError};
 use rove_protocol::extension::Extensions;
@@ -256,7 +256,7 @@ fn archive(change: Change<'_>) -> bool {
         to: Seq(9),
         events,
         unavailable,
-        kept: rove_client_core::lost::Kept::default(),
+        kept: rove_client_core::storage::lost::Kept::default(),
     };
     let chunk = Chunk::decode(change.of(&real.encode()).into());
     chunk.inspect(|chunk| assert_eq!(&Chunk::decode(chunk.encode().into()).unwrap(), chunk)).is_ok()

@@ -1,6 +1,6 @@
 //! The rules for text, with any message and any search.
 
-use rove_client_core::{format, mention, search};
+use rove_client_core::messages::{format, mention, search};
 use rove_protocol::ids::AccountId;
 use rove_text::{Query, cut, emoji, fold, handle_key, name_key, nfc, nfd, tokens};
 

@@ -13,9 +13,9 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use quinn::ClientConfig;
+use rove_client_core::conversation::sync::{Arrival, Held};
+use rove_client_core::messages::timeline::LocalId;
 use rove_client_core::outbox::{Draft, Effects, Outbox, Outcome};
-use rove_client_core::sync::{Arrival, Held};
-use rove_client_core::timeline::LocalId;
 use rove_protocol::ids::{ConversationId, PostNo, PostTag, Seq, WriterId};
 use rove_protocol::limits;
 use rove_protocol::message::{

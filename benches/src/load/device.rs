@@ -7,7 +7,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use rove_client_core::reconnect::{CAP_MS, RetryWaits};
+use rove_client_core::requests::reconnect::{CAP_MS, RetryWaits};
 use rove_kit::random::Random;
 use rove_protocol::backoff::Backoff;
 use rove_protocol::ids::{ConversationId, Seq, WriterId};

@@ -6,13 +6,13 @@ use std::collections::VecDeque;
 use std::hint::black_box;
 
 use bytes::Bytes;
-use rove_client_core::carriers::{Carriers, QUIC_RETRY_MS};
 use rove_client_core::client::{
     Action, CallId, Client, Command, ConnectionId, Event, FeedId, Filter, Now, Options, Query, Rows, Shows, StreamId,
 };
+use rove_client_core::connection::carriers::{Carriers, QUIC_RETRY_MS};
 use rove_client_core::feed::timeline::End;
 use rove_client_core::outbox::Draft;
-use rove_client_core::store::{AccountRow, AppInfo, Loaded, NameRow};
+use rove_client_core::storage::store::{AccountRow, AppInfo, Loaded, NameRow};
 use rove_client_core::types::{AccountInfo, Carrier};
 use rove_protocol::extension::Extensions;
 use rove_protocol::ids::{

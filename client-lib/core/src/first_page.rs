@@ -1,7 +1,7 @@
 //! Decides what a shell loads to show the top of the list, before the rest of a large store.
 //!
-//! 1. The store loads the [listed](crate::store::Listed) rows with their expiries, the outbox, the
-//!    names of [`accounts`] with their look-alikes, and some [`keys`].
+//! 1. The store loads the [listed](crate::storage::store::Listed) rows with their expiries, the
+//!    outbox, the names of [`accounts`] with their look-alikes, and some [`keys`].
 //! 2. The shell makes a client of that. This client gets only the commands that it [`answers`], and
 //!    the shell carries out none of its actions. So it never writes or connects.
 //! 3. The client of the whole store replaces it, and gets all commands from the beginning.

@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 
 use bytes::Bytes;
-use rove_client_core::timeline::ItemId;
+use rove_client_core::messages::timeline::ItemId;
 use rove_protocol::file::FileHash;
 use rove_protocol::ids::{AccountId, ConversationId, DeviceId, MessageId, Seq};
 

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use rove_client_core::api::{Api, Reply};
 use rove_client_core::client::{Command, Credentials, IdTokenLogIn, LogInMethods, PasswordChange, Proof};
-use rove_client_core::handover::{Handover, Kept, other_account};
-use rove_client_core::store::{AccountRow, Change, Loaded};
+use rove_client_core::storage::handover::{Handover, Kept, other_account};
+use rove_client_core::storage::store::{AccountRow, Change, Loaded};
 use rove_client_core::types::ExportPage;
 use rove_protocol::ids::WriterId;
 

@@ -1,7 +1,7 @@
 //! End-to-end encryption: the keys of the account, encrypted conversations, and safety numbers.
 
 use rove_client_core::client::Client as Core;
-use rove_client_core::store::ConversationRow;
+use rove_client_core::storage::store::ConversationRow;
 use rove_protocol::ids::{AccountId, ConversationId, Seq};
 use rove_protocol::registry::{ConversationKind, ErrorCode, Role};
 

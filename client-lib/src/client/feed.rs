@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use rove_client_core::client::{Client as Core, Command, ConversationQuery, FeedId, Shows};
 use rove_client_core::feed::timeline::End;
 use rove_client_core::feed::{Change, FeedState};
-use rove_client_core::timeline::TimelineItem;
+use rove_client_core::messages::timeline::TimelineItem;
 use rove_client_core::types::{ConnectionState, ConversationSummary, Person, Version};
 use rove_protocol::ids::{ConversationId, Seq};
 use rove_protocol::registry::ErrorCode;

@@ -1,6 +1,6 @@
 //! Registration for push notifications.
 
-use rove_client_core::push::PushRegistration;
+use rove_client_core::requests::push::PushRegistration;
 
 use super::Client;
 use crate::notification::NotificationAccess;

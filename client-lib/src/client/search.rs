@@ -1,7 +1,7 @@
 //! Full-text search, in the local store and on the server.
 
 use rove_client_core::client::{ConversationQuery, Query, Rows};
-use rove_client_core::search::{Entry, Filters, Found, SearchQuery, SearchResults, Wanted, shown};
+use rove_client_core::messages::search::{Entry, Filters, Found, SearchQuery, SearchResults, Wanted, shown};
 use rove_client_core::types::{ConnectionState, ConversationSummary};
 use rove_protocol::ids::{AccountId, ConversationId, Seq};
 use rove_protocol::message::{Body as _, Event};

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use rove_client_core::drafts::{RefusedEdit, SavedDraft};
+use rove_client_core::messages::drafts::{RefusedEdit, SavedDraft};
 use rove_protocol::ids::ConversationId;
 
 use super::Client;

@@ -1,4 +1,5 @@
-//! The repeatable login of a backend's user. [`rove_client_core::user_store`] chooses the store.
+//! The repeatable login of a backend's user. [`rove_client_core::storage::user_store`] chooses the
+//! store.
 
 use std::fmt::Display;
 use std::path::{Path, PathBuf};
@@ -7,9 +8,9 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use rove_client_core::client::{Command, IdTokenLogIn};
-use rove_client_core::handover::{Handover, other_account};
-use rove_client_core::store::AccountRow;
-use rove_client_core::user_store::{StoreClaim, check_user_id, must_keep};
+use rove_client_core::storage::handover::{Handover, other_account};
+use rove_client_core::storage::store::AccountRow;
+use rove_client_core::storage::user_store::{StoreClaim, check_user_id, must_keep};
 use rove_protocol::ids::WriterId;
 use rove_protocol::transport::TransportError;
 use tokio::sync::OwnedMutexGuard;

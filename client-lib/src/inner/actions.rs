@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use rove_client_core::client::{Action, CallId, Event, Note, StreamId};
 use rove_client_core::files::{TransferId, TransferRequest};
-use rove_client_core::http::{HttpFailure, HttpRequest, Route};
+use rove_client_core::requests::http::{HttpFailure, HttpRequest, Route};
 use rove_client_core::types::{Carrier, ConnectionState, PresenceInfo};
 use rove_protocol::registry::ErrorCode;
 use rove_protocol::transport::Connection as _;

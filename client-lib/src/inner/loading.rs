@@ -9,7 +9,7 @@ use std::sync::Arc;
 use parking_lot::{MappedMutexGuard, MutexGuard};
 use rove_client_core::client::{Action, CallId, Client as Core, Command, Event, Options};
 use rove_client_core::first_page;
-use rove_client_core::store::Loaded;
+use rove_client_core::storage::store::Loaded;
 use rove_client_core::types::ConnectionState;
 use rove_protocol::ids::{AccountId, ConversationId};
 use rove_protocol::registry::ErrorCode;

@@ -28,13 +28,13 @@ use std::time::{Duration, Instant};
 
 use futures::FutureExt as _;
 use parking_lot::{Mutex, MutexGuard, ReentrantMutex};
-use rove_client_core::carriers::Carriers;
 use rove_client_core::client::{
     Answer, CallId, Client as Core, Command, ConnectionId, Event, Now, Options as CoreOptions, StreamId,
 };
+use rove_client_core::connection::carriers::Carriers;
 use rove_client_core::files::TransferId;
 use rove_client_core::outbox::Outcome;
-use rove_client_core::store::Loaded;
+use rove_client_core::storage::store::Loaded;
 use rove_client_core::types::{ClientStats, ConnectionState, PresenceMap, Version};
 use rove_protocol::ids::ConversationId;
 use rove_protocol::registry::ErrorCode;

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use rove_client_core::client::{Command, Event, SLEPT_MS};
-use rove_client_core::knock::KnockId;
+use rove_client_core::connection::knock::KnockId;
 use rove_client_core::types::{Carrier, ConnectionState};
 use rove_protocol::backoff::Backoff;
 use rove_protocol::transport::Connection as _;

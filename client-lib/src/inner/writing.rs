@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use rove_client_core::client::Event;
 use rove_client_core::outbox;
-use rove_client_core::store::Change;
+use rove_client_core::storage::store::Change;
 
 use super::Inner;
 

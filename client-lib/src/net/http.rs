@@ -14,7 +14,7 @@ use hyper::client::conn::http1;
 use hyper_util::rt::TokioIo;
 use parking_lot::Mutex;
 use rove_client_core::error::Outage;
-use rove_client_core::http::{answer, refused};
+use rove_client_core::requests::http::{answer, refused};
 use rove_client_core::types::Carrier;
 use tokio::time::{Instant, timeout};
 

@@ -9,7 +9,7 @@ use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::time::Duration;
 
 use futures::FutureExt as _;
-use rove_client_core::knock::KNOCK_MS;
+use rove_client_core::connection::knock::KNOCK_MS;
 use rove_client_core::types::Carrier;
 use tokio::net::UdpSocket;
 

@@ -15,9 +15,9 @@ use std::time::Duration;
 use futures::future::BoxFuture;
 use futures::stream::{FuturesUnordered, StreamExt as _};
 use parking_lot::Mutex;
-use rove_client_core::carriers::HEAD_START_MS;
+use rove_client_core::connection::carriers::HEAD_START_MS;
 use rove_client_core::error::Outage;
-use rove_client_core::patience::Patience;
+use rove_client_core::requests::patience::Patience;
 use tokio::time::{Instant, timeout, timeout_at};
 use tokio_util::sync::{CancellationToken, DropGuard};
 

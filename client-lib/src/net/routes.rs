@@ -6,7 +6,7 @@
 use std::net::{IpAddr, SocketAddr};
 
 use parking_lot::Mutex;
-use rove_client_core::nodes::MAX_STORED;
+use rove_client_core::connection::nodes::MAX_STORED;
 
 use super::name::{FAR, local_address};
 

@@ -4,8 +4,8 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use http::{Request, Response, header};
-use rove_client_core::event_stream::{EventStream, ServerEvent};
-use rove_client_core::http::{invalid_answer, parse};
+use rove_client_core::requests::event_stream::{EventStream, ServerEvent};
+use rove_client_core::requests::http::{invalid_answer, parse};
 use serde::Deserialize;
 
 use crate::Error;

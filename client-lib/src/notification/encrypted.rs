@@ -9,7 +9,7 @@ use std::time::Duration;
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use rove_client_core::encryption::{Protection, open_ahead};
-use rove_client_core::search::shown;
+use rove_client_core::messages::search::shown;
 use rove_protocol::ids::{AccountId, ConversationId};
 use rove_protocol::message::{Body as _, Event};
 use tokio::time::{Instant, timeout_at};

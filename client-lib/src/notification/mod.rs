@@ -25,7 +25,7 @@ use serde::Deserialize;
 use tokio::time::{Instant, timeout_at};
 
 use crate::Error;
-use rove_client_core::http::{HttpRequest, parse};
+use rove_client_core::requests::http::{HttpRequest, parse};
 
 use crate::http_api;
 use crate::net::Network;

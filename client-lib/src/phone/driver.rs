@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
-use rove_client_core::lifecycle::{Action, Event, Lifecycle, Task, TaskId};
+use rove_client_core::connection::lifecycle::{Action, Event, Lifecycle, Task, TaskId};
 use tokio::runtime::Handle;
 use tokio::sync::{MutexGuard, Notify, watch};
 use tokio_util::sync::CancellationToken;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use rove_client_core::lifecycle::Event;
+use rove_client_core::connection::lifecycle::Event;
 
 use super::Phone;
 use super::driver::Shared;

@@ -3,7 +3,7 @@
 //! iOS kills an app that is suspended with a lock in a shared container. Any call may open the
 //! store in the background, so the answer depends on the lock as well as on the lifecycle.
 
-use rove_client_core::lifecycle::Lifecycle;
+use rove_client_core::connection::lifecycle::Lifecycle;
 
 use super::Phone;
 use crate::StoreLocation;

@@ -4,7 +4,7 @@ use std::fmt::Display;
 use std::time::Duration;
 
 use futures::FutureExt as _;
-use rove_client_core::lifecycle::Task;
+use rove_client_core::connection::lifecycle::Task;
 
 use super::Phone;
 use super::driver::{Hold, Shared};

@@ -6,10 +6,10 @@ use std::ops::Bound;
 
 use bytes::Bytes;
 use parking_lot::Mutex;
-use rove_client_core::timeline::UnavailableRange;
+use rove_client_core::messages::timeline::UnavailableRange;
 use rove_protocol::ids::{ConversationId, Seq};
 
-use rove_client_core::store::Change;
+use rove_client_core::storage::store::Change;
 
 #[derive(Debug, Default)]
 struct Log {

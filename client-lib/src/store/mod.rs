@@ -15,8 +15,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use rove_client_core::client::{Query, Rows};
-use rove_client_core::search::{Entry, Wanted};
-use rove_client_core::store::{AccountRow, Change, Loaded};
+use rove_client_core::messages::search::{Entry, Wanted};
+use rove_client_core::storage::store::{AccountRow, Change, Loaded};
 use rove_protocol::ids::{ConversationId, WriterId};
 
 use crate::Error;

@@ -4,7 +4,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use rove_client_core::store::AccountRow;
+use rove_client_core::storage::store::AccountRow;
 use serde::{Deserialize, Serialize};
 
 use crate::{DeviceFailure, Error, Obstacle};

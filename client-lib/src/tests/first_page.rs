@@ -3,11 +3,11 @@
 use std::sync::Arc;
 
 use futures::FutureExt as _;
-use rove_client_core::consent::Standing;
+use rove_client_core::conversation::consent::Standing;
+use rove_client_core::conversation::preference::Flag;
 use rove_client_core::first_page::ROWS;
 use rove_client_core::outbox::{self, Draft, Item, LocalId};
-use rove_client_core::preference::Flag;
-use rove_client_core::store::{AppInfo, ConversationRow, Loaded, NameRow};
+use rove_client_core::storage::store::{AppInfo, ConversationRow, Loaded, NameRow};
 use rove_client_core::types::AccountInfo;
 use rove_protocol::extension::Extensions;
 use rove_protocol::ids::{AccountId, ConversationId, DeviceId, MessageId, PostNo};

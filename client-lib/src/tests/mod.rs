@@ -38,7 +38,7 @@ use crate::{
     StoreLocation,
 };
 use fake::{ALICE, Fake, ROOM};
-use rove_client_core::store::{AccountRow, Change};
+use rove_client_core::storage::store::{AccountRow, Change};
 
 /// Time-out of every wait. It is much longer than any step takes, so only a hang reaches it.
 const PATIENCE: Duration = Duration::from_secs(60);

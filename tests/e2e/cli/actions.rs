@@ -4,7 +4,7 @@
 
 use rove_client::ids::Seq;
 use rove_client::{Content, Conversation, TimelineItem};
-use rove_client_core::store::AWAITS_LIST;
+use rove_client_core::storage::store::AWAITS_LIST;
 use rove_protocol::registry::PostExtension;
 use rove_tests::people::sign_up;
 use rove_tests::talk::{say, wait_for_events};

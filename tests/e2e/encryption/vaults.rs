@@ -9,8 +9,8 @@ use rove_client_core::archive::{
     ArchiveKey, Chunk, Code, Contents, Envelope, HistorySummary, Inventory, Opener, Sealer,
 };
 use rove_client_core::encryption::{Pin, Secret, Shared};
-use rove_client_core::lost::Kept;
-use rove_client_core::timeline::UnavailableRange;
+use rove_client_core::messages::timeline::UnavailableRange;
+use rove_client_core::storage::lost::Kept;
 use rove_mls::OpenMls;
 use rove_protocol::limits;
 use rove_protocol::message::{Body as _, Event};

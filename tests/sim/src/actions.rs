@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::fmt::{Display, Write as _};
 
 use rove_client_core::client::{Action, StreamId};
-use rove_client_core::store::Change;
+use rove_client_core::storage::store::Change;
 use rove_protocol::frame::RawFrame;
 use rove_protocol::message::{Body as _, ControlUp, ConversationUp, Event, FetchUp, InboxUp};
 use rove_protocol::registry::StreamType;

@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 use rove_benches::load::error::io;
 use rove_benches::load::{App, Credentials, Dialer, LoadError, Service};
 use rove_benches::{Histogram, Progress, Report, milliseconds, sample};
-use rove_client_core::timeline::Content;
+use rove_client_core::messages::timeline::Content;
 use rove_protocol::limits;
 use tokio::runtime::Runtime;
 use tokio::sync::mpsc;

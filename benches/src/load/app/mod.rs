@@ -16,13 +16,13 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::{Duration, Instant, SystemTime};
 
-use rove_client_core::carriers::{Carriers, QUIC_RETRY_MS};
 use rove_client_core::client::{
     Action, Answer, CallId, Client, Command, Event, FeedId, Filter, INITIAL_EVENTS, Now, OUTBOX_POSTS, Options, Shows,
 };
+use rove_client_core::connection::carriers::{Carriers, QUIC_RETRY_MS};
 use rove_client_core::outbox::{Draft, Outcome};
-use rove_client_core::reconnect::CAP_MS;
-use rove_client_core::store::{AccountRow, Loaded};
+use rove_client_core::requests::reconnect::CAP_MS;
+use rove_client_core::storage::store::{AccountRow, Loaded};
 use rove_client_core::types::{Carrier, ConversationSummary};
 use rove_kit::random::Random;
 use rove_protocol::ids::{ConversationId, Seq, WriterId};

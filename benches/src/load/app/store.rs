@@ -5,7 +5,7 @@ use std::ops::Bound::{Excluded, Included};
 
 use bytes::Bytes;
 use rove_client_core::client::{Query, Rows};
-use rove_client_core::store::Change;
+use rove_client_core::storage::store::Change;
 use rove_protocol::ids::{ConversationId, Seq};
 
 #[derive(Debug, Default)]

@@ -153,7 +153,8 @@ impl SignUpLinkOptions {
 
     pub(crate) fn request(self, secret: [u8; 16]) -> Result<CreateSignUpLink, Error> {
         let Self { until_ms, max_uses } = self;
-        let link = crate::join::LinkOptions { until_ms, max_uses, approval: false }.with_secret(secret)?;
+        let link =
+            crate::conversation::join::LinkOptions { until_ms, max_uses, approval: false }.with_secret(secret)?;
         Ok(CreateSignUpLink::new(secret, link.until_ms, link.max_uses))
     }
 }

@@ -71,8 +71,8 @@ impl<S: Shell> Api<S> {
         self.until(CONNECT_MS, |core| !core.was_logged_out() || (core.is_up_to_date() && !core.is_closed())).await
     }
 
-    /// Completes a log-in that has [kept the store](crate::handover). It waits for the new leaf, so
-    /// that all later messages open, and then removes the earlier device from the account.
+    /// Completes a log-in that has [kept the store](crate::storage::handover). It waits for the new
+    /// leaf, so that all later messages open, and then removes the earlier device from the account.
     pub async fn finish_log_in(&self, revokes: Option<DeviceId>) {
         self.until(FINISH_MS, |core| core.encryption_status() != EncryptionStatus::Registering).await;
         if let Some(device) = revokes {

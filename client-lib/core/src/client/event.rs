@@ -334,7 +334,8 @@ pub enum Action {
     },
     /// Find out whether a node can be reached with the packets of this carrier, without a
     /// handshake of TLS. [`Event::KnockAnswered`] follows if it answers within
-    /// [`KNOCK_MS`](crate::knock::KNOCK_MS). A shell that cannot do this ignores the action.
+    /// [`KNOCK_MS`](crate::connection::knock::KNOCK_MS). A shell that cannot do this ignores the
+    /// action.
     Knock {
         id: KnockId,
         node: String,

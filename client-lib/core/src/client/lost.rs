@@ -1,4 +1,4 @@
-//! Reads and searches the [lost messages](crate::lost).
+//! Reads and searches the [lost messages](crate::storage::lost).
 
 use rove_protocol::ids::ConversationId;
 

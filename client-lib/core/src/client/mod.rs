@@ -95,7 +95,7 @@ pub struct Options {
     pub max_backoff_ms: u64,
     pub carriers: Carriers,
     /// The first interval between tries of QUIC while the session is on a WebSocket, in
-    /// milliseconds. Usually [`QUIC_RETRY_MS`](crate::carriers::QUIC_RETRY_MS).
+    /// milliseconds. Usually [`QUIC_RETRY_MS`](crate::connection::carriers::QUIC_RETRY_MS).
     pub quic_retry_ms: u64,
 }
 

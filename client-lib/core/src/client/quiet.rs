@@ -1,4 +1,5 @@
-//! The shell's part in quiet heartbeats, which [`heartbeat`](crate::heartbeat) explains.
+//! The shell's part in quiet heartbeats, which [`heartbeat`](crate::connection::heartbeat)
+//! explains.
 //!
 //! A library of QUIC only counts acknowledgements, and wakes no task for them. So the shell looks
 //! at the count before it passes on the next event.

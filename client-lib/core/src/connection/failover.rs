@@ -1,5 +1,5 @@
 //! Limits how often a client connects to a second node because its own node is silent.
-//! [`heartbeat`](crate::heartbeat) explains when a node counts as silent.
+//! [`heartbeat`](crate::connection::heartbeat) explains when a node counts as silent.
 //!
 //! On an overloaded cluster, every node is silent for a second now and then. If all clients then
 //! opened a second session, the load would grow further. So after an unnecessary attempt (no other
@@ -13,7 +13,8 @@ use crate::connection::heartbeat::TRY_OTHERS_MS;
 
 /// Bound of the first wait: a node that was slow only once has recovered by then.
 const FIRST_MS: u64 = 2_000;
-/// Bound of every later wait. [`heartbeat`](crate::heartbeat) still finds a dead path within 6 s.
+/// Bound of every later wait. [`heartbeat`](crate::connection::heartbeat) still finds a dead path
+/// within 6 s.
 const CAP_MS: u64 = 60_000;
 
 /// The backoff of one session. A session on another node begins with a new one.

@@ -9,13 +9,14 @@
 //! 2. **After 1 s without an answer** to a request or post, or when two heartbeats are unanswered:
 //!    it also connects to another node, and keeps its session
 //!    ([`Heartbeats::should_try_others`]). If the other node answers first, the session moves
-//!    there. [`failover`](crate::failover) limits how often this happens.
+//!    there. [`failover`](crate::connection::failover) limits how often this happens.
 //! 3. **When three heartbeats are unanswered**, sent 2 s apart: the connection is dead, and the
 //!    client reconnects. QUIC's idle time-out would take 60 s.
 //!
-//! [`path`](crate::path) adds heartbeats that find a NAT that has forgotten the connection. In a
-//! lively conversation, and on a connection that cannot move, one unanswered heartbeat is enough
-//! for step 2. An app that listens in the background counts as in the foreground here.
+//! [`path`](crate::connection::path) adds heartbeats that find a NAT that has forgotten the
+//! connection. In a lively conversation, and on a connection that cannot move, one unanswered
+//! heartbeat is enough for step 2. An app that listens in the background counts as in the
+//! foreground here.
 //!
 //! On a slow link, these waits are longer ([`Heartbeats::set_waits`]).
 //!

@@ -213,8 +213,8 @@ pub fn unsupported_store() -> Error {
 }
 
 /// Opens the events after the cursor on a copy of a device's keys, for a notification. `rows` are
-/// [`Loaded::keys`](crate::store::Loaded::keys). The result ends before the first commit that would
-/// have to be fetched.
+/// [`Loaded::keys`](crate::storage::store::Loaded::keys). The result ends before the first commit
+/// that would have to be fetched.
 pub fn open_ahead(
     mls: Box<dyn Mls>,
     rows: Vec<(Bytes, Bytes)>,

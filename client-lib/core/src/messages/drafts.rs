@@ -156,7 +156,7 @@ impl SavedDraft {
 /// The drafts of a conversation, ascending by thread, as its row has them.
 ///
 /// The text outside of threads is not here. The methods get it as `text`, which is
-/// [`ConversationRow::draft`](crate::store::ConversationRow::draft).
+/// [`ConversationRow::draft`](crate::storage::store::ConversationRow::draft).
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Drafts(Vec<SavedDraft>);
 

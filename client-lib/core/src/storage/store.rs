@@ -230,7 +230,7 @@ pub enum Change {
     Event {
         conversation: ConversationId,
         seq: Seq,
-        /// See [`target`](crate::timeline::target).
+        /// See [`target`](crate::messages::timeline::target).
         refers_to: Seq,
         encoded: Bytes,
     },

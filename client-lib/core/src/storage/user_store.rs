@@ -23,7 +23,8 @@ use crate::types::is_generated_handle;
 pub enum StoreClaim {
     /// The user is logged in with the store, which opens without a token.
     LoggedIn,
-    /// The store is probably the user's. A login tells, and [keeps it](crate::handover) if so.
+    /// The store is probably the user's. A login tells, and [keeps it](crate::storage::handover) if
+    /// so.
     NeedsLogIn,
     /// The store is empty, or that of another person or server.
     Other,

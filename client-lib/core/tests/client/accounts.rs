@@ -2,9 +2,9 @@
 
 use bytes::Bytes;
 use rove_client_core::client::{Action, Answer, CallId, Command, Event, IdTokenLogIn, Proof};
-use rove_client_core::consent::Standing;
-use rove_client_core::erasure::Erasure;
-use rove_client_core::store::Change;
+use rove_client_core::conversation::consent::Standing;
+use rove_client_core::messages::erasure::Erasure;
+use rove_client_core::storage::store::Change;
 use rove_client_core::types::ConnectionState;
 use rove_protocol::extension::Extensions;
 use rove_protocol::ids::Seq;

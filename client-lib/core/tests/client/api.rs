@@ -7,19 +7,19 @@ use std::task::{Context, Poll, Waker};
 
 use bytes::Bytes;
 use rove_client_core::api::{Api, Shell};
-use rove_client_core::carriers::Carriers;
 use rove_client_core::client::{
     Answer, Client, Command, Credentials, FeedId, IdTokenLogIn, ItemChange, Options, PasswordChange, Proof, Shows,
 };
 use rove_client_core::compose::{Message, PostOptions};
-use rove_client_core::consent::Report;
+use rove_client_core::connection::carriers::Carriers;
+use rove_client_core::conversation::consent::Report;
+use rove_client_core::conversation::join::{GroupLink, LinkOptions};
+use rove_client_core::conversation::preference::Flag;
 use rove_client_core::error::Error;
 use rove_client_core::feed::timeline::End;
-use rove_client_core::join::{GroupLink, LinkOptions};
-use rove_client_core::preference::Flag;
-use rove_client_core::push::{PushRegistration, PushTarget};
-use rove_client_core::store::{ConversationRow, Loaded};
-use rove_client_core::timeline::ItemId;
+use rove_client_core::messages::timeline::ItemId;
+use rove_client_core::requests::push::{PushRegistration, PushTarget};
+use rove_client_core::storage::store::{ConversationRow, Loaded};
 use rove_protocol::ids::{AccountId, ConversationId, DeviceId, Seq};
 use rove_protocol::message::SetPrivacy;
 use rove_protocol::registry::{Audience, ErrorCode, NotifyLevel, ReportReason, Role};

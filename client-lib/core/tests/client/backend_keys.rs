@@ -1,8 +1,8 @@
 //! The key, the preservation and the handovers of a backend's conversation.
 
 use rove_client_core::client::{Command, Filter};
-use rove_client_core::consent::Standing;
-use rove_client_core::store::{Change, ConversationRow, DeviceRecord, Loaded};
+use rove_client_core::conversation::consent::Standing;
+use rove_client_core::storage::store::{Change, ConversationRow, DeviceRecord, Loaded};
 use rove_protocol::ids::Seq;
 use rove_protocol::message::{InboxLine, LineDetails, Settings};
 use rove_protocol::registry::{Role, Setting, StreamType};

@@ -7,7 +7,7 @@ use std::task::{Context, Poll, Waker};
 
 use rove_client_core::api::{self, Api};
 use rove_client_core::client::{Action, Answer, Client, Command, Event};
-use rove_client_core::consent::{Report, Standing};
+use rove_client_core::conversation::consent::{Report, Standing};
 use rove_client_core::error::Error;
 use rove_protocol::ids::{AccountId, Seq};
 use rove_protocol::message::{Block, Body as _, Event as LogEvent};

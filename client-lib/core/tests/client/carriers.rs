@@ -1,9 +1,9 @@
 //! Tests of the race of QUIC and WebSocket, and of the way back to QUIC.
 
 use proptest::prelude::*;
-use rove_client_core::carriers::{Carriers, MAX_NETWORKS, QUIC_RETRY_MS};
 use rove_client_core::client::{Action, Command, ConnectionId, Early, Event};
-use rove_client_core::store::{Change, Loaded};
+use rove_client_core::connection::carriers::{Carriers, MAX_NETWORKS, QUIC_RETRY_MS};
+use rove_client_core::storage::store::{Change, Loaded};
 use rove_client_core::types::Carrier::{self, Quic, WebSocket};
 use rove_client_core::types::ConnectionState;
 use rove_protocol::message::{ControlUp, GoAway, HeartbeatAck, Message};

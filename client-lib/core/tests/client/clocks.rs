@@ -3,12 +3,12 @@
 use rand_chacha::ChaCha12Rng;
 use rand_chacha::rand_core::{Rng as _, SeedableRng as _};
 use rove_client_core::client::{Action, Answer, Command, Event as Input, Shows};
-use rove_client_core::composer::Composer;
-use rove_client_core::drafts::{DraftSubject, SavedDraft};
 use rove_client_core::feed::timeline::End;
+use rove_client_core::messages::composer::Composer;
+use rove_client_core::messages::drafts::{DraftSubject, SavedDraft};
+use rove_client_core::messages::timeline::TimelineItem;
 use rove_client_core::outbox::Draft;
-use rove_client_core::store::{ConversationRow, Loaded};
-use rove_client_core::timeline::TimelineItem;
+use rove_client_core::storage::store::{ConversationRow, Loaded};
 use rove_protocol::extension::Extensions;
 use rove_protocol::ids::{AccountId, PostNo, Seq};
 use rove_protocol::message::{Event, Refused, Welcome};

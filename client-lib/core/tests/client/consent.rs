@@ -2,10 +2,10 @@
 
 use bytes::Bytes;
 use rove_client_core::client::{Action, Command, FeedId, Filter, Shows};
-use rove_client_core::consent::Standing;
+use rove_client_core::conversation::consent::Standing;
 use rove_client_core::error::Error;
 use rove_client_core::feed::timeline::End;
-use rove_client_core::timeline::Content;
+use rove_client_core::messages::timeline::Content;
 use rove_client_core::types::ConversationSummary;
 use rove_protocol::ids::{AccountId, ConversationId, MessageId, PartitionId, PostNo, RequestId, Seq};
 use rove_protocol::message::{

@@ -1,10 +1,10 @@
 //! Counts include only what the user can see, and follow edits.
 
 use rove_client_core::client::{Command, ItemChange, Shows};
-use rove_client_core::consent::Standing;
+use rove_client_core::conversation::consent::Standing;
 use rove_client_core::feed::timeline::End;
+use rove_client_core::messages::timeline::{Content, Source, fold};
 use rove_client_core::outbox::Draft;
-use rove_client_core::timeline::{Content, Source, fold};
 use rove_protocol::extension::Extensions;
 use rove_protocol::file::{Attachments, FileHash, FileInfo, FileKind, FileRef, segments};
 use rove_protocol::ids::{AccountId, Seq};

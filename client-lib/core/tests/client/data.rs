@@ -3,10 +3,10 @@
 use proptest::prelude::*;
 use rove_client_core::client::{Action, Answer, Command, Event, FeedId, ItemChange, Shows};
 use rove_client_core::compose::{Message, PostOptions};
+use rove_client_core::conversation::sync::Held;
 use rove_client_core::feed::timeline::End;
-use rove_client_core::store::{ConversationRow, Loaded};
-use rove_client_core::sync::Held;
-use rove_client_core::timeline::{ItemId, TimelineItem};
+use rove_client_core::messages::timeline::{ItemId, TimelineItem};
+use rove_client_core::storage::store::{ConversationRow, Loaded};
 use rove_protocol::extension::Extensions;
 use rove_protocol::ids::{AccountId, ConversationId, Seq};
 use rove_protocol::message::{

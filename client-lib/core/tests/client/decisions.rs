@@ -1,9 +1,9 @@
 //! Commands whose effect arrives in an inbox entry succeed only when the list has caught up.
 
 use rove_client_core::client::{Action, Command, Event};
-use rove_client_core::consent::Standing;
+use rove_client_core::conversation::consent::Standing;
+use rove_client_core::conversation::settings::{self, SettingChange};
 use rove_client_core::error::Error;
-use rove_client_core::settings::{self, SettingChange};
 use rove_protocol::frame::datagram_frames;
 use rove_protocol::ids::MessageId;
 use rove_protocol::message::{

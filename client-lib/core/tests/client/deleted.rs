@@ -2,11 +2,11 @@
 
 use bytes::Bytes;
 use rove_client_core::client::{Command, Filter, ItemChange, Shows};
-use rove_client_core::consent::Standing;
+use rove_client_core::conversation::consent::Standing;
+use rove_client_core::conversation::sync::Held;
 use rove_client_core::feed::timeline::End;
 use rove_client_core::outbox::Delivery;
-use rove_client_core::store::{Change, ConversationRow, Loaded};
-use rove_client_core::sync::Held;
+use rove_client_core::storage::store::{Change, ConversationRow, Loaded};
 use rove_protocol::ids::Seq;
 use rove_protocol::message::{Event, InboxLine, LineDetails, Settings};
 use rove_protocol::registry::{ErrorCode, EventKind, LineExtension, Role, Setting, StreamType};

@@ -1,7 +1,7 @@
 //! Reports of deliveries in conversations without a stream, and what lists show of last messages.
 
 use rove_client_core::client::{Command, Event as Input, FeedId, Filter, Shows};
-use rove_client_core::consent::Standing;
+use rove_client_core::conversation::consent::Standing;
 use rove_protocol::file::{Attachments, FileHash, FileInfo, FileKind, FileRef, segments};
 use rove_protocol::ids::{ConversationId, MessageId, Seq};
 use rove_protocol::message::{

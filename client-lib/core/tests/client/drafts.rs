@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 
 use rove_client_core::client::{Action, CallId, Command, Event, ItemChange};
-use rove_client_core::drafts::{DraftSubject, SavedDraft};
+use rove_client_core::messages::drafts::{DraftSubject, SavedDraft};
+use rove_client_core::messages::timeline::{ItemId, Source, fold};
 use rove_client_core::outbox::{self, Delivery, Draft, LocalId, Outcome};
-use rove_client_core::store::{Change, ConversationRow, Loaded, OutboxRow};
-use rove_client_core::timeline::{ItemId, Source, fold};
+use rove_client_core::storage::store::{Change, ConversationRow, Loaded, OutboxRow};
 use rove_protocol::extension::Extensions;
 use rove_protocol::ids::{AccountId, DeviceId, MessageId, PostNo, PostTag, Seq, WriterId};
 use rove_protocol::message::{ConversationUp, Event as LogEvent, Post, Posted, Refused};

@@ -1,10 +1,10 @@
 //! Texts leave the device also without an event, and at a cost that only changes cause.
 
 use rove_client_core::client::{Command, Event as Input};
-use rove_client_core::consent::Standing;
-use rove_client_core::erasure::Erasure;
+use rove_client_core::conversation::consent::Standing;
+use rove_client_core::messages::erasure::Erasure;
 use rove_client_core::outbox::{Draft, Effects, LocalId, Outbox};
-use rove_client_core::store::{Change, ConversationRow, Loaded};
+use rove_client_core::storage::store::{Change, ConversationRow, Loaded};
 use rove_protocol::ids::{ConversationId, MessageId, PartitionId, PostNo, PostTag, RequestId, Seq, WriterId};
 use rove_protocol::limits;
 use rove_protocol::message::{

@@ -3,7 +3,7 @@
 use rove_client_core::client::{Answer, Command, Event as Input, Shows};
 use rove_client_core::clock::CURSORS;
 use rove_client_core::feed::timeline::End;
-use rove_client_core::store::{Change, ConversationRow, Loaded};
+use rove_client_core::storage::store::{Change, ConversationRow, Loaded};
 use rove_protocol::extension::Extensions;
 use rove_protocol::ids::{MessageId, Seq};
 use rove_protocol::message::{Event, Welcome};

@@ -2,12 +2,12 @@
 
 use bytes::Bytes;
 use rove_client_core::client::{Action, Answer, Command, Event, FeedId, Filter, Shows};
+use rove_client_core::conversation::sync::Held;
 use rove_client_core::error::Error;
 use rove_client_core::feed::Change;
 use rove_client_core::feed::timeline::{End, LINES};
-use rove_client_core::store::{ConversationRow, Loaded};
-use rove_client_core::sync::Held;
-use rove_client_core::timeline::{Content, TimelineItem};
+use rove_client_core::messages::timeline::{Content, TimelineItem};
+use rove_client_core::storage::store::{ConversationRow, Loaded};
 use rove_client_core::types::ConversationSummary;
 use rove_protocol::ids::{ConversationId, MessageId, Seq};
 use rove_protocol::message::Event as LogEvent;

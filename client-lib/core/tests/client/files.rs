@@ -8,9 +8,9 @@ use rove_client_core::feed::timeline::End;
 use rove_client_core::files::{
     self, Attachment, AvatarId, FileAction, Progress, TransferAnswer, TransferFailure, TransferId, TransferRequest,
 };
+use rove_client_core::messages::timeline::{self, Content, ItemId, TimelineItem};
 use rove_client_core::outbox::{self, Delivery, Draft, Item, LocalId, Outcome};
-use rove_client_core::store::{Change, Loaded, OutboxRow};
-use rove_client_core::timeline::{self, Content, ItemId, TimelineItem};
+use rove_client_core::storage::store::{Change, Loaded, OutboxRow};
 use rove_client_core::types::StoredEvent;
 use rove_protocol::extension::Extensions;
 use rove_protocol::file::{FileHash, FileInfo, FileKey, FileKind, FileRef, segments};

@@ -1,9 +1,9 @@
 //! Flags, settings and requests to join.
 
 use rove_client_core::client::{Command, Filter};
-use rove_client_core::consent::Standing;
-use rove_client_core::preference::Flag;
-use rove_client_core::settings::{self, SettingChange};
+use rove_client_core::conversation::consent::Standing;
+use rove_client_core::conversation::preference::Flag;
+use rove_client_core::conversation::settings::{self, SettingChange};
 use rove_protocol::ids::{AccountId, Seq};
 use rove_protocol::message::{
     AccountRef, Body, ControlUp, ConversationInfo, Event, Field, InboxLine, InboxSynced, LastMessage, LineDetails,

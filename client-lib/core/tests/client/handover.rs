@@ -1,8 +1,8 @@
 //! Which log-in keeps the store of an earlier device.
 
 use bytes::Bytes;
-use rove_client_core::handover::Handover;
-use rove_client_core::store::{AccountRow, Loaded};
+use rove_client_core::storage::handover::Handover;
+use rove_client_core::storage::store::{AccountRow, Loaded};
 use rove_protocol::ids::{AccountId, DeviceId, WriterId};
 
 const WRITER: WriterId = WriterId([1; 16]);

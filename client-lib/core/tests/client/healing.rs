@@ -1,8 +1,8 @@
 //! A client that is ahead of the backup from which its cluster was restored.
 
 use rove_client_core::client::{Command, FeedId, Filter, ItemChange, Shows};
+use rove_client_core::messages::timeline::ItemId;
 use rove_client_core::outbox::{Delivery, Draft};
-use rove_client_core::timeline::ItemId;
 use rove_protocol::ids::{AccountId, ConversationId, DeviceId, Seq};
 use rove_protocol::message::Event as LogEvent;
 use rove_protocol::registry::{ErrorCode, EventKind, Role};
@@ -287,7 +287,7 @@ fn healing_continues_after_refusals_of_the_server() {
 #[test]
 fn rove_6_2_11_a_server_from_before_the_known_restore_is_refused() {
     use rove_client_core::client::{Action, Event};
-    use rove_client_core::store::{Loaded, RESTORE};
+    use rove_client_core::storage::store::{Loaded, RESTORE};
     use rove_protocol::message::{Restore, Welcome};
 
     use crate::shell::{Shell, welcome};

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use rove_client_core::carriers::Carriers;
 use rove_client_core::client::{Action, Command, ConnectionId, Event, StreamId};
-use rove_client_core::store::Loaded;
+use rove_client_core::connection::carriers::Carriers;
+use rove_client_core::storage::store::Loaded;
 use rove_client_core::types::Carrier::{self, Quic, WebSocket};
 use rove_protocol::message::{ControlUp, ConversationUp, Event as LogEvent, Message as _};
 use rove_protocol::registry::{ClientState, ErrorCode};

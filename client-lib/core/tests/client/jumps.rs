@@ -4,12 +4,12 @@ use std::collections::BTreeSet;
 
 use proptest::prelude::*;
 use rove_client_core::client::{Action, Answer, Command, Event as Input, ItemChange, Shows};
+use rove_client_core::conversation::sync::Held;
 use rove_client_core::error::Error;
 use rove_client_core::feed::timeline::End;
+use rove_client_core::messages::timeline::{Source, TimelineItem, fold, is_in_timeline, target};
 use rove_client_core::outbox::Draft;
-use rove_client_core::store::{Change, ConversationRow, Loaded};
-use rove_client_core::sync::Held;
-use rove_client_core::timeline::{Source, TimelineItem, fold, is_in_timeline, target};
+use rove_client_core::storage::store::{Change, ConversationRow, Loaded};
 use rove_protocol::extension::Extensions;
 use rove_protocol::ids::{AccountId, Seq};
 use rove_protocol::limits::ACCOUNT_REACTIONS;

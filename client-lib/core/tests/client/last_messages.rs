@@ -1,9 +1,9 @@
 //! Last messages that an inbox entry names and does not contain.
 
 use rove_client_core::client::{Command, Event as Input};
-use rove_client_core::consent::Standing;
-use rove_client_core::store::{Change, ConversationRow, Loaded};
-use rove_client_core::sync::Held;
+use rove_client_core::conversation::consent::Standing;
+use rove_client_core::conversation::sync::Held;
+use rove_client_core::storage::store::{Change, ConversationRow, Loaded};
 use rove_protocol::ids::{ConversationId, MessageId, Seq};
 use rove_protocol::message::{
     Body as _, Closed, Event, FetchUp, InboxLine, InboxSynced, LastMessage, LineDetails, Page, Unread,
@@ -63,7 +63,7 @@ fn stored_cursor(shell: &mut Shell) -> Option<u64> {
     while !shell.writes.is_empty() {
         for change in shell.writes.remove(0).iter() {
             if let Change::Inbox(partition, id) = change
-                && *partition != rove_client_core::store::AWAITS_LIST
+                && *partition != rove_client_core::storage::store::AWAITS_LIST
             {
                 newest = Some(id.0);
             }

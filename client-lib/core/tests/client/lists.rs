@@ -1,7 +1,7 @@
 //! Matches, counts and the order of all conversations, beyond the first page of the list.
 
 use rove_client_core::client::{Command, ConversationQuery, Event, FeedId, Shows};
-use rove_client_core::store::Loaded;
+use rove_client_core::storage::store::Loaded;
 use rove_protocol::extension::Extensions;
 use rove_protocol::ids::{AccountId, ConversationId, MessageId, PartitionId, Seq};
 use rove_protocol::message::{Body as _, InboxLine, Notify};

@@ -2,9 +2,9 @@
 
 use proptest::prelude::*;
 use rove_client_core::client::{Command, Event as Input, FeedId, Filter, Shows};
-use rove_client_core::consent::Standing;
-use rove_client_core::store::{ConversationRow, Loaded};
-use rove_client_core::sync::Held;
+use rove_client_core::conversation::consent::Standing;
+use rove_client_core::conversation::sync::Held;
+use rove_client_core::storage::store::{ConversationRow, Loaded};
 use rove_protocol::extension::Extensions;
 use rove_protocol::ids::{AccountId, ConversationId, PostNo, Seq};
 use rove_protocol::message::{Event, InboxLine, Page};

@@ -1,8 +1,8 @@
 //! The marks and the typing that a message costs.
 
 use rove_client_core::client::{Action, Command, Event as Input};
-use rove_client_core::consent::Standing;
-use rove_client_core::store::{Change, Loaded};
+use rove_client_core::conversation::consent::Standing;
+use rove_client_core::storage::store::{Change, Loaded};
 use rove_protocol::frame::datagram_frames;
 use rove_protocol::ids::{AccountId, DeviceId, PostNo, Seq};
 use rove_protocol::message::{Closed, ConversationUp, DatagramUp, Event, InboxLine, Opened};

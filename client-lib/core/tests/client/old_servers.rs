@@ -1,7 +1,7 @@
 //! The refusal of servers before minor version 5.
 
 use rove_client_core::client::{Action, Command, Event};
-use rove_client_core::consent::Standing;
+use rove_client_core::conversation::consent::Standing;
 use rove_client_core::error::{ErrorKind, OutageCause};
 use rove_client_core::types::ConnectionState;
 use rove_protocol::message::{Body as _, ChangeSettings, ControlUp, InboxLine, LineDetails, Settings, Welcome};

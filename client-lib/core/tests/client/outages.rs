@@ -1,11 +1,11 @@
 //! Portals, proxies and foreign certificates between the client and its server.
 
 use bytes::Bytes;
-use rove_client_core::carriers::Carriers;
 use rove_client_core::client::{Action, CallId, Command, Credentials, Event, Proof};
+use rove_client_core::connection::carriers::Carriers;
 use rove_client_core::error::{DeviceFailure, Error, ErrorKind, Obstacle, Outage, OutageCause};
-use rove_client_core::http::{HttpFailure, answer};
-use rove_client_core::store::Loaded;
+use rove_client_core::requests::http::{HttpFailure, answer};
+use rove_client_core::storage::store::Loaded;
 use rove_client_core::types::{Carrier, ConnectionState};
 use rove_protocol::ids::DeviceId;
 use rove_protocol::registry::{ErrorCode, Method};

@@ -5,8 +5,8 @@
 
 use std::collections::BTreeMap;
 
+use rove_client_core::messages::timeline::LocalId;
 use rove_client_core::outbox::{Cancel, Change, Draft, Effects, Item, Outbox, Outcome, REFUSED_KEPT};
-use rove_client_core::timeline::LocalId;
 use rove_protocol::extension::Extensions;
 use rove_protocol::ids::{AccountId, DeviceId, MessageId, PostNo, PostTag, Seq, WriterId};
 use rove_protocol::message::{Event, Posted, Refused};

@@ -17,9 +17,9 @@ mod server;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use proptest::prelude::*;
+use rove_client_core::conversation::sync::{Arrival, Held};
+use rove_client_core::messages::timeline::LocalId;
 use rove_client_core::outbox::{Change, Draft, Effects, Item, Outbox, Outcome};
-use rove_client_core::sync::{Arrival, Held};
-use rove_client_core::timeline::LocalId;
 use rove_protocol::ids::{PostNo, PostTag, Seq, WriterId};
 use rove_protocol::message::Post;
 use rove_protocol::registry::{ErrorCode, EventKind};

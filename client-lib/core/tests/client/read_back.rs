@@ -1,7 +1,7 @@
 //! A change that reports success can be read back at once, also before the server reports it.
 
 use rove_client_core::client::{Command, Event};
-use rove_client_core::consent::Standing;
+use rove_client_core::conversation::consent::Standing;
 use rove_protocol::ids::{AccountId, Seq};
 use rove_protocol::message::{
     AccountInfo, Accounts, Body, InboxLine, LineDetails, MarkThread, SetProfile, Status, ThreadState, Unread,

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use rove_client_core::client::{Answer, Command, Event, PasswordChange};
-use rove_client_core::store::{Change, Loaded};
+use rove_client_core::storage::store::{Change, Loaded};
 use rove_protocol::ids::DeviceId;
 use rove_protocol::message::Restore;
 use rove_protocol::registry::{ErrorCode, StreamType};

@@ -1,7 +1,7 @@
 //! An edit replaces a text on the screen in one step, and the store does not wait for it.
 
 use rove_client_core::client::{Command, Event as Input, Shows};
-use rove_client_core::consent::Standing;
+use rove_client_core::conversation::consent::Standing;
 use rove_client_core::feed::timeline::End;
 use rove_protocol::ids::{MessageId, Seq};
 use rove_protocol::message::{Body as _, Event, InboxLine, InboxSynced, JournalHead, Page};

@@ -2,9 +2,9 @@
 
 use rove_client_core::client::{Command, Event, ItemChange};
 use rove_client_core::compose::{Message, PostOptions};
+use rove_client_core::messages::timeline::ItemId;
 use rove_client_core::outbox::Draft;
-use rove_client_core::store::{ConversationRow, Loaded};
-use rove_client_core::timeline::ItemId;
+use rove_client_core::storage::store::{ConversationRow, Loaded};
 use rove_protocol::extension::Extensions;
 use rove_protocol::ids::{AccountId, PartitionId, Seq};
 use rove_protocol::message::{

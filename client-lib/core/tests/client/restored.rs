@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use rove_client_core::client::{Action, Command, ConnectionId, Event, Query, Rows, StreamId};
+use rove_client_core::messages::unread::counts;
 use rove_client_core::outbox;
-use rove_client_core::store::{Change, ConversationRow, Loaded, OutboxRow};
-use rove_client_core::unread::counts;
+use rove_client_core::storage::store::{Change, ConversationRow, Loaded, OutboxRow};
 use rove_protocol::ids::{AccountId, ConversationId, DeviceId, MessageId, PartitionId, PostNo, Seq, WriterId};
 use rove_protocol::message::{
     Body, Closed, Confirmed, ControlUp, ConversationInfo, ConversationUp, Event as LogEvent, Fetch, FetchUp,

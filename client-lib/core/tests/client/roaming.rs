@@ -1,10 +1,10 @@
 //! A client behind a NAT and in tunnels, in virtual time.
 
-use rove_client_core::carriers::Carriers;
 use rove_client_core::client::{Action, Command, ConnectionId, Event, Now, QuietHeartbeat, TraceEvent};
+use rove_client_core::connection::carriers::Carriers;
+use rove_client_core::connection::path::LIVELY_MS;
 use rove_client_core::encryption::KeysCommand;
-use rove_client_core::path::LIVELY_MS;
-use rove_client_core::store::{Change, Loaded};
+use rove_client_core::storage::store::{Change, Loaded};
 use rove_client_core::types::Carrier;
 use rove_protocol::frame::datagram_frames;
 use rove_protocol::ids::Seq;

@@ -1,7 +1,7 @@
 //! The dates of `since:` and `before:`.
 
 use proptest::prelude::*;
-use rove_client_core::search::SearchDate;
+use rove_client_core::messages::search::SearchDate;
 
 /// Tuesday, 2026-03-31, at 10:00 in UTC. The user's clock shows 12:00.
 const NOW_MS: u64 = 1_774_951_200_000;

@@ -2,7 +2,7 @@
 
 use proptest::prelude::*;
 use rove_client_core::client::{Answer, Command, Shows};
-use rove_client_core::consent::Standing;
+use rove_client_core::conversation::consent::Standing;
 use rove_client_core::feed::FeedState;
 use rove_client_core::feed::timeline::{End, LINES};
 use rove_protocol::extension::Extensions;

@@ -4,17 +4,17 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use rove_client_core::carriers::{Carriers, QUIC_RETRY_MS};
 use rove_client_core::client::{
     Action, Answer, CallId, Client, Command, ConnectionId, Event, Now, Options, Query, Rows, StreamId,
 };
 use rove_client_core::clock::Uptime;
+use rove_client_core::connection::carriers::{Carriers, QUIC_RETRY_MS};
 use rove_client_core::encryption::Rules;
 use rove_client_core::error::Error;
-use rove_client_core::http::{HttpFailure, HttpRequest};
+use rove_client_core::messages::timeline::target;
 use rove_client_core::outbox::Draft;
-use rove_client_core::store::{AccountRow, Change, Loaded};
-use rove_client_core::timeline::target;
+use rove_client_core::requests::http::{HttpFailure, HttpRequest};
+use rove_client_core::storage::store::{AccountRow, Change, Loaded};
 use rove_client_core::types::{Carrier, ConversationSummary};
 use rove_protocol::extension::Extensions;
 use rove_protocol::frame::FrameDecoder;

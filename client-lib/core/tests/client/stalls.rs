@@ -9,9 +9,9 @@ use std::ops::Range;
 
 use rand_chacha::ChaCha12Rng;
 use rand_chacha::rand_core::{Rng as _, SeedableRng as _};
-use rove_client_core::carriers::Carriers;
 use rove_client_core::client::{Action, Command, ConnectionId, Event, StreamId};
-use rove_client_core::store::Loaded;
+use rove_client_core::connection::carriers::Carriers;
+use rove_client_core::storage::store::Loaded;
 use rove_client_core::types::Carrier;
 use rove_protocol::ids::Seq;
 use rove_protocol::message::{

@@ -1,10 +1,10 @@
 //! Messages that a backend sends in pieces.
 
 use rove_client_core::client::{Command, Event, FeedId, Filter, Shows, streamed_changes};
-use rove_client_core::consent::Standing;
+use rove_client_core::conversation::consent::Standing;
 use rove_client_core::feed::Change;
-use rove_client_core::store::{ConversationRow, Loaded};
-use rove_client_core::streamed::StreamedMessage;
+use rove_client_core::messages::streamed::StreamedMessage;
+use rove_client_core::storage::store::{ConversationRow, Loaded};
 use rove_protocol::ids::{ConversationId, Seq, WriterId};
 use rove_protocol::limits::STREAMED_IDLE_MS;
 use rove_protocol::message::{

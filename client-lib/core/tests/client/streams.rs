@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use rove_client_core::client::{Action, Command, Event, StreamId};
-use rove_client_core::consent::Standing;
+use rove_client_core::conversation::consent::Standing;
 use rove_client_core::error::Error;
 use rove_protocol::extension::Extensions;
 use rove_protocol::ids::{AccountId, MessageId, PartitionId, PostNo, Seq};

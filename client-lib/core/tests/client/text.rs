@@ -2,9 +2,9 @@
 
 #![allow(clippy::unwrap_used, reason = "a test may panic")]
 
-use rove_client_core::format::{Span, SpanKind};
-use rove_client_core::join::GroupLink;
-use rove_client_core::mention;
+use rove_client_core::conversation::join::GroupLink;
+use rove_client_core::messages::format::{Span, SpanKind};
+use rove_client_core::messages::mention;
 use rove_protocol::ids::AccountId;
 use rove_text::{Matcher, Query};
 use serde::de::DeserializeOwned;

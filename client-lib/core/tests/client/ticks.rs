@@ -1,10 +1,10 @@
 //! A tick speaks of the members who could see the message.
 
 use rove_client_core::client::Shows;
-use rove_client_core::consent::Standing;
+use rove_client_core::conversation::consent::Standing;
 use rove_client_core::feed::Change;
 use rove_client_core::feed::timeline::End;
-use rove_client_core::timeline::Tick::{self, Delivered, Read, Stored};
+use rove_client_core::messages::timeline::Tick::{self, Delivered, Read, Stored};
 use rove_protocol::extension::Extensions;
 use rove_protocol::ids::{AccountId, PostNo, Seq};
 use rove_protocol::message::{Body as _, Event, InboxLine, MemberChange, MembersChanged, Receipt};

@@ -2,7 +2,7 @@
 
 use rove_client_core::client::{Action, CallId, Command, Event};
 use rove_client_core::error::ErrorKind;
-use rove_client_core::store::{AccountRow, Change, Loaded};
+use rove_client_core::storage::store::{AccountRow, Change, Loaded};
 use rove_protocol::ids::RequestId;
 use rove_protocol::message::{Body as _, ControlUp, Tokens};
 use rove_protocol::registry::{ErrorCode, Method};

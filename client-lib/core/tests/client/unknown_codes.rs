@@ -1,8 +1,8 @@
 //! A server may be newer than the client, and send codes that the client does not know.
 #![allow(clippy::unwrap_used, reason = "a test may panic")]
 
+use rove_client_core::messages::timeline::LocalId;
 use rove_client_core::outbox::{Draft, Effects, Outbox, Outcome};
-use rove_client_core::timeline::LocalId;
 use rove_protocol::ids::{PostNo, PostTag, Seq, WriterId};
 use rove_protocol::message::Refused;
 use rove_protocol::registry::{ErrorCode, EventKind};

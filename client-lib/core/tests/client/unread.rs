@@ -2,9 +2,9 @@
 
 use proptest::prelude::*;
 use rove_client_core::client::Command;
-use rove_client_core::consent::Standing;
-use rove_client_core::store::{ConversationRow, Loaded};
-use rove_client_core::sync::Held;
+use rove_client_core::conversation::consent::Standing;
+use rove_client_core::conversation::sync::Held;
+use rove_client_core::storage::store::{ConversationRow, Loaded};
 use rove_protocol::extension::Extensions;
 use rove_protocol::ids::{AccountId, PostNo, Seq};
 use rove_protocol::limits;

@@ -7,7 +7,7 @@ use rand_chacha::rand_core::{Rng as _, SeedableRng as _};
 use rove_client_core::client::{Action, Command, Event};
 use rove_client_core::files::{FileAction, TransferAnswer, TransferFailure, TransferId, TransferRequest};
 use rove_client_core::outbox::{self, Item, LocalId};
-use rove_client_core::store::{Change, Loaded, OutboxRow};
+use rove_client_core::storage::store::{Change, Loaded, OutboxRow};
 use rove_protocol::file::FileHash;
 use rove_protocol::ids::{MessageId, PostNo, PostTag, Seq, WriterId};
 use rove_protocol::message::{Event as LogEvent, HeartbeatAck, Message as _, Opened, Posted};

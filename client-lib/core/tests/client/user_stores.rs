@@ -1,10 +1,10 @@
 //! The choice of the store for a backend's user.
 
 use bytes::Bytes;
-use rove_client_core::store::{AccountRow, AppInfo, Loaded, NameRow};
+use rove_client_core::storage::store::{AccountRow, AppInfo, Loaded, NameRow};
+use rove_client_core::storage::user_store::StoreClaim::{self, LoggedIn, NeedsLogIn, Other};
+use rove_client_core::storage::user_store::must_keep;
 use rove_client_core::types::AccountInfo;
-use rove_client_core::user_store::StoreClaim::{self, LoggedIn, NeedsLogIn, Other};
-use rove_client_core::user_store::must_keep;
 use rove_protocol::ids::AccountId;
 
 const SERVER: &str = "rove://chat.example:7683";

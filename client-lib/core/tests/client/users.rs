@@ -1,11 +1,11 @@
 //! The users of a backend go by their names and ids, and never by their generated handles.
 
+use rove_client_core::accounts::users::mention_of;
 use rove_client_core::client::{Command, FeedId, Filter, Shows};
 use rove_client_core::compose::{Message, PostOptions};
-use rove_client_core::format::SpanKind;
-use rove_client_core::store::{AccountRow, AppInfo, FIXED_NAMES, Loaded, NameRow};
+use rove_client_core::messages::format::SpanKind;
+use rove_client_core::storage::store::{AccountRow, AppInfo, FIXED_NAMES, Loaded, NameRow};
 use rove_client_core::types::AccountInfo;
-use rove_client_core::users::mention_of;
 use rove_protocol::ids::{AccountId, MessageId};
 use rove_protocol::message::{
     AccountRef, Accounts, Body as _, ControlUp, Event as LogEvent, FindUsers, Profile, ProfileExtras, Profiles,

@@ -1,7 +1,7 @@
 //! Feeds of single messages.
 
 use rove_client_core::client::{Action, Answer, Command, Event as Input, FeedId};
-use rove_client_core::consent::Standing;
+use rove_client_core::conversation::consent::Standing;
 use rove_client_core::error::Error;
 use rove_client_core::feed::watch::{MessageWatch, MessageWatches, WatchedMessage};
 use rove_protocol::extension::Extensions;

@@ -1,9 +1,9 @@
 //! What the device knows counts for more than the server's word.
 
 use rove_client_core::client::{Action, Answer, Command, Event as Input};
-use rove_client_core::store::{Change, ConversationRow, Loaded};
-use rove_client_core::sync::Held;
-use rove_client_core::timeline::Protection;
+use rove_client_core::conversation::sync::Held;
+use rove_client_core::messages::timeline::Protection;
+use rove_client_core::storage::store::{Change, ConversationRow, Loaded};
 use rove_protocol::ids::Seq;
 use rove_protocol::message::{Body as _, ConversationInfo, CreateDirect, CreateGroupWith, Event, Page, Unavailable};
 use rove_protocol::registry::{ConversationKind, ErrorCode, Method, Setting, StreamType, UnavailableReason};

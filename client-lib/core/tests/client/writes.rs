@@ -3,7 +3,7 @@
 use rove_client_core::client::{Action, Answer, Command, Event, ItemChange};
 use rove_client_core::error::Error;
 use rove_client_core::outbox::{self};
-use rove_client_core::store::Change;
+use rove_client_core::storage::store::Change;
 use rove_protocol::ids::{AccountId, DeviceId, MessageId, PostNo, Seq, WriterId};
 use rove_protocol::limits;
 use rove_protocol::message::{ConversationUp, Event as LogEvent, Mark, Posted, Refused};

@@ -6,9 +6,9 @@ use rusqlite::{OptionalExtension, Transaction, params};
 
 use super::values::{blob, int, numbers_blob, uint};
 use super::{first_page, keys, outbox, search};
-use rove_client_core::erasure::Erasure;
 use rove_client_core::first_page::look;
-use rove_client_core::store::{Change, ConversationRow};
+use rove_client_core::messages::erasure::Erasure;
+use rove_client_core::storage::store::{Change, ConversationRow};
 
 pub(super) fn change_conversation(change: &Change) -> Option<ConversationId> {
     match change {

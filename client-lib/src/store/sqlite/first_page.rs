@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use rove_client_core::first_page::{self, ROWS, SMALL_STORE};
-use rove_client_core::lost;
-use rove_client_core::store::{Listed, Loaded, NameRow};
+use rove_client_core::storage::lost;
+use rove_client_core::storage::store::{Listed, Loaded, NameRow};
 use rusqlite::Connection;
 
 use super::values::int;

@@ -74,7 +74,7 @@ pub(super) fn apply(transaction: &Transaction<'_>, rows: &[RowChange]) -> rusqli
     Ok(())
 }
 
-/// Returns all rows, as [`Loaded::keys`](rove_client_core::store::Loaded::keys).
+/// Returns all rows, as [`Loaded::keys`](rove_client_core::storage::store::Loaded::keys).
 pub(super) fn load(connection: &Connection) -> rusqlite::Result<Vec<(Bytes, Bytes)>> {
     select(connection, &[])
 }
@@ -82,7 +82,7 @@ pub(super) fn load(connection: &Connection) -> rusqlite::Result<Vec<(Bytes, Byte
 /// Returns the rows without the lost messages. The process of a notification has little memory.
 #[cfg(feature = "encryption")]
 pub(super) fn load_without_lost(connection: &Connection) -> rusqlite::Result<Vec<(Bytes, Bytes)>> {
-    select(connection, &[rove_client_core::lost::ROW])
+    select(connection, &[rove_client_core::storage::lost::ROW])
 }
 
 /// Returns the rows whose names begin with `prefix`.
@@ -111,7 +111,7 @@ mod tests {
     use std::collections::{BTreeMap, HashSet};
     use std::path::Path;
 
-    use rove_client_core::store::Change;
+    use rove_client_core::storage::store::Change;
     use rove_protocol::ids::WriterId;
 
     use super::super::SqliteStore;

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use rove_client_core::consent::Standing;
-use rove_client_core::drafts::Drafts;
-use rove_client_core::sync::Held;
-use rove_client_core::unread::{ServerCount, Unread};
+use rove_client_core::conversation::consent::Standing;
+use rove_client_core::conversation::sync::Held;
+use rove_client_core::messages::drafts::Drafts;
+use rove_client_core::messages::unread::{ServerCount, Unread};
 use rove_protocol::ids::{AccountId, ConversationId, DeviceId, MessageId, PartitionId, PostNo, Seq, WriterId};
 use rove_protocol::message::{AvatarId, Body as _, Event, KnownEvent, LineStanding, UnreadMention};
 use rove_protocol::registry::{self, ConversationKind, Role};
@@ -14,7 +14,7 @@ use rusqlite::{Connection, OptionalExtension, Params, Row};
 
 use super::values::{blob, int, numbers, sixteen, small, uint};
 use super::{keys, outbox};
-use rove_client_core::store::{AccountRow, AppInfo, ConversationRow, DeviceRecord, Listed, Loaded, NameRow};
+use rove_client_core::storage::store::{AccountRow, AppInfo, ConversationRow, DeviceRecord, Listed, Loaded, NameRow};
 use rove_client_core::types::AccountInfo;
 
 fn all<T>(

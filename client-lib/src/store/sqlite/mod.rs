@@ -32,7 +32,7 @@ use changes::{apply, change_conversation, conversation_key};
 use checkpoints::Checkpoints;
 #[cfg(feature = "encryption")]
 pub(crate) use peek::Peek;
-use rove_client_core::store::{AccountRow, Change, Loaded};
+use rove_client_core::storage::store::{AccountRow, Change, Loaded};
 #[cfg(test)]
 pub(crate) use schema::BACK_TO_14;
 use values::{failed, int, sixteen, uint};

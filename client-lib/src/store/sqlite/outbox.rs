@@ -1,7 +1,7 @@
 //! The table of queued posts.
 
+use rove_client_core::messages::timeline::LocalId;
 use rove_client_core::outbox::{self, Draft, Item, PostState};
-use rove_client_core::timeline::LocalId;
 use rove_protocol::extension::Extensions;
 use rove_protocol::ids::{AccountId, ConversationId, PostNo, PostTag, Seq, WriterId};
 use rove_protocol::registry::{ContentType, ErrorCode, EventKind};
@@ -9,7 +9,7 @@ use rove_protocol::wire::Wire as _;
 use rusqlite::{Row, Transaction, params};
 
 use super::values::{blob, int, numbers, numbers_blob, sixteen, small, uint};
-use rove_client_core::store::OutboxRow;
+use rove_client_core::storage::store::OutboxRow;
 
 /// Writes a change of an outbox. `key` is the key of its conversation.
 pub(super) fn apply(transaction: &Transaction<'_>, key: i64, change: &outbox::Change) -> rusqlite::Result<()> {

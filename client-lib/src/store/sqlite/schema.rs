@@ -1,8 +1,8 @@
 //! The tables, and the migration from earlier versions.
 
 use rove_client_core::first_page::look;
-use rove_client_core::store::NameRow;
-use rove_client_core::timeline::thread_of;
+use rove_client_core::messages::timeline::thread_of;
+use rove_client_core::storage::store::NameRow;
 use rove_protocol::message::{Body as _, Event};
 use rusqlite::Connection;
 

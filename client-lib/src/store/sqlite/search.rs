@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use rove_client_core::search::{Entry, Query, Wanted, excerpt, shown, text_of};
+use rove_client_core::messages::search::{Entry, Query, Wanted, excerpt, shown, text_of};
 use rove_protocol::ids::{AccountId, ConversationId, Seq};
 use rove_protocol::message::{Body as _, Event};
 use rove_protocol::registry::EventKind;

@@ -1,7 +1,7 @@
 //! Reads a conversation's log.
 
 use bytes::Bytes;
-use rove_client_core::timeline::UnavailableRange;
+use rove_client_core::messages::timeline::UnavailableRange;
 use rove_protocol::ids::{ConversationId, Seq};
 use rove_protocol::registry::UnavailableReason;
 use rusqlite::params;

@@ -6,7 +6,7 @@
 
 use rove_client_core::client::{Client as Core, Options};
 use rove_client_core::encryption::EncryptionStatus;
-use rove_client_core::store::Loaded;
+use rove_client_core::storage::store::Loaded;
 use rove_protocol::registry::ErrorCode;
 
 use crate::failure::{Failure, Result};

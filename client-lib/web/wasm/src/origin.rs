@@ -1,6 +1,6 @@
 //! The address of a server: `https://host[:port]`, `http://` on this computer, or `rove://…`.
 
-use rove_client_core::address::{self, Address, authority, canonical};
+use rove_client_core::connection::address::{self, Address, authority, canonical};
 use rove_client_core::error::Error;
 
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -6,14 +6,14 @@
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 
-use rove_client_core::carriers::{Carriers, QUIC_RETRY_MS};
 use rove_client_core::client::{Command, Credentials, INITIAL_EVENTS, IdTokenLogIn, OUTBOX_POSTS, Options, Proof};
+use rove_client_core::connection::carriers::{Carriers, QUIC_RETRY_MS};
 use rove_client_core::error::Error;
-use rove_client_core::handover::{Handover, other_account};
-use rove_client_core::reconnect::CAP_MS;
-use rove_client_core::store::{Change, Loaded};
+use rove_client_core::requests::reconnect::CAP_MS;
+use rove_client_core::storage::handover::{Handover, other_account};
+use rove_client_core::storage::store::{Change, Loaded};
+use rove_client_core::storage::user_store::{StoreClaim, check_user_id, must_keep};
 use rove_client_core::types::Carrier;
-use rove_client_core::user_store::{StoreClaim, check_user_id, must_keep};
 use rove_protocol::ids::{AccountId, DeviceId, WriterId};
 use rove_protocol::registry::ErrorCode;
 

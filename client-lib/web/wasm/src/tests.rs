@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 use bytes::Bytes;
 use proptest::prelude::*;
-use rove_client_core::store::{Change, ConversationRow};
+use rove_client_core::storage::store::{Change, ConversationRow};
 use rove_protocol::extension::Extensions;
 use rove_protocol::ids::{AccountId, ConversationId, DeviceId, MessageId, PostNo, PostTag, Seq, WriterId};
 use rove_protocol::message::{Body as _, Event};

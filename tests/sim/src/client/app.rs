@@ -4,10 +4,10 @@
 use rove_client_core::api::{Api, Shell as _};
 use rove_client_core::client::{Command, ItemChange};
 use rove_client_core::compose::{Message, PostOptions};
+use rove_client_core::conversation::settings::History;
 use rove_client_core::error::Error;
+use rove_client_core::messages::timeline::TimelineItem;
 use rove_client_core::outbox::Cancel;
-use rove_client_core::settings::History;
-use rove_client_core::timeline::TimelineItem;
 use rove_protocol::ids::{AccountId, ConversationId, Seq};
 use rove_protocol::registry::Role;
 

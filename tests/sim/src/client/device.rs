@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use rove_client_core::api::Shell as _;
 use rove_client_core::client::{Action, CallId, Client as Core, Command, Conversation, Event, Note, Query};
 use rove_client_core::outbox::{self, Outcome};
-use rove_client_core::store::Change;
+use rove_client_core::storage::store::Change;
 use rove_core::command::Actor;
 use rove_protocol::ids::{ConversationId, PostNo, Seq, WriterId};
 use rove_protocol::registry::ErrorCode;

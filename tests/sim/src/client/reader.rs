@@ -5,7 +5,7 @@
 
 use rove_client_core::api::Shell as _;
 use rove_client_core::client::{FeedId, Shows};
-use rove_client_core::preference::Flag;
+use rove_client_core::conversation::preference::Flag;
 use rove_core::command::Actor;
 use rove_protocol::ids::{AccountId, ConversationId, DeviceId, Seq};
 use rove_protocol::registry::ConversationKind;

@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use rove_client_core::client::{Query, Rows as Read};
+use rove_client_core::messages::timeline::{LocalId, UnavailableRange};
 use rove_client_core::outbox;
-use rove_client_core::store::{AccountRow, Change, ConversationRow, Expiring, Loaded, OutboxRow};
-use rove_client_core::timeline::{LocalId, UnavailableRange};
+use rove_client_core::storage::store::{AccountRow, Change, ConversationRow, Expiring, Loaded, OutboxRow};
 use rove_core::command::Actor;
 use rove_protocol::ids::{ConversationId, MessageId, PartitionId, PostNo, Seq, WriterId};
 use rove_protocol::limits;

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use rove_client_core::api::Shell as _;
 use rove_client_core::client::{Action, CallId, Client as Core, ConnectionId, Event};
-use rove_client_core::store::Change;
+use rove_client_core::storage::store::Change;
 use rove_core::command::Actor;
 use rove_protocol::error::DecodeError;
 use rove_protocol::ids::WriterId;

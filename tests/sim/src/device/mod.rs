@@ -5,8 +5,8 @@ mod handset;
 mod links;
 mod process;
 
-use rove_client_core::carriers::{Carriers, QUIC_RETRY_MS};
 use rove_client_core::client::Options;
+use rove_client_core::connection::carriers::{Carriers, QUIC_RETRY_MS};
 use rove_client_core::types::Carrier;
 use rove_protocol::ids::NodeId;
 use rove_protocol::limits;

@@ -1,6 +1,6 @@
 //! How users choose people by handle. The model knows whom they meant.
 
-use rove_client_core::people::PeopleOptions;
+use rove_client_core::accounts::people::PeopleOptions;
 use rove_protocol::ids::{AccountId, ConversationId};
 use rove_protocol::registry::Role;
 

@@ -12,8 +12,8 @@ use rove_client_core::client::{Action, Client, Command, Event as ClientEvent, Fe
 use rove_client_core::encryption::{KeysCommand, Rules};
 use rove_client_core::feed::timeline::End;
 use rove_client_core::files::TransferAnswer;
-use rove_client_core::store::Change;
-use rove_client_core::timeline::TimelineItem;
+use rove_client_core::messages::timeline::TimelineItem;
+use rove_client_core::storage::store::Change;
 use rove_core::command::Actor;
 use rove_mls::OpenMls;
 use rove_protocol::ids::{AccountId, ConversationId, DeviceId, NodeId, WriterId};

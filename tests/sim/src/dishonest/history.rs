@@ -1,7 +1,7 @@
 //! The invariant *whole*: a cut message or a false date shows, and nothing else causes that alarm.
 
 use rove_client_core::encryption::{EncryptionNotice, HistoryNote};
-use rove_client_core::timeline::{Content, TimelineItem};
+use rove_client_core::messages::timeline::{Content, TimelineItem};
 use rove_protocol::ids::{ConversationId, Seq};
 
 use super::judge::broken;

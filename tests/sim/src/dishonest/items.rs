@@ -1,6 +1,6 @@
 //! Compares each item that an app shows with what its author, or the server, has written.
 
-use rove_client_core::timeline::{Protection, TimelineItem};
+use rove_client_core::messages::timeline::{Protection, TimelineItem};
 use rove_protocol::ids::{AccountId, ConversationId, Seq};
 use rove_protocol::registry::EventKind;
 

@@ -19,7 +19,7 @@ use bytes::Bytes;
 use rove_client_core::api::Api;
 use rove_client_core::client::Client;
 use rove_client_core::encryption::{EncryptionNotice, Rules};
-use rove_client_core::timeline::TimelineItem;
+use rove_client_core::messages::timeline::TimelineItem;
 use rove_protocol::ids::{ConversationId, DeviceId, Seq};
 
 use super::device::{FEED, ITEMS, poll};

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use rove_client_core::encryption::{EncryptionNotice, Protection};
-use rove_client_core::store::Change;
+use rove_client_core::storage::store::Change;
 use rove_protocol::ids::{AccountId, ConversationId, DeviceId, Seq};
 use rove_protocol::message::{Body as _, Event};
 

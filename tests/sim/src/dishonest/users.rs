@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use rove_client_core::client::{Client, Command};
+use rove_client_core::conversation::settings::SettingChange;
 use rove_client_core::encryption::KeysCommand;
-use rove_client_core::settings::SettingChange;
 use rove_protocol::ids::{ConversationId, DeviceId};
 use rove_protocol::registry::Role;
 

@@ -3,7 +3,7 @@
 use rove_client_core::client::{Command, ItemChange};
 use rove_client_core::compose::{Message, PostOptions};
 use rove_client_core::files::Attachment;
-use rove_client_core::timeline::TimelineItem;
+use rove_client_core::messages::timeline::TimelineItem;
 use rove_protocol::file::{FileHash, FileInfo, FileKey, FileKind, FileRef, segments};
 use rove_protocol::ids::{AccountId, ConversationId, PostTag, Seq};
 use rove_protocol::registry::EventKind;

@@ -6,7 +6,7 @@ use rove_client_core::client::{Action, Client, Command, Conversation, Event as C
 use rove_client_core::encryption::{EncryptionStatus, Rules};
 use rove_client_core::error::Error;
 use rove_client_core::outbox;
-use rove_client_core::store::Change;
+use rove_client_core::storage::store::Change;
 use rove_core::command::Actor;
 use rove_protocol::ids::{AccountId, ConversationId, WriterId};
 use rove_protocol::registry::ErrorCode;

@@ -5,7 +5,7 @@
 //! which `tests/sim/README.md` lists.
 
 use rove_client_core::outbox::{self, Item, LocalId};
-use rove_client_core::store::{Change, OutboxRow, RESTORE};
+use rove_client_core::storage::store::{Change, OutboxRow, RESTORE};
 use rove_core::conversation::read;
 use rove_core::directory::DirectoryRead as _;
 use rove_protocol::ids::{ConversationId, PostTag, Seq};

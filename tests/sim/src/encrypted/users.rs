@@ -1,7 +1,7 @@
 //! What the users do with their devices.
 
 use rove_client_core::client::{Client, Command, Conversation, ItemChange};
-use rove_client_core::consent::Standing;
+use rove_client_core::conversation::consent::Standing;
 use rove_client_core::encryption::{EncryptionStatus, KeysCommand};
 use rove_client_core::outbox::Draft;
 use rove_protocol::ids::{AccountId, ConversationId, PostTag, Seq};

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use bytes::Bytes;
-use rove_client_core::timeline::is_in_timeline;
+use rove_client_core::messages::timeline::is_in_timeline;
 use rove_core::cluster::placement::ShardMap;
 use rove_core::conversation::{ReadError, read};
 use rove_core::store::MemoryStore;

@@ -1,4 +1,5 @@
-//! Keeps the messages of an archive that the server's log no longer has, as [lost](crate::lost).
+//! Keeps the messages of an archive that the server's log no longer has, as
+//! [lost](crate::storage::lost).
 
 use rove_protocol::ids::{AccountId, ConversationId, Seq};
 use rove_protocol::message::Event;

@@ -8,7 +8,7 @@
 //!    it sends `Hello` again, because the later of two `Hello`s would replace the other's session.
 //!
 //! Posts that were sent on the closed connection are repeated, and take effect once (D7).
-//! [`carriers`](crate::carriers) explains how the session returns to QUIC.
+//! [`carriers`](crate::connection::carriers) explains how the session returns to QUIC.
 
 use rove_protocol::registry::ErrorCode;
 

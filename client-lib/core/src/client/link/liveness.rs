@@ -1,5 +1,5 @@
-//! Sends heartbeats. [`heartbeat`](crate::heartbeat) explains how the client notices that its node
-//! is dead.
+//! Sends heartbeats. [`heartbeat`](crate::connection::heartbeat) explains how the client notices
+//! that its node is dead.
 
 use rove_protocol::message::{Heartbeat, HeartbeatAck, Message as _};
 

@@ -1,5 +1,6 @@
 //! Keeps the session going while the device moves: changes of the network, sleep, mappings that a
-//! NAT forgets ([`path`](crate::path)), and outages ([`knock`](crate::knock)).
+//! NAT forgets ([`path`](crate::connection::path)), and outages
+//! ([`knock`](crate::connection::knock)).
 
 use super::Link;
 use crate::client::io::{Io, LinkEvent, Output};

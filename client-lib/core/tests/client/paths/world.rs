@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 use std::mem::take;
 
 use bytes::Bytes;
-use rove_client_core::carriers::Carriers;
 use rove_client_core::client::{Action, Client, Command, ConnectionId, Event, Options, StreamId};
+use rove_client_core::connection::carriers::Carriers;
+use rove_client_core::connection::knock::KNOCK_MS;
 use rove_client_core::error::Outage;
-use rove_client_core::knock::KNOCK_MS;
-use rove_client_core::reconnect::CAP_MS;
-use rove_client_core::store::Loaded;
+use rove_client_core::requests::reconnect::CAP_MS;
+use rove_client_core::storage::store::Loaded;
 use rove_client_core::types::Carrier::{self, Quic, WebSocket};
 use rove_client_core::types::ConnectionState;
 use rove_protocol::message::{ControlUp, ConversationUp, InboxSynced, Message as _};

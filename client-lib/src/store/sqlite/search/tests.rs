@@ -1,9 +1,9 @@
 //! Tests of the index.
 
 use proptest::prelude::*;
-use rove_client_core::erasure::Erasure;
-use rove_client_core::search::Part;
-use rove_client_core::store::{AppInfo, Change, NameRow};
+use rove_client_core::messages::erasure::Erasure;
+use rove_client_core::messages::search::Part;
+use rove_client_core::storage::store::{AppInfo, Change, NameRow};
 use rove_client_core::types::AccountInfo;
 use rove_protocol::extension::Extensions;
 use rove_protocol::file::{Attachments, FileInfo, FileKey, FileRef};

@@ -2,9 +2,9 @@
 
 use std::ops::Range;
 
-use rove_client_core::download::{PICTURE_REPEATS, TEMPORARY, pause_ms, silence_ms, slow_range};
 use rove_client_core::error::Error;
 use rove_client_core::files::{Format, PREVIEW_PIXELS, avatar_path, check_picture, file_path};
+use rove_client_core::requests::download::{PICTURE_REPEATS, TEMPORARY, pause_ms, silence_ms, slow_range};
 use rove_protocol::file::{FileHash, FileKey, FileRef, GroupPicture, segments};
 use rove_protocol::ids::Seq;
 

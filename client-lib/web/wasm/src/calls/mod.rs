@@ -15,8 +15,8 @@ use std::rc::Rc;
 
 use rove_client_core::api::Api;
 use rove_client_core::encryption::EncryptionStatus;
-use rove_client_core::http::refused;
-use rove_client_core::search::{Filters, SearchQuery, SearchResults};
+use rove_client_core::messages::search::{Filters, SearchQuery, SearchResults};
+use rove_client_core::requests::http::refused;
 
 use self::posts::Post;
 use crate::client::{Client, Shell};

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use rove_client_core::error::Error;
-use rove_client_core::store::{AppInfo, Loaded, NameRow, OutboxRow};
+use rove_client_core::storage::store::{AppInfo, Loaded, NameRow, OutboxRow};
 use rove_client_core::types::AccountInfo;
 use rove_protocol::error::DecodeError;
 use rove_protocol::message::AvatarId;

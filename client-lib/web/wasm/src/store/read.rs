@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use rove_client_core::client::{Query, Rows};
-use rove_client_core::timeline::UnavailableRange;
+use rove_client_core::messages::timeline::UnavailableRange;
 use rove_protocol::error::DecodeError;
 use rove_protocol::ids::{AccountId, ConversationId, PostTag, Seq};
 use rove_protocol::message::{Body as _, Event};

@@ -2,12 +2,12 @@
 //! can do without it: bytes at the end of a row are ignored.
 
 use bytes::Bytes;
-use rove_client_core::consent::Standing;
-use rove_client_core::drafts::Drafts;
+use rove_client_core::conversation::consent::Standing;
+use rove_client_core::conversation::sync::Held;
+use rove_client_core::messages::drafts::Drafts;
+use rove_client_core::messages::unread::ServerCount;
 use rove_client_core::outbox::{Draft, Item, LocalId, PostState};
-use rove_client_core::store::{AccountRow, ConversationRow, DeviceRecord, Listed};
-use rove_client_core::sync::Held;
-use rove_client_core::unread::ServerCount;
+use rove_client_core::storage::store::{AccountRow, ConversationRow, DeviceRecord, Listed};
 use rove_protocol::error::DecodeError;
 use rove_protocol::ids::ConversationId;
 use rove_protocol::message::LineStanding;

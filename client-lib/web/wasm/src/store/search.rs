@@ -4,8 +4,8 @@
 //! texts have to be erased. A search has one page of events and its results in memory.
 
 use rove_client_core::client::{Query, Rows};
-use rove_client_core::search::{self, Found, Wanted, excerpt, shown};
-use rove_client_core::timeline::line;
+use rove_client_core::messages::search::{self, Found, Wanted, excerpt, shown};
+use rove_client_core::messages::timeline::line;
 use rove_protocol::ids::{AccountId, ConversationId};
 use rove_protocol::message::{Body as _, Event};
 use rove_protocol::registry::EventKind;

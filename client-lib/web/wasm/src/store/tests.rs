@@ -1,14 +1,14 @@
 use rove_client_core::client::{Query, Rows};
-use rove_client_core::consent::Standing;
-use rove_client_core::erasure::Erasure;
+use rove_client_core::conversation::consent::Standing;
+use rove_client_core::conversation::preference::Flag;
+use rove_client_core::conversation::sync::Held;
+use rove_client_core::messages::erasure::Erasure;
+use rove_client_core::messages::search::{Part, Wanted};
+use rove_client_core::messages::timeline::UnavailableRange;
+use rove_client_core::messages::unread::ServerCount;
 use rove_client_core::outbox::{self, Draft, Item, LocalId};
-use rove_client_core::preference::Flag;
-use rove_client_core::search::{Part, Wanted};
-use rove_client_core::store::{AccountRow, AppInfo, Change, ConversationRow, Loaded, NameRow, OutboxRow};
-use rove_client_core::sync::Held;
-use rove_client_core::timeline::UnavailableRange;
+use rove_client_core::storage::store::{AccountRow, AppInfo, Change, ConversationRow, Loaded, NameRow, OutboxRow};
 use rove_client_core::types::AccountInfo;
-use rove_client_core::unread::ServerCount;
 use rove_protocol::extension::Extensions;
 use rove_protocol::ids::{AccountId, MessageId, PartitionId, PostNo, PostTag, Seq, WriterId};
 use rove_protocol::message::{AvatarId, Event, KnownEvent, Notify, UnreadMention};
@@ -277,8 +277,9 @@ fn a_search_finds_the_newest_versions_page_by_page() {
     let mut page = |before| {
         let wanted = Wanted { before: MessageId(before), limit: 3, ..Wanted::new("BOAT") };
         let found = host.run(async move |io| {
-            let show =
-                |found: rove_client_core::search::Found| Some(found).filter(|found| found.item.seq != Some(Seq(6)));
+            let show = |found: rove_client_core::messages::search::Found| {
+                Some(found).filter(|found| found.item.seq != Some(Seq(6)))
+            };
             search(io, ME, &[ROOM, OTHER], &wanted, &show).await
         });
         found.unwrap().iter().map(|found| found.item.message_id.0).collect::<Vec<_>>()

@@ -1,11 +1,11 @@
 //! Turns the changes of the core into one transaction of puts and deletes.
 
 use bytes::Bytes;
-use rove_client_core::erasure::Erasure;
 use rove_client_core::error::Error;
+use rove_client_core::messages::erasure::Erasure;
+use rove_client_core::messages::timeline::target;
 use rove_client_core::outbox;
-use rove_client_core::store::Change;
-use rove_client_core::timeline::target;
+use rove_client_core::storage::store::Change;
 use rove_protocol::ids::{ConversationId, Seq, WriterId};
 use rove_protocol::message::{Body as _, Event};
 

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use rove_client_core::api::Shell as _;
 use rove_client_core::client::{Client as Core, Conversation, Event as Input, StreamId};
-use rove_client_core::store::Change;
+use rove_client_core::storage::store::Change;
 use rove_protocol::ids::{ConversationId, MessageId, PartitionId, Seq};
 use rove_protocol::message::{Body as _, Event, InboxDown, InboxLine, InboxSynced, LineDetails, Message as _};
 use rove_protocol::registry::{ConversationKind, Role};

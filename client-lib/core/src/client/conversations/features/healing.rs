@@ -9,8 +9,8 @@
 //!    conversations are [compared](crate::storage::comparison) with the server, one at a time.
 //! 4. If events are lost, one transaction deletes the stored events and keeps the device's own lost
 //!    messages as refused posts. An encrypted conversation loses only the lost events, and keeps
-//!    their texts as [lost messages](crate::lost). Without any of these, a conversation that the
-//!    server does not have leaves the list.
+//!    their texts as [lost messages](crate::storage::lost). Without any of these, a conversation
+//!    that the server does not have leaves the list.
 //! 5. The store gets the time of the restore last. So a client that is killed begins again, and
 //!    finds nothing to do where it has finished.
 //!

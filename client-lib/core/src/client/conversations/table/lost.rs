@@ -1,4 +1,4 @@
-//! Connects the [lost messages](crate::lost) with the store, the names and the list.
+//! Connects the [lost messages](crate::storage::lost) with the store, the names and the list.
 
 use bytes::Bytes;
 use rove_protocol::ids::{ConversationId, MessageId};
