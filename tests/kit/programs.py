@@ -56,13 +56,13 @@ class Programs:
         return done
 
     @contextmanager
-    def background(self, output: str, *words: str) -> Iterator["subprocess.Popen[bytes]"]:
+    def background(self, output: str, *words: str) -> Iterator[None]:
         """Runs a program until the block ends. It writes to the files `output` and `output.log`."""
         with (self.folder / output).open("w") as out, (self.folder / f"{output}.log").open("w") as log:
             command = [str(self.bin / words[0]), *words[1:]]
             process = subprocess.Popen(command, cwd=self.folder, env={}, stdout=out, stderr=log)
         try:
-            yield process
+            yield
         finally:
             process.kill()
             process.wait()

@@ -1,10 +1,14 @@
 #!/usr/bin/env python3
-"""Tests that the comparison of stories reports changes."""
+"""Tests that the stories report changed answers, and lost, doubled or reordered posts."""
 
+import sys
 import unittest
+from pathlib import Path
 from typing import Any
 
+sys.path.append(str(Path(__file__).resolve().parents[1] / "kit"))
 from stories.compare import Step, compare
+from stories.rolling import check_events
 
 NOW_MS = 1_800_000_000_000
 HOUR_MS = 3_600_000
@@ -46,6 +50,17 @@ class Comparison(unittest.TestCase):
         self.assertEqual(paths({"until_ms": NOW_MS}, {"until_ms": NOW_MS + 900}), [])
         for new in (NOW_MS + HOUR_MS, NOW_MS // 1000):
             self.assertEqual(paths({"until_ms": NOW_MS}, {"until_ms": new}), ["$[0].until_ms"])
+
+
+class RollingUpgrade(unittest.TestCase):
+    def test_each_post_must_be_read_once_and_in_order(self) -> None:
+        sent = {"alice": [(1, "alice-0")], "bob": [(2, "bob-0")]}
+        first = {"seq": 1, "text": "alice-0"}
+        second = {"seq": 2, "text": "bob-0"}
+        check_events("carla", [first, second], sent)
+        for events in ([first], [second, first], [first, second, second], [first, second, {**first, "seq": 3}]):
+            with self.assertRaises(RuntimeError):
+                check_events("carla", events, sent)
 
 
 if __name__ == "__main__":
