@@ -4,7 +4,7 @@
 .DEFAULT_GOAL := help
 BENCHES := $(addprefix bench-,quick real instructions import start load peers roaming)
 .PHONY: help run rides cluster build package sdk web docs test test-all conformance verify fix reference tools sim sim-encrypted sim-dishonest faults abuse fuzz bench
-.PHONY: bootstrap bootstrap-quick release sdk-encryption test-rest test-package test-install test-webkit test-arm64 trial-links $(BENCHES)
+.PHONY: bootstrap bootstrap-quick release sdk-encryption test-package test-install test-webkit test-arm64 trial-links $(BENCHES)
 MAKEFLAGS += --no-print-directory
 
 help:
@@ -46,7 +46,7 @@ docs: ## Build the manual as a site with a search in target/docs; ARGS=--check a
 test: ## Run the quick tests, or only those whose names contain NAME=a_reply
 	@scripts/test.sh $(or $(if $(filter command line,$(origin NAME)),$(NAME)),--quick)
 
-test-all: ## Run all tests: also faults, attacks, SDKs, browsers and released interfaces
+test-all: ## Run all tests: also faults, attacks, SDKs and browsers
 	@scripts/test.sh
 
 conformance: ## Examine the server and the clients from outside: ARGS="cluster terminal"
@@ -112,10 +112,6 @@ release:
 
 sdk-encryption:
 	@scripts/sdk.sh encryption $(ARGS)
-
-test-rest:
-	@scripts/test.sh --rest
-	@scripts/test.sh --long
 
 test-package:
 	@packaging/test/run.sh $(ARGS)

@@ -1,5 +1,5 @@
-# The frame of .ci/run and .ci/release. They define `jobs` and a function `job_NAME` for each, and
-# call `run_jobs`.
+# The frame of .ci/run, .ci/release and .ci/ship. They define `jobs` and a function `job_NAME` for
+# each, and call `run_jobs`.
 # shellcheck shell=bash
 
 # One stream for output and errors, so that logs keep their order.
@@ -23,14 +23,46 @@ fi
 
 failed=0
 rows=()
+# `note CHECK OUTCOME` prints a row of the summary.
+note() {
+    rows+=("$(printf '%-44.44s %s' "$1" "$2")")
+    printf '== %s\n' "${rows[${#rows[@]} - 1]}"
+}
+
 # Runs a command and notes its result. Later commands run also after a failure, so that one run
 # shows all errors.
 run() {
     local started=$SECONDS outcome="ok"
     printf '\n== %s\n' "$*"
-    "$@" || { outcome="FAILED with exit code $?" failed=1; }
-    rows+=("$(printf '%-44s %s, %s' "$*" "$outcome" "$(minutes $((SECONDS - started)))")")
-    printf '== %s\n' "${rows[${#rows[@]} - 1]}"
+    "$@" || { outcome="FAILED with exit code $?" failed=$((failed + 1)); }
+    note "$*" "$outcome, $(minutes $((SECONDS - started)))"
+}
+
+# Lets the jobs share one build, which a new commit alone does not change.
+share_build() {
+    optimise
+    export ROVE_BUILD_COMMIT=00000000
+}
+
+# Builds all that the tests need, at the first call. With ROVE_BIN, later scripts build nothing.
+build_once() {
+    local before=$failed
+    [ -z "${is_built:-}" ] || return 0
+    run scripts/test.sh --build
+    [ "$failed" -eq "$before" ] || summarise
+    ROVE_BIN=$(target_dir)/debug is_built=yes
+    export ROVE_BIN
+}
+
+# Runs a command that needs the build.
+run_built() { build_once && run "$@"; }
+
+# Prints the summary, and exits.
+summarise() {
+    printf '\n== summary\n'
+    printf '   %s\n' "${rows[@]}"
+    printf '   %s in %s\n' "$([ "$failed" -eq 0 ] && echo PASSED || echo FAILED)" "$(minutes "$SECONDS")"
+    exit $((failed > 0))
 }
 
 # Starts this script again in a copy of the checkout, so that a new clone can use earlier builds.
@@ -41,7 +73,8 @@ move_to_cache() {
     mkdir -p "$(cache_dir)/ci"
     home=$(cd "$(cache_dir)/ci" && pwd)
     flock --nonblock "$home" true || echo "another run uses $home; waiting for it"
-    CARGO_TARGET_DIR=$home/target exec flock --close "$home" .ci/checkout.sh "$home/checkout" ".ci/${0##*/}" "$@"
+    export CARGO_TARGET_DIR=$home/target ROVE_CI_RESULTS=$home/results
+    exec flock --close "$home" .ci/checkout.sh "$home/checkout" ".ci/${0##*/}" "$@"
 }
 
 install_tools() { make tools; }
@@ -67,9 +100,5 @@ run_jobs() {
     if [ "$*" = sources ]; then run install_tools; else run tools_and_rocksdb; fi
     for job; do "job_$job"; done
     run .ci/skips.sh
-
-    printf '\n== summary\n'
-    printf '   %s\n' "${rows[@]}"
-    printf '   %s in %s\n' "$([ "$failed" -eq 0 ] && echo PASSED || echo FAILED)" "$(minutes "$SECONDS")"
-    return "$failed"
+    summarise
 }

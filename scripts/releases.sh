@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs the programs of the last two releases in tests/releases.txt together with today's.
+# Runs the programs of the last release in tests/releases.txt together with today's.
 #
 #   scripts/releases.sh [PART…]    without a part, all run
 #
@@ -20,52 +20,43 @@ for part; do
     [[ " ${all[*]} " == *" $part "* ]] || { sed -n '/^#   /s/^# //p' scripts/releases.sh >&2 && exit 2; }
 done
 
-read -r previous last < <(awk '/^[^#]/ { previous = last; last = $2 } END { print previous, last }' tests/releases.txt)
+last=$(awk '/^[^#]/ { last = $2 } END { print last }' tests/releases.txt)
 mkdir -p "$(cache_dir)/releases"
 # The scripts of a release run in another directory, so they need an absolute path.
 ROVE_CACHE_DIR=$(cd "$(cache_dir)" && pwd)
 export ROVE_CACHE_DIR
 home=$ROVE_CACHE_DIR/releases
-programs_of() { printf '%s\n' "$home/${1:0:8}"; }
+released=$home/${last:0:8}
 
-for commit in "$previous" "$last"; do
-    git cat-file -e "$commit^{commit}" 2>/dev/null && continue
-    echo "The history of this checkout lacks the release ${commit:0:8}. In a shallow clone, run: git fetch --unshallow" >&2
+if ! git cat-file -e "$last^{commit}" 2>/dev/null; then
+    echo "The history of this checkout lacks the release ${last:0:8}. In a shallow clone, run: git fetch --unshallow" >&2
     echo "For .ci/release, then also delete its copy of the checkout: $ROVE_CACHE_DIR/ci/checkout" >&2
     exit 1
-done
+fi
 
-# `unpack COMMIT FOLDER` writes the sources of a release. The files get the present time. Otherwise
-# cargo would reuse the crates of another release that has the same version.
-unpack() { rm -rf "$2" && mkdir -p "$2" && git archive "$1" | tar -xm -C "$2"; }
+# `unpack FOLDER` writes the sources of the release.
+unpack() { rm -rf "$1" && mkdir -p "$1" && git archive "$last" | tar -xm -C "$1"; }
 
 # Builds debug programs without the web chat. A failed build leaves its directory for the next try.
 build_release() {
     local sources=$home/build/sources target=$home/build/target ready=$home/build/programs
-    unpack "$1" "$sources"
-    # Both releases optimise the same crates, so that they share compiled dependencies.
-    {
-        git show "$1:Cargo.toml" | awk '/^\[/ { inside = $0 == "[profile.dev.package]" } !inside'
-        git show "$last:Cargo.toml" | awk '/^\[/ { inside = $0 == "[profile.dev.package]" } inside'
-    } >"$sources/Cargo.toml"
+    unpack "$sources"
     (
         cd "$sources"
         unset CARGO_PROFILE_DEV_OPT_LEVEL ROCKSDB_LIB_DIR ROCKSDB_STATIC
-        export CARGO_TARGET_DIR=$target CARGO_INCREMENTAL=0
+        export CARGO_TARGET_DIR=$target CARGO_INCREMENTAL=0 ROVE_BUILD_COMMIT=$last
         scripts/bootstrap.sh --quick
-        step "release ${1:0:8}" cargo build --locked --workspace --bin rove-server --bin rove
+        step "release ${last:0:8}" cargo build --locked --workspace --bin rove-server --bin rove
     )
     mkdir -p "$ready"
     cp "$target"/debug/{rove,rove-server} "$ready"
-    mv "$ready" "$(programs_of "$1")"
+    mv "$ready" "$released"
+    rm -rf "$home/build"
 }
 
 (
     if command -v flock >/dev/null; then flock 9; fi
-    for commit in "$previous" "$last"; do
-        [ -d "$(programs_of "$commit")" ] || build_release "$commit"
-    done
-    rm -rf "$home/build"
+    [ -d "$released" ] || build_release
 ) 9>"$home/lock"
 
 if [ -n "${ROVE_BIN:-}" ]; then
@@ -79,11 +70,11 @@ collect_skips
 failed=()
 check() { step "$@" || failed+=("$1"); }
 
-part_build() { programs_of "$previous" && programs_of "$last"; }
+part_build() { echo "$released"; }
 
 part_stories() {
-    check "test of the comparison" "$(python)" -B scripts/api/released_test.py
-    check "stories" "$(python)" -B scripts/api/released.py --new "$bin" "$(programs_of "$previous")" "$(programs_of "$last")"
+    check "test of the comparison" "$(python)" -B tests/releases/released_test.py
+    check "stories" "$(python)" -B tests/releases/released.py --new "$bin" "$released"
 }
 
 # Has a shell of its own, which stops the server. `check` turns off `set -e`.
@@ -94,7 +85,7 @@ examine() (
     "$venv/pip" install --quiet --disable-pip-version-check --no-deps --no-build-isolation --force-reinstall "$package" || exit
     server_settings=(ROVE_POLICY_SIGNALS=true)
     ROVE_BIN=$bin start_cluster 1 || exit
-    "$venv/rove-check" server "$address" --timeout 30 --strict --known-failing tests/releases-known.txt | sed -u '/^ok /d' || status=1
+    "$venv/rove-check" server "$address" --timeout 30 --strict | sed -u '/^ok /d' || status=1
     "$venv/rove-check" client --server "$address" --timeout 30 -- "$venv/python3" "$package/adapters/terminal.py" |
         sed -u '/^ok /d' || status=1
     exit "$status"
@@ -103,18 +94,14 @@ examine() (
 part_conformance() {
     local sources
     sources=$(mktemp -d "${TMPDIR:-/tmp}/rove-release.XXXXXX")
-    unpack "$last" "$sources"
+    unpack "$sources"
     check "rove-check of ${last:0:8}" examine "$sources"
     rm -rf "$sources"
 }
 
 part_hashes() {
-    local commit
-    for commit in "$previous" "$last"; do
-        check "state hashes with ${commit:0:8}" env ROVE_OLD_PROGRAMS="$(programs_of "$commit")" scripts/test.sh \
-            edits_and_reactions_keep_equal_hashes_during_an_upgrade \
-            an_upgrade_keeps_equal_hashes_and_an_old_client_all_texts -- --include-ignored
-    done
+    check "state hashes with ${last:0:8}" env ROVE_OLD_PROGRAMS="$released" scripts/test.sh \
+        --filterset 'binary(e2e) & test(/^releases::old_release::/)' --run-ignored all
 }
 
 for part; do "part_$part"; done

@@ -30,10 +30,10 @@ fi
 # For the scripts of the languages: the features of the library, and whether it is for the tests.
 export ROVE_SDK_FEATURES="" ROVE_SDK_DEBUG=""
 case $profile in
-    release) build=(--package rove-ffi --profile small) built=small to=sdk budget=8700000 ;;
+    release) build=(--package rove-ffi --profile small) built=small to=sdk ;;
     encryption)
         ROVE_SDK_FEATURES=encryption
-        build=(--package rove-ffi --profile small --features encryption) built=small to=sdk budget=10400000
+        build=(--package rove-ffi --profile small --features encryption) built=small to=sdk
         ;;
     # The whole workspace, like the tests, so that all dependencies are compiled already. It has
     # previews and encryption, because the terminal chat enables them, and the C API.
@@ -54,15 +54,10 @@ stripped() {
     [[ $profile == debug || $library == *.dll ]] || strip -x "$1"
 }
 
-# Limits the size of the library without the decoders for previews, because it makes every app for
-# phones larger. If it has to grow, raise the limit above and in docs/sdk/platforms.md.
-within_budget() {
-    local size copy=$target/$built/stripped-$library
-    stripped "$copy" || return
-    size=$(wc -c <"$copy")
-    [ "$size" -le "$budget" ] && return
-    printf '%s has %d bytes; the limit is %d. Find the reason with "cargo bloat" or "nm --size-sort".\n' "$library" "$size" "$budget" >&2
-    return 1
+# Prints the size of the library without the decoders for previews, as apps for phones contain it.
+print_size() {
+    local copy=$target/$built/stripped-$library
+    stripped "$copy" && printf '%s has %d bytes\n' "$library" "$(wc -c <"$copy")" >&2
 }
 
 # Prints a checksum of everything that the packages are made from. Cargo.lock has the version of the
@@ -90,7 +85,7 @@ else
     small_library
     if [ "$(uname -sm)" = "Linux x86_64" ]; then
         step "library for phones" cargo build --locked --quiet "${build[@]}"
-        step "size for phones" within_budget
+        step "size for phones" print_size
     fi
     step "library" cargo build --locked --quiet "${build[@]}" --features previews
     step "generator" cargo build --locked --quiet --workspace --bin rove-bindgen

@@ -1,12 +1,15 @@
 #!/usr/bin/env bash
 # Runs tests. The last line has the result.
 #
-#   scripts/test.sh                  all tests
-#   scripts/test.sh --quick          the quick tier of tests/tiers.txt, which needs no optional tool
-#   scripts/test.sh --long           its long tier, and the tests in Firefox
-#   scripts/test.sh --rest [PART…]   all others, or only these parts: rust, interfaces, web
-#   scripts/test.sh NAME… [FLAG…]    the Rust tests whose names contain NAME. It builds only their
-#                                    programs. Flags go to nextest, or else to `cargo test`
+#   scripts/test.sh --quick                  the quick tier of tests/tiers.txt; needs no optional tool
+#   scripts/test.sh [--all [PART…] [FLAG…]]  all tests, or only these parts: rust, doctests, mls,
+#                                            native, web. Flags go to the runner of the part rust
+#   scripts/test.sh --rest [PART…] [FLAG…]   the same without the quick and the long tier, and Firefox
+#   scripts/test.sh --build                  only builds what --all and --rest need
+#   scripts/test.sh NAME… [FLAG…]            the Rust tests whose names contain NAME. It builds only
+#                                            their programs. Flags go to nextest, or to `cargo test`
+#
+# If ROVE_BIN is set, --all and --rest take it that --build has run.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 . scripts/lib.sh
@@ -17,18 +20,23 @@ refuse() { echo "$1. Usage:" >&2 && usage >&2 && exit 2; }
 
 case ${1:-} in
     -h | --help) usage && exit ;;
-    "") tier=all what="all tests" ;;
+    "" | --all) tier=all what="all tests" ;;
     --quick) tier=quick what="the quick tests" ;;
-    --long) tier=long what="the long tests" ;;
     --rest) tier=rest what="the tests that are neither quick nor long" ;;
+    --build) tier=build what="the build of the tests" ;;
     *) tier=named what="the selected tests" ;;
 esac
-parts="rust interfaces web"
-if [ "$tier" != named ] && [ $# -gt 1 ]; then
-    for part in "${@:2}"; do
-        [[ $tier == rest && " $parts " == *" $part "* ]] || refuse "$1 has no part \"$part\""
+all_parts="rust doctests mls native web"
+parts=""
+if [ "$tier" != named ] && [ $# -gt 0 ]; then
+    shift
+    while [[ $tier =~ all|rest && $# -gt 0 && $1 != -* ]]; do
+        [[ " $all_parts " == *" $1 "* ]] || refuse "There is no part \"$1\""
+        parts+=" $1"
+        shift
     done
-    parts=${*:2} what+=" (${*:2})"
+    [[ $tier =~ all|rest || $# -eq 0 ]] || refuse "--$tier takes no arguments"
+    what+=${parts:+" (${parts# })"}
 fi
 # Cargo's flags for the test programs.
 programs=(--workspace --tests)
@@ -87,7 +95,6 @@ select_tier() {
     case $tier in
         quick) set -- all long ;;
         rest) set -- all ;;
-        long) set -- long ;;
     esac
     slow=$(scripts/tiers.sh "$@") || conclude "" "" "tests/tiers.txt"
     filter=(-- --exact)
@@ -115,16 +122,20 @@ run_rust() {
 
 # Tests with servers leave a third of the processor idle. The simulators read no clock, so they run
 # in that time.
-run_rust_and_simulations() {
-    if command -v cargo-nextest >/dev/null; then side_by_side run_foreground run_simulations; else run_rust; fi
-}
-run_foreground() { run_rust --profile foreground; }
-run_simulations() { niceness=15 run_rust --profile background; }
-
 rust_tests() {
     [ "$tier" = all ] || select_tier
-    check "tests" run_rust_and_simulations
-    check "documentation tests" cargo test --workspace --doc --locked --quiet
+    if command -v cargo-nextest >/dev/null; then
+        check "tests" side_by_side run_foreground run_simulations
+    else
+        check "tests" run_rust ${runner_flags[@]+"${runner_flags[@]}"}
+    fi
+}
+run_foreground() { run_rust --profile foreground ${runner_flags[@]+"${runner_flags[@]}"}; }
+run_simulations() { niceness=15 run_rust --profile background ${runner_flags[@]+"${runner_flags[@]}"}; }
+
+doctests_tests() { check "documentation tests" cargo test --workspace --doc --locked --quiet; }
+
+mls_tests() {
     check "tests with mls-rs" env -u CARGO_PROFILE_DEV_OPT_LEVEL \
         cargo test --manifest-path tests/mls-interop/Cargo.toml --target-dir "$(target_dir)" --locked --quiet
 }
@@ -141,7 +152,11 @@ web_tests() {
     fi
     check "tests in Node" web_npm test
     check "tests of the React package" react_tests
-    if [ "$tier" = rest ]; then TEST_SKIP="${long_stories[*]} slow.test.ts" tests_in chromium; else browser_tests; fi
+    if [ "$tier" = rest ]; then
+        TEST_SKIP="${long_stories[*]} slow.test.ts" ROVE_BROWSER=${ROVE_BROWSER:-chromium} browser_tests
+    else
+        browser_tests
+    fi
 }
 
 react_tests() { scripts/react.sh && react_npm test; }
@@ -150,10 +165,15 @@ browser_tests() {
     check "tests in browsers" web_npm run test:browser
     check "tests of the web chat" chat_npm test
 }
-tests_in() { ROVE_BROWSER=${ROVE_BROWSER:-$1} browser_tests; }
 
-# The C API, and React Native on top of it.
+# The adapter for Android, the C API, and React Native on top of it.
 native_tests() {
+    if [ -n "${ROVE_ANDROID:-}" ]; then
+        check "Kotlin for Android" "$(python)" -B scripts/android/check.py "$ROVE_KOTLIN" "$ROVE_ANDROID" \
+            "$(target_dir)/sdk-debug/maven/chat/rove/rove/$(version)/rove-$(version).jar" "$ROVE_JNA"
+    else
+        skipped "Kotlin for Android: make tools installs Kotlin and pip, and on Debian the stubs of Android's API"
+    fi
     if [ "$(uname -s)" != Linux ]; then
         skipped "C and React Native: their tests need Linux"
         return
@@ -162,18 +182,17 @@ native_tests() {
     if has_node; then check "React Native" scripts/suites/jsi.sh; else skipped "React Native: install Node.js 20"; fi
 }
 
-interfaces_tests() {
-    check "released interfaces" scripts/interfaces.sh
-    native_tests
-    if [ -n "${ROVE_ANDROID:-}" ]; then
-        check "Kotlin for Android" "$(python)" -B scripts/android/check.py "$ROVE_KOTLIN" "$ROVE_ANDROID" \
-            "$(target_dir)/sdk-debug/maven/chat/rove/rove/$(version)/rove-$(version).jar" "$ROVE_JNA"
+build() { step "build" cargo build --locked "$@" || conclude "" "" "build"; }
+
+build_all() {
+    prepare_server --debug || failed+=("RocksDB or the web chat")
+    if [[ $parts == " web" ]]; then
+        build --workspace "${started_by_tests[@]}"
     else
-        skipped "Kotlin for Android: make tools installs Kotlin and pip, and on Debian the stubs of Android's API"
+        build --workspace "${started_by_tests[@]}" --tests
+        prepare_sdks
     fi
 }
-
-build() { step "build" cargo build --locked "$@" || conclude "" "" "build"; }
 
 [ "$tier" = quick ] || find_tools
 case $tier in
@@ -184,32 +203,22 @@ case $tier in
         ;;
     *)
         optimise
-        prepare_server --debug || failed+=("RocksDB or the web chat")
-        if [[ $parts == *rust* ]]; then started_by_tests+=(--tests); fi
-        build --workspace "${started_by_tests[@]}"
-        [[ $parts == web ]] || prepare_sdks
+        if [ "$tier" = build ] || [ -z "${ROVE_BIN:-}" ]; then build_all; fi
         ;;
 esac
 built=$SECONDS
 
 isolate
 case $tier in
+    build) ;;
     named) check "tests" run_named "$@" ;;
     quick)
         select_tier
         check "tests" run_rust
         ;;
-    long)
-        select_tier
-        check "tests" run_rust_and_simulations
-        if reason=$(web_tools_missing); then
-            skipped "tests in browsers: $reason"
-        else
-            tests_in firefox
-            ROVE_BROWSER=chromium check "long tests of the web chat" chat_npm test -- "${long_stories[@]}"
-            ROVE_BROWSER=chromium check "a slow link in Node and Chromium" web_npm run test:browser -- slow.test.ts
-        fi
+    *)
+        runner_flags=("$@")
+        for part in ${parts:-$all_parts}; do "${part}_tests"; done
         ;;
-    *) for part in $parts; do "${part}_tests"; done ;;
 esac
 conclude "$what" "$((SECONDS - built)) s for testing, $built s for building" ${failed[@]+"${failed[@]}"}

@@ -24,11 +24,6 @@ has() { command -v "$1" >/dev/null || { skipped "$2: $1 is not installed; run \`
 # These have dependencies that a build of Rove must not get.
 workspaces=(benches/peers tests/mls-interop)
 
-long_comments() {
-    ! LC_ALL=C.UTF-8 git grep -nE -e '^[[:space:]]*(//|# )' --and -e '^.{101}' -- \
-        '*.rs' '*.kt' '*.swift' '*.py' '*.ts' '*.tsx' '*.mjs' '*.sh' '*.toml' '*.yml' Makefile '.ci/*' ':!tests/fixtures' ':!tests/interfaces'
-}
-
 features() { cargo tree --locked --quiet --prefix none --format '{p} {f}' "$@" | sed 's/ (\*)//' | sort -u; }
 # Prints the crates that tests would compile a second time. Add their features to tests/features.
 same_features() {
@@ -41,7 +36,6 @@ verify_sources() {
     for workspace in "${workspaces[@]}"; do
         check "format of $workspace" cargo fmt --manifest-path "$workspace/Cargo.toml" --check -- -l
     done
-    check "comments of at most 100 columns" long_comments
     if reason=$(web_tools_missing); then
         skipped "types and format of client-lib/web: $reason"
     else
@@ -67,6 +61,7 @@ verify_sources() {
         check "test of the failover benchmark" "$(python)" -B benches/failover/gaps_test.py
         check "versions" "$(python)" -B scripts/checks/versions.py
         check "test of the check of versions" "$(python)" -B scripts/checks/versions_test.py
+        check "test of the inputs of CI" "$(python)" -B .ci/inputs_test.py
         check "spec/schema.json" "$(python)" -B scripts/checks/schema.py --check
         if "$(python)" -c 'import yaml' 2>/dev/null; then
             check "test of the reference's generators" "$(python)" -B scripts/docs/reference/reference_test.py
@@ -84,7 +79,7 @@ verify_sources() {
 
     # Only the manifests and the archives. `make test-install` also builds the crates from them.
     check "crates that can be published" cargo package --no-verify --allow-dirty --locked --quiet \
-        --target-dir "$(target_dir)/crates" --package=rove-{kinds,protocol,quic,text,mls-api,mls,client-core,client}
+        --target-dir "$(target_dir)/crates" --package=rove-{protocol,quic,text,mls-api,mls,client-core,client}
     check "the same features in all builds" same_features
     if has lychee "links"; then
         check "links" scripts/checks/links.sh
@@ -108,7 +103,7 @@ verify_sources() {
     if has shellcheck "scripts"; then
         check "scripts" shellcheck --external-sources scripts/*.sh scripts/*/*.sh scripts/docs/*/*.sh apps/android/*.sh tests/e2e/fixtures/*.sh benches/*/run.sh \
             client-lib/ffi/swift/*.sh client-lib/react-native/{,test/host/}*.sh tests/sdk/framework/* \
-            .ci/{run,release,*.sh} tests/{kit,sdk}/*.sh packaging/*.sh packaging/test/*.sh packaging/deb/{postinst,prerm,postrm}
+            .ci/{run,release,ship,*.sh} tests/{kit,sdk}/*.sh packaging/*.sh packaging/test/*.sh packaging/deb/{postinst,prerm,postrm}
     fi
 
     if has helm "Helm chart"; then

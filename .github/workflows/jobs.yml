@@ -1,4 +1,4 @@
-# Runs the jobs of .ci/run or .ci/release side by side.
+# Runs the jobs of .ci/run, .ci/release or .ci/ship side by side.
 name: jobs
 
 on:

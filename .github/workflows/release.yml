@@ -12,7 +12,7 @@ jobs:
   checks:
     strategy:
       matrix:
-        script: [run, release]
+        script: [run, release, ship]
     uses: ./.github/workflows/jobs.yml
     with:
       script: ${{ matrix.script }}

@@ -15,14 +15,15 @@ const HASH_CHARS: usize = 8;
 /// The file that `scripts/web.sh` touches when it has changed the page.
 const PAGE_MARKER: &str = ".gitignore";
 
-/// Expands to the short hash of the checked-out commit, or to `"unknown"`. A build without git can
-/// name the commit in `ROVE_BUILD_COMMIT`.
+/// Expands to the short hash of the checked-out commit, or to `"unknown"`. If `ROVE_BUILD_COMMIT`
+/// names the commit, the build needs no git, and a new commit causes no new link.
 #[proc_macro]
 pub fn commit(_: TokenStream) -> TokenStream {
     let given = env::var("ROVE_BUILD_COMMIT").ok().filter(|hash| !hash.trim().is_empty());
+    let files = if given.is_some() { Vec::new() } else { files_of_head() };
     let hash = given.or_else(|| git(&["rev-parse", "HEAD"])).unwrap_or_else(|| "unknown".to_owned());
     let short: String = hash.trim().chars().take(HASH_CHARS).collect();
-    let inputs: String = files_of_head().iter().map(|file| depend_on(file)).collect();
+    let inputs: String = files.iter().map(|file| depend_on(file)).collect();
     let variable = r#"const _: Option<&str> = option_env!("ROVE_BUILD_COMMIT");"#;
     expression(&format!("{inputs} {variable} {short:?}"))
 }
