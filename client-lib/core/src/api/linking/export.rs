@@ -133,7 +133,7 @@ impl<S: Shell> Api<S> {
             let mut chunk = self.chunk_before(conversation, held.floor, to).await?;
             tally.has_disappearing |= lasting::drop_disappearing(self, &mut chunk).await?;
             if self.held(conversation).is_none_or(|now| now.epoch != held.epoch) {
-                return Err(super::refused(ErrorCode::LogReplaced, "the server was restored meanwhile; try again"));
+                return Err(Error::refused(ErrorCode::LogReplaced, "the server was restored meanwhile; try again"));
             }
             if !self.with_mls(|mls| Ok(sealer.add(mls, &chunk)?))? {
                 summary.is_complete = false;
