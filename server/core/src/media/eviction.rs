@@ -65,7 +65,7 @@ mod tests {
 
     #[test]
     fn the_oldest_files_go_until_a_tenth_of_the_limit_is_free() {
-        assert_eq!(evicted(500, 500, 0, &[3, 9, 1, 7, 5]), []);
+        assert_eq!(evicted(500, 500, 0, &[3, 9, 1, 7, 5]), [0_u8; 0]);
         assert_eq!(evicted(500, 400, 0, &[3, 9, 1, 7, 5]), [9, 7]);
         assert_eq!(evicted(500, 0, 0, &[3, 9, 1, 7, 5]), [9, 7, 5, 3, 1]);
     }

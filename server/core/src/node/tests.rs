@@ -141,7 +141,7 @@ fn commands_gather_while_two_entries_are_in_flight() {
         assert_eq!(written(&alone.actions()), [1]);
     }
     (0..10).for_each(|_| alone.propose());
-    assert_eq!(written(&alone.actions()), []);
+    assert_eq!(written(&alone.actions()), [0_usize; 0]);
     alone.handle(Event::LogWritten { rounds: 1 });
     assert_eq!(written(&alone.actions()), [10]);
 }
@@ -170,7 +170,7 @@ fn a_slow_writer_delays_only_its_own_partitions() {
     for _ in 0..ROUNDS {
         assert_eq!(begun(&mut alone, DIRECTORY), [DIRECTORY_WRITER]);
     }
-    assert_eq!(begun(&mut alone, DIRECTORY), [], "its writer has no room");
+    assert!(begun(&mut alone, DIRECTORY).is_empty(), "its writer has no room");
     assert_eq!(begun(&mut alone, PARTITION), [1]);
     alone.clock += Duration::from_secs(1);
     alone.handle(Event::Tick);

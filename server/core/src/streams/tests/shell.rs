@@ -160,6 +160,7 @@ impl Bob {
             Down::Posted(posted) => format!("posted {}", posted.post_no),
             Down::Refused(refused) => format!("refused {} {:?}", refused.post_no, refused.code),
             Down::Receipt(receipt) => format!("read {}", receipt.read),
+            Down::StreamedList(_) | Down::StreamedText(_) => panic!("no test of streams watches"),
             Down::Closed(closed) => format!("closed {:?} after {}", closed.code, closed.last_seq),
         };
         frames.into_iter().map(describe).collect::<Vec<_>>().join(", ")
