@@ -201,10 +201,7 @@ async fn unless_hanging<T>(api: &Api, work: impl Future<Output = Result<T, ApiEr
 
 /// Does the work of a request in one of the places for requests, and within their deadline.
 async fn admitted<T>(api: &Api, from: IpAddr, work: impl Future<Output = Result<T, ApiError>>) -> Result<T, ApiError> {
-    let work = async {
-        starting::opened(api.node()).await?;
-        work.await
-    };
+    starting::opened(api.node()).await?;
     unless_hanging(api, admitted_within(api, from, DEADLINE, work)).await
 }
 
