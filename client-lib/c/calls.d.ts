@@ -18,7 +18,7 @@ export interface Calls {
   "join": { args: { link: string }; result: T.Joined };
   /**
    * Returns the title, the picture and the size of a link's group, without joining it. It fails
-   * like `join`, and with the code `unsupported` if the server is too old.
+   * like `join`.
    */
   "previewLink": { args: { link: string }; result: T.GroupPreview };
   /**
@@ -33,11 +33,6 @@ export interface Calls {
   "setNotify": { args: { conversation: string; level: T.NotifyLevel; untilMs?: number }; result: void };
   /** Sets or removes a flag of a conversation, on all devices. Works without a connection. */
   "setFlag": { args: { conversation: string; flag: T.Flag; isSet: boolean }; result: void };
-  /**
-   * Returns a number for each message, which changes when the message may have been edited or
-   * removed. It starts at 0.  Deprecated: `watchMessages` reports the changes without polling.
-   */
-  "revisions": { args: { conversation: string; positions: readonly number[] }; result: number[] };
   /**
    * Returns the number of own messages in a conversation that the server has refused, or has lost
    * in a restore from a backup. They stay in the timeline until `retry` or `cancel`.
@@ -108,8 +103,7 @@ export interface Calls {
   "findUsers": { args: { userIds: readonly string[] }; result: T.Account[] };
   /**
    * Finds people among the members of this account's conversations, or of one of them. Each word of
-   * the text must begin a word of the name or the handle. An empty text matches everybody. An older
-   * server answers with the code `unsupported`.
+   * the text must begin a word of the name or the handle. An empty text matches everybody.
    */
   "findPeople": { args: T.PeopleOptions & { text: string }; result: T.FoundPeople };
   /**
@@ -289,11 +283,6 @@ export interface Calls {
    */
   "createLinkCode": { args: Record<never, never>; result: string };
   /**
-   * Like `createLinkCode`, for a new device with version 0.1.0 of this library. Such a code must
-   * stay secret after its use. Call this only if the user asks for it.
-   */
-  "createLinkCodeForOldApp": { args: Record<never, never>; result: string };
-  /**
    * Waits up to 10 minutes until a new device uses the code, and sends it the keys and the history
    * of the encrypted conversations.
    */
@@ -311,11 +300,6 @@ export interface Calls {
    * An earlier code stops working. Show it to the user: the server cannot recover it.
    */
   "createRecoveryCode": { args: Record<never, never>; result: string };
-  /**
-   * Like `createRecoveryCode`, but version 0.1.0 of this library can use the code too. A copy of a
-   * device's store then opens all later archives. Call this only if the user asks for it.
-   */
-  "createRecoveryCodeForOldApp": { args: Record<never, never>; result: string };
   /**
    * Uploads a new archive for the present history code. The client also does that by itself. It is
    * refused if the archive has messages that this device lacks: `useCode` brings them.
@@ -425,7 +409,7 @@ export interface Calls {
   "setKeep": { args: { seconds?: number } & { conversation: string }; result: void };
   /**
    * Sets what accounts see of the history if they join from now on. Nothing changes for present
-   * members. Needs an admin. It fails with the code `unsupported` if the server is too old.
+   * members. Needs an admin.
    */
   "setHistory": { args: { history: T.History } & { conversation: string }; result: void };
   /**

@@ -9,7 +9,6 @@ export interface Calls {
   "followedThreads": { args: { limit?: number }; result: T.FollowedThread[] };
   "setNotify": { args: { conversation: string; level: T.NotifyLevel; untilMs?: number }; result: void };
   "setFlag": { args: { conversation: string; flag: T.Flag; isSet: boolean }; result: void };
-  "revisions": { args: { conversation: string; positions: readonly number[] }; result: number[] };
   "refusedMessages": { args: { conversation: string }; result: number };
   "isLoggedIn": { args: Record<never, never>; result: boolean };
   "prepareLogOut": { args: Record<never, never>; result: T.Loss };
@@ -72,12 +71,10 @@ export interface Calls {
   "changedIdentities": { args: Record<never, never>; result: string[] };
   "verifiedAccounts": { args: Record<never, never>; result: string[] };
   "createLinkCode": { args: Record<never, never>; result: string };
-  "createLinkCodeForOldApp": { args: Record<never, never>; result: string };
   "sendHistory": { args: { code: string }; result: T.HistorySummary };
   "cancelLinkCode": { args: { code: string }; result: void };
   "useCode": { args: { code: string }; result: T.HistorySummary };
   "createRecoveryCode": { args: Record<never, never>; result: string };
-  "createRecoveryCodeForOldApp": { args: Record<never, never>; result: string };
   "renewRecovery": { args: Record<never, never>; result: T.HistorySummary };
   "removeRecoveryCode": { args: Record<never, never>; result: void };
   "recoveryStatus": { args: Record<never, never>; result: T.RecoveryStatus | undefined };

@@ -471,7 +471,7 @@ export class Client {
 
   /**
    * Returns the title, the picture and the size of a link's group, without joining it. It fails
-   * like `join`, and with the code `unsupported` if the server is too old.
+   * like `join`.
    */
   async previewLink(link: string): Promise<T.GroupPreview> {
     return this.#caller.call("previewLink", { link });
@@ -496,14 +496,6 @@ export class Client {
   /** Sets or removes a flag of a conversation, on all devices. Works without a connection. */
   async setFlag(conversation: string, flag: T.Flag, isSet: boolean): Promise<void> {
     return this.#caller.call("setFlag", { conversation, flag, isSet });
-  }
-
-  /**
-   * Returns a number for each message, which changes when the message may have been edited or
-   * removed. It starts at 0.  Deprecated: `watchMessages` reports the changes without polling.
-   */
-  async revisions(conversation: string, positions: readonly number[]): Promise<number[]> {
-    return this.#caller.call("revisions", { conversation, positions });
   }
 
   /**
@@ -618,8 +610,7 @@ export class Client {
 
   /**
    * Finds people among the members of this account's conversations, or of one of them. Each word of
-   * the text must begin a word of the name or the handle. An empty text matches everybody. An older
-   * server answers with the code `unsupported`.
+   * the text must begin a word of the name or the handle. An empty text matches everybody.
    */
   async findPeople(text: string, options: T.PeopleOptions = {}): Promise<T.FoundPeople> {
     return this.#caller.call("findPeople", { ...options, text });
@@ -948,14 +939,6 @@ export class Client {
   }
 
   /**
-   * Like `createLinkCode`, for a new device with version 0.1.0 of this library. Such a code must
-   * stay secret after its use. Call this only if the user asks for it.
-   */
-  async createLinkCodeForOldApp(): Promise<string> {
-    return this.#caller.call("createLinkCodeForOldApp", {});
-  }
-
-  /**
    * Waits up to 10 minutes until a new device uses the code, and sends it the keys and the history
    * of the encrypted conversations.
    */
@@ -983,14 +966,6 @@ export class Client {
    */
   async createRecoveryCode(): Promise<string> {
     return this.#caller.call("createRecoveryCode", {});
-  }
-
-  /**
-   * Like `createRecoveryCode`, but version 0.1.0 of this library can use the code too. A copy of a
-   * device's store then opens all later archives. Call this only if the user asks for it.
-   */
-  async createRecoveryCodeForOldApp(): Promise<string> {
-    return this.#caller.call("createRecoveryCodeForOldApp", {});
   }
 
   /**

@@ -370,7 +370,7 @@ export class Conversation {
 
   /**
    * Sets what accounts see of the history if they join from now on. Nothing changes for present
-   * members. Needs an admin. It fails with the code `unsupported` if the server is too old.
+   * members. Needs an admin.
    */
   async setHistory(history: T.History): Promise<void> {
     return this.#caller.call("setHistory", { history, conversation: this.#openId() });

@@ -142,7 +142,7 @@ export interface Device {
   readonly isThis: boolean;
   /** When the device logged in, in milliseconds of the Unix epoch. */
   readonly createdMs?: number;
-  /** Whether the device has keys for encrypted conversations. An older server does not say. */
+  /** Whether the device has keys for encrypted conversations, if the server says so. */
   readonly hasKeys?: boolean;
 }
 
@@ -256,9 +256,11 @@ export type Carrier = "webtransport" | "websocket";
  * - `proxyUnreachable`: The client's outgoing proxy cannot be reached.
  * - `proxyRefused`: The client's outgoing proxy opens no tunnel. With status 407, it needs another
  *   password.
+ * - `serverTooOld`: The server is older than release 0.1.2. The client connects once it is
+ *   upgraded.
  * - `noAnswer`: Nothing has answered, or the cause is unknown.
  */
-export type OutageCause = "nameNotResolved" | "portClosed" | "noTls" | "certificate" | "httpStatus" | "foreignAnswer" | "proxyUnreachable" | "proxyRefused" | "noAnswer";
+export type OutageCause = "nameNotResolved" | "portClosed" | "noTls" | "certificate" | "httpStatus" | "foreignAnswer" | "proxyUnreachable" | "proxyRefused" | "serverTooOld" | "noAnswer";
 
 /**
  * The reason why the client does not reach its server. The device stays logged in, and its messages
@@ -272,6 +274,8 @@ export interface Outage {
   readonly status?: number;
   /** Whether a captive portal may be the cause. Ask the user to open a web page. */
   readonly mayNeedNetworkLogIn: boolean;
+  /** True if a browser has failed to open a WebSocket. A proxy may block WebSockets. */
+  readonly isOfWebSocket?: boolean;
 }
 
 /** The state of the connection. */
@@ -1132,7 +1136,7 @@ export interface SearchResults {
   /** The value of `after` for the next step. Absent after the last one. */
   readonly next?: string;
   /** Present if the messages are only those on this device. */
-  readonly partial?: "offline" | "oldServer" | "unknown";
+  readonly partial?: "offline" | "unknown";
 }
 
 /**

@@ -80,7 +80,7 @@ pub async fn run(args: DemoArgs) -> Result<ExitCode, DemoError> {
     let scripted = args.script || !std::io::stdout().is_terminal();
     let build_web = if scripted { None } else { args.build_web.as_deref() };
     let server = DemoServer::start(&binary, args.keep, build_web.is_some()).await?;
-    let outcome = with_server(&server, scripted, build_web).await;
+    let outcome = Box::pin(with_server(&server, scripted, build_web)).await;
     // Stop the server and delete its data, also after an error.
     let stopped = server.stop().await;
     let held = outcome?;
