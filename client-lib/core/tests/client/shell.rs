@@ -182,7 +182,7 @@ impl Shell {
                 StreamType::Control => self.up.push((id, Up::Control(ControlUp::decode(frame).unwrap().unwrap()))),
                 StreamType::Conversation => match ConversationUp::decode(frame).unwrap().unwrap() {
                     frame @ (ConversationUp::WatchStreamed(_) | ConversationUp::StopStreamed(_)) => {
-                        self.streamed.push(frame)
+                        self.streamed.push(frame);
                     }
                     frame => {
                         if matches!(frame, ConversationUp::Confirm(_)) {
