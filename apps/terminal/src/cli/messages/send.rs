@@ -381,6 +381,7 @@ fn explain_refusal(command: &Command, conversation: &Conversation, item: Option<
 }
 
 /// Drops the CR that a script with CRLF passes. `-` must not become the text of a message by it.
+#[allow(clippy::unnecessary_wraps, reason = "a parser of clap returns a `Result`")]
 fn word(text: &str) -> Result<String, std::convert::Infallible> {
     Ok(text.trim_end_matches('\r').to_owned())
 }
