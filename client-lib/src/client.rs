@@ -29,7 +29,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use rove_client_core::api::Api;
-use rove_protocol::ids::{AccountId, ConversationId, DeviceId, Seq, WriterId};
+use rove_protocol::ids::{AccountId, ConversationId, DeviceId, WriterId};
 use rove_protocol::limits;
 use rove_protocol::registry::ErrorCode;
 use tokio::sync::watch;

@@ -4,7 +4,7 @@ use rove_client_core::client::{Command, ConversationQuery, Event, FeedId, Shows}
 use rove_client_core::storage::store::Loaded;
 use rove_protocol::extension::Extensions;
 use rove_protocol::ids::{AccountId, ConversationId, MessageId, PartitionId, Seq};
-use rove_protocol::message::{Body as _, InboxLine, Notify};
+use rove_protocol::message::{InboxLine, Notify};
 use rove_protocol::registry::{ConversationKind, LineExtension, Method, NotifyLevel, Role, StreamType};
 use rove_protocol::wire::Wire as _;
 

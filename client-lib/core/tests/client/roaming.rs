@@ -10,7 +10,7 @@ use rove_protocol::frame::datagram_frames;
 use rove_protocol::ids::Seq;
 use rove_protocol::message::{
     AccountKeys, Body as _, Closed, ControlUp, Event as LogEvent, FetchUp, GoAway, Heartbeat, HeartbeatAck,
-    Message as _, Opened, Page, Response, Unavailable, Welcome,
+    Message as _, Opened, Page, Response, Unavailable,
 };
 use rove_protocol::registry::{ErrorCode, Method, StreamMode, StreamType, UnavailableReason};
 

@@ -255,8 +255,7 @@ impl Exchange {
             code == ErrorCode::Forbidden && (conv.transit.pulls || last_seq.is_some_and(|seq| conv.has_returned(seq)));
         let is_shut_out =
             [ErrorCode::Forbidden, ErrorCode::NotFound].contains(&code) && !unseen && !self.is_healing(id);
-        let asks =
-            is_shut_out && code == ErrorCode::Forbidden && self.ask_for_outcomes(io, table, id, last_seq.is_some());
+        let asks = is_shut_out && code == ErrorCode::Forbidden && ask_for_outcomes(io, table, id, last_seq.is_some());
         let retracts = code == ErrorCode::Forbidden && table.outbox(id).may_retract();
         let wait_ms = (is_shut_out && !asks).then_some(if retracts { 0 } else { SHUT_OUT_MS });
         if let Some(stream) = self.subscriptions.stream_lost(io, table, id, wait_ms) {
@@ -271,17 +270,6 @@ impl Exchange {
             // The writer belongs to another device, whose store was copied to this one or from it.
             table.mint_writer(io);
         }
-    }
-
-    /// Returns whether the posts of an account that has left need another stream before they can be
-    /// called refused. `is_drained`: the server has answered all posts that it has read.
-    fn ask_for_outcomes(&self, io: &mut Io, table: &mut Table, id: ConversationId, is_drained: bool) -> bool {
-        if deleted::is(table, id) {
-            return false;
-        }
-        // `Confirmed` and the last events may have arrived together with the end.
-        table.caught_up(io, id);
-        table.outbox(id).ask_for_outcomes(is_drained)
     }
 
     /// Returns whether a stream brings the events of a conversation. An encrypted one gets a stream
@@ -304,4 +292,15 @@ impl Exchange {
     pub(crate) fn missing(&self, table: &Table, id: ConversationId) -> Option<Fetch> {
         table.get(id).filter(|conv| conv.row.held.head > conv.row.read).and_then(|_| self.rest(table, id))
     }
+}
+
+/// Returns whether the posts of an account that has left need another stream before they can be
+/// called refused. `is_drained`: the server has answered all posts that it has read.
+fn ask_for_outcomes(io: &mut Io, table: &mut Table, id: ConversationId, is_drained: bool) -> bool {
+    if deleted::is(table, id) {
+        return false;
+    }
+    // `Confirmed` and the last events may have arrived together with the end.
+    table.caught_up(io, id);
+    table.outbox(id).ask_for_outcomes(is_drained)
 }
