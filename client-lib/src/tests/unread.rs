@@ -29,6 +29,8 @@ async fn only_messages_of_others_are_unread_also_offline_and_after_a_restart() {
     let client = logged_in(&fake.address, folder.options());
     soon(client.synced()).await.unwrap();
     assert_eq!(unread(&client), 2);
+    wait_for_events(&room(&client).await, 5).await;
+    assert_eq!(unread(&client), 2);
     client.close().await;
 
     fake.shut_down();

@@ -124,6 +124,7 @@ fn rove_6_2_8_frames_that_overtake_welcome_do_not_mix_the_logs() {
 #[test]
 fn a_conversation_without_a_loss_keeps_its_events() {
     let (mut world, _) = backed_up();
+    world.member_count = Some(101);
     world.say(OTHER, &["quiet"]);
     world.restart();
     let (backup, stored) = (world.cluster.clone(), world.disk.ids(ROOM));

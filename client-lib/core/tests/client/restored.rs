@@ -9,9 +9,9 @@ use rove_client_core::outbox;
 use rove_client_core::storage::store::{Change, ConversationRow, Loaded, OutboxRow};
 use rove_protocol::ids::{AccountId, ConversationId, DeviceId, MessageId, PartitionId, PostNo, Seq, WriterId};
 use rove_protocol::message::{
-    Body, Closed, Confirmed, ControlUp, ConversationInfo, ConversationUp, Event as LogEvent, Fetch, FetchUp,
-    GetProfiles, InboxLine, InboxSynced, LineDetails, Message, Open, Opened, Page, Post, Posted, Profile, Profiles,
-    Refused, Request, Response, Restore, Unread,
+    Body, Closed, Confirmed, ControlUp, ConversationInfo, ConversationUp, Erasures, Event as LogEvent, Fetch, FetchUp,
+    GetErasures, GetProfiles, InboxLine, InboxSynced, JournalCursor, JournalPage, LineDetails, Message, Open, Opened,
+    Page, Post, Posted, Profile, Profiles, Refused, Request, Response, Restore, Unread,
 };
 use rove_protocol::registry::{ConversationKind, ErrorCode, EventKind, LineExtension, Method, Role, StreamType};
 
@@ -145,6 +145,8 @@ pub(crate) struct World {
     pub(crate) is_silent: bool,
     /// Whether the inbox overtakes `Welcome`.
     pub(crate) is_welcome_late: bool,
+    /// The size of all groups in inbox entries. Large groups fetch nothing to report a delivery.
+    pub(crate) member_count: Option<u32>,
     pub(crate) pages: usize,
     pub(crate) connection: Option<ConnectionId>,
     last_id: u64,
@@ -168,6 +170,7 @@ impl World {
             refusals: Vec::new(),
             is_silent: false,
             is_welcome_late: false,
+            member_count: None,
             pages: 0,
             connection: None,
             last_id: 0,
@@ -309,7 +312,7 @@ impl World {
             last_message_id: last.message_id,
             read,
             event: Some(last.encode_body().into()),
-            extensions: LineDetails { unread, ..LineDetails::default() }.extensions(),
+            extensions: LineDetails { unread, member_count: self.member_count, ..LineDetails::default() }.extensions(),
         };
         if !self.cluster.deleted.contains(&id) {
             return line;
@@ -427,6 +430,11 @@ impl World {
                 Profiles { profiles: wanted.filter_map(|one| info(one.account)).collect() }.encode_body()
             }
             Method::MarkDelivered => Vec::new(),
+            Method::GetErasures => {
+                let cursors = GetErasures::decode_body(request.body).unwrap().cursors;
+                let empty = |one: &JournalCursor| JournalPage::new(one.conversation, one.after, Vec::new().into());
+                Erasures::new(cursors.iter().map(empty).collect()).encode_body()
+            }
             Method::CreateDirect => {
                 let head = self.append(direct(), LogEvent { kind: EventKind::Created, ..event(1, 0) }).seq;
                 let (kind, title, members) = (ConversationKind::Direct, String::new(), Vec::new().into());
