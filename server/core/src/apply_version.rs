@@ -112,7 +112,7 @@ impl ApplyVersions {
     ///
     /// A version also fixes the limits that are checked and the extensions that are known. To
     /// change any of this, raise `highest`, and let the new behaviour depend on the version in the
-    /// state. Versions 1 to 10 are released and closed: they gain no command and no other effect.
+    /// state. Versions 1 to 11 are released and closed: they gain no command and no other effect.
     pub const THIS: Self = Self { lowest: 1, highest: WITH_GUARDED_SECRETS };
 
     pub const fn check(self, version: u16) -> Result<(), CannotApply> {

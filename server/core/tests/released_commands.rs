@@ -14,7 +14,7 @@ use serde::de::value::{Error, UsizeDeserializer};
 use serde::de::{self, DeserializeSeed, Deserializer, Visitor};
 
 /// The highest apply version of a release.
-const RELEASED: u16 = 10;
+const RELEASED: u16 = 11;
 
 type Names = &'static [&'static str];
 
@@ -217,7 +217,7 @@ fn a_released_apply_version_gains_and_changes_no_command() {
 
 /// The apply version of each release, and the numbers of variants that its nodes can decode: of
 /// `ConversationCommand`, and of `DirectoryCommand`.
-const VARIANTS: [(u16, usize, usize); 4] = [(1, 6, 10), (8, 24, 29), (9, 31, 32), (10, 37, 36)];
+const VARIANTS: [(u16, usize, usize); 5] = [(1, 6, 10), (8, 24, 29), (9, 31, 32), (10, 37, 36), (11, 39, 41)];
 
 /// Returns the command of a variant whose fields are all zero or empty.
 fn sample<C, E>(variant: u8, decode: fn(&[u8]) -> Result<C, E>) -> Option<C> {

@@ -5,7 +5,7 @@ use crate::versioned::RowField;
 use bytes::Bytes;
 use rove_protocol::extension::Extensions;
 use rove_protocol::ids::{ConversationId, Seq, WriterId};
-use rove_protocol::message::{AccountRef, JoinLink, Post};
+use rove_protocol::message::{AccountRef, Join, JoinLink, Post, Settings};
 use rove_protocol::registry::{EventKind, PostExtension, Role, Setting};
 
 use super::files::with_files;
@@ -14,14 +14,15 @@ use super::support::*;
 use crate::apply_version::{
     ApplyVersions, CannotApply, FIRST, SECOND_RELEASE, WITH_BACKENDS, WITH_RETENTION, WITH_VISIBLE_UNREAD,
 };
-use crate::command::app::{AppChange, AppGroup};
+use crate::command::app::{AppChange, AppGroup, Oversight};
 use crate::command::audit::{AuditBatch, AuditId, AuditKind, AuditRecord};
 use crate::command::event_table::{EventTableChange, Progress};
+use crate::command::import::{Import, ImportedPost, MessageDetails, Step, Target};
 use crate::command::{
     Batch, CommandError, ConversationCommand, ConversationOutcome, Effect, Envelope, Gate, GroupChange, Origin,
     PostCheck, VaultChange, Verdict,
 };
-use crate::conversation::{ApplyError, PartitionMachine, ReadError, keys, read, rows::Row};
+use crate::conversation::{ApplyError, PartitionMachine, ReadError, backlog_step, keys, read, rows::Row};
 use crate::store::{StateStore, WriteBatch};
 
 /// Returns a world whose log contains commands of every kind.
@@ -235,6 +236,79 @@ fn the_commands_of_backends_and_operators_are_pinned() {
     assert_ne!(found(&world.run(put)), conversation);
     let hash = world.machine.state_hash();
     assert_eq!(hash, 0xe9e2_4d56_3d9c_ceb2, "the state hash is {hash:#x}");
+}
+
+/// The value is that of release 0.1.2, for the commands that the other logs lack.
+#[test]
+fn the_commands_of_teams_desks_and_the_sweep_are_pinned() {
+    let mut world = World::raised_to(9);
+    let group = world.group(alice(), &[(bob(), Role::Member), (carol(), Role::Admin)]);
+    edit_and_leave(&mut world, group);
+    let edited = world.say(group, alice(), 1, "replaced").seq;
+    posted(world.post(group, alice(), &about(2, EventKind::Edit, edited.0)));
+    world.raise_to(11);
+    let step = backlog_step(&world.store, PARTITION, None).unwrap();
+    assert!(!step.changes.is_empty());
+
+    let app = |change| ConversationCommand::App { actor: dave(), change };
+    let tagged = |tag: &str, preserve| Oversight { tags: Some([tag.to_owned()].into()), preserve };
+    let key = || "ticket".to_owned();
+    let members = vec![(alice().account, Role::Member), (bob().account, Role::Member)];
+    let ticket = AppGroup { key: key(), may_create: true, members, ..AppGroup::default() };
+    let conversation = found(&world.run(app(AppChange::PutWith(Box::new(ticket), tagged("new", None)))));
+    let outcome = world.run(import_of_backend(conversation));
+    assert!(matches!(outcome, ConversationOutcome::Imported(counts) if counts.messages == 2), "{outcome:?}");
+    let reported = world.say(conversation, bob(), 1, "reported").seq;
+    world.report_bob(conversation, &[reported.0]);
+
+    let changes = vec![(&Settings::open_field(true)).into()];
+    let open = ConversationCommand::ChangeSettings { actor: alice(), conversation: group, changes };
+    for command in [
+        ConversationCommand::SweepBacklog { step },
+        ConversationCommand::Since { version: 11, command: Box::new(open) },
+        ConversationCommand::Join { actor: person(7), conversation: group, secret: Join::OPEN },
+        app(AppChange::Oversee { conversation, oversight: tagged("open", Some(true)) }),
+        app(AppChange::HandOver { key: key(), account: carol().account, role: Role::Admin }),
+        app(AppChange::Withdraw { key: key(), account: alice().account }),
+    ] {
+        assert_eq!(world.run(command.clone()), ConversationOutcome::Done, "{command:?}");
+    }
+    world.now_ms += 1_000;
+    world.say(conversation, bob(), 2, "moves the ticket in the list of its tag");
+    world.post(conversation, bob(), &about(3, EventKind::Deletion, reported.0));
+    let hash = world.machine.state_hash();
+    assert_eq!(hash, 0xde10_aac1_5dae_53cc, "the state hash is {hash:#x}");
+}
+
+/// Returns Dave's import of a message and a reply with data.
+fn import_of_backend(conversation: ConversationId) -> ConversationCommand {
+    let step = |number: u8, details| {
+        let post = ImportedPost {
+            writer: WriterId([100 + number; 16]),
+            kind: EventKind::Message,
+            author: bob().account,
+            time_ms: number.into(),
+            parent: None,
+            text: "imported".to_owned(),
+            mentions: Vec::new(),
+            is_formatted: false,
+            is_automatic: false,
+        };
+        Step::Detailed { post, details: Box::new(details) }
+    };
+    let data = Some(("refund".to_owned(), "12".to_owned()));
+    let reply = MessageDetails { reply_to: Some(WriterId([101; 16])), data, ..MessageDetails::default() };
+    let import = Import {
+        key: [0; 16],
+        creator: dave().account,
+        target: Target::OfBackend { conversation },
+        time_ms: 1,
+        members: Vec::new(),
+        steps: vec![step(1, MessageDetails::default()), step(2, reply)],
+        append_late: false,
+    };
+    let readers = [alice().account, bob().account].into_iter().collect();
+    ConversationCommand::Import { import: Box::new(import), readers }
 }
 
 #[test]
