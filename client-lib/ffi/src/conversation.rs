@@ -7,7 +7,7 @@ use futures::future::{BoxFuture, Shared};
 use rove_client::registry::ErrorCode as Registered;
 use rove_client::{Conversation as RustConversation, Error, Outcome, PostHandle, PostOptions, describe};
 
-use crate::error::RoveError;
+use crate::error::{Obstacle, RoveError};
 use crate::feed::{PeopleFeed, StreamedFeed, TimelineFeed};
 use crate::runtime::{run, wait};
 use crate::signals::Signals;
@@ -303,7 +303,12 @@ impl Post {
             (Outcome::Posted { seq, .. }, _) => Ok(seq.show()),
             (Outcome::Refused(code), explanation) => {
                 let reason = self.sent.refusal(code, explanation);
-                Err(RoveError::Refused { code: code.show(), reason, retry_after_ms: 0 })
+                Err(RoveError::Refused {
+                    code: code.show(),
+                    reason,
+                    retry_after_ms: 0,
+                    obstacle: Obstacle::of_code(code),
+                })
             }
         }
     }

@@ -1,51 +1,10 @@
 //! Errors, grouped by what an app does next.
 
-use std::collections::VecDeque;
-
-use parking_lot::Mutex;
 use rove_client::{Error, ErrorKind};
 use rove_protocol::registry::ErrorCode as Registered;
 
 use crate::types::Show as _;
 use crate::types::app::{ErrorCode, Outage};
-
-/// Limit of the different errors whose causes are kept: far more than an app holds at one time.
-const KEPT_CAUSES: usize = 1_024;
-
-/// The causes of the newest errors, each with its `reason`. [`RoveError`] has no fields for them:
-/// Swift matches the values of a case by position, so another one would break the apps' patterns.
-static CAUSES: Mutex<VecDeque<(String, Cause)>> = Mutex::new(VecDeque::new());
-
-#[derive(Clone)]
-enum Cause {
-    Obstacle(Obstacle),
-    Outage(rove_client::Outage),
-}
-
-impl Cause {
-    fn of(error: &Error) -> Option<Self> {
-        let obstacle = match error.obstacle() {
-            Some(rove_client::Obstacle::SecretsLocked) => Obstacle::SecretsLocked,
-            Some(rove_client::Obstacle::DiskFull) => Obstacle::DiskFull,
-            Some(rove_client::Obstacle::NoPermission) => Obstacle::NoPermission,
-            _ if error.code() == Registered::NoKeys => Obstacle::NoKeys,
-            _ => return error.outage().map(Self::Outage),
-        };
-        Some(Self::Obstacle(obstacle))
-    }
-
-    fn keep(self, reason: &str) {
-        let mut causes = CAUSES.lock();
-        causes.retain(|(known, _)| known != reason);
-        causes.truncate(KEPT_CAUSES - 1);
-        causes.push_front((reason.to_owned(), self));
-    }
-
-    fn kept(error: &RoveError) -> Option<Self> {
-        let reason = error.to_string();
-        CAUSES.lock().iter().find(|(known, _)| *known == reason).map(|(_, cause)| cause.clone())
-    }
-}
 
 /// The reason why a call failed. Each error has a code of the protocol and a text for developers.
 #[derive(Debug, thiserror::Error, uniffi::Error)]
@@ -53,7 +12,7 @@ pub enum RoveError {
     /// There is no connection to the server, or no answer in time. Try again later. Sending
     /// messages, reading stored ones and changing settings work without a connection.
     #[error("{reason}")]
-    Offline { code: ErrorCode, reason: String },
+    Offline { code: ErrorCode, reason: String, outage: Option<Outage>, obstacle: Option<Obstacle> },
     /// The store has no account, or another device has logged this one out, see
     /// `ConnectionStatus::Closed`. Show the login screen.
     #[error("{reason}")]
@@ -66,7 +25,7 @@ pub enum RoveError {
     /// - `ErrorCode::RateLimited`: there were too many attempts. Try again after `retry_after_ms`
     ///   milliseconds.
     #[error("{reason}")]
-    Refused { code: ErrorCode, reason: String, retry_after_ms: i64 },
+    Refused { code: ErrorCode, reason: String, retry_after_ms: i64, obstacle: Option<Obstacle> },
     /// An argument is invalid, such as an empty message, the wrong kind of id, or a handle or
     /// password that breaks the rules of `Client::sign_up`. Also if the store already has an
     /// account when signing up or logging in.
@@ -80,7 +39,7 @@ pub enum RoveError {
     StoreBusy { code: ErrorCode, reason: String },
     /// The disk is full or damaged, or a newer version of the app has used the store.
     #[error("{reason}")]
-    StoreFailed { code: ErrorCode, reason: String },
+    StoreFailed { code: ErrorCode, reason: String, obstacle: Option<Obstacle> },
     /// The app has closed the client, the conversation or the feed.
     #[error("{reason}")]
     Closed { code: ErrorCode, reason: String },
@@ -95,7 +54,7 @@ impl RoveError {
     pub(crate) fn entering(error: Error, address: &str) -> Self {
         let (code, reason) = (error.code().show(), error.to_string());
         if error.is_signed_out() {
-            return Self::Refused { code, reason, retry_after_ms: 0 };
+            return Self::Refused { code, reason, retry_after_ms: 0, obstacle: None };
         }
         Self::new(&error, if error.kind() == ErrorKind::Offline { format!("{address}: {reason}") } else { reason })
     }
@@ -117,18 +76,18 @@ impl RoveError {
     }
 
     fn new(error: &Error, reason: String) -> Self {
-        if let Some(cause) = Cause::of(error) {
-            cause.keep(&reason);
-        }
         let code = error.code().show();
+        let obstacle = Obstacle::of(error);
         match error.kind() {
-            ErrorKind::Offline => Self::Offline { code, reason },
+            ErrorKind::Offline => Self::Offline { code, reason, outage: error.outage().show(), obstacle },
             ErrorKind::LoggedOut => Self::LoggedOut { code, reason },
-            ErrorKind::Refused => Self::Refused { code, reason, retry_after_ms: error.retry_after_ms().into() },
+            ErrorKind::Refused => {
+                Self::Refused { code, reason, retry_after_ms: error.retry_after_ms().into(), obstacle }
+            }
             ErrorKind::InvalidInput => Self::InvalidInput { code, reason },
             ErrorKind::NotFound => Self::NotFound { code, reason },
             ErrorKind::StoreBusy => Self::StoreBusy { code, reason },
-            ErrorKind::StoreFailed => Self::StoreFailed { code, reason },
+            ErrorKind::StoreFailed => Self::StoreFailed { code, reason, obstacle },
             ErrorKind::Closed => Self::Closed { code, reason },
             ErrorKind::Internal => Self::Internal { code, reason },
         }
@@ -154,16 +113,36 @@ pub enum Obstacle {
     NoKeys,
 }
 
+impl Obstacle {
+    pub(crate) fn of_code(code: Registered) -> Option<Self> {
+        (code == Registered::NoKeys).then_some(Self::NoKeys)
+    }
+
+    fn of(error: &Error) -> Option<Self> {
+        match error.obstacle() {
+            Some(rove_client::Obstacle::SecretsLocked) => Some(Self::SecretsLocked),
+            Some(rove_client::Obstacle::DiskFull) => Some(Self::DiskFull),
+            Some(rove_client::Obstacle::NoPermission) => Some(Self::NoPermission),
+            _ => Self::of_code(error.code()),
+        }
+    }
+}
+
 /// Returns the condition that has caused an error, if there is one.
 #[uniffi::export]
 pub fn obstacle_of(error: RoveError) -> Option<Obstacle> {
-    if let Cause::Obstacle(obstacle) = Cause::kept(&error)? { Some(obstacle) } else { None }
+    match error {
+        RoveError::Offline { obstacle, .. }
+        | RoveError::Refused { obstacle, .. }
+        | RoveError::StoreFailed { obstacle, .. } => obstacle,
+        _ => None,
+    }
 }
 
 /// Returns the reason why a call did not reach the server, if it is known.
 #[uniffi::export]
 pub fn outage_of(error: RoveError) -> Option<Outage> {
-    if let Cause::Outage(outage) = Cause::kept(&error)? { Some(outage.show()) } else { None }
+    if let RoveError::Offline { outage, .. } = error { outage } else { None }
 }
 
 #[cfg(test)]

@@ -74,7 +74,8 @@ class SessionModel(private val phone: Phone, scope: CoroutineScope) : ScreenMode
                 fetchToken()
             } catch (error: Exception) {
                 if (error is CancellationException || error is RoveException) throw error
-                throw RoveException.Offline(ErrorCode.UNAVAILABLE, "the app could not fetch a token: $error")
+                val reason = "the app could not fetch a token: $error"
+                throw RoveException.Offline(ErrorCode.UNAVAILABLE, reason, outage = null, obstacle = null)
             }
         }
         val wanted = userId to suspend { phone.logInAsUser(server.trim(), userId, token) }

@@ -19,12 +19,15 @@ if _typing.TYPE_CHECKING:
         reason: str
 
     class RoveError(_Error):
-        class Offline(_Error): ...
+        class Offline(_Error):
+            outage: _typing.Optional[Outage]
+            obstacle: _typing.Optional[Obstacle]
 
         class LoggedOut(_Error): ...
 
         class Refused(_Error):
             retry_after_ms: int
+            obstacle: _typing.Optional[Obstacle]
 
         class InvalidInput(_Error): ...
 
@@ -32,7 +35,8 @@ if _typing.TYPE_CHECKING:
 
         class StoreBusy(_Error): ...
 
-        class StoreFailed(_Error): ...
+        class StoreFailed(_Error):
+            obstacle: _typing.Optional[Obstacle]
 
         class Closed(_Error): ...
 

@@ -18,10 +18,9 @@ extension RoveError: LocalizedError {
 
     private var parts: (code: ErrorCode, reason: String) {
         switch self {
-        case let .refused(code, reason, _): (code, reason)
-        case let .offline(code, reason), let .loggedOut(code, reason), let .invalidInput(code, reason),
-            let .notFound(code, reason), let .storeBusy(code, reason), let .storeFailed(code, reason),
-            let .closed(code, reason), let .internal(code, reason):
+        case let .offline(code, reason, _, _), let .refused(code, reason, _, _), let .storeFailed(code, reason, _),
+            let .loggedOut(code, reason), let .invalidInput(code, reason), let .notFound(code, reason),
+            let .storeBusy(code, reason), let .closed(code, reason), let .internal(code, reason):
             (code, reason)
         }
     }

@@ -54,7 +54,7 @@ public final class SessionModel: ScreenModel {
                 return try await fetchToken()
             } catch {
                 let reason = "the app could not fetch a token: \(error)"
-                throw error as? RoveError ?? .offline(code: .unavailable, reason: reason)
+                throw error as? RoveError ?? .offline(code: .unavailable, reason: reason, outage: nil, obstacle: nil)
             }
         }
         if user?.id != userId { state = .opening }
