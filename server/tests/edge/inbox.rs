@@ -33,9 +33,13 @@ async fn an_inbox_sends_changes_after_its_cursors_with_small_events() {
     stream.opened().await;
     stream.send(&post(1, "while you were away")).await;
     let posted = stream.posted().await;
+    let newest_in = |partition| {
+        let own = lines.iter().filter(|line| line.partition == partition);
+        own.map(|line| line.last_message_id).max().unwrap()
+    };
     let cursors = lines.iter().map(|line| rove_protocol::message::PartitionCursor {
         partition: line.partition,
-        message_id: lines.iter().map(|line| line.last_message_id).max().unwrap(),
+        message_id: newest_in(line.partition),
     });
     let mut cursors: Vec<_> = cursors.collect();
     cursors.dedup();
@@ -46,7 +50,8 @@ async fn an_inbox_sends_changes_after_its_cursors_with_small_events() {
     assert_eq!((line.conversation, line.head, line.last_message_id), (group, Seq(2), posted.message_id));
     let event = Event::decode_body(line.event.unwrap()).unwrap();
     assert_eq!(&event.body[..], b"while you were away");
-    assert!(matches!(inbox.inbox().await, InboxDown::InboxSynced(_)), "and no entry for the other conversation");
+    let next = inbox.inbox().await;
+    assert!(matches!(next, InboxDown::InboxSynced(_)), "and no entry for the other conversation: {next:?}");
     world.stop().await;
 }
 
