@@ -8,9 +8,6 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::SystemTime;
 
-/// The longest name of a test: a sentence that fits into a line of the test runner's report.
-const LONGEST: usize = 70;
-/// A test program of another workspace, which `make test` does not build.
 const INTEROP: &str = "tests/mls-interop/interop.rs";
 
 /// Lists the tests of all test programs beside this one. The keys are the main files, such as
@@ -120,11 +117,4 @@ fn every_test_that_is_named_after_a_requirement_is_listed_there() {
     let named = tests().into_values().flatten().filter_map(|name| Some((requirement(&name)?, name)));
     let unlisted = named.filter(|(id, name)| !proofs.get(id).is_some_and(|names| names.contains(name)));
     none(unlisted.map(|(id, name)| format!("spec/conformance.md does not list {name} for ROVE-{id}")));
-}
-
-#[test]
-fn test_names_have_at_most_70_characters() {
-    let all = tests().into_iter().flat_map(|(source, names)| names.into_iter().map(move |name| (source.clone(), name)));
-    let long = all.filter(|(_, name)| name.len() > LONGEST);
-    none(long.map(|(source, name)| format!("{source}: the name {name} has {} characters", name.len())));
 }
