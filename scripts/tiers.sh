@@ -11,7 +11,7 @@ CARGO_TERM_COLOR=never CARGO_TERM_QUIET=false cargo test --workspace --tests --l
         next
     }
     $1 == "Running" { running = $NF; sub(/.*\//, "", running); sub(/-[0-9a-f]+\)$/, "", running) }
-    $1 ~ /^error/ { print > "/dev/stderr" }
+    $1 ~ /^error(\[.*\])?:$/ { print > "/dev/stderr" }
     /: test$/ {
         name = substr($1, 1, length($1) - 1)
         found = "quick"

@@ -60,7 +60,7 @@ fn the_terminal_gives_the_result_of_the_clean_input() {
         prints(home, &format!("--profile|{profile}|log-in|INES|--server|HTTPS://{place}|--password-stdin"), &password);
     }
 
-    prints(home, "--profile|a|send|ines|-\r", &utf_16("Grüße\n  aus Köln\n \n\n"));
+    prints(home, "--profile|a|send|ines|-", &utf_16("Grüße\n  aus Köln\n \n\n"));
     let history = prints(home, "--profile|a |history|ines\r|--since|3 Days ago|--json", b"");
     let events = history.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
     let texts: Vec<_> = events.filter_map(|event| event["text"].as_str().map(str::to_owned)).collect();
@@ -70,6 +70,7 @@ fn the_terminal_gives_the_result_of_the_clean_input() {
         ("send|ines|-", format!("a{}", "ж".repeat(40_000)).into_bytes(), 5, "longer than"),
         ("send|ines|-", b"Gr\xfc\xdfe".to_vec(), 2, "UTF-8"),
         ("send|ines|-", utf_16("Hello").split_off(2), 2, "without a byte order mark"),
+        ("send|ines|-\r", b"Hello".to_vec(), 2, "unexpected argument"),
         ("Send|ines|hello", Vec::new(), 2, "similar subcommand"),
         ("history|ines|--since|01/02/2024", Vec::new(), 2, "two ways"),
     ] {
