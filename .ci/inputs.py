@@ -10,11 +10,12 @@ The inputs are the files in git's index, and the versions of the tools on standa
 import hashlib
 import subprocess
 import sys
-import tomllib
 from collections.abc import Callable, Iterator
 from fnmatch import fnmatchcase
 from pathlib import Path
 from typing import Any
+
+import tomllib
 
 RULES = ".ci/inputs.toml"
 

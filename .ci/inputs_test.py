@@ -5,7 +5,7 @@ import unittest
 from inputs import Inputs
 
 RULES = {
-    "groups": {"prose": ["docs", "!docs/tested.md"]},
+    "groups": {"prose": ["book", "!book/tested.txt"]},
     "ignored-by": {"web": ["@prose", "server/*_test.rs"]},
     "without-subject": ["@prose"],
     "subjects": {
@@ -13,7 +13,7 @@ RULES = {
         "push": {"paths": ["server/push", "server/a_test.rs"], "tests": "test(push)"},
     },
 }
-PATHS = ["Cargo.lock", "docs/a.md", "docs/tested.md", "server/backup/a.rs", "server/push.rs", "server/a_test.rs"]
+PATHS = ["Cargo.lock", "book/a.txt", "book/tested.txt", "server/backup/a.rs", "server/push.rs", "server/a_test.rs"]
 FILES = dict.fromkeys(PATHS, "old")
 EVERYTHING = {"web", "backup", "push"}
 
@@ -30,15 +30,15 @@ def repeated(files, **tools):
 class InputsTest(unittest.TestCase):
     def test_a_changed_or_new_file_repeats_what_reads_it(self):
         expected = {
-            "docs/a.md": set(),
-            "docs/new.md": set(),
-            "docs/tested.md": EVERYTHING,
+            "book/a.txt": set(),
+            "book/new.txt": set(),
+            "book/tested.txt": EVERYTHING,
             "server/backup/a.rs": {"web", "backup"},
             "server/backup/new/b.rs": {"web", "backup"},
             "server/push.rs": {"web", "push"},
             "server/a_test.rs": {"push"},
             "server/pushy.rs": EVERYTHING,
-            "docs2/a.md": EVERYTHING,
+            "book2/a.txt": EVERYTHING,
             "Cargo.lock": EVERYTHING,
         }
         for path, names in expected.items():

@@ -12,7 +12,8 @@ internal fun Context.has(permission: String) = checkSelfPermission(permission) =
 internal inline fun <reified T : Any> Context.service(): T = checkNotNull(getSystemService(T::class.java))
 
 /** Returns an error whose [obstacle] is [Obstacle.NO_PERMISSION]. */
-internal fun noPermission(reason: String) = RoveException.Refused(ErrorCode.FORBIDDEN, reason, 0, Obstacle.NO_PERMISSION)
+internal fun noPermission(reason: String) =
+    RoveException.Refused(ErrorCode.FORBIDDEN, reason, 0, Obstacle.NO_PERMISSION)
 
 /**
  * Runs work whose errors no screen can show. Logs the error and returns it. Each call to a service
