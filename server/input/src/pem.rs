@@ -48,13 +48,15 @@ fn objects<T: PemObject>(source: impl Read, what: &str, command: &str, others: &
     let text = String::from_utf8_lossy(&bytes).replace('\u{feff}', "").replace("----------", "-----\n-----");
     let lines: Vec<&str> = text.lines().map(crate::trim).collect();
     match T::pem_slice_iter(lines.join("\n").as_bytes()).collect::<Result<Vec<T>, _>>() {
-        Ok(objects) if !objects.is_empty() => Ok(objects),
+        // The parser also skips a part in UTF-16 after one in UTF-8, which would shorten a chain.
+        Ok(objects) if !objects.is_empty() && !bytes.contains(&0) => Ok(objects),
         // The parser's error can contain parts of a key.
         _ => Err(io::Error::new(
             io::ErrorKind::InvalidData,
             format!(
-                "it contains no {what} in PEM, or a damaged one; save PEM as UTF-8, convert {others} with \
-                 `openssl {command} -in FILE -out NEW`, or PKCS#12 with `openssl pkcs12 -nodes -in FILE -out NEW`"
+                "it contains no {what} in PEM, or a damaged one; save all of it as UTF-8 with real line ends, \
+                 convert {others} with `openssl {command} -in FILE -out NEW`, or PKCS#12 with \
+                 `openssl pkcs12 -nodes -in FILE -out NEW`"
             ),
         )),
     }

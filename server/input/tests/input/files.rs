@@ -122,6 +122,7 @@ fn a_file_without_usable_pem_gets_the_command_that_converts_it() {
         format!("{both}-----BEGIN CERTIFICATE-----\nREVG").into(),
         both.replace('\n', " ").into(),
         both.replace('\n', "\\n").into(),
+        [both.as_bytes(), &unmarked].concat(),
         unmarked,
     ] {
         assert!(pem::private_key_in(&bytes[..]).unwrap_err().to_string().contains("`openssl pkey -in"));
