@@ -441,21 +441,28 @@ impl Status {
     /// Describes the next apply version and which nodes it waits for. Empty if no higher version is
     /// due.
     fn raising(&self) -> String {
-        let nodes = || self.members.iter().flat_map(|members| &members.nodes);
-        let present = || nodes().filter(|node| node.standing != "removed");
-        let next = present().filter_map(|node| node.applies).map(|(_, highest)| highest).max();
-        let Some(next) = next.filter(|next| *next > self.apply_version) else { return String::new() };
-        let lacks = |node: &&MemberStatus| node.applies.is_none_or(|(_, highest)| highest < next);
-        let waits = present().filter(lacks).map(|node| match node.applies {
-            Some((_, highest)) => format!("node {}, which has {highest}", node.node),
-            None => format!("node {}, which has not connected since this node started", node.node),
-        });
-        let waits: Vec<_> = waits.collect();
-        if waits.is_empty() {
-            return format!(", {next} follows soon");
-        }
-        format!("; {next} waits for {}", waits.join("; "))
+        let members = self.members.as_ref().map_or(&[][..], |members| &members.nodes);
+        let is_unreachable = |id| self.nodes.iter().any(|node| node.node == id && node.state == "unreachable");
+        raising(self.apply_version, members, is_unreachable)
     }
+}
+
+fn raising(in_force: u16, members: &[MemberStatus], is_unreachable: impl Fn(u64) -> bool) -> String {
+    let present = || members.iter().filter(|node| node.standing != "removed");
+    let next = present().filter_map(|node| node.applies).map(|(_, highest)| highest).max();
+    let Some(next) = next.filter(|next| *next > in_force) else { return String::new() };
+    let waits = present().filter_map(|node| match node.applies {
+        None => Some(format!("node {}, which has not connected since this node started", node.node)),
+        Some((_, highest)) if highest < next => Some(format!("node {}, which has {highest}", node.node)),
+        // The leader decides, and may not have heard from a node that has reported to this one.
+        Some(_) if is_unreachable(node.node) => Some(format!("node {}, which is unreachable", node.node)),
+        Some(_) => None,
+    });
+    let waits: Vec<_> = waits.collect();
+    if waits.is_empty() {
+        return format!(", {next} follows soon");
+    }
+    format!("; {next} waits for {}", waits.join("; "))
 }
 
 /// Describes the progress of a drain.
@@ -503,6 +510,21 @@ mod tests {
         let status = one_partition(1, &replicas);
         assert_eq!((status.leader, status.term, status.committed), (Some(2), 4, 100));
         assert_eq!(status.replicas.iter().map(|replica| replica.lag).collect::<Vec<_>>(), [10, 0, 5]);
+    }
+
+    #[test]
+    fn a_raise_names_a_node_that_has_reported_and_is_gone() {
+        let members = [1, 2, 3].map(|node| MemberStatus {
+            node,
+            standing: "member".to_owned(),
+            rebuild: 0,
+            store: String::new(),
+            address: String::new(),
+            applies: Some((1, 11)),
+        });
+        assert_eq!(raising(1, &members, |_| false), ", 11 follows soon");
+        assert_eq!(raising(1, &members, |node| node == 3), "; 11 waits for node 3, which is unreachable");
+        assert_eq!(raising(11, &members, |node| node == 3), "");
     }
 
     #[test]

@@ -42,8 +42,8 @@ pub(crate) async fn open(node: Node, stop: CancellationToken) {
 /// Tells the operator why a node is closed, and what to do.
 pub(crate) fn why_closed(node: &Node) -> String {
     format!(
-        "it serves no clients until the cluster has apply version {}: upgrade and start all nodes, or replace or \
-         remove a lost one; see `rove-server cluster status`",
+        "it serves no clients until the cluster has apply version {}: start all nodes, upgrade old ones, and \
+         replace or remove a lost one; see `rove-server cluster status`",
         awaited_version(node.applies())
     )
 }
