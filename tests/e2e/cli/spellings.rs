@@ -65,6 +65,8 @@ fn the_terminal_gives_the_result_of_the_clean_input() {
     let events = history.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
     let texts: Vec<_> = events.filter_map(|event| event["text"].as_str().map(str::to_owned)).collect();
     assert_eq!(texts, ["Grüße\n  aus Köln"]);
+    prints(home, "--profile|a|new-group| Lunch\r", b"");
+    assert!(prints(home, "--profile|a|list|--json", b"").contains(r#""title":"Lunch""#));
 
     for (line, input, code, cause) in [
         ("send|ines|-", format!("a{}", "ж".repeat(40_000)).into_bytes(), 5, "longer than"),

@@ -46,6 +46,7 @@ pub struct ListArgs {
 #[derive(Debug, Args)]
 pub struct NewGroupArgs {
     /// The title of the group
+    #[arg(value_parser = rove_input::trimmed)]
     pub title: String,
 
     /// The other members

@@ -29,7 +29,7 @@ pub struct SettingsArgs {
     target: String,
 
     /// Rename the group
-    #[arg(long)]
+    #[arg(long, value_parser = rove_input::trimmed)]
     title: Option<String>,
 
     /// Set the topic; '' removes it
