@@ -107,6 +107,9 @@ function nameIn(path: string): string {
 
 test("queued posts survive a kill, and a job sends them without JavaScript", { timeout }, async (t) => {
   const { server, bob, store, app } = await setUp(t);
+  // A post leaves the outbox with its event, which may come after its answer, but before Bob's.
+  await bob.send("alice", "second");
+  await textsUntil(app, "second");
   await server.kill();
   await send(app, numbered("queued", 20));
   await app.run(({ host }) => host.setOnScreen(false));
@@ -123,7 +126,7 @@ test("queued posts survive a kill, and a job sends them without JavaScript", { t
   await server.start();
   const job = App.start(t, code, store);
   assert.equal(await job.run(({ host }, ms) => host.runJob(ms), PATIENCE_MS), 0);
-  assert.deepEqual(await bob.texts("alice"), ["first", ...numbered("queued", 20), "last"]);
+  assert.deepEqual(await bob.texts("alice"), ["first", "second", ...numbered("queued", 20), "last"]);
 });
 
 test("a message from the background wakes the client, and is sent", { timeout }, async (t) => {
