@@ -22,6 +22,9 @@ const RETRY_MS: u64 = 5_000;
 #[derive(Debug, Default)]
 pub(crate) struct Preferences {
     unsent: BTreeSet<ConversationId>,
+    /// Conversations whose preference this server does not support. The next session may be with a
+    /// newer one.
+    unsupported: BTreeSet<ConversationId>,
     is_sending: bool,
     not_before_ms: u64,
 }
@@ -44,7 +47,7 @@ impl Preferences {
         if self.not_before_ms > io.now_ms() {
             return io.wake_at(self.not_before_ms);
         }
-        while let Some(id) = self.unsent.first().copied() {
+        while let Some(id) = self.unsent.difference(&self.unsupported).next().copied() {
             let row = &mut base.table.edit(id).row;
             let fields: Vec<Field> =
                 row.notify.send_field(Preference::Notify).into_iter().chain(row.flags.send_fields()).collect();
@@ -64,6 +67,10 @@ impl Preferences {
         let retry_ms = RETRY_MS + overload_ms(io, 0);
         let taken = match code {
             ErrorCode::None => Some(true),
+            ErrorCode::Unsupported => {
+                self.unsupported.insert(id);
+                None
+            }
             ErrorCode::NotFound
             | ErrorCode::Forbidden
             | ErrorCode::Revoked
