@@ -1,28 +1,25 @@
 #!/usr/bin/env python3
 """Names the results of checks after their inputs, by the rules of .ci/inputs.toml.
 
-  inputs.py job NAME    prints the name of the job's result
-  inputs.py subjects    prints the name of each subject's result, a space, and its tests
+  inputs.py result NAME    prints the name of the result of a job or a subject
+  inputs.py rust-tests     prints, for each subject with Rust tests, that name, a space, and the tests
 
 The inputs are the files in git's index, and the versions of the tools on standard input.
 """
 
+import fnmatch
 import hashlib
 import subprocess
 import sys
-from collections.abc import Callable, Iterator
-from fnmatch import fnmatchcase
+from functools import cached_property
 from pathlib import Path
 from typing import Any
 
 import tomllib
 
 RULES = ".ci/inputs.toml"
-
-
-def matches(pattern: str, path: str) -> bool:
-    """Returns whether the pattern names the path, a folder above it, or its Rust module."""
-    return any(fnmatchcase(path, pattern + ending) for ending in ("", "/*", ".rs"))
+# A pattern names a file, a folder or a Rust module.
+ENDINGS = ("", "/*", ".rs")
 
 
 class Inputs:
@@ -41,28 +38,26 @@ class Inputs:
             elif pattern.startswith("@"):
                 selected |= self.select(self.rules["groups"][pattern[1:]])
             else:
-                found = {path for path in self.files if matches(pattern, path)}
+                found = {path for ending in ENDINGS for path in fnmatch.filter(self.files, pattern + ending)}
                 if not found:
                     sys.exit(f'{RULES}: "{pattern}" matches no file. Name the new place, or remove it.')
                 selected |= found
         return selected
 
-    def result(self, name: str, is_input: Callable[[str], bool]) -> str:
-        inputs = [(path, content) for path, content in sorted(self.files.items()) if is_input(path)]
-        return f"{name}-{hashlib.sha256(repr((inputs, self.tools)).encode()).hexdigest()}"
+    def result(self, name: str) -> str:
+        if name in self.rules["subjects"]:
+            kind = "subject"
+            paths = self.select(self.rules["subjects"][name]["paths"]) | self.unclaimed
+        else:
+            kind = "job"
+            paths = self.files.keys() - self.select(self.rules["ignored-by"][name])
+        inputs = [(path, self.files[path]) for path in sorted(paths)]
+        return f"{kind}-{name}-{hashlib.sha256(repr((inputs, self.tools)).encode()).hexdigest()}"
 
-    def job(self, name: str) -> str:
-        ignored = self.select(self.rules["ignored-by"][name])
-        return self.result(f"job-{name}", lambda path: path not in ignored)
-
-    def subjects(self) -> Iterator[tuple[str, str]]:
-        subjects = self.rules["subjects"]
-        own = {name: self.select(subject["paths"]) for name, subject in subjects.items()}
-        claimed = self.select(self.rules["without-subject"]).union(*own.values())
-        unclaimed = self.files.keys() - claimed
-        for name, subject in subjects.items():
-            inputs = own[name] | unclaimed
-            yield self.result(f"subject-{name}", inputs.__contains__), subject["tests"]
+    @cached_property
+    def unclaimed(self) -> set[str]:
+        of_subjects = (self.select(subject["paths"]) for subject in self.rules["subjects"].values())
+        return self.files.keys() - self.select(self.rules["without-subject"]).union(*of_subjects)
 
 
 def indexed_files() -> dict[str, str]:
@@ -75,11 +70,12 @@ def main() -> None:
     rules = tomllib.loads(Path(RULES).read_text(encoding="utf-8"))
     inputs = Inputs(rules, indexed_files(), sys.stdin.read())
     match sys.argv[1:]:
-        case ["job", name]:
-            print(inputs.job(name))
-        case ["subjects"]:
-            for result, tests in inputs.subjects():
-                print(result, tests)
+        case ["result", name]:
+            print(inputs.result(name))
+        case ["rust-tests"]:
+            for name, subject in rules["subjects"].items():
+                if "tests" in subject:
+                    print(inputs.result(name), subject["tests"])
         case _:
             sys.exit(__doc__)
 

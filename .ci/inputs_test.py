@@ -20,7 +20,7 @@ EVERYTHING = {"web", "backup", "push"}
 
 def results(files, tools="rustc 1"):
     inputs = Inputs(RULES, files, tools)
-    return {inputs.job("web"), *(result for result, _ in inputs.subjects())}
+    return {inputs.result(name) for name in EVERYTHING}
 
 
 def repeated(files, **tools):

@@ -13,6 +13,11 @@ tool_versions() {
 
 inputs() { "$(python)" -B .ci/inputs.py "$@" <<<"$versions"; }
 
+note_reuse() {
+    local name=${1%-*}
+    note "${name/-/ }" "passed before, and has not changed"
+}
+
 # `record RESULTS COMMAND…` runs the command. It stores the results unless a check fails, or is
 # skipped without an allowed reason.
 record() {
@@ -24,27 +29,26 @@ record() {
     for result in $results; do : >"$ROVE_CI_RESULTS/$result"; done
 }
 
-# `unless_passed JOB COMMAND…` runs the command if an input of the job has changed.
+# `unless_passed NAME COMMAND…` runs the command if this job or subject has changed since it passed.
 unless_passed() {
-    local job=$1 result
+    local name=$1 result
     shift
     if [ -z "${ROVE_CI_RESULTS:-}" ]; then "$@"; return; fi
     versions=${versions:-$(tool_versions)}
-    result=$(inputs job "$job")
-    if [ -e "$ROVE_CI_RESULTS/$result" ]; then note "$job" "passed before with the same inputs"; else record "$result" "$@"; fi
+    result=$(inputs result "$name")
+    if [ -e "$ROVE_CI_RESULTS/$result" ]; then note_reuse "$result"; else record "$result" "$@"; fi
 }
 
 # `with_changed_subjects COMMAND…` runs the command, with flags that leave out the Rust tests whose
 # subjects have all passed.
 with_changed_subjects() {
-    local subjects result tests name results="" passed="none()" changed="none()"
+    local subjects result tests results="" passed="none()" changed="none()"
     if [ -z "${ROVE_CI_RESULTS:-}" ] || ! command -v cargo-nextest >/dev/null; then "$@"; return; fi
     versions=${versions:-$(tool_versions)}
-    subjects=$(inputs subjects)
+    subjects=$(inputs rust-tests)
     while read -r result tests; do
         if [ -e "$ROVE_CI_RESULTS/$result" ]; then
-            name=${result%-*}
-            note "${name/-/ }" "passed before, and has not changed"
+            note_reuse "$result"
             passed+=" | $tests"
         else
             results+=" $result" changed+=" | $tests"

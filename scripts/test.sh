@@ -3,7 +3,7 @@
 #
 #   scripts/test.sh --quick                  the quick tier of tests/tiers.txt; needs no optional tool
 #   scripts/test.sh [--all [PART…] [FLAG…]]  all tests, or only these parts: rust, doctests, mls,
-#                                            native, web. Flags go to the runner of the part rust
+#                                            native, node, browsers. Flags go to the runner of rust
 #   scripts/test.sh --rest [PART…] [FLAG…]   the same without the quick and the long tier, and Firefox
 #   scripts/test.sh --build                  only builds what --all and --rest need
 #   scripts/test.sh NAME… [FLAG…]            the Rust tests whose names contain NAME. It builds only
@@ -26,7 +26,7 @@ case ${1:-} in
     --build) tier=build what="the build of the tests" ;;
     *) tier=named what="the selected tests" ;;
 esac
-all_parts="rust doctests mls native web"
+all_parts="rust doctests mls native node browsers"
 parts=""
 if [ "$tier" != named ] && [ $# -gt 0 ]; then
     shift
@@ -143,25 +143,29 @@ mls_tests() {
 # Stories of the web chat that take 20 s or more, and check code that seldom changes.
 long_stories=({first-hour,groups,input,language,lost,people,portal,readers,team,troubles}.test.ts)
 
-# The npm package in Node and in browsers, the React package, and the web chat.
-web_tests() {
+has_web_tools() {
     local reason
-    if reason=$(web_tools_missing); then
-        skipped "tests of client-lib/web: $reason"
-        return
-    fi
-    check "tests in Node" web_npm test
+    reason=$(web_tools_missing) || return 0
+    skipped "tests of client-lib/web: $reason"
+    return 1
+}
+
+node_tests() { if has_web_tools; then check "tests in Node" web_npm test; fi; }
+
+# The React package, the npm package in browsers, and the web chat.
+browsers_tests() {
+    has_web_tools || return 0
     check "tests of the React package" react_tests
     if [ "$tier" = rest ]; then
-        TEST_SKIP="${long_stories[*]} slow.test.ts" ROVE_BROWSER=${ROVE_BROWSER:-chromium} browser_tests
+        TEST_SKIP="${long_stories[*]} slow.test.ts" ROVE_BROWSER=${ROVE_BROWSER:-chromium} page_tests
     else
-        browser_tests
+        page_tests
     fi
 }
 
 react_tests() { scripts/react.sh && react_npm test; }
 
-browser_tests() {
+page_tests() {
     check "tests in browsers" web_npm run test:browser
     check "tests of the web chat" chat_npm test
 }
@@ -186,7 +190,7 @@ build() { step "build" cargo build --locked "$@" || conclude "" "" "build"; }
 
 build_all() {
     prepare_server --debug || failed+=("RocksDB or the web chat")
-    if [[ $parts == " web" ]]; then
+    if [[ $parts =~ ^(\ node|\ browsers)+$ ]]; then
         build --workspace "${started_by_tests[@]}"
     else
         build --workspace "${started_by_tests[@]}" --tests
