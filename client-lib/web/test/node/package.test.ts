@@ -40,3 +40,12 @@ test("the packed package has types, and runs the guide's example", { timeout: 2 
   const flags = ["--strict", "--noEmit", "--module", "nodenext", "--target", "es2022"];
   await run(resolve("node_modules/.bin/tsc"), [...flags, "example.ts"], { cwd });
 });
+
+test("a package that is not built refuses to be packed", async () => {
+  for (const folder of [".", "../react"]) {
+    const cwd = temporaryDirectory();
+    fs.copyFileSync(join(folder, "package.json"), join(cwd, "package.json"));
+    await assert.rejects(run("npm", ["pack"], { cwd }), { stderr: /^The package is not built/m });
+    assert.deepEqual(fs.readdirSync(cwd), ["package.json"]);
+  }
+});
