@@ -55,8 +55,8 @@ pub struct Drain {
     /// Ends the drain instead of starting it.
     #[serde(default)]
     pub undo: bool,
-    /// Drains the node although a majority needs it. Left out if false, for an earlier release.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    /// Drains the node although a majority needs it.
+    #[serde(default)]
     pub force: bool,
 }
 

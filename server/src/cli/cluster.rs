@@ -382,7 +382,7 @@ async fn change(target: &Target, change: Change) -> Result<(), ClusterCliError> 
     let mut now: MembersStatus = target.ask(Method::POST, "/v1/members", Some(&change)).await?;
     let mut shown = String::new();
     while !now.is_settled() {
-        // A node of an earlier release does not know this request.
+        // This only adds to the progress, so its failure does not end the wait.
         let history = target.ask::<SpreadStatus>(Method::GET, "/v1/spread", NOTHING).await.ok();
         let history = history.filter(|history| history.to_fill > 0).map(|history| format!("; {}", history.progress()));
         target.show(&mut shown, now.progress() + &history.unwrap_or_default());

@@ -93,13 +93,12 @@ pub async fn confirmed(
     }
 }
 
-/// Asks a node about this data directory. `None` if it does not answer in time.
+/// Asks a node about this data directory. `None` without a readable answer in time.
 async fn ask(cluster: &Interconnect, runs: &Runs, node: NodeId) -> Option<Testimony> {
     let asked = cluster.call(node, Question::Confirm(runs.clone()).encode());
     let round_trip = cluster.peers().into_iter().find(|peer| peer.node == node)?.rtt?;
     let answer = tokio::time::timeout(ANSWER_WITHIN + 2 * round_trip, asked).await.ok()?.ok()?;
-    // An earlier release remembers nothing, and needs no confirmation itself.
-    Some(report::decode_answer(&answer).unwrap_or(Testimony::Confirmed))
+    report::decode_answer(&answer)
 }
 
 /// Accepts the data directory of a waiting node. Returns false if the node does not wait.
