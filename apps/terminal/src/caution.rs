@@ -25,7 +25,7 @@ impl Caution {
     }
 
     pub fn within(summary: &ConversationSummary, item: &TimelineItem) -> Option<Self> {
-        item.text().filter(|_| summary.is_encrypted()).and_then(|_| Self::new(item.protection))
+        if summary.is_encrypted() && item.text().is_some() { Self::new(item.protection) } else { None }
     }
 
     pub fn of(client: &Client, id: ConversationId, item: &TimelineItem) -> Option<Self> {

@@ -26,7 +26,7 @@ pub enum Error {
         message: String,
         /// When to try again, in milliseconds; 0 if the server gave no advice.
         retry_after_ms: u32,
-        /// What the client knows beyond the code.
+        /// The cause of the refusal, if the client knows more than the code says.
         cause: Option<RefusalCause>,
     },
     /// The outbox is full. Nothing was queued.

@@ -67,7 +67,8 @@ async fn a_setting_of_another_device_is_shown() {
 
 #[tokio::test]
 async fn an_offline_setting_is_sent_after_a_restart() {
-    let (fake, folder) = (Fake::start(), Folder::new());
+    let fake = Fake::start();
+    let folder = Folder::new();
     let client = offline(&fake, &folder).await;
     client.set_notify(ROOM, NotifyLevel::Muted, None).await.unwrap();
     assert!(preference(&client).unsent);
@@ -81,7 +82,8 @@ async fn an_offline_setting_is_sent_after_a_restart() {
 
 #[tokio::test]
 async fn a_setting_made_offline_gives_way_to_a_change_by_another_device() {
-    let (fake, folder) = (Fake::start(), Folder::new());
+    let fake = Fake::start();
+    let folder = Folder::new();
     let client = offline(&fake, &folder).await;
     client.set_notify(ROOM, NotifyLevel::Muted, None).await.unwrap();
     {
@@ -96,7 +98,8 @@ async fn a_setting_made_offline_gives_way_to_a_change_by_another_device() {
 
 #[tokio::test]
 async fn a_preference_is_kept_until_the_server_supports_it() {
-    let (fake, folder) = (Fake::start(), Folder::new());
+    let fake = Fake::start();
+    let folder = Folder::new();
     fake.world.lock().own.is_refusing = true;
     let client = logged_in(&fake.address, folder.options());
     soon(client.synced()).await.unwrap();

@@ -21,7 +21,7 @@ pub enum Obstacle {
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct DeviceFailure {
-    /// What has failed, in English.
+    /// A description of the failure, in English.
     pub text: String,
     pub obstacle: Option<Obstacle>,
     /// True if the app's secret store has failed, or has returned a damaged entry.

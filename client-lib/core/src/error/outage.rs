@@ -240,7 +240,7 @@ impl fmt::Display for ConnectionFailure {
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct TimedOut {
-    /// What the client tried to do, such as "a download".
+    /// The activity that timed out, such as "a download".
     pub activity: &'static str,
     /// The reason why the server was not reached, if it is known.
     pub outage: Option<Outage>,

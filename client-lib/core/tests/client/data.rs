@@ -72,7 +72,8 @@ proptest! {
     fn each_item_has_the_data_of_its_newest_text(steps in prop::collection::vec((0..6, 0..3, 0..9_usize), 1..25)) {
         let ((mut watching, _), (mut reading, _)) = (Shell::in_room(&[]), Shell::in_room(&[]));
         open_timeline(&mut watching);
-        let (mut log, mut shown) = (Vec::new(), Vec::new());
+        let mut log = Vec::new();
+        let mut shown = Vec::new();
         // The seq of each message, its data, and whether it is deleted.
         let mut model: Vec<(Seq, Option<CustomData>, bool)> = Vec::new();
         for (seq, (action, sort, at)) in (1..).zip(steps) {

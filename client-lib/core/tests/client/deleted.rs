@@ -119,7 +119,8 @@ fn a_deleted_encrypted_group_keeps_its_lines_in_the_archive() {
 
 #[test]
 fn an_admin_cannot_set_the_mark_of_a_dropped_group() {
-    let (mut shell, mut settings) = (synced(), Settings::default());
+    let mut shell = synced();
+    let mut settings = Settings::default();
     settings.set(Setting(u32::MAX - 9).to(&true));
     let extensions = LineDetails { settings: Some(settings), ..LineDetails::default() }.extensions();
     shell.down(StreamType::Inbox, &InboxLine { role: Role::Member, extensions, ..deletion() });

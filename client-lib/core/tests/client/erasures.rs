@@ -186,7 +186,8 @@ fn a_client_settles_only_when_it_has_the_event_of_its_edit() {
 #[test]
 fn an_erasure_of_the_journal_lowers_the_stored_count() {
     for kind in [ErasureKind::Deleted, ErasureKind::Purged] {
-        let (mut shell, mut disk) = (synced(), Disk::default());
+        let mut shell = synced();
+        let mut disk = Disk::default();
         shell.down(StreamType::Inbox, &line(ROOM, 3, Standing::Normal, &event(1, 5)));
         let (mut line, journal) =
             (line(ROOM, 3, Standing::Normal, &event(2, 5)), JournalHead::new(MessageId(9), MessageId(9)));

@@ -27,7 +27,8 @@ pub(super) fn store(shell: &mut Shell, disk: &mut Disk) -> u64 {
 
 /// Returns the visits for a message, a post, a reconnect and a close, beside `read` conversations.
 fn visits(read: u128) -> u64 {
-    let (mut shell, last) = (synced(), event(1, 5));
+    let mut shell = synced();
+    let last = event(1, 5);
     shell.checks_updates = false;
     for id in (0..read).map(|number| ConversationId(number.to_be_bytes())) {
         shell.down(StreamType::Inbox, &InboxLine { read: last.seq, ..line(id, 3, Standing::Normal, &last) });

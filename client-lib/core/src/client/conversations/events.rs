@@ -43,7 +43,7 @@ impl Conversations {
         // The entry may end a comparison, which changes the keys.
         self.react(io);
         let id = line.conversation;
-        let title = self.base.table.get(id).filter(|_| details.is_deleted).map(|conv| conv.row.title.clone());
+        let title = if details.is_deleted { self.base.table.get(id).map(|conv| conv.row.title.clone()) } else { None };
         if self.base.table.take_line(io, &line, &details) {
             self.base.exchange.subscriptions.reopen(io, &mut self.base.table, id);
         }

@@ -188,7 +188,8 @@ impl<'a> Scan<'a> {
     }
 
     fn take(&mut self, answer: Scanned) -> Result<Vec<Row>> {
-        let (limit, answer) = (self.left.min(PAGE), answer.map_err(|failed| Error::store(failed.text))?);
+        let limit = self.left.min(PAGE);
+        let answer = answer.map_err(|failed| Error::store(failed.text))?;
         let mut rows = Vec::new();
         for row in answer.to::<&[Value]>().ok_or_else(damaged)? {
             let Some([Value::Bytes(key), Value::Bytes(value)]) = row.to::<&[Value]>() else { return Err(damaged()) };

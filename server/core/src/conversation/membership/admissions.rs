@@ -114,7 +114,9 @@ impl<'t, 'a, S: StateRead> Admissions<'t, 'a, S> {
     /// leaving first does not avoid a removal.
     pub(super) fn exclude(&mut self, id: ConversationId, account: AccountId) -> Result<(), ReadError> {
         let member = self.tx.find_member(id, account)?.cloned();
-        if let Some(member) = member.filter(|_| self.tx.version() >= SECOND_RELEASE) {
+        if let Some(member) = member
+            && self.tx.version() >= SECOND_RELEASE
+        {
             let departure = Departure { role: Role::None, title: self.tx.conversation(id)?.title_for(&member) };
             if member.departure().as_ref() != Some(&departure) {
                 self.tx.own_change(id, account, |member| member.set_departure(Some(&departure)))?;

@@ -122,7 +122,8 @@ impl<S: StateRead> Transaction<'_, S> {
         let member = self.member_mut(id, account)?;
         change(member);
         member.changed = changed;
-        let (row, hidden) = (member.encode(crate::apply_version::SECOND_RELEASE), member.hidden.clone());
+        let row = member.encode(crate::apply_version::SECOND_RELEASE);
+        let hidden = member.hidden.clone();
         self.hash_member(id, account, &row);
         self.effects.push(Effect::Own { conversation: id, account, changed, hidden });
         Ok(ConversationOutcome::Done)

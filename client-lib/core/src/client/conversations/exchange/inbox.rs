@@ -112,7 +112,7 @@ impl Inbox {
         io.put(stream, &open);
     }
 
-    /// Handles `Closed`, which older servers send when they have no room for a read. Returns false
+    /// Handles `Closed`, which a server may send if it cannot serve the inbox now. Returns false
     /// if the session has to end.
     pub(crate) fn reopens(&mut self, io: &mut Io, stream: StreamId, code: ErrorCode) -> bool {
         if !matches!(code, ErrorCode::Busy | ErrorCode::Unavailable | ErrorCode::Behind) || self.closures >= REOPENS {

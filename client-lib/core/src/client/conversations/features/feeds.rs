@@ -368,7 +368,8 @@ impl Feeds {
             }
             next_ms = next_ms.min(timeline.next_expiry_ms());
             let Some(conv) = base.table.get(*id) else { continue };
-            // Older servers count expired messages, which leave no item that the app could mark.
+            // The server counts an expired message until it erases it. Such a message leaves no
+            // item that the app could mark.
             let (row, held) = (&conv.row, conv.row.held);
             let is_counted = row.server_count.unheld > Some(0) && held.is_up_to_date() && row.read < held.cursor;
             if is_counted && now_ms <= io.clock.confirmed_ms() && timeline.ends_by(row.read) {

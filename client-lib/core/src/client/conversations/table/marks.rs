@@ -81,8 +81,8 @@ impl Conversation {
         if self.transit.marks.has_sent { self.row.read_sent.min(self.read_confirmed) } else { self.row.read_sent }
     }
 
-    /// Takes the read position of an inbox entry. An own message does not move it at an old server,
-    /// or if the `Mark` before it was not stored yet. Then it needs a `Mark` after all.
+    /// Takes the read position of an inbox entry. An own message does not move it if the `Mark`
+    /// before it was not stored yet. Then it needs a `Mark` after all.
     pub(super) fn confirm_read(&mut self, head: Seq, read: Seq) {
         self.read_confirmed = self.read_confirmed.max(read);
         let marks = &mut self.transit.marks;
