@@ -6,6 +6,9 @@ import { join } from "node:path";
 import type { Bytes } from "../files/segments.ts";
 import type { Unfinished, Vault } from "../files/vault.ts";
 
+/** The names of the vault's files. The app may keep others in the same directory. */
+const OWN_NAME = /^([0-9a-f]{64}|[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}\.part)$/;
+
 export class FileVault implements Vault {
   constructor(private readonly directory: string) {}
 
@@ -38,7 +41,7 @@ export class FileVault implements Vault {
 
   async keepOnly(hashes: readonly string[]): Promise<void> {
     for (const name of (await readdir(this.directory).catch(unlessMissing)) ?? []) {
-      if (!hashes.includes(name)) await this.delete(name);
+      if (OWN_NAME.test(name) && !hashes.includes(name)) await this.delete(name);
     }
   }
 }

@@ -1,7 +1,8 @@
 // The parts of `src/files/` that need no server.
 
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
+import { mkdirSync, readFileSync, readdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { test } from "node:test";
 import { Sha256 } from "../../src/engine.ts";
 import { Cache, MAX_ENTRIES } from "../../src/files/cache.ts";
@@ -76,6 +77,22 @@ for (const [name, create] of Object.entries(vaults)) {
     for (const { sha256 } of [a, c]) assert.equal(await vault.read(sha256, 0, 1), undefined);
   });
 }
+
+test("a vault in a directory deletes only its own files", async () => {
+  const directory = temporaryDirectory();
+  const vault = new FileVault(directory);
+  const sealer = new Sealer(vault, module);
+  await seal(sealer, "finished", 10);
+  const unfinished = await vault.create();
+  const foreign = ["0-folder", "film.part", "invoice.pdf"];
+  mkdirSync(join(directory, "0-folder"));
+  for (const name of foreign.slice(1)) writeFileSync(join(directory, name), "x");
+  assert.equal(readdirSync(directory).length, 5);
+
+  await vault.keepOnly([]);
+  assert.deepEqual(readdirSync(directory).toSorted(), foreign);
+  await unfinished.discard();
+});
 
 test("no piece is encrypted twice, and an unfinished file leaves nothing", async () => {
   const store = new MemoryStore();
