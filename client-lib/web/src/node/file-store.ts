@@ -85,7 +85,9 @@ export class FileStore implements OpenStore {
     const path = join(this.directory, "log");
     const log = await readFile(path).catch((error) => (error.code === "ENOENT" ? undefined : Promise.reject(error)));
     if (!log) return this.#rewrite();
-    if (!log.subarray(0, MAGIC.length).equals(MAGIC)) throw new Error("its format is unknown; update the library");
+    if (!log.subarray(0, MAGIC.length).equals(MAGIC)) {
+      throw new Error("its file `log` is from a newer library or another program; update, or use another directory");
+    }
     this.#size = MAGIC.length;
     let changes = 0;
     for (let body; (body = recordAt(log, this.#size)); this.#size += RECORD_HEADER + body.length) {
@@ -94,7 +96,7 @@ export class FileStore implements OpenStore {
       changes += record.length;
     }
     if (isMarked(log.subarray(this.#size))) {
-      throw new Error(`its log is damaged at byte ${this.#size}; restore it from a backup, or use another directory`);
+      throw new Error(`its log is damaged at byte ${this.#size}; log in again with another directory`);
     }
     this.#file = await open(path, "r+");
     await this.#file.truncate(this.#size);

@@ -57,7 +57,7 @@ test("a damaged log does not open, and is not cut", async () => {
   await store.close();
   for (const copy of [...whileOpen, ...damaged()]) {
     const before = fs.readFileSync(join(copy, "log"));
-    await assert.rejects(FileStore.open(copy), { kind: "storeFailed", message: /damaged at byte 8/ });
+    await assert.rejects(FileStore.open(copy), { kind: "storeFailed", message: /damaged at byte 8; log in again/ });
     assert.deepEqual(fs.readFileSync(join(copy, "log")), before);
   }
 });
