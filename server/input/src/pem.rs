@@ -10,6 +10,7 @@ use rustls_pki_types::{CertificateDer, PrivateKeyDer};
 
 /// 16 MiB: all public authorities together need 0.25 MiB.
 const LIMIT: u64 = 16 << 20;
+const BEGIN: &str = "-----BEGIN ";
 
 /// Returns the certificates in the order of the file: at least one.
 pub fn certificates(path: &Path) -> io::Result<Vec<CertificateDer<'static>>> {
@@ -23,12 +24,16 @@ pub fn private_key(path: &Path) -> io::Result<PrivateKeyDer<'static>> {
 
 /// Does what [`certificates`] does, with the content of the file.
 pub fn certificates_in(source: impl Read) -> io::Result<Vec<CertificateDer<'static>>> {
-    objects(source, "certificate", "x509", "DER")
+    let conversions = "DER with `openssl x509 -inform der -in FILE -out NEW`, PKCS#7 with \
+                       `openssl pkcs7 -print_certs -in FILE -out NEW`";
+    objects(source, "certificate", conversions)
 }
 
 /// Does what [`private_key`] does, with the content of the file.
 pub fn private_key_in(source: impl Read) -> io::Result<PrivateKeyDer<'static>> {
-    Ok(objects(source, "private key", "pkey", "DER or a key with a passphrase")?.swap_remove(0))
+    let conversions = "a key with a passphrase with `openssl pkey -in FILE -out NEW`, DER with \
+                       `openssl pkey -inform der -in FILE -out NEW`";
+    Ok(objects(source, "private key", conversions)?.swap_remove(0))
 }
 
 /// Returns one block of PEM.
@@ -36,28 +41,44 @@ pub fn encode(label: &str, der: &[u8]) -> String {
     encode_config(&Pem::new(label, der), EncodeConfig::new().set_line_ending(LineEnding::LF))
 }
 
-/// Returns at least one object. Otherwise the error says that `openssl` and `command` convert
-/// `others`.
-fn objects<T: PemObject>(source: impl Read, what: &str, command: &str, others: &str) -> io::Result<Vec<T>> {
-    let mut bytes = Vec::new();
-    if crate::decoder(source).take(LIMIT + 1).read_to_end(&mut bytes)? as u64 > LIMIT {
-        return Err(io::Error::new(io::ErrorKind::FileTooLarge, "the file has more than 16 MiB"));
-    }
+/// Returns at least one object. Otherwise the error names the `conversions` that may help.
+fn objects<T: PemObject>(source: impl Read, what: &str, conversions: &str) -> io::Result<Vec<T>> {
     // The parser silently skips a block that does not begin its line. `cat` puts a byte order mark
     // there, or the end of a file that lacks its last line feed.
-    let text = String::from_utf8_lossy(&bytes).replace('\u{feff}', "").replace("----------", "-----\n-----");
+    let text = read(source)?.replace('\u{feff}', "").replace("----------", "-----\n-----");
     let lines: Vec<&str> = text.lines().map(crate::trim).collect();
     match T::pem_slice_iter(lines.join("\n").as_bytes()).collect::<Result<Vec<T>, _>>() {
-        // The parser also skips a part in UTF-16 after one in UTF-8, which would shorten a chain.
-        Ok(objects) if !objects.is_empty() && !bytes.contains(&0) => Ok(objects),
+        // A crash can leave zeros in place of a block.
+        Ok(objects) if !objects.is_empty() && !text.contains('\0') => Ok(objects),
         // The parser's error can contain parts of a key.
         _ => Err(io::Error::new(
             io::ErrorKind::InvalidData,
             format!(
-                "it contains no {what} in PEM, or a damaged one; save all of it as UTF-8 with real line ends, \
-                 convert {others} with `openssl {command} -in FILE -out NEW`, or PKCS#12 with \
-                 `openssl pkcs12 -nodes -in FILE -out NEW`"
+                "it contains no {what} in PEM, or a damaged one; PEM needs real line ends. Convert {conversions}, \
+                 or PKCS#12 with `openssl pkcs12 -nodes -in FILE -out NEW`"
             ),
         )),
     }
+}
+
+/// Returns the text of a file. Fails if the text lacks a block that the file has in another
+/// encoding, because the parser would silently shorten the chain.
+fn read(source: impl Read) -> io::Result<String> {
+    let mut bytes = Vec::new();
+    if source.take(LIMIT + 1).read_to_end(&mut bytes)? as u64 > LIMIT {
+        return Err(io::Error::new(io::ErrorKind::FileTooLarge, "the file has more than 16 MiB"));
+    }
+    let mut decoded = Vec::new();
+    crate::decoder(&bytes[..]).read_to_end(&mut decoded)?;
+    let text = String::from_utf8_lossy(&decoded).into_owned();
+
+    // Without their zeros, UTF-16 and UTF-32 spell the markers as UTF-8 does.
+    bytes.retain(|byte| *byte != 0);
+    if text.matches(BEGIN).count() < String::from_utf8_lossy(&bytes).matches(BEGIN).count() {
+        return Err(io::Error::new(
+            io::ErrorKind::InvalidData,
+            "the file, or a part of it, is in another encoding; save all of it as UTF-8, or write it again with openssl",
+        ));
+    }
+    Ok(text)
 }

@@ -111,9 +111,25 @@ fn pem_survives_editors_and_concatenation() {
 }
 
 #[test]
+fn a_chain_in_two_encodings_loses_no_certificate() {
+    let files = |body| {
+        let text = block("CERTIFICATE", body);
+        [encodings(&text), encodings(&format!("\u{feff}{text}"))].concat()
+    };
+    for leaf in files("QUJD") {
+        for authority in files("REVG") {
+            let chain = [&leaf[..], &authority].concat();
+            match pem::certificates_in(&chain[..]) {
+                Ok(certificates) => assert_eq!(certificates.len(), 2, "{chain:?}"),
+                Err(error) => assert!(error.to_string().contains("a part of it, is in another encoding"), "{error}"),
+            }
+        }
+    }
+}
+
+#[test]
 fn a_file_without_usable_pem_gets_the_command_that_converts_it() {
     let both = block("CERTIFICATE", "REVG") + &block("PRIVATE KEY", "R0hJ");
-    let [_, unmarked, _] = encodings(&both);
     for bytes in [
         block("ENCRYPTED PRIVATE KEY", "AAAA").into_bytes(),
         block("RSA PRIVATE KEY", "Proc-Type: 4,ENCRYPTED\nDEK-Info: AES-256-CBC,00\n\nAAAA").into(),
@@ -122,10 +138,15 @@ fn a_file_without_usable_pem_gets_the_command_that_converts_it() {
         format!("{both}-----BEGIN CERTIFICATE-----\nREVG").into(),
         both.replace('\n', " ").into(),
         both.replace('\n', "\\n").into(),
-        [both.as_bytes(), &unmarked].concat(),
-        unmarked,
+        [both.as_bytes(), &[0; 512]].concat(),
     ] {
         assert!(pem::private_key_in(&bytes[..]).unwrap_err().to_string().contains("`openssl pkey -in"));
         assert!(pem::certificates_in(&bytes[..]).unwrap_err().to_string().contains("`openssl x509 -in"));
+    }
+    let [_, unmarked, _] = encodings(&both);
+    let [wide, _] = utf_32(&format!("\u{feff}{both}"));
+    for bytes in [[both.as_bytes(), &unmarked].concat(), unmarked, wide] {
+        assert!(pem::private_key_in(&bytes[..]).unwrap_err().to_string().contains("save all of it as UTF-8"));
+        assert!(pem::certificates_in(&bytes[..]).unwrap_err().to_string().contains("save all of it as UTF-8"));
     }
 }
