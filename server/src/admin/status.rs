@@ -88,6 +88,16 @@ pub struct NodeStatus {
     pub last_error: Option<String>,
 }
 
+impl NodeStatus {
+    /// Returns the sessions and the load as text, unless the node's last report is stale.
+    fn usage(&self) -> Option<[String; 2]> {
+        if matches!(self.state.as_str(), "silent" | "unreachable") {
+            return None;
+        }
+        Some([self.sessions.to_string(), format!("{}.{} %", self.load_permille / 10, self.load_permille % 10)])
+    }
+}
+
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct PartitionStatus {
     /// The number of the partition; 0 is the directory.
@@ -365,6 +375,7 @@ impl Status {
         ];
         for node in &self.nodes {
             let this = node.node == self.node;
+            let [sessions, load] = node.usage().unwrap_or_else(|| [dash(), dash()]);
             rows.push([
                 if this { format!("{}*", node.node) } else { node.node.to_string() },
                 if node.address.is_empty() { dash() } else { node.address.clone() },
@@ -373,8 +384,8 @@ impl Status {
                 if node.boot == 0 { dash() } else { node.boot.to_string() },
                 if this { dash() } else { node.links.to_string() },
                 node.rtt_us.map_or_else(dash, milliseconds),
-                node.sessions.to_string(),
-                format!("{}.{} %", node.load_permille / 10, node.load_permille % 10),
+                sessions,
+                load,
                 if node.commit.is_empty() { dash() } else { node.commit.clone() },
                 node.sync_us.map_or_else(dash, milliseconds),
             ]);
@@ -510,6 +521,19 @@ mod tests {
         let status = one_partition(1, &replicas);
         assert_eq!((status.leader, status.term, status.committed), (Some(2), 4, 100));
         assert_eq!(status.replicas.iter().map(|replica| replica.lag).collect::<Vec<_>>(), [10, 0, 5]);
+    }
+
+    #[test]
+    fn a_node_that_does_not_report_shows_no_sessions() {
+        let usage = |state| {
+            let node = serde_json::json!({
+                "node": 1, "address": "", "region": "", "state": state, "version": "", "boot": 1, "sessions": 7,
+                "load_permille": 12, "links": 1,
+            });
+            serde_json::from_value::<NodeStatus>(node).unwrap().usage()
+        };
+        assert_eq!(usage("draining").unwrap(), ["7", "1.2 %"]);
+        assert_eq!(["silent", "unreachable"].map(usage), [None, None]);
     }
 
     #[test]
