@@ -1,5 +1,5 @@
 # Publishes the manual. In the settings of the repository, the source of Pages must be
-# "GitHub Actions". The job `docs` of .ci/run tests the site.
+# "GitHub Actions". The job `site` of .ci/run tests the site.
 name: docs
 
 on:
