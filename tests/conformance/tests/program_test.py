@@ -220,6 +220,8 @@ class BadAdapters(Case):
         await self.expect(2, "the adapter does not work", *command, "--timeout", 3, "--", "sleep", "100")
 
     async def test_a_signal_ends_the_adapter_too(self):
+        # Under nohup, rove-check would inherit that the signal is ignored.
+        self.addCleanup(signal.signal, signal.SIGHUP, signal.signal(signal.SIGHUP, signal.SIG_DFL))
         ids = self.folder / "id"
         os.mkfifo(ids)
         program = await start(
