@@ -4,6 +4,7 @@
 
 mod backup;
 
+use futures::future::join_all;
 use rove_client::ids::{ConversationId, WriterId};
 use rove_client::registry::ErrorCode;
 use rove_protocol::message::{ConversationDown, Message as _};
@@ -75,13 +76,15 @@ impl Archive {
         archive
     }
 
+    /// Reads at all nodes at once, because each read waits for many round trips between them.
     async fn is_whole_at(&self, cluster: &Cluster, nodes: impl IntoIterator<Item = u64>) {
-        for node in nodes {
+        let read_at = async |node| {
             let (raw, _control) = Raw::welcomed(cluster.node(node), &self.owner).await;
             for (id, texts) in &self.conversations {
                 assert!(raw.history(*id).await.unwrap() == *texts, "node {node} shows another history of {id}");
             }
-        }
+        };
+        join_all(nodes.into_iter().map(read_at)).await;
     }
 }
 
