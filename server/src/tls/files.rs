@@ -57,6 +57,6 @@ mod tests {
 
         std::fs::write(&both, chain[0].der()).unwrap();
         let message = Identity::load(&both, &key_file).unwrap_err().to_string();
-        assert!(message.contains("convert DER with `openssl x509"), "{message}");
+        assert!(message.contains("Convert DER with `openssl x509"), "{message}");
     }
 }
