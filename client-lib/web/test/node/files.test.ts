@@ -242,7 +242,8 @@ describe("files", () => {
     assert.deepEqual([queued.delivery, queued.upload?.sent], ["queued", 0]);
     assert.deepEqual(await bytesOf(alice.stream(queued.files[0]!, { start: 9, end: 19 })), pattern(10, 9));
     await alice.close();
-    fs.writeFileSync(join(outgoing, "left-by-a-crash"), "");
+    const leftByCrash = ["ab".repeat(32), "0f0f0f0f-0f0f-4f0f-8f0f-0f0f0f0f0f0f.part"];
+    for (const name of leftByCrash) fs.writeFileSync(join(outgoing, name), "");
 
     await server.start();
     const chat = await kept(await Client.open({ store })).conversation(mine.id);
