@@ -95,6 +95,10 @@ pub const WITH_OVERSIGHT: u16 = 11;
 /// The first apply version with open groups, admins of the server, and signup links.
 pub const WITH_TEAMS: u16 = 11;
 
+/// The first apply version in which the cluster's policy is replicated, and retention follows the
+/// present policy.
+pub const WITH_SAFE_DEFAULTS: u16 = 12;
+
 /// The apply version of an empty state. The nodes that form a cluster may have different binaries,
 /// so this is not the newest version: the log raises it later. Do not change it while a binary with
 /// this value may still take part.
@@ -113,7 +117,7 @@ impl ApplyVersions {
     /// A version also fixes the limits that are checked and the extensions that are known. To
     /// change any of this, raise `highest`, and let the new behaviour depend on the version in the
     /// state. Versions 1 to 11 are released and closed: they gain no command and no other effect.
-    pub const THIS: Self = Self { lowest: 1, highest: WITH_GUARDED_SECRETS };
+    pub const THIS: Self = Self { lowest: 1, highest: WITH_SAFE_DEFAULTS };
 
     pub const fn check(self, version: u16) -> Result<(), CannotApply> {
         if self.lowest <= version && version <= self.highest {

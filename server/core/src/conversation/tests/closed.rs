@@ -182,7 +182,7 @@ fn different_logs_have_different_hashes() {
 /// apply version, and the values of the old versions must stay here.
 #[test]
 fn the_behaviour_of_each_apply_version_is_pinned() {
-    assert_eq!((FIRST, ApplyVersions::THIS.highest), (1, 11), "pin the new version beside the old ones");
+    assert_eq!((FIRST, ApplyVersions::THIS.highest), (1, 12), "pin the new version beside the old ones");
     let first = eventful(World::new()).machine.state_hash();
     assert_eq!(first, 0xbebd_138a_2d5f_b3df, "the state hash is {first:#x}");
     let eighth = eventful(World::raised_to(8)).machine.state_hash();
