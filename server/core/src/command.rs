@@ -14,6 +14,7 @@ mod group;
 pub mod import;
 mod outcome;
 mod parts;
+mod reserve;
 mod vault;
 mod versions;
 
@@ -24,7 +25,7 @@ use rove_protocol::registry::ErrorCode;
 use rove_protocol::registry::{Audience, ReportReason, Role};
 use serde::{Deserialize, Serialize};
 
-use self::audit::{AuditBatch, AuditKind};
+use self::audit::AuditBatch;
 pub use self::check::{PostCheck, Verdict};
 pub use self::consent::{Consent, PrivacyRow};
 pub use self::group::GroupChange;
@@ -375,23 +376,6 @@ impl ConversationCommand {
             | Self::OfBackend { command, .. } => command.adds_messages(),
             _ => matches!(self, Self::Post { .. } | Self::FencedPost { .. } | Self::Import { .. }),
         }
-    }
-
-    /// Returns whether the command is accepted while free disk space is below the reserve (see
-    /// [`duties`](crate::cluster::duties)). The cluster's own commands are small and must not stop.
-    pub fn may_use_reserve(&self) -> bool {
-        matches!(
-            self,
-            Self::Gate { .. }
-                | Self::PushSettled { .. }
-                | Self::EventTable { .. }
-                | Self::Block { .. }
-                | Self::Group { change: GroupChange::Delete { .. } | GroupChange::Erase, .. }
-                | Self::Audit { batch: AuditBatch { kind: AuditKind::Operator, .. } }
-                | Self::CloseReport { .. }
-                | Self::Expire { .. }
-                | Self::Purge { .. }
-        ) || matches!(self, Self::Vault { change, .. } if !change.adds())
     }
 
     /// Returns the conversation that the command is about, which determines the partition. `None`

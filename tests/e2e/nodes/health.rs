@@ -7,7 +7,7 @@ use std::path::Path;
 use rove_client::ConnectionState;
 use rove_tests::cluster::{command, edit};
 use rove_tests::files::write_picture;
-use rove_tests::http3::metric;
+use rove_tests::http3::{call, metric};
 use rove_tests::person::Person;
 use rove_tests::talk::say;
 use rove_tests::{Cluster, Rove, Server, sign_up, until, within_patience};
@@ -79,6 +79,32 @@ async fn the_users_of_a_node_with_a_low_disk_continue_at_another_one() {
     assert!(status["nodes"][2]["reason"].as_str().unwrap().contains("MiB free"), "{status:#}");
     set(cluster.node(3), "disk_reserve", "0");
     cluster.node(3).wait_for_log("its sessions may stay").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_full_disk_accepts_what_erases_and_nothing_else() {
+    let dir = tempfile::tempdir().unwrap();
+    if free_mib("a_full_disk_accepts_what_erases_and_nothing_else", dir.path()).is_none() {
+        return;
+    }
+    let server = Server::start(dir.path());
+    let alice = Person::sign_up(&server, "alice").await;
+    let bob = Person::sign_up(&server, "bob").await;
+    let mut session = alice.connect(&server).await;
+    let group = session.group(1, "", &[bob.account()]).await;
+    let seq = session.say(group, "too much", &[]).await;
+
+    set(&server, "disk_reserve", &MOST_MIB.to_string());
+    until("the low disk", async || metric(&server, "rove_disk_low").await == 1).await;
+    let path = format!("/v1/conversations/{group}/messages");
+    let (_, refusal) = call(&server, http::Method::POST, &path, &alice.token, Some(&json!({ "text": "more" }))).await;
+    assert!(refusal.to_string().contains("disk of the server is almost full"), "{refusal}");
+    session.delete(group, seq).await;
+    session.remove(group, bob.account()).await;
+
+    let erased = block_in_place(|| server.admin(&["account", "delete", "bob", "--now"]));
+    assert_eq!(erased.0, Some(0), "{erased:?}");
+    server.wait_for_log("an account was erased").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
