@@ -1,4 +1,5 @@
-//! Reports what accounts post to the directory, and reads which ones have reached their quota.
+//! Reports to the directory what accounts post and which devices they use, and reads which accounts
+//! have reached their quota.
 
 use std::sync::Arc;
 
@@ -22,6 +23,7 @@ pub(super) async fn watch(shared: Arc<Shared>) {
     };
     tokio::select! {
         () = watching => {}
+        () = shared.hub.record_connected(&shared.node) => {}
         () = shared.shutdown.cancelled() => {}
     }
 }

@@ -29,6 +29,9 @@ pub trait DirectorySink: Send + Sync + 'static {
     /// Reports that another account has taken the push address of a device.
     fn push_displaced(&self, _device: DeviceId) {}
 
+    /// Reports a login of an account that is near its limit of devices.
+    fn many_devices(&self, _account: AccountId) {}
+
     /// Reports that an account has set its name, its status or its avatar.
     fn profile_changed(&self, _account: AccountId) {}
 
@@ -78,6 +81,10 @@ impl<A: DirectorySink, B: DirectorySink> DirectorySink for (Arc<A>, Arc<B>) {
     fn push_displaced(&self, device: DeviceId) {
         self.0.push_displaced(device);
         self.1.push_displaced(device);
+    }
+    fn many_devices(&self, account: AccountId) {
+        self.0.many_devices(account);
+        self.1.many_devices(account);
     }
     fn profile_changed(&self, account: AccountId) {
         self.0.profile_changed(account);

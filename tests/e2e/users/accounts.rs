@@ -245,3 +245,18 @@ async fn an_export_has_the_blocks_and_the_privacy_settings() {
     assert!(lines.contains(&json!({ "type": "privacy", "presence": "Conversations", "activity": true })));
     assert!(exported(&bob).await.iter().all(|line| line["type"] != "block"));
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_logins_of_a_script_do_not_revoke_a_connected_device() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = Server::start(dir.path());
+    admin(&server, &["set", "accounts.rate_limits", "false"]);
+    let phone = rove_tests::person::Person::sign_up(&server, "alice").await;
+    let mut session = phone.connect(&server).await;
+    let login = json!({ "handle": "alice", "password": PASSWORD });
+    for _ in 0..rove_core::directory::DEVICES {
+        let (status, answer) = rove_tests::http3::post(&server, "/v1/log-in", &login).await;
+        assert!(status < 300, "{answer}");
+    }
+    session.group(1, "", &[]).await;
+}

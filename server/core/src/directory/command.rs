@@ -347,12 +347,13 @@ impl DirectoryCommand {
     /// Returns whether the command is accepted while free disk space is below the reserve (see
     /// [`duties`](crate::cluster::duties)).
     ///
-    /// This applies to the cluster's own commands, and to commands that revoke or suspend. There
-    /// are few of them. Sign-ups and sign-ins are rejected.
+    /// This applies to the cluster's own commands, and to commands that revoke, suspend or erase.
+    /// There are few of them. Sign-ups and sign-ins are rejected.
     pub fn may_use_reserve(&self) -> bool {
         match self {
             Self::Backend { change, .. } => change.revokes(),
             Self::SetIdentity { identity, .. } => identity.is_none(),
+            Self::SetAvatar { avatar, .. } => avatar.is_none(),
             Self::ChangeTeam { change, .. } => {
                 matches!(change, TeamChange::RevokeLink { .. } | TeamChange::SetAdmin { is_admin: false, .. })
             }
@@ -366,6 +367,8 @@ impl DirectoryCommand {
             | Self::DropPush { .. }
             | Self::SetBotToken { .. }
             | Self::DeleteAccount { .. }
+            | Self::EraseAccount { .. }
+            | Self::ErasureDone { .. }
             | Self::ChangePassword { .. }
             | Self::ResetPassword { .. } => true,
             Self::SignUp { .. }
@@ -382,15 +385,12 @@ impl DirectoryCommand {
             | Self::RegisterPush { .. }
             | Self::ReclaimPush { .. }
             | Self::CountPosted { .. }
-            | Self::EraseAccount { .. }
-            | Self::ErasureDone { .. }
             | Self::ImportAccount { .. }
             | Self::LogInIdentity { .. }
             | Self::AliasIdentity { .. }
             | Self::LogInCode { .. }
             | Self::Link(_)
             | Self::SetProfile { .. }
-            | Self::SetAvatar { .. }
             | Self::PutKeys { .. }
             | Self::ClaimKeys { .. }
             | Self::SetQuota { .. } => false,
@@ -456,6 +456,8 @@ pub enum DirectoryEffect {
     DeviceRevoked(DeviceId),
     /// Another account has taken the push address of the device.
     PushDisplaced(DeviceId),
+    /// A login has left the account near its limit of [devices](super::devices).
+    ManyDevices(AccountId),
     /// The name, the status or the avatar of the account was set.
     ProfileChanged(AccountId),
     /// The account has another avatar, or none. The file of the old one is to be deleted.

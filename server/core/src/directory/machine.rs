@@ -24,7 +24,7 @@ use super::command::{DirectoryCommand, DirectoryEffect, DirectoryOutcome};
 use super::error::DirectoryError;
 use super::rows::{AccountRow, AccountState, DeviceRow, Meta, OutboxRow, StatusRow};
 use super::store::{DirectoryRead, DirectoryTx};
-use super::{DEVICES, KEPT_MS, NUMBER_EVERY_MS, NUMBERS_SINCE_MS, PURGED_PER_COMMAND};
+use super::{KEPT_MS, NUMBER_EVERY_MS, NUMBERS_SINCE_MS, PURGED_PER_COMMAND};
 use crate::apply_version::{ApplyVersions, SECOND_RELEASE, WITH_SPREAD};
 use crate::cluster::membership::MemberMap;
 use crate::command::{Actor, Batch, Gate};
@@ -380,9 +380,5 @@ impl<T: DirectoryTx + ?Sized> Step<'_, T> {
     fn number_after(&self, last: u64) -> u64 {
         let by_time = self.meta.time_ms.saturating_sub(NUMBERS_SINCE_MS) / NUMBER_EVERY_MS;
         if self.meta.apply_version < SECOND_RELEASE { last + 1 } else { by_time.max(last + 1) }
-    }
-
-    fn has_max_devices(&self, account: AccountId) -> Result<bool, DirectoryError> {
-        Ok(self.tx.devices_of(account)?.len() >= DEVICES)
     }
 }

@@ -21,6 +21,7 @@
 pub mod backends;
 mod command;
 pub mod contract;
+pub mod devices;
 mod error;
 mod handle;
 pub mod identities;

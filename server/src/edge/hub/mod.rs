@@ -21,6 +21,7 @@
 //! and once for each conversation until the cache evicts it. The members of a large group are
 //! usually cached by then: the first client that opens it has loaded them on the read pool.
 
+mod connected;
 mod deliveries;
 mod doubts;
 mod live;
@@ -102,6 +103,7 @@ pub struct Hub {
     published: Arc<Published>,
     presence: Mutex<PresenceTable>,
     deliveries: Mutex<Deliveries>,
+    unrecorded: connected::Unrecorded,
     streamed: SharedStreamed,
     peers: OnceLock<Arc<dyn PresencePeers>>,
     /// Notified when there are presence changes for the other nodes.
@@ -134,6 +136,7 @@ impl Hub {
             // The start time rises with each start of the node, as an incarnation must.
             presence: Mutex::new(PresenceTable::new(started_ms, heartbeat_ms)),
             deliveries: Mutex::default(),
+            unrecorded: connected::Unrecorded::default(),
             streamed: SharedStreamed::new(started_ms),
             peers: OnceLock::new(),
             presence_news: Notify::new(),
@@ -412,6 +415,10 @@ impl DirectorySink for Hub {
             // Its lease would make the account look attentive, which delays pushes.
             self.goodbye(session.account, session.session);
         }
+    }
+
+    fn many_devices(&self, account: AccountId) {
+        self.note_connected(account);
     }
 
     fn profile_changed(&self, account: AccountId) {

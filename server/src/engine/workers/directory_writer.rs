@@ -213,6 +213,7 @@ impl DirectoryWriter {
             }
             DirectoryEffect::ApplyVersion(version) => _ = self.shared.apply_version.send_replace(version),
             DirectoryEffect::PushDisplaced(device) => self.sink.push_displaced(device),
+            DirectoryEffect::ManyDevices(account) => self.sink.many_devices(account),
             DirectoryEffect::ProfileChanged(account) => self.sink.profile_changed(account),
             DirectoryEffect::AvatarChanged { account, old, new } => self.sink.avatar_changed(account, old, new),
             DirectoryEffect::OutboxGrew | DirectoryEffect::HooksChanged => {}

@@ -73,6 +73,7 @@ impl Running {
                 DirectoryEffect::Answer { .. }
                 | DirectoryEffect::DeviceRevoked(_)
                 | DirectoryEffect::PushDisplaced(_)
+                | DirectoryEffect::ManyDevices(_)
                 | DirectoryEffect::ProfileChanged(_)
                 | DirectoryEffect::HooksChanged
                 | DirectoryEffect::AvatarChanged { .. }

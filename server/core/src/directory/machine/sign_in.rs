@@ -4,13 +4,13 @@ use rove_protocol::ids::{AccountId, DeviceId};
 use rove_protocol::registry::ErrorCode;
 
 use super::Step;
-use crate::apply_version::{SECOND_RELEASE, WITH_GUARDED_SECRETS};
-use crate::directory::command::{Credentials, DirectoryOutcome, NewDevice};
+use crate::apply_version::{SECOND_RELEASE, WITH_GUARDED_SECRETS, WITH_SAFE_DEFAULTS};
+use crate::directory::command::{Credentials, DirectoryEffect, DirectoryOutcome, NewDevice};
 use crate::directory::error::DirectoryError;
 use crate::directory::handle::Handle;
 use crate::directory::rows::{AccountRow, AccountState, DeviceRow, Digest, FamilyId, IdempotencyRow, LinkRow};
 use crate::directory::store::{DirectoryRead, DirectoryTx};
-use crate::directory::{IDEMPOTENCY_MS, NEVER_MS, identities};
+use crate::directory::{DEVICES, IDEMPOTENCY_MS, NEVER_MS, devices, identities};
 
 impl<T: DirectoryTx + ?Sized> Step<'_, T> {
     pub(super) fn sign_up(
@@ -71,13 +71,19 @@ impl<T: DirectoryTx + ?Sized> Step<'_, T> {
         {
             return self.repeat_log_in(known, &device.credentials);
         }
-        if self.has_max_devices(account)? {
+        let known = self.tx.devices_of(account)?;
+        let revokes_idle = self.meta.apply_version >= WITH_SAFE_DEFAULTS;
+        if revokes_idle && known.len() >= devices::NEAR_LIMIT {
+            self.effects.push(DirectoryEffect::ManyDevices(account));
+        }
+        if known.len() >= DEVICES {
             if self.meta.apply_version < SECOND_RELEASE {
                 return Ok(DirectoryOutcome::Failed(ErrorCode::LimitExceeded));
             }
             // The owner must always get in.
-            if let Some(oldest) = self.tx.devices_of(account)?.into_iter().next() {
-                self.revoke(oldest)?;
+            let spare = if revokes_idle { devices::least_needed(&self.tx, account)? } else { known.into_iter().next() };
+            if let Some(spare) = spare {
+                self.revoke(spare)?;
             }
         }
         self.new_device(account, device, idempotency)

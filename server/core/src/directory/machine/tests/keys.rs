@@ -6,8 +6,8 @@ use rove_protocol::limits;
 use rove_protocol::message::{AccountKeys, ClaimKeys, DeviceRef, KeyPackage, PutKeys, Roster};
 
 use super::*;
-use crate::apply_version::WITH_ENCRYPTION;
-use crate::directory::{CodePurpose, DAY_MS, Handle, NewCode, account_keys, claimed_keys, roster_page};
+use crate::apply_version::{WITH_ENCRYPTION, WITH_SAFE_DEFAULTS};
+use crate::directory::{CodePurpose, DAY_MS, Handle, NewCode, account_keys, claimed_keys, devices, roster_page};
 
 const OWN: Actor = Actor { account: ALICE, device: PHONE };
 const IDENTITY: [u8; 32] = [1; 32];
@@ -155,6 +155,23 @@ fn a_revocation_removes_the_leaf_and_waits_for_both_gates() {
     assert_eq!(outcome, DirectoryOutcome::Gated { number: world.rows.meta().unwrap().last_gate });
     assert_eq!(world.deliver(), [Gate::DeviceRevoked(laptop), announced(true)]);
     assert!(world.claim(ALICE, &[laptop]).is_empty());
+}
+
+#[test]
+fn logins_beyond_the_limit_revoke_idle_devices_and_spare_those_with_keys() {
+    let mut world = World::with_keys();
+    world.run(&DirectoryCommand::RaiseApplyVersion { version: WITH_SAFE_DEFAULTS, members: 0 });
+    let connected = actor(&world.log_in("connected", None)).device;
+    let mut of_script = Vec::new();
+    for number in 0..3 * DEVICES {
+        world.now_ms += 1;
+        of_script.push(actor(&world.log_in(&number.to_string(), None)).device);
+        if world.effects.contains(&DirectoryEffect::ManyDevices(ALICE)) {
+            world.run(&DirectoryCommand::Link(devices::connected(ALICE, connected, world.now_ms)));
+        }
+    }
+    let left: Vec<_> = world.rows.devices_of(ALICE).unwrap().iter().map(|row| row.id).collect();
+    assert_eq!(left, [&[PHONE, connected], &of_script[2 * DEVICES + 2..]].concat());
 }
 
 #[test]
