@@ -46,7 +46,13 @@ pub(crate) async fn inherit(cluster: &Interconnect, data_dir: &Path) -> std::io:
 fn describe(doubt: Doubt) -> String {
     let length = span(doubt.ahead_ms.unsigned_abs() / 1_000);
     let side = if doubt.ahead_ms > 0 { "ahead of" } else { "behind" };
-    let held = if doubt.is_held { ", and dates new messages from that last time on" } else { "" };
+    let held = if doubt.refuses_posts() {
+        ", and refuses messages until a device confirms it"
+    } else if doubt.is_held && !doubt.lacks_witness() {
+        ", and dates new messages from that last time on"
+    } else {
+        ""
+    };
     let end = doubt.ends_in_ms.map_or_else(
         || "Devices or other nodes disagree with it".to_owned(),
         |ms| format!("It accepts the clock in {}", span(ms / 1_000)),
@@ -85,7 +91,9 @@ async fn measure_log(node: &Node) {
     let latest =
         node.read(|state| partitions.filter_map(|of| Some(read::partition(state, of).ok()??.last_time_ms)).max());
     if let Ok(Some(latest_ms)) = latest.await {
-        node.stats().log_ahead_seconds.set(latest_ms.saturating_sub(node.now_ms()) / 1_000);
+        let unconfirmed = node.clock().doubt().filter(Doubt::lacks_witness);
+        let date_ms = node.now_ms().saturating_add_signed(unconfirmed.map_or(0, |doubt| doubt.ahead_ms));
+        node.stats().log_ahead_seconds.set(latest_ms.saturating_sub(date_ms) / 1_000);
     }
 }
 

@@ -10,6 +10,7 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 use parking_lot::Mutex;
 use rove_core::cluster::steady_clock::{Others, SteadyClock};
 use rove_core::cluster::time_gap::{AGREE_MS, Doubt, LastTime, Support, TimeGap};
+use rove_core::node::Now;
 use rove_protocol::ids::{AccountId, NodeId};
 
 use super::config::NodeConfig;
@@ -97,11 +98,17 @@ impl Clock {
         self.times.lock().gap.now_ms(self.monotonic_ms())
     }
 
-    /// Returns the time for log entries, or `None` if the node has just started and does not know
-    /// it yet.
-    pub(super) fn known_ms(&self) -> Option<u64> {
-        let (times, at_ms) = (self.times.lock(), self.monotonic_ms());
-        times.steady.known_ms(Duration::from_millis(at_ms)).map(|_| times.gap.now_ms(at_ms))
+    /// Returns the time of an event that happens at `clock` of the driver.
+    pub(super) fn for_event(&self, clock: Duration) -> Now {
+        let times = self.times.lock();
+        let at_ms = self.monotonic_ms();
+        let time_ms = times.steady.known_ms(Duration::from_millis(at_ms)).map(|_| times.gap.now_ms(at_ms));
+        Now { clock, time_ms, dates_ahead_ms: times.gap.dates_ahead_ms(at_ms) }
+    }
+
+    /// See [`TimeGap::begin_dating`].
+    pub(super) fn begin_dating(&self) -> bool {
+        self.times.lock().gap.begin_dating(self.monotonic_ms())
     }
 
     /// Returns [`SteadyClock::known_ms`], and whether the node doubts that time.

@@ -120,8 +120,13 @@ impl Driver {
     /// Gives the core the queued commands. Returns false if some may be left.
     pub(super) fn take_commands(&mut self) -> bool {
         let mut now = None;
-        for _ in 0..MAX_TAKEN {
+        let queued = self.proposals.len();
+        for taken in 0..MAX_TAKEN {
             let Ok(proposal) = self.proposals.try_recv() else { return true };
+            // A later command may have made the node date by its clock.
+            if taken >= queued {
+                now = None;
+            }
             self.handle_at(proposal, &mut now);
         }
         false
@@ -146,7 +151,7 @@ impl Driver {
     }
 
     fn now(&self) -> Now {
-        Now { clock: self.started.elapsed(), time_ms: self.shared.clock.known_ms() }
+        self.shared.clock.for_event(self.started.elapsed())
     }
 
     /// Gives the core one of several events that share a reading of the clocks.

@@ -27,6 +27,8 @@ pub enum ProposeError {
     NoLeader,
     #[error("the disk is almost full")]
     DiskLow,
+    #[error("the clock is weeks ahead of the last known time; check it, and run `rove-server cluster accept-time`")]
+    ClockUnconfirmed,
     #[error("the node is stopping")]
     Stopping,
     #[error("there is no partition {0}")]
@@ -43,7 +45,7 @@ impl ProposeError {
     pub const fn code(self) -> ErrorCode {
         match self {
             Self::Busy | Self::DiskLow => ErrorCode::Busy,
-            Self::NoLeader | Self::TooEarly(_) => ErrorCode::Unavailable,
+            Self::NoLeader | Self::TooEarly(_) | Self::ClockUnconfirmed => ErrorCode::Unavailable,
             Self::Stopping => ErrorCode::GoingAway,
             Self::UnknownPartition(_) | Self::NoPartition => ErrorCode::Internal,
             Self::TooLarge { .. } => ErrorCode::BodyTooLarge,

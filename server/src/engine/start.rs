@@ -226,7 +226,7 @@ fn run(
     let shared = shared(&config, identity, map, members, directory.apply_version(), watermark.runs(), stores)?;
     shared.hooks.send_replace(directory.rows().hooks().map_err(failed)?);
     let started = Instant::now();
-    let now = Now { clock: started.elapsed(), time_ms: shared.clock.known_ms() };
+    let now = shared.clock.for_event(started.elapsed());
     let core = core(&config, identity, map, found, outbox, now)?;
     let stats = Arc::clone(&shared.stats);
     // Before any client can connect.

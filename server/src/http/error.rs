@@ -133,6 +133,13 @@ impl From<CallError> for ApiError {
             CallError::Unknown => "the outcome is unknown; repeat with the same idempotency key",
             CallError::Unconfirmed(_) => "too few nodes of the cluster answer to read this now; try again later",
             CallError::NotProposed(ProposeError::TooEarly(_)) => "the servers are being upgraded; try again later",
+            CallError::NotProposed(ProposeError::DiskLow) => {
+                "the disk of the server is almost full; delete something, or try again later"
+            }
+            CallError::NotProposed(ProposeError::ClockUnconfirmed) => {
+                "the server cannot date this: it was off for weeks, or its clock is wrong. Its operator must check \
+                 the clock, and run `rove-server cluster accept-time`"
+            }
             _ => "this server cannot process the request now; try again",
         };
         Self::new(error.code(), message)

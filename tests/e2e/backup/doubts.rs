@@ -7,7 +7,7 @@ use rove_protocol::ids::Seq;
 use rove_protocol::message::{ControlDown, DeviceTimes, Message as _};
 use rove_protocol::registry::StreamType;
 use rove_tests::files::copy;
-use rove_tests::http3::metric;
+use rove_tests::http3::{call, metric};
 use rove_tests::person::Person;
 use rove_tests::raw::Raw;
 use rove_tests::{Cluster, Server, until};
@@ -86,6 +86,21 @@ async fn a_start_with_a_wrong_clock_erases_nothing_and_dates_nothing() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn after_a_stop_of_days_the_clock_alone_dates_messages_and_erases_nothing() {
+    let mut world = BackedUp::start().await;
+    let home = &world.home.clone();
+    at(home, &["admin", "set", "keep_days", "1"]).succeeded();
+    world.post().await;
+    let before = world.messages();
+    restart_with_clock(&mut world.server, 3);
+    assert_eq!((world.post().await.1, world.greet(None).await), (3, 0));
+    // Ticks of 50 ms: the node looks for expired messages every 2 s.
+    let ticks = metric(&world.server, "rove_replica_ticks_total").await;
+    until("a look", async || metric(&world.server, "rove_replica_ticks_total").await > ticks + 50).await;
+    assert_eq!(world.messages(), before + 1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_machine_that_was_off_for_a_year_comes_back() {
     let mut world = BackedUp::start().await;
     let home = &world.home.clone();
@@ -93,8 +108,11 @@ async fn a_machine_that_was_off_for_a_year_comes_back() {
     world.post().await;
     let before = world.messages();
     restart_with_clock(&mut world.server, 365);
-    // The first message has the old date, and must not expire by it.
-    assert_eq!((world.post().await.1, world.greet(Some(365)).await, world.post().await.1), (0, 365, 365));
+    let path = format!("/v1/conversations/{}/messages", world.history.group);
+    let text = json!({ "text": "undated" });
+    let (status, refusal) = call(&world.server, http::Method::POST, &path, &world.alice.token, Some(&text)).await;
+    assert!(status == 503 && refusal.to_string().contains("accept-time"), "{status} {refusal}");
+    assert_eq!((world.greet(Some(365)).await, world.post().await.1, world.post().await.1), (365, 365, 365));
     at(home, &["backup", "run"]).succeeded();
     // Ticks of 50 ms: the node looks for expired messages every 2 s.
     let ticks = metric(&world.server, "rove_replica_ticks_total").await;

@@ -70,11 +70,11 @@ async fn restore(fixture: &Path) {
             .check(&server, &alice)
             .await;
     }
+    at(dir.path(), &["cluster", "accept-time"]).succeeded();
     History::write(&server, &alice, 3, 10).await;
 
     // The repository goes on, and loses no backup although it does not know its policy.
     copy(&fixture.join("backups"), &dir.path().join("backups"));
-    at(dir.path(), &["cluster", "accept-time"]).succeeded();
     at(dir.path(), &["backup", "init", "backups"]).succeeded();
     for _ in 0..2 {
         assert_eq!(at(dir.path(), &["backup", "run", "--json"]).json()["prune_error"], Value::Null);

@@ -5,9 +5,11 @@
 //! difference between the two is a *gap*:
 //!
 //! - During a gap, the node erases only what has expired by both times.
-//! - During a long gap, it also dates messages with the time that it has counted, until a second
-//!   clock agrees with its own: that of another node, or those of most devices that connect.
-//!   So it does during any gap in which most devices, or a sure node, contradict its clock.
+//! - During a long gap, it also checks tokens by the time that it has counted, until a second clock
+//!   agrees with its own: that of another node, or those of most devices that connect.
+//! - It dates messages by its clock, except while most devices, or a sure node, contradict that
+//!   clock. The dates of a log never go back, so without a second clock it waits until something
+//!   needs a date, and refuses if the clock is too far ahead for an ordinary stop.
 //! - The gap ends when the clock returns, when another node is sure of this time, or when the
 //!   operator accepts it. It also ends after an hour for each of its days, unless others disagree.
 
@@ -20,6 +22,9 @@ use serde::{Deserialize, Serialize};
 pub const AGREE_MS: u64 = 600_000;
 /// The shortest long gap. 16 h: more than a night, and than the offset of any time zone.
 const LONG_MS: u64 = 16 * 3_600_000;
+/// The shortest gap in which one clock alone dates nothing. 27 days: longer than most holidays, and
+/// less than a wrong month or year, which are the usual errors of a clock that is ahead.
+const IMPLAUSIBLE_MS: u64 = 27 * 86_400_000;
 /// A gap ends after this part of its length. The more it would erase, the longer the operator has.
 const WAIT_PART: u64 = 24;
 /// Limit of the accounts whose clocks count.
@@ -29,7 +34,7 @@ const WITNESSES: usize = 64;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LastTime {
     pub sure_ms: u64,
-    /// The time with which the node has dated messages.
+    /// The last value of [`TimeGap::now_ms`].
     pub used_ms: u64,
 }
 
@@ -50,7 +55,7 @@ pub enum Support {
 pub struct Doubt {
     /// By how much the clock is ahead of the time that the node is sure of.
     pub ahead_ms: i64,
-    /// Whether the node dates messages with the time that it has counted.
+    /// Whether [`TimeGap::now_ms`] is the time that the node has counted.
     pub is_held: bool,
     /// When the gap ends by itself. `None` while devices or nodes disagree with the clock.
     pub ends_in_ms: Option<u64>,
@@ -60,6 +65,16 @@ impl Doubt {
     /// Returns whether the operator should look. Each night without power causes a short gap.
     pub fn is_long(&self) -> bool {
         self.ahead_ms.unsigned_abs() >= LONG_MS
+    }
+
+    /// Returns whether the clock is ahead, and no second clock has agreed or disagreed.
+    pub fn lacks_witness(&self) -> bool {
+        self.is_held && self.ahead_ms > 0 && self.ends_in_ms.is_some()
+    }
+
+    /// Returns whether the node has no date for a message.
+    pub fn refuses_posts(&self) -> bool {
+        self.lacks_witness() && self.ahead_ms.unsigned_abs() >= IMPLAUSIBLE_MS
     }
 }
 
@@ -77,6 +92,8 @@ pub struct TimeGap {
     /// The [votes](Self::votes) of the devices at the other nodes.
     peers: BTreeMap<NodeId, i32>,
     is_denied: bool,
+    /// Whether something has needed a date since the steady time has last jumped.
+    is_dating: bool,
 }
 
 impl TimeGap {
@@ -85,7 +102,7 @@ impl TimeGap {
         let LastTime { sure_ms, used_ms } = last.unwrap_or(LastTime { sure_ms: steady_ms, used_ms: steady_ms });
         let [sure, steady, seconded] = [sure_ms, steady_ms, used_ms].map(|ms| offset(ms, 0));
         let (devices, peers) = Default::default();
-        let mut gap = Self { sure, steady, seconded, since_ms: 0, devices, peers, is_denied: false };
+        let mut gap = Self { sure, steady, seconded, since_ms: 0, devices, peers, is_denied: false, is_dating: false };
         gap.look(steady_ms, 0, Support::None);
         gap
     }
@@ -95,6 +112,7 @@ impl TimeGap {
         let steady = offset(steady_ms, at_ms);
         if !agree(std::mem::replace(&mut self.steady, steady), steady) {
             self.since_ms = at_ms;
+            self.is_dating = false;
         }
         self.is_denied = support == Support::Denied;
         if support == Support::Clocks {
@@ -150,7 +168,19 @@ impl TimeGap {
         })
     }
 
-    /// Returns the time with which the node dates messages, and checks tokens.
+    /// Notes that a user's command needs a date. Returns false if the node has none.
+    pub fn begin_dating(&mut self, at_ms: u64) -> bool {
+        self.is_dating = !self.doubt(at_ms).is_some_and(|doubt| doubt.refuses_posts());
+        self.is_dating
+    }
+
+    /// Returns by how much the dates of messages are later than [`TimeGap::now_ms`].
+    pub fn dates_ahead_ms(&self, at_ms: u64) -> u64 {
+        let has_one_clock = self.doubt(at_ms).is_some_and(|doubt| doubt.lacks_witness());
+        if self.is_dating && has_one_clock { self.margin_ms(at_ms) } else { 0 }
+    }
+
+    /// Returns the time by which the node checks tokens, and by which devices erase.
     pub fn now_ms(&self, at_ms: u64) -> u64 {
         let is_held = self.doubt(at_ms).is_some_and(|doubt| doubt.is_held);
         at_ms.saturating_add_signed(if is_held { self.sure } else { self.steady })
@@ -209,6 +239,24 @@ mod tests {
     }
 
     #[test]
+    fn after_a_stop_of_any_length_a_message_has_the_right_date_or_none_and_nothing_is_erased() {
+        for (off_hours, is_served) in [(8, true), (17, true), (72, true), (26 * 24, true), (28 * 24, false)] {
+            let right_ms = THEN + off_hours * HOUR;
+            let mut gap = after(off_hours * HOUR);
+            assert_eq!(gap.dates_ahead_ms(0), 0, "a device may still contradict the clock");
+            let date_ms = gap.begin_dating(0).then(|| gap.now_ms(0) + gap.dates_ahead_ms(0));
+            assert_eq!((date_ms, gap.earliest_ms(0)), (is_served.then_some(right_ms), THEN), "{off_hours}");
+
+            gap.hear_device(AccountId(1), right_ms, 0);
+            assert!(gap.begin_dating(0));
+            assert_eq!((gap.now_ms(0), gap.dates_ahead_ms(0)), (right_ms, 0));
+            gap.hear_device(AccountId(1), THEN, 0);
+            assert!(gap.begin_dating(0));
+            assert_eq!((gap.now_ms(0), gap.dates_ahead_ms(0)), (THEN, 0));
+        }
+    }
+
+    #[test]
     fn other_clocks_let_a_node_date_and_only_a_sure_node_lets_it_erase() {
         for (support, ahead) in [(Support::None, (0, 0)), (Support::Clocks, (YEAR, 0)), (Support::Sure, (YEAR, YEAR))] {
             let mut gap = after(YEAR);
@@ -255,7 +303,8 @@ mod tests {
                     _ => {}
                 }
                 gap.look(clock_ms, at_ms, Support::None);
-                prop_assert_eq!(gap.now_ms(at_ms), true_ms);
+                gap.begin_dating(at_ms);
+                prop_assert_eq!((gap.now_ms(at_ms), gap.dates_ahead_ms(at_ms)), (true_ms, 0));
                 prop_assert!(gap.earliest_ms(at_ms) <= true_ms);
                 prop_assert_eq!(gap.doubt(at_ms).is_some(), error != 0);
             }

@@ -21,7 +21,8 @@ impl Node {
             // But the followers alone are a majority, so they must not wait for a slow log.
             let has_room = !self.rounds.is_log_full() || self.rounds.is_log_late(self.now.clock);
             let proposes = has_room && !self.rounds.is_full(writer);
-            let time_ms = self.now.time_ms.filter(|_| proposes);
+            let ahead_ms = if partition == DIRECTORY { 0 } else { self.now.dates_ahead_ms };
+            let time_ms = self.now.time_ms.filter(|_| proposes).map(|time_ms| time_ms + ahead_ms);
             let Some(one) = self.partitions.get_mut(&partition) else { continue };
             let mut outputs = PartitionOutputs::default();
             let asked = loop {

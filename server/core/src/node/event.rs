@@ -21,6 +21,9 @@ pub struct Now {
     /// Milliseconds of the Unix epoch, used only as the timestamp of proposed entries. `None` if
     /// the node does not know the time yet: then it proposes nothing.
     pub time_ms: Option<u64>,
+    /// Added to the time for the entries of conversations. The directory removes tokens and keys by
+    /// its time, so one clock alone must not move it.
+    pub dates_ahead_ms: u64,
 }
 
 /// The progress of a partition's state, with the commands of this node that were answered.

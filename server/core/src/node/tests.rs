@@ -59,7 +59,7 @@ impl Alone {
     }
 
     fn handle(&mut self, event: Event) {
-        self.node.handle(event, Now { clock: self.clock, time_ms: Some(1) });
+        self.node.handle(event, Now { clock: self.clock, time_ms: Some(1), dates_ahead_ms: 0 });
     }
 
     fn actions(&mut self) -> Vec<Action> {

@@ -125,11 +125,16 @@ impl Node {
         if partition == DIRECTORY {
             return Err(ProposeError::UnknownPartition(partition));
         }
+        // What erases or ends an access does not wait for a date.
+        let may_use_reserve = command.may_use_reserve();
+        if command.conversation().is_some() && !may_use_reserve && !self.clock().begin_dating() {
+            return Err(ProposeError::ClockUnconfirmed);
+        }
         let limited = self.limited(command);
         let command = limited.as_ref().unwrap_or(command);
         let (sender, receiver) = oneshot::channel();
         let waiter = Waiter::Conversation(sender);
-        self.propose(partition, command.encode().into(), command.needs_version(), command.may_use_reserve(), waiter)?;
+        self.propose(partition, command.encode().into(), command.needs_version(), may_use_reserve, waiter)?;
         Ok(receiver)
     }
 

@@ -309,7 +309,7 @@ impl Node {
         let clock = self.clocks.monotonic(context.now_us);
         let own_clock = context.bug == Some(Bug::OwnClock);
         let time_ms = if own_clock { Some(self.clocks.wall_ms(context.now_us)) } else { steady.known_ms(clock) };
-        Now { clock, time_ms }
+        Now { clock, time_ms, dates_ahead_ms: 0 }
     }
 
     pub fn crash(&mut self, crash: Crash, tear: bool, rng: &mut Rng) -> Loss {
