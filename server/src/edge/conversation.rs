@@ -300,8 +300,8 @@ impl Host for Shell<'_> {
         self.session.edge.hub.shows_activity(member, self.session.account())
     }
 
-    fn streamed_frames(&self, reader: &mut StreamedReader, head: Seq) -> Vec<u8> {
-        self.session.edge.hub.read_streamed(|table| reader.frames(table, self.id, head))
+    fn streamed_frames(&self, reader: &mut StreamedReader, head: Seq, joined: Seq) -> Vec<u8> {
+        self.session.edge.hub.read_streamed(|table| reader.frames(table, self.id, head, joined))
     }
 
     fn stop_streamed(&mut self, writer: WriterId) {

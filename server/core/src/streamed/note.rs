@@ -56,6 +56,9 @@ pub(super) enum NoteContent {
     Open(Tail),
     /// The seq of the event, or 0 if the backend has discarded the message.
     Ended(Seq),
+    /// Like `Open`, with the last event before the first piece. Only for nodes with apply version
+    /// 12.
+    OpenAfter(Tail, Seq),
 }
 
 /// An open message, with its text from an offset to the end.
@@ -78,18 +81,27 @@ impl StreamedNote {
     pub fn extent(&self) -> Extent {
         match &self.content {
             NoteContent::Unknown => Extent::Nothing,
-            NoteContent::Open(tail) => Extent::Bytes(tail.offset.saturating_add(tail.text.len())),
+            NoteContent::Open(tail) | NoteContent::OpenAfter(tail, _) => {
+                Extent::Bytes(tail.offset.saturating_add(tail.text.len()))
+            }
             NoteContent::Ended(_) => Extent::Ended,
         }
     }
 
+    fn tail(&self) -> Option<&Tail> {
+        match &self.content {
+            NoteContent::Open(tail) | NoteContent::OpenAfter(tail, _) => Some(tail),
+            NoteContent::Unknown | NoteContent::Ended(_) => None,
+        }
+    }
+
     pub(super) fn has_followed_live(&self) -> bool {
-        matches!(&self.content, NoteContent::Open(tail) if tail.has_followed_live)
+        self.tail().is_some_and(|tail| tail.has_followed_live)
     }
 
     /// Returns an upper bound of the encoded size.
     pub fn bytes(&self) -> usize {
-        const FIXED_FIELDS: usize = 192;
-        FIXED_FIELDS + if let NoteContent::Open(tail) = &self.content { tail.text.len() } else { 0 }
+        const FIXED_FIELDS: usize = 202;
+        FIXED_FIELDS + self.tail().map_or(0, |tail| tail.text.len())
     }
 }

@@ -15,13 +15,15 @@ pub struct StreamedReader {
 }
 
 impl StreamedReader {
-    /// Returns the frames that the client lacks. `head` is the last event that the stream knows.
-    pub fn frames(&mut self, table: &StreamedTable, conversation: ConversationId, head: Seq) -> Vec<u8> {
+    /// Returns the frames that the client lacks. `head` is the last event that the stream knows,
+    /// and `joined` the one that has last added its account.
+    pub fn frames(&mut self, table: &StreamedTable, conversation: ConversationId, head: Seq, joined: Seq) -> Vec<u8> {
         let mut open: Vec<(WriterId, &Streamed)> = table.of(conversation).collect();
         let mut frames = Vec::new();
         if open.iter().any(|(_, message)| message.members_at > head) {
             return frames;
         }
+        open.retain(|(_, message)| joined <= message.began_after);
         open.sort_by_key(|(writer, message)| (message.head.time_ms, *writer));
         // Two nodes may have admitted the last message at the same time.
         open.truncate(limits::STREAMED_MESSAGES);

@@ -7,6 +7,7 @@ use rove_protocol::ids::{AccountId, ConversationId, Seq, WriterId};
 use rove_protocol::limits::{self, STREAMED_IDLE_MS};
 
 use super::note::{Extent, Hop, NoteContent, StreamedHead, StreamedKey, StreamedNote, Tail};
+use crate::apply_version::WITH_SAFE_DEFAULTS;
 
 /// The longest time in which a message gets pieces. 10 min: slow models with several tool calls.
 pub const LIFETIME_MS: u64 = 600_000;
@@ -32,6 +33,10 @@ pub struct Streamed {
     /// The last change of the members before the newest piece. A node that has not applied it could
     /// show the text to a former member.
     pub(super) members_at: Seq,
+    /// The last event before the first piece. An account that has joined later gets no piece.
+    pub(super) began_after: Seq,
+    /// Whether all nodes understand [`NoteContent::OpenAfter`].
+    shares_beginning: bool,
     /// Rises with each accepted request, also with one that has no new text.
     pieces: u64,
     has_followed_live: bool,
@@ -47,6 +52,10 @@ pub struct Piece<'a> {
     pub head: StreamedHead,
     /// The last change of the conversation's members.
     pub members_at: Seq,
+    /// The last event of the conversation.
+    pub last_event: Seq,
+    /// The apply version in force.
+    pub apply_version: u16,
     pub offset: usize,
     pub text: &'a str,
 }
@@ -92,12 +101,14 @@ fn keys_of(conversation: ConversationId) -> RangeInclusive<StreamedKey> {
 }
 
 impl Streamed {
-    fn new(head: StreamedHead, now_ms: u64) -> Self {
+    fn new(head: StreamedHead, began_after: Seq, now_ms: u64) -> Self {
         Self {
             head,
             text: String::new(),
             stopped_by: None,
             members_at: Seq(0),
+            began_after,
+            shares_beginning: false,
             pieces: 0,
             has_followed_live: false,
             began_ms: now_ms,
@@ -169,7 +180,7 @@ impl StreamedTable {
         if !self.open.contains_key(&key) {
             news("", piece.offset, piece.text)?;
             self.check_room(key.0, piece.head.backend)?;
-            self.insert(key, Streamed::new(piece.head, now_ms));
+            self.insert(key, Streamed::new(piece.head, piece.last_event, now_ms));
         }
         let message = self.open.get_mut(&key).ok_or(PieceError::Gap(0))?;
         let news = news(&message.text, piece.offset, piece.text)?;
@@ -178,6 +189,7 @@ impl StreamedTable {
         }
         message.text.push_str(news);
         message.members_at = message.members_at.max(piece.members_at);
+        message.shares_beginning |= piece.apply_version >= WITH_SAFE_DEFAULTS;
         message.pieces += 1;
         message.has_followed_live = true;
         message.active_ms = now_ms;
@@ -253,7 +265,7 @@ impl StreamedTable {
             return self.end_of(key).map_or(NoteContent::Unknown, NoteContent::Ended);
         };
         let offset = if message.text.is_char_boundary(offset) { offset } else { message.text.len() };
-        NoteContent::Open(Tail {
+        let tail = Tail {
             head: message.head,
             members_at: message.members_at,
             stopped_by: message.stopped_by,
@@ -263,21 +275,28 @@ impl StreamedTable {
             idle_ms: now_ms.saturating_sub(message.active_ms),
             offset,
             text: message.text[offset..].to_owned(),
-        })
+        };
+        if message.shares_beginning {
+            NoteContent::OpenAfter(tail, message.began_after)
+        } else {
+            NoteContent::Open(tail)
+        }
     }
 
     /// Takes the note of another node.
     pub fn hear(&mut self, note: &StreamedNote, now_ms: u64) -> Heard {
         let StreamedNote { key, round, hop, .. } = *note;
-        let has_changed = match &note.content {
-            NoteContent::Unknown => false,
-            NoteContent::Ended(seq) => self.end(key, *seq, now_ms),
-            NoteContent::Open(tail) => match self.merge(key, tail, hop, now_ms) {
-                // A reply would confirm a text that this node does not have.
-                Err(PieceError::Differs | PieceError::TooLong) => return Heard::default(),
-                merged => merged.unwrap_or(false),
-            },
+        let merged = match &note.content {
+            NoteContent::Unknown => Ok(false),
+            NoteContent::Ended(seq) => Ok(self.end(key, *seq, now_ms)),
+            NoteContent::Open(tail) => self.merge(key, (tail, None), hop, now_ms),
+            NoteContent::OpenAfter(tail, seq) => self.merge(key, (tail, Some(*seq)), hop, now_ms),
         };
+        // A reply would confirm a text that this node does not have.
+        if matches!(merged, Err(PieceError::Differs | PieceError::TooLong)) {
+            return Heard::default();
+        }
+        let has_changed = merged.unwrap_or(false);
         let theirs = note.extent();
         let next = match hop {
             Hop::Ask | Hop::Piece => Some(Hop::Reply),
@@ -294,18 +313,30 @@ impl StreamedTable {
     }
 
     /// Returns whether readers have news.
-    fn merge(&mut self, key: StreamedKey, tail: &Tail, hop: Hop, now_ms: u64) -> Result<bool, PieceError> {
+    fn merge(
+        &mut self,
+        key: StreamedKey,
+        (tail, began_after): (&Tail, Option<Seq>),
+        hop: Hop,
+        now_ms: u64,
+    ) -> Result<bool, PieceError> {
         let active_ms = now_ms.saturating_sub(tail.idle_ms);
         let is_new = self.extent(key) == Extent::Nothing;
         if is_new && tail.offset == 0 && tail.idle_ms < STREAMED_IDLE_MS - LAST_COPY_MS && self.open.len() < OF_NODE {
             let began_ms = now_ms.saturating_sub(tail.age_ms);
-            self.insert(key, Streamed { began_ms, active_ms, ..Streamed::new(tail.head, now_ms) });
+            // A node of 0.1.2 tells only the last change of the members, or 0 after the creation.
+            let began_after = began_after.unwrap_or(tail.members_at.max(Seq(1)));
+            self.insert(key, Streamed { began_ms, active_ms, ..Streamed::new(tail.head, began_after, now_ms) });
         }
         let Some(message) = self.open.get_mut(&key) else { return Ok(false) };
         let news = news(&message.text, tail.offset, &tail.text)?;
         let is_stopped_now = message.stopped_by.is_none() && tail.stopped_by.is_some();
         message.text.push_str(news);
         message.members_at = message.members_at.max(tail.members_at);
+        if let Some(began_after) = began_after {
+            message.began_after = message.began_after.min(began_after);
+            message.shares_beginning = true;
+        }
         message.stopped_by = message.stopped_by.or(tail.stopped_by);
         message.has_followed_live |= hop == Hop::Piece;
         if tail.pieces > message.pieces {

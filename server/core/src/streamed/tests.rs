@@ -8,6 +8,7 @@ use rove_protocol::limits::{self, STREAMED_IDLE_MS};
 use rove_protocol::message::ConversationDown;
 
 use super::*;
+use crate::apply_version::WITH_SAFE_DEFAULTS;
 
 const KEY: StreamedKey = (ConversationId([1; 16]), WriterId([2; 16]));
 const HEAD: StreamedHead = StreamedHead {
@@ -21,13 +22,14 @@ const HEAD: StreamedHead = StreamedHead {
 const NODES: usize = 3;
 
 fn piece(offset: usize, text: &str) -> Piece<'_> {
-    Piece { head: HEAD, members_at: Seq(1), offset, text }
+    Piece { head: HEAD, members_at: Seq(1), last_event: Seq(1), apply_version: WITH_SAFE_DEFAULTS, offset, text }
 }
 
 /// The streamed message on a client's screen.
 #[derive(Default)]
 struct Screen {
     reader: StreamedReader,
+    joined: Seq,
     text: Option<String>,
     is_stopping: bool,
     bytes: usize,
@@ -35,7 +37,7 @@ struct Screen {
 
 impl Screen {
     fn update(&mut self, table: &StreamedTable, head: Seq) {
-        let frames = self.reader.frames(table, KEY.0, head);
+        let frames = self.reader.frames(table, KEY.0, head, self.joined);
         self.bytes += frames.len();
         let mut decoder = FrameDecoder::new(usize::MAX);
         decoder.feed(&frames);
@@ -298,4 +300,34 @@ fn a_reader_gets_each_byte_once_and_none_before_it_knows_the_members() {
         screen.update(&table, Seq(head));
         assert_eq!(screen.text.as_ref().map(String::len), Some(bytes));
     }
+}
+
+#[test]
+fn rove_15_11_1_no_node_shows_a_message_to_an_account_that_joined_after_its_first_piece() {
+    let mut first = StreamedTable::default();
+    first.append(KEY, Piece { last_event: Seq(3), ..piece(0, "before") }, 0).unwrap();
+    first.append(KEY, Piece { members_at: Seq(4), last_event: Seq(4), ..piece(6, " after") }, 0).unwrap();
+    // This node has missed the first piece.
+    let mut late = StreamedTable::default();
+    late.hear(&first.forward_piece(KEY, 0, 1, 0), 0);
+    for table in [&first, &late] {
+        for (joined, text) in [(3, Some("before after")), (4, None)] {
+            let mut screen = Screen { joined: Seq(joined), ..Screen::default() };
+            screen.update(table, Seq(4));
+            assert_eq!(screen.text.as_deref(), text);
+        }
+    }
+}
+
+#[test]
+fn notes_keep_their_released_form_until_all_nodes_know_the_next() {
+    let mut table = StreamedTable::default();
+    table.append(KEY, Piece { apply_version: WITH_SAFE_DEFAULTS - 1, ..piece(0, "text") }, 0).unwrap();
+    let note = table.forward_piece(KEY, 0, 1, 0);
+    assert!(matches!(note.content, note::NoteContent::Open(_)));
+    let mut other = StreamedTable::default();
+    other.hear(&note, 0);
+    let mut founder = Screen { joined: Seq(1), ..Screen::default() };
+    founder.update(&other, Seq(1));
+    assert_eq!(founder.text.as_deref(), Some("text"));
 }

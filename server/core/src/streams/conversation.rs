@@ -375,7 +375,7 @@ impl<T> ConversationStream<T> {
             && self.member.gets_events()
             && host.room() > 0
         {
-            let frames = host.streamed_frames(reader, self.head);
+            let frames = host.streamed_frames(reader, self.head, self.member.joined);
             if !frames.is_empty() {
                 host.send(frames.into());
             }

@@ -87,7 +87,7 @@ pub trait Host {
     fn shows_activity(&self, member: AccountId) -> bool;
 
     /// Returns the result of [`StreamedReader::frames`]. By default, nothing is streamed.
-    fn streamed_frames(&self, _reader: &mut StreamedReader, _head: Seq) -> Vec<u8> {
+    fn streamed_frames(&self, _reader: &mut StreamedReader, _head: Seq, _joined: Seq) -> Vec<u8> {
         Vec::new()
     }
 

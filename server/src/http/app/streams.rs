@@ -254,8 +254,15 @@ impl Stream {
             self.share(Exchange::Collect).await?;
         }
         let head = self.head(request).await?;
-        let members_at = self.place.row.last_notice();
-        hub.append_streamed(self.key, Piece { head, members_at, offset, text: &request.text })?;
+        let piece = Piece {
+            head,
+            members_at: self.place.row.last_notice(),
+            last_event: self.place.row.head,
+            apply_version: self.backend.api.node().apply_version(),
+            offset,
+            text: &request.text,
+        };
+        hub.append_streamed(self.key, piece)?;
         if is_known || offset > 0 {
             // The first piece and the end stand for the stream.
             self.backend.skip_audit();

@@ -96,6 +96,25 @@ async def only_members_who_watch_get_pieces(w: World) -> None:
         require_never_got(person, b"for readers", "a streamed text")
 
 
+@check("15.11-1", on("WatchStreamed").drop(), **ONE)
+async def a_new_member_gets_no_text_from_before_its_join(w: World) -> None:
+    app = Backend(w)
+    a, new, returning = [await app.user() for _ in range(3)]
+    group = await app.group(a, returning)
+    watcher = await Watcher.open(a, group)
+    await app.call("DELETE", f"{group.path}/members/{returning.user_id}", status=204)
+    early = Answer(app, group)
+    await early.add("in their absence")
+    for person in (new, returning):
+        await app.call("PUT", f"{group.path}/members/{person.user_id}", {"role": "member"})
+    await early.add("!")
+    await Answer(app, group).add("for all")
+    await watcher.shows("in their absence!", "for all")
+    for person in (new, returning):
+        await (await Watcher.open(person, group)).shows("for all")
+        require_never_got(person, b"in their absence", "a text that was streamed before its join")
+
+
 _after_reconnect = on("StreamedText").when(lambda _, via: len(via.earlier("Welcome")) > 1)
 
 
