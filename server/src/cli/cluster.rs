@@ -169,9 +169,9 @@ struct MemberArgs {
   rove-server cluster remove 3 --json --config node-1/rove.toml
 
 Run this on any other node. The removed node first gives up its leaders, then leaves every
-partition. If it still runs, it then sends its clients to the other nodes and stops with exit
-code 3. Its data directory is of no further use. If the command is interrupted, the change
-continues.")]
+partition. If it still runs, it then sends its clients to the other nodes, deletes its copies of the
+cluster's keys, and stops with exit code 3. Its data directory is of no further use. If the command
+is interrupted, the change continues.")]
 struct RemoveArgs {
     /// The id of the node
     node: u64,
@@ -209,6 +209,7 @@ struct SpreadArgs {
 
 After a start, a node may wait for other nodes to confirm that its data directory is not an old
 copy. Its log names them. If they are lost, run this command on the machine of the waiting node.
+The exit code is 0 only if that node has answered that it starts.
 
 If the data directory is an old copy after all, such as a restored snapshot of the machine,
 messages that were sent since then are lost.")]
@@ -237,8 +238,6 @@ pub(super) enum ClusterCliError {
     Admin(#[from] AdminError),
     #[error("the runtime cannot start: {0}")]
     Runtime(std::io::Error),
-    #[error("the node with data_dir {0} does not wait for a confirmation: nothing to do")]
-    NotWaiting(PathBuf),
     #[error("the certificate cannot be ordered: {0}")]
     NotRenewed(String),
     #[error("the cluster is not healthy: {0}")]
@@ -249,8 +248,8 @@ pub(super) enum ClusterCliError {
     Needed,
     #[error("another command has reversed this one; see `rove-server cluster status`")]
     Reversed,
-    #[error("{path}: {source}")]
-    Trust { path: PathBuf, source: std::io::Error },
+    #[error("data_dir {path}: {source}")]
+    Trust { path: PathBuf, source: confirmation::TrustError },
 }
 
 pub(super) fn run(args: &ClusterArgs) -> Result<(), ClusterCliError> {
@@ -268,7 +267,7 @@ pub(super) fn run(args: &ClusterArgs) -> Result<(), ClusterCliError> {
                 change(target, Change { what: What::Remove, node: *node, address: None, force: *force }).await
             }
             ClusterCommand::Spread(args) => spread(args).await,
-            ClusterCommand::Trust(TrustArgs { config }) => trust(config),
+            ClusterCommand::Trust(TrustArgs { config }) => trust(config).await,
             ClusterCommand::AcceptTime(AcceptTimeArgs { config }) => {
                 let () = ask(&config.data_dir()?, Method::POST, "/v1/accept-time", NOTHING).await?;
                 super::print("the node accepts the time of its clock");
@@ -278,16 +277,11 @@ pub(super) fn run(args: &ClusterArgs) -> Result<(), ClusterCliError> {
     })
 }
 
-fn trust(config: &ConfigArgs) -> Result<(), ClusterCliError> {
+async fn trust(config: &ConfigArgs) -> Result<(), ClusterCliError> {
     let path = config.data_dir()?;
-    match confirmation::trust(&path) {
-        Ok(true) => {
-            super::print("the node starts with its data directory");
-            Ok(())
-        }
-        Ok(false) => Err(ClusterCliError::NotWaiting(path)),
-        Err(source) => Err(ClusterCliError::Trust { path, source }),
-    }
+    confirmation::trust(&path).await.map_err(|source| ClusterCliError::Trust { path, source })?;
+    super::print("the node has accepted its data directory, and starts");
+    Ok(())
 }
 
 impl Target {

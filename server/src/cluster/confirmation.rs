@@ -3,12 +3,14 @@
 //! [`rove_core::cluster::runs`] explains why, and decides. If the nodes that could confirm the
 //! directory are lost, an operator accepts it with `rove-server cluster trust`:
 //!
-//! 1. While the node waits, its data directory has the file `unconfirmed`.
-//! 2. The command deletes the file, and the node starts.
+//! 1. While the node waits, it holds a lock on the file `unconfirmed` in its data directory. A
+//!    file without the lock was left by a killed node.
+//! 2. The command opens the file, and deletes it.
+//! 3. The node appends its answer to the deleted file, releases the lock, and starts.
 
 use std::collections::BTreeMap;
-use std::fs;
-use std::io;
+use std::fs::{self, File, TryLockError};
+use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -28,6 +30,9 @@ use crate::storage::runs::RunRecord;
 /// The file that exists while the node waits.
 const UNCONFIRMED: &str = "unconfirmed";
 const TEXT: &str = "This node waits for another node to confirm its data directory.\n";
+const STARTS: &str = "The node starts.\n";
+/// How long `cluster trust` waits for the answer. A node looks at its file about once a second.
+const ACCEPT_WITHIN: Duration = Duration::from_secs(30);
 /// How long the node waits before it logs that. The other nodes may start at the same time.
 const PATIENCE: Duration = Duration::from_secs(2);
 /// How long a node may take to answer, in addition to two round trips. A node that hangs must not
@@ -72,25 +77,27 @@ pub async fn confirmed(
         let others = keeper.others().into_iter().map(|node| (node, testimony(&node))).collect();
         keeper.could_confirm.lock().clear();
         match verdict(runs, &others) {
-            Verdict::Start => return Ok(()),
+            Verdict::Start => break,
             Verdict::WentBack(by) => {
                 tracing::error!(%by, "another node remembers a later state of this data directory");
                 return Err(FormationError::OldCopy { node: keeper.me });
             }
             Verdict::WaitFor(_) if waiting.is_accepted() => {
                 tracing::warn!("the operator trusts the data directory");
-                return Ok(());
+                break;
             }
             Verdict::WaitFor(nodes) => {
                 waiting.log(keeper, &nodes);
                 // `cluster trust` works only from then on.
-                if waiting.exists {
+                if waiting.locked.is_some() {
                     *keeper.could_confirm.lock() = nodes;
                 }
             }
         }
         tokio::time::sleep(ASK_EVERY).await;
     }
+    waiting.answer();
+    Ok(())
 }
 
 /// Asks a node about this data directory. `None` without a readable answer in time.
@@ -101,22 +108,56 @@ async fn ask(cluster: &Interconnect, runs: &Runs, node: NodeId) -> Option<Testim
     report::decode_answer(&answer)
 }
 
-/// Accepts the data directory of a waiting node. Returns false if the node does not wait.
-///
-/// # Errors
-/// The file cannot be deleted.
-pub fn trust(data_dir: &Path) -> io::Result<bool> {
-    match fs::remove_file(data_dir.join(UNCONFIRMED)) {
-        Ok(()) => Ok(true),
-        Err(missing) if missing.kind() == io::ErrorKind::NotFound => Ok(false),
-        Err(error) => Err(error),
+/// The reason why `cluster trust` has not started the node.
+#[derive(Debug, thiserror::Error)]
+pub enum TrustError {
+    #[error("the node does not wait for a confirmation: nothing to do")]
+    NotWaiting,
+    #[error("the node does not run. Start it, and run this command again while it waits")]
+    NotRunning,
+    #[error("the node has ended instead of starting; its log has the reason")]
+    Ended,
+    #[error("the node has not answered, and may hang. It starts if it continues; after a restart, it waits again")]
+    Silent,
+    #[error(transparent)]
+    File(#[from] io::Error),
+}
+
+/// Accepts the data directory of a waiting node, and returns when that node starts.
+pub async fn trust(data_dir: &Path) -> Result<(), TrustError> {
+    let path = data_dir.join(UNCONFIRMED);
+    let file = match File::open(&path) {
+        Err(missing) if missing.kind() == io::ErrorKind::NotFound => return Err(TrustError::NotWaiting),
+        file => file?,
+    };
+    let node_waits = || match file.try_lock_shared() {
+        Ok(()) => Ok(false),
+        Err(TryLockError::WouldBlock) => Ok(true),
+        Err(TryLockError::Error(error)) => Err(error),
+    };
+    if !node_waits()? {
+        return Err(TrustError::NotRunning);
     }
+    match fs::remove_file(&path) {
+        // Another node has confirmed the directory meanwhile.
+        Err(missing) if missing.kind() == io::ErrorKind::NotFound => {}
+        removed => removed?,
+    }
+    let deadline = Instant::now() + ACCEPT_WITHIN;
+    while node_waits()? {
+        if Instant::now() >= deadline {
+            return Err(TrustError::Silent);
+        }
+        tokio::time::sleep(ASK_EVERY).await;
+    }
+    if io::read_to_string(&file)?.ends_with(STARTS) { Ok(()) } else { Err(TrustError::Ended) }
 }
 
 /// The file that shows that this node waits.
 struct Waiting {
     file: PathBuf,
-    exists: bool,
+    /// `None` until the file is written.
+    locked: Option<File>,
     next_log: Instant,
 }
 
@@ -125,11 +166,25 @@ impl Waiting {
         let file = data_dir.join(UNCONFIRMED);
         // A node that was killed while it waited has left the file.
         let _ = fs::remove_file(&file);
-        Self { file, exists: false, next_log: Instant::now() + PATIENCE }
+        Self { file, locked: None, next_log: Instant::now() + PATIENCE }
     }
 
     fn is_accepted(&self) -> bool {
-        self.exists && !self.file.exists()
+        self.locked.is_some() && !self.file.exists()
+    }
+
+    fn create(&self) -> io::Result<File> {
+        let mut file = File::create(&self.file)?;
+        file.lock()?;
+        file.write_all(TEXT.as_bytes())?;
+        Ok(file)
+    }
+
+    /// Tells a waiting `cluster trust` that the node starts.
+    fn answer(mut self) {
+        if let Some(Err(error)) = self.locked.as_mut().map(|file| file.write_all(STARTS.as_bytes())) {
+            tracing::error!(path = %self.file.display(), %error, "the file cannot be written");
+        }
     }
 
     fn log(&mut self, keeper: &MapKeeper, nodes: &[NodeId]) {
@@ -137,9 +192,9 @@ impl Waiting {
             return;
         }
         self.next_log = Instant::now() + LOG_EVERY;
-        if !self.exists {
-            match fs::write(&self.file, TEXT) {
-                Ok(()) => self.exists = true,
+        if self.locked.is_none() {
+            match self.create() {
+                Ok(file) => self.locked = Some(file),
                 Err(error) => tracing::error!(path = %self.file.display(), %error, "the file cannot be written"),
             }
         }
@@ -159,7 +214,7 @@ impl Waiting {
 
 impl Drop for Waiting {
     fn drop(&mut self) {
-        if self.exists {
+        if self.locked.is_some() {
             // If this fails, the next start deletes the file.
             let _ = fs::remove_file(&self.file);
         }

@@ -79,9 +79,14 @@ async fn an_operator_can_trust_a_disk_that_no_other_node_confirms() {
     let (code, _, error) = tokio::task::block_in_place(|| cluster.command(3, &["trust"]));
     assert!(code == Some(1) && error.contains("does not wait for a confirmation"), "{code:?} {error}");
     cluster.kill_all();
-    // Node 1 is lost.
-    let [two, three] = [2, 3].map(|node| cluster.node(node).begin());
+    // Node 1 is lost, and node 3 is killed while it waits.
+    let killed = cluster.node(3).begin();
     cluster.node(3).wait_for_log(WAITS).await;
+    drop(killed);
+    let (code, _, error) = tokio::task::block_in_place(|| cluster.command(3, &["trust"]));
+    assert!(code == Some(1) && error.contains("the node does not run"), "{code:?} {error}");
+
+    let [two, three] = [2, 3].map(|node| cluster.node(node).begin());
     crate::nodes::waiting::waits(cluster.node(3).dir(), "is not an old copy, from node 1").await;
     tokio::task::block_in_place(|| {
         let (code, out, error) = cluster.command(3, &["trust"]);
