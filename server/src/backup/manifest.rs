@@ -53,10 +53,14 @@ pub(super) struct Partition {
 }
 
 impl Manifest {
+    /// Returns the chunks without which nothing can be restored.
+    pub(super) fn state_chunks(&self) -> impl Iterator<Item = ObjectId> {
+        self.partitions.iter().flat_map(|partition| &partition.chunks).chain(&self.directory).copied()
+    }
+
     /// Returns the chunks that the manifest names. The lists among them name the pieces of files.
     pub(super) fn chunks(&self) -> impl Iterator<Item = ObjectId> {
-        let rows = self.partitions.iter().flat_map(|partition| &partition.chunks);
-        rows.chain(&self.directory).chain(&self.file_lists).copied()
+        self.state_chunks().chain(self.file_lists.iter().copied())
     }
 }
 

@@ -289,10 +289,16 @@ impl Repository {
         Err(BackupError::Missing { url: self.url(), name: name_of(id) })
     }
 
+    /// Checks that the objects of a backup's conversations and accounts exist. Returns the listing.
+    pub(super) fn check_state(&self, manifest: &Manifest) -> Result<HashSet<ObjectId>, BackupError> {
+        let listed = self.objects()?;
+        manifest.state_chunks().try_for_each(|id| self.check_exists(id, &listed))?;
+        Ok(listed)
+    }
+
     /// Checks that all objects of a backup exist. Returns the listing.
     pub(super) fn check_whole(&self, manifest: &Manifest) -> Result<HashSet<ObjectId>, BackupError> {
-        let listed = self.objects()?;
-        manifest.chunks().try_for_each(|id| self.check_exists(id, &listed))?;
+        let listed = self.check_state(manifest)?;
         for list in &manifest.file_lists {
             self.pieces_of(&self.file_list(*list)?).try_for_each(|id| self.check_exists(id, &listed))?;
         }

@@ -90,7 +90,7 @@ impl Summary {
         let repaired = (*repaired > 0).then(|| {
             format!(
                 "backup {number} has replaced {repaired} damaged objects; check the disk or the bucket, and \
-                 run `rove-server backup verify --read`"
+                 run `rove-server backup verify`"
             )
         });
         let unpruned = self.prune_error.as_ref().map(|error| format!("old backups stay: {error}"));

@@ -13,17 +13,26 @@ const NAMED: usize = 20;
 
 #[derive(Debug, Default, Serialize)]
 pub(crate) struct Verified {
-    /// The numbers of the backups that can be restored, and of those that cannot.
+    /// The numbers of the backups without damage.
     pub(crate) intact: Vec<u64>,
+    /// The numbers of the backups that can be restored, but without some files.
+    pub(crate) lacking_files: Vec<u64>,
+    /// The numbers of the backups that cannot be restored.
     pub(crate) broken: Vec<u64>,
     pub(crate) objects: u64,
     /// The first objects that are damaged or missing.
     pub(crate) problems: Vec<String>,
 }
 
+#[derive(PartialEq)]
+enum Condition {
+    Intact,
+    LacksFiles,
+    Broken,
+}
+
 struct Verifier<'a, 'r> {
     repository: &'a Repository,
-    read: bool,
     existing: HashSet<ObjectId>,
     /// Whether each checked object is intact.
     checked: HashMap<ObjectId, bool>,
@@ -34,8 +43,8 @@ struct Verifier<'a, 'r> {
     report: Report<'r>,
 }
 
-/// Checks that the objects of all backups exist. With `read`, also reads and decrypts each of them.
-pub(crate) fn verify(repository: &Repository, read: bool, report: Report<'_>) -> Result<Verified, BackupError> {
+/// Reads and decrypts the objects of all backups.
+pub(crate) fn verify(repository: &Repository, report: Report<'_>) -> Result<Verified, BackupError> {
     // The objects of these backups were written before this listing.
     let backups = repository.backups()?;
     if backups.is_empty() {
@@ -43,15 +52,17 @@ pub(crate) fn verify(repository: &Repository, read: bool, report: Report<'_>) ->
     }
     let (existing, progress) = (repository.objects()?, Progress::default());
     let (checked, lists, problems) = Default::default();
-    let mut verifier = Verifier { repository, read, existing, checked, lists, problems, progress, report };
+    let mut verifier = Verifier { repository, existing, checked, lists, problems, progress, report };
     let mut verified = Verified::default();
     for (at, entry) in backups.iter().enumerate() {
         verifier.progress.step = format!("checking backup {} of {}", at + 1, backups.len());
         let known = verifier.problems.len();
-        if verifier.backup(*entry)? {
+        let condition = verifier.backup(*entry)?;
+        if condition == Condition::Intact {
             verified.intact.push(entry.number);
         } else if repository.backups()?.contains(entry) {
-            verified.broken.push(entry.number);
+            let list = if condition == Condition::Broken { &mut verified.broken } else { &mut verified.lacking_files };
+            list.push(entry.number);
         } else {
             // The node has pruned this backup meanwhile. Later ones name their own problems.
             verifier.problems.truncate(known);
@@ -63,9 +74,10 @@ pub(crate) fn verify(repository: &Repository, read: bool, report: Report<'_>) ->
 }
 
 impl Verifier<'_, '_> {
-    fn backup(&mut self, entry: Entry) -> Result<bool, BackupError> {
-        let Some(manifest) = self.noted(self.repository.manifest(entry))? else { return Ok(false) };
-        let mut intact = self.objects(&manifest.chunks().collect::<Vec<_>>())?;
+    fn backup(&mut self, entry: Entry) -> Result<Condition, BackupError> {
+        let Some(manifest) = self.noted(self.repository.manifest(entry))? else { return Ok(Condition::Broken) };
+        let has_state = self.objects(&manifest.state_chunks().collect::<Vec<_>>())?;
+        let mut has_files = self.objects(&manifest.file_lists)?;
         for list in manifest.file_lists {
             if !self.lists.contains_key(&list) && self.checked.get(&list) == Some(&true) {
                 let files = self.noted(self.repository.file_list(list))?;
@@ -73,9 +85,13 @@ impl Verifier<'_, '_> {
                 let is_whole = pieces.map_or(Ok(false), |pieces| self.objects(&pieces))?;
                 self.lists.insert(list, is_whole);
             }
-            intact &= self.lists.get(&list) == Some(&true);
+            has_files &= self.lists.get(&list) == Some(&true);
         }
-        Ok(intact)
+        Ok(match (has_state, has_files) {
+            (true, true) => Condition::Intact,
+            (true, false) => Condition::LacksFiles,
+            (false, _) => Condition::Broken,
+        })
     }
 
     fn objects(&mut self, ids: &[ObjectId]) -> Result<bool, BackupError> {
@@ -88,7 +104,7 @@ impl Verifier<'_, '_> {
             let exists = repository.check_exists(*id, &self.existing);
             let exists = self.noted(exists)?.is_some();
             self.checked.insert(*id, exists);
-            unread.extend((exists && self.read).then_some(*id));
+            unread.extend(exists.then_some(*id));
         }
         (self.report)(&self.progress);
         for (id, content) in unread.iter().zip(repository.read_all(unread.iter().copied())) {

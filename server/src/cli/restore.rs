@@ -103,8 +103,8 @@ pub(super) fn command(args: &RestoreArgs) -> Result<(), BackupCliError> {
     };
     let restored = restored.map_err(|error| match error {
         BackupError::Damaged { .. } | BackupError::Missing { .. } => BackupCliError::Failed(format!(
-            "{error}. Nothing was restored. `rove-server backup verify --read URL --key FILE` shows the \
-             backups that are intact; choose one with --backup"
+            "{error}. Nothing was restored. `rove-server backup verify URL --key FILE` shows the \
+             backups that can be restored; choose one with --backup"
         )),
         error => error.into(),
     })?;

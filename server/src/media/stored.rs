@@ -77,6 +77,11 @@ impl StoredFiles {
     pub(crate) fn create(&self, scope: Scope, file: FileRef) -> io::Result<NewFile> {
         Ok(NewFile { on_disk: self.disk.create_posted(scope, file.sha256)?, file, hasher: Hasher::default() })
     }
+
+    /// Deletes a file that cannot be completed.
+    pub(crate) fn delete(&self, scope: Scope, file: FileRef) -> io::Result<()> {
+        self.disk.delete(scope, file.sha256)
+    }
 }
 
 impl NewFile {

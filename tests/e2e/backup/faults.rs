@@ -92,20 +92,35 @@ async fn a_flipped_bit_or_a_missing_object_is_named_and_repaired() {
     // No restore needs the catalog.
     intact.remove(&world.backups.join("catalog")).unwrap();
     assert!(intact.len() > 6, "{:?}", intact.keys());
+    let new = world.dir.path().join("deep/new");
+    let mut costs_files = Vec::new();
     for (path, content) in &intact {
         let name = path.file_name().unwrap().to_str().unwrap();
         let mut flipped = content.clone();
         flipped[content.len() / 2] ^= 4;
         fs::write(path, flipped).unwrap();
-        at(&world.home, &["backup", "verify", "--read"]).failed_with(&[name, "is damaged"]);
-        world.restore("deep/new", &[], &[]).failed_with(&[name, "is damaged"]);
-        fs::remove_file(path).unwrap();
-        let words = [name, "is missing"];
-        at(&world.home, &["backup", "verify"]).failed_with(&words);
-        world.restore("deep/new", &[], &[]).failed_with(&words);
-        assert!(!world.dir.path().join("deep").exists(), "{name}");
+        for words in [[name, "is damaged"], [name, "is missing"]] {
+            let verified = at(&world.home, &["backup", "verify"]);
+            let restored = world.restore("deep/new", &[], &[]);
+            if verified.error.contains("these backups have lost files: 1") {
+                let notes = restored.succeeded().error;
+                assert!(words.iter().all(|word| notes.contains(word)), "{notes}");
+                costs_files.push(notes.contains(&world.history.files[0].1.sha256.to_string()));
+                assert!(tree(&new.join("data/media")).is_empty(), "no half of a file stays");
+                let texts = History { files: Vec::new(), events: world.history.events.clone(), ..world.history };
+                texts.check(&serve(&new), &world.alice).await;
+                fs::remove_dir_all(new.parent().unwrap()).unwrap();
+            } else {
+                restored.failed_with(&words);
+                assert!(!world.dir.path().join("deep").exists(), "{name}");
+            }
+            verified.failed_with(&words);
+            _ = fs::remove_file(path);
+        }
         fs::write(path, content).unwrap();
     }
+    costs_files.sort_unstable();
+    assert_eq!(costs_files, [false, false, true, true], "the list of files, and the file, which is named");
 
     for path in intact.keys().filter(|path| !path.starts_with(world.backups.join("backups"))) {
         fs::write(path, "rot").unwrap();

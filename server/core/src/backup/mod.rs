@@ -6,7 +6,7 @@
 //! - [`cutter`] chooses the replica that cuts, if the history is spread.
 //! - [`Unapplied`] adds the end of the log to the state of a node that has lost its cluster.
 //! - [`reconcile`] makes a restored directory agree with the restored partitions.
-//! - [`Policy`] and [`due_ms`] are the schedule.
+//! - [`Policy`] and [`due_ms`] are the schedule, and [`Rereading`] that of the checks for damage.
 //! - [`Memory`] is what a cluster remembers of its backups.
 
 mod chunks;
@@ -17,6 +17,7 @@ mod map;
 mod memory;
 mod policy;
 mod reconcile;
+mod rereading;
 #[cfg(test)]
 mod tests;
 mod unapplied;
@@ -29,6 +30,7 @@ pub use map::{Basis, ChunkId, ChunkMap};
 pub use memory::{MISSED, Memory, Standing, Writer};
 pub use policy::Policy;
 pub use reconcile::{Blocked, ReconcileError, reconcile};
+pub use rereading::Rereading;
 pub use unapplied::Unapplied;
 pub use written::Written;
 

@@ -18,7 +18,7 @@ use std::collections::HashSet;
 use std::time::Instant;
 
 use ring::digest::{self, SHA256};
-use rove_core::backup::ends_chunk;
+use rove_core::backup::{Rereading, ends_chunk};
 use rove_core::cluster::placement::DIRECTORY;
 use rove_core::directory::{DirectoryError, DirectoryMachine, DirectoryRead as _};
 use rove_core::media::Scope;
@@ -43,8 +43,8 @@ use crate::storage::stores::Stores;
 const DIRECTORY_PIECE: usize = 64 << 10;
 /// The average size of a list of files: 300 files. A new file changes one list.
 const FILE_LIST: usize = 16 << 10;
-/// Existing objects that each backup reads, on average. So a store that damages its objects is
-/// noticed without `verify --read`.
+/// Existing objects that each backup reads beside those that are due, on average. So a store that
+/// damages many objects is noticed at once.
 const SAMPLED: usize = 8;
 /// A backup fails if this many files are unavailable. Each costs a second or more, and the cause
 /// is then not the file.
@@ -91,6 +91,7 @@ pub(super) fn back_up(
         source,
         request,
         existing: repository.objects()?,
+        rereading: Rereading::between(turn.newest().map_or(time_ms, |newest| newest.time_ms), time_ms),
         pace: matches!(source, Source::Running { .. }).then(|| Pace::new(section.mb_per_s)),
         manifest: Manifest {
             format: FORMAT,
@@ -148,6 +149,7 @@ struct Writer<'a, 'r> {
     source: &'a Source<'a>,
     request: Request,
     existing: HashSet<ObjectId>,
+    rereading: Rereading,
     /// `None` if no client waits for the node.
     pace: Option<Pace>,
     manifest: Manifest,
@@ -320,12 +322,13 @@ impl Writer<'_, '_> {
         self.passed(content.len()).map(|()| id)
     }
 
-    /// Returns whether an object must be written. Reads a sample of those that exist.
+    /// Returns whether an object must be written. Reads a share of those that exist.
     fn lacks(&mut self, id: ObjectId) -> Result<bool, BackupError> {
         if !self.existing.contains(&id) {
             return Ok(true);
         }
-        if !self.request.repair && rand::random_range(0..self.existing.len()) >= SAMPLED {
+        let is_due = self.request.repair || self.rereading.includes(id.into());
+        if !is_due && rand::random_range(0..self.existing.len()) >= SAMPLED {
             return Ok(false);
         }
         // This backup may have begun to write the same content.

@@ -31,7 +31,7 @@ const SHOW_EVERY: Duration = Duration::from_secs(2);
   rove-server backup init /mnt/backups/rove --config /etc/rove/rove.toml
   rove-server backup run --config /etc/rove/rove.toml
   rove-server backup list --config /etc/rove/rove.toml
-  rove-server backup verify --read --config /etc/rove/rove.toml
+  rove-server backup verify --config /etc/rove/rove.toml
 
 One node backs up the whole cluster, while people chat. `rove-server restore` reads the backups.")]
 pub(super) struct BackupArgs {
@@ -48,7 +48,7 @@ enum BackupCommand {
     Run(RunArgs),
     /// Show the backups
     List(ReadArgs),
-    /// Check that all backups are complete
+    /// Read all backups, and check that nothing is missing or damaged
     Verify(VerifyArgs),
     /// Print the key of the backups, to save it from a container
     Key(ConfigArgs),
@@ -103,16 +103,16 @@ struct ReadArgs {
 
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:
-  rove-server backup verify --config rove.toml           all objects exist
-  rove-server backup verify --read --config rove.toml    and none is damaged
+  rove-server backup verify --config rove.toml
+  rove-server backup verify /mnt/backups/rove --key backup.key    without a configuration
 
-The exit code is 1 if a backup cannot be restored.")]
+This downloads every object once. The exit code is 1 if one is damaged or missing.")]
 struct VerifyArgs {
     #[command(flatten)]
     from: ReadArgs,
-    /// Also read and decrypt every object
-    #[arg(long)]
-    read: bool,
+    /// Has no effect
+    #[arg(long = "read", hide = true)]
+    _read: bool,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -281,24 +281,29 @@ fn list(args: &ReadArgs) -> Result<(), BackupCliError> {
 }
 
 fn verify(args: &VerifyArgs) -> Result<(), BackupCliError> {
-    let verified = backup::verify(&open(&args.from, patience())?, args.read, &mut show_progress())?;
-    let (intact, objects) = (verified.intact.len(), verified.objects);
+    let verified = backup::verify(&open(&args.from, patience())?, &mut show_progress())?;
+    let mut faults = Vec::new();
+    for (numbers, what) in [(&verified.broken, "cannot be restored"), (&verified.lacking_files, "have lost files")] {
+        if !numbers.is_empty() {
+            let numbers: Vec<_> = numbers.iter().map(u64::to_string).collect();
+            faults.push(format!("these backups {what}: {}", numbers.join(", ")));
+        }
+    }
+    let intact = verified.intact.len();
     if args.from.json {
         print(&json!(verified).to_string());
-    } else if verified.broken.is_empty() {
-        let how = if args.read { "all were read, and are intact" } else { "all exist; --read also reads them" };
-        print(&format!("backups: {intact}, objects: {objects}; {how}"));
+    } else if faults.is_empty() {
+        print(&format!("backups: {intact}, objects: {}; all were read, and are intact", verified.objects));
     }
-    if verified.broken.is_empty() {
+    if faults.is_empty() {
         return Ok(());
     }
     for problem in &verified.problems {
         say(problem);
     }
-    let broken: Vec<_> = verified.broken.iter().map(u64::to_string).collect();
     Err(BackupCliError::Failed(format!(
-        "these backups cannot be restored: {}; {intact} others can. `rove-server backup run --repair` \
-         writes a complete backup, and replaces the objects whose content the cluster still has",
-        broken.join(", ")
+        "{}; intact backups: {intact}. `rove-server backup run --repair` writes a complete backup, and replaces \
+         the objects whose content the cluster still has",
+        faults.join("; ")
     )))
 }

@@ -8,6 +8,8 @@
 //!    disk, and two empty nodes could form a cluster with it and outvote its data.
 //! 4. The cluster gets a new certificate authority, so that no old node can connect.
 
+mod files;
+
 use std::path::{Path, PathBuf};
 
 use rove_core::apply_version::{ApplyVersions, WITH_SPREAD};
@@ -17,21 +19,19 @@ use rove_core::cluster::membership::MemberMap;
 use rove_core::cluster::placement::DIRECTORY;
 use rove_core::cluster::time_gap::{LastTime, TimeGap};
 use rove_core::directory::{DirectoryRead as _, DirectoryTx as _, RestoreRow};
-use rove_core::media::Scope;
 use rove_core::raft::{ConfState, Install};
 use rove_protocol::ids::PartitionId;
 
 use super::founding::{FIRST, Founding};
-use super::manifest::{Listed, Manifest, pieces};
+use super::manifest::Manifest;
 use super::memory::FILE as MEMORY;
-use super::patience::{Patience, may_pass};
+use super::patience::Patience;
 use super::repository::{Entry, Repository};
 use super::settings::{self, Placement};
 use super::target::Target;
 use super::{BackupError, Progress, Report, kill, now_ms, size, time};
-use crate::config::{BackupSection, Config, MediaSection, portable};
+use crate::config::{BackupSection, Config, portable};
 use crate::interconnect::pki;
-use crate::media::StoredFiles;
 use crate::storage::damaged::{Store, StoreFiles};
 use crate::storage::directory::DirectoryDb;
 use crate::storage::formation::FormationFile;
@@ -63,7 +63,7 @@ pub(crate) fn restore(
     let (config, mut notes) = settings::restored(&manifest.settings, placement)?;
     let mut target = Target::check(dir, &config)?;
     // A restore of hours must not fail at its end.
-    repository.check_whole(&manifest)?;
+    let listed = repository.check_state(&manifest)?;
     let newest_ms = repository.find(None)?.time_ms;
     let memory = memory(repository, &config, newest_ms)?;
 
@@ -86,10 +86,10 @@ pub(crate) fn restore(
     let (manifest, data_dir) = (&manifest, data_dir.as_path());
     let mut restorer = Restorer { repository, manifest, data_dir, founding, map, patience, progress, report };
     let filled = restorer.conversations().and_then(|state| {
-        restorer.files(&media)?;
+        notes.extend(restorer.files(&media, &listed)?);
         restorer.directory(&state, entry, newest_ms)
     });
-    // All objects were there at the beginning, so a missing one may be a share that has gone away.
+    // A missing object was there at the beginning, so its share may have gone away.
     if let Err(error @ (BackupError::Store { .. } | BackupError::Missing { .. })) = filled {
         target.keep();
         return Err(BackupError::Interrupted(error.to_string()));
@@ -211,13 +211,6 @@ impl Restorer<'_, '_> {
         self.map.placement.has(partition, self.founding.node)
     }
 
-    fn holds(&self, scope: Scope) -> bool {
-        self.votes_in(match scope {
-            Scope::Conversation(id) => self.map.shards.of_conversation(id),
-            Scope::Avatar(_) => DIRECTORY,
-        })
-    }
-
     fn conversations(&mut self) -> Result<StateDb, BackupError> {
         let (repository, partitions) = (self.repository, &self.manifest.partitions);
         let path = StoreFiles::of(self.data_dir, Store::Conversations).path();
@@ -276,44 +269,6 @@ impl Restorer<'_, '_> {
             Ok(restored_ms)
         };
         adopt().map_err(BackupError::restore)
-    }
-
-    fn files(&mut self, media: &MediaSection) -> Result<(), BackupError> {
-        let (repository, manifest) = (self.repository, self.manifest);
-        "restoring files".clone_into(&mut self.progress.step);
-        let files = StoredFiles::open(media, self.data_dir).map_err(BackupError::Restore)?;
-        let runtime =
-            tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(BackupError::restore)?;
-        for list in &manifest.file_lists {
-            let mut wanted = Vec::new();
-            let mut listed = repository.file_list(*list)?;
-            listed.retain(|listed| self.holds(listed.scope));
-            for listed in listed {
-                let ask = |_| async { Some(files.is_in_bucket(listed.scope, listed.file).await) };
-                let is_in_bucket = runtime.block_on(self.patience.repeat(|error: &String| may_pass(error), ask));
-                let failed = |why| BackupError::Store { url: "media.bucket".to_owned(), why };
-                if is_in_bucket.transpose().map_err(failed)? == Some(true)
-                    || files.is_on_disk(listed.scope, listed.file)
-                {
-                    self.passed(listed.file.size);
-                } else {
-                    wanted.push(listed);
-                }
-            }
-            let mut contents = repository.read_all(repository.pieces_of(&wanted));
-            for Listed { scope, file } in wanted.iter().copied() {
-                let failed = BackupError::file(self.data_dir);
-                let mut new = files.create(scope, file).map_err(&failed)?;
-                for (_, piece) in pieces(file).zip(&mut contents) {
-                    let piece = piece?;
-                    new.write(&piece).map_err(&failed)?;
-                    self.passed(piece.len() as u64);
-                }
-                kill::step();
-                new.finish().map_err(&failed)?;
-            }
-        }
-        Ok(())
     }
 
     fn passed(&mut self, bytes: u64) {
