@@ -12,6 +12,7 @@ import { type Choices, Field, Select, endAfter } from "../ui/form.tsx";
 const DAY_MS = 86_400_000;
 /** 7 days: enough for a team to arrive, and a forgotten link stops working. */
 const USUAL_MS = 7 * DAY_MS;
+const NO_END = 0;
 /** The server counts uses in 32 bits. */
 const MOST_USES = 2 ** 32 - 1;
 
@@ -19,7 +20,8 @@ export const askForSignupLink = () => show(<CreateDialog />);
 
 function CreateDialog() {
   async function create({ duration = "", uses = "" }) {
-    const url = await client.createSignUpLink({ untilMs: endAfter(duration), maxUses: Number(uses) || undefined });
+    const untilMs = endAfter(duration) ?? NO_END;
+    const url = await client.createSignUpLink({ untilMs, maxUses: Number(uses) || undefined });
     show(<LinkDialog url={url} />);
     await loadTeam().catch(ignore);
   }

@@ -134,25 +134,34 @@ impl SignUpLink {
     }
 }
 
-/// The conditions of a new signup link. The default has none.
+/// 7 days: enough for a team to arrive, and a forgotten link stops working.
+const LINK_LIFE_MS: u64 = 7 * 86_400_000;
+
+/// The conditions of a new signup link. By default, any number of people can use it for seven days.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct SignUpLinkOptions {
-    /// The end of the link, in milliseconds of the Unix epoch.
+    /// The end of the link, in milliseconds of the Unix epoch, or [`Self::NO_END`]. Without it, the
+    /// link ends in seven days.
     pub until_ms: Option<u64>,
     /// The number of accounts that can sign up with the link.
     pub max_uses: Option<u32>,
 }
 
 impl SignUpLinkOptions {
+    /// The `until_ms` of a link that works until it is revoked.
+    pub const NO_END: u64 = 0;
+
     /// Limits the time and the uses of a link.
     #[must_use]
     pub fn new(until_ms: Option<u64>, max_uses: Option<u32>) -> Self {
         Self { until_ms, max_uses }
     }
 
-    pub(crate) fn request(self, secret: [u8; 16]) -> Result<CreateSignUpLink, Error> {
+    pub(crate) fn request(self, secret: [u8; 16], now_ms: u64) -> Result<CreateSignUpLink, Error> {
         let Self { until_ms, max_uses } = self;
+        let until_ms = until_ms.unwrap_or(now_ms.saturating_add(LINK_LIFE_MS));
+        let until_ms = (until_ms != Self::NO_END).then_some(until_ms);
         let link =
             crate::conversation::join::LinkOptions { until_ms, max_uses, approval: false }.with_secret(secret)?;
         Ok(CreateSignUpLink::new(secret, link.until_ms, link.max_uses))

@@ -10,6 +10,7 @@ use super::conversations::refuse_notes;
 use super::reply::response;
 use super::{Api, Reply, Shell, request};
 use crate::accounts::team::{BrowseOptions, GroupsPage, PeoplePage, SignUpLink, SignUpLinkOptions, Team};
+use crate::client::Client;
 use crate::conversation::join::Joined;
 use crate::error::Error;
 
@@ -61,7 +62,7 @@ impl<S: Shell> Api<S> {
 
     /// Creates a signup link, and returns its secret.
     pub async fn create_sign_up_link(&self, options: SignUpLinkOptions) -> Result<SignUpSecret, Error> {
-        let create = options.request(self.0.random())?;
+        let create = options.request(self.0.random(), self.0.look(Client::server_time_ms))?;
         self.change(Ok(request(Method::CreateSignUpLink, &create))).await?;
         Ok(SignUpSecret::new(create.secret))
     }

@@ -18,7 +18,7 @@ use crate::wrap::clean_line;
     args_conflicts_with_subcommands = true,
     after_help = "Examples:
   rove team                              shows the admins, the default groups and the signup links
-  rove team invite --for 7d --uses 20    prints a link with which people sign up
+  rove team invite --for 2d --uses 20    prints a link with which people sign up
   rove team default '#General'           new accounts join this open group
   rove team admin bob
 
@@ -37,9 +37,9 @@ pub struct TeamArgs {
 enum Change {
     /// Create a signup link, and print it. It is not shown again
     Invite {
-        /// End the link after 30m, 8h, 2d, … [default: no end]
-        #[arg(long = "for", value_name = "TIME", value_parser = parse_time)]
-        for_ms: Option<u64>,
+        /// End the link after 30m, 8h, 2d, …, or keep it `forever` [default: 7d]
+        #[arg(long = "for", value_name = "TIME", value_parser = parse_end)]
+        until_ms: Option<u64>,
         /// Let only this number of people sign up with the link
         #[arg(long, value_name = "N")]
         uses: Option<u32>,
@@ -70,12 +70,19 @@ enum Change {
     },
 }
 
+/// Parses the life of a link, and returns its end.
+fn parse_end(text: &str) -> Result<u64, String> {
+    if rove_input::trim(text).eq_ignore_ascii_case("forever") {
+        return Ok(SignUpLinkOptions::NO_END);
+    }
+    parse_time(text).map(|for_ms| now_ms().saturating_add(for_ms))
+}
+
 pub async fn run(client: &Client, args: &TeamArgs) -> Result<(), Failure> {
     match &args.change {
         None => return show(client, args.json).await,
-        Some(Change::Invite { for_ms, uses, json: as_json }) => {
-            let until_ms = for_ms.map(|for_ms| now_ms().saturating_add(for_ms));
-            let link = client.create_sign_up_link(SignUpLinkOptions::new(until_ms, *uses)).await?;
+        Some(Change::Invite { until_ms, uses, json: as_json }) => {
+            let link = client.create_sign_up_link(SignUpLinkOptions::new(*until_ms, *uses)).await?;
             let printed = if *as_json { print_json(&json!({ "link": link })) } else { print_line(&link) };
             return printed.map_err(Failure::after_change_if(true));
         }
