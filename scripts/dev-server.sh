@@ -54,8 +54,9 @@ stop_server() {
     rm -rf "$scratch"
 }
 
-# `start_cluster N` runs up to four nodes with the settings of `init`, but without rate limits,
-# until the script ends. ROVE_BIN names the directory of rove-server. Sets $address and $scratch.
+# `start_cluster N` runs up to four nodes with the settings of `init`, but with open signup and
+# without rate limits, until the script ends. ROVE_BIN names the directory of rove-server. Sets
+# $address and $scratch.
 start_cluster() {
     local node options host ports
     PATH=$(cd "$ROVE_BIN" && pwd):$PATH
@@ -71,7 +72,8 @@ start_cluster() {
             rove-server cluster invite --config "$scratch/1/rove.toml" | rove-server join "${options[@]}"
         fi >>"$scratch/log" 2>&1
         spawn_server "$scratch/ready" "$scratch/log" \
-            env ROVE_ACCOUNTS_RATE_LIMITS=false ${server_settings[@]+"${server_settings[@]}"} \
+            env ROVE_ACCOUNTS_SIGN_UP=open ROVE_ACCOUNTS_RATE_LIMITS=false \
+            ${server_settings[@]+"${server_settings[@]}"} \
             rove-server serve --config "$scratch/$node/rove.toml"
         server+=" $spawned" address+=",$host:${ports}0$node"
         rove-server cluster wait --nodes "$node" --timeout 2m --config "$scratch/1/rove.toml" >>"$scratch/log" 2>&1

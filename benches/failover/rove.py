@@ -153,6 +153,7 @@ class Rove(Cluster):
                 log_level = "{"info,rove_server=debug" if self.is_verbose else "info"}"
                 [accounts]
                 consent = "open"
+                sign_up = "open"
                 rate_limits = false
                 [cluster]
                 name = "bench"

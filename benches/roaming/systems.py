@@ -214,6 +214,7 @@ class Rove(Service):
             tls_key = "../../key.pem"
             [accounts]
             consent = "open"
+            sign_up = "open"
             rate_limits = false
         """
         if len(self.ports) == 1:

@@ -386,7 +386,9 @@ def chat(engine: Engine, name: str) -> None:
     log = until("the pin", lambda: has("listening", (engine.folder / f"{nodes[0].host}.log").read_text()))
     pin = re.search(r"pin=(\S+)", log)[1]
     for person, node in (("alice", nodes[0]), ("bob", nodes[-1])):
-        rove(person, "sign-up", person, "--server", f"rove://{engine.address(node, 7683)}?pin={pin}")
+        code = engine.execute(node, ["rove-server", "admin", "invite"]).strip()
+        address = f"rove://{engine.address(node, 7683)}?pin={pin}"
+        rove(person, "sign-up", person, "--server", address, "--invitation", code)
     until("Alice finds Bob", lambda: rove("alice", "profile", "bob"))
     rove("alice", "send", "bob", "Hello Bob")
     until("the request", lambda: rove("bob", "accept", "alice"))

@@ -76,10 +76,11 @@ has() {
 property() { on "$1" systemctl show --value --property "$2" rove; }
 as() { "$archive/bin/rove" --profile "$work/$1" "${@:2}"; }
 
-# `two_people_chat NAME ADDRESS`
+# `two_people_chat NAME ADDRESS COMMAND…`, where COMMAND prints an invitation.
 two_people_chat() {
-    as "$1-bob" sign-up bob --server "$2"
-    as "$1-carla" sign-up carla --server "$2"
+    has "needs an invitation" as "$1-bob" sign-up bob --server "$2"
+    as "$1-bob" sign-up bob --server "$2" --invitation "$("${@:3}")"
+    as "$1-carla" sign-up carla --server "$2" --invitation "$("${@:3}")"
     as "$1-carla" send bob "Hello Bob"
     await "the request" as "$1-bob" accept carla
     as "$1-bob" send carla "Hello Carla"
@@ -98,7 +99,7 @@ test_archive() {
     unpacked/bin/rove-server serve --config alone/rove.toml >alone.log 2>&1 &
     server=$!
     await "the start" unpacked/bin/rove-server health --config alone/rove.toml
-    two_people_chat archive "$address"
+    two_people_chat archive "$address" unpacked/bin/rove-server admin invite --config alone/rove.toml
     kill "$server" && wait "$server"
 }
 
@@ -121,12 +122,12 @@ test_image() {
     local as_user=(/setpriv --reuid "${user%:*}" --regid "${user#*:}" --clear-groups)
     spawn 9 --directory "$root" --kill-signal TERM --chdir "$(jq -r .WorkingDir <<<"$settings")" \
         "${variables[@]/#/--setenv=}" --setenv ROVE_ADVERTISE=chat9.test:7683 "${as_user[@]}" "${words[@]}"
-    is_healthy() {
+    in_container() {
         env -i "${variables[@]}" "$(type -P nsenter)" --target "$(pgrep -n -P "${spawned[9]}")" --mount --root \
-            --setuid "${user%:*}" --setgid "${user#*:}" "${check[@]}"
+            --setuid "${user%:*}" --setgid "${user#*:}" "$@"
     }
-    await "a healthy container" is_healthy
-    two_people_chat image "$(grep -om 1 'rove://.*' chat9.log)"
+    await "a healthy container" in_container "${check[@]}"
+    two_people_chat image "$(grep -om 1 'rove://.*' chat9.log)" in_container "${check[0]}" admin invite
     halt 9
 }
 
@@ -182,6 +183,7 @@ chat_in_browser() {
     title "the web chat"
     local key browser
     key=$(certificate 2 -pubkey | openssl pkey -pubin -outform der | openssl dgst -sha256 -binary | base64)
+    on 2 rove-server admin set accounts.sign_up open
     python3 "$repository/packaging/test/browser.py" https://chat2.test:7683/ "$key" alice bob "From the web" "Welcome" &
     browser=$!
     await "Alice's message" has "From the web" as cluster-bob history alice
@@ -277,7 +279,7 @@ test_image
 start_pebble
 for n in "${NODES[@]}"; do await "the boot of machine $n" has_booted "$n"; done
 form_cluster
-two_people_chat cluster "$(cat address)"
+two_people_chat cluster "$(cat address)" on 1 rove-server admin invite
 : >sent
 send_messages &
 sender=$!

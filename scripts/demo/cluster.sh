@@ -125,7 +125,7 @@ make_node() {
     rove-server pki node --ca ca --node "$node" --out "node-$node" 2>/dev/null
     sed -i.bak "s/^node_id = 1/node_id = $node/" "$(config "$node")"
     {
-        printf '\n[accounts]\nrate_limits = false\nconsent = "open"\n'
+        printf '\n[accounts]\nsign_up = "open"\nrate_limits = false\nconsent = "open"\n'
         printf '\n[cluster]\nname = "demo"\nlisten = "%s"\n' "$host:${ports}1$node"
         printf 'ca = "ca.pem"\ncertificate = "node-%s.pem"\nkey = "node-%s.key"\n' "$node" "$node"
         for peer in "${peers[@]}"; do

@@ -77,8 +77,8 @@ test_programs() {
     bin=$work/bin
     "$bin/rove-server" init --listen 127.0.0.1:0
     serve serve --config rove.toml
-    as alice sign-up alice --server "$address"
-    as bob sign-up bob --server "$address"
+    as alice sign-up alice --server "$address" --invitation "$("$bin/rove-server" admin invite --config rove.toml)"
+    as bob sign-up bob --server "$address" --invitation "$("$bin/rove-server" admin invite --config rove.toml)"
     as alice send bob "Hello, Bob"
     wait_for "the message of Alice" sees bob alice "Hello, Bob"
     as bob send alice "Hello, Alice"

@@ -275,7 +275,7 @@ async fn log_ins(target: Arc<Target>, client: usize, password: &str) -> Attempt 
 }
 
 async fn downloads(target: Arc<Target>, path: &str) -> Attempt {
-    let mut api = Api::connect(target.quic, &target.trust).await?;
+    let mut api = Api::connect_as_monitor(target.quic, &target.trust).await?;
     while api.ask(Method::GET, path, Bytes::new()).await?.0 == 200 {
         target.count();
     }

@@ -44,7 +44,8 @@ async fn another_device(nodes: &Nodes, handle: &str) -> Credentials {
 async fn request_until(nodes: &Nodes, node: u64, path: &str, wanted: impl Fn(u16, &str) -> bool) {
     let mut last_answer = String::new();
     let deadline = Instant::now() + rove_tests::PATIENCE;
-    let mut api = Api::connect(nodes.home(node).clients, &nodes.trust).await.expect("clients can reach the node");
+    let mut api =
+        Api::connect_as_monitor(nodes.home(node).clients, &nodes.trust).await.expect("clients can reach the node");
     loop {
         let (status, answer) = api.ask(Method::GET, path, Bytes::new()).await.expect("clients can reach the node");
         let answer = String::from_utf8_lossy(&answer);

@@ -62,7 +62,7 @@ impl Watch {
         loop {
             every.tick().await;
             if api.is_none() {
-                api = Api::connect(address, &trust).await.ok();
+                api = Api::connect_as_monitor(address, &trust).await.ok();
             }
             let Some(connected) = &mut api else { continue };
             let Ok((200, text)) = connected.ask(Method::GET, "/metrics", Bytes::new()).await else {

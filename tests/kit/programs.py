@@ -121,6 +121,7 @@ class Node:
             tls_cert = "../cert.pem"
             tls_key = "../key.pem"
             [accounts]
+            sign_up = "open"
             rate_limits = false
             [admin]
             listen = "{HOST}:{self.admin_port}"

@@ -34,6 +34,11 @@ impl Api {
         timeout(ANSWER_WITHIN, Self::connected(node, trust)).await.map_err(|_| "no connection in time".to_owned())?
     }
 
+    /// Like [`Api::connect`], with the token for `/metrics`.
+    pub async fn connect_as_monitor(node: SocketAddr, trust: &Trust) -> Result<Self, String> {
+        Ok(Self { token: Some(rove_kit::server::METRICS_TOKEN.to_owned()), ..Self::connect(node, trust).await? })
+    }
+
     async fn connected(node: SocketAddr, trust: &Trust) -> Result<Self, String> {
         let endpoint = Endpoint::client((Ipv4Addr::UNSPECIFIED, 0).into()).map_err(|error| error.to_string())?;
         let config = client_tls(trust, b"h3").map_err(|error| error.to_string())?;

@@ -5,6 +5,7 @@ use h3::client::SendRequest;
 use h3_quinn::OpenStreams;
 use http::Method;
 use quinn::Endpoint;
+use rove_kit::server::METRICS_TOKEN;
 use rove_quic::client_tls;
 use serde_json::Value;
 use tokio::task::JoinSet;
@@ -36,6 +37,20 @@ pub async fn get_text(server: &Server, path: &str) -> (u16, String) {
     (status, String::from_utf8(bytes).expect("text"))
 }
 
+/// Returns the token for `/metrics`. A server of an earlier release gets one first.
+pub fn metrics_token(server: &Server) -> String {
+    let file = server.dir().join("metrics-token");
+    if !file.exists() {
+        std::fs::write(&file, METRICS_TOKEN).expect("the token can be written");
+    }
+    std::fs::read_to_string(file).expect("the token can be read").trim().to_owned()
+}
+
+/// Returns all metrics.
+pub async fn metrics(server: &Server) -> String {
+    Metrics::connect(server).await.all().await
+}
+
 /// Returns the value of a metric. `name` includes the labels.
 pub async fn metric(server: &Server, name: &str) -> u64 {
     Metrics::connect(server).await.get(name).await
@@ -47,6 +62,7 @@ pub struct Metrics {
     // Dropping the endpoint would end the connection.
     _endpoint: Endpoint,
     sender: SendRequest<OpenStreams, Bytes>,
+    token: String,
     _driver: JoinSet<()>,
 }
 
@@ -61,15 +77,20 @@ impl Metrics {
         let mut tasks = JoinSet::new();
         // The task ends with the connection.
         tasks.spawn(async move { drop(std::future::poll_fn(|context| driver.poll_close(context)).await) });
-        Self { _endpoint: endpoint, sender, _driver: tasks }
+        Self { _endpoint: endpoint, sender, token: metrics_token(server), _driver: tasks }
+    }
+
+    async fn all(&mut self) -> String {
+        let request = exchange(&mut self.sender, Method::GET, "/metrics", &self.token, Bytes::new());
+        let (status, bytes) = within_patience("the metrics", request).await;
+        let text = String::from_utf8(bytes).expect("metrics are text");
+        assert_eq!(status, 200, "{text}");
+        text
     }
 
     /// Returns the value of a metric. `name` includes the labels.
     pub async fn get(&mut self, name: &str) -> u64 {
-        let request = exchange(&mut self.sender, Method::GET, "/metrics", "", Bytes::new());
-        let (status, bytes) = within_patience("the metrics", request).await;
-        let text = String::from_utf8(bytes).expect("metrics are text");
-        assert_eq!(status, 200, "{text}");
+        let text = self.all().await;
         let value = text.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
         value.and_then(|value| value.parse().ok()).unwrap_or_else(|| panic!("no {name} in\n{text}"))
     }

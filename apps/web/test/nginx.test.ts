@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
+import { readFileSync } from "node:fs";
 import { get } from "node:https";
 import { text } from "node:stream/consumers";
 import { test } from "node:test";
@@ -24,8 +25,9 @@ const withSubPaths = (port: number) => `server {
   location / { return 404; }
 }`;
 
-function metrics(place: string): Promise<string> {
-  const options = { rejectUnauthorized: false, agent: false };
+function metrics(place: string, dir: string): Promise<string> {
+  const headers = { authorization: `Bearer ${readFileSync(`${dir}/metrics-token`, "utf8").trim()}` };
+  const options = { rejectUnauthorized: false, agent: false, headers };
   return new Promise((resolve, reject) => {
     get(`https://${place}/metrics`, options, (response) => resolve(text(response))).on("error", reject);
   });
@@ -90,7 +92,7 @@ for (const name of isInstalled("nginx") ? BROWSERS.slice(0, 1) : []) {
         await tab.logIn("bob");
         await tab.connected();
         assert.deepEqual([...alice.problems, ...tab.problems], []);
-        return /carrier="webtransport"\} [1-9]/.test(await metrics(node));
+        return /carrier="webtransport"\} [1-9]/.test(await metrics(node, server.dir));
       });
     });
 

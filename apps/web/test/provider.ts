@@ -62,7 +62,8 @@ export class TestProvider {
     };
     [this.issuer, this.#tokens] = [await serve(), await serve()];
     const ids = JSON.stringify(CLIENTS);
-    return `[oidc]\nissuer = "${this.issuer}"\nclient_ids = ${ids}\nsign_up = true\nname = "Acme"\nca = '${this.dir}/cert.pem'`;
+    const handles = 'handle_domains = ["acme.example"]';
+    return `[oidc]\nissuer = "${this.issuer}"\nclient_ids = ${ids}\nsign_up = true\n${handles}\nname = "Acme"\nca = '${this.dir}/cert.pem'`;
   }
 
   /** Begins to serve the page at this origin. */

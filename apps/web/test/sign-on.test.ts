@@ -46,7 +46,7 @@ for (const name of BROWSERS.slice(0, 1)) {
     const env: Record<string, string> = {
       ...page,
       ROVE_OIDC_WEB_CLIENT_ID: "none",
-      ROVE_KEY_RESET_NEEDS_PROOF: "true",
+      ROVE_OIDC_HANDLE: "app",
     };
     const starting = startCluster(t, { nodes: 1, tables, env });
     const [server, browser] = await Promise.all([starting.then(([node]) => node!), launch(t, name)]);
@@ -169,7 +169,7 @@ for (const name of BROWSERS.slice(0, 1)) {
       await fails("invalid_client: client authentication failed");
       assert.match(server.log, /client authentication failed; check oidc.web_client_id/);
       assert.match(await doctor(), /FAULT +sign_on .* invalid_client/);
-      await restart({ ROVE_OIDC_WEB_SECRET_FILE: provider.secretFile });
+      await restart({ ROVE_OIDC_WEB_SECRET_FILE: provider.secretFile, ROVE_OIDC_HANDLE: "claim" });
       assert.match(await doctor(), /ok +sign_on/);
     });
 

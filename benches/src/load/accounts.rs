@@ -86,7 +86,7 @@ async fn with_password(mut sender: Sender, handle: String) -> Result<Credentials
 }
 
 async fn with_token(mut sender: Sender, handle: String, provider: &Provider) -> Result<Credentials, LoadError> {
-    let body = Bytes::from(json!({ "id_token": provider.token(&handle)?, "handle": handle }).to_string());
+    let body = Bytes::from(json!({ "id_token": provider.token(&handle)? }).to_string());
     let started = Instant::now();
     loop {
         let (status, answer) = sender.post_json("/v1/log-in/oidc", body.clone()).await?;

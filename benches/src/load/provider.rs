@@ -62,7 +62,8 @@ impl Provider {
     /// Returns an ID token for the person with this handle.
     pub(super) fn token(&self, handle: &str) -> Result<String, LoadError> {
         let now = SystemTime::UNIX_EPOCH.elapsed().map_err(failed)?.as_secs();
-        let claims = json!({ "iss": self.issuer, "sub": handle, "aud": CLIENT_ID, "iat": now, "exp": now + LIFE_S });
+        let claims = json!({ "iss": self.issuer, "sub": handle, "preferred_username": handle,
+            "aud": CLIENT_ID, "iat": now, "exp": now + LIFE_S });
         let [header, claims] = [json!({ "alg": "EdDSA" }), claims].map(|part| URL_SAFE_NO_PAD.encode(part.to_string()));
         let message = format!("{header}.{claims}");
         let signature = self.key.sign(message.as_bytes()).map_err(failed)?;

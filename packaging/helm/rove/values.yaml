@@ -41,7 +41,7 @@ restore:
 # Whether each node needs its own machine. Switch this off only for trials.
 spread: true
 
-# Further settings, such as ROVE_ACCOUNTS_SIGN_UP: invitation. An outgoing proxy needs
+# Further settings, such as ROVE_LOG_FORMAT: json. An outgoing proxy needs
 # ROVE_PROXY_URL, and ROVE_PROXY_PASSWORD_FILE: /etc/rove/proxy-password for a file of the secret.
 env: {}
 

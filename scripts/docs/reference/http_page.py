@@ -14,7 +14,7 @@ shows the routes in use. Operators have a separate [admin API](admin-api.md).
 Bodies are JSON unless another media type is given. The body of an error is an [`ErrorBody`](#errorbody)."""
 
 TITLES = {"app": "Backend", "operation": "Health and discovery"}
-CREDENTIALS = {"bearer": "access token", "key": "API key"}
+CREDENTIALS = {"bearer": "access token", "key": "API key", "metrics": "metrics token"}
 LIMITS = {
     "minimum": "Minimum",
     "maximum": "Maximum",

@@ -33,7 +33,7 @@ def metrics(node: Node) -> list[metrics_page.Metric]:
     found: list[metrics_page.Metric] = []
 
     def is_complete() -> bool:
-        found[:] = metrics_page.parse(request(node.port, "GET", "/metrics").text)
+        found[:] = metrics_page.parse(request(node.admin_port, "GET", "/metrics", token=ADMIN_TOKEN).text)
         return bool(found) and all(metric.has_sample for metric in found)
 
     try:

@@ -33,7 +33,7 @@ sections:
     GET /v1/alive:
       about: Returns 204 while the node is alive, and otherwise 503 with the reason.
     GET /metrics:
-      about: Returns the [metrics](metrics.md) in the OpenMetrics format, even if `admin.public_metrics` is off.
+      about: Returns the [metrics](metrics.md) in the OpenMetrics format.
     GET /v1/settings:
       about: Returns the settings in force, like `rove-server admin settings`.
     PUT /v1/settings/{key}:

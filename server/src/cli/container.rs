@@ -15,7 +15,7 @@ use super::init::{self, InitError};
 use super::say;
 use super::site::{self, CONFIG, Site};
 use crate::backup::{BackupError, Key, RESTORED_CA_KEY, Repository};
-use crate::config::{Config, ConfigError, Source, WEB_PUSH_KEY, change_file};
+use crate::config::{Config, ConfigError, METRICS_TOKEN, Source, WEB_PUSH_KEY, change_file};
 use crate::interconnect::pki::{self, CA_CERTIFICATE, CA_CLUSTER, CA_KEY, PkiError};
 use crate::storage::formation::FormationFile;
 use crate::storage::private::write_atomically;
@@ -100,6 +100,7 @@ pub(super) fn make_shared(args: &SharedArgs) -> Result<(), ContainerError> {
     }
     let identity = init::certificate(out, hosts).map_err(InitError::from)?;
     init::push_key(out)?;
+    init::metrics_token(out)?;
     say(&format!("{} has the files for all nodes; the pin for clients is {}", out.display(), identity.pin()));
     Ok(())
 }
@@ -107,7 +108,8 @@ pub(super) fn make_shared(args: &SharedArgs) -> Result<(), ContainerError> {
 fn copy_from_backup(url: &str, key: &Path, SharedArgs { out, bucket, .. }: &SharedArgs) -> Result<(), BackupCliError> {
     let files = Repository::open(&bucket.destination(url)?, Key::read(key)?, patience())?.settings_files()?;
     fs::create_dir_all(out).map_err(BackupError::file(out))?;
-    for (packed, name) in [("key.pem", "key.pem"), ("cert.pem", "cert.pem"), ("push.pem", WEB_PUSH_KEY)] {
+    let same_names = ["key.pem", "cert.pem", METRICS_TOKEN].map(|name| (name, name));
+    for (packed, name) in same_names.into_iter().chain([("push.pem", WEB_PUSH_KEY)]) {
         let (Some((_, content)), path) = (files.iter().find(|(file, _)| *file == packed), out.join(name)) else {
             continue;
         };
@@ -203,7 +205,7 @@ fn init_alone(dir: &Path, advertise: &str) -> Result<(), ContainerError> {
     }
     let listen = Config::default().listen_quic;
     let site = Site { dir: dir.to_owned(), listen, cluster_listen: None, hosts: host.into_iter().collect() };
-    let identity = init::write(&site, &AcmeArgs::default(), init::Audience::Public)?;
+    let identity = init::write(&site, &AcmeArgs::default(), init::Audience::Invited)?;
     let address = if advertise.is_empty() { &format!("localhost:{}", listen.port()) } else { advertise };
     say(&format!("wrote {}; clients connect to rove://{address}?pin={}", dir.join(CONFIG).display(), identity.pin()));
     Ok(())
@@ -220,6 +222,7 @@ fn member(shared: &Path, advertise: &str) -> Result<String, ContainerError> {
     let name = toml::Value::from(pki::read_cluster_name(&name_file).map_err(failed(name_file.clone()))?);
     let [ca, ca_key, _, cert, key, push] =
         SHARED_FILES.map(|name| toml::Value::from(shared.join(name).display().to_string()));
+    let metrics_token = toml::Value::from(shared.join(METRICS_TOKEN).display().to_string());
     // Docker and Kubernetes set the variable.
     let host = variable("HOSTNAME").or_else(crate::tls::host_name).unwrap_or_default();
     let node = variable("ROVE_NODE_ID").map(|id| id.parse().unwrap_or(0)).or_else(|| node_of(&host));
@@ -230,6 +233,7 @@ fn member(shared: &Path, advertise: &str) -> Result<String, ContainerError> {
 node_id = {node}
 tls_cert = {cert}
 tls_key = {key}
+metrics_token_file = {metrics_token}
 
 [cluster]
 name = {name}

@@ -30,8 +30,8 @@ use crate::server::{self, Announce, Start};
 The web chat is at http://localhost:7683/. Only this machine can use the port without TLS.
 Variables such as ROVE_POLICY_LEAVE=false set the keys of [policy].
 
-Not for production: the certificate is self-signed, attempts to sign up or log in are not limited,
-and without --consent everybody can talk to everybody without asking first.")]
+Not for production: the certificate is self-signed, signup and /metrics are open, login attempts are
+not limited, and without --consent everybody can talk to everybody without asking first.")]
 pub(super) struct DevArgs {
     /// Address for both the UDP and the TCP port; port 0 picks a free port
     #[arg(long, value_name = "ADDRESS", default_value_t = SocketAddr::from((Ipv4Addr::LOCALHOST, DEFAULT_PORT)))]
@@ -109,7 +109,7 @@ pub(super) fn run(args: &DevArgs, release: Release, page: EmbeddedPage) -> Resul
         listen_https: args.listen,
         tls_cert: dir.join("cert.pem"),
         tls_key: dir.join("key.pem"),
-        accounts: Accounts { rate_limits: false, consent, ..Accounts::default() },
+        accounts: Accounts { sign_up: SignUps::Open, rate_limits: false, consent, ..Accounts::default() },
         log_level: args.log_level.clone(),
         web_dir: args.web_dir.clone().unwrap_or_default(),
         web_languages_dir: args.web_languages_dir.clone().unwrap_or_default(),

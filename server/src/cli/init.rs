@@ -12,7 +12,7 @@ use rove_protocol::message::SignUpSecret;
 use super::acme::AcmeArgs;
 use super::installed;
 use super::site::{CONFIG, Site};
-use crate::config::{commented, for_app, for_team, prepared};
+use crate::config::{METRICS_TOKEN, WEB_PUSH_KEY, commented, for_app, for_team, prepared};
 use crate::interconnect::pki::{self, PkiError};
 use crate::storage::private::write_atomically;
 use crate::tls::{self, Identity, TlsError};
@@ -27,6 +27,8 @@ pub(super) const CREATE_KEY: &str = "rove-server admin bot key create backend --
   rove-server init --team --host chat.example          for a company or a club
   rove-server init --app                               for the chat in your own app
   rove-server init --dir here --listen 127.0.0.1:0     any free port, for tests
+
+Signup needs a code of `rove-server admin invite`, and /metrics the token in ./metrics-token.
 
 The certificate is self-signed and valid for localhost, the name of this machine and --host.
 Clients pin its key. For a public server, --acme gets a certificate for it from Let's Encrypt.
@@ -50,7 +52,7 @@ pub(super) struct InitArgs {
 /// Whom a new server is for.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Audience {
-    Public,
+    Invited,
     App,
     Team { first_admin: SignUpSecret },
 }
@@ -78,21 +80,22 @@ pub(super) fn run(args: &InitArgs) -> Result<(), InitError> {
     let audience = match args {
         InitArgs { app: true, .. } => Audience::App,
         InitArgs { team: true, .. } => Audience::Team { first_admin: SignUpSecret::new(rand::random()) },
-        _ => Audience::Public,
+        _ => Audience::Invited,
     };
     let identity = write(site, &args.acme, audience)?;
     let config = site.dir.join(CONFIG);
     super::say(&format!("wrote {}; start it with: {}", config.display(), installed::start_command(&site.dir)));
-    if args.app {
-        let config = crate::output::word(config.display());
-        super::say(&format!("then create an API key for your backend: {CREATE_KEY} --config {config}"));
-    }
-    if let Audience::Team { first_admin } = audience {
-        let link = first_admin.link(&site.web_origin());
-        super::say(&format!(
-            "then open this link in a browser, and sign up as the first admin. It works once:\n  {link}"
-        ));
-    }
+    let config = crate::output::word(config.display());
+    super::say(&match audience {
+        Audience::Invited => {
+            format!("then get a code for the first signup: rove-server admin invite --config {config}")
+        }
+        Audience::App => format!("then create an API key for your backend: {CREATE_KEY} --config {config}"),
+        Audience::Team { first_admin } => format!(
+            "then open this link in a browser, and sign up as the first admin. It works once:\n  {}",
+            first_admin.link(&site.web_origin())
+        ),
+    });
     site.announce(&identity);
     Ok(())
 }
@@ -120,10 +123,11 @@ pub(super) fn write(site: &Site, acme: &AcmeArgs, audience: Audience) -> Result<
     let path = prepared::path(&config);
     write_atomically(&path, cluster.as_bytes()).map_err(failed(&path))?;
     push_key(&site.dir)?;
+    metrics_token(&site.dir)?;
     let advertise = site.advertise();
     let text = commented(site.listen, site.listen, advertise.as_deref()) + &acme;
     let text = match audience {
-        Audience::Public => Ok(text),
+        Audience::Invited => Ok(text),
         Audience::App => for_app(&text, advertise.as_deref().unwrap_or_default()),
         Audience::Team { first_admin } => for_team(&text, link_digest(first_admin)),
     };
@@ -142,16 +146,24 @@ pub(super) fn check_no_restore(dir: &Path) -> Result<(), InitError> {
 
 /// Creates the key with which the node sends Web Push, unless `dir` has one.
 pub(super) fn push_key(dir: &Path) -> Result<(), InitError> {
+    create_secret(dir.join(WEB_PUSH_KEY), || rove_push::PushKey::generate().map_err(std::io::Error::other))
+}
+
+/// Creates the token for `/metrics`, unless `dir` has one.
+pub(super) fn metrics_token(dir: &Path) -> Result<(), InitError> {
+    create_secret(dir.join(METRICS_TOKEN), || Ok(format!("{:032x}\n", rand::random::<u128>())))
+}
+
+fn create_secret(path: PathBuf, draw: impl FnOnce() -> std::io::Result<String>) -> Result<(), InitError> {
     use std::os::unix::fs::OpenOptionsExt as _;
 
-    let path = dir.join(crate::config::WEB_PUSH_KEY);
     // An `init` that was killed may have left an empty file.
     if path.metadata().is_ok_and(|file| file.len() > 0) {
         return Ok(());
     }
-    let written = rove_push::PushKey::generate().map_err(std::io::Error::other).and_then(|pem| {
+    let written = draw().and_then(|secret| {
         let mut file = fs::File::options().write(true).create(true).truncate(true).mode(0o600).open(&path)?;
-        std::io::Write::write_all(&mut file, pem.as_bytes()).and_then(|()| file.sync_all())
+        file.write_all(secret.as_bytes()).and_then(|()| file.sync_all())
     });
     written.map_err(|source| InitError::Write { path, source })
 }

@@ -324,7 +324,11 @@ fn serve(args: ServeArgs, release: Release, page: EmbeddedPage) -> Result<(), Cl
     let read_config = Box::new(move |earlier: &Written| {
         same.read_after(earlier, &flags).map(|(config, written)| (with_arguments(config), written))
     });
-    let (config, written) = read_config(&Written::recall(&config.data_dir))?;
+    let (earlier, closed) = crate::config::upgrade::recall(&source, &config);
+    let (config, written) = read_config(&earlier)?;
+    for effect in closed {
+        tracing::warn!("unlike in releases up to 0.1.2, {effect}");
+    }
     if let Some(warning) = written.warning() {
         tracing::warn!("{warning}");
     }

@@ -12,9 +12,9 @@ use crate::engine::layout::available_cores;
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum SignUps {
-    #[default]
     Open,
     /// Everybody with an invitation.
+    #[default]
     Invitation,
     Closed,
 }

@@ -1,4 +1,4 @@
-//! The table `[admin]`.
+//! The table `[admin]`, and the tokens of operators.
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -9,6 +9,8 @@ use super::{ConfigError, wrong};
 
 /// The shortest token: 32 characters in hexadecimal are 128 bits.
 const TOKEN: usize = 32;
+/// The default of `metrics_token_file`. Without this file, no token opens the metrics.
+pub const METRICS_TOKEN: &str = "metrics-token";
 
 /// The admin interface for other machines. Without this table, only the socket in the data
 /// directory has it.
@@ -17,12 +19,8 @@ const TOKEN: usize = 32;
 pub struct AdminSection {
     pub listen: SocketAddr,
     pub token_file: PathBuf,
-    #[serde(default = "yes")]
+    #[serde(default)]
     pub public_metrics: bool,
-}
-
-fn yes() -> bool {
-    true
 }
 
 impl AdminSection {
@@ -31,7 +29,7 @@ impl AdminSection {
         Self {
             listen: SocketAddr::from(([127, 0, 0, 1], super::DEFAULT_ADMIN_PORT)),
             token_file: "admin-token".into(),
-            public_metrics: yes(),
+            public_metrics: false,
         }
     }
 
@@ -44,7 +42,7 @@ impl AdminSection {
     }
 }
 
-/// Reads the token of the admin interface.
+/// Reads the token of the admin interface, or that for the metrics.
 ///
 /// # Errors
 /// The file cannot be read, or the token is too short or has spaces.

@@ -13,7 +13,7 @@ use super::{Config, keys};
 /// out, so that a later version can improve the default.
 pub fn commented(listen_quic: SocketAddr, listen_https: SocketAddr, advertise: Option<&str>) -> String {
     let advertise = advertise.unwrap_or_default().to_owned();
-    let config = Config { listen_quic, listen_https, advertise, key_reset_needs_proof: true, ..Config::default() };
+    let config = Config { listen_quic, listen_https, advertise, ..Config::default() };
     let file = CommentedFile { values: keys(&config), defaults: keys(&Config::default()) };
     TABLES.iter().flat_map(|table| file.paragraphs(table)).collect::<Vec<_>>().join("\n")
 }
@@ -93,12 +93,11 @@ mod tests {
     fn the_written_file_shows_the_defaults() {
         let any = Config::default().listen_quic;
         let text = commented(any, any, None);
-        let of_new_servers = Config { key_reset_needs_proof: true, ..Config::default() };
-        assert_eq!(load(&text).unwrap(), of_new_servers);
+        assert_eq!(load(&text).unwrap(), Config::default());
         let all = uncommented(&text).replace("advertise = \"chat.example:7683\"", "advertise = \"\"");
-        assert_eq!(load(&all).unwrap(), of_new_servers);
+        assert_eq!(load(&all).unwrap(), Config::default());
         let written: toml::Table = toml::from_str(&all).unwrap();
-        assert_eq!(written.len(), 37, "every key is written");
+        assert_eq!(written.len(), 38, "every key is written");
         assert_eq!(written["accounts"].as_table().unwrap().len(), 10);
         assert_eq!(written["policy"].as_table().unwrap().len(), 10);
         assert_eq!(written["media"].as_table().unwrap().len(), 13);

@@ -24,6 +24,7 @@ mod proxy;
 mod reference;
 pub(crate) mod settings;
 mod spelling;
+pub(crate) mod upgrade;
 mod web;
 mod web_push;
 
@@ -45,7 +46,7 @@ pub(crate) use accounts::for_team;
 pub use accounts::{Accounts, Consents, HashLimits, Lifetimes, SignUps};
 pub use acme::AcmeSection;
 pub(crate) use acme::certifiable;
-pub use admin::{AdminSection, read_token};
+pub use admin::{AdminSection, METRICS_TOKEN, read_token};
 pub use backup::BackupSection;
 pub(crate) use backup::{BackupEdit, directory_of};
 pub use cluster::{ClusterSection, DEFAULT_CLUSTER_PORT, PeerEntry};
@@ -170,6 +171,7 @@ pub struct Config {
     pub tls_cert: PathBuf,
     pub tls_key: PathBuf,
     pub next_pins: Vec<String>,
+    pub metrics_token_file: PathBuf,
     /// Load balancers for `listen_https` that send the address of the client first.
     pub trusted_proxies: Vec<IpNet>,
     /// Proxies that end TLS, and name the client in `X-Forwarded-For`.
@@ -253,6 +255,7 @@ impl Default for Config {
             tls_cert: "cert.pem".into(),
             tls_key: "key.pem".into(),
             next_pins: Vec::new(),
+            metrics_token_file: METRICS_TOKEN.into(),
             trusted_proxies: Vec::new(),
             forwarding_proxies: Vec::new(),
             quic_server_id: String::new(),
@@ -273,7 +276,7 @@ impl Default for Config {
             pull_active: pull.active,
             notification_streams: notifications.streams,
             notification_previews: notifications.previews,
-            key_reset_needs_proof: false,
+            key_reset_needs_proof: true,
             web_chat: true,
             web_dir: PathBuf::new(),
             web_languages_dir: PathBuf::new(),
@@ -349,7 +352,6 @@ impl Source {
             ConfigError::Parse { path, source: Box::new(source), hint }
         };
         let mut table: toml::Table = spelling::parse(text).map_err(wrong)?;
-        let has_push = table.contains_key("push");
         let (has_backup, lines) = (table.contains_key("backup"), backup::Lines::of(&table, &self.environment));
         // The variables may be those of the cluster that the rehearsal has copied.
         if table.get("rehearsal") != Some(&true.into()) {
@@ -362,7 +364,7 @@ impl Source {
         let unset = backup::unset(&table);
         let is_prepared = self.add_prepared(&mut table)?;
         spelling::clean(&mut table, self.dir()).map_err(|error| self.environment.blamed(error))?;
-        if let Some(dir) = self.file.as_deref().and_then(Path::parent).filter(|_| !has_push) {
+        if let Some(dir) = self.file.as_deref().and_then(Path::parent) {
             web_push::add_default(&mut table, dir, is_prepared);
         }
         let mut config: Config = table.try_into().map_err(|error: toml::de::Error| {
@@ -418,7 +420,8 @@ impl Config {
             *path = dir.join(&path);
         }
         let password = self.proxy.as_mut().map(|proxy| &mut proxy.password_file);
-        for path in [&mut self.web_dir, &mut self.web_languages_dir].into_iter().chain(password) {
+        let optional = [&mut self.web_dir, &mut self.web_languages_dir, &mut self.metrics_token_file];
+        for path in optional.into_iter().chain(password) {
             if !path.as_os_str().is_empty() {
                 *path = dir.join(&path);
             }
@@ -631,7 +634,9 @@ pub(crate) mod tests {
         let path = dir.path().join("rove.toml");
         std::fs::write(&path, text).unwrap();
         from(&path).map(|mut config| {
-            for path in [&mut config.data_dir, &mut config.tls_cert, &mut config.tls_key] {
+            for path in
+                [&mut config.data_dir, &mut config.tls_cert, &mut config.tls_key, &mut config.metrics_token_file]
+            {
                 *path = path.strip_prefix(dir.path()).map(Path::to_owned).unwrap_or(path.clone());
             }
             config

@@ -17,7 +17,6 @@ use crate::storage::notes::NoteFile;
 
 const FILE: &str = "settings.json";
 const PROXY: &str = "proxy.url";
-const PUBLIC_METRICS: &str = "admin.public_metrics";
 /// Keys whose values a start cannot keep. The note lacks the password of the proxy, and a rehearsal
 /// must be known before the environment is read.
 const NOT_KEPT: [&str; 2] = [PROXY, "rehearsal"];
@@ -42,6 +41,7 @@ fn is_unsafe(key: &str, old: &Value, now: &BTreeMap<String, Value>) -> bool {
         (OmissionRisk::NewPort, Value::Array(old), Value::Array(new)) => {
             !old.contains(&0.into()) && new.iter().any(|port| !old.contains(port))
         }
+        _ if key == "accounts.sign_up" => old.as_str() == Some("closed"),
         _ => new != old,
     }
 }
@@ -56,6 +56,8 @@ pub(crate) struct Written {
     values: BTreeMap<String, Value>,
     /// The keys of `values` that the file has lost, and that stay in force.
     kept: Vec<String>,
+    /// False if a release up to 0.1.2 has stored this.
+    pub(super) has_closed_defaults: bool,
 }
 
 impl Written {
@@ -67,6 +69,11 @@ impl Written {
     /// Stores this for the next start, if it differs from the stored one.
     pub(crate) fn store(&self, data_dir: &Path) -> std::io::Result<()> {
         if *self == Self::recall(data_dir) { Ok(()) } else { NoteFile::new(data_dir, FILE).write(self) }
+    }
+
+    /// Keeps a value in force until the file has one, as if the file had lost its line.
+    pub(super) fn keep(&mut self, key: &str, value: Value) {
+        self.values.insert(key.to_owned(), value);
     }
 
     /// Returns the warning about the values that stay in force without their lines.
@@ -113,8 +120,7 @@ impl Source {
         let config = self.parse(text)?;
         let in_file = in_file.unwrap_or_default();
         let mut now = keys(&config);
-        // These two have an effect without their tables.
-        now.entry(PUBLIC_METRICS.to_owned()).or_insert(true.into());
+        // This key has an effect without its table.
         now.entry(PROXY.to_owned()).or_insert("".into());
         let is_prepared = config.cluster.as_ref().is_some_and(|cluster| cluster.is_prepared);
         let is_set_elsewhere = |key: &str| {
@@ -133,7 +139,8 @@ impl Source {
         let mut values = in_file.clone();
         values.retain(|key, value| value.is_integer() || risk(key).is_some());
         values.extend(lost.clone());
-        let written = Written { has_settings: !in_file.is_empty(), values, kept: lost.keys().cloned().collect() };
+        let kept = lost.keys().cloned().collect();
+        let written = Written { has_settings: !in_file.is_empty(), values, kept, has_closed_defaults: true };
         if lost.is_empty() {
             return Ok((config, written));
         }
@@ -145,7 +152,7 @@ impl Source {
     }
 
     /// Returns the keys and values of a text, or `None` if it has an error.
-    fn values(&self, text: &str) -> Option<BTreeMap<String, Value>> {
+    pub(super) fn values(&self, text: &str) -> Option<BTreeMap<String, Value>> {
         let mut table: Table = text.parse().ok()?;
         spelling::clean(&mut table, self.dir()).ok()?;
         let mut values = flat(table);
@@ -245,8 +252,7 @@ mod tests {
             (_, _, Value::Integer(number)) => (number + 1).into(),
             (_, _, Value::Boolean(switch)) => (!switch).into(),
             (_, OmissionRisk::NewPort, _) => vec![8_443].into(),
-            ("accounts.sign_up", ..) => "invitation".into(),
-            ("oidc.handle", ..) => "claim".into(),
+            ("accounts.sign_up", ..) => "closed".into(),
             ("oidc.handle_domains", ..) => vec!["corp.example"].into(),
             ("acme.ca_file", ..) => "/none/ca.pem".into(),
             (PROXY, ..) => "http://me@127.0.0.1:1".into(),
@@ -286,6 +292,8 @@ mod tests {
             "accounts = { sign_up = 'Open', rate_limits = false, erase_after_days = 0 }",
             "acme = { email = 'a@b.example', ca_file = 'ca.pem' }",
             "admin = { listen = '127.0.0.1:1', token_file = 't', public_metrics = true }",
+            "admin = { listen = '127.0.0.1:1', token_file = 't', public_metrics = false }",
+            "key_reset_needs_proof = false",
             "proxy.url = ''",
         ] {
             assert!(reload("node_id = 1", &remembered(lines)).is_ok(), "{lines}");
@@ -294,14 +302,9 @@ mod tests {
 
     #[test]
     fn a_lost_table_that_has_closed_something_stops_the_start() {
-        for lines in [
-            "admin = { listen = '127.0.0.1:1', token_file = 't', public_metrics = false }",
-            "proxy.url = 'http://me:Rope@127.0.0.1:1'",
-        ] {
-            let earlier = remembered(lines);
-            assert!(matches!(start("node_id = 1", &earlier), Err(ConfigError::Lost(_))), "{lines}");
-            assert!(!format!("{earlier:?}").contains("Rope"));
-        }
+        let earlier = remembered("proxy.url = 'http://me:Rope@127.0.0.1:1'");
+        assert!(matches!(start("node_id = 1", &earlier), Err(ConfigError::Lost(_))));
+        assert!(!format!("{earlier:?}").contains("Rope"));
     }
 
     #[test]

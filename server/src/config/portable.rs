@@ -5,14 +5,15 @@
 //! notifications, all push addresses would be unreadable.
 
 use std::collections::BTreeMap;
+use std::io::ErrorKind;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use toml::{Table, Value};
 
-use super::Config;
 use super::environment::{default_of, get, remove_key};
 use super::settings::{self, Setting, SettingLine, SettingScope, TABLES};
+use super::{Config, METRICS_TOKEN};
 
 const INTRODUCTION: &str = "# docs/reference/configuration.md describes all keys and their defaults.\n\n";
 
@@ -33,8 +34,11 @@ pub(crate) fn pack(config: &Config) -> Result<(String, BTreeMap<String, String>)
             continue;
         };
         if !path.is_empty() {
-            let content = std::fs::read(&path).map_err(|error| format!("{key} = {path}: {error}"))?;
-            files.insert(name.to_owned(), STANDARD.encode(content));
+            match std::fs::read(&path) {
+                Ok(content) => _ = files.insert(name.to_owned(), STANDARD.encode(content)),
+                Err(error) if error.kind() == ErrorKind::NotFound && name == METRICS_TOKEN => {}
+                Err(error) => return Err(format!("{key} = {path}: {error}")),
+            }
             name.clone_into(path);
         }
     }

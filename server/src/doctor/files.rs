@@ -9,7 +9,7 @@ use nix::unistd::{self, AccessFlags, Uid};
 
 use super::facts::{FileFacts, FileKind, User};
 use crate::config::settings::{self, ValueKind};
-use crate::config::{Config, keys};
+use crate::config::{Config, METRICS_TOKEN, keys};
 use crate::storage::private::NODE_FILES;
 use crate::user::{become_owner, owner};
 
@@ -40,7 +40,9 @@ pub(super) fn all(config: &Config, file: Option<&Path>) -> Vec<FileFacts> {
         if is_used && let Some(path) = value.as_str().filter(|path| !path.is_empty()) {
             let found = look(&key, Path::new(path), kind);
             // The checks of the certificates know whether these files must exist.
-            if found.error != Some(ErrorKind::NotFound) || !(key.starts_with("tls_") || key.starts_with("cluster.")) {
+            let is_certificate = key.starts_with("tls_") || key.starts_with("cluster.");
+            let is_optional = key == "metrics_token_file" && Path::new(path).ends_with(METRICS_TOKEN);
+            if found.error != Some(ErrorKind::NotFound) || !(is_certificate || is_optional) {
                 files.push(found);
             }
         }

@@ -126,8 +126,7 @@ fn key_resets(facts: &Facts, found: &mut Findings) {
     if !facts.config.key_reset_needs_proof || facts.key_reset_needs_proof == Some(false) {
         found.advice(
             "key resets need no proof: a stolen session can replace an account's keys and delete its archive",
-            "once no app of version 0.1.0 is in use, set key_reset_needs_proof = true in the file of every node, \
-             and run `rove-server reload`",
+            "once no app of version 0.1.0 is in use, run `rove-server admin set key_reset_needs_proof true`",
         );
     }
     found.otherwise_ok("a reset of encryption keys needs the password or a new ID token");

@@ -14,12 +14,13 @@ use super::auth::rate_limit::RateLimits;
 use super::error::ApiError;
 use super::files::FileService;
 use super::metrics::Metrics;
+use super::metrics_access::MetricsAccess;
 use super::web::Web;
 use crate::audit::Audit;
 use crate::backend::check::Checks;
 use crate::backend::hooks::Hooks;
 use crate::cluster::Nodes;
-use crate::config::{Accounts, HashLimits, Lifetimes, NotificationLimits, SignUps};
+use crate::config::{HashLimits, Lifetimes, NotificationLimits, SignUps};
 use crate::edge::Hub;
 use crate::engine::Node;
 use crate::limits::table::REQUESTS;
@@ -28,7 +29,7 @@ use crate::media::Media;
 use crate::oidc::Issuer;
 use crate::push::Push;
 
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone)]
 pub struct ApiConfig {
     pub sign_ups: SignUps,
     /// The digest of the signup link for the first admin.
@@ -36,7 +37,7 @@ pub struct ApiConfig {
     /// The time between the deletion of an account and its erasure.
     pub erase_after_days: u64,
     pub key_reset_needs_proof: bool,
-    pub public_metrics: bool,
+    pub metrics: MetricsAccess,
     /// Whether sign-ups, log-ins, refreshes, and the posts and requests of accounts are
     /// rate-limited.
     pub rate_limits: bool,
@@ -45,14 +46,16 @@ pub struct ApiConfig {
     pub notifications: NotificationLimits,
 }
 
+/// An open server.
+#[cfg(test)]
 impl Default for ApiConfig {
     fn default() -> Self {
         Self {
-            sign_ups: SignUps::default(),
+            sign_ups: SignUps::Open,
             first_admin_link: None,
-            erase_after_days: Accounts::default().erase_after_days,
+            erase_after_days: crate::config::Accounts::default().erase_after_days,
             key_reset_needs_proof: false,
-            public_metrics: true,
+            metrics: MetricsAccess::Public,
             rate_limits: true,
             hashes: HashLimits::default(),
             lifetimes: Lifetimes::default(),
@@ -133,8 +136,8 @@ impl Api {
         &self.0.files.media
     }
 
-    pub(super) fn public_metrics(&self) -> bool {
-        self.0.config.read().public_metrics
+    pub(super) fn metrics_access(&self) -> MetricsAccess {
+        self.0.config.read().metrics.clone()
     }
 
     pub fn configure(&self, config: ApiConfig) {
@@ -155,6 +158,13 @@ impl Api {
 
     pub(super) fn sign_ups(&self) -> SignUps {
         self.0.config.read().sign_ups
+    }
+
+    /// Returns whether there is no account, and only a code of the operator can create one.
+    pub(crate) async fn awaits_first_invitation(&self) -> bool {
+        let needs_code = self.sign_ups() == SignUps::Invitation && self.first_admin_link().is_none();
+        let meta = self.node().read_directory(|rows| rows.meta()).await;
+        needs_code && matches!(meta, Ok(Ok(meta)) if meta.last_account == 0)
     }
 
     pub(super) fn first_admin_link(&self) -> Option<Digest> {

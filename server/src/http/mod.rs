@@ -29,6 +29,7 @@ mod flow;
 mod h3;
 mod messages;
 mod metrics;
+mod metrics_access;
 mod notifications;
 pub mod openapi;
 mod operation;
@@ -64,6 +65,7 @@ pub use api::{Api, ApiConfig};
 use auth::{accounts, deletion, devices, failed_log_ins, identities, key_reset, linking, log_out, passwords, sign_on};
 pub use error::ApiError;
 pub use h3::h3_server;
+pub use metrics_access::MetricsAccess;
 pub use proxied::TrustedProxies;
 pub use starting::ApiSlot;
 pub use tcp::{TcpTls, serve_tcp};
@@ -122,7 +124,7 @@ pub fn router(api: Api) -> Router {
         .route("/v1/discovery", get(operation::discovery))
         .route("/healthz", get(operation::healthz))
         .route("/readyz", get(operation::readyz))
-        .route("/metrics", get(operation::public_metrics))
+        .route("/metrics", get(operation::guarded_metrics))
         .route("/openapi.json", get(openapi::openapi))
         .merge(files::routes())
         .method_not_allowed_fallback(wrong_method)

@@ -56,7 +56,7 @@ use super::{export, files, messages, notifications, operation, push, web};
         operation::discovery,
         operation::healthz,
         operation::readyz,
-        operation::public_metrics
+        operation::guarded_metrics
     ),
     components(schemas(
         accounts::SignUp,
@@ -120,6 +120,9 @@ impl Modify for Bearer {
             "The API key of a backend, from `rove-server admin bot key create`. Each route names its scope";
         let key = HttpBuilder::new().scheme(HttpAuthScheme::Bearer).description(Some(description)).build();
         components.add_security_scheme("key", SecurityScheme::Http(key));
+        let description = "The content of the node's `metrics_token_file`";
+        let metrics = HttpBuilder::new().scheme(HttpAuthScheme::Bearer).description(Some(description)).build();
+        components.add_security_scheme("metrics", SecurityScheme::Http(metrics));
     }
 }
 

@@ -5,10 +5,9 @@ use std::borrow::Cow;
 use axum::Json;
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
-use http::{StatusCode, header};
+use http::{HeaderMap, StatusCode, header};
 use rove_core::cluster::readiness::NotReady;
 use rove_protocol::ids::NodeId;
-use rove_protocol::registry::ErrorCode;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -125,14 +124,10 @@ pub(super) async fn readyz(State(api): State<Api>) -> (StatusCode, Cow<'static, 
 }
 
 /// Returns the metrics for Prometheus, in the OpenMetrics text format.
-///
-/// An operator can remove them from this address.
-#[utoipa::path(get, path = "/metrics", tag = "operation",
-    responses((status = 200, body = String), (status = 404, body = ErrorBody)))]
-pub(super) async fn public_metrics(State(api): State<Api>) -> Result<Response, ApiError> {
-    if !api.public_metrics() {
-        return Err(ApiError::new(ErrorCode::NotFound, "metrics are only at the address of the admin interface"));
-    }
+#[utoipa::path(get, path = "/metrics", tag = "operation", security(("metrics" = [])),
+    responses((status = 200, body = String), (status = 401, body = ErrorBody)))]
+pub(super) async fn guarded_metrics(State(api): State<Api>, headers: HeaderMap) -> Result<Response, ApiError> {
+    api.metrics_access().check(&headers).await?;
     metrics(State(api)).await
 }
 

@@ -12,6 +12,7 @@ use rove_protocol::registry::ErrorCode;
 use tower::ServiceExt as _;
 
 use super::error::ApiError;
+use super::metrics_access::MetricsAccess;
 use super::notifications::{self, Reason};
 use super::operation::{ALIVE, STARTING};
 use super::request::answer_early;
@@ -25,13 +26,13 @@ const OPENS_WITHIN: Duration = Duration::from_secs(5);
 #[derive(Debug, Clone, Default)]
 pub struct ApiSlot {
     api: Arc<OnceLock<Router>>,
-    /// The source of `/metrics` until then, if the metrics are public.
-    metrics: Option<Arc<Waiting>>,
+    /// The source of `/metrics` until then.
+    metrics: Option<(Arc<Waiting>, MetricsAccess)>,
 }
 
 impl ApiSlot {
-    pub fn new(metrics: Option<Arc<Waiting>>) -> Self {
-        Self { api: Arc::default(), metrics }
+    pub fn new(waiting: Arc<Waiting>, access: MetricsAccess) -> Self {
+        Self { api: Arc::default(), metrics: Some((waiting, access)) }
     }
 
     /// Passes all later requests to `api`, also on open connections. Only the first call counts.
@@ -54,7 +55,9 @@ async fn answer(State(slot): State<ApiSlot>, request: Request) -> Response {
     let asks = head.method == Method::GET || head.method == Method::HEAD;
     let response = match (head.uri.path(), &slot.metrics) {
         ("/healthz", _) if asks => ALIVE.into_response(),
-        ("/metrics", Some(waiting)) if asks => waiting.metrics(),
+        ("/metrics", Some((waiting, access))) if asks => {
+            access.clone().check(&head.headers).await.map(|()| waiting.metrics()).into_response()
+        }
         (notifications::PATH, _) if asks => notifications::later(Reason::Starting),
         ("/readyz", _) if asks => (StatusCode::SERVICE_UNAVAILABLE, STARTING).into_response(),
         _ => unavailable().into_response(),

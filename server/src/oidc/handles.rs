@@ -2,7 +2,7 @@
 
 use rove_core::directory::Handle;
 
-use super::{Identity, OidcSection};
+use super::{HandleSource, Identity, OidcSection};
 
 /// The digits of the suffixes that are tried in turn. The last one is never taken by chance.
 const SUFFIX_DIGITS: [usize; 3] = [4, 8, 16];
@@ -11,15 +11,20 @@ const STEM_BYTES: usize = rove_protocol::limits::HANDLE - 1 - SUFFIX_DIGITS[2];
 
 /// Returns the handle that the claim proposes. It may be empty or invalid.
 ///
-/// An address outside `handle_domains` keeps its domain; without that list, only a known guest's
-/// does. The joint is `_at_`, because with a dot the guest `anna@maria.li` would get the handle of
-/// the employee `anna.maria.li`.
+/// An address keeps its domain unless that is known to be an own one: by `handle_domains`, or
+/// without that list by Entra. The joint is `_at_`, because with a dot the guest `anna@maria.li`
+/// would get the handle of the employee `anna.maria.li`.
 pub(crate) fn proposal(identity: &Identity, config: &OidcSection) -> String {
     let Some((name, domain)) = identity.username.split_once('@') else { return identity.username.clone() };
     // Not Unicode's lower case, which turns the Kelvin sign into a `k`.
     let is_own = config.handle_domains.iter().any(|own| own.eq_ignore_ascii_case(domain));
-    let may_be_own = config.handle_domains.is_empty() && !identity.is_guest;
-    if is_own || may_be_own { name.to_owned() } else { format!("{name}_at_{domain}") }
+    // A user who may choose any handle gains nothing by a proposal.
+    let needs_no_list = identity.is_of_tenant || config.handle == HandleSource::App;
+    if is_own || (needs_no_list && config.handle_domains.is_empty()) {
+        name.to_owned()
+    } else {
+        format!("{name}_at_{domain}")
+    }
 }
 
 /// Returns the handles for an identity that may not choose one, with the best one first.
@@ -76,11 +81,11 @@ mod tests {
         ] {
             assert_eq!(handles(&["other.example", "corp.example"], username, "")[0], handle);
         }
-        assert_eq!(handles(&[], "alice@partner.example", ""), ["alice", "alice-#"]);
+        assert_eq!(handles(&[], "alice@partner.example", "")[0], "alice_at_partner.example");
     }
 
     #[test]
-    fn a_guest_of_entra_keeps_the_domain_also_without_a_list() {
+    fn only_a_member_of_an_entra_tenant_loses_the_domain_without_a_list() {
         let config = OidcSection::example();
         for (mut claims, handle) in [
             (json!({ "tid": "72f9", "idp": "https://sts.windows.net/9188/" }), "alice_at_a.example"),
@@ -88,7 +93,7 @@ mod tests {
             (json!({ "tid": "72f9", "idp": "https://sts.windows.net/72f9/" }), "alice"),
             (json!({ "tid": "72f9" }), "alice"),
             // Okta names itself.
-            (json!({ "idp": "00o1" }), "alice"),
+            (json!({ "idp": "00o1" }), "alice_at_a.example"),
         ] {
             claims["preferred_username"] = "alice@a.example".into();
             assert_eq!(proposal(&Identity::of("1".to_owned(), claims.as_object().unwrap(), &config), &config), handle);

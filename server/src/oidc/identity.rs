@@ -18,8 +18,8 @@ pub(crate) struct Identity {
     pub(crate) claim_key: Option<Digest>,
     /// The value of `oidc.handle_claim`. May be empty.
     pub(super) username: String,
-    /// Entra has authenticated the person at another place than the tenant of the token.
-    pub(super) is_guest: bool,
+    /// Entra has authenticated the person at the tenant of the token, so the person is no guest.
+    pub(super) is_of_tenant: bool,
     pub(crate) name: String,
     /// The value that the app has sent to the provider with this log-in.
     pub(super) nonce: Option<String>,
@@ -60,7 +60,7 @@ impl Identity {
             claim_key: identifier.map(|value| key_of(config, &config.subject_claim, &value)),
             subject,
             username: username.unwrap_or_default(),
-            is_guest: text("tid").zip(text("idp")).is_some_and(|(tenant, origin)| !origin.contains(&tenant)),
+            is_of_tenant: text("tid").is_some_and(|tenant| text("idp").is_none_or(|origin| origin.contains(&tenant))),
             name: text("name").unwrap_or_default(),
             nonce: text("nonce"),
         }

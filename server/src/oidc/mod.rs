@@ -92,9 +92,10 @@ impl Issuer {
         Ok(Self { config, documents, web_secret, published: RwLock::default(), downloaded: Mutex::default() })
     }
 
-    /// Returns the key of the link to the account whose tokens have this `sub`.
-    pub(crate) fn link_of(&self, subject: &str) -> Digest {
-        identity::key_of(&self.config, SUB, subject)
+    /// Returns the key of the identity that a backend's user `id` has at the provider. Only the
+    /// backend in `oidc.backend` shares the provider's ids. `backend` is the key of a handle.
+    pub(crate) fn link_of(&self, backend: &str, id: &str) -> Option<Digest> {
+        (self.config.backend_key()? == backend).then(|| identity::key_of(&self.config, SUB, id))
     }
 
     pub(crate) fn config(&self) -> &OidcSection {

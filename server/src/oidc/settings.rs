@@ -2,6 +2,7 @@
 
 use std::path::PathBuf;
 
+use rove_core::directory::Handle;
 use serde::{Deserialize, Serialize};
 
 /// The claim that every provider has for a person, and that it never gives to another one.
@@ -36,8 +37,8 @@ const IMPERSONAL_CLAIMS: [&str; 20] = [
 #[serde(rename_all = "lowercase")]
 pub enum HandleSource {
     /// The request of the app, or the claim if the request has no handle.
-    #[default]
     App,
+    #[default]
     Claim,
 }
 
@@ -56,6 +57,7 @@ pub struct OidcSection {
     pub handle_claim: String,
     #[serde(default)]
     pub handle_domains: Vec<String>,
+    pub backend: Option<String>,
     pub ca: Option<PathBuf>,
     pub web_client_id: Option<String>,
     pub web_secret_file: Option<PathBuf>,
@@ -84,9 +86,10 @@ impl OidcSection {
             client_ids: vec!["rove".to_owned()],
             sign_up: true,
             subject_claim: default_subject_claim(),
-            handle: HandleSource::App,
+            handle: HandleSource::default(),
             handle_claim: default_handle_claim(),
             handle_domains: Vec::new(),
+            backend: Some("backend".to_owned()),
             ca: Some("id-ca.pem".into()),
             web_client_id: Some("rove".to_owned()),
             web_secret_file: Some("id-secret".into()),
@@ -111,6 +114,11 @@ impl OidcSection {
             let advice = "this claim does not identify one person; name one such as sub or oid";
             return wrong("oidc.subject_claim", &self.subject_claim, advice);
         }
+        if let Some(backend) = &self.backend
+            && self.backend_key().is_none()
+        {
+            return wrong("oidc.backend", backend, "give the handle of a backend, as in `admin bot key create`");
+        }
         let is_domain = |text: &str| {
             text.split('.').all(|label| !label.is_empty() && label.chars().all(|c| c.is_alphanumeric() || c == '-'))
         };
@@ -125,6 +133,11 @@ impl OidcSection {
             Ok(_) => Ok(()),
             Err(error) => wrong("oidc.issuer", &self.issuer, &error.to_string()),
         }
+    }
+
+    /// Returns the key of the handle in `backend`.
+    pub(super) fn backend_key(&self) -> Option<String> {
+        Some(Handle::parse(rove_text::bare_handle(self.backend.as_deref()?)).ok()?.key().to_owned())
     }
 
     /// Returns the `scope` for a login: what the claims need, as far as the provider lists it.
@@ -150,6 +163,7 @@ mod tests {
         for (key, wrong, right) in [
             ("subject_claim", &["''", "'o id'", "'tid'", "'nonce'", "'name'"][..], "'https://corp.example/id'"),
             ("handle_claim", &["''"], "'upn'"),
+            ("backend", &["''", "'two words'"], "'@Shop'"),
             ("handle_domains", &["['']", "['@a.example']", "['*.example']", "['a.example,b']"], "['Bü-ro.example']"),
         ] {
             let refused = |value| section(&format!("{key} = {value}")).check().err().map(|wrong| wrong.key);

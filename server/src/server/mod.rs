@@ -38,7 +38,6 @@ use tokio_util::sync::CancellationToken;
 use crate::acme::Acme;
 use crate::address::{authority, reachable};
 use crate::admin::{self, Admin, AdminServer, Remote};
-use crate::audit::Audit;
 use crate::backend::webhook;
 use crate::backup::Backups;
 use crate::cluster::{About, Nodes, Waiting};
@@ -50,7 +49,9 @@ use crate::edge::{Edge, EdgeConfig, EndpointSecret, Hub, Refusals};
 use crate::engine::{Node, NodeRunner};
 use crate::erasure;
 use crate::expiry::Expiry;
-use crate::http::{self, Api, ApiConfig, ApiSlot, EmbeddedPage, Files, Languages, TcpTls, TrustedProxies, Web};
+use crate::http::{
+    self, Api, ApiConfig, ApiSlot, EmbeddedPage, Files, Languages, MetricsAccess, TcpTls, TrustedProxies, Web,
+};
 use crate::interconnect::Interconnect;
 use crate::invitations::Inviter;
 use crate::media::{Buckets, Media};
@@ -130,7 +131,7 @@ pub(crate) fn run(config: &Config, start: Start) -> Result<(), RunError> {
             admin.zip(config.admin.as_ref()).map(|(tcp, admin)| remote(tcp, admin, tcp_tls.clone())).transpose()?;
         let tcp_tls = TcpTls { config: tcp_tls, optional_on_loopback: web.plain };
         let waiting = Arc::<Waiting>::default();
-        let api = ApiSlot::new(api_config(config).public_metrics.then(|| waiting.clone()));
+        let api = ApiSlot::new(waiting.clone(), api_config(config).metrics);
         let https = Https::start(tcp, api, proxies(config), tcp_tls, shutdown.clone())?;
         let mut interface = admin::Starting::new(config.data_dir.clone(), remote, waiting.clone());
         let start_watch = StartWatch::begin().map_err(system("signals cannot be handled"))?;
@@ -319,7 +320,11 @@ fn api_config(config: &Config) -> ApiConfig {
         first_admin_link: config.accounts.first_admin_link(),
         erase_after_days: config.accounts.erase_after_days,
         key_reset_needs_proof: config.key_reset_needs_proof,
-        public_metrics: config.admin.as_ref().is_none_or(|admin| admin.public_metrics),
+        metrics: match &config.admin {
+            Some(admin) if admin.public_metrics => MetricsAccess::Public,
+            _ if config.development => MetricsAccess::Public,
+            _ => MetricsAccess::Token(config.metrics_token_file.clone()),
+        },
         rate_limits: config.accounts.rate_limits,
         hashes: config.accounts.hashes(),
         lifetimes: config.accounts.lifetimes(),
@@ -378,7 +383,7 @@ struct Running {
     keeper: Option<Arc<MapKeeper>>,
     /// The parts that answer other nodes, and that only they need from here.
     for_peers: (Option<Arc<Inviter>>, Arc<Backups>),
-    audit: Arc<Audit>,
+    api: Api,
     admin: Option<AdminServer>,
     listening: Arc<Listening>,
     /// Cancelled to reject new connections and end all others.
@@ -477,9 +482,9 @@ impl Running {
             reload: reloader,
             api,
         };
-        let (audit, http, for_peers) = (admin.api.audit().clone(), https.task, (inviter, admin.backups.clone()));
+        let (api, http, for_peers) = (admin.api.clone(), https.task, (inviter, admin.backups.clone()));
         let admin = interface.serve(admin);
-        Ok(Self { node, nodes, drainer, edge, http, watching, keeper, for_peers, audit, admin, listening, shutdown })
+        Ok(Self { node, nodes, drainer, edge, http, watching, keeper, for_peers, api, admin, listening, shutdown })
     }
 
     /// Serves until a signal arrives, then drains the node. Returns an error if the node has to
@@ -493,11 +498,21 @@ impl Running {
         }
         self.listening.announce()?;
         tokio::select! {
+            never = self.explain_first_sign_up() => match never {},
             never = notify::while_serving(&self.nodes) => match never {},
             fatal = runner.failed() => Err(RunError::failed(fatal)),
             () = signals.next() => self.drain(runner, signals).await,
             why = self.permanently_excluded() => self.leave(why, runner, signals).await,
         }
+    }
+
+    /// Logs how the first person gets in, if nobody can yet. The log has no code, because many
+    /// people read logs.
+    async fn explain_first_sign_up(&self) -> std::convert::Infallible {
+        if self.api.awaits_first_invitation().await {
+            tracing::info!("there is no account yet; `rove-server admin invite` prints a code for the first signup");
+        }
+        std::future::pending().await
     }
 
     /// Waits until the cluster no longer admits this node.

@@ -58,7 +58,7 @@ impl Running {
             if let Some(admin) = self.admin {
                 admin.stop().await;
             }
-            self.audit.settle(&AuditKind::ALL).await;
+            self.api.audit().settle(&AuditKind::ALL).await;
             runner.stop().await
         };
         let hangs = async {

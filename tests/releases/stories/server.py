@@ -20,6 +20,9 @@ class Server(Node):
         self.cleanup = ExitStack()
         self.configure(f'{HOST}:0"', f'{HOST}:{free_port()}"')
         self.configure("partitions = 1", f"partitions = {PARTITIONS}")
+        # The releases have other defaults for these.
+        self.configure("[accounts]", "key_reset_needs_proof = false\n[accounts]")
+        self.configure("[push]", '[push]\nweb = { contact = "mailto:admin@chat.example" }')
         self.configure("enabled = true", 'enabled = true, ca_file = "../cert.pem"')
 
     def configure(self, old: str, new: str) -> None:

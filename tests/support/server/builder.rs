@@ -4,11 +4,14 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use rove_kit::server::{NodeSetup, ServerProcess, ServerProgram, edit_config};
+use rove_kit::server::{CONFIG, NodeSetup, ServerProcess, ServerProgram, edit_config};
 
 use super::{Process, Server, Starting, this_release};
 use crate::ports::{PORTS, reserve};
 use crate::{faults, voters};
+
+/// The comment that [`allow_released_programs`] writes.
+const RESETS_WITHOUT_PROOF: &str = "\n# The test's environment lets sessions reset keys without proof.\n";
 
 /// Where a server gets its settings and its ports.
 #[derive(Debug)]
@@ -107,6 +110,10 @@ impl ServerBuilder {
         }
         let mut command = self.command();
         let Self { dir, variables, .. } = self;
+        let config = std::fs::read_to_string(dir.join(CONFIG)).unwrap_or_default();
+        if config.contains(RESETS_WITHOUT_PROOF) && !config.contains("\nkey_reset_needs_proof =") {
+            command.env("ROVE_KEY_RESET_NEEDS_PROOF", "false");
+        }
         command.envs(variables);
         faults::apply(&dir, &mut command);
         let (process, announcement) =
@@ -157,9 +164,9 @@ impl ServerBuilder {
     }
 }
 
-/// Removes a setting of `init`: released programs reset keys without a password, and released
-/// servers lack the key. The same line among the keys of a test comes later, and stays.
+/// Lets released programs reset keys without a password, unless the keys of a test forbid it. Each
+/// start sets a variable for that, because the oldest released servers refuse the key in a file.
 pub(crate) fn allow_released_programs(home: &Path) {
-    edit_config(home, |text| text.replacen("\nkey_reset_needs_proof = true\n", "\n", 1))
+    edit_config(home, |text| text.replacen("\n# key_reset_needs_proof = true\n", RESETS_WITHOUT_PROOF, 1))
         .expect("the configuration can be changed");
 }

@@ -148,7 +148,7 @@ export async function startCluster(scope: Scope, options: ClusterOptions = {}): 
         "\nnode_id = 1\n",
         `\nnode_id = ${node}\n`,
       ),
-      `[accounts]\nrate_limits = false\n${accounts}`,
+      `[accounts]\nrate_limits = false\n${accounts.includes("sign_up") ? "" : 'sign_up = "open"\n'}${accounts}`,
       `[cluster]\nname = "test"\nlisten = "${place(node, 1)}"\nca = "ca.pem"`,
       `certificate = "node-${node}.pem"\nkey = "node-${node}.key"`,
       peers,

@@ -89,7 +89,8 @@ impl Entry<'_> {
 impl Config {
     /// Returns the values that [`Config::check`] accepts, but with which some pushes fail.
     pub fn warnings(&self) -> Vec<ConfigError> {
-        let refused = self.web.iter().filter(|web| web.contact != NO_CONTACT && !has_domain(&web.contact));
+        let refused =
+            self.web.iter().filter(|web| web.enabled && web.contact != NO_CONTACT && !has_domain(&web.contact));
         let what = "Apple refuses a contact without a dot in its domain, so Safari gets no notifications";
         refused.map(|web| web.entry().wrong(what)).collect()
     }
@@ -116,9 +117,10 @@ impl Config {
         let roots = Roots::system();
         let mut gateways = Gateways::new(key);
         // Web Push is on by default, so a system without authorities must not prevent the start.
-        if roots.is_empty() && self.web.as_ref().is_some_and(|web| web.ca_file.is_none()) {
+        let web = self.web.as_ref().filter(|web| web.enabled);
+        if roots.is_empty() && web.is_some_and(|web| web.ca_file.is_none()) {
             tracing::warn!("Web Push is off: {}", RootsError::None);
-        } else if let Some(web) = &self.web {
+        } else if let Some(web) = web {
             let gateway = web.gateway(&roots, reach.clone(), gateways.key.clone())?;
             gateways = gateways.with(Service::WebPush, Arc::new(gateway));
         }

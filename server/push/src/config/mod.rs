@@ -31,6 +31,8 @@ pub struct Config {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Web {
+    #[serde(default = "yes")]
+    pub enabled: bool,
     pub contact: String,
     #[serde(default = "https_port")]
     pub ports: Vec<u16>,
@@ -76,6 +78,10 @@ pub struct Webhook {
     pub ca_file: Option<PathBuf>,
 }
 
+fn yes() -> bool {
+    true
+}
+
 fn https_port() -> Vec<u16> {
     vec![443]
 }
@@ -94,6 +100,7 @@ impl Config {
             share_tokens: false,
             allow: vec!["push.example.internal".to_owned()],
             web: Some(Web {
+                enabled: true,
                 contact: "mailto:push@chat.example".to_owned(),
                 ports: https_port(),
                 ca_file: authorities(),

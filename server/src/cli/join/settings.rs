@@ -58,7 +58,6 @@ pub(super) fn joined(welcome: &Welcome, own: Own<'_>) -> Result<(Config, Vec<Str
     (config.node_id, config.data_dir) = (welcome.node.0, own.data_dir.into());
     (config.listen_quic, config.listen_https) = (own.site.listen, own.site.listen);
     config.advertise = own.site.advertise().unwrap_or_default();
-    // The table stays even if its address cannot, because it may hide /metrics from clients.
     if let Some(admin) = config.admin.as_mut().filter(|admin| bind_tcp(admin.listen).is_err()) {
         let local = SocketAddr::from((Ipv4Addr::LOCALHOST, admin.listen.port()));
         let free = if bind_tcp(local).is_ok() { local } else { SocketAddr::new(local.ip(), 0) };

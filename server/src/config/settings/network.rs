@@ -79,11 +79,10 @@ pub(super) const ACME: SettingTable = SettingTable {
 
 const ADMIN_EXAMPLE: &str = r#"
 The admin API for other machines, over HTTPS. Each request must name the token in
-token_file. /metrics is here too; public_metrics = false removes it from listen_https.
+token_file. /metrics is here too.
   [admin]
   listen = "127.0.0.1:7685"
   token_file = "admin-token"
-  public_metrics = true
 "#;
 
 pub(super) const ADMIN: SettingTable = SettingTable {
@@ -103,8 +102,8 @@ pub(super) const ADMIN: SettingTable = SettingTable {
             &[row("admin.token_file", SecretFile, Packed("admin-token"), Restart, Harmless)],
         ),
         topic(
-            "Serve `/metrics` at `listen_https` too, without the token.",
-            &[row("admin.public_metrics", Plain, Copied, ReloadOrSet, Change)],
+            "Serve `/metrics` at `listen_https` to everybody, without the token of `metrics_token_file`.",
+            &[row("admin.public_metrics", Plain, Copied, ReloadOrSet, Harmless)],
         ),
     ],
 };

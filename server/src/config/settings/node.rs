@@ -77,6 +77,11 @@ pub(super) const NODE: SettingTable = SettingTable {
             &[row("next_pins", Pin, Copied, Reload, Harmless)],
         ),
         topic(
+            "The file with the bearer token for /metrics, which opens nothing else. It is read for each request.
+             Without the file, only the admin interface has the metrics.",
+            &[row("metrics_token_file", SecretFile, Packed("metrics-token"), Reload, Harmless)],
+        ),
+        topic(
             "The number of partitions (Raft groups) for conversations. Never change it for existing data.",
             &[row("partitions", Plain, Copied, Restart, Harmless).line(SettingLine::Carried)],
         ),
@@ -135,9 +140,8 @@ pub(super) const NODE: SettingTable = SettingTable {
         ),
         topic(
             "A reset of an account's encryption keys needs its password or a new ID token, so that a stolen
-             session cannot take them over. Older apps may be unable to reset. `rove-server init` turns this
-             on; without the key it is off.",
-            &[row("key_reset_needs_proof", Plain, Shared, ReloadOrSet, Change)],
+             session cannot take them over. Apps of 0.1.0 then cannot reset.",
+            &[row("key_reset_needs_proof", Plain, Shared, ReloadOrSet, Harmless)],
         ),
         topic(
             "The web chat at /. web_dir names a directory with another page, which is read at the start.",

@@ -9,16 +9,17 @@ use super::columns::{InitTable, SettingTable, row, topic};
 const CA_FILE: &str = "Additional trusted CA certificates, in PEM.";
 
 const PUSH_EXAMPLE: &str = r#"
-Push notifications; see docs/operating/push.md. Without [push], the node sends Web Push with the
-key web-push.pem, if that file exists and cluster.peers names no other node. With [push], use the
-same settings on every node, and keep the key: devices have registered with it.
+Push notifications; see docs/operating/push.md. Web Push is on if the node has a key: key_file, or
+web-push.pem if cluster.peers names no other node. Use the same settings on every node, and keep
+the key: devices have registered with it.
   [push]
   key_file = "web-push.pem"
   preview = false
   allow = []
-The section of a service enables it:
   [push.web]
+  enabled = true
   contact = "mailto:admin@chat.example"
+The section of another service enables it:
   [push.apns]
   key_file = "AuthKey_ABC123DEFG.p8"
   key_id = "ABC123DEFG"
@@ -33,13 +34,13 @@ The section of a service enables it:
 pub(super) const PUSH: SettingTable = SettingTable {
     name: "push",
     purpose: "Configures [push notifications](../operating/push.md). Use the same settings and files on every
-              node. Without this table, a node sends Web Push if it has the key `web-push.pem` of `rove-server
-              init`.",
+              node. A node with a push key sends Web Push, also without this table.",
     init: InitTable::Example(PUSH_EXAMPLE),
     is_presence_shared: true,
     topics: &[
         topic(
-            "The push key, in PEM. The same on every node.",
+            "The push key, in PEM. The same on every node. It may be left out if the node has the `web-push.pem` of
+             `rove-server init`, and `cluster.peers` names no other node.",
             &[row("push.key_file", SecretFile, Packed("push.pem"), Restart, Harmless)],
         ),
         topic(
@@ -61,12 +62,14 @@ pub(super) const PUSH: SettingTable = SettingTable {
 
 pub(super) const PUSH_WEB: SettingTable = SettingTable {
     name: "push.web",
-    purpose: "Enables push to browsers, and UnifiedPush on Android.",
+    purpose: "Push to browsers, and UnifiedPush on Android.",
     init: InitTable::Absent,
     is_presence_shared: false,
     topics: &[
+        topic("Whether the node sends Web Push.", &[row("push.web.enabled", Plain, Copied, Restart, Change)]),
         topic(
-            "The operator's contact for push services: a `mailto:` or `https:` URL.",
+            "The operator's contact for push services: a `mailto:` or `https:` URL. A node with a configuration file
+             derives a missing one from `advertise`.",
             &[row("push.web.contact", Plain, Copied, Restart, Harmless)],
         ),
         topic(

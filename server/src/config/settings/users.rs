@@ -142,12 +142,18 @@ pub(super) const OIDC: SettingTable = SettingTable {
         topic(
             r#"With "claim", the token decides the handle of a new account, so no user can choose that of another.
                With "app", it only proposes one."#,
-            &[row("oidc.handle", Choice, Shared, Restart, Change)],
+            &[row("oidc.handle", Choice, Shared, Restart, Harmless)],
         ),
         topic("The claim with that handle.", &[row("oidc.handle_claim", Plain, Shared, Restart, Change)]),
         topic(
-            "Your own domains, which are cut off that claim. An empty list cuts all, except for Entra's guests.",
+            "Your own domains, which are cut off that claim. With an empty list, only the members of an Entra
+             tenant lose their domain.",
             &[row("oidc.handle_domains", Plain, Shared, Restart, Change)],
+        ),
+        topic(
+            "The handle of the backend whose user ids are the provider's `sub`. A login through either reaches one
+             account, so this backend can act as every user of the provider.",
+            &[row("oidc.backend", Plain, Shared, Restart, Harmless)],
         ),
         topic(
             "More CA certificates, for a provider in a private network.",

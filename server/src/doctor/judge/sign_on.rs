@@ -66,11 +66,8 @@ fn claims(config: &OidcSection, found: &mut Findings) {
             "set oidc.subject_claim to a claim that never changes and is never reused",
         );
     }
-    if config.sign_up && config.handle == HandleSource::Claim && config.handle_domains.is_empty() {
-        found.advice(
-            "a guest with an address elsewhere can take an employee's handle, unless Entra marks the guest",
-            "list your own domains in oidc.handle_domains",
-        );
+    if config.sign_up && config.handle == HandleSource::App {
+        found.advice("a user can choose the handle of a colleague who has not logged in yet", "remove oidc.handle");
     }
     if config.sign_up && config.issuer == GOOGLE_ISSUER {
         found.advice(
@@ -103,8 +100,7 @@ mod tests {
             ("client_ids = ['a', 'b']", true, true),
             ("client_ids = ['a', 'b']\nsubject_claim = 'oid'", true, false),
             ("subject_claim = 'email'", false, true),
-            ("handle = 'claim'", false, true),
-            ("handle = 'claim'\nhandle_domains = ['corp.example']", false, false),
+            ("handle = 'app'", false, true),
             ("issuer = 'https://accounts.google.com'", false, true),
             ("issuer = 'https://accounts.google.com'\nsign_up = false", false, false),
         ] {

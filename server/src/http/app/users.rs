@@ -8,7 +8,9 @@ use http::StatusCode;
 use http::request::Parts;
 use rove_core::command::Actor;
 use rove_core::directory::backends::{AppUserRow, BackendChange, Scope};
-use rove_core::directory::{AccountState, DirectoryCommand, DirectoryError, DirectoryOutcome, DirectoryRead, Handle};
+use rove_core::directory::{
+    AccountState, Digest, DirectoryCommand, DirectoryError, DirectoryOutcome, DirectoryRead, Handle,
+};
 use rove_protocol::ids::AccountId;
 use rove_protocol::message::AvatarId;
 use rove_protocol::registry::ErrorCode;
@@ -176,6 +178,13 @@ impl Backend {
         self.user(id).await.map(Json)
     }
 
+    /// Returns the key of the user's identity at the OpenID provider, if this backend shares its ids.
+    async fn identity_of(&self, id: &str) -> Result<Option<Digest>, ApiError> {
+        let Some(issuer) = &self.api.0.issuer else { return Ok(None) };
+        let bot = self.directory(|rows, backend| rows.account(backend)).await?;
+        Ok(bot.and_then(|bot| issuer.link_of(&bot.handle_key, id)))
+    }
+
     fn command(&self, change: BackendChange) -> DirectoryCommand {
         DirectoryCommand::Backend { backend: self.account(), change }
     }
@@ -227,7 +236,7 @@ pub(super) async fn put_user(
     // The handle is random, so no other account can take it first, and it tells nothing of the id.
     let handle =
         Handle::parse(&format!("u{:016x}", rand::random::<u64>())).map_err(|error| ApiError::internal(&error))?;
-    let identity = backend.api.0.issuer.as_ref().map(|issuer| issuer.link_of(&id));
+    let identity = backend.identity_of(&id).await?;
     let change = BackendChange::PutUser { id: id.clone(), handle, name, identity };
     let is_new = backend.propose(&id, backend.command(change)).await? == DirectoryOutcome::Created;
     Ok((if is_new { StatusCode::CREATED } else { StatusCode::OK }, Json(backend.user(&id).await?)))

@@ -26,8 +26,8 @@ pub(in crate::http) struct LogInOidc {
     /// An ID token of the server's OpenID provider, at most 10 minutes old, or a token from the
     /// app's backend.
     id_token: String,
-    /// The handle for a new account. Without it, a claim of the token is used, by default
-    /// `preferred_username`. A server can be set to use only the claims.
+    /// The handle for a new account, if the server lets users choose. Otherwise, and without it, a
+    /// claim of the token is used, by default `preferred_username`.
     handle: Option<String>,
     /// The name of this device in the list of devices, at most 256 bytes.
     #[serde(default)]

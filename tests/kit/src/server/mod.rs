@@ -4,4 +4,4 @@ mod process;
 mod setup;
 
 pub use process::{Announcement, ListeningLine, ServerProcess};
-pub use setup::{CONFIG, FixedCluster, NodeSetup, ServerProgram, edit_config};
+pub use setup::{CONFIG, FixedCluster, METRICS_TOKEN, NodeSetup, ServerProgram, edit_config};

@@ -8,6 +8,8 @@ use std::{fs, io};
 
 /// The configuration in the directory of a node.
 pub const CONFIG: &str = "rove.toml";
+/// The token for `/metrics` of the nodes that [`ServerProgram::init`] creates.
+pub const METRICS_TOKEN: &str = "0123456789abcdef-for-the-metrics";
 
 /// What a new node has besides the defaults of `init`.
 #[derive(Debug, Clone, Copy)]
@@ -64,9 +66,10 @@ impl ServerProgram {
         if !web_push {
             _ = fs::remove_file(home.join("web-push.pem"));
         }
+        fs::write(home.join("metrics-token"), METRICS_TOKEN)?;
         // Many accounts sign up from one address, and most need no requests between strangers.
         edit_config(home, |text| {
-            format!("{text}{keys}\n[accounts]\nrate_limits = false\nconsent = \"open\"\n{tables}")
+            format!("{text}{keys}\n[accounts]\nsign_up = \"open\"\nrate_limits = false\nconsent = \"open\"\n{tables}")
         })?;
         Ok(address)
     }

@@ -17,7 +17,7 @@ from ..world import World, check, new_handle
 # ROVE-7.1-2, for a body and for the header fields.
 LIMIT = 16 * 1024
 JSON = {"content-type": "application/json"}
-OPEN_ROUTES = ("/v1/discovery", "/v1/push", "/healthz", "/metrics", "/openapi.json", "/j")
+OPEN_ROUTES = ("/v1/discovery", "/v1/push", "/healthz", "/openapi.json", "/j")
 
 
 def _routes_with_tokens(minor: int, has_files: bool) -> list[tuple[str, str, Any]]:
