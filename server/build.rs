@@ -1,5 +1,5 @@
 //! Builds the web chat for `cargo install --git`, where no `make web` has filled `page/`. Also
-//! keeps the demo's RocksDB out of optimised servers.
+//! keeps the demo's RocksDB out of optimised servers, and makes its writes durable on macOS.
 
 mod rpath;
 
@@ -12,6 +12,7 @@ const WASM: &str = "wasm32-unknown-unknown";
 fn main() -> io::Result<()> {
     refuse_slow_rocksdb();
     rpath::add_shared_rocksdb();
+    link_full_fsync();
     let out = env::var_os("OUT_DIR").map(PathBuf::from).ok_or(io::ErrorKind::NotFound)?;
     // Cargo puts this file into its checkouts of git repositories.
     let is_installed = Path::new("../.cargo-ok").exists();
@@ -28,6 +29,16 @@ fn refuse_slow_rocksdb() {
     let quick = env::var("ROCKSDB_LIB_DIR").is_ok_and(|dir| dir.ends_with("-quick"));
     if quick && env::var("PROFILE").is_ok_and(|profile| profile == "release") {
         println!("cargo::error=RocksDB was built without optimisation, for the demo. Run `make bootstrap` first.");
+    }
+}
+
+/// Links `full_fsync.c` as an object file, so that it takes precedence over the C library.
+fn link_full_fsync() {
+    if env::var("CARGO_CFG_TARGET_VENDOR").is_ok_and(|vendor| vendor == "apple") {
+        println!("cargo::rerun-if-changed=full_fsync.c");
+        for object in cc::Build::new().file("full_fsync.c").compile_intermediates() {
+            println!("cargo::rustc-link-arg={}", object.display());
+        }
     }
 }
 
