@@ -22,9 +22,6 @@ use crate::push::Registration;
 use crate::routing::{delete, get, post, put};
 use crate::secrets::Secret;
 
-/// The most bots in the list: about 200 kB. The list of all accounts has pages.
-const LISTED: usize = 1_000;
-
 /// The body of `POST /v1/bots`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -105,7 +102,8 @@ pub(super) async fn find_with_device(api: &Api, handle: &str) -> Result<Actor, R
 
 async fn list(State(Admin { api, .. }): State<Admin>) -> Result<Json<Bots>, Response> {
     let rows: Vec<_> = read(&api, |directory| {
-        let bots = directory.list_accounts(&AccountFilter { bots: true, ..AccountFilter::default() }, LISTED)?;
+        // Only operators create bots, so the list needs no pages.
+        let bots = directory.list_accounts(&AccountFilter { bots: true, ..AccountFilter::default() }, usize::MAX)?;
         let details =
             |row: AccountRow| Ok((directory.erasure(row.id)?, !directory.push_targets_of(row.id)?.is_empty(), row));
         bots.into_iter().map(details).collect()

@@ -10,7 +10,7 @@ use bytes::Bytes;
 use futures::TryStreamExt as _;
 use http::StatusCode;
 use rove_core::command::{ConversationCommand, ConversationOutcome};
-use rove_core::conversation::{ReadError, ReportRow, read};
+use rove_core::conversation::{ReportRow, read};
 use rove_protocol::file::segments::{SEGMENT, TAG};
 use rove_protocol::ids::{AccountId, MessageId, PartitionId};
 use rove_protocol::message::{Body as _, Event};
@@ -19,15 +19,12 @@ use serde::{Deserialize, Serialize};
 
 use super::accounts::time;
 use super::log;
-use super::pages::unavailable;
+use super::pages::{invalid, page_size, read_state, unavailable};
 use super::server::failure;
 use crate::http::Api;
 use crate::media::Scope;
 use crate::readable::{self, DescribedFile};
 use crate::routing::{get, post};
-
-/// The most reports of one partition in a list. Close them to see more.
-pub(crate) const PAGE: usize = 100;
 
 /// A report in the answer to `GET /v1/reports`. Times are in milliseconds of the Unix epoch.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -74,6 +71,9 @@ pub struct Message {
 pub struct Reports {
     /// The oldest first.
     pub reports: Vec<Report>,
+    /// The value of `after` for the next page.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub next: Option<u64>,
 }
 
 /// The parameters of `GET /v1/reports`.
@@ -82,6 +82,9 @@ pub struct Reports {
 pub struct ListQuery {
     /// Also list closed reports.
     pub closed: bool,
+    /// Only reports with a higher number.
+    pub after: u64,
+    pub limit: Option<usize>,
 }
 
 impl fmt::Display for Reports {
@@ -125,10 +128,13 @@ pub(super) fn router(api: Api) -> Router {
 
 async fn list(
     extract::State(api): extract::State<Api>,
-    Query(ListQuery { closed }): Query<ListQuery>,
+    Query(ListQuery { closed, after, limit }): Query<ListQuery>,
 ) -> Result<Json<Reports>, Response> {
-    let mut rows = find(&api, move |row| closed || !row.closed).await?;
-    rows.sort_by_key(|(number, row)| (row.time_ms, *number));
+    let limit = page_size(limit).map_err(|error| invalid(&error))?;
+    let mut rows = find(&api, MessageId(after), move |row| closed || !row.closed, limit + 1).await?;
+    let has_more = rows.len() > limit;
+    rows.truncate(limit);
+    let next = rows.last().filter(|_| has_more).map(|(number, _)| number.0);
     let events = |row: &ReportRow| -> Vec<Event> {
         row.events.iter().filter_map(|event| Event::decode_body(Bytes::copy_from_slice(event)).ok()).collect()
     };
@@ -168,7 +174,7 @@ async fn list(
         messages: events.iter().map(message).collect(),
         closed: row.closed,
     };
-    Ok(Json(Reports { reports: rows.into_iter().map(report).collect() }))
+    Ok(Json(Reports { reports: rows.into_iter().map(report).collect(), next }))
 }
 
 async fn close(extract::State(api): extract::State<Api>, Path(number): Path<u64>) -> Result<StatusCode, Response> {
@@ -203,18 +209,22 @@ async fn segment(
     bytes.map_err(|error| unavailable(&error))
 }
 
-/// Returns reports of all partitions, each with its number.
+/// Returns the first reports of all partitions after a number. Numbers rise with time.
 async fn find(
     api: &Api,
+    after: MessageId,
     wanted: impl Fn(&ReportRow) -> bool + Send + 'static,
+    limit: usize,
 ) -> Result<Vec<(MessageId, ReportRow)>, Response> {
     let partitions = api.node().partitions();
-    let read = api.node().read(move |state| -> Result<Vec<_>, ReadError> {
+    read_state(api.node(), move |state| {
         let mut found = Vec::new();
         for partition in (1..=partitions).map(PartitionId) {
-            found.extend(read::reports(state, partition, &wanted, PAGE)?);
+            found.extend(read::reports(state, partition, after, &wanted, limit)?);
+            found.sort_by_key(|(number, _)| *number);
+            found.truncate(limit);
         }
         Ok(found)
-    });
-    read.await.map_err(|error| unavailable(&error))?.map_err(|error| unavailable(&error))
+    })
+    .await
 }

@@ -15,7 +15,7 @@ use rove_protocol::file::segments;
 use super::ConfigArgs;
 use super::admin::{AdminCliError, asked, json, runtime};
 use crate::admin::client::ask_for_bytes;
-use crate::admin::reports::{PAGE, Reports};
+use crate::admin::reports::Reports;
 use crate::readable::DescribedFile;
 
 #[derive(Debug, Subcommand)]
@@ -75,12 +75,14 @@ pub(super) enum SaveError {
 pub(super) fn manage(command: &ReportCommand) -> Result<(), AdminCliError> {
     match command {
         ReportCommand::List(ListArgs { closed, config, json: as_json }) => {
-            let path = format!("/v1/reports?closed={closed}");
-            let reports: Reports = asked(config, Method::GET, &path, None::<&()>)?;
-            super::print(&if *as_json { json(&reports) } else { reports.to_string() });
-            if reports.reports.len() >= PAGE {
-                super::say(&format!("there may be more reports: the list has at most {PAGE} of each partition"));
+            let mut all = Reports { reports: Vec::new(), next: Some(0) };
+            while let Some(after) = all.next {
+                let path = format!("/v1/reports?closed={closed}&after={after}");
+                let page: Reports = asked(config, Method::GET, &path, None::<&()>)?;
+                all.reports.extend(page.reports);
+                all.next = page.next;
             }
+            super::print(&if *as_json { json(&all) } else { all.to_string() });
         }
         ReportCommand::Save(args) => save(args)?,
         ReportCommand::Close(CloseArgs { report, config }) => {
@@ -93,7 +95,8 @@ pub(super) fn manage(command: &ReportCommand) -> Result<(), AdminCliError> {
 }
 
 fn save(SaveArgs { report, directory, config }: &SaveArgs) -> Result<(), AdminCliError> {
-    let Reports { reports } = asked(config, Method::GET, "/v1/reports", None::<&()>)?;
+    let path = format!("/v1/reports?after={}&limit=1", report.saturating_sub(1));
+    let Reports { reports, .. } = asked(config, Method::GET, &path, None::<&()>)?;
     let found = reports.into_iter().find(|one| one.report == *report).ok_or(SaveError::NoReport(*report))?;
     if found.messages.iter().all(|message| message.files.is_empty()) {
         super::say(&format!("report {report} has no files; `rove-server admin report list` shows its texts"));

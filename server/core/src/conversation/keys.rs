@@ -326,8 +326,9 @@ pub(crate) fn report(partition: PartitionId, number: MessageId) -> Vec<u8> {
     key(partition, table::REPORT, &[&number.0.to_be_bytes()])
 }
 
-pub(crate) fn reports(partition: PartitionId) -> (Vec<u8>, Vec<u8>) {
-    (key(partition, table::REPORT, &[]), key(partition, table::REPORT + 1, &[]))
+/// Returns the range `[from, to)` of the reports after a number.
+pub(crate) fn reports(partition: PartitionId, after: MessageId) -> (Vec<u8>, Vec<u8>) {
+    (report(partition, MessageId(after.0.saturating_add(1))), key(partition, table::REPORT + 1, &[]))
 }
 
 pub(crate) fn leaves(partition: PartitionId, account: AccountId) -> Vec<u8> {

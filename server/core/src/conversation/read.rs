@@ -257,15 +257,16 @@ pub fn report(
     row(store, &keys::report(partition, number))
 }
 
-/// Returns the reports that are `wanted`, ascending by number, at most `limit`.
+/// Returns the reports that follow `after` and are `wanted`, ascending by number, at most `limit`.
 pub fn reports(
     store: &impl StateRead,
     partition: PartitionId,
+    after: MessageId,
     wanted: &dyn Fn(&ReportRow) -> bool,
     limit: usize,
 ) -> Result<Vec<(MessageId, ReportRow)>, ReadError> {
     let mut found = Vec::new();
-    all::<ReportRow>(store, keys::reports(partition), &mut |key, row| {
+    all::<ReportRow>(store, keys::reports(partition, after), &mut |key, row| {
         let number = key.last_chunk::<8>().filter(|_| wanted(&row));
         found.extend(number.map(|number| (MessageId(u64::from_be_bytes(*number)), row)));
         found.len() < limit

@@ -63,7 +63,10 @@ fn rove_6_11_10_a_report_has_the_last_edit_that_its_reporter_may_see() {
             reason,
             comment: String::new(),
         });
-        let (_, row) = read::reports(&world.store, PARTITION, &|_| true, 9).unwrap().pop().unwrap();
+        let (_, row) = read::reports(&world.store, PARTITION, rove_protocol::ids::MessageId(0), &|_| true, 9)
+            .unwrap()
+            .pop()
+            .unwrap();
         row.events.into_iter().filter_map(|body| content::text(&Event::decode_body(body.into()).unwrap())).collect()
     };
     assert_eq!(reported(bob(), &[seq]), ["", "insult"]);

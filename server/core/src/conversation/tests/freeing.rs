@@ -48,7 +48,7 @@ impl World {
         let (actor, account, seqs) = (alice(), bob().account, seqs.iter().copied().map(Seq).collect());
         let (reason, comment) = (ReportReason::Spam, String::new());
         assert_eq!(self.run(ConversationCommand::Report { actor, conversation, account, seqs, reason, comment }), DONE);
-        read::reports(&self.store, PARTITION, &|_| true, 9).unwrap().pop().unwrap().0
+        read::reports(&self.store, PARTITION, rove_protocol::ids::MessageId(0), &|_| true, 9).unwrap().pop().unwrap().0
     }
 
     fn close(&mut self, report: MessageId) -> Vec<u8> {
@@ -197,7 +197,11 @@ fn a_report_of_its_own_messages_does_not_free_the_quota_of_an_account() {
     assert_eq!(world.run(ConversationCommand::Report { actor, conversation, account, seqs, reason, comment }), DONE);
     world.delete(conversation, bob(), 4, 2);
     assert_eq!((world.held(), world.used(bob())), (vec![1, 2], used));
-    let report = read::reports(&world.store, PARTITION, &|_| true, 9).unwrap().pop().unwrap().0;
+    let report = read::reports(&world.store, PARTITION, rove_protocol::ids::MessageId(0), &|_| true, 9)
+        .unwrap()
+        .pop()
+        .unwrap()
+        .0;
     assert_eq!(world.close(report), [1, 2]);
     assert_gone(&world, conversation);
 }

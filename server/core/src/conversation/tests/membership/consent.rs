@@ -197,7 +197,8 @@ fn a_report_keeps_its_evidence_until_it_is_closed() {
     assert_eq!(world.run(report(&[3])), failed(ErrorCode::InvalidArgument));
     assert_eq!(world.run(report(&[2])), DONE);
     posted(world.post(id, alice(), &about(2, EventKind::Deletion, 2)));
-    let reports = |world: &World| read::reports(&world.store, PARTITION, &|_| true, 9).unwrap();
+    let reports =
+        |world: &World| read::reports(&world.store, PARTITION, rove_protocol::ids::MessageId(0), &|_| true, 9).unwrap();
     let (number, row) = reports(&world).remove(0);
     assert!(row.events[0].ends_with(b"insult") && row.reporter == bob().account && !row.closed);
     assert_eq!(world.run(ConversationCommand::CloseReport { report: number }), DONE);
