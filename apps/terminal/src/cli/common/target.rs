@@ -18,8 +18,8 @@ use super::waiting::{self, Limit};
 pub const PATIENCE: Duration = Duration::from_secs(10);
 
 /// The meaning of a command's target. A bare name is a handle. It is a title only after the server
-/// has said that no account has this handle, because anyone can create a group with any title.
-/// Otherwise that group would receive messages that are meant for the account.
+/// has said that no account has this handle. Anyone can sign up with a free handle, or give a group
+/// any title, so a name that fits both is refused.
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum Meaning {
     Id(ConversationId),
@@ -42,20 +42,21 @@ pub fn names_group(target: &str) -> bool {
     !matches!(meaning(target), Meaning::Handle(_))
 }
 
+fn has_title(summary: &ConversationSummary, title: &str) -> bool {
+    summary.kind != ConversationKind::Direct && name_key(&summary.title) == name_key(title)
+}
+
 /// Returns the matching conversations of the list. Several groups can have the same title.
 fn listed(meaning: &Meaning, list: &[ConversationSummary]) -> Vec<ConversationId> {
     let with = |handle: &str, summary: &ConversationSummary| {
         summary.peer.as_ref().is_some_and(|peer| handle_key(&peer.handle) == handle_key(handle))
-    };
-    let called = |title: &str, summary: &ConversationSummary| {
-        summary.kind != ConversationKind::Direct && name_key(&summary.title) == name_key(title)
     };
     let found: Vec<&ConversationSummary> = list
         .iter()
         .filter(|summary| match meaning {
             Meaning::Id(id) => summary.id == *id,
             Meaning::Handle(handle) => with(handle, summary),
-            Meaning::Title(title) => called(title, summary),
+            Meaning::Title(title) => has_title(summary, title),
         })
         .collect();
     // The exact title comes first, unless a stranger has chosen it for an invitation. A group that
@@ -75,6 +76,42 @@ fn joined_groups(title: &str, list: &[ConversationSummary]) -> Vec<ConversationI
     let mut found = listed(&Meaning::Title(title.to_owned()), list);
     found.retain(|id| list.iter().any(|it| it.id == *id && it.role != Role::None && it.standing == Standing::Normal));
     found
+}
+
+/// Returns the name, if `target` has neither `@` nor `#` and is no id.
+fn bare_name(target: &str) -> Option<String> {
+    match meaning(target) {
+        Meaning::Handle(name) if !trim(target).starts_with(rove_text::AT) => Some(name),
+        _ => None,
+    }
+}
+
+/// Returns whether the user may mean a group by this bare name. An invitation never counts, and a
+/// group that the user has left does not count against an accepted direct conversation. Otherwise
+/// others could make the name of a contact unusable.
+fn may_mean_group(name: &str, list: &[ConversationSummary]) -> bool {
+    let direct = listed(&Meaning::Handle(name.to_owned()), list);
+    let is_contact = list.iter().any(|it| direct.contains(&it.id) && it.standing == Standing::Normal);
+    let is_chosen = |it: &ConversationSummary| matches!(it.standing, Standing::Normal | Standing::Asked);
+    list.iter().any(|it| has_title(it, name) && is_chosen(it) && (it.role != Role::None || !is_contact))
+}
+
+/// Returns whether the device has a direct conversation with the user of this id.
+fn has_user(client: &Client, user_id: &str) -> bool {
+    let mut peers = client.conversation_list_of(Filter::AnyStanding).into_iter().filter_map(|summary| summary.peer);
+    peers.any(|peer| client.user_id(peer.account).as_deref() == Some(user_id))
+}
+
+fn fits_both(name: &str) -> Failure {
+    Failure::usage(format!("{name:?} is both an account and a group: write '@{name}' or '#{name}'"))
+}
+
+/// Fails if `target` is a bare name that may mean a group. The caller has found its account.
+pub fn check_not_group(client: &Client, target: &str) -> Result<(), Failure> {
+    match bare_name(target) {
+        Some(name) if may_mean_group(&name, &client.conversation_list_of(Filter::AnyStanding)) => Err(fits_both(&name)),
+        _ => Ok(()),
+    }
 }
 
 /// Opens an existing conversation, and waits for its newest state.
@@ -111,6 +148,7 @@ async fn stranger(client: &Client, target: &str) -> Result<Option<String>, Failu
         && peer.account != client.account()
     {
         synced(client, PATIENCE).await?;
+        check_not_group(client, target)?;
         let id = ConversationId::direct(client.account(), peer.account);
         if client.summary(id).is_none() || (is_absent(client, id) && client.lost_count(id) == 0) {
             return Ok(Some(handle.clone()));
@@ -124,11 +162,13 @@ async fn stranger(client: &Client, target: &str) -> Result<Option<String>, Failu
 /// the notes. A bare name that no account has is the title of a group that the user has joined.
 ///
 /// # Errors
-/// No conversation or several groups match, or the device was logged out.
+/// No conversation or several groups match, a bare name fits an account and a group, or the device
+/// was logged out.
 pub async fn find(client: &Client, target: &str) -> Result<ConversationId, Failure> {
     let meaning = meaning(target);
     let is_own = |name: &str| handle_key(name) == handle_key(client.handle()) || name == crate::users::own_name(client);
     if matches!(&meaning, Meaning::Handle(name) if is_own(name)) {
+        check_not_group(client, target)?;
         return Ok(client.notes().await?);
     }
     let mut found = listed(&meaning, &client.conversation_list_of(Filter::AnyStanding));
@@ -140,6 +180,21 @@ pub async fn find(client: &Client, target: &str) -> Result<ConversationId, Failu
             synced => unsynced = synced.err(),
         }
         found = listed(&meaning, &client.conversation_list_of(Filter::AnyStanding));
+    }
+    if let Some(name) = bare_name(target) {
+        if !found.is_empty() {
+            check_not_group(client, target)?;
+        } else if may_mean_group(&name, &client.conversation_list_of(Filter::AnyStanding)) {
+            return match crate::consent::account(client, &name).await {
+                Ok(_) => Err(fits_both(&name)),
+                Err(error) => group_instead(target, &name, error, &client.conversation_list_of(Filter::AnyStanding)),
+            };
+        } else if !has_user(client, &name)
+            && let Some(failure) = unsynced
+        {
+            // The list may lack a group with this title.
+            return Err(failure.prefixed(&format!("this device does not know a conversation with {name:?}")));
+        }
     }
     match (found.as_slice(), meaning) {
         ([one], _) => Ok(*one),
@@ -180,7 +235,7 @@ fn group_instead(
     error: Error,
     list: &[ConversationSummary],
 ) -> Result<ConversationId, Failure> {
-    let joined = if trim(target).starts_with(rove_text::AT) { Vec::new() } else { joined_groups(name, list) };
+    let joined = if bare_name(target).is_some() { joined_groups(name, list) } else { Vec::new() };
     let is_title = !listed(&Meaning::Title(name.to_owned()), list).is_empty();
     match (error, joined.as_slice()) {
         (Error::NotFound(_), [one]) => Ok(*one),
@@ -210,6 +265,9 @@ pub async fn find_request(client: &Client, target: &str) -> Result<ConversationI
     let mut requests = [Filter::Requests, Filter::Declined].map(|filter| client.conversation_list_of(filter)).concat();
     // Declining ends the user's own request to join.
     requests.extend(client.conversation_list().into_iter().filter(|summary| summary.standing == Standing::Asked));
+    if let Some(name) = bare_name(target).filter(|name| requests.iter().any(|it| has_title(it, name))) {
+        return Err(fits_both(&name));
+    }
     match listed(&meaning, &requests).as_slice() {
         [] => Err(Failure::usage(format!("there is no request from {target}: see `rove requests`"))),
         [one] => Ok(*one),
@@ -415,6 +473,23 @@ mod tests {
         assert_eq!(found("@tea", &list), Err(2));
         list.push(summary(6, "tea", ""));
         assert_eq!(found("tea", &list), Err(2));
+    }
+
+    #[test]
+    fn others_cannot_make_the_name_of_a_contact_ambiguous_for_good() {
+        let group = |role, standing| ConversationSummary { role, standing, ..summary(1, "BOB", "") };
+        let contact = summary(2, "", "bob");
+        let stranger = ConversationSummary { standing: Standing::Request(AccountId(2)), ..contact.clone() };
+        for (group, against_stranger, against_contact) in [
+            (group(Role::Member, Standing::Normal), true, true),
+            (group(Role::None, Standing::Normal), true, false),
+            (group(Role::None, Standing::Asked), true, false),
+            (group(Role::None, Standing::Request(AccountId(9))), false, false),
+            (group(Role::None, Standing::Declined(AccountId(9))), false, false),
+        ] {
+            assert_eq!(may_mean_group("bob", &[group.clone(), stranger.clone()]), against_stranger, "{group:?}");
+            assert_eq!(may_mean_group("bob", &[group.clone(), contact.clone()]), against_contact, "{group:?}");
+        }
     }
 
     #[test]

@@ -150,13 +150,18 @@ async fn avatar(client: &Client, args: &AvatarArgs) -> Result<(), Failure> {
         None => None,
     };
     let changes = picture.is_some() || args.remove;
-    if target.starts_with('#') {
+    if target::names_group(target) {
         let group = target::open_synced(client, target).await?;
         return if changes { Ok(group.set_picture(picture).await?) } else { show(group.picture().await?).await };
     }
+    let account = consent::account(client, target).await?.account;
+    if args.target.is_some() {
+        target::synced(client, target::PATIENCE).await?;
+        target::check_not_group(client, target)?;
+    }
     if !changes {
         show(files::avatar_of(client, target).await?).await
-    } else if consent::account(client, target).await?.account == client.account() {
+    } else if account == client.account() {
         Ok(client.set_avatar(picture).await?)
     } else {
         Err(Failure::usage("you can change only your own avatar, and the picture of a group"))
