@@ -176,7 +176,7 @@ fn busy() -> State {
         replied,
         edited,
         Item { mark: Mark::Posted, ..item(9, 4, "alice", "On my way") },
-        pending(1, 5, "Walking out of the Wi-Fi", Mark::Sent),
+        pending(1, 5, "Walking out of the Wi-Fi", Mark::Sending),
         pending(2, 5, "no network here", Mark::Queued),
         pending(3, 6, "and this one never arrives", Mark::Failed("not a member, or no permission".into())),
     ]);

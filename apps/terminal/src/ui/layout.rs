@@ -301,7 +301,7 @@ fn item_rows(state: &State, item: &Item, is_pinned: bool, nick: usize, columns: 
         (is_pinned, " (pinned)"),
         (true, &left.unwrap_or_default()),
         (item.mark == Mark::Queued && item.upload.is_none(), " (queued)"),
-        (item.mark == Mark::Sent, " (sent)"),
+        (item.mark == Mark::Sending, " (sending)"),
     ]);
     // Without a caption, the first file takes its place beside the author.
     let first =
@@ -433,8 +433,8 @@ pub fn mark_sign(mark: &Mark, glyphs: Glyphs) -> &'static str {
         (Mark::None, _) => "",
         (Mark::Queued, Glyphs::Unicode) => "·",
         (Mark::Queued, Glyphs::Plain) => ".",
-        (Mark::Sent, Glyphs::Unicode) => "›",
-        (Mark::Sent, Glyphs::Plain) => ">",
+        (Mark::Sending, Glyphs::Unicode) => "›",
+        (Mark::Sending, Glyphs::Plain) => ">",
         (Mark::Posted, Glyphs::Unicode) => "✓",
         (Mark::Posted, Glyphs::Plain) => "+",
         (Mark::Delivered | Mark::Read, Glyphs::Unicode) => "✓✓",

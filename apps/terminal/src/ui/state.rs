@@ -122,8 +122,8 @@ pub enum Mark {
     None,
     /// On this device only.
     Queued,
-    /// Sent, and not acknowledged yet.
-    Sent,
+    /// On its way, and not acknowledged yet.
+    Sending,
     /// Stored by the server.
     Posted,
     /// Received by a device of each other member.

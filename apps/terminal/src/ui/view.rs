@@ -184,7 +184,7 @@ fn mark(delivery: Delivery, tick: Option<Tick>) -> Mark {
         (Delivery::Refused(code), _) => Mark::Failed(rove_client::describe(code)),
         (_, None) => Mark::None,
         (Delivery::Queued, _) => Mark::Queued,
-        (Delivery::Sent, _) => Mark::Sent,
+        (Delivery::Sent, _) => Mark::Sending,
         (_, Some(Tick::Read)) => Mark::Read,
         (_, Some(Tick::Delivered)) => Mark::Delivered,
         _ => Mark::Posted,
@@ -421,7 +421,7 @@ mod tests {
     #[test]
     fn pending_and_rejected_posts_have_their_own_marks() {
         assert_eq!(mark(Delivery::Queued, Some(Tick::Sending)), Mark::Queued);
-        assert_eq!(mark(Delivery::Sent, Some(Tick::Sending)), Mark::Sent);
+        assert_eq!(mark(Delivery::Sent, Some(Tick::Sending)), Mark::Sending);
         let refused = Delivery::Refused(ErrorCode::Forbidden);
         assert_eq!(mark(refused, None), Mark::Failed("not a member, or no permission".into()));
         let mut names = Names::default();

@@ -204,7 +204,7 @@ impl State {
         if self.files.download.is_some() {
             return Some(FileAction::CancelDownload.into());
         }
-        let waits = |mark: &Mark| matches!(mark, Mark::Queued | Mark::Sent | Mark::Failed(_));
+        let waits = |mark: &Mark| matches!(mark, Mark::Queued | Mark::Sending | Mark::Failed(_));
         let found = self.pane.as_ref()?.items.iter().rev().find(|item| waits(&item.mark)).and_then(|item| item.local);
         if found.is_none() {
             self.notice = Some("there is no message to cancel".to_owned());
