@@ -59,3 +59,34 @@ test("chromium: a block and a refusal offer a report first", { skip: !BROWSERS.i
   await alice.misses("is no longer blocked", "strong");
   await alice.sees("You have blocked this account");
 });
+
+test(
+  "chromium: a block hides invitations, and a member's menu ends it",
+  { skip: !BROWSERS.includes("chromium") },
+  async (t) => {
+    const starting = startCluster(t, { nodes: 1, accounts: "", env });
+    const [server, browser] = await Promise.all([starting.then(([it]) => it!), launch(t, "chromium")]);
+    const alice = await Tab.open(browser, server.url);
+    await alice.signUp("alice");
+    const mal = await Client.signUp(server.address, "mal", PASSWORD);
+    t.after(() => mal.close());
+    const invited = (await mal.findAccounts(["alice"])).map(({ id }) => id);
+    const crew = await mal.createGroup("Crew", invited);
+    await alice.click("Requests");
+    await alice.enter("Crew");
+    await alice.click("Accept", "Details");
+    await alice.press(".panel button", "@mal");
+    await alice.click("Block");
+    await alice.submit("Block");
+    await alice.sees("Blocked", ".panel .tag");
+
+    await mal.createGroup("Threat", invited);
+    await alice.press(".panel button", "@mal");
+    await alice.click("Unblock");
+    await alice.misses("Blocked", ".panel .tag");
+    await crew.send("peace");
+    await alice.sees("peace", ".text");
+    await alice.misses("Requests", ".folder");
+    await alice.misses("Declined", ".folder");
+  },
+);

@@ -130,11 +130,14 @@ impl Stream {
             all_located.into_iter().map(|located| (located, session.subscriber.held(located.1))).collect();
         let blocked = session.edge.hub.blocked_by(account);
         let alone = |wanted: Vec<_>, blocked: Vec<_>| {
-            session.node.read(move |state| entries(&state.snapshot(), account, &wanted, &blocked))
+            let node = session.node.clone();
+            session.node.read(move |state| entries(&state.snapshot(), node.shards(), account, &wanted, &blocked))
         };
         let read = if wanted.len() <= SHARED_ENTRIES {
-            let shared =
-                session.node.read_shared(move |rows| (entries(rows, account, &wanted, &blocked), wanted, blocked));
+            let node = session.node.clone();
+            let shared = session
+                .node
+                .read_shared(move |rows| (entries(rows, node.shards(), account, &wanted, &blocked), wanted, blocked));
             match shared.await {
                 // An entry needs history from another node.
                 Ok((Err(error), wanted, blocked)) if error.is_temporary() => alone(wanted, blocked).await,

@@ -191,7 +191,7 @@ impl Page {
             read: member.read.0,
             members: members.into_iter().map(|(account, row)| ExportedMember::new(account, Some(row.role))).collect(),
             member_count: if member.is_member() { row.member_count } else { 0 },
-            standing: view.standing(account, |_| false).map(|it| it.standing.to_string()).unwrap_or_default(),
+            standing: view.standing(account).map(|it| it.standing.to_string()).unwrap_or_default(),
             settings: fields::settings(settings.unwrap_or_default().fields.into_vec()),
             preferences: fields::preferences(member.preferences.iter().map(Field::from)),
         });

@@ -13,7 +13,7 @@ use std::path::Path;
 use rove_client::{Client, Content, Conversation, Filter, Options, Outcome, Standing, StoreLocation, Wanted};
 use rove_protocol::ids::{AccountId, ConversationId, Seq};
 use rove_protocol::message::{Block, Body as _, ConversationInfo, CreateDirect, EventRef, Report};
-use rove_protocol::registry::{ErrorCode, Method, ReportReason};
+use rove_protocol::registry::{ErrorCode, Method, ReportReason, Role};
 use rove_tests::people::{PASSWORD, open, sign_up, sign_up_with};
 use rove_tests::person::{Person, Session};
 use rove_tests::talk::{say, wait_for_events};
@@ -172,6 +172,47 @@ async fn an_invited_account_joins_and_hides_a_blocked_member() {
     assert_eq!((newest().await, alice.summary(id).unwrap().mentions), (by, 1));
     assert_eq!(alice.conversation_list_of(Filter::AnyStanding).len(), 1, "the block leaves no conversation");
     say(&chat(&alice, "mallory").await, "sorry").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn rove_6_11_15_invitations_of_a_blocked_account_stay_hidden_after_the_block() {
+    let dir = tempfile::tempdir().unwrap();
+    let (server, mallory) = server_and_mallory(dir.path()).await;
+    let (phone, carol) = tokio::join!(sign_up(&server, "alice"), sign_up(&server, "carol"));
+    let (alice, by) = (phone.account(), mallory.account());
+    let open = mallory.create_group("Open", &[alice]).await.unwrap();
+    let declined = mallory.create_group("Declined", &[alice]).await.unwrap();
+    let welcome = carol.create_group("Welcome", &[alice]).await.unwrap();
+    for id in [open, declined] {
+        standing_becomes(&phone, id, Standing::Request(by)).await;
+    }
+    standing_becomes(&phone, welcome, Standing::Request(carol.account())).await;
+    phone.decline(declined).await.unwrap();
+    let titles = |client: &Client| -> Vec<String> {
+        let all = client.conversation_list_of(Filter::AnyStanding).into_iter();
+        all.map(|summary| summary.title).filter(|title| !title.is_empty()).collect()
+    };
+    let has_only_welcome = async || {
+        let options = Options::new(StoreLocation::Memory);
+        let laptop = Client::log_in(&server.address(), "alice", PASSWORD, options).await.unwrap();
+        within_patience("the list", laptop.synced()).await.unwrap();
+        assert_eq!(titles(&laptop), ["Welcome"]);
+        until("the phone's list", async || titles(&phone) == ["Welcome"]).await;
+    };
+
+    phone.block(by).await.unwrap();
+    let threat = mallory.create_group("Threat", &[alice]).await.unwrap();
+    let theirs = mallory.open_conversation(threat).await.unwrap();
+    assert_eq!(theirs.invitations().await.unwrap().len(), 1, "the block stays secret");
+    until("an entry without a title", async || phone.summary(threat).is_some_and(|it| it.title.is_empty())).await;
+    has_only_welcome().await;
+    phone.unblock(by).await.unwrap();
+    has_only_welcome().await;
+    say(&chat(&phone, "mallory").await, "peace").await;
+    has_only_welcome().await;
+
+    mallory.change_members(threat, &[(alice, Role::Member)]).await.unwrap();
+    standing_becomes(&phone, threat, Standing::Request(by)).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -29,6 +29,28 @@ export function mayBlock(id: string): boolean {
   return !isBot.value;
 }
 
+/** Increases when this page has blocked or unblocked an account. */
+const blockChanges = signal(0);
+
+/** Returns the ids of the blocked accounts. */
+export function useBlocked(): string[] {
+  return useLoad(() => client.blocked(), [blockChanges.value]).value?.map(({ id }) => id) ?? [];
+}
+
+export async function unblock(id: string): Promise<void> {
+  await client.unblock(id);
+  blockChanges.value++;
+}
+
+/** Sends the report, if there is one, and blocks the account. Its invitation is gone afterwards. */
+async function reportAndBlock(subject: Subject, fields: Record<string, string>): Promise<void> {
+  const { askedBy, peer } = await subject.conversation.summary();
+  await sendFirst(subject, fields);
+  await client.block(subject.account.id);
+  blockChanges.value++;
+  if (!peer && askedBy?.id === subject.account.id) goUp(HOME);
+}
+
 function AlsoBlock({ account }: { account: Account }) {
   return mayBlock(account.id) ? <Switch name="blocks" label={t("Also block this account")} /> : null;
 }
@@ -108,7 +130,7 @@ export function block(conversation: Conversation, account: Account): void {
   const title = goesByName(account)
     ? t("Block {name}?", { name: account.name })
     : t("Block @{username}?", { username: usernameOf(account) });
-  const action = (fields: Record<string, string>) => sendFirst(subject, fields).then(() => client.block(account.id));
+  const action = (fields: Record<string, string>) => reportAndBlock(subject, fields);
   show(
     <FormDialog title={title} submit={t("Block")} action={action} isDangerous>
       <p>
@@ -142,7 +164,7 @@ export function report(conversation: Conversation, account: Account, position?: 
     ? t("Report {name}", { name: account.name })
     : t("Report @{username}", { username: usernameOf(account) });
   const action = (fields: Record<string, string>) =>
-    fields.blocks ? sendFirst(subject, fields).then(() => client.block(account.id)) : send(subject, fields);
+    fields.blocks ? reportAndBlock(subject, fields) : send(subject, fields);
   show(
     <FormDialog title={title} submit={t("Report")} action={action} isDangerous>
       <p>

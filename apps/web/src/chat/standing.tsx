@@ -1,7 +1,7 @@
 // The notice above the composer, or in its place, if the user cannot post as usual or is alone.
 
 import { useEffect } from "preact/hooks";
-import { block, decline, mayBlock, report } from "../actions/blocking.tsx";
+import { block, decline, mayBlock, report, unblock } from "../actions/blocking.tsx";
 import { t } from "../base/language.ts";
 import { useChat } from "../content/model.ts";
 import { MissingKeys } from "../encryption/conversation.tsx";
@@ -48,7 +48,7 @@ export function Standing() {
   if (standing === "blocked") {
     return (
       <Notice text={t("You have blocked this account.")}>
-        {button(t("Unblock"), () => attempt(client.unblock(peer!.id)))}
+        {button(t("Unblock"), () => attempt(unblock(peer!.id)))}
       </Notice>
     );
   }

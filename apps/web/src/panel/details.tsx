@@ -2,7 +2,7 @@
 
 import type { Account, NotifyLevel, Right, Role } from "rove-client";
 import { HISTORIES } from "../actions/history.ts";
-import { block, mayBlock, report } from "../actions/blocking.tsx";
+import { block, mayBlock, report, unblock } from "../actions/blocking.tsx";
 import { isOver } from "../base/clock.ts";
 import { formatDuration, formatFull } from "../base/format.ts";
 import { t } from "../base/language.ts";
@@ -116,7 +116,7 @@ export function Details() {
         )}
         {peer &&
           (summary.standing === "blocked" ? (
-            <LineButton icon="block" label={t("Unblock")} onClick={() => attempt(client.unblock(peer.id))} />
+            <LineButton icon="block" label={t("Unblock")} onClick={() => attempt(unblock(peer.id))} />
           ) : (
             mayBlock(peer.id) && (
               <LineButton icon="block" label={t("Block")} class="danger" onClick={() => block(conversation, peer)} />

@@ -1,7 +1,7 @@
 import { useState } from "preact/hooks";
 import type { Member, Role } from "rove-client";
 import { enter } from "../actions/actions.tsx";
-import { block, mayBlock, report } from "../actions/blocking.tsx";
+import { block, mayBlock, report, unblock, useBlocked } from "../actions/blocking.tsx";
 import { bare } from "../actions/finding.ts";
 import { plural, t } from "../base/language.ts";
 import { type Chat, useChat } from "../content/model.ts";
@@ -46,6 +46,7 @@ export function Members() {
     ? search.people.map(({ account, role }) => ({ account: account.id, role }))
     : loaded.toSorted((a, b) => RANKS.indexOf(a.role) - RANKS.indexOf(b.role)).slice(0, limit);
   const presence = usePresence(shown.map(({ account }) => account));
+  const blocked = useBlocked();
   function showMore() {
     setLimit(limit + PAGE);
     if (limit + PAGE > loaded.length && loaded.length < total) void attempt(chat.loadMembers(loaded));
@@ -81,14 +82,16 @@ export function Members() {
             const account = accountOf(member.account);
             const { isOnline, status } = presence.get(account.id) ?? {};
             const isMe = account.id === client.account;
+            const isBlocked = blocked.includes(account.id);
             const content = (
               <>
                 <Person account={account} isOnline={isOnline} detail={isMe ? t("you") : status?.text} />
+                {isBlocked && <span class="tag">{t("Blocked")}</span>}
                 {member.role !== "member" && <span class="tag">{ROLES[member.role] ?? t("Unknown role")}</span>}
               </>
             );
             // The menu is not drawn again, so it needs the answer before it opens.
-            const offersBlock = !isMe && mayBlock(account.id);
+            const offersBlock = !isMe && !isBlocked && mayBlock(account.id);
             return (
               <li key={account.id} class={isMe ? "line" : ""}>
                 {isMe ? (
@@ -96,7 +99,7 @@ export function Members() {
                 ) : (
                   <button
                     class="line"
-                    onClick={(event) => showMenu(event, account.name, actions(chat, member, offersBlock))}
+                    onClick={(event) => showMenu(event, account.name, actions(chat, member, offersBlock, isBlocked))}
                   >
                     {content}
                   </button>
@@ -112,7 +115,7 @@ export function Members() {
   );
 }
 
-function actions(chat: Chat, member: Member, offersBlock: boolean): Actions {
+function actions(chat: Chat, member: Member, offersBlock: boolean, isBlocked: boolean): Actions {
   const { conversation } = chat;
   const account = accountOf(member.account);
   // An admin manages members, and an owner manages everybody.
@@ -149,6 +152,7 @@ function actions(chat: Chat, member: Member, offersBlock: boolean): Actions {
     ),
     mayManage && { icon: "leave", label: t("Remove from group"), run: remove, isDangerous: true },
     offersBlock && { icon: "block", label: t("Block"), run: () => block(conversation, account), isDangerous: true },
+    isBlocked && { icon: "block", label: t("Unblock"), run: () => attempt(unblock(account.id)) },
     { icon: "flag", label: t("Report"), run: () => report(conversation, account), isDangerous: true },
   ];
 }

@@ -96,11 +96,15 @@ fn an_invitation_gets_its_stream_when_it_is_accepted() {
 }
 
 #[test]
-fn a_blocked_or_withdrawn_invitation_leaves_the_requests() {
+fn a_blocked_or_withdrawn_invitation_is_in_no_list() {
     let mut shell = invited();
     assert_eq!(lists(&shell), [0, 1, 0]);
     shell.down(StreamType::Inbox, &direct(Standing::Blocked(BOB)));
-    assert_eq!(lists(&shell), [0, 0, 1]);
+    assert_eq!(lists(&shell), [0, 0, 0]);
+    for standing in [Standing::Declined(BOB), Standing::Request(BOB)] {
+        shell.down(StreamType::Inbox, &group(standing));
+        assert!(!shell.client.belongs(Filter::AnyStanding, shell.client.conversation(ROOM).unwrap()), "{standing:?}");
+    }
     shell.down(StreamType::Inbox, &direct(Standing::Normal));
     assert_eq!(lists(&shell), [0, 1, 0]);
     shell.down(StreamType::Inbox, &group(Standing::Normal));

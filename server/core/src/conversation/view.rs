@@ -5,6 +5,7 @@ use rove_protocol::message::{ConversationInfo, LineStanding, MemberInfo};
 use rove_protocol::registry::{ConversationKind, Standing};
 
 use super::{ConversationRow, MemberRow, ReadError, Standing as MemberStanding, read};
+use crate::cluster::placement::ShardMap;
 use crate::store::StateRead;
 
 /// Members in one [`ConversationInfo`]: about 6 KB.
@@ -30,6 +31,33 @@ impl View {
         Ok(member.map(|member| Self { member: row.effective(member), row }))
     }
 
+    /// Treats an invitation as withdrawn if the account blocks its author, or has done so at any time
+    /// since it was made. The stored row stays, so that the author learns nothing of the block.
+    pub(crate) fn without_blocked_invitation(
+        mut self,
+        store: &impl StateRead,
+        shards: &ShardMap,
+        account: AccountId,
+    ) -> Result<Self, ReadError> {
+        let (MemberStanding::Invited { by, .. } | MemberStanding::Declined { by, .. }) = self.member.standing else {
+            return Ok(self);
+        };
+        let id = ConversationId::direct(account, by);
+        if let Some(direct) = Self::read(store, shards.of_conversation(id), id, account)?
+            && (direct.row.is_blocked_by(account) || direct.member.block_changed() > self.member.changed)
+        {
+            self.member.standing = MemberStanding::Joined;
+        }
+        Ok(self)
+    }
+
+    /// Returns the title for the account's list. A withdrawn invitation has none, because its
+    /// author may be blocked.
+    pub(crate) fn listed_title(&self) -> String {
+        let is_withdrawn = self.member.standing == MemberStanding::Joined && self.member.left == Some(Seq(0));
+        if is_withdrawn { String::new() } else { self.row.title_for(&self.member) }
+    }
+
     /// Returns the last seq that this account may see.
     pub fn end(&self) -> Seq {
         self.member.end(self.row.head)
@@ -41,13 +69,11 @@ impl View {
     }
 
     /// Returns the relation of the account to the conversation, unless it is simply a member.
-    /// `has_blocked` tells whether the account blocks another one, whose invitations have no
-    /// effect.
-    pub fn standing(&self, account: AccountId, has_blocked: impl FnOnce(AccountId) -> bool) -> Option<LineStanding> {
+    pub fn standing(&self, account: AccountId) -> Option<LineStanding> {
         let (row, peer) = (&self.row, self.row.peer_of(account));
         let (standing, by) = match self.member.standing {
-            MemberStanding::Invited { by, .. } if !has_blocked(by) => (Standing::Invited, by),
-            MemberStanding::Invited { by, .. } | MemberStanding::Declined { by, .. } => (Standing::Declined, by),
+            MemberStanding::Invited { by, .. } => (Standing::Invited, by),
+            MemberStanding::Declined { by, .. } => (Standing::Declined, by),
             MemberStanding::Asked => (Standing::Asked, peer),
             MemberStanding::Joined if row.is_blocked_by(account) => (Standing::Blocked, peer),
             _ if row.is_declined_by(account) => (Standing::Declined, peer),

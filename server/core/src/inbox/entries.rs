@@ -9,6 +9,7 @@ use rove_protocol::message::InboxLine;
 
 use super::Located;
 use super::line::line;
+use crate::cluster::placement::ShardMap;
 use crate::conversation::{ReadError, View, is_member_key};
 use crate::fanout::Held;
 use crate::store::{StateRead, StoreError};
@@ -29,6 +30,7 @@ pub struct Entry {
 /// blocks, ascending. `store` must be a snapshot, so that all entries show the same moment.
 pub fn entries(
     store: &impl StateRead,
+    shards: &ShardMap,
     account: AccountId,
     wanted: &[(Located, Held)],
     blocked: &[AccountId],
@@ -36,6 +38,7 @@ pub fn entries(
     let mut found = Vec::with_capacity(wanted.len());
     for &((partition, id), held) in wanted {
         let Some(view) = View::read(store, partition, id, account)? else { continue };
+        let view = view.without_blocked_invitation(store, shards, account)?;
         let line = line(store, partition, id, &view, account, held, blocked)?;
         found.push(Entry { id: line.last_message_id.max(view.changed()), block: view.member.block_changed(), line });
     }

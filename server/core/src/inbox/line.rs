@@ -35,7 +35,7 @@ pub(super) fn line(
         _ if head == Seq(0) => (MessageId(0), 0),
         _ => (view.row.last_message_id, view.row.last_event_time_ms),
     };
-    let standing = view.standing(account, |other| blocked.binary_search(&other).is_ok());
+    let standing = view.standing(account);
     let changed = Some(view.changed()).filter(|changed| *changed > last_message_id);
     let mut details = if view.member.is_member() {
         LineDetails { changed, standing, ..details(store, partition, id, view, account, held, blocked)? }
@@ -70,7 +70,7 @@ pub(super) fn line(
         kind: view.row.kind,
         role: if view.member.is_member() { view.member.role } else { Role::None },
         peer: view.row.peer_of(account),
-        title: view.row.title_for(&view.member),
+        title: view.listed_title(),
         head,
         last_message_id,
         read: view.read_position(),

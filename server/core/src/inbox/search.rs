@@ -6,14 +6,14 @@ use rove_protocol::ids::{AccountId, ConversationId, MessageId, PartitionId};
 use rove_protocol::registry::ConversationKind;
 
 use super::{Located, Published};
-use crate::conversation::{ReadError, View, read};
+use crate::conversation::{ReadError, Standing, View, read};
 use crate::store::StateRead;
 
 #[derive(Debug, Clone, Copy)]
 enum Wanted {
     /// The conversations that changed for the account after this id.
     Changed(MessageId),
-    /// The groups in which the account may have unread messages or threads.
+    /// The groups in which the account may have unread messages or threads, or has an invitation.
     UnreadGroups,
 }
 
@@ -41,8 +41,8 @@ impl Search {
         Self { account, partitions, walk: None }
     }
 
-    /// Searches for the groups with unread messages. A block that begins or ends changes their
-    /// numbers, although they have no change of their own.
+    /// Searches for the groups with unread messages or an invitation. A block that begins or ends
+    /// changes their entries, although they have no change of their own.
     pub fn unread_groups(account: AccountId, published: &Published) -> Self {
         let partitions = published.partitions().map(|partition| (partition, Wanted::UnreadGroups)).collect();
         Self { account, partitions, walk: None }
@@ -120,6 +120,9 @@ impl Search {
         Ok(match wanted {
             Wanted::Changed(after) if row.last_message_id.max(view.changed()) <= after => None,
             Wanted::Changed(after) => Some(view.newest(store, partition, id)?).filter(|newest| *newest > after),
+            Wanted::UnreadGroups if matches!(member.standing, Standing::Invited { .. } | Standing::Declined { .. }) => {
+                Some(member.changed)
+            }
             Wanted::UnreadGroups => {
                 let has_news = row.messages > member.seen || !member.mentions.is_empty();
                 (has_news && member.is_member() && row.kind != ConversationKind::Direct).then_some(row.last_message_id)

@@ -11,6 +11,7 @@ use rove_protocol::registry::Role;
 use super::dirty::{BURST_MS, CONVERSATIONS, GATHER_MS, GRID_MS, QUIET_MS, YOUNG_MS};
 use super::*;
 use crate::apply_version::ApplyVersions;
+use crate::cluster::placement::ShardMap;
 use crate::command::{Actor, Batch, ConversationCommand, Envelope, Gate, Origin};
 use crate::conversation::tests::support::{message, post_command, writer_of};
 use crate::conversation::{PartitionMachine, read};
@@ -123,7 +124,7 @@ impl Node {
 
     fn read(&self, inbox: &mut Inbox, all_located: &[Located]) -> Vec<InboxLine> {
         let wanted: Vec<_> = all_located.iter().map(|located| (*located, Held::Closed)).collect();
-        inbox.read(entries(&self.state, BOB, &wanted, &[]).unwrap())
+        inbox.read(entries(&self.state, &ShardMap::even(1), BOB, &wanted, &[]).unwrap())
     }
 
     /// Serves the inbox until it waits. Returns the entries, and whether `InboxSynced` came last.
@@ -417,9 +418,9 @@ fn members_share_all_rows_but_their_own() {
     let mut node = Node::new();
     let wanted = [((PARTITION, node.groups(BOB, 1)[0]), Held::Closed)];
     let shared = SharedRows::new(&node.state);
-    entries(&shared, ALICE, &wanted, &[]).unwrap();
+    entries(&shared, &ShardMap::even(1), ALICE, &wanted, &[]).unwrap();
     node.state.rows.set(0);
-    let line = entries(&shared, BOB, &wanted, &[]).unwrap().remove(0).line;
+    let line = entries(&shared, &ShardMap::even(1), BOB, &wanted, &[]).unwrap().remove(0).line;
     assert_eq!(node.state.rows.get(), 1);
-    assert_eq!(line, entries(&node.state, BOB, &wanted, &[]).unwrap()[0].line);
+    assert_eq!(line, entries(&node.state, &ShardMap::even(1), BOB, &wanted, &[]).unwrap()[0].line);
 }

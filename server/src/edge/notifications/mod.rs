@@ -277,7 +277,10 @@ impl Feed {
         let found = patiently(account, || {
             let (wanted, published) = (conversations.to_vec(), batch.published.clone());
             let blocked = self.hub.blocked_by(account);
-            node.read(move |state| notice::notices(&state.snapshot(), account, &wanted, &published, wants, &blocked))
+            let shards = node.shards().clone();
+            node.read(move |state| {
+                notice::notices(&state.snapshot(), &shards, account, &wanted, &published, wants, &blocked)
+            })
         });
         let mut found = control::state(found.await)?;
         batch.newer.append(&mut found.newer);

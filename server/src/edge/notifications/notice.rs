@@ -1,6 +1,7 @@
 //! Builds the notice that a notification stream sends for one conversation.
 
 use bytes::Bytes;
+use rove_core::cluster::placement::ShardMap;
 use rove_core::conversation::{ReadError, read};
 use rove_core::fanout::Held;
 use rove_core::inbox::{Entry, Located, entries};
@@ -67,6 +68,7 @@ pub(super) struct Batch {
 /// Reads notices from a snapshot. `published` starts with partition 1.
 pub(super) fn notices(
     store: &impl StateRead,
+    shards: &ShardMap,
     account: AccountId,
     wanted: &[Located],
     published: &[MessageId],
@@ -75,7 +77,7 @@ pub(super) fn notices(
 ) -> Result<Batch, ReadError> {
     let wanted: Vec<_> = wanted.iter().map(|located| (*located, Held::Closed)).collect();
     let (mut lines, mut newer, mut blocks) = (Vec::new(), Vec::new(), Vec::new());
-    for Entry { line, id, block } in entries(store, account, &wanted, blocked)? {
+    for Entry { line, id, block } in entries(store, shards, account, &wanted, blocked)? {
         if published.get(usize::from(line.partition.0).wrapping_sub(1)).is_none_or(|published| id > *published) {
             newer.push((line.partition, line.conversation));
         } else {

@@ -197,7 +197,7 @@ async fn conversations(session: &Session, candidates: &mut Candidates) -> Result
     let mut all = Vec::new();
     for step in ids.chunks(STEP / 2).map(<[_]>::to_vec) {
         let read = session.node.read(move |state| -> Result<Vec<Listed>, ReadError> {
-            let takes_part = |view: &View| view.member.is_member() && view.standing(account, |_| false).is_none();
+            let takes_part = |view: &View| view.member.is_member() && view.standing(account).is_none();
             let mut some = Vec::new();
             for (partition, id) in step {
                 if let Some(View { row, .. }) = View::read(state, partition, id, account)?.filter(takes_part) {

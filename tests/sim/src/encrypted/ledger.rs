@@ -439,7 +439,7 @@ impl World {
             let (account, had_all) = (self.devices[at].actor.account, self.ledger.excuses.remove(&(at, None)));
             for id in self.ledger.conversations.clone() {
                 let Some(view) = self.truth.view(id, account)? else { continue };
-                if view.member.is_member() && view.standing(account, |_| false).is_none() {
+                if view.member.is_member() && view.standing(account).is_none() {
                     self.ledger.excuses.remove(&(at, Some(id)));
                 } else if had_all {
                     self.ledger.excuses.insert((at, Some(id)));

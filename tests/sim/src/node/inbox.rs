@@ -170,8 +170,9 @@ impl Running {
                 let wanted: Vec<_> =
                     targets.iter().map(|target| (*target, self.edge.held(session, target.1))).collect();
                 let blocked = blocked_by(&self.store, published, actor.account)?;
+                let shards = self.shards.clone();
                 let mut frames = Vec::new();
-                match self.read_state(context, |state| entries(state, actor.account, &wanted, &blocked))? {
+                match self.read_state(context, |state| entries(state, &shards, actor.account, &wanted, &blocked))? {
                     Ok(found) => inbox.read(found).into_iter().for_each(|line| line.put_frame(&mut frames)),
                     Err(_) => inbox.refused(now_ms),
                 }

@@ -3,7 +3,7 @@
 use rove_protocol::ids::{AccountId, ConversationId, Seq};
 use rove_protocol::registry::Role;
 
-use crate::apply_version::{SECOND_RELEASE, WITH_WITHDRAWAL};
+use crate::apply_version::{SECOND_RELEASE, WITH_SAFE_DEFAULTS, WITH_WITHDRAWAL};
 use crate::command::{ConversationOutcome, Effect};
 use crate::conversation::state::Transaction;
 use crate::conversation::{Consent, Departure, MemberRow, ReadError, Standing, read};
@@ -52,6 +52,10 @@ impl<'t, 'a, S: StateRead> Admissions<'t, 'a, S> {
             {
                 let declined = Standing::Declined { by, role };
                 return self.tx.own_change(id, account, |member| member.standing = declined).map(drop);
+            }
+            // The invitation counts as new, because a block may have ended the earlier one.
+            Some(Standing::Invited { by: earlier, .. }) if earlier == by && self.tx.version() >= WITH_SAFE_DEFAULTS => {
+                return self.tx.own_change(id, account, |_| {}).map(drop);
             }
             Some(Standing::Invited { by: earlier, .. } | Standing::Declined { by: earlier, .. }) if earlier == by => {
                 return Ok(());

@@ -8,7 +8,7 @@ use rove_protocol::wire::List;
 
 use super::Membership;
 use super::admissions::Admissions;
-use crate::apply_version::SECOND_RELEASE;
+use crate::apply_version::{SECOND_RELEASE, WITH_SAFE_DEFAULTS};
 use crate::command::Effect;
 use crate::conversation::encryption::Rosters;
 use crate::conversation::erasure::Eraser;
@@ -48,6 +48,13 @@ impl<S: StateRead> Membership<'_, '_, S> {
                 && let Some(blocker) = self.tx.find_member(id, *account)?
             {
                 (member.hidden, member.changed) = (blocker.hidden.clone(), blocker.changed);
+            }
+            // An earlier block keeps hiding the invitations of its time.
+            if self.tx.version() >= WITH_SAFE_DEFAULTS
+                && let Some(changed) = self.tx.find_member(id, *account)?.map(MemberRow::block_changed)
+                && changed.0 > 0
+            {
+                member.set_block_changed(changed);
             }
             self.tx.put_new_member(id, *account, member);
         }

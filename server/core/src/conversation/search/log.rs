@@ -8,7 +8,7 @@ use rove_protocol::message::{Event, Search};
 use rove_protocol::registry::{ContentType, ConversationKind, EventKind, Standing};
 
 use super::raw::RawEvent;
-use super::sieve::{Sieve, has_blocked};
+use super::sieve::Sieve;
 use super::{Position, SEEK, Searcher, Work};
 use crate::conversation::read::{self, StoredEvent};
 use crate::conversation::rows::{EditedRow, Row as _};
@@ -61,12 +61,7 @@ impl Log {
     ) -> Result<Option<Self>, ReadError> {
         let partition = searcher.shards.of_conversation(id);
         let Some(view) = View::read(store, partition, id, searcher.account)? else { return Ok(None) };
-        let mut blocks = Ok(false);
-        let standing = view.standing(searcher.account, |other| {
-            blocks = has_blocked(store, searcher, other);
-            blocks == Ok(true)
-        });
-        blocks?;
+        let standing = view.standing(searcher.account);
         let is_unwanted = standing.is_some_and(|it| [Standing::Declined, Standing::Blocked].contains(&it.standing));
         let unread = read::visible(&view.member, view.end());
         let Some(&(_, last)) = unread.last().filter(|_| !is_unwanted || request.conversation.is_some()) else {

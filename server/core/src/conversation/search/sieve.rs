@@ -34,7 +34,7 @@ pub(super) struct Sieve<'a> {
     hits: BTreeMap<Position, SearchHit>,
 }
 
-pub(super) fn has_blocked(store: &impl StateRead, searcher: Searcher<'_>, other: AccountId) -> Result<bool, ReadError> {
+fn has_blocked(store: &impl StateRead, searcher: Searcher<'_>, other: AccountId) -> Result<bool, ReadError> {
     let partition = searcher.shards.of_conversation(ConversationId::direct(searcher.account, other));
     let row: Option<BlockRow> = read::row(store, &keys::block(partition, searcher.account, other))?;
     Ok(row.is_some_and(|row| row.blocked))

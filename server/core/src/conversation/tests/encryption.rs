@@ -11,6 +11,7 @@ use rove_protocol::registry::{ContentType, ErrorCode, EventKind, Role, Setting};
 use super::import::{channel, command, old};
 use super::support::*;
 use crate::apply_version::WITH_ENCRYPTION;
+use crate::cluster::placement::ShardMap;
 use crate::command::import::{Import, Imported, Target};
 use crate::command::{Actor, Batch, ConversationCommand, ConversationOutcome, Envelope, Gate, Origin};
 use crate::conversation::{PartitionMachine, read};
@@ -292,7 +293,8 @@ fn the_entry_of_a_former_member_says_that_the_group_is_encrypted() {
     let id = world.encrypted_group();
     world.change(alice(), id, &[(bob(), Role::None)]);
     let wanted = [((PARTITION, id), crate::fanout::Held::Closed)];
-    let line = crate::inbox::entries(&world.store, bob().account, &wanted, &[]).unwrap().remove(0).line;
+    let line =
+        crate::inbox::entries(&world.store, &ShardMap::even(1), bob().account, &wanted, &[]).unwrap().remove(0).line;
     let settings = rove_protocol::message::LineDetails::of(&line.extensions).settings.unwrap_or_default();
     assert_eq!((line.role, settings.is_encrypted()), (Role::None, true));
 }

@@ -4,12 +4,13 @@ use rove_protocol::message::{Body as _, LastMessage};
 use rove_protocol::registry::{EventKind, LineExtension};
 
 use super::*;
+use crate::cluster::placement::ShardMap;
 use crate::conversation::tests::support::{self, World, about, alice, bob, carol};
 
 /// Returns the last message and the last notice in Bob's entry.
 fn named(world: &World, id: ConversationId) -> [Option<u64>; 2] {
     let wanted = [((support::PARTITION, id), Held::Closed)];
-    let line = entries(&world.store, bob().account, &wanted, &[]).unwrap().remove(0).line;
+    let line = entries(&world.store, &ShardMap::even(1), bob().account, &wanted, &[]).unwrap().remove(0).line;
     [LineExtension::LastMessage, LineExtension::LastNotice]
         .map(|extension| Some(LastMessage::decode_body(line.extensions.get(extension.0)?.clone()).unwrap().seq.0))
 }

@@ -50,6 +50,7 @@ pub(crate) fn belongs(table: &Table, filter: Filter, conv: &Conversation) -> boo
     let standing = standing(table, conv);
     match filter {
         _ if conv.is_placeholder() && !table.lost.contains_key(&conv.row.id) => false,
+        _ if is_blocked_invitation(table, conv) && conv.row.held.head == Seq(0) => false,
         Filter::AnyStanding => true,
         Filter::Requests => matches!(standing, Standing::Request(_)),
         Filter::Declined => matches!(standing, Standing::Declined(_)),
@@ -101,13 +102,14 @@ pub(crate) fn summary(table: &Table, conv: &Conversation, wall_ms: u64) -> Conve
     }
 }
 
-/// Returns the standing that the app sees. An invitation by a blocked account counts as
-/// declined, also if it came before the block.
+/// Returns the standing that the app sees. An invitation by a blocked account counts as withdrawn,
+/// also if it came before the block. The server's entry that says so may come later.
 fn standing(table: &Table, conv: &Conversation) -> Standing {
-    match conv.row.standing {
-        Standing::Request(by) if table.blocked.contains(&by) => Standing::Declined(by),
-        standing => standing,
-    }
+    if is_blocked_invitation(table, conv) { Standing::Normal } else { conv.row.standing }
+}
+
+fn is_blocked_invitation(table: &Table, conv: &Conversation) -> bool {
+    matches!(conv.row.standing, Standing::Request(by) | Standing::Declined(by) if table.blocked.contains(&by))
 }
 
 /// Prepares an item for the app: adds what its events do not tell, such as names and spans, and

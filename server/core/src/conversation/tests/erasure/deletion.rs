@@ -4,6 +4,7 @@ use rove_protocol::ids::{AccountId, ConversationId, Seq};
 use rove_protocol::message::{Field, JoinLink, Post};
 use rove_protocol::registry::{ErrorCode, EventKind, LineExtension, PostExtension, Role, Setting};
 
+use crate::cluster::placement::ShardMap;
 use crate::command::app::{AppChange, AppGroup};
 use crate::command::{Actor, ConversationCommand, GroupChange};
 use crate::conversation::tests::encryption::{DONE, asking};
@@ -108,7 +109,9 @@ fn rove_8_9_2_present_former_and_invited_members_learn_of_a_deletion() {
     for members in [0, 600] {
         let (mut world, id) = furnished(members, 0);
         let entry = |world: &World, actor: Actor| {
-            entries(&world.store, actor.account, &[((PARTITION, id), Held::Closed)], &[]).unwrap().remove(0)
+            entries(&world.store, &ShardMap::even(1), actor.account, &[((PARTITION, id), Held::Closed)], &[])
+                .unwrap()
+                .remove(0)
         };
         let before = cast().map(|actor| (actor, entry(&world, actor).id));
         world.run(delete(id));

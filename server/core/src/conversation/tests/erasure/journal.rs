@@ -5,6 +5,7 @@ use rove_protocol::message::{Erasure, JournalCursor, JournalHead, LineDetails};
 use rove_protocol::registry::{EventKind, Role};
 
 use super::retracting::sweep;
+use crate::cluster::placement::ShardMap;
 use crate::command::{Actor, ConversationCommand};
 use crate::conversation::state::STEP_MEMBERS;
 use crate::conversation::tests::files::group;
@@ -14,7 +15,7 @@ use crate::fanout::Held;
 use crate::inbox::{Entry, entries};
 
 fn entry(world: &World, id: ConversationId, who: Actor) -> Entry {
-    entries(&world.store, who.account, &[((PARTITION, id), Held::Closed)], &[]).unwrap().remove(0)
+    entries(&world.store, &ShardMap::even(1), who.account, &[((PARTITION, id), Held::Closed)], &[]).unwrap().remove(0)
 }
 
 fn journal_head(world: &World, id: ConversationId, who: Actor) -> JournalHead {
