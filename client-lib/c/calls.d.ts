@@ -200,8 +200,9 @@ export interface Calls {
   /** Ends the push notifications of this device. */
   "unregisterPush": { args: Record<never, never>; result: void };
   /**
-   * Changes the password of the account. It fails with the code `forbidden` if the present password
-   * is wrong. Earlier password reset codes no longer work afterwards.
+   * Changes the password of the account, logs out its other devices, and unlinks single sign-on. It
+   * fails with the code `forbidden` if the present password is wrong. Earlier password reset codes
+   * no longer work afterwards.
    */
   "changePassword": { args: { logOutOthers?: boolean } & { password: string; newPassword: string }; result: void };
   /**

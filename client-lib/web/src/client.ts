@@ -796,8 +796,9 @@ export class Client {
   }
 
   /**
-   * Changes the password of the account. It fails with the code `forbidden` if the present password
-   * is wrong. Earlier password reset codes no longer work afterwards.
+   * Changes the password of the account, logs out its other devices, and unlinks single sign-on. It
+   * fails with the code `forbidden` if the present password is wrong. Earlier password reset codes
+   * no longer work afterwards.
    */
   async changePassword(password: string, newPassword: string, options: { logOutOthers?: boolean } = {}): Promise<void> {
     return this.#caller.once("changePassword", { ...options, password, newPassword });

@@ -5,6 +5,7 @@ mod accounts;
 mod consent;
 pub(crate) mod oidc;
 mod own_state;
+mod passwords;
 mod people;
 mod profiles;
 mod team;

@@ -54,10 +54,10 @@ pub enum Command {
     #[command(visible_alias = "login")]
     LogIn(LogInArgs),
 
-    /// Change your password
+    /// Change your password, and log out your other devices
     #[command(after_help = "Examples:
   rove password
-  rove password --log-out-others         also logs out all your other devices")]
+  rove password --log-out-others=false   your other devices stay logged in")]
     Password(PasswordArgs),
 
     /// Create password reset codes, for the day when you forget your password

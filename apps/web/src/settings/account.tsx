@@ -123,7 +123,7 @@ function PasswordDialog({ isLinked, onDone }: { isLinked?: boolean; onDone(): vo
     <FormDialog title={t("Change password")} submit={t("Change password")} action={change} errors={WRONG_PASSWORD}>
       <PasswordField label={t("Current password")} name="password" />
       <PasswordField label={t("New password")} name="next" isNew />
-      <Switch label={t("Log out my other devices")} name="others" />
+      <Switch label={t("Log out my other devices")} name="others" defaultChecked />
       {isLinked && <small class="hint">{t("Logging them out also unlinks single sign-on.")}</small>}
     </FormDialog>
   );

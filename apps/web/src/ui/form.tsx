@@ -112,6 +112,7 @@ interface SwitchProps {
   label: string;
   name?: string;
   checked?: boolean;
+  defaultChecked?: boolean;
   disabled?: boolean;
   /** Applies a change at once. If it fails, the old state returns. */
   save?(isOn: boolean): Promise<unknown>;

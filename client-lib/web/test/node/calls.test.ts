@@ -185,7 +185,11 @@ describe("the calls", { timeout: 2 * PATIENCE_MS }, () => {
 
   call("an account is recovered, exported and deleted", async () => {
     const alice = await signUp();
+    kept(await Client.logIn(server.address, alice.handle, PASSWORD));
+    await alice.changePassword(PASSWORD, PASSWORD, { logOutOthers: false });
+    assert.equal((await alice.devices()).length, 2);
     await alice.changePassword(PASSWORD, "the second password");
+    assert.equal((await alice.devices()).length, 1);
     const [code] = await alice.recoveryCodes("the second password");
     assert.equal(await Client.resetPassword(server.address, code!, "the third password"), alice.handle);
     const again = kept(await Client.logIn(server.address, alice.handle, "the third password"));

@@ -28,9 +28,16 @@ pub(in crate::http) struct ChangePassword {
     password: String,
     /// The new password, 8 to 256 bytes.
     new_password: String,
-    /// Log out all other devices of the account, and remove its linked identity.
-    #[serde(default)]
+    /// Unless this is false, all other devices of the account are logged out, and its linked
+    /// identity is removed.
+    #[serde(default = "logs_out_by_default")]
+    #[schema(default = true)]
     log_out_others: bool,
+}
+
+/// A thief who knew the old password may have logged in with it.
+fn logs_out_by_default() -> bool {
+    true
 }
 
 /// A new password for an owner who has forgotten the old one.
@@ -64,7 +71,7 @@ pub(in crate::http) struct RecoveryCodes {
     codes: Vec<String>,
 }
 
-/// Changes the password.
+/// Changes the password, and logs out the other devices.
 #[utoipa::path(put, path = "/v1/password", tag = "accounts", request_body = ChangePassword, security(("bearer" = [])),
     responses((status = 204), (status = 400, body = ErrorBody),
         (status = 401, body = ErrorBody), (status = 403, description = "The present password is wrong", body = ErrorBody),

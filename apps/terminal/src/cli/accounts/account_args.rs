@@ -20,8 +20,9 @@ pub struct SignUpArgs {
 
 #[derive(Debug, Args)]
 pub struct PasswordArgs {
-    /// Log out all other devices of the account
-    #[arg(long)]
+    /// Log out all other devices of the account, and unlink single sign-on
+    #[arg(long, value_name = "BOOL", action = clap::ArgAction::Set, num_args = 0..=1, require_equals = true)]
+    #[arg(default_value_t = true, default_missing_value = "true")]
     pub log_out_others: bool,
 
     /// Read the present password and the new one from the first two lines of standard input

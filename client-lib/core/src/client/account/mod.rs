@@ -135,7 +135,8 @@ pub struct PasswordChange {
     /// The present password.
     pub password: String,
     pub new_password: String,
-    /// Log out all other devices of the account.
+    /// Log out all other devices of the account, and unlink single sign-on. Set this unless the
+    /// user chooses otherwise, because a thief may have logged in with the old password.
     pub log_out_others: bool,
 }
 

@@ -188,6 +188,16 @@ async def a_new_password_ends_all_codes(w: World) -> None:
     succeeded(await log_in(w, a.handle, PASSWORD))
 
 
+@check("7.10-4", _ACCEPT_TOKENS, minor=2)
+async def a_new_password_revokes_the_other_devices(w: World) -> None:
+    a = await w.person()
+    other = await a.log_in()
+    succeeded(await a.http("PUT", "/v1/password", {"password": a.password, "new_password": NEW_PASSWORD}), 204)
+    await _is_revoked(w, other)
+    failed(await refresh(other, other.refresh_token), 401, "Unauthenticated")
+    succeeded(await a.http("GET", "/v1/devices"))
+
+
 @check("7.12-1", _ACCEPT_TOKENS, minor=2)
 async def a_deletion_revokes_all_devices_and_allows_a_log_in(w: World) -> None:
     a = await w.person()
