@@ -504,8 +504,8 @@ export interface Calls {
   "sendFiles": { args: T.SendOptions & T.DataOptions & { conversation: string; files: readonly NewFile[]; text?: string }; result: string };
   /** Sends a copy of a text, or of the message that has the file `id`. */
   "forward": { args: { conversation: string; text?: string; formatted?: boolean; id?: string }; result: string };
-  /** Replaces the text of an own message, and its data. */
-  "edit": { args: T.DataOptions & { conversation: string; item: string; text: string }; result: string };
+  /** Replaces the text of an own message. Its data stays, unless the call has `data`. */
+  "edit": { args: T.EditOptions & { conversation: string; item: string; text: string }; result: string };
   /** Deletes a message for all members. */
   "delete": { args: { conversation: string; item: string }; result: string };
   /** Reacts to a message. An empty text removes this account's reactions. */

@@ -115,6 +115,20 @@ pub(crate) fn custom_data(
     }
 }
 
+/// What an edit does to the custom data of its message.
+pub(crate) enum DataEdit {
+    Keep,
+    Replace(Option<CustomData>),
+}
+
+pub(crate) fn data_edit(data_type: Option<&str>, json: Option<&str>) -> std::result::Result<DataEdit, Error> {
+    match (data_type, json) {
+        (None, None) => Ok(DataEdit::Keep),
+        (None, Some("null")) => Ok(DataEdit::Replace(None)),
+        _ => custom_data(data_type, json).map(DataEdit::Replace),
+    }
+}
+
 /// The options of a search in the history, in the order of their definition.
 type HistoryOptions =
     (Option<ConversationId>, Option<AccountId>, Option<u64>, Option<u64>, bool, bool, usize, Option<String>);

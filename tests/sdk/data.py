@@ -25,6 +25,7 @@ async def main(server: str, directory: str) -> None:
         post = await hers.send_data("here", data_type="place", data="[1]")
         await post.posted()
         await hers.edit_data(post.item(), "here", data_type="place", data="[2]")
+        await hers.edit(post.item(), "here!")
         await hers.set_data("81")
         async for entries in bob.conversations():
             if any(entry.data == "81" and entry.last and entry.last.data == "[2]" for entry in entries):

@@ -65,11 +65,19 @@ impl Message {
         Ok(Self { draft: attach(message.draft, caption, files)?, ..message })
     }
 
-    /// Attaches data of the app, if there is any.
+    /// Sets the data of the app. `None` makes an edit remove the data.
     pub fn with_data(mut self, data: Option<&CustomData>) -> Result<Self, Error> {
         let data = data.cloned().map(CustomData::checked).transpose()?;
         self.draft.extensions = self.draft.extensions.with_data(data.as_ref());
+        self.draft.state.keeps_data = false;
         Ok(self)
+    }
+
+    /// Makes an edit keep the data that its message has.
+    #[must_use]
+    pub fn keeping_data(mut self) -> Self {
+        self.draft.state.keeps_data = true;
+        self
     }
 
     /// Creates the new text of a message. An empty text removes the caption of files.

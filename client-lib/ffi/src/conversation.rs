@@ -104,13 +104,15 @@ impl Conversation {
             .map(|post| Post::new(post, Sent::Message))
     }
 
-    /// Replaces the text of an own message, or the caption of its files.
+    /// Replaces the text of an own message, or the caption of its files. Its custom data stays.
     pub async fn edit(&self, item: String, text: String) -> Result<Arc<Post>, RoveError> {
-        self.edit_data(item, text, None, None).await
+        let conversation = self.get()?;
+        run(async move { conversation.edit(take::<_, ItemId>(&item)?, &text).await })
+            .await
+            .map(|post| Post::new(post, Sent::Edit))
     }
 
-    /// Like `edit`, which removes the custom data. This call replaces it.
-    #[uniffi::method(default(data_type = None, data = None))]
+    /// Like `edit`, and replaces the custom data. Null for both the type and the data removes it.
     pub async fn edit_data(
         &self,
         item: String,

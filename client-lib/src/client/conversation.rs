@@ -145,7 +145,7 @@ impl Conversation {
     /// Replaces the text or the caption of an own message. If the message was not sent yet, it is
     /// sent with the new text. A formatted message stays formatted. The mentions follow the text:
     /// an account that the edit adds has an unread mention, unless it has read the message.
-    /// The message loses its data: see [`Conversation::edit_data`].
+    /// The message keeps its data, which [`Conversation::edit_data`] replaces.
     ///
     /// If the message may have reached the server, the edit follows it. A refused message gets the
     /// text for [`Conversation::retry`].

@@ -93,7 +93,7 @@ impl Conversation {
         self.compose(Message::new(text, options)?.with_data(data)?).await
     }
 
-    /// Replaces the text and the data of an own message.
+    /// Replaces the text and the data of an own message. `None` removes the data.
     ///
     /// # Errors
     /// The errors of [`Conversation::edit`] and [`Conversation::post_data`].

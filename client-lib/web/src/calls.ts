@@ -146,7 +146,7 @@ export interface Calls {
   "notes": { args: Record<never, never>; result: string };
   "send": { args: Posting & T.SendOptions & T.DataOptions & { text: string; files?: readonly SealedFile[] }; result: string };
   "forward": { args: Posting & { text: string; formatted: boolean; id?: string }; result: string };
-  "edit": { args: Posting & T.DataOptions & { item: string; text: string }; result: string };
+  "edit": { args: Posting & T.EditOptions & { item: string; text: string }; result: string };
   "delete": { args: Posting & { item: string }; result: string };
   "react": { args: Posting & { item: string; text: string }; result: string };
   "retry": { args: Posting & { item: string }; result: string };

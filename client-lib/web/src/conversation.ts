@@ -128,8 +128,8 @@ export class Conversation {
     );
   }
 
-  /** Replaces the text of an own message or the caption of its files, and its data. */
-  async edit(item: string, text: string, options: T.DataOptions = {}): Promise<Post> {
+  /** Replaces the text of an own message or the caption of its files. Its data stays, unless you give `data`. */
+  async edit(item: string, text: string, options: T.EditOptions = {}): Promise<Post> {
     return this.#queued(await this.#caller.call("edit", { ...this.#posting(options), item, text }), false);
   }
 

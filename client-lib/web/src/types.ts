@@ -1298,3 +1298,11 @@ export interface DataOptions {
   /** Any value, at most 4,096 bytes as JSON. */
   readonly data?: unknown;
 }
+
+/** The new custom data of an edited message. Without these fields, the message keeps its data. */
+export interface EditOptions {
+  /** The app's name for this sort of data, at most 64 bytes. */
+  readonly dataType?: string;
+  /** Any value, at most 4,096 bytes as JSON. `null` without a type removes the data. */
+  readonly data?: unknown;
+}

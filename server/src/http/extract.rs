@@ -52,6 +52,11 @@ pub(super) fn refuse_compressed(headers: &HeaderMap, body: &[u8]) -> Result<(), 
     Err(ApiError::invalid(format!("the body is compressed with {encoding}; send it without Content-Encoding")))
 }
 
+/// Reads a field for which `null` has another meaning than its absence.
+pub(super) fn even_null<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Box<RawValue>>, D::Error> {
+    Deserialize::deserialize(deserializer).map(Some)
+}
+
 /// Reads a field for which libraries send `null` if it is not set. PHP sends an empty map as `[]`.
 pub(super) fn or_default<'de, D, T>(deserializer: D) -> Result<T, D::Error>
 where

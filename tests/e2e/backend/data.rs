@@ -62,7 +62,9 @@ async fn data_survives_a_restart_is_sealed_and_leaves_with_its_text() {
 
         server.kill();
         hers.edit_data(edited, "a", Some(&card("lychee"))).await.unwrap();
-        hers.post_data("b", Some(&card("quince")), options).await.unwrap();
+        hers.edit(edited, "A").await.unwrap();
+        let queued = hers.post_data("b", Some(&card("quince")), options).await.unwrap();
+        hers.edit(queued.item(), "B").await.unwrap();
         alice.close().await;
         let alice = open(store("alice")).await;
         let hers = alice.open_conversation(id).await.unwrap();
@@ -80,6 +82,9 @@ async fn data_survives_a_restart_is_sealed_and_leaves_with_its_text() {
             has_cards(chat, &["lychee", "quince"]).await;
         }
         until("the export", async || exported(&alice).await == ["lychee", "quince"]).await;
+        let last = posted(hers.edit(edited, "AA").await).await;
+        rove_tests::talk::wait_for_events(&his, last).await;
+        has_cards(&his, &["lychee", "quince"]).await;
         alice.close().await;
         bob.close().await;
         let is_stored =

@@ -96,6 +96,28 @@ async fn an_idempotency_key_posts_once_for_each_author_and_with_any_key() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn an_edit_keeps_the_data_until_it_is_null() {
+    let ride = Ride::start().await;
+    let Ride { server, app, .. } = &ride;
+    app.must(server, POST, json!({ "text": "reciept", "data_type": "sum", "data": 12 })).await;
+    let patch = "PATCH conversations/r/messages/2";
+    for (key, edit, status, shown) in [
+        ("a", json!({ "text": "receipt" }), 204, json!(["receipt", 12])),
+        ("a", json!({ "text": "receipt" }), 204, json!(["receipt", 12])),
+        ("a", json!({ "text": "other" }), 409, json!(["receipt", 12])),
+        ("b", json!({ "text": "tip", "data_type": "sum", "data": 14 }), 204, json!(["tip", 14])),
+        ("a", json!({ "text": "receipt" }), 204, json!(["tip", 14])),
+        ("c", json!({ "text": "Tip" }), 204, json!(["Tip", 14])),
+        ("d", json!({ "text": "Tip", "data_type": "sum" }), 400, json!(["Tip", 14])),
+        ("e", json!({ "text": "Tip", "data": null }), 204, json!(["Tip", null])),
+    ] {
+        assert_eq!(app.call_with(server, patch, key, edit.clone()).await.0, status, "{edit}");
+        let message = &ride.get("conversations/r/messages").await["messages"][0];
+        assert_eq!(json!([message["text"], message["data"]]), shown, "{edit}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn edits_and_deletions_can_be_repeated_and_reach_devices_and_lists() {
     let ride = Ride::start().await;
     let Ride { server, app, ria, dan, .. } = &ride;

@@ -37,10 +37,9 @@ export async function sendEdit(
   known: TimelineItem | undefined,
   text: string,
 ): Promise<void> {
-  // The page does not show the data of an app, so an edit keeps it.
-  const { dataType, data, delivery } = known ?? (position ? await conversation.message(position) : undefined) ?? {};
-  await conversation.edit(id, text, { dataType, data });
-  if (delivery === "refused") await attempt(conversation.retry(id));
+  const message = known ?? (position ? await conversation.message(position) : undefined);
+  await conversation.edit(id, text);
+  if (message?.delivery === "refused") await attempt(conversation.retry(id));
 }
 
 /** Takes the newest version of the subject, or nothing if it is gone. Only an expiry takes the user's text. */

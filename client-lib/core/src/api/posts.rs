@@ -39,14 +39,14 @@ fn command(core: &Client, id: ConversationId, message: Message, answered: Option
 
 impl<S: Shell> Api<S> {
     /// Returns the new text of an own message, for [`Api::compose`]. A formatted message stays
-    /// formatted.
+    /// formatted. The message keeps its data, unless [`Message::with_data`] follows.
     pub fn edited(&self, id: ConversationId, item: ItemId, text: &str) -> Result<Message, Error> {
         let is_it =
             |post: &Pending<'_>| post.tag.map(ItemId::Post) == Some(item) && post.draft.extensions.is_formatted();
         let formatted =
             self.0.look(|core| core.conversation(id).is_some_and(|conv| conv.outbox.pending().iter().any(is_it)));
         let message = Message::edit(text, PostOptions { formatted, ..PostOptions::default() })?;
-        Ok(Message { replaces: Some(item), ..message })
+        Ok(Message { replaces: Some(item), ..message.keeping_data() })
     }
 
     /// Returns the command that queues a message. Looks up the message that a reply answers, for at

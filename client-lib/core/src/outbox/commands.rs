@@ -1,10 +1,10 @@
 //! Queues, cancels and rewrites posts for the user.
 
 use rove_protocol::ids::PostTag;
-use rove_protocol::registry::PostExtension;
+use rove_protocol::registry::{EventKind, PostExtension};
 
 use super::outcomes::cancel_queued;
-use super::{Cancel, Change, Draft, Effects, Entry, Item, LocalId, Outbox, OutboxFull, Outcome};
+use super::{Cancel, Change, Delivery, Draft, Effects, Entry, Item, LocalId, Outbox, OutboxFull, Outcome};
 
 impl Outbox {
     /// Queues a post. Its local id and its tag must be unique.
@@ -59,9 +59,36 @@ impl Outbox {
         effects.changes.push(Change::Put(entry.item.clone()));
         true
     }
+
+    /// Gives an edit that keeps the data that of the last queued edit of its message. `message` is
+    /// the tag of that message, if it is in the outbox too.
+    pub(crate) fn after_queued_edits(&self, edit: Draft, message: Option<PostTag>) -> Draft {
+        let is_of_message = |earlier: &Draft| {
+            earlier.state.deferred.map_or(earlier.refers_to == edit.refers_to, |tag| Some(tag) == message)
+        };
+        let last = self.pending().into_iter().rfind(|post| {
+            post.draft.kind == EventKind::Edit
+                && !matches!(post.delivery, Delivery::Refused(_))
+                && is_of_message(post.draft)
+        });
+        match last {
+            Some(last) => edit.after(last.draft),
+            None => edit,
+        }
+    }
 }
 
 impl Draft {
+    /// Gives an edit that keeps the data that of an earlier version of its message. On the wire,
+    /// every edit has the whole data (ROVE-15.2-1).
+    pub(crate) fn after(mut self, earlier: &Self) -> Self {
+        if self.state.keeps_data {
+            self.extensions = self.extensions.with_data(earlier.extensions.data().as_ref());
+            self.state.keeps_data = earlier.state.keeps_data;
+        }
+        self
+    }
+
     /// Takes the text, the data and the mentions of an edit.
     pub(super) fn take_text(&mut self, edit: Self) {
         let everyone = edit.extensions.has(PostExtension::Everyone) && !self.forwarded;
@@ -69,6 +96,7 @@ impl Draft {
         let extensions =
             extensions.with_flag(PostExtension::Here, everyone && edit.extensions.has(PostExtension::Here));
         self.extensions = extensions.with_data(edit.extensions.data().as_ref());
+        self.state.keeps_data = edit.state.keeps_data;
         // A reply may still lack the message that it answers.
         self.state.unresolved = self.state.unresolved.take().filter(|open| open.lacks_target).or(edit.state.unresolved);
         (self.body, self.mentions) = (edit.body, edit.mentions);

@@ -19,6 +19,7 @@ const DEFERRED: u32 = u32::MAX - 5;
 const YIELDING: u32 = u32::MAX - 15;
 const LIFETIME: u32 = u32::MAX - 9;
 const MODERATION: u32 = u32::MAX - 17;
+const KEEPS_DATA: u32 = u32::MAX - 19;
 
 /// The facts about a post that are stored and never sent. Most posts have none.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -35,6 +36,8 @@ pub struct PostState {
     pub(super) is_yielding: bool,
     /// The reason, if the backend's moderation has refused the post. It may be empty.
     pub(crate) moderation: Option<Box<str>>,
+    /// The post is an edit that still has to take the data of its message.
+    pub(crate) keeps_data: bool,
 }
 
 /// When a post disappears if it is refused.
@@ -118,6 +121,7 @@ impl PostState {
             deferred: fact(&stored, DEFERRED),
             is_yielding: stored.get(YIELDING).is_some(),
             moderation: fact::<String>(&stored, MODERATION).map(Into::into),
+            keeps_data: stored.get(KEEPS_DATA).is_some(),
         };
         (state, Self::default().written_over(stored))
     }
@@ -133,6 +137,7 @@ impl PostState {
             (DEFERRED, self.deferred.as_ref().map(Wire::to_bytes)),
             (YIELDING, self.is_yielding.then(Bytes::new)),
             (MODERATION, self.moderation.as_deref().map(|reason| reason.to_owned().to_bytes())),
+            (KEEPS_DATA, self.keeps_data.then(Bytes::new)),
         ];
         for (id, value) in facts {
             extensions = match value {
@@ -171,6 +176,7 @@ mod tests {
             deferred: Some(PostTag([6; 16])),
             is_yielding: false,
             moderation: None,
+            keeps_data: false,
         };
         assert_eq!(state, expected);
         assert_eq!(extensions, Extensions::default().with_format(true));

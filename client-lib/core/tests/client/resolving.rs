@@ -8,10 +8,10 @@ use rove_client_core::storage::store::{ConversationRow, Loaded};
 use rove_protocol::extension::Extensions;
 use rove_protocol::ids::{AccountId, PartitionId, Seq};
 use rove_protocol::message::{
-    AccountInfo, Accounts, Body, ControlUp, ConversationUp, Event as LogEvent, FindPeople, Opened, Page, Post, Request,
-    Response,
+    AccountInfo, Accounts, Body, ControlUp, ConversationUp, CustomData, Event as LogEvent, FindPeople, Opened, Page,
+    Post, Request, Response,
 };
-use rove_protocol::registry::{ErrorCode, Method, StreamMode, StreamType};
+use rove_protocol::registry::{ErrorCode, EventKind, Method, PostExtension, StreamMode, StreamType};
 
 use super::shell::{Shell, Up, event, opened};
 use super::{BOB, ROOM, hello};
@@ -141,4 +141,38 @@ fn replies_and_edits_fetch_a_message_that_the_device_lacks() {
     answer(&mut shell, ErrorCode::None, &["pia"]);
     assert_eq!(mentions(&shell), [vec![PIA, BOB], vec![PIA], vec![PIA], vec![]]);
     assert_eq!(sent(&shell)[0].extensions.thread(), Some(Seq(2)));
+}
+
+#[test]
+fn an_offline_edit_keeps_the_newest_data_of_a_message_that_the_device_lacks() {
+    let card = |number: u8| CustomData::new("card".to_owned(), number.to_string());
+    let with_card = |number| Extensions::default().with_data(Some(&card(number)));
+    let page = |first, last| Page { conversation: ROOM, first: Seq(first), last: Seq(last), head: Seq(9) };
+    for is_replaced in [false, true] {
+        let mut shell = offline();
+        for data in [None, Some(card(2)), None] {
+            let message = Message::new("new", PostOptions::default()).unwrap();
+            let message =
+                if data.is_some() { message.with_data(data.as_ref()).unwrap() } else { message.keeping_data() };
+            let edit = ItemChange::Edit(shell.client.composed(ROOM, message, None));
+            shell.command(2, Command::Change(ROOM, Seq(3).into(), edit));
+        }
+        connect(&mut shell, StreamMode::Live);
+        let replaced = Extensions::default().with_flag(PostExtension::Replaced, true);
+        let extensions = if is_replaced { replaced } else { with_card(1) };
+        shell.down(StreamType::Fetch, &LogEvent { extensions, ..event(3, 1) });
+        shell.down(StreamType::Fetch, &page(3, 3));
+        if is_replaced {
+            let reaction = LogEvent { kind: EventKind::Reaction, refers_to: Seq(3), ..event(4, 2) };
+            let edit = LogEvent { kind: EventKind::Edit, refers_to: Seq(3), extensions: with_card(1), ..event(7, 3) };
+            for (related, end) in [(reaction, page(4, 4)), (edit, page(5, 9))] {
+                assert_eq!(shell.posts(), 0);
+                shell.down(StreamType::Fetch, &related);
+                shell.down(StreamType::Fetch, &end);
+            }
+        }
+        shell.store();
+        let data: Vec<_> = sent(&shell).iter().map(|post| post.extensions.data()).collect();
+        assert_eq!(data, [1, 2, 2].map(|number| Some(card(number))), "replaced: {is_replaced}");
+    }
 }

@@ -23,6 +23,13 @@ test("data, signals and the total arrive as values", { timeout: PATIENCE_MS }, a
   await hers.edit(post.item, "here", { dataType: "place", data: "gone" });
   await first(his.timeline(), (items) => items.at(-2)?.data === "gone");
   assert.equal((await his.message(place!.position!))?.data, "gone");
+  for (const [text, options, expected] of [
+    ["kept", {}, "gone"],
+    ["removed", { data: null }, undefined],
+  ] as const) {
+    await hers.edit(post.item, text, options);
+    assert.equal((await first(his.timeline(), (items) => items.at(-2)?.text === text)).at(-2)?.data, expected);
+  }
   await hers.setData();
   assert.equal((await hers.summary()).data, undefined);
 

@@ -14,7 +14,7 @@ use rove_protocol::ids::{ConversationId, PartitionId};
 use rove_protocol::limits;
 use rove_protocol::message::{Field, Right};
 use rove_protocol::registry::{ErrorCode, Role, Setting};
-use serde::{Deserialize, Deserializer, Serialize};
+use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use utoipa::{IntoParams, ToSchema};
 
@@ -25,7 +25,7 @@ use super::place::{IdPath, KeyPath, Place, no_conversation, no_id, parse_id};
 use super::users::no_user;
 use crate::http::auth::accounts::short;
 use crate::http::error::{ApiError, ErrorBody};
-use crate::http::extract::{Parameters, or_default, page_cursor};
+use crate::http::extract::{Parameters, even_null, or_default, page_cursor};
 use crate::http::messages::data;
 
 /// The lowest role that has a right.
@@ -122,10 +122,6 @@ fn oversight(tags: Option<Vec<String>>, preserve: Option<bool>) -> Result<Oversi
 /// A role. Null is the same as `none`.
 #[derive(Deserialize, ToSchema)]
 struct RoleOrNull(Option<MemberRole>);
-
-fn even_null<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Box<RawValue>>, D::Error> {
-    Deserialize::deserialize(deserializer).map(Some)
-}
 
 impl PutConversation {
     fn settings(&self) -> Result<Vec<RowField>, ApiError> {

@@ -24,7 +24,7 @@ use super::input::{Object, Segments};
 use super::place::{IdPath, KeyPath, Place};
 use super::users::unavailable;
 use crate::http::error::{ApiError, ErrorBody};
-use crate::http::extract::{IdempotencyKey, or_default};
+use crate::http::extract::{IdempotencyKey, even_null, or_default};
 use crate::http::messages::{NewMessage, accepted, refused};
 
 #[derive(Deserialize, IntoParams)]
@@ -69,7 +69,7 @@ pub(super) struct SendMessage {
     format: bool,
 }
 
-/// The new content of a message. It replaces both the text and the data.
+/// The new content of a message.
 #[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(super) struct EditMessage {
@@ -77,6 +77,8 @@ pub(super) struct EditMessage {
     text: String,
     #[schema(min_length = 1, max_length = 64)]
     data_type: Option<String>,
+    /// If this is left out, the data stays. Null removes it.
+    #[serde(default, deserialize_with = "even_null")]
     #[schema(value_type = Option<Value>)]
     data: Option<Box<RawValue>>,
     /// The id of the author, if that is a user. Needs the scope `act`.
@@ -242,7 +244,8 @@ pub(super) async fn send_message(
     Ok((StatusCode::CREATED, Json(sent)))
 }
 
-/// Replaces the text and the data of a message. Its files stay.
+/// Replaces the text of a message. Its files stay, and so do the data and the mentions unless the
+/// request has them.
 #[utoipa::path(patch, path = "/v1/app/conversations/{key}/messages/{seq}", security(("key" = ["post"])),
     request_body = EditMessage,
     params(KeyPath, SeqPath, ("Idempotency-Key" = Option<String>, Header, nullable = false,
@@ -260,6 +263,8 @@ pub(super) async fn edit_message(
 ) -> Result<StatusCode, ApiError> {
     let author = author(&backend, user).await?;
     let (has_mentions, mentions) = (mentions.is_some(), mentions.unwrap_or_default());
+    let keeps_data = data.is_none();
+    let data = data.filter(|data| data.get() != "null");
     let content = NewMessage { text: text.clone(), mentions, data_type, data, ..NewMessage::default() };
     let content = post_of(&backend, content, &Attached::default()).await?;
     let Place { partition, id, row } = backend.place(&key).await?;
@@ -269,7 +274,10 @@ pub(super) async fn edit_message(
     if message.author != author {
         return Err(ApiError::new(ErrorCode::Forbidden, "as: only the author edits a message; any can be deleted"));
     }
-    let edit = edit_of(&message, content, text, has_mentions);
+    let mut edit = edit_of(&message, content, text, has_mentions);
+    if keeps_data {
+        edit.extensions = edit.extensions.with_data(message.extensions.data().as_ref());
+    }
     let is_done = (&edit.body, edit.extensions.data()) == (&message.body, message.extensions.data())
         && (!has_mentions || edit.mentions == message.mentions);
     let writer = match idempotency {
@@ -281,6 +289,13 @@ pub(super) async fn edit_message(
     match append(&backend, id, (author, writer), &edit, None).await {
         // The bytes of a repeat differ if the edit has removed the preview of a web page.
         Err(error) if is_done && error.code() == ErrorCode::PostNoReused => Ok(StatusCode::NO_CONTENT),
+        // They also differ if a later edit has changed the data, and so has erased the first one.
+        Err(error) if keeps_data && error.code() == ErrorCode::PostNoReused => {
+            let first = backend.state(move |state| read::app::only_post(state, (partition, id), writer)).await?;
+            let is_overtaken =
+                |first: &Event| first.refers_to == message.seq && first.content_type == ContentType::Erased;
+            first.filter(is_overtaken).map(|_| StatusCode::NO_CONTENT).ok_or(error)
+        }
         outcome => outcome.map(|_| StatusCode::NO_CONTENT),
     }
 }

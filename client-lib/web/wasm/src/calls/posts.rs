@@ -21,7 +21,7 @@ use crate::client::Shell;
 use crate::failure::{Failure, Result};
 use crate::io::{Lane, MAX_CALLS};
 use crate::store;
-use crate::types::FileId;
+use crate::types::{DataEdit, FileId};
 
 /// A conversation, the tag of a post, and whether an earlier engine may have stored the post.
 type Posting = (ConversationId, PostTag, bool);
@@ -30,7 +30,7 @@ pub(super) enum Post<'a> {
     Message(&'a str, Option<Vec<Attachment>>, PostOptions, Option<CustomData>),
     /// The text and its format, or a file of the original.
     Forward(&'a str, bool, Option<FileId>),
-    Edit(ItemId, &'a str, Option<CustomData>),
+    Edit(ItemId, &'a str, DataEdit),
     Change(ItemId, ItemChange),
 }
 
@@ -88,7 +88,8 @@ impl Call<'_> {
                     .map_or_else(|| Message::new(text, options), |files| Message::with_files(text, files, options))?
                     .with_data(data.as_ref())
             }
-            Post::Edit(item, text, data) => {
+            Post::Edit(item, text, DataEdit::Keep) => self.api.edited(id, self.known(id, item).await?, text),
+            Post::Edit(item, text, DataEdit::Replace(data)) => {
                 self.api.edited(id, self.known(id, item).await?, text)?.with_data(data.as_ref())
             }
             Post::Forward(_, _, Some(FileId::Attachment(from, item, _))) => {

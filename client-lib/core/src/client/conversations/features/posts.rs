@@ -26,7 +26,8 @@ use crate::outbox::{Cancel, Delivery, Draft, Effects, Pending, PostState, Unreso
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ItemChange {
     Reply(Draft),
-    /// Replace the text or the caption of files, and the data. The mentions follow the text.
+    /// Replace the text or the caption of files, and the data unless the draft keeps it. The
+    /// mentions follow the text.
     Edit(Draft),
     Delete,
     /// React to it. An empty text removes this account's reactions.
@@ -109,15 +110,11 @@ impl Posts {
                 post(io, base, origin, id, Draft { refers_to, ..draft });
             }
             (Location::Log(refers_to), ItemChange::Edit(draft)) => {
-                let (mentions, extensions) = (Vec::new(), only_data(&draft));
-                let draft = Draft {
-                    kind: EventKind::Edit,
-                    refers_to,
-                    mentions,
-                    extensions,
-                    state: PostState::default(),
-                    ..draft
-                };
+                let extensions = only_data(&draft);
+                let mut state = PostState::default();
+                state.keeps_data = draft.state.keeps_data;
+                let draft =
+                    Draft { kind: EventKind::Edit, refers_to, mentions: Vec::new(), extensions, state, ..draft };
                 self.edit(io, base, shown, origin, id, draft);
             }
             (Location::Log(seq), ItemChange::Delete) => {
@@ -153,8 +150,8 @@ impl Posts {
         }
     }
 
-    /// Queues an edit. It depends on the files and the format of its message, so the message is
-    /// loaded first, unless it is in memory or out of reach.
+    /// Queues an edit. It depends on the files, the data and the format of its message, so the
+    /// message is loaded first, unless it is in memory or out of reach.
     fn edit(
         &mut self,
         io: &mut Io,
@@ -167,7 +164,7 @@ impl Posts {
         let (seq, conv) = (draft.refers_to, base.table.get(id));
         let posts = conv.map(|conv| conv.outbox.pending()).unwrap_or_default();
         if let Some(post) = posts.iter().find(|post| post.seq == Some(seq)) {
-            let edit = edit_of(base, post.draft, draft);
+            let edit = edit_of(base, post.draft, after_queued_edits(base, id, draft, post.tag));
             return post_if_valid(io, base, origin, id, edit);
         }
         let last = conv.and_then(|conv| conv.last.as_ref()).filter(|last| last.seq == seq);
@@ -175,7 +172,8 @@ impl Posts {
         let is_stored = conv.is_some_and(|conv| conv.row.held.floor < seq && seq <= conv.row.held.cursor);
         if message.is_none() && (is_stored || base.exchange.session().is_some()) {
             self.edits.push((origin, draft));
-            // A message never gains a file, so a store that is behind is good enough.
+            // A store that is behind is good enough: a message never gains a file, and its data is
+            // what the user has seen.
             if is_stored {
                 return pages.read_message(io, origin.call, id, seq);
             }
@@ -299,14 +297,8 @@ fn delete_reactions(io: &mut Io, base: &mut Base, origin: Origin, message: &Load
     post(io, base, origin, id, last);
 }
 
-fn post_edit(
-    io: &mut Io,
-    base: &mut Base,
-    origin: Origin,
-    id: ConversationId,
-    mut draft: Draft,
-    message: Option<&Event>,
-) {
+fn post_edit(io: &mut Io, base: &mut Base, origin: Origin, id: ConversationId, draft: Draft, message: Option<&Event>) {
+    let mut draft = after_queued_edits(base, id, draft, None);
     if message.is_none() && base.exchange.session().is_none() {
         draft.state.unresolved = Some(Unresolved { lacks_target: true, ..Unresolved::default() });
     }
@@ -317,8 +309,17 @@ fn post_edit(
     post_if_valid(io, base, origin, id, edit);
 }
 
-/// Returns an edit with the files of its message, and with the mentions of its text.
+fn after_queued_edits(base: &Base, id: ConversationId, edit: Draft, message: Option<PostTag>) -> Draft {
+    match base.table.get(id) {
+        Some(conv) => conv.outbox.after_queued_edits(edit, message),
+        None => edit,
+    }
+}
+
+/// Returns an edit with the files of its message, the data that it keeps, and the mentions of its
+/// text.
 fn edit_of(base: &Base, message: &Draft, edit: Draft) -> Result<Draft, Error> {
+    let edit = edit.after(message);
     let edit = Draft { extensions: only_data(&edit).with_files(&message.files()), state: PostState::default(), ..edit };
     edited(mentions::with_mentions(&base.table, message, edit), message.content_type, &message.body)
 }
@@ -357,6 +358,7 @@ fn edit_unposted(
 ) -> Result<(), Error> {
     let Pending { draft: old, tag, .. } = unposted(base, id, (local, item))?;
     let old = old.clone();
+    let draft = after_queued_edits(base, id, draft, tag).after(&old);
     let new = edited(mentions::rewritten(&base.table, &old, draft.clone()), old.content_type, &old.body)?;
     check_size(base, id, &new)?;
     if base.table.rewrite(io, origin.call, id, local, new) {

@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 use rove_protocol::ids::{AccountId, ConversationId, Seq};
 use rove_protocol::limits;
 use rove_protocol::message::{
-    AccountRef, Body, Event, FindAccounts, FindUsers, GetProfiles, HandleRef, Response, UserRef,
+    AccountRef, Body, Event, FetchRelated, FetchUp, FindAccounts, FindUsers, GetProfiles, HandleRef, Response, UserRef,
 };
 use rove_protocol::registry::{ContentType, ErrorCode, EventKind, Method, PostExtension};
 
@@ -27,7 +27,7 @@ use crate::client::io::{Io, LinkEvent};
 use crate::event_facts::received;
 use crate::files;
 use crate::messages::mention;
-use crate::messages::timeline::thread_of;
+use crate::messages::timeline::{newest, thread_of};
 use crate::outbox::{Draft, Effects, Item, LocalId, Privacy, Unresolved};
 
 const PAGE: usize = limits::FOUND_PEOPLE as usize;
@@ -39,6 +39,8 @@ const PAGES: usize = 10;
 enum Step {
     /// The message at this seq is being fetched.
     Target(Seq),
+    /// The last edit of this message is being fetched, because it has the text and the data.
+    LastEdit(Box<Event>),
     /// The server is overloaded. The fetch is repeated at this time.
     Resting(u64),
     Handles(LookUp),
@@ -178,13 +180,38 @@ impl Resolving {
         id: ConversationId,
         page: Result<FetchedPage, ErrorCode>,
     ) {
-        let Some(Step::Target(seq)) = self.0.remove(&id) else { return };
+        let (seq, replaced) = match self.0.remove(&id) {
+            Some(Step::Target(seq)) => (seq, None),
+            Some(Step::LastEdit(message)) => (message.seq, Some(message)),
+            _ => return,
+        };
         if page.as_ref().is_err_and(|code| is_overload(*code)) {
             self.0.insert(id, Step::Resting(io.now_ms() + overload_ms(io, 0)));
             return;
         }
-        let target = page.ok().and_then(|page| page.events.into_iter().find(|event| event.seq == seq)).map(received);
+        let (events, end) = page.map(|page| (page.events, Some(page.end))).unwrap_or_default();
+        let mut events = events.into_iter().map(received);
+        let (target, after) = match replaced {
+            None => (events.find(|event| event.seq == seq), Some(seq)),
+            Some(message) => {
+                let last = end.as_ref().map(|end| end.last).filter(|last| *last > seq);
+                (Some(newest(&message, events.collect::<Vec<_>>().iter())), last)
+            }
+        };
         let is_plain = base.table.outbox(id).privacy() == Privacy::Plain;
+        let keeps_data = |(post, _): &(Item, Unresolved)| post.draft.state.keeps_data && post.draft.refers_to == seq;
+        if let (Some(message), Some(after), Some(end)) = (&target, after, end)
+            && message.extensions.has(PostExtension::Replaced)
+            && is_plain
+            && after < end.head
+            && base.table.outbox(id).to_resolve().iter().any(keeps_data)
+        {
+            let limit = limits::PAGE_EVENTS;
+            let fetch = FetchRelated { conversation: id, first: seq, last: seq, after, limit, seen: end.head };
+            base.exchange.fetches.ask(FetchTicket::Target, FetchUp::FetchRelated(fetch));
+            self.0.insert(id, Step::LastEdit(Box::new(message.clone())));
+            return;
+        }
         for (Item { local, mut draft, .. }, mut open) in base.table.outbox(id).to_resolve() {
             if !std::mem::take(&mut open.lacks_target) || draft.refers_to != seq {
                 continue;
@@ -206,8 +233,8 @@ impl Resolving {
     }
 }
 
-/// Gives an edit its mentions, and the files of its message. An encrypted edit takes no files from
-/// the server, which could have made them up.
+/// Gives an edit its mentions, and the files and the data of its message. An encrypted edit takes
+/// neither from the server, which could have made them up.
 fn edit_of(table: &Table, message: &Event, is_plain: bool, edit: Draft) -> Draft {
     let mut message = Draft::of(message.clone());
     if !is_plain || message.extensions.has(PostExtension::Replaced) {
@@ -215,7 +242,7 @@ fn edit_of(table: &Table, message: &Event, is_plain: bool, edit: Draft) -> Draft
         let is_reply = message.refers_to > message.extensions.thread().unwrap_or_default();
         message.mentions = Vec::from_iter(message.mentions.pop().filter(|_| is_reply));
     }
-    let edit = mentions::with_mentions(table, &message, edit);
+    let edit = mentions::with_mentions(table, &message, if is_plain { edit.after(&message) } else { edit });
     let (content_type, body) = files::with_text(message.content_type, &message.body, edit.caption());
     if !is_plain || content_type != ContentType::Files || body.len() > limits::BODY {
         return edit;
