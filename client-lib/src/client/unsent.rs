@@ -8,7 +8,7 @@ use rove_protocol::ids::ConversationId;
 
 use super::Client;
 use crate::inner::Inner;
-use crate::{Error, Unsent};
+use crate::{Delivery, Error, ItemId, Unsent};
 
 /// How long a log-out waits for messages that are being prepared. 10 s: encrypting a long video.
 const COMPOSE: Duration = Duration::from_secs(10);
@@ -67,6 +67,16 @@ impl Client {
         let mut unsent = self.inner.client_now().unsent();
         unsent.posts = unsent.posts.max(composing);
         unsent
+    }
+
+    /// Returns the ids of the posts that wait to be sent, in all conversations.
+    pub fn queued_posts(&self) -> Vec<ItemId> {
+        let core = self.inner.client_now();
+        let posts = core.conversations().flat_map(|conv| conv.outbox.pending());
+        posts
+            .filter(|post| !matches!(post.delivery, Delivery::Refused(_)))
+            .filter_map(|post| post.tag.map(ItemId::Post))
+            .collect()
     }
 
     /// Waits for the messages that are being prepared. Returns how many are still not queued.

@@ -6,7 +6,7 @@ use rove_client::ids::Seq;
 use rove_client::{Content, Conversation, TimelineItem};
 use rove_client_core::storage::store::AWAITS_LIST;
 use rove_protocol::registry::PostExtension;
-use rove_tests::people::sign_up;
+use rove_tests::people::{PASSWORD, sign_up};
 use rove_tests::talk::{say, wait_for_events};
 use rove_tests::{Rove, Server};
 use serde_json::Value;
@@ -177,4 +177,44 @@ async fn history_and_list_make_sense_after_edits_and_a_departure() {
     bob.posts(&format!("delete #Lunch {own}"));
     let history = bob.prints("history #Lunch");
     assert!(history.contains("alice: (the new text is not available") && !history.contains("bye"), "{history}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_edit_keeps_the_newest_data_until_it_is_null() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = Server::start(dir.path());
+    let [alice, bob] = ["alice", "bob"].map(|handle| Rove::sign_up(&server, dir.path(), handle));
+    let laptop = Rove::log_in(&server, &dir.path().join("laptop"), "alice");
+    let seq = alice.posts("send bob gaet --data-type gate --data 4");
+    for (device, rest, data) in [
+        (&alice, "gate", "4"),
+        (&laptop, "Gate", "4"),
+        (&laptop, "moved --data-type gate --data 5", "5"),
+        (&alice, "Moved", "5"),
+        (&alice, "closed --data null", "null"),
+        (&laptop, "Closed", "null"),
+    ] {
+        device.posts(&format!("edit bob {seq} {rest}"));
+        let history = bob.prints("history alice --json");
+        let mut events = history.lines().map(|line| serde_json::from_str::<Value>(line).unwrap());
+        let edit = events.rfind(|event| event["text"] == rest.split(' ').next().unwrap()).unwrap();
+        assert_eq!(edit["data"].to_string(), data, "{rest}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_new_password_logs_out_the_other_devices_unless_the_user_keeps_them() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = Server::start(dir.path());
+    let alice = Rove::sign_up(&server, dir.path(), "alice");
+    let input = dir.path().join("passwords");
+    std::fs::write(&input, format!("{PASSWORD}\n{PASSWORD}\n")).unwrap();
+    for (index, (flag, code)) in [("", 3), (" --log-out-others", 3), (" --log-out-others=false", 0)].iter().enumerate()
+    {
+        let other = Rove::log_in(&server, &dir.path().join(format!("other-{index}")), "alice");
+        let mut change = alice.command(&format!("password --password-stdin{flag}"));
+        let changed = change.env_remove("ROVE_PASSWORD").stdin(std::fs::File::open(&input).unwrap()).output().unwrap();
+        assert!(changed.status.success(), "{changed:?}");
+        other.run("devices", *code);
+    }
 }

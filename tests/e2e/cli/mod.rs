@@ -2,5 +2,7 @@
 
 mod actions;
 mod commands;
+mod names;
+mod retries;
 mod spellings;
 mod trace;

@@ -14,7 +14,7 @@ use super::waiting;
 #[derive(Debug, Args)]
 pub struct DataArgs {
     /// Data for apps, which may show it in place of the text; at most 4,096 bytes
-    #[arg(long, value_name = "JSON", requires = "data_type", allow_negative_numbers = true)]
+    #[arg(long, value_name = "JSON", allow_negative_numbers = true)]
     data: Option<String>,
 
     /// The app's name for this sort of data
@@ -23,9 +23,21 @@ pub struct DataArgs {
 }
 
 impl DataArgs {
+    pub fn is_empty(&self) -> bool {
+        self.data.is_none()
+    }
+
+    /// Returns the data. `null` without a type is none.
     pub fn checked(&self) -> Result<Option<CustomData>, Failure> {
-        let Some((data_type, json)) = self.data_type.clone().zip(self.data.clone()) else { return Ok(None) };
-        CustomData::new(data_type, json).checked().map(Some).map_err(|error| Failure::usage(error.to_string()))
+        match (self.data_type.clone(), self.data.clone()) {
+            (Some(data_type), Some(json)) => {
+                CustomData::new(data_type, json).checked().map(Some).map_err(|error| Failure::usage(error.to_string()))
+            }
+            (None, Some(json)) if json.trim() != "null" => {
+                Err(Failure::usage("--data needs a type: add --data-type TYPE"))
+            }
+            _ => Ok(None),
+        }
     }
 }
 

@@ -1,6 +1,9 @@
 //! The commands that post: `rove send`, and those that act on a message. The doc comments of the
 //! arguments are the texts of `--help`.
 
+mod repeat;
+mod timeline;
+mod unfinished;
 mod upload;
 
 use std::io::ErrorKind;
@@ -10,10 +13,13 @@ use std::time::Duration;
 use clap::{Args, Subcommand};
 use rove_client::ids::Seq;
 use rove_client::registry::ErrorCode;
-use rove_client::{Client, Conversation, CustomData, Error, ItemId, Outcome, PostHandle, PostOptions};
+use rove_client::{
+    Client, ConnectionState, Conversation, CustomData, Error, ItemId, Outcome, PostOptions, TimelineItem,
+};
 use rove_protocol::limits::BODY;
 use serde_json::json;
 
+use self::repeat::{Attempts, Posting};
 use super::history;
 use super::history::NO_MESSAGE;
 use crate::cli::common::data::DataArgs;
@@ -39,7 +45,7 @@ pub enum Command {
   rove send bob --file boat.jpg --file map.png Our trip
   rove send '#build' --file screenshot.png --as-file
 
-If an upload is interrupted, retry the command: it continues where it has stopped.
+After a failure, retry the command: it continues its queued message, which is posted once.
 If a file has changed since then, the retry replaces the queued message.
 A rejected message stays on this device: retry or delete it in `rove open`.")]
     Send {
@@ -59,7 +65,7 @@ A rejected message stays on this device: retry or delete it in `rove open`.")]
   seq=$(rove send '#build' Building --json | jq .seq)
   rove edit '#build' $seq The build has passed
 
-An edit also replaces the data of the message. Without --data, it removes the data.")]
+The message keeps its data, unless you give --data. `--data null` without a type removes it.")]
     Edit {
         #[command(flatten)]
         message: MessageArgs,
@@ -166,6 +172,10 @@ pub struct SendArgs {
     /// Let the message disappear after this time: 30s, 8h or 7d
     #[arg(long, value_name = "TIME", value_parser = seconds)]
     expires: Option<u32>,
+
+    /// Post a separate message, even if the same command has failed before or is repeated later
+    #[arg(long)]
+    separate: bool,
 }
 
 impl SendArgs {
@@ -214,7 +224,9 @@ pub async fn run(at: Option<&Path>, command: Command) -> Result<(), Failure> {
         _ => None,
     };
     let client = profile::open(at).await?;
-    let result = carry_out(&client, &profile::dir(at)?, command, &text, data.as_ref()).await;
+    let is_separate = matches!(&command, Command::Send { options, .. } if options.separate);
+    let mut attempts = Attempts::read(&profile::dir(at)?, &client, is_separate);
+    let result = carry_out(&client, &mut attempts, command, &text, data.as_ref()).await;
     crate::cli::common::key_warning::print(&client);
     crate::cli::common::undone_blocks::print(&client).await;
     client.close().await;
@@ -223,7 +235,7 @@ pub async fn run(at: Option<&Path>, command: Command) -> Result<(), Failure> {
 
 async fn carry_out(
     client: &Client,
-    profile: &Path,
+    attempts: &mut Attempts,
     command: Command,
     text: &str,
     data: Option<&CustomData>,
@@ -264,15 +276,29 @@ async fn carry_out(
             }
             let (message, patience) = ((&*files, text, data, options.to_options()), args.limit());
             let outcome =
-                unless_held_back(&conversation, &warnings, upload::send(profile, &conversation, message, patience))
+                unless_held_back(&conversation, &warnings, upload::send(attempts, &conversation, message, patience))
                     .await?;
-            return report(&command, args, &conversation, "message", (None, outcome));
+            return report(attempts, &command, args, &conversation, "message", (None, outcome));
         }
-        Command::Send { options, .. } => (
-            if options.is_reply() { "reply" } else { "message" },
-            conversation.post_data(text, data, options.to_options()).await?,
-        ),
-        Command::Edit { message, .. } => ("edit", conversation.edit_data(Seq(message.seq), text, data).await?),
+        Command::Send { options, .. } => {
+            let what = if options.is_reply() { "reply" } else { "message" };
+            let options = options.to_options();
+            let has_content = |item: &TimelineItem| item.text() == Some(text) && item.data.as_ref() == data;
+            let queue = conversation.post_data(text, data, options);
+            (what, attempts.post(&conversation, (&format!("{options:?}"), options), has_content, queue).await?)
+        }
+        Command::Edit { message, data: given, .. } if given.is_empty() => {
+            if matches!(*client.state().borrow(), ConnectionState::Connected { .. }) {
+                // Another device may have changed the data that the edit keeps.
+                waiting::within(client, args.limit(), target::synchronize(client, &conversation))
+                    .await
+                    .unwrap_or(Ok(()))?;
+            }
+            ("edit", Posting::New(conversation.edit(Seq(message.seq), text).await?))
+        }
+        Command::Edit { message, .. } => {
+            ("edit", Posting::New(conversation.edit_data(Seq(message.seq), text, data).await?))
+        }
         Command::Forward { message, to, yes } => {
             let (from, item) = (conversation.clone(), history::message(&conversation, Seq(message.seq)).await?);
             if item.files.is_empty() && item.text() == Some("") {
@@ -287,24 +313,29 @@ async fn carry_out(
                     *yes || args.json,
                 )?;
             }
-            if item.files.is_empty() {
-                ("message", conversation.forward(item.text().unwrap_or_default(), item.formatted).await?)
-            } else {
-                ("message", conversation.forward_files(&from, Seq(message.seq)).await?)
-            }
+            let queue = async {
+                if item.files.is_empty() {
+                    conversation.forward(item.text().unwrap_or_default(), item.formatted).await
+                } else {
+                    conversation.forward_files(&from, Seq(message.seq)).await
+                }
+            };
+            let original = format!("forward {} {}", from.id(), message.seq);
+            ("message", attempts.post(&conversation, (&original, PostOptions::default()), |_| true, queue).await?)
         }
-        Command::Delete(message) => ("deletion", conversation.delete(Seq(message.seq)).await?),
+        Command::Delete(message) => ("deletion", Posting::New(conversation.delete(Seq(message.seq)).await?)),
         Command::React { message, reaction, .. } => {
-            ("reaction", conversation.react(Seq(message.seq), reaction.as_deref().unwrap_or_default()).await?)
+            let reaction = reaction.as_deref().unwrap_or_default();
+            ("reaction", Posting::New(conversation.react(Seq(message.seq), reaction).await?))
         }
     };
     let item = post.item();
-    let answered = outcome(client, post, what, args.limit());
+    let answered = outcome(&conversation, post, what, args.limit());
     let outcome = match command {
         Command::Delete(_) => answered.await?,
         _ => unless_held_back(&conversation, &warnings, answered).await?,
     };
-    report(&command, args, &conversation, what, (Some(item), outcome))
+    report(attempts, &command, args, &conversation, what, (Some(item), outcome))
 }
 
 /// Waits for the outcome of a post, and prints the warnings about its readers. Fails as soon as
@@ -325,6 +356,7 @@ async fn unless_held_back(
 
 /// Prints the seq of a post, or fails with the reason for its refusal.
 fn report(
+    attempts: &mut Attempts,
     command: &Command,
     args: &PostArgs,
     conversation: &Conversation,
@@ -340,15 +372,19 @@ fn report(
         })),
         Outcome::Posted { seq, message_id, .. } => print_line(&format!("seq {seq}, message id {message_id}")),
         Outcome::Refused(code) => {
+            attempts.end();
             let why = crate::wrap::clean_line(&explain_refusal(command, conversation, item, code));
             return Err(Failure::rejected(format!("the server rejected the {what}: {why} ({code})")));
         }
     };
-    printed.map_err(|failure| failure.prefixed(&format!("the {what} is posted, but its seq is not printed")))
+    printed.map_err(|failure| failure.prefixed(&format!("the {what} is posted, but its seq is not printed")))?;
+    attempts.end();
+    Ok(())
 }
 
-async fn outcome(client: &Client, post: PostHandle, what: &str, limit: Limit) -> Result<Outcome, Failure> {
-    match waiting::within(client, limit, post.outcome()).await {
+async fn outcome(conversation: &Conversation, post: Posting, what: &str, limit: Limit) -> Result<Outcome, Failure> {
+    let client = conversation.client();
+    match waiting::within(client, limit, post.outcome(conversation)).await {
         Ok(Err(Error::Server { message, .. })) => Err(Failure::rejected(format!("{message}, when rove runs again"))),
         Ok(outcome) => Ok(outcome?),
         Err(waited) => Err(Failure::unreachable(format!(

@@ -3,18 +3,15 @@
 //! If a file has changed, the repeat cancels the earlier message. A command that differs in any
 //! other way may be meant as a second message, so it only warns.
 
-mod unfinished;
-
-use std::path::Path;
-
 use rove_client::registry::ErrorCode;
 use rove_client::{
-    Cancel, Client, Conversation, CustomData, Delivery, Error, Feed, ItemId, Outcome, PostOptions, TimelineItem,
-    TraceEvent,
+    Cancel, Client, Conversation, CustomData, Delivery, Error, ItemId, Outcome, PostOptions, TimelineItem, TraceEvent,
 };
 use tokio::time::Instant;
 
-use self::unfinished::{Note, Relation, Sending};
+use super::repeat::Attempts;
+use super::timeline::Timeline;
+use super::unfinished::{Note, Relation, Sending};
 use crate::cli::common::error::Failure;
 use crate::cli::common::meter::Meter;
 use crate::cli::common::target;
@@ -22,29 +19,26 @@ use crate::cli::common::waiting::Limit;
 use crate::files::Chosen;
 use crate::wrap::clean_line;
 
-/// The newest items among which a repeated command looks for its message: the default of a page.
-const RECENT: usize = 200;
 const AGAIN: &str = "repeat the command to continue, or cancel the message in `rove open` with ^X";
 
 /// Sends a message with files, and waits for the answer of the server. `patience` limits the time
 /// without progress.
 pub(super) async fn send(
-    profile: &Path,
+    attempts: &mut Attempts,
     conversation: &Conversation,
     (files, caption, data, options): (&[Chosen], &str, Option<&CustomData>, PostOptions),
     patience: Limit,
 ) -> Result<Outcome, Failure> {
     let of_data = data.map(|data| format!(" {data:?}")).unwrap_or_default();
     let sending = Sending::new(conversation.id(), &format!("{caption:?} {options:?}{of_data}"), files)?;
-    let mut notes = Note::all(profile);
+    let mut notes = attempts.take_notes();
     // This comes first, because the client has begun to send its queue.
     let cancelled = cancel_corrected(conversation, &sending, files, &mut notes).await?;
     let mut timeline = Timeline::open(conversation, options).await?;
     let is_continued =
         |note: &Note| sending.relation(note) == Relation::Same && timeline.find(note.item).is_some_and(is_alive);
-    let note = if let Some(index) = notes.iter().position(is_continued) {
-        note!("rove: continuing the message of the same command, which was interrupted");
-        notes.swap_remove(index)
+    let id = if let Some(index) = notes.iter().position(is_continued) {
+        attempts.continues(notes.swap_remove(index))
     } else {
         timeline.warn_of_unnoted(files, |id| cancelled.contains(&id) || notes.iter().any(|note| note.item == id));
         for note in notes {
@@ -57,11 +51,9 @@ pub(super) async fn send(
             }
             queued => queued?.item(),
         };
-        let note = Note::new(profile, id, sending);
-        note.write();
-        note
+        attempts.begins(id, sending);
+        id
     };
-    let id = note.item;
     let outcome = tokio::select! {
         outcome = timeline.follow(conversation, id, patience) => outcome?,
         Ok(()) = tokio::signal::ctrl_c() => return Err(Failure::failed(format!("interrupted: {AGAIN}"))),
@@ -73,7 +65,6 @@ pub(super) async fn send(
     for seq in cancelled.iter().filter_map(|id| timeline.find(*id)?.seq) {
         note!("rove: warning: the earlier version was posted already, as seq {seq}; `rove delete` removes it");
     }
-    note.remove();
     Ok(outcome)
 }
 
@@ -128,40 +119,7 @@ fn problem(client: &Client) -> String {
     postponed.unwrap_or_else(|| target::connection_problem(client))
 }
 
-/// The end of the timeline or thread that has the message.
-struct Timeline {
-    feed: Feed<TimelineItem>,
-    items: Vec<TimelineItem>,
-}
-
 impl Timeline {
-    async fn open(conversation: &Conversation, options: PostOptions) -> Result<Self, Failure> {
-        let mut root = options.thread;
-        if let (None, Some(ItemId::Event(seq))) = (root, options.reply_to) {
-            // A reply to a message in a thread is in that thread, too.
-            root = conversation.message(seq).await?.and_then(|answered| answered.thread);
-        }
-        let feed = match root {
-            Some(root) => conversation.thread(root).await?,
-            None => conversation.timeline(RECENT).await?,
-        };
-        let mut timeline = Self { feed, items: Vec::new() };
-        // The first items are ready, if there are any.
-        futures::FutureExt::now_or_never(timeline.changed()).transpose()?;
-        Ok(timeline)
-    }
-
-    async fn changed(&mut self) -> Result<(), Failure> {
-        for change in self.feed.next().await? {
-            change.apply(&mut self.items);
-        }
-        Ok(())
-    }
-
-    fn find(&self, id: ItemId) -> Option<&TimelineItem> {
-        self.items.iter().rfind(|item| item.id == id)
-    }
-
     /// Warns if the message of an interrupted command may have another version of a file.
     fn warn_of_earlier(&self, conversation: &Conversation, relation: Relation, files: &[Chosen], mut note: Note) {
         let item = self.find(note.item);
@@ -199,17 +157,13 @@ impl Timeline {
         let (mut meter, mut progress, mut since) = (Meter::new("sending"), None, Instant::now());
         let mut stalled = Box::pin(patience.passed(conversation.client()));
         loop {
-            match self.find(id) {
-                Some(&TimelineItem { delivery: Delivery::Refused(code), .. }) => return Ok(Outcome::Refused(code)),
-                Some(&TimelineItem { seq: Some(seq), message_id, time_ms, .. }) if message_id.0 != 0 => {
-                    return Ok(Outcome::Posted { seq, message_id, time_ms });
-                }
-                Some(&TimelineItem { upload: Some(now), .. }) if Some(now) != progress => {
-                    meter.show(now.sent, now.total);
-                    (progress, since) = (Some(now), Instant::now());
-                    stalled.set(patience.passed(conversation.client()));
-                }
-                _ => {}
+            if let Some(outcome) = self.outcome(id) {
+                return Ok(outcome);
+            }
+            if let Some(now) = self.find(id).and_then(|item| item.upload).filter(|now| Some(*now) != progress) {
+                meter.show(now.sent, now.total);
+                (progress, since) = (Some(now), Instant::now());
+                stalled.set(patience.passed(conversation.client()));
             }
             let changed = tokio::select! {
                 biased;

@@ -8,6 +8,7 @@ use std::io::{self, Read as _};
 #[cfg(unix)]
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
+use std::time::SystemTime;
 
 use rove_client::ItemId;
 use rove_client::ids::ConversationId;
@@ -149,6 +150,10 @@ impl Note {
         let item = lines.next()?.parse().ok()?;
         let sending = lines.next().and_then(|line| serde_json::from_str(line).ok());
         Some(Self { path, item, sending, is_reported: lines.next() == Some(REPORTED) })
+    }
+
+    pub(super) fn written(&self) -> Option<SystemTime> {
+        fs::metadata(&self.path).and_then(|file| file.modified()).ok()
     }
 
     pub(super) fn write(&self) {
