@@ -66,7 +66,7 @@ export interface Calls {
    * Takes one step of a search in all messages of the account, newest first. The first step returns
    * at once, with the matches on this device as a preview. Repeat the call with `after` set to
    * `next` of the result, until there is none or the list is long enough. If the text is empty, the
-   * filters alone decide.
+   * filters alone decide.  If `searchDiscloses` is true, words need `local` or `accept`.
    */
   "searchHistory": { args: T.HistorySearchOptions & { text: string }; result: T.SearchResults };
   /**
@@ -186,9 +186,10 @@ export interface Calls {
   "missingEvidence": { args: T.Report; result: number[] };
   /**
    * Reports an account to the operators of the server. The account is neither told nor blocked. In
-   * an encrypted conversation, the operators get this device's copy of the named messages.
+   * an encrypted conversation, the operators get this device's copy of the named messages. That
+   * needs the consent to `disclosure`.
    */
-  "report": { args: T.Report; result: void };
+  "report": { args: T.Report & T.Consent; result: void };
   /** Returns what the account shows of itself. */
   "privacy": { args: Record<never, never>; result: T.Privacy };
   /** Sets what the account shows of itself, on all its devices. */
@@ -335,7 +336,7 @@ export interface Calls {
   "removeLost": { args: { item?: string } & { conversation: string }; result: void };
   /**
    * Returns whether the conversation `source` is encrypted, and this one is not. A forwarded
-   * message then gives the server its text and its files, so ask the user first.
+   * message then gives the server its text and its files, which needs consent.
    */
   "forwardDiscloses": { args: { source: string } & { conversation: string }; result: boolean };
   /** Returns the item at a position, for a pin or a quote, if this account can see one there. */
@@ -472,9 +473,9 @@ export interface Calls {
   /** Sets a new password with a password reset code, and returns the handle. */
   "resetPassword": { args: { server: string; code: string; newPassword: string }; result: string };
   /** Logs this device out, and empties the store. Returns whether the server knows of it. */
-  "logOut": { args: Record<never, never>; result: boolean };
+  "logOut": { args: T.Consent; result: boolean };
   /** Deletes the account, and returns the time when the server erases it. */
-  "deleteAccount": { args: { password?: string; idToken?: string }; result: number };
+  "deleteAccount": { args: T.Consent & { password?: string; idToken?: string }; result: number };
   /** Waits until the list of conversations matches the server. There is no time limit. */
   "synced": { args: Record<never, never>; result: void };
   /** Moves the connection to the system's present network, or connects at once. */
@@ -501,9 +502,12 @@ export interface Calls {
    */
   "send": { args: T.SendOptions & T.DataOptions & { conversation: string; text: string }; result: string };
   /** Like `send`, with 1 to 16 files. When it ends, the app may delete the originals. */
-  "sendFiles": { args: T.SendOptions & T.DataOptions & { conversation: string; files: readonly NewFile[]; text?: string }; result: string };
-  /** Sends a copy of a text, or of the message that has the file `id`. */
-  "forward": { args: { conversation: string; text?: string; formatted?: boolean; id?: string }; result: string };
+  "sendFiles": { args: T.SendOptions & T.DataOptions & T.Consent & { conversation: string; files: readonly NewFile[]; text?: string }; result: string };
+  /**
+   * Sends a copy of a text, or of the message that has the file `id`. `wasEncrypted` is
+   * `isEncrypted` of the original. Without it, the text of any encrypted message needs consent.
+   */
+  "forward": { args: T.Consent & { conversation: string; text?: string; formatted?: boolean; id?: string; wasEncrypted?: boolean }; result: string };
   /** Replaces the text of an own message. Its data stays, unless the call has `data`. */
   "edit": { args: T.EditOptions & { conversation: string; item: string; text: string }; result: string };
   /** Deletes a message for all members. */
@@ -536,7 +540,7 @@ export interface Calls {
   "older": { args: { handle: number; count?: number }; result: boolean };
   /** Loads newer items of a timeline. Returns whether it then has the newest item. */
   "newer": { args: { handle: number; count?: number }; result: boolean };
-  /** Returns why a file may keep its location when it is sent. Ask the user then. */
+  /** Returns why a file may keep its location when it is sent, which then needs consent. */
   "locationWarning": { args: { file: NewFile }; result: string | undefined };
   /** Returns the JPEG of a file's preview, of an avatar or of a group's picture. */
   "readPicture": { args: { id: string }; result: Uint8Array };

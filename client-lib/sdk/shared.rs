@@ -34,6 +34,7 @@ pub(crate) use rove_client_core::messages::timeline::{
 };
 pub(crate) use rove_client_core::outbox::Cancel;
 pub(crate) use rove_client_core::requests::push::{PushRegistration, PushTarget};
+pub(crate) use rove_client_core::risk::Risk;
 pub(crate) use rove_client_core::storage::loss::{Loss, LossReason, UnsentItem, UnsentKind};
 pub(crate) use rove_client_core::types::*;
 pub(crate) use rove_protocol::file::{FileHash, FileInfo, FileKey, GroupPicture, segments};

@@ -41,7 +41,7 @@ use crate::inner::{Inner, Native, remove_orphans};
 use crate::net::Network;
 use crate::store::{Extent, Store};
 use crate::system::{random_bytes, wall_ms};
-use crate::{Error, Options, ServerAddress, SharedEndpoint};
+use crate::{Error, Options, Risk, ServerAddress, SharedEndpoint};
 use rove_client_core::client::{Command, Filter, Shows, TraceEntry};
 use rove_client_core::first_page;
 use rove_client_core::storage::store::Loaded;
@@ -82,6 +82,8 @@ const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 pub struct Client {
     pub(crate) inner: Arc<Inner>,
     pub(crate) guard: Arc<Guard>,
+    /// See [`Client::accepting`].
+    pub(crate) accept: Option<Risk>,
 }
 
 impl fmt::Debug for Client {
@@ -109,8 +111,18 @@ async fn open_store(options: &Options) -> Result<(Store, Loaded), Error> {
     open_extent(options, Extent::Whole).await
 }
 
-/// Opens the store on a thread for blocking work.
+/// Opens the store, after it has completed an interrupted logout.
 async fn open_extent(options: &Options, extent: Extent) -> Result<(Store, Loaded), Error> {
+    let (store, loaded) = open_as_it_is(options, extent).await?;
+    if !loaded.is_logging_out() {
+        return Ok((store, loaded));
+    }
+    Box::pin(log_out::complete(&store, &loaded)).await?;
+    open_as_it_is(options, extent).await
+}
+
+/// Opens the store on a thread for blocking work.
+async fn open_as_it_is(options: &Options, extent: Extent) -> Result<(Store, Loaded), Error> {
     let (location, secrets) = (options.store.clone(), options.secrets.clone());
     tokio::task::spawn_blocking(move || Store::open(&location, secrets, WriterId(random_bytes()), extent))
         .await
@@ -185,11 +197,28 @@ impl Client {
     ) -> Result<Self, Error> {
         let inner = Inner::new(store, loaded, server, network, options)?;
         let guard = Guard { api: Api(Native(inner.clone())), handle };
-        Ok(Self { inner, guard: Arc::new(guard) })
+        Ok(Self { inner, guard: Arc::new(guard), accept: None })
     }
 
     pub(crate) fn api(&self) -> &Api<Native> {
         &self.guard.api
+    }
+
+    /// Returns a handle of this client whose calls accept a risk, as do those of the conversations
+    /// that it opens. Use it for the one call that the user has agreed to.
+    ///
+    /// ```no_run
+    /// # use rove_client::{Client, Error};
+    /// # async fn run(client: Client, agrees: impl Fn(&str) -> bool) -> Result<bool, Error> {
+    /// match client.log_out().await {
+    ///     Err(Error::NeedsConsent { risk, harm }) if agrees(&harm) => client.accepting(risk).log_out().await,
+    ///     result => result,
+    /// }
+    /// # }
+    /// ```
+    #[must_use]
+    pub fn accepting(&self, risk: impl Into<Option<Risk>>) -> Self {
+        Self { accept: risk.into(), ..self.clone() }
     }
 
     /// Returns the id of the account.

@@ -107,6 +107,7 @@ pub use rove_client_core::messages::threads::FollowedThread;
 pub use rove_client_core::messages::timeline::{Content, Delivery, ItemId, LocalId, Replies, Tick, TimelineItem};
 pub use rove_client_core::outbox::{Cancel, Outcome};
 pub use rove_client_core::requests::push::{PushRegistration, PushTarget};
+pub use rove_client_core::risk::Risk;
 pub use rove_client_core::storage::loss::{Loss, LossReason, UnsentItem, UnsentKind};
 pub use rove_client_core::types::{
     AccountInfo, Carrier, ClientStats, ConnectionState, ConversationDetails, ConversationSummary, DELETED_ACCOUNT,

@@ -22,7 +22,7 @@ use tokio_util::sync::DropGuard;
 
 use self::driver::{Hold, Shared};
 use crate::endpoint::check_permission;
-use crate::{Client, Conversation, Error, Loss, Options, Proof, ServerAddress, Unsent};
+use crate::{Client, Conversation, Error, Loss, Options, Proof, Risk, ServerAddress, Unsent};
 
 /// The system's scheduler of jobs. Its functions are called on any thread, and must return quickly.
 /// They are not called while a job runs.
@@ -46,6 +46,7 @@ pub trait PhoneSystem: Send + Sync {
 #[non_exhaustive]
 pub struct Phone {
     shared: Arc<Shared>,
+    accept: Option<Risk>,
     _stop: Arc<DropGuard>,
 }
 
@@ -67,7 +68,13 @@ impl Phone {
     /// Outside a Tokio runtime.
     pub fn new(options: Options, system: Arc<dyn PhoneSystem>) -> Self {
         let shared = Shared::start(options, system);
-        Self { _stop: Arc::new(shared.stop.clone().drop_guard()), shared }
+        Self { _stop: Arc::new(shared.stop.clone().drop_guard()), shared, accept: None }
+    }
+
+    /// Returns a handle whose [`Phone::log_out`] accepts a risk, like [`Client::accepting`].
+    #[must_use]
+    pub fn accepting(&self, risk: impl Into<Option<Risk>>) -> Self {
+        Self { accept: risk.into(), ..self.clone() }
     }
 
     /// Returns the client, or `None` if no account is logged in. The first call opens the store,
@@ -152,15 +159,18 @@ impl Phone {
     ///
     /// It also empties the store of a device that was logged out, or whose secrets cannot be read,
     /// and then returns false.
+    ///
+    /// # Errors
+    /// Those of [`Client::log_out`]. After [`Error::NeedsConsent`], nothing has changed.
     pub async fn log_out(&self) -> Result<bool, Error> {
         let hold = Hold::new(&self.shared, Task::Call);
-        hold.client_for_log_out().await?;
-        let _opening = self.shared.opening.lock().await;
-        if let Err(error) = self.shared.forget_push().await {
-            tracing::warn!(%error, "the secret for notifications stays, and the logout makes it invalid");
+        if let Some(client) = hold.client_for_log_out().await? {
+            client.accepting(self.accept).begin_log_out().await?;
         }
+        let _opening = self.shared.opening.lock().await;
         if let Some(client) = self.shared.take_client() {
-            let is_revoked = client.log_out().await;
+            self.forget_push().await;
+            let is_revoked = client.accepting(self.accept).log_out().await;
             if !matches!(is_revoked, Ok(true)) {
                 self.shared.report(Event::LogOutLeft);
                 self.shared.until(Lifecycle::is_at_rest).await;
@@ -168,10 +178,19 @@ impl Phone {
             return is_revoked;
         }
         if let Some(client) = self.shared.open_for_log_out().await? {
+            let begun = client.accepting(self.accept).begin_log_out().await;
             client.inner.end().await;
+            begun?;
             client.inner.store.wipe().await?;
         }
+        self.forget_push().await;
         Ok(false)
+    }
+
+    async fn forget_push(&self) {
+        if let Err(error) = self.shared.forget_push().await {
+            tracing::warn!(%error, "the secret for notifications stays, and the logout makes it invalid");
+        }
     }
 
     /// Runs a call of the client, which would otherwise wait while the client is paused. The phone

@@ -68,7 +68,12 @@ async def marks_messages(alice: rove.Client, carol: rove.Client) -> None:
     assert routine.kind == rove.EncryptionNoticeKind.KEYS and routine.entered and not routine.is_warning, routine
 
     gone = [carol.account()]
-    await carol.log_out()
+    try:
+        await carol.log_out()
+        raise AssertionError("the logout has deleted the only copy")
+    except rove.RoveError.NeedsConsent as error:
+        assert error.risk == rove.Risk.HISTORY_LOSS, error
+        await carol.log_out(accept=error.risk)
     await (await chat.send("for nobody")).posted()
     summary = chat.summary()
     assert summary and summary.readers and summary.readers.without_device == gone, summary

@@ -35,6 +35,9 @@ struct ChatView: View {
                 if timeline.hasNewer { Button("Newest") { timeline.showNewest() } }
             }
             if !timeline.typing.isEmpty { Text("Typing: \(timeline.typing.joined(separator: ", "))").font(.caption) }
+            if let readers = timeline.readers?.unaccepted, !readers.isEmpty {
+                Button("Send to the new readers too") { timeline.acceptReaders(readers) }
+            }
             ErrorView(model: timeline)
             ErrorView(model: composer)
             if let edit = composer.refusedEdits.first { Button("An edit was refused. Get its text") { composer.recover(edit) } }

@@ -8,6 +8,7 @@ struct ErrorView: View {
     var body: some View {
         if let error = model.error {
             Button(error.advice) { model.clearError() }.foregroundStyle(.red)
+            if error.risk != nil { Button("Continue anyway", role: .destructive) { model.acceptRisk() } }
         }
     }
 }

@@ -67,7 +67,8 @@ impl Decision {
             Self::Block(handle) => block(client, &other(client, open, handle).await?).await,
             Self::BlockAfter { other, report: None } => block(client, &other).await,
             Self::BlockAfter { other, report: Some((id, reason)) } => {
-                report_and_block(client, &other, id, reason).await
+                // The offer has said what the operators get.
+                report_and_block(&client.accepting(rove_client::Risk::Disclosure), &other, id, reason).await
             }
             Self::Unblock(handle) => {
                 let other = other(client, open, handle).await?;

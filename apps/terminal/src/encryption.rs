@@ -17,9 +17,7 @@ pub const RESET_WARNING: &str = "A reset gives your account new keys. Your other
     Your contacts see that your safety number has changed. Your history code saves no more messages: create a \
     new one.";
 
-/// The warning before a text leaves an encrypted conversation.
-pub const FORWARD_WARNING: &str =
-    "This message is encrypted, and the copy is not. The server can read the copy, with its files.";
+/// The warning in the offer of a report.
 pub const REPORT_WARNING: &str =
     "This conversation is encrypted. The operators get the reported messages in readable form, with their files.";
 
@@ -159,32 +157,40 @@ pub fn verification(number: &SafetyNumber) -> &'static str {
     }
 }
 
-/// Waits until posts of the conversation are held back for the user. Returns the cause and the next
-/// step.
-pub async fn held_back(conversation: &Conversation) -> String {
+/// Why the posts of a conversation wait for the user.
+pub enum Hold {
+    /// A verified group has these new readers. The text names them.
+    Readers(Vec<AccountId>, String),
+    /// A safety number has changed. The text has the next step.
+    Identity(String),
+}
+
+/// Waits until posts of the conversation are held back for the user.
+pub async fn held_back(conversation: &Conversation) -> Hold {
     let (client, mut checked) = (conversation.client(), Vec::new());
     loop {
         tokio::time::sleep(LOOK_EVERY).await;
         let changed = client.changed_identities();
         let waits = conversation.summary().is_some_and(|summary| summary.is_encrypted()) && conversation.queued() > 0;
         let readers = client.readers(conversation.id());
-        if let Some(reader) = readers.unaccepted.first().filter(|_| waits && readers.holds_posts)
-            && let Ok(reader) = client.account_info(*reader).await
-        {
-            let name = consent::name_in(client, &reader);
-            return format!(
-                "your post is queued behind those from the chat, which wait until you accept the new reader {name}: \
-                 use /verify in the chat, or `rove safety-number {name} --verify DIGITS`"
-            );
+        if waits && readers.holds_posts {
+            let mut names = Vec::new();
+            for account in &readers.unaccepted {
+                let info = client.account_info(*account).await;
+                names.push(info.map_or_else(|_| account.to_string(), |info| consent::name_in(client, &info)));
+            }
+            let names = names.join(", ");
+            let harm = format!("you have verified all readers of this group except the new reader {names}");
+            return Hold::Readers(readers.unaccepted, harm);
         }
         if waits && changed != checked {
             match member_among(client, conversation.id(), &changed).await {
                 Ok(Some(member)) => {
                     let name = consent::name_in(client, &member);
-                    return format!(
+                    return Hold::Identity(format!(
                         "the safety number of {name} has changed since you verified it, so your post is queued: \
                          `rove safety-number {name}` shows the new one, and its --verify or --accept sends the post"
-                    );
+                    ));
                 }
                 Ok(None) => checked = changed,
                 Err(_) => {}

@@ -76,6 +76,7 @@ pub fn error(error: &Error) -> String {
                     or log in with another profile: `rove --profile DIR log-in`"
                 .to_owned();
         }
+        Error::NeedsConsent { harm, .. } => return crate::wrap::clean_line(harm),
         Error::StoreVersion { .. } => return "this profile is from a newer version of rove: update rove".to_owned(),
         Error::Transport(_) if error.outage().as_ref().is_none_or(is_silent) => IS_IT_RUNNING,
         Error::Address(_) => "an address looks like rove://chat.example:7683?pin=…",

@@ -48,7 +48,8 @@ export async function resist({ step, alice, bob, saved }: World): Promise<void> 
       const sketch = new Uint8Array(25).fill(kind === "picture" ? 255 : 0);
       return { data, name, described: { kind, width: 1, height: 4e9, durationMs: 4e9, sketch, preview: data } };
     };
-    await group.sendFiles([...traps.map((it) => lie("picture", it)), lie("video", traps[2]!), lie("audio", traps[2]!)]);
+    const lies = [...traps.map((it) => lie("picture", it)), lie("video", traps[2]!), lie("audio", traps[2]!)];
+    await group.sendFiles(lies, { accept: "location" });
     await alice.click("Open picture bomb.png");
     for (const number of [1, 2, 3, 4]) {
       await alice.sees(`${number} of 4`, ".viewer small");

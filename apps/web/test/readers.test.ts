@@ -76,7 +76,7 @@ test("chromium: marks and warnings about encryption", { skip: !BROWSERS.includes
   });
 
   await step("a member without a device is named, and other keys mark a message", async () => {
-    await eve.logOut();
+    await eve.logOut({ accept: "historyLoss" });
     await alice.send("come at eight");
     await alice.sees("@eve (Bob) had no device", ".banner");
     await bob.resetEncryptionWithPassword(PASSWORD);

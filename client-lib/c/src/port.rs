@@ -3,7 +3,7 @@
 use std::rc::Rc;
 use std::sync::Arc;
 
-use rove_client::{Client, Error, Options, Phone, Proof};
+use rove_client::{Client, Error, Options, Phone, Proof, Risk};
 use tokio::runtime::Handle;
 use tokio::sync::RwLock;
 use tokio_util::sync::CancellationToken;
@@ -27,7 +27,7 @@ enum Secret<'a> {
 
 pub(crate) struct Port {
     store: Arc<Store>,
-    asks_about_readers: bool,
+    asks_about_readers: Option<bool>,
     /// A login holds the lock, so that the calls after it find its session.
     session: RwLock<Option<Rc<Session>>>,
     closing: CancellationToken,
@@ -45,7 +45,7 @@ impl Port {
             Some(path) => Store::at(path.as_ref(), options)?,
             None => Store::of_app()?,
         };
-        let asks_about_readers = given.flag("askAboutReaders");
+        let asks_about_readers = given.get("askAboutReaders")?;
         Ok(Self { store, asks_about_readers, session: RwLock::default(), closing: CancellationToken::new() })
     }
 
@@ -91,16 +91,16 @@ impl Port {
         if let Some(earlier) = session.replace(Rc::new(entered)) {
             earlier.end();
         }
-        if self.asks_about_readers {
+        if let Some(asks) = self.asks_about_readers {
             // A library without encryption has no readers to ask about.
-            _ = client.ask_about_readers(true).await;
+            _ = client.ask_about_readers(asks).await;
         }
         let state = state_of(&client);
         Ok((client, state))
     }
 
-    async fn log_out(&self) -> Result<bool> {
-        Ok(self.store.clone().log_out(self.session().await?.device().clone()).await?)
+    async fn log_out(&self, accept: Option<Risk>) -> Result<bool> {
+        Ok(self.store.clone().log_out(self.session().await?.device().clone(), accept).await?)
     }
 }
 

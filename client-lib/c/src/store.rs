@@ -9,7 +9,7 @@ use std::sync::{Arc, Once, Weak};
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use rove_client::{Client, DeviceFailure, Error, Options, Phone, PhoneSystem, StoreLocation, Unsent};
+use rove_client::{Client, DeviceFailure, Error, Options, Phone, PhoneSystem, Risk, StoreLocation, Unsent};
 use tokio::runtime::{Builder, Handle, Runtime};
 use tokio::time::{Instant, sleep};
 
@@ -120,7 +120,7 @@ impl Store {
 
     /// Logs a device out, even if the call is cancelled. Fails if the store may belong to another
     /// device by now.
-    pub(crate) async fn log_out(self: Arc<Self>, device: Arc<Device>) -> Result<bool, Error> {
+    pub(crate) async fn log_out(self: Arc<Self>, device: Arc<Device>, accept: Option<Risk>) -> Result<bool, Error> {
         let current = self.current.clone().lock_owned().await;
         let log_out = async move {
             let is_last = std::ptr::eq(current.as_ptr(), Arc::as_ptr(&device));
@@ -131,8 +131,10 @@ impl Store {
             if !has_store {
                 return Err(Error::NotLoggedIn);
             }
-            let is_revoked = self.phone.log_out().await;
-            _ = tokio::fs::remove_dir_all(self.copies()).await;
+            let is_revoked = self.phone.accepting(accept).log_out().await;
+            if !matches!(is_revoked, Err(Error::NeedsConsent { .. })) {
+                _ = tokio::fs::remove_dir_all(self.copies()).await;
+            }
             is_revoked
         };
         tokio::spawn(log_out).await.map_err(Error::store)?

@@ -98,7 +98,7 @@ impl Message {
 }
 
 /// Returns the draft of a forwarded text. It mentions nobody.
-pub fn forwarded(text: &str, formatted: bool) -> Result<Draft, Error> {
+pub(crate) fn forwarded(text: &str, formatted: bool) -> Result<Draft, Error> {
     let extensions = Extensions::default().with_format(formatted);
     Ok(Draft { forwarded: true, extensions, ..Draft::text(EventKind::Message, Seq(0), not_empty(text)?) })
 }

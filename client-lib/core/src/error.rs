@@ -12,6 +12,7 @@ use rove_protocol::transport::TransportError;
 
 pub use self::obstacle::{DeviceFailure, Obstacle};
 pub use self::outage::{ConnectionFailure, Outage, OutageCause, TimedOut};
+use crate::risk::Risk;
 
 /// The reason why a call failed. Without a connection, calls that only need the store still work.
 /// Others wait for a connection until they time out.
@@ -45,6 +46,13 @@ pub enum Error {
     /// A picture cannot be prepared for sending. It can still be sent unchanged, as a file.
     #[error("{name} can only be sent as a file: {reason}")]
     UnusablePicture { name: String, reason: String },
+    /// The call would disclose or destroy something, and has not accepted that [`Risk`].
+    #[error("{harm}\n{} ({risk:?}).", .risk.advice())]
+    NeedsConsent {
+        risk: Risk,
+        /// What would happen, in English sentences for the user.
+        harm: String,
+    },
     /// The conversation, account or message is unknown to the store or to the server.
     #[error("not found: {0}")]
     NotFound(String),
@@ -153,6 +161,8 @@ pub enum ErrorKind {
     LoggedOut,
     Refused,
     InvalidInput,
+    /// Ask the user about [`Error::risk`].
+    NeedsConsent,
     NotFound,
     StoreBusy,
     StoreFailed,
@@ -174,6 +184,7 @@ impl Error {
             | Self::Address(_)
             | Self::AlreadyLoggedIn => ErrorKind::InvalidInput,
             Self::Server { .. } | Self::OutboxFull { .. } => ErrorKind::Refused,
+            Self::NeedsConsent { .. } => ErrorKind::NeedsConsent,
             Self::Closed(ErrorCode::None) => ErrorKind::Closed,
             Self::NotLoggedIn | Self::Closed(_) => ErrorKind::LoggedOut,
             Self::StoreLocked => ErrorKind::StoreBusy,
@@ -181,6 +192,11 @@ impl Error {
             Self::Tls(_) | Self::Transport(_) | Self::Timeout(_) | Self::Socket(_) => ErrorKind::Offline,
             Self::Violation(_) => ErrorKind::Internal,
         }
+    }
+
+    /// Returns the risk that the call would have to accept.
+    pub fn risk(&self) -> Option<Risk> {
+        if let Self::NeedsConsent { risk, .. } = self { Some(*risk) } else { None }
     }
 
     /// Returns the server's advice on when to try again, in milliseconds; 0 if there is none.
@@ -211,6 +227,7 @@ impl Error {
             Self::OutboxFull { .. } => ErrorCode::OutboxFull,
             Self::TooLong { .. } => ErrorCode::BodyTooLarge,
             Self::InvalidArgument(_) | Self::UnusablePicture { .. } | Self::Address(_) => ErrorCode::InvalidArgument,
+            Self::NeedsConsent { .. } => ErrorCode::Cancelled,
             Self::NotFound(_) => ErrorCode::NotFound,
             Self::NotLoggedIn | Self::Tls(_) => ErrorCode::Unauthenticated,
             Self::AlreadyLoggedIn => ErrorCode::Forbidden,

@@ -24,6 +24,7 @@
 //! | [`storage`] | the rows on disk, and what happens to them at a login or after a restore |
 //! | [`clock`] | the time by which messages are hidden, and the one by which they are erased |
 //! | [`first_page`] | the part of a large store that a phone loads first |
+//! | [`risk`] | what a call discloses or destroys only with the user's consent |
 //! | [`types`], [`error`] | types that an app receives |
 
 pub mod accounts;
@@ -44,6 +45,7 @@ mod ids;
 pub mod messages;
 pub mod outbox;
 pub mod requests;
+pub mod risk;
 mod small;
 pub mod storage;
 pub mod types;

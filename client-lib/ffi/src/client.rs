@@ -11,8 +11,8 @@ use crate::feed::{ConversationFeed, MessageFeed, UnreadFeed};
 use crate::options::Options;
 use crate::runtime::{run, wait};
 use crate::slot::Slot;
-use crate::types::app::{ConnectionState, Filter, History, MessageWatch, Presence};
-use crate::types::{AccountId, ConversationId, PresenceMap, Show, conversation_query, take};
+use crate::types::app::{ConnectionState, Filter, History, MessageWatch, Presence, Risk};
+use crate::types::{AccountId, ConversationId, PresenceMap, Show, accepted, conversation_query, take};
 
 /// One device of one account, with its store and its connection.
 ///
@@ -367,11 +367,17 @@ impl Client {
     /// either the password or an ID token. A wrong one fails with `ErrorCode::Forbidden`.
     ///
     /// Returns when the server erases the account and its messages, in milliseconds of the Unix
-    /// epoch. A login before that time cancels the deletion.
-    #[uniffi::method(default(password = None, id_token = None))]
-    pub async fn delete_account(&self, password: Option<String>, id_token: Option<String>) -> Result<i64, RoveError> {
+    /// epoch. A login before that time cancels the deletion, so it needs `accept` like
+    /// `Client::log_out`.
+    #[uniffi::method(default(password = None, id_token = None, accept = None))]
+    pub async fn delete_account(
+        &self,
+        password: Option<String>,
+        id_token: Option<String>,
+        accept: Option<Risk>,
+    ) -> Result<i64, RoveError> {
         let proof = proof(password, id_token)?;
-        let client = self.get()?;
+        let client = self.get()?.accepting(accepted(accept)?);
         let erase_at_ms = run(async move { client.delete_account(proof).await }).await?;
         self.slot.take();
         Ok(erase_at_ms.show())
@@ -382,12 +388,17 @@ impl Client {
     /// client of this store finishes the logout.
     ///
     /// It first sends queued posts, and saves the encrypted messages for a history code. For that
-    /// it waits 5 s longer for a connection. It goes on if that fails, so call
-    /// `Client::prepare_log_out` before.
-    pub async fn log_out(&self) -> Result<bool, RoveError> {
-        // Other calls fail from here on.
-        let client = self.slot.take().ok_or_else(|| RoveError::closed("the client"))?;
-        run(client.log_out()).await
+    /// it waits 5 s longer for a connection. If encrypted messages stay unsaved, it fails and the
+    /// client stays open, unless `accept` is `Risk::HistoryLoss`. If the app ends during the
+    /// logout, its next start completes it.
+    #[uniffi::method(default(accept = None))]
+    pub async fn log_out(&self, accept: Option<Risk>) -> Result<bool, RoveError> {
+        let client = self.get()?.accepting(accepted(accept)?);
+        let logged_out = run(async move { client.log_out().await }).await;
+        if !matches!(logged_out, Err(RoveError::NeedsConsent { .. })) {
+            self.slot.take();
+        }
+        logged_out
     }
 
     /// Closes the client and its store. Unsent messages stay in the store. A second call has no

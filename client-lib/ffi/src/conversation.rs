@@ -12,8 +12,8 @@ use crate::feed::{PeopleFeed, StreamedFeed, TimelineFeed};
 use crate::runtime::{run, wait};
 use crate::signals::Signals;
 use crate::slot::Slot;
-use crate::types::app::TextSpan;
-use crate::types::{ItemId, Show as _, custom_data, take};
+use crate::types::app::{Risk, TextSpan};
+use crate::types::{ItemId, Show as _, accepted, custom_data, take};
 
 /// A conversation that the app has open. The client keeps it up to date until it is closed.
 #[derive(uniffi::Object)]
@@ -96,9 +96,12 @@ impl Conversation {
     /// Sends the `text` of another message to this conversation, marked as forwarded. The copy does
     /// not name the original author, and `@handle` in it mentions nobody. Pass `is_formatted` of
     /// the original as `formatted`.
-    #[uniffi::method(default(formatted = false))]
-    pub async fn forward(&self, text: String, formatted: bool) -> Result<Arc<Post>, RoveError> {
-        let conversation = self.get()?;
+    ///
+    /// In a plain conversation, the text of any encrypted message on this device needs `accept`
+    /// with `Risk::Disclosure`. `forward_files` names the original instead, also one without files.
+    #[uniffi::method(default(formatted = false, accept = None))]
+    pub async fn forward(&self, text: String, formatted: bool, accept: Option<Risk>) -> Result<Arc<Post>, RoveError> {
+        let conversation = self.get()?.accepting(accepted(accept)?);
         run(async move { conversation.forward(&text, formatted).await })
             .await
             .map(|post| Post::new(post, Sent::Message))

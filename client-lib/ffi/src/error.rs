@@ -4,7 +4,7 @@ use rove_client::{Error, ErrorKind};
 use rove_protocol::registry::ErrorCode as Registered;
 
 use crate::types::Show as _;
-use crate::types::app::{ErrorCode, Outage};
+use crate::types::app::{ErrorCode, Outage, Risk};
 
 /// The reason why a call failed. Each error has a code of the protocol and a text for developers.
 #[derive(Debug, thiserror::Error, uniffi::Error)]
@@ -46,6 +46,10 @@ pub enum RoveError {
     /// A bug of the library or the server. Please report it.
     #[error("{reason}")]
     Internal { code: ErrorCode, reason: String },
+    /// The call would disclose or destroy something, which `reason` tells in words for the user. If
+    /// the user agrees, repeat the call with `risk` as its argument `accept`.
+    #[error("{reason}")]
+    NeedsConsent { code: ErrorCode, reason: String, risk: Risk },
 }
 
 impl RoveError {
@@ -77,11 +81,14 @@ impl RoveError {
 
     fn new(error: &Error, reason: String) -> Self {
         let code = error.code().show();
+        if let Error::NeedsConsent { risk, harm } = error {
+            return Self::NeedsConsent { code, reason: harm.clone(), risk: risk.show() };
+        }
         let obstacle = Obstacle::of(error);
         match error.kind() {
             ErrorKind::Offline => Self::Offline { code, reason, outage: error.outage().show(), obstacle },
             ErrorKind::LoggedOut => Self::LoggedOut { code, reason },
-            ErrorKind::Refused => {
+            ErrorKind::Refused | ErrorKind::NeedsConsent => {
                 Self::Refused { code, reason, retry_after_ms: error.retry_after_ms().into(), obstacle }
             }
             ErrorKind::InvalidInput => Self::InvalidInput { code, reason },

@@ -8,8 +8,8 @@ use crate::client::Client;
 use crate::conversation::{Conversation, Post, Sent, post_options};
 use crate::error::RoveError;
 use crate::runtime::{run, wait};
-use crate::types::app::FileKind;
-use crate::types::{ItemId, Show as _, custom_data, take};
+use crate::types::app::{FileKind, Risk};
+use crate::types::{ItemId, Show as _, accepted, custom_data, take};
 
 /// A small picture. The library has checked its header: it has at most a million pixels.
 #[derive(Debug, Clone, PartialEq, Eq, uniffi::Record)]
@@ -118,7 +118,7 @@ impl Attachment {
     }
 
     /// Returns a sentence for the user if the file may keep its location: because it is damaged,
-    /// has a GPS track, or has an unknown format. Ask the user before you send such a file.
+    /// has a GPS track, or has an unknown format. Sending such a file needs consent.
     pub async fn location_warning(&self) -> Result<Option<String>, RoveError> {
         let attachment = self.0.clone();
         wait(async move {
@@ -195,10 +195,11 @@ impl Conversation {
     /// originals. The client uploads them by itself, also after a restart. `upload` of the item
     /// shows the progress. `cancel`, `retry` and `edit` work as for a text.
     ///
-    /// A file above the limit of the server fails at once, with `ErrorCode::BodyTooLarge`.
+    /// A file above the limit of the server fails at once, with `ErrorCode::BodyTooLarge`. A file
+    /// that may keep its location needs `accept` with `Risk::Location`.
     #[uniffi::method(default(
         caption = "", reply_to = None, thread = None, formatted = false, automatic = false, quiet_reply = false,
-        keep_seconds = None
+        keep_seconds = None, accept = None
     ))]
     #[allow(clippy::too_many_arguments, reason = "the other languages have named arguments with defaults")]
     pub async fn send_files(
@@ -211,6 +212,7 @@ impl Conversation {
         automatic: bool,
         quiet_reply: bool,
         keep_seconds: Option<i64>,
+        accept: Option<Risk>,
     ) -> Result<Arc<Post>, RoveError> {
         self.send_files_data(
             files,
@@ -223,6 +225,7 @@ impl Conversation {
             keep_seconds,
             None,
             None,
+            accept,
         )
         .await
     }
@@ -230,7 +233,7 @@ impl Conversation {
     /// Like `send_files`, with custom data as in `send_data`.
     #[uniffi::method(default(
         caption = "", reply_to = None, thread = None, formatted = false, automatic = false, quiet_reply = false,
-        keep_seconds = None, data_type = None, data = None
+        keep_seconds = None, data_type = None, data = None, accept = None
     ))]
     #[allow(clippy::too_many_arguments, reason = "the other languages have named arguments with defaults")]
     pub async fn send_files_data(
@@ -245,9 +248,11 @@ impl Conversation {
         keep_seconds: Option<i64>,
         data_type: Option<String>,
         data: Option<String>,
+        accept: Option<Risk>,
     ) -> Result<Arc<Post>, RoveError> {
         let data = custom_data(data_type.as_deref(), data.as_deref())?;
-        let (conversation, files) = (self.get()?, files.iter().map(|file| file.0.clone()).collect());
+        let conversation = self.get()?.accepting(accepted(accept)?);
+        let files = files.iter().map(|file| file.0.clone()).collect();
         let options = rove_client::PostOptions {
             formatted,
             automatic,
@@ -260,9 +265,18 @@ impl Conversation {
     }
 
     /// Sends a copy of a message of `source` to this conversation, with its files and its caption.
-    /// The server copies the files, so nothing is uploaded.
-    pub async fn forward_files(&self, source: Arc<Conversation>, item: String) -> Result<Arc<Post>, RoveError> {
-        let (conversation, source, item) = (self.get()?, source.get()?, take::<_, ItemId>(&item)?);
+    /// The server copies the files, so nothing is uploaded. If `forward_discloses` is true, it
+    /// needs `accept` with `Risk::Disclosure`.
+    #[uniffi::method(default(accept = None))]
+    pub async fn forward_files(
+        &self,
+        source: Arc<Conversation>,
+        item: String,
+        accept: Option<Risk>,
+    ) -> Result<Arc<Post>, RoveError> {
+        let conversation = self.get()?.accepting(accepted(accept)?);
+        let source = source.get()?;
+        let item = take::<_, ItemId>(&item)?;
         run(async move { conversation.forward_files(&source, item).await })
             .await
             .map(|post| Post::new(post, Sent::Message))

@@ -13,8 +13,8 @@ use crate::error::RoveError;
 use crate::notification::{Notification, PushTarget};
 use crate::options::Options;
 use crate::runtime::{handle, run, wait};
-use crate::types::app::{Loss, QuietHours, Unsent};
-use crate::types::{Show as _, take};
+use crate::types::app::{Loss, QuietHours, Risk, Unsent};
+use crate::types::{Show as _, accepted, take};
 
 /// The system's scheduler of jobs. Its functions are called on any thread, and must return quickly.
 /// They are not called while a job runs.
@@ -174,8 +174,9 @@ impl Phone {
     /// the logout when it has a network, also in a job.
     ///
     /// It also empties the store of a device that was logged out, and then returns false.
-    pub async fn log_out(&self) -> Result<bool, RoveError> {
-        let phone = self.0.clone();
+    #[uniffi::method(default(accept = None))]
+    pub async fn log_out(&self, accept: Option<Risk>) -> Result<bool, RoveError> {
+        let phone = self.0.accepting(accepted(accept)?);
         run(async move { phone.log_out().await }).await
     }
 

@@ -34,6 +34,11 @@ pub(crate) fn take<'a, A, T: Take<'a, A>>(given: &'a A) -> Result<T, Error> {
     T::take(given)
 }
 
+/// Converts the argument `accept` of a call.
+pub(crate) fn accepted(accept: Option<app::Risk>) -> Result<Option<Risk>, Error> {
+    take(&accept)
+}
+
 macro_rules! show {
     ($( $app:ty: $($type:ty),+ => |$it:ident| $value:expr; )*) => {$($(
         impl Show<$app> for $type {

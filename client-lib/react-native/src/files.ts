@@ -6,7 +6,7 @@ import type { Caller } from "../../web/src/caller.ts";
 import { RoveError, damaged, unreadable } from "../../web/src/error.ts";
 import { bars } from "../../web/src/files/waveform.ts";
 import type { ArgsOf } from "../../web/src/port.ts";
-import type { FileInfo, FileUrl, OutgoingFile, Progress } from "../../web/src/types.ts";
+import type { Consent, FileInfo, FileUrl, OutgoingFile, Progress } from "../../web/src/types.ts";
 import type { DeviceFile } from "./device-file.ts";
 import { type Base64, toBase64 } from "./json.ts";
 import { nameIn, pathOf, uriOf } from "./uri.ts";
@@ -117,7 +117,7 @@ export async function prepare(caller: Caller, given: SendableFile): Promise<Prep
 /** Queues a message with files, and returns the id of its item. */
 export async function send(
   caller: Caller,
-  message: ArgsOf<"send">,
+  message: ArgsOf<"send"> & Consent,
   given: readonly SendableFile[],
   { signal }: Progress,
 ): Promise<string> {

@@ -8,6 +8,7 @@ import type * as Wasm from "../../web/src/calls.ts";
 type OnlyWasm =
   | `shell.${string}`
   | "checkFiles"
+  | "checkLocation"
   | "checkPath"
   | "downloadPause"
   | "findPost"

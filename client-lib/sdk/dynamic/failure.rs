@@ -47,6 +47,7 @@ impl From<Error> for Failure {
             ErrorKind::LoggedOut => "loggedOut",
             ErrorKind::Refused => "refused",
             ErrorKind::InvalidInput => "invalidInput",
+            ErrorKind::NeedsConsent => "needsConsent",
             ErrorKind::NotFound => "notFound",
             ErrorKind::StoreBusy => "storeBusy",
             ErrorKind::StoreFailed => "storeFailed",
@@ -58,8 +59,8 @@ impl From<Error> for Failure {
             Error::Server { cause: Some(RefusalCause::EncryptionNotBuilt), .. } if LOADS_ENCRYPTION => {
                 return Self::new(kind, ErrorCode::NoKeys, NO_KEYS.to_owned(), 0);
             }
-            // The code is a field of its own, so that a page can show the text.
-            Error::Server { message, .. } => message.clone(),
+            // The code and the risk are fields of their own, so that a page can show the text.
+            Error::Server { message, .. } | Error::NeedsConsent { harm: message, .. } => message.clone(),
             error => error.to_string(),
         };
         // TypeScript has always had `unavailable` for a certificate. At a log-in, the core's code
@@ -69,6 +70,9 @@ impl From<Error> for Failure {
         if let Some(Value::Record(fields)) = Rc::get_mut(&mut failure.0) {
             if let Some(outage) = error.outage() {
                 add(fields, "outage", Show::<app::Outage>::show(&outage));
+            }
+            if let Some(risk) = error.risk() {
+                add(fields, "risk", Show::<app::Risk>::show(&risk));
             }
             if let Some(detail) = detail(error) {
                 add(fields, "detail", detail);

@@ -102,6 +102,7 @@ macro_rules! from_value {
 }
 
 from_value! {
+    bool: Value::Boolean(flag) => Some(*flag);
     u64: Value::Number(number) => Some(*number);
     u32: Value::Number(number) => (*number).try_into().ok();
     u16: Value::Number(number) => (*number).try_into().ok();

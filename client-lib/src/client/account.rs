@@ -321,12 +321,13 @@ impl Client {
     ///
     /// # Errors
     /// - [`Error::Server`] with `Forbidden` if the proof is wrong. The client then stays open.
+    /// - [`Error::NeedsConsent`] as in [`Client::begin_log_out`].
     /// - [`Error::Store`] if the store cannot be emptied.
     /// - The errors of the network.
     pub async fn delete_account(&self, proof: Proof) -> Result<u64, Error> {
         let client = self.clone();
         let delete = async move {
-            let erase_at_ms = client.api().delete_account(proof).await?;
+            let erase_at_ms = client.api().delete_account(proof, client.accept).await?;
             client.end().await;
             client.inner.store.wipe().await?;
             Ok(erase_at_ms)

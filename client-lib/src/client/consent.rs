@@ -68,13 +68,15 @@ impl Client {
     /// Reports an account to the operators of the server. The account is neither told nor blocked.
     ///
     /// In an encrypted conversation, the operators get this device's copy of the named messages,
-    /// with the keys of their files. Tell the user so.
+    /// with the keys of their files.
     ///
     /// # Errors
+    /// - [`Error::NeedsConsent`] for such copies, unless the client is
+    ///   [accepting](Client::accepting) [`Risk::Disclosure`](crate::Risk::Disclosure).
     /// - [`Error::InvalidArgument`] and [`Error::TooLong`] beyond the limits of [`Report`].
     /// - [`Error::Server`] with `RateLimited` after too many reports.
     pub async fn report(&self, report: Report) -> Result<(), Error> {
-        self.api().report(report).await
+        self.api().report(report, self.accept).await
     }
 
     /// Returns what the account shows of itself.

@@ -8,7 +8,7 @@ use std::sync::{Arc, Weak};
 
 use rove_client_core::api::Api;
 use rove_client_core::client::{self as core, BackendView, Command, ItemChange, Shows};
-use rove_client_core::compose::{Message, PostOptions, forwarded};
+use rove_client_core::compose::{Message, PostOptions};
 use rove_client_core::messages::timeline::{ItemId, TimelineItem};
 use rove_client_core::outbox::{Cancel, Outcome};
 use rove_protocol::ids::{AccountId, ConversationId, Seq};
@@ -17,8 +17,8 @@ use tokio::sync::{oneshot, watch};
 
 use super::unsent::Composing;
 use super::{Client, Feed, Guard};
-use crate::Error;
 use crate::inner::Native;
+use crate::{Error, Risk};
 use rove_client_core::types::{ConnectionState, Person, StoredEvent, Version};
 
 /// A conversation that the app has open. Clones share the same conversation. The client keeps it up
@@ -63,6 +63,12 @@ impl Conversation {
     /// Returns the client that opened this conversation.
     pub fn client(&self) -> &Client {
         &self.client
+    }
+
+    /// Returns a handle whose calls accept a risk, like [`Client::accepting`].
+    #[must_use]
+    pub fn accepting(&self, risk: impl Into<Option<Risk>>) -> Self {
+        Self { client: self.client.accepting(risk), ..self.clone() }
     }
 
     /// Returns the id of the conversation.
@@ -110,10 +116,10 @@ impl Conversation {
         self.client.inner.run_to_completion(compose).await?.await
     }
 
-    /// Queues a post that needs no look-up, after the earlier messages.
-    async fn queue_in_turn(&self, command: Command) -> Result<PostHandle, Error> {
+    /// Queues a post after the earlier messages. Later ones wait until `command` is ready.
+    async fn queue_in_turn(&self, command: impl Future<Output = Result<Command, Error>>) -> Result<PostHandle, Error> {
         let turn = self.client.inner.turn(self.id).await;
-        let queued = queue(&self.client, command);
+        let queued = queue(&self.client, command.await?);
         drop(turn);
         queued.await
     }
@@ -127,19 +133,35 @@ impl Conversation {
     }
 
     /// Returns whether the conversation `from` is encrypted, and this one is not. A forwarded
-    /// message then gives the server its text and its files, so ask the user first.
+    /// message then gives the server its text and its files, which needs consent.
     pub fn forward_discloses(&self, from: ConversationId) -> bool {
         self.api().forward_discloses(self.id, from)
     }
 
     /// Queues the text of another message in this conversation, marked as forwarded. The copy does
     /// not name the original author, and `@handle` in it mentions nobody. `formatted` is
-    /// [`TimelineItem::formatted`] of the original. See also [`Conversation::forward_discloses`].
+    /// [`TimelineItem::formatted`] of the original.
+    ///
+    /// A plain conversation first compares the text with all encrypted messages on the device.
+    /// [`Conversation::forward_files`] names the original instead, also one without files.
     ///
     /// # Errors
-    /// The errors of [`Conversation::post`].
+    /// The errors of [`Conversation::post`], and [`Error::NeedsConsent`] if an encrypted message
+    /// has this text, unless the handle is [accepting](Conversation::accepting)
+    /// [`Risk::Disclosure`].
     pub async fn forward(&self, text: &str, formatted: bool) -> Result<PostHandle, Error> {
-        self.queue_in_turn(Command::Post(self.id, forwarded(text, formatted)?)).await
+        self.forward_text(text, formatted, None).await
+    }
+
+    /// Like [`Conversation::forward`], for the C API, whose callers may know about the original.
+    #[doc(hidden)]
+    pub async fn forward_text(
+        &self,
+        text: &str,
+        formatted: bool,
+        was_encrypted: Option<bool>,
+    ) -> Result<PostHandle, Error> {
+        self.queue_in_turn(self.api().forward_text(self.id, (text, formatted), was_encrypted, self.client.accept)).await
     }
 
     /// Replaces the text or the caption of an own message. If the message was not sent yet, it is

@@ -159,8 +159,9 @@ impl Client {
         self.inner.client_listing(conversation).readers(conversation)
     }
 
-    /// Sets whether posts wait for [`Readers::unaccepted`], until this client is closed. Turn it on
-    /// if the app can ask a person.
+    /// Sets how posts treat [`Readers::unaccepted`], until this client is closed. By default they
+    /// wait, and their outcomes fail with [`Risk::NewReader`](crate::Risk::NewReader). With `true`,
+    /// the app asks its user, so the outcomes wait too. With `false`, posts go to all readers.
     pub async fn ask_about_readers(&self, asks: bool) -> Result<(), Error> {
         self.api().ask_about_readers(asks).await
     }

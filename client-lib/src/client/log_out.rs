@@ -1,20 +1,44 @@
-//! The logout, and the later end of one that had no network.
+//! The logout, and the later end of one that was interrupted or had no network.
 
 use std::time::Duration;
 
+use rove_client_core::storage::store::{AccountRow, Loaded};
+
 use super::Client;
-use crate::Error;
 use crate::log_outs::LogOuts;
+use crate::store::Store;
+use crate::{Error, ServerAddress};
 
 /// How long a login waits for earlier logouts. Their server has usually just answered.
 const AT_LOG_IN: Duration = Duration::from_secs(2);
 /// The pause after a failure, while the client has a connection.
 const AGAIN: Duration = Duration::from_secs(60);
 
+/// Completes a logout that an earlier run has begun.
+pub(super) async fn complete(store: &Store, loaded: &Loaded) -> Result<(), Error> {
+    let log_outs = LogOuts::beside(store.path());
+    // Without its secret, the device cannot prove the logout.
+    if let Some(account) = loaded.account.as_ref().filter(|account| !account.secret.is_empty())
+        && let Ok(server) = account.server.parse()
+    {
+        leave_for_later(&log_outs, &server, account).await;
+    }
+    store.wipe().await?;
+    // After a failure, the next login tries again.
+    _ = tokio::time::timeout(AT_LOG_IN, log_outs.finish()).await;
+    Ok(())
+}
+
+async fn leave_for_later(log_outs: &LogOuts, server: &ServerAddress, account: &AccountRow) {
+    if let Err(error) = log_outs.add(server, account).await {
+        tracing::warn!(%error, "this device stays in the account's list of devices");
+    }
+}
+
 impl Client {
     /// Logs this device out: revokes it, empties the store and closes the client. It first sends
-    /// the queued posts and saves the encrypted messages for the history code, and goes on if that
-    /// fails. So call [`Client::prepare_log_out`] before, which tells what would be lost.
+    /// the queued posts and saves the encrypted messages for the history code.
+    /// [`Client::prepare_log_out`] tells in advance what would be lost.
     ///
     /// Returns whether the server has revoked the device. Without a connection, the call returns
     /// `false` after 5 s, or after 10 s with queued posts or a history code. The device's secret
@@ -23,24 +47,37 @@ impl Client {
     /// soon as it has a network.
     ///
     /// # Errors
-    /// [`Error::Store`] if the store cannot be emptied.
-    pub async fn log_out(self) -> Result<bool, Error> {
-        let runtime = self.inner.runtime.clone();
+    /// Those of [`Client::begin_log_out`], and [`Error::Store`] if the store cannot be emptied.
+    pub async fn log_out(&self) -> Result<bool, Error> {
+        let client = self.clone();
         let log_out = async move {
-            self.finish_composing().await;
-            let revoked = self.api().log_out().await;
-            let cluster = self.cluster();
-            self.end().await;
-            let account = self.inner.client_now().account().clone();
-            if !revoked && let Err(error) = self.log_outs().add(&cluster, &account).await {
-                tracing::warn!(%error, "this device stays in the account's list of devices");
+            client.begin_log_out().await?;
+            client.finish_composing().await;
+            let revoked = client.api().log_out().await;
+            let cluster = client.cluster();
+            client.end().await;
+            let account = client.inner.client_now().account().clone();
+            if !revoked {
+                leave_for_later(&client.log_outs(), &cluster, &account).await;
             }
-            self.inner.store.wipe().await?;
+            client.inner.store.wipe().await?;
             Ok(revoked)
         };
         // A separate task completes even if the caller drops the future: the user wants the store
         // to be empty.
-        runtime.spawn(log_out).await.map_err(Error::store)?
+        self.inner.runtime.spawn(log_out).await.map_err(Error::store)?
+    }
+
+    /// Stores the decision to log out. If the program ends before [`Client::log_out`] is complete,
+    /// the next start empties the store. This is the first step of that call, so an app needs it
+    /// only if it has slow steps of its own.
+    ///
+    /// # Errors
+    /// [`Error::NeedsConsent`] if encrypted messages cannot be saved for a history code, unless the
+    /// client is [accepting](Client::accepting) [`Risk::HistoryLoss`](crate::Risk::HistoryLoss).
+    /// It then stays logged in.
+    pub async fn begin_log_out(&self) -> Result<(), Error> {
+        self.api().begin_log_out(self.accept).await
     }
 
     fn log_outs(&self) -> LogOuts {

@@ -67,8 +67,10 @@ impl Client {
     /// ```
     ///
     /// # Errors
-    /// [`Error::TooLong`] for a text of more than 1,024 bytes, and `RateLimited` if the account has
-    /// searched too much. The step can then be repeated.
+    /// - [`Error::NeedsConsent`] if [`Client::search_discloses`] holds for the words, unless the
+    ///   client is [accepting](Client::accepting) [`Risk::Disclosure`](crate::Risk::Disclosure).
+    /// - [`Error::TooLong`] for a text of more than 1,024 bytes.
+    /// - `RateLimited` if the account has searched too much. The step can then be repeated.
     pub async fn search_history(&self, query: &SearchQuery) -> Result<SearchResults, Error> {
         self.inner.loaded().await?;
         let stored = |wanted: Wanted, filters: Filters| async move {
@@ -78,7 +80,7 @@ impl Client {
                 found => found,
             }
         };
-        self.api().search_history(query, stored).await
+        self.api().search_history(query, self.accept, stored).await
     }
 
     /// Returns whether [`Client::search_history`] gives the server words that may be those of

@@ -46,7 +46,7 @@ async fn take_turn(own: &Path) -> OwnedMutexGuard<Weak<Guard>> {
 }
 
 fn upgrade(guard: &Weak<Guard>) -> Option<Client> {
-    guard.upgrade().map(|guard| Client { inner: guard.api.0.0.clone(), guard })
+    guard.upgrade().map(|guard| Client { inner: guard.api.0.0.clone(), guard, accept: None })
 }
 
 /// Returns whether another user of this process has adopted a store, and has it open.

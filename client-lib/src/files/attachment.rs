@@ -4,7 +4,7 @@ use std::io::{self, Cursor, Read, Seek};
 use std::path::PathBuf;
 
 use bytes::Bytes;
-use rove_client_core::files::{Format, OutgoingPicture, Removal, Treatment, clean_name};
+use rove_client_core::files::{Format, OutgoingPicture, Removal, Treatment, check_location, clean_name};
 use rove_protocol::file::{FileInfo, FileKind, segments};
 use rove_protocol::limits;
 use tokio_util::sync::CancellationToken;
@@ -13,7 +13,7 @@ use super::folder::Folder;
 use super::location::{self, Patched};
 use super::snapshot::{Changed, Pinned, Snapshot};
 use super::{AttachedFile, Preview, cut};
-use crate::Error;
+use crate::{Error, Risk};
 
 /// Enough of a file to recognise its format.
 const FIRST_BYTES: u64 = 64;
@@ -168,7 +168,7 @@ impl Attachment {
     }
 
     /// Returns a sentence for the user if the file may keep its location: because it is damaged,
-    /// has a GPS track, or has an unknown format. Ask the user before you send such a file.
+    /// has a GPS track, or has an unknown format. Sending such a file needs consent.
     ///
     /// This blocks while it reads the metadata. It returns `None` after [`Attachment::as_file`].
     ///
@@ -263,6 +263,7 @@ impl Attachment {
         self,
         folder: &Folder,
         stop: &CancellationToken,
+        accept: Option<Risk>,
         check: impl FnOnce(u64) -> Result<(), Error>,
     ) -> Result<AttachedFile, Error> {
         let contents = self.snapshot(stop).map_err(|error| self.unreadable(&error))?;
@@ -275,10 +276,7 @@ impl Attachment {
         let Removal { patches, warning } = this.removal(&mut source, size)?;
         let (source, size) = Patched::new(source, size, patches);
         check(size + u64::from(info.preview_size))?;
-        if warning.is_some() {
-            // The warning has the name of the file, which does not belong in a log.
-            tracing::warn!("a file may keep its location; call `location_warning` before sending, and ask the user");
-        }
+        check_location(warning.as_deref(), info.kind, accept)?;
         let preview = this.details.as_ref().map(|details| details.preview.clone()).unwrap_or_default();
         let plain = Stoppable { source: preview.as_ref().chain(source), stop };
         let (file, key) = folder.seal(plain).map_err(|error| {
@@ -353,7 +351,7 @@ mod tests {
     /// Returns the description of a file, and its plaintext.
     fn sealed(attachment: Attachment) -> Result<(FileInfo, Vec<u8>), Error> {
         let folder = Folder::new(&StoreLocation::Memory, 0);
-        let AttachedFile { file, info } = attachment.seal(&folder, &CancellationToken::new(), |_| Ok(()))?;
+        let AttachedFile { file, info } = attachment.seal(&folder, &CancellationToken::new(), None, |_| Ok(()))?;
         let bytes = folder.read_outgoing(file.sha256, 0..file.size).unwrap();
         let plain = cipher::open(&info.key, file.size, 0, &bytes).unwrap();
         assert_eq!(plain.len() as u64, info.plain_size());
@@ -390,7 +388,8 @@ mod tests {
                 std::fs::write(&path, vec![2; size]).unwrap();
                 Ok(())
             };
-            let error = Attachment::from_path(&path).seal(&folder, &CancellationToken::new(), change).unwrap_err();
+            let error =
+                Attachment::from_path(&path).seal(&folder, &CancellationToken::new(), None, change).unwrap_err();
             assert!(matches!(&error, Error::InvalidArgument(why) if why.contains("pump.log has changed")), "{error}");
             assert_eq!(directory.path().join("a.db.files/outgoing").read_dir().unwrap().count(), 0);
         }
@@ -424,7 +423,7 @@ mod tests {
     fn the_encryption_ends_when_nobody_waits_for_it() {
         let (folder, stop) = (Folder::new(&StoreLocation::Memory, 0), CancellationToken::new());
         stop.cancel();
-        assert!(Attachment::from_bytes("a", "text").seal(&folder, &stop, |_| Ok(())).is_err());
+        assert!(Attachment::from_bytes("a", "text").seal(&folder, &stop, None, |_| Ok(())).is_err());
     }
 
     #[cfg(feature = "previews")]

@@ -50,6 +50,7 @@ impl Sealed {
         inner: &Arc<Inner>,
         attachments: Vec<(Attachment, Size)>,
         limits: FileLimits,
+        accept: Option<crate::Risk>,
     ) -> Result<Self, Error> {
         let (names, mut sizes): (Vec<_>, Vec<_>) =
             attachments.iter().map(|(file, size)| (file.name().to_owned(), size.least)).unzip();
@@ -63,7 +64,7 @@ impl Sealed {
                     sizes[index] = size;
                     check_sizes(limits, &names, &sizes)
                 };
-                sealed.files.push(attachment.seal(&inner.folder, &stop, check)?);
+                sealed.files.push(attachment.seal(&inner.folder, &stop, accept, check)?);
             }
             Ok(sealed)
         };

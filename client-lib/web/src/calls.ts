@@ -44,7 +44,7 @@ export interface Calls {
   "blocked": { args: Record<never, never>; result: T.Account[] };
   "undoneBlocks": { args: Record<never, never>; result: T.Account[] };
   "missingEvidence": { args: T.Report; result: number[] };
-  "report": { args: T.Report; result: void };
+  "report": { args: T.Report & T.Consent; result: void };
   "privacy": { args: Record<never, never>; result: T.Privacy };
   "setPrivacy": { args: T.Privacy; result: void };
   "devices": { args: Record<never, never>; result: T.Device[] };
@@ -128,8 +128,8 @@ export interface Calls {
   "openAsUser": { args: LogIn & { userId: string }; result: Attached };
   "logInAsUser": { args: LogIn & { userId: string; idToken: string }; result: Attached };
   "resetPassword": { args: { server: string; code: string; newPassword: string }; result: string };
-  "logOut": { args: Record<never, never>; result: boolean };
-  "deleteAccount": { args: { password?: string; idToken?: string }; result: number };
+  "logOut": { args: T.Consent; result: boolean };
+  "deleteAccount": { args: T.Consent & { password?: string; idToken?: string }; result: number };
   /** Returns whether only the wasm with encryption can open the store. */
   "shell.hasKeys": { args: Record<never, never>; result: boolean };
   "synced": { args: Record<never, never>; result: void };
@@ -145,7 +145,7 @@ export interface Calls {
   "createEncryptedGroup": { args: { nonce: Uint8Array; title: string; members: readonly string[] }; result: string };
   "notes": { args: Record<never, never>; result: string };
   "send": { args: Posting & T.SendOptions & T.DataOptions & { text: string; files?: readonly SealedFile[] }; result: string };
-  "forward": { args: Posting & { text: string; formatted: boolean; id?: string }; result: string };
+  "forward": { args: Posting & T.Consent & { text: string; formatted: boolean; id?: string; wasEncrypted?: boolean }; result: string };
   "edit": { args: Posting & T.EditOptions & { item: string; text: string }; result: string };
   "delete": { args: Posting & { item: string }; result: string };
   "react": { args: Posting & { item: string; text: string }; result: string };
@@ -163,6 +163,8 @@ export interface Calls {
   "newer": { args: { handle: number; count: number }; result: boolean };
   /** Fails if a message with these files would break a known limit. */
   "checkFiles": { args: { caption: string; names: readonly string[]; sizes: readonly number[] }; result: void };
+  /** Fails if a file with this warning needs a consent that the call lacks. */
+  "checkLocation": { args: T.Consent & { warning: string; kind: T.FileKind }; result: void };
   /** Returns nothing if the file must not be shown. */
   "formatOf": { args: { bytes: Uint8Array }; result: Format | undefined };
   "isSmallJpeg": { args: { bytes: Uint8Array }; result: boolean };

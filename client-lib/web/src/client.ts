@@ -327,7 +327,7 @@ export class Client {
   /**
    * Scales a picture and makes a preview, as `Conversation.sendFiles` does. An app can show the
    * preview while the user writes a caption, and then send the result without a delay.
-   * Ask the user first if the result has a `locationWarning`.
+   * If the result has a `locationWarning`, sending it needs consent.
    */
   prepare(file: Blob | T.OutgoingFile): Promise<T.OutgoingFile> {
     return files.prepare(this.#caller, file);
@@ -412,10 +412,11 @@ export class Client {
    * Deletes the account: logs out all its devices, empties the store and closes the client. A wrong
    * proof fails with the code `forbidden`.
    *
-   * Returns the time when the server erases the account. An earlier login cancels the deletion.
+   * Returns the time when the server erases the account. An earlier login cancels the deletion,
+   * so it needs consent like `logOut`.
    */
-  async deleteAccount(proof: { password: string } | { idToken: string }): Promise<number> {
-    const eraseAtMs = await this.#caller.once("deleteAccount", proof);
+  async deleteAccount(proof: { password: string } | { idToken: string }, consent: T.Consent = {}): Promise<number> {
+    const eraseAtMs = await this.#caller.once("deleteAccount", { ...proof, accept: consent.accept });
     await this.close();
     return eraseAtMs;
   }
@@ -425,10 +426,17 @@ export class Client {
    * server has logged the device out. Without a connection, it returns false after at most 5 s.
    *
    * It first sends queued posts, and saves the encrypted messages for a history code. For that it
-   * waits 5 s longer for a connection. It goes on if that fails, so call `prepareLogOut` before.
+   * waits 5 s longer for a connection. If encrypted messages stay unsaved, it fails and the client
+   * stays open, unless `accept` is `historyLoss`. If the page is closed during the logout, the next
+   * start completes it.
    */
-  logOut(): Promise<boolean> {
-    return this.#caller.call("logOut", {}).finally(() => this.close());
+  async logOut(consent: T.Consent = {}): Promise<boolean> {
+    const isRevoked = await this.#caller.call("logOut", { accept: consent.accept }).catch(async (error: RoveError) => {
+      if (error.kind !== "needsConsent") await this.close();
+      throw error;
+    });
+    await this.close();
+    return isRevoked;
   }
 
   /** Closes the client in this tab. Unsent messages stay in the store. */
@@ -549,7 +557,7 @@ export class Client {
    * Takes one step of a search in all messages of the account, newest first. The first step returns
    * at once, with the matches on this device as a preview. Repeat the call with `after` set to
    * `next` of the result, until there is none or the list is long enough. If the text is empty, the
-   * filters alone decide.
+   * filters alone decide.  If `searchDiscloses` is true, words need `local` or `accept`.
    */
   async searchHistory(text: string, options: T.HistorySearchOptions = {}): Promise<T.SearchResults> {
     return this.#caller.call("searchHistory", { ...options, text });
@@ -756,10 +764,11 @@ export class Client {
 
   /**
    * Reports an account to the operators of the server. The account is neither told nor blocked. In
-   * an encrypted conversation, the operators get this device's copy of the named messages.
+   * an encrypted conversation, the operators get this device's copy of the named messages. That
+   * needs the consent to `disclosure`.
    */
-  async report(report: T.Report): Promise<void> {
-    return this.#caller.call("report", { ...report });
+  async report(report: T.Report, consent: T.Consent = {}): Promise<void> {
+    return this.#caller.call("report", { ...consent, ...report });
   }
 
   /** Returns what the account shows of itself. */

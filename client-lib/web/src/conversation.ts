@@ -15,6 +15,7 @@ export interface Post {
    * limit. It fails with the kind `refused` if the server refuses the message.
    *
    * With the code `rateLimited`, the message stays queued and is sent later. Do not send it again.
+   * With the risk `newReader`, it stays queued until `Conversation.acceptReaders`.
    */
   posted(): Promise<number>;
 }
@@ -100,9 +101,9 @@ export class Conversation {
    * Sends a message with 1 to 16 files. When this returns, they are encrypted and stored on this
    * device, and the item is in the timeline. It shows the upload, which later messages overtake.
    *
-   * Pictures and videos lose their location; `Client.prepare` tells where that may fail. A browser
-   * also scales photos down, and makes previews. A file above the limit of the server fails at
-   * once, with the code `bodyTooLarge`.
+   * Pictures and videos lose their location. Where that may fail, `accept` must be `location`;
+   * `Client.prepare` tells in advance. A browser also scales photos down, and makes previews. A
+   * file above the limit of the server fails at once, with the code `bodyTooLarge`.
    */
   async sendFiles(files: readonly (Blob | T.OutgoingFile)[], options: T.SendFilesOptions = {}): Promise<Post> {
     const { caption = "", signal, onProgress, ...rest } = options;
@@ -113,15 +114,21 @@ export class Conversation {
   /**
    * Sends a copy of a message, marked as forwarded. It names no author, and mentions nobody. A
    * message with files must be posted; the server copies them.
+   *
+   * A copy of an encrypted message in a plain conversation fails unless `accept` is `disclosure`.
+   * If `item` lacks `isEncrypted`, the text of any encrypted message on this device counts as such.
    */
   async forward(
-    item: Pick<T.TimelineItem, "text" | "isFormatted"> & Partial<Pick<T.TimelineItem, "files">>,
+    item: Pick<T.TimelineItem, "text" | "isFormatted"> & Partial<Pick<T.TimelineItem, "files" | "isEncrypted">>,
+    consent: T.Consent = {},
   ): Promise<Post> {
     return this.#queued(
       await this.#caller.call("forward", {
         text: item.text,
         formatted: item.isFormatted,
         id: item.files?.[0]?.id,
+        wasEncrypted: item.isEncrypted,
+        accept: consent.accept,
         ...this.#posting(),
       }),
       true,
@@ -229,7 +236,7 @@ export class Conversation {
 
   /**
    * Returns whether the conversation `source` is encrypted, and this one is not. A forwarded
-   * message then gives the server its text and its files, so ask the user first.
+   * message then gives the server its text and its files, which needs consent.
    */
   async forwardDiscloses(source: string): Promise<boolean> {
     return this.#caller.call("forwardDiscloses", { source, conversation: this.#openId() });

@@ -1,4 +1,4 @@
-import type { ErrorCode, Outage } from "./types.ts";
+import type { ErrorCode, Outage, Risk } from "./types.ts";
 
 /**
  * The errors, grouped by what an app does next.
@@ -7,6 +7,8 @@ import type { ErrorCode, Outage } from "./types.ts";
  * - `loggedOut`: the store has no account, or the device was logged out. Show the login screen.
  * - `refused`: the server refuses the request. The code is the reason.
  * - `invalidInput`: an argument is invalid, such as an empty message.
+ * - `needsConsent`: the call would disclose or destroy something, which the message tells in words
+ *   for the user. If the user agrees, repeat the call with `risk` as its option `accept`.
  * - `notFound`: there is no such account, conversation or message, or this account may not see it.
  * - `storeBusy`: another program has the store open.
  * - `storeFailed`: the store is full or damaged, or a newer version of the app has used it.
@@ -21,6 +23,7 @@ export type ErrorKind =
   | "loggedOut"
   | "refused"
   | "invalidInput"
+  | "needsConsent"
   | "notFound"
   | "storeBusy"
   | "storeFailed"
@@ -56,6 +59,7 @@ export interface Failure {
   readonly retryAfterMs?: number;
   readonly lacksKeys?: boolean;
   readonly outage?: Outage;
+  readonly risk?: Risk;
   readonly detail?: ErrorDetail;
 }
 
@@ -70,16 +74,19 @@ export class RoveError extends Error implements Failure {
   readonly lacksKeys?: boolean;
   /** The reason why the server was not reached, if the kind is `offline` and it is known. */
   readonly outage?: Outage;
+  /** What the call would have to accept, if the kind is `needsConsent`. */
+  readonly risk?: Risk;
   /** The exact cause, for some errors whose kind and code have several. */
   readonly detail?: ErrorDetail;
 
-  constructor({ kind, message, code = "none", retryAfterMs = 0, lacksKeys, outage, detail }: Failure) {
+  constructor({ kind, message, code = "none", retryAfterMs = 0, lacksKeys, outage, risk, detail }: Failure) {
     super(message);
     this.kind = kind;
     this.code = code;
     this.retryAfterMs = retryAfterMs;
     this.lacksKeys = lacksKeys;
     this.outage = outage;
+    this.risk = risk;
     this.detail = detail;
   }
 }
@@ -87,8 +94,13 @@ export class RoveError extends Error implements Failure {
 /** Converts anything that was thrown to plain data. A value without a kind is a bug. */
 export function toFailure(thrown: unknown): Failure {
   const failure = Object(thrown) as Partial<Failure>;
-  const { kind = "internal", message = String(thrown), code, retryAfterMs, lacksKeys, outage, detail } = failure;
-  const more = { ...(lacksKeys && { lacksKeys }), ...(outage && { outage }), ...(detail && { detail }) };
+  const { kind = "internal", message = String(thrown), code, retryAfterMs, lacksKeys, outage, risk, detail } = failure;
+  const more = {
+    ...(lacksKeys && { lacksKeys }),
+    ...(outage && { outage }),
+    ...(risk && { risk }),
+    ...(detail && { detail }),
+  };
   return { kind, message, code: typeof code === "string" ? code : "none", retryAfterMs: retryAfterMs ?? 0, ...more };
 }
 

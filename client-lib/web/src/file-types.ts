@@ -1,6 +1,6 @@
 // The values about files that never reach the wasm, because they have blobs or functions.
 
-import type { FileInfo, FileKind, SendOptions } from "./types.ts";
+import type { Consent, FileInfo, FileKind, SendOptions } from "./types.ts";
 
 /** A file to send. A plain `Blob` means `{ data }`. */
 export interface OutgoingFile {
@@ -33,7 +33,7 @@ export interface Progress {
 }
 
 /** The options of a message with files. The progress is that of the encryption, not the upload. */
-export interface SendFilesOptions extends SendOptions, Progress {
+export interface SendFilesOptions extends SendOptions, Progress, Consent {
   readonly caption?: string;
 }
 

@@ -21,8 +21,9 @@ export interface Options {
   /** The transports to use, if the platform has them. By default and in React Native, all. */
   readonly carriers?: readonly Carrier[];
   /**
-   * Makes posts wait when a group gets a new reader, if all its other readers were verified. The
-   * app must then ask the user about `unaccepted` of `Readers`. It does not load the encryption.
+   * Sets how posts treat a new reader of a group whose other readers were all verified. By default
+   * they wait, and `posted` fails with the risk `newReader`. With true, the app asks the user about
+   * `unaccepted` of `Readers`, so `posted` waits too. With false, posts go to all readers.
    */
   readonly askAboutReaders?: boolean;
   /**

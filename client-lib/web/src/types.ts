@@ -220,6 +220,18 @@ export type UnsentKind = "edit" | "deletion" | "reaction" | "draft" | "message";
  */
 export type LossReason = "noCode" | "needsCode" | "tooLarge" | "disappearing" | "loggedOut" | "failed";
 
+/**
+ * A harm that cannot be undone. A call that would cause it fails with the kind `NeedsConsent`. Ask
+ * the user, and repeat the call with the risk of the error as its argument `accept`.
+ * - `disclosure`: The server would get the text of an encrypted message, or the words of a search
+ *   for one.
+ * - `location`: A picture or a video may keep its location.
+ * - `historyLoss`: The device would delete encrypted messages that no history code restores.
+ * - `newReader`: A group whose readers were all verified has a new one. Only `posted` fails with
+ *   this risk. The post stays queued until `acceptReaders` names the new readers.
+ */
+export type Risk = "disclosure" | "location" | "historyLoss" | "newReader";
+
 /** The ways in which the owner of an account logs in. */
 export interface LogInMethods {
   /** False for an account that an ID token or a backend has created. */
@@ -680,8 +692,8 @@ export interface Readers {
   /** The ids of the other accounts that can read new messages. */
   readonly accounts: readonly string[];
   /**
-   * The ids of the new readers of a group whose other readers are all verified. With
-   * `askAboutReaders`, posts wait until the user accepts or verifies them.
+   * The ids of the new readers of a group whose other readers are all verified. Posts wait until
+   * the user accepts or verifies them.
    */
   readonly unaccepted: readonly string[];
   /**
@@ -1178,6 +1190,12 @@ export interface SearchResults {
  */
 export type ErrorCode = "none" | "internal" | "malformed" | "notCanonical" | "frameTooLarge" | "frameUnexpected" | "unknownFrame" | "criticalExtension" | "unknownStreamType" | "limitExceeded" | "timeout" | "unauthenticated" | "revoked" | "replaced" | "goingAway" | "unsupported" | "invalidArgument" | "notFound" | "forbidden" | "nameTaken" | "busy" | "unavailable" | "behind" | "gap" | "postNoReused" | "bodyTooLarge" | "tooManyMembers" | "logReplaced" | "cancelled" | "rateLimited" | "writerTaken" | "fileMissing" | "outboxFull" | "unknown";
 
+/** The consent of the user to a call that discloses or destroys something. */
+export interface Consent {
+  /** The risk that the user has agreed to. */
+  readonly accept?: Risk;
+}
+
 /** The conditions of a join link. */
 export interface LinkOptions {
   /** The end of the link, in milliseconds of the Unix epoch. */
@@ -1237,6 +1255,8 @@ export interface HistorySearchOptions {
   readonly limit?: number;
   /** `next` of the step before. */
   readonly after?: string;
+  /** `disclosure` if the user has agreed that the server gets the words. */
+  readonly accept?: Risk;
 }
 
 /** A report of an account to the operators of the server. */

@@ -4,7 +4,7 @@
 use rove_client::ids::{AccountId, Seq};
 use rove_client::registry::{ErrorCode, ReportReason};
 use rove_client::{
-    Attachment, Client, Conversation, Outcome, PeopleOptions, PostHandle, PostOptions, Report, SearchQuery,
+    Attachment, Client, Conversation, Outcome, PeopleOptions, PostHandle, PostOptions, Report, Risk, SearchQuery,
 };
 use rove_protocol::message::{Body as _, EventCopy, EventRef, ReportWith, Search, SearchPage};
 use rove_protocol::registry::{ContentType, Method};
@@ -60,7 +60,7 @@ async fn rove_6_11_8_a_report_has_the_reporters_copy_as_unproven() {
     let insult = say(&at_alice, "an insult").await;
     let file = send_file(&at_alice, "threat.txt", "pay up", "read this").await;
     wait_for_events(&at_bob, file).await;
-    bob.report(report(&at_bob, alice.account(), vec![early, insult, file])).await.unwrap();
+    bob.accepting(Risk::Disclosure).report(report(&at_bob, alice.account(), vec![early, insult, file])).await.unwrap();
 
     let brief = |message: &Value| json!([message["text"], message["encrypted"], message["unproven"]]);
     let messages = reported(&world.server);
@@ -94,7 +94,7 @@ async fn a_report_of_an_encrypted_message_has_its_last_edit() {
     for (seq, text) in [(named, "an insult"), (other, "still private")] {
         wait_for_events(&at_bob, posted(at_alice.edit(seq, text).await).await).await;
     }
-    bob.report(report(&at_bob, alice.account(), vec![named])).await.unwrap();
+    bob.accepting(Risk::Disclosure).report(report(&at_bob, alice.account(), vec![named])).await.unwrap();
     let messages: Vec<_> = reported(&world.server).iter().map(|it| json!([it["text"], it["edit"]])).collect();
     assert_eq!(messages, [json!(["", false]), json!(["an insult", true])]);
 }
@@ -109,15 +109,17 @@ async fn copies_beyond_one_frame_reach_the_operators_in_several_reports() {
         seqs.push(say(&at_alice, text).await);
     }
     wait_for_events(&at_bob, seqs[4]).await;
-    let error = bob.report(report(&at_bob, alice.account(), seqs.clone())).await.unwrap_err();
+    let error =
+        bob.accepting(Risk::Disclosure).report(report(&at_bob, alice.account(), seqs.clone())).await.unwrap_err();
     assert!(error.to_string().contains("the reported messages") && reported(&world.server).is_empty(), "{error}");
-    bob.report(report(&at_bob, alice.account(), seqs[..4].to_vec())).await.unwrap();
+    bob.accepting(Risk::Disclosure).report(report(&at_bob, alice.account(), seqs[..4].to_vec())).await.unwrap();
     let messages = reported(&world.server);
     assert!(messages.iter().map(|message| message["text"].as_str().unwrap()).eq(&texts[..4]));
 }
 
 /// Returns the texts of all steps of a search.
 async fn search(client: &Client, mut query: SearchQuery) -> Vec<String> {
+    let client = client.accepting(Risk::Disclosure);
     let mut texts = Vec::new();
     loop {
         let step = within_patience("a step of the search", client.search_history(&query)).await.unwrap();
@@ -226,7 +228,7 @@ async fn rove_7_11_2_only_a_device_with_keys_exports_encrypted_texts() {
     assert_eq!(sealed[0]["replaced"], true);
     // A file has the same members as in a plain conversation, where the server describes it.
     let plain = open(&alice, alice.create_group("plain", &[]).await.unwrap()).await;
-    posted(plain.forward_files(&at_alice, file).await).await;
+    posted(plain.accepting(Risk::Disclosure).forward_files(&at_alice, file).await).await;
     let of_alice = exported(&alice).await;
     let forwarded = of_alice.iter().find(|event| event["text"] == "the plan" && event["encrypted"].is_null()).unwrap();
     assert_eq!((&sealed[11]["files"], &sealed[11]["files"][0]["name"]), (&forwarded["files"], &json!("plan.txt")));

@@ -33,13 +33,13 @@ async fn commands_mark_plain_and_unverified_messages() {
     assert!(!alice.prints("history bob").contains("encrypted"));
     alice.prints("encrypt bob");
     alice.posts("send bob secret");
-    for line in ["history bob", "search earlier", "threads"] {
+    for line in ["history bob", "search earlier --remote", "threads"] {
         assert!(alice.prints(line).contains("[not encrypted] bob: earl"), "{}", alice.prints(line));
     }
     let history = alice.prints("history bob");
     assert!(history.contains("[not encrypted] bob edited") && !history.contains("] alice: secret"), "{history}");
-    assert_eq!(last_json(&alice, "search earlier")["encrypted"], false);
-    assert_eq!(last_json(&alice, "search secret")["encrypted"], true);
+    assert_eq!(last_json(&alice, "search earlier --remote")["encrypted"], false);
+    assert_eq!(last_json(&alice, "search secret --remote")["encrypted"], true);
 
     let number = last_json(&bob, "safety-number alice");
     alice.prints(&format!("safety-number bob --verify {}", number["digits"].as_str().unwrap()));
@@ -107,16 +107,20 @@ async fn no_later_program_sends_a_post_that_waits_for_the_user() {
     until("the question", async || !chat.readers(id).unaccepted.is_empty()).await;
     chat.close().await;
 
-    bob.fails("send #Plans later", 1, "until you accept the new reader eve");
+    bob.fails("send #Plans later", 2, "new reader eve");
     assert!(!eve.prints("history #Plans").contains("doubtful"));
     verify("eve");
     let history = eve.prints("history #Plans");
     assert!(history.contains("bob: doubtful") && history.ends_with("bob: later\n"), "{history}");
 
-    // With an empty queue, a script does not wait for the next reader.
-    keyed(&world, ["fred"]);
+    // A script that has only its own post waits for the next reader too.
+    let [fred] = keyed(&world, ["fred"]);
     alice.prints("members #Plans add fred");
-    assert!(warnings(&bob, "send #Plans last").contains("New reader: fred"));
+    bob.fails("send #Plans last", 2, "--yes");
+    bob.prints("history #Plans");
+    assert!(!fred.prints("history #Plans").contains("last"));
+    assert!(warnings(&bob, "send #Plans last --yes").contains("new reader fred"));
+    assert_eq!(fred.prints("history #Plans").matches("bob: last").count(), 1);
 }
 
 #[tokio::test(flavor = "multi_thread")]

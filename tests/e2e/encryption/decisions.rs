@@ -99,13 +99,13 @@ async fn a_report_precedes_the_block_and_a_late_one_warns() {
     assert_eq!(otto.prints("blocked"), "mal\n");
     otto.prints("unblock mal");
     mal.posts(&format!("edit otto {seq} okapi"));
-    let said = warnings(&otto, "block mal --report harassment");
+    let said = warnings(&otto, "block mal --report harassment --yes");
     assert!(said.contains("readable form") && !said.contains("is gone"), "{said}");
     mal.posts(&format!("edit otto {seq} kind"));
     assert!(reports(&world).contains("okapi"));
-    assert!(warnings(&otto, "report mal harassment").contains("is gone"));
+    assert!(warnings(&otto, "report mal harassment --yes").contains("is gone"));
     mal.posts(&format!("delete otto {seq}"));
-    assert!(warnings(&otto, &format!("report mal harassment --seq {seq}")).contains("is gone"));
+    assert!(warnings(&otto, &format!("report mal harassment --seq {seq} --yes")).contains("is gone"));
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -220,7 +220,7 @@ async fn a_log_out_deletes_the_keys_and_the_texts() {
     let (a, b) = encrypted_direct(&alice, &bob).await;
     say(&a, "Confidential").await;
     shows(&b, &["Confidential"]).await;
-    bob.log_out().await.unwrap();
+    bob.accepting(Risk::HistoryLoss).log_out().await.unwrap();
     assert!(rove_tests::files::containing(&world.path("bob").with_file_name(""), "Confidential").is_empty());
     say(&a, "to no device").await;
     let bob = world.log_in("bob", "bob").await;

@@ -156,7 +156,9 @@ async fn a_phone_without_its_secrets_keeps_the_store_until_a_log_out() {
     world.revoke("alice", alice.device()).await;
     until("the log-in screen", async || phone.client().await.unwrap().is_none()).await;
     assert!(world.has_on_disk("store", "Confidential"));
-    phone.log_out().await.unwrap();
+    assert_eq!(phone.log_out().await.unwrap_err().risk(), Some(Risk::HistoryLoss));
+    assert!(world.has_on_disk("store", "Confidential"));
+    phone.accepting(Risk::HistoryLoss).log_out().await.unwrap();
     assert!(!world.has_on_disk("store", "Confidential") && phone.prepare_log_out().await.unwrap().is_empty());
 }
 

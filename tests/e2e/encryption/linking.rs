@@ -335,7 +335,7 @@ async fn rove_13_3_1_only_its_account_gets_an_archive_and_it_has_no_text() {
     }
 
     // An account that was erased after the archive loses its texts in the import.
-    bob.delete_account(Proof::Password(PASSWORD.to_owned())).await.unwrap();
+    bob.accepting(Risk::HistoryLoss).delete_account(Proof::Password(PASSWORD.to_owned())).await.unwrap();
     until("the erasure", async || shown(&at_alice).await != [SECRET, "of bob"]).await;
     block_in_place(|| {
         world.server.kill();

@@ -69,7 +69,7 @@ async fn rove_14_7_4_lost_messages_stay_on_the_device_and_in_archives() {
     open(&laptop, id).await.remove_lost(None).await.unwrap();
     laptop.renew_recovery().await.unwrap();
 
-    alice.delete_account(Proof::Password(PASSWORD.to_owned())).await.unwrap();
+    alice.accepting(Risk::HistoryLoss).delete_account(Proof::Password(PASSWORD.to_owned())).await.unwrap();
     keeps(&b, &[]).await;
     keeps(&open(&bob, group).await, &[]).await;
 }
@@ -98,7 +98,8 @@ async fn scripts_find_and_remove_what_two_restores_have_lost() {
     alice.fails("history #Old --remove-lost 7", 2, "no lost message");
     alice.prints(&format!("history #Old --remove-lost {}", first["id"].as_str().unwrap()));
     assert_eq!(alice.prints("history #Old --lost").lines().count(), 1);
-    alice.prints("history #Old --remove-lost all");
+    alice.fails("history #Old --remove-lost all", 2, "--yes");
+    alice.prints("history #Old --remove-lost all --yes");
     assert_eq!(alice.prints("history #Old --lost"), "");
 }
 

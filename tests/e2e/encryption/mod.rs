@@ -24,6 +24,7 @@ mod nodes;
 mod own_work;
 mod pushes;
 mod readers;
+mod risks;
 mod stolen_session;
 mod terminal;
 mod vaults;
@@ -33,7 +34,7 @@ use std::path::PathBuf;
 use rove_client::ids::{ConversationId, Seq};
 use rove_client::registry::ErrorCode;
 use rove_client::{
-    Client, Content, Conversation, EncryptionNotice, Options, Outcome, PostHandle, StoreLocation, TimelineItem,
+    Client, Content, Conversation, EncryptionNotice, Options, Outcome, PostHandle, Risk, StoreLocation, TimelineItem,
 };
 use rove_tests::people::{PASSWORD, sign_up_with};
 use rove_tests::talk::say;

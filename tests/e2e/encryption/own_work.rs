@@ -103,7 +103,7 @@ async fn rove_14_10_5_a_log_out_sends_the_queue_and_names_the_rest() {
 
     let file = Attachment::from_bytes("plan.txt", "north").as_file();
     open(&alice, id).await.send_files(vec![file], "bye", PostOptions::default()).await.unwrap();
-    assert!(alice.log_out().await.unwrap());
+    assert!(alice.accepting(Risk::HistoryLoss).log_out().await.unwrap());
     shows(&group, &["first", "bye"]).await;
 }
 
@@ -167,7 +167,7 @@ async fn rove_7_11_3_an_export_has_settings_preferences_and_extensions() {
     let sealed = alice.create_encrypted_group("Crew", &[bob.account()]).await.unwrap();
     for id in [sealed, alice.create_group("Crew", &[bob.account()]).await.unwrap()] {
         let group = open(&alice, id).await;
-        let root = posted(group.forward("root", false).await.unwrap()).await;
+        let root = posted(group.accepting(Risk::Disclosure).forward("root", false).await.unwrap()).await;
         let (thread, expires_s) = (Some(root), Some(3_600));
         let options = PostOptions { thread, expires_s, formatted: true, automatic: true, ..PostOptions::default() };
         let reply = posted(group.post_with("@bob", options).await.unwrap()).await;

@@ -25,7 +25,7 @@ async fn scripts_send_read_and_search_encrypted_messages() {
     let [alice, bob] = alice_and_bob(&world);
     let seq = alice.posts("send bob zebra crossing");
     alice.posts(&format!("edit bob {seq} zebra herd"));
-    assert_eq!(json(&bob, "search herd")[0]["seq"], seq.0);
+    assert_eq!(json(&bob, "search herd --remote")[0]["seq"], seq.0);
     alice.posts("send bob second");
     let row = json(&bob, "list").remove(0);
     assert!(row["encrypted"] == true && row["last"]["text"] == "second" && row["unread"] == 2, "{row}");
@@ -153,18 +153,30 @@ async fn rove_14_10_3_a_revoked_profile_shows_nothing_and_stays() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_script_is_warned_when_the_server_gets_encrypted_words() {
+async fn a_script_needs_a_flag_to_disclose_or_destroy_encrypted_words() {
     let world = World::start();
     let [alice, bob] = alice_and_bob(&world);
     let seq = alice.posts("send bob zebra");
-    let warns = |line: &str| String::from_utf8(bob.run(line, 0).stderr).unwrap().contains("warning");
-    for line in ["search zebra", &format!("forward alice {seq} bob"), "report alice spam"] {
-        assert!(warns(line), "{line}");
+    let server_has_it = || !rove_tests::files::containing(&world.dir.path().join("node"), "zebra").is_empty();
+    let risky = [
+        ("search zebra".to_owned(), "--remote"),
+        ("search zebra --json".to_owned(), "--remote"),
+        (format!("forward alice {seq} bob"), "--yes"),
+        (format!("forward alice {seq} bob --json"), "--yes"),
+        ("report alice spam".to_owned(), "--yes"),
+        ("delete-account".to_owned(), "--yes"),
+    ];
+    for (line, flag) in &risky {
+        bob.fails(line, 2, flag);
     }
-    let forward = format!("forward alice {seq} alice");
-    for line in ["search zebra --local", "search zebra --remote", "search zebra --in alice", &forward] {
-        assert!(!warns(line), "{line}");
+    for line in ["search zebra --local", "search zebra --in alice", &format!("forward alice {seq} alice")] {
+        bob.prints(line);
     }
+    assert!(!server_has_it());
+    for (line, flag) in &risky {
+        bob.prints(&format!("{line} {flag}"));
+    }
+    assert!(server_has_it());
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -75,20 +75,23 @@ async fn a_huge_picture_arrives_as_a_file_and_a_damaged_one_gets_advice() {
     assert_eq!(bob.run(&format!("download alice {seq} --stdout"), 0).stdout, header);
 
     fs::write(&path, &header[..18]).unwrap();
-    alice.fails(&send, 2, "--as-file");
+    alice.fails(&format!("{send} --yes"), 2, "--as-file");
     alice.posts(&format!("{send} --as-file"));
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_video_loses_its_location_or_its_sender_is_warned() {
+async fn a_video_loses_its_location_or_needs_consent() {
     let dir = tempfile::tempdir().unwrap();
     let server = Server::start(dir.path());
     let [alice, bob] = alice_and_bob(&server, dir.path());
     let (path, video) = (dir.path().join("a.mov"), b"\0\0\0\x1dmoov\0\0\0\x15udta\0\0\0\x0dlociParis\0\0\0\x08mdat");
     for (bytes, flag, expected) in
-        [(&video[..], "", (false, false)), (&video[1..], "", (true, true)), (video, " --as-file", (true, false))]
+        [(&video[..], "", (false, false)), (&video[1..], " --yes", (true, true)), (video, " --as-file", (true, false))]
     {
         fs::write(&path, bytes).unwrap();
+        if flag == " --yes" {
+            alice.fails(&format!("send bob --file {}", path.display()), 2, "a.mov may keep its location");
+        }
         let sent = alice.run(&format!("send bob --json --file {}{flag}", path.display()), 0);
         let seq = &serde_json::from_slice::<Value>(&sent.stdout).unwrap()["seq"];
         let received = bob.run(&format!("download alice {seq} --stdout"), 0).stdout;

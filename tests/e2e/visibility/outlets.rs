@@ -86,7 +86,7 @@ async fn threads(world: &mut World, who: Who, kind: Kind) -> Result<Tokens, Erro
 async fn search(client: &Client) -> Result<Tokens, Error> {
     let (mut query, mut texts) = (SearchQuery::new(WORD), Tokens::new());
     loop {
-        let step = client.search_history(&query).await?;
+        let step = client.accepting(rove_client::Risk::Disclosure).search_history(&query).await?;
         texts.extend(in_value(&step.messages));
         let Some(next) = step.next else { return Ok(texts) };
         query.after = Some(next);

@@ -254,7 +254,10 @@ impl World {
                 let (chat, seq) = self.locate(who, token);
                 let account = self.accounts[&self.expected.model.texts[&token].author];
                 let (conversation, reason, comment) = (chat.id(), ReportReason::Spam, handle(who));
-                self.desk(who).report(Report { conversation, account, messages: vec![seq], reason, comment }).await?;
+                self.desk(who)
+                    .accepting(rove_client::Risk::Disclosure)
+                    .report(Report { conversation, account, messages: vec![seq], reason, comment })
+                    .await?;
             }
             Step::Purge => _ = admin(&self.server, &["purge", "--before", &self.purge_before, "--yes"]),
             Step::EraseAccount(who) => self.erase(who).await,

@@ -109,7 +109,13 @@ command then fails.")]
 
 All your devices are logged out at once. The server erases the account and its
 messages later, usually after 14 days. Log in before that to keep the account.")]
-    DeleteAccount(super::common::password::ProofArgs),
+    DeleteAccount {
+        #[command(flatten)]
+        proof: super::common::password::ProofArgs,
+        /// Do not ask before encrypted messages are deleted that no history code restores
+        #[arg(long)]
+        yes: bool,
+    },
 
     /// List your conversations
     List(ListArgs),

@@ -36,7 +36,7 @@ pub async fn run(cli: Cli) -> ExitCode {
         Command::Devices(args) => devices::run(at, &args).await,
         Command::Export => account::export(at).await,
         Command::LogOut { yes } => account::log_out(at, yes).await,
-        Command::DeleteAccount(args) => account::delete(at, &args).await,
+        Command::DeleteAccount { proof, yes } => account::delete(at, &proof, yes).await,
         Command::List(args) => list::run(at, &args).await,
         Command::Open(args) => chat::run(at, args).await,
         Command::NewGroup(args) => list::new_group(at, &args).await,

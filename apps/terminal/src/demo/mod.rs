@@ -97,7 +97,7 @@ async fn with_server(server: &DemoServer, scripted: bool, build_web: Option<&str
         }
         script::play(&alice, &bob, conversation).await?
     } else {
-        companion::chat(&alice, &bob, conversation, server, build_web).await?
+        Box::pin(companion::chat(&alice, &bob, conversation, server, build_web)).await?
     };
     alice.close().await;
     bob.close().await;

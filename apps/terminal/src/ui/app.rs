@@ -348,7 +348,7 @@ impl App {
             Action::Search(typed) => self.start_search(*typed),
             Action::SearchMore => self.more_results(),
             Action::SearchServer => self.search_server(),
-            Action::Disclose(action) => return Box::pin(self.act(*action)).await,
+            Action::Disclose(id, action) => self.disclose(id, *action).await?,
             Action::Lost(action) => self.act_on_lost(action).await?,
             Action::ShowFound(id, seq) => self.show_found(id, seq).await?,
             Action::Jump(seq) => self.jump(seq),
@@ -364,7 +364,7 @@ impl App {
             Action::Toggle(id, flag) => self.toggle(id, flag).await?,
             Action::ShowArchive(archive) => self.show_archive(archive),
             Action::Message(seq, action) => {
-                let result = self.act_on_message(seq, action).await;
+                let result = self.act_on_message(seq, action, None).await;
                 self.acted(result)?;
             }
             Action::Edit(item, text) => {
@@ -395,11 +395,7 @@ impl App {
                 self.jobs.spawn(async move { Done::Decided(about.set(&client, now_ms()).await) });
             }
             Action::Decide(Decision::Block(handle)) => self.ask_to_block(handle),
-            Action::Decide(decision) => {
-                self.state.notice = Some("waiting for the server".to_owned());
-                let (client, open) = (self.client.clone(), self.open.as_ref().map(|open| open.conversation.clone()));
-                self.jobs.spawn(async move { Done::Decided(decision.carry_out(&client, open.as_ref()).await) });
-            }
+            Action::Decide(decision) => self.carry_out_decision(decision, None),
             Action::Cancel(local) => self.cancel(local).await?,
         }
         Ok(true)

@@ -339,7 +339,7 @@ pub enum Action {
     /// Repeat the last search, and give its words to the server.
     SearchServer,
     /// The user has agreed that this action gives an encrypted text to the server.
-    Disclose(Box<Action>),
+    Disclose(ConversationId, Box<Action>),
     Lost(LostAction),
     /// Open a result of the search at its place.
     ShowFound(ConversationId, Seq),

@@ -2,7 +2,7 @@
 // change its messages unseen afterwards.
 
 import { type Signal, signal } from "@preact/signals";
-import type { Account, Conversation, Report } from "rove-client";
+import type { Account, Conversation, Report, Risk } from "rove-client";
 import { t } from "../base/language.ts";
 import { toast } from "../base/notices.tsx";
 import { goesByName, usernameOf } from "../state/accounts.ts";
@@ -83,9 +83,9 @@ async function prepare({ conversation, account, position }: Subject, reason = "o
   return { draft, lacksText: (await client.missingEvidence(draft)).length > 0 };
 }
 
-async function send(subject: Subject, { reason, comment }: Record<string, string>): Promise<void> {
+async function send(subject: Subject, { reason, comment, accept }: Record<string, string>): Promise<void> {
   const { draft, lacksText } = await prepare(subject, reason, comment);
-  await client.report(draft);
+  await client.report(draft, { accept: accept as Risk | undefined });
   if (lacksText) toast(t("The report was sent without the texts that were deleted or changed"));
   else toast(draft.positions.length > 0 ? t("The report was sent") : t("The report was sent without messages"));
 }
@@ -103,7 +103,11 @@ function Cautions(subject: Subject) {
   return (
     <>
       {summary?.isEncrypted && (
-        <p>{t("This conversation is encrypted. Your device sends the reported texts to them in readable form.")}</p>
+        <p>
+          {t("This conversation is encrypted. Your device sends the reported texts to them in readable form.")}
+          {/* The form has the consent only while it shows this sentence. */}
+          <input type="hidden" name="accept" value="disclosure" />
+        </p>
       )}
       {prepared?.draft.positions.length === 0 && <p>{t("This device has no message of theirs to include.")}</p>}
       {prepared?.lacksText && (

@@ -1,10 +1,11 @@
 // The dialog that sends a copy of a message to another chat.
 
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
-import type { Conversation, TimelineItem } from "rove-client";
+import type { Conversation, Risk, RoveError, TimelineItem } from "rove-client";
 import { use } from "../actions/actions.tsx";
 import { useChats } from "../actions/chats.ts";
 import { t } from "../base/language.ts";
+import { toast } from "../base/notices.tsx";
 import { titleOf } from "../state/conversations.ts";
 import { attempt } from "../state/errors.ts";
 import { client, may } from "../state/session.ts";
@@ -31,17 +32,24 @@ export function ForwardDialog({ item, isEncrypted }: { item: TimelineItem; isEnc
     event.preventDefault();
     setWantsFirst(true);
   }
-  function forward(open: () => Promise<Conversation>, title: string, staysEncrypted = false) {
-    const send = () => use(open(), (target) => target.forward(item));
-    const action = () => attempt(send(), t("Forwarded to {title}", { title }));
+  function forward(open: () => Promise<Conversation>, title: string) {
+    async function send(accept?: Risk): Promise<void> {
+      try {
+        await use(open(), (target) => target.forward(item, { accept }));
+        toast(t("Forwarded to {title}", { title }));
+      } catch (error) {
+        const { risk } = error as RoveError;
+        if (!risk) throw error;
+        confirm({
+          title: t("Send a copy without encryption?"),
+          text: t("{title} is not encrypted. The server can read the copy, with its files.", { title }),
+          submit: t("Send without encryption"),
+          action: () => attempt(send(risk)),
+        });
+      }
+    }
     dismiss();
-    if (!isEncrypted || staysEncrypted) return void action();
-    confirm({
-      title: t("Send a copy without encryption?"),
-      text: t("{title} is not encrypted. The server can read the copy, with its files.", { title }),
-      submit: t("Send without encryption"),
-      action,
-    });
+    void attempt(send());
   }
   return (
     <Dialog title={t("Forward to")}>
@@ -70,7 +78,7 @@ export function ForwardDialog({ item, isEncrypted }: { item: TimelineItem; isEnc
             key={summary.id}
             ref={index === 0 ? first : undefined}
             class="line"
-            onClick={() => forward(() => client.conversation(summary.id), summary.title, summary.isEncrypted)}
+            onClick={() => forward(() => client.conversation(summary.id), summary.title)}
           >
             <ConversationAvatar summary={summary} />
             <bdi class="grow">{titleOf(summary)}</bdi>

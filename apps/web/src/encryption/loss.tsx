@@ -1,7 +1,7 @@
 // The questions and warnings before this browser loses what only it has.
 
 import { useMemo, useState } from "preact/hooks";
-import type { Loss, LossReason, UnsentKind } from "rove-client";
+import type { Consent, Loss, LossReason, UnsentKind } from "rove-client";
 import { plural, t } from "../base/language.ts";
 import { drafts } from "../composer/draft.ts";
 import { hasKeys } from "../state/encryption.ts";
@@ -88,12 +88,13 @@ export function useSaving() {
       </>
     ),
     /** Saves the messages that have arrived since. Fails if the dialog has not named the loss. */
-    agreed: async () => {
-      if (loss?.reason === "failed") return;
+    agreed: async (): Promise<Consent> => {
+      if (loss?.reason === "failed") return { accept: "historyLoss" };
       const now = await (loss ? save() : saving);
       setLater(now);
       const isNamed = loss && now.reason === loss.reason && now.unsent <= loss.unsent && now.drafts <= loss.drafts;
       if (!now.isEmpty && !isNamed) throw new Error(t("Read the warning, and confirm again."));
+      return { accept: now.reason && "historyLoss" };
     },
   };
 }

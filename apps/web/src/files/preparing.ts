@@ -54,9 +54,10 @@ export async function sendPrepared(
   const all = files.map(async (file) => (asFiles && isMedia(file) ? { ...file, asFile: true } : prepare(file)));
   const outgoing = askAboutLocation(await Promise.all(all), controller, sendAgain);
   const onProgress = (done: number, total: number) => void (share.value = done / (total || 1));
+  const accept = outgoing.some((file) => accepted.has(file)) ? "location" : undefined;
   // A recording can end after the user has left the conversation, which closes the page's handle.
   return use(client.conversation(conversation), (target) =>
-    target.sendFiles(outgoing, { ...options, signal: controller.signal, onProgress }),
+    target.sendFiles(outgoing, { ...options, accept, signal: controller.signal, onProgress }),
   ).catch(explainChange);
 }
 

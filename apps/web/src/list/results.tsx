@@ -46,7 +46,8 @@ function useMessages(line: string, isListed: boolean) {
   const problem = typed?.problem ?? author?.problem;
   const isReady = !!typed && !!author && discloses !== undefined;
   const isDue = isReady && !problem && (!!text || isFiltered);
-  const search = useMatches(text, { ...options, author: author?.id ?? options.author, local: isLocal }, isDue);
+  const accept = askedFor === line ? "disclosure" : undefined;
+  const search = useMatches(text, { ...options, author: author?.id ?? options.author, local: isLocal, accept }, isDue);
   const askServer = isLocal && discloses ? () => setAskedFor(line) : undefined;
   return { search, isFiltered, isLocal, isReady, problem, askServer };
 }

@@ -196,7 +196,7 @@ export const askToDelete = (idToken?: string) => show(<DeleteDialog idToken={idT
 
 function DeleteDialog({ idToken }: { idToken?: string }) {
   const { view, agreed } = useSaving();
-  const action = (proof: Proof) => agreed().then(() => deleteAccount(proof));
+  const action = (proof: Proof) => agreed().then((consent) => deleteAccount(proof, consent));
   const { team } = useTeam();
   return (
     <ProofDialog

@@ -161,10 +161,15 @@ export type Proof = { password: string } | { idToken: string };
 /** Ends the session with `end`, which returns the notice for the login screen. */
 export async function leave(end: () => Promise<string>, hasStore = false): Promise<void> {
   isLeaving = true;
+  // If the next start completes the logout, it must not blame the browser for the empty store.
+  if (!hasStore) localStorage.removeItem(LOGGED_IN);
   try {
     const reason = await end();
     if (!hasStore) forgetAccount();
     await restart(reason, hasStore);
+  } catch (error) {
+    remember(LOGGED_IN, "yes");
+    throw error;
   } finally {
     isLeaving = false;
   }

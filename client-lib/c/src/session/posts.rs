@@ -6,7 +6,7 @@ use std::collections::VecDeque;
 use futures::FutureExt as _;
 use futures::future::Shared;
 use rove_client::ids::{ConversationId, Seq};
-use rove_client::{Conversation, Error, ItemId, Outcome, PostHandle, describe};
+use rove_client::{Conversation, Error, ItemId, Outcome, PostHandle, Risk, describe};
 
 use super::{MAX_CALLS, Session};
 use crate::failure::{Failure, Result};
@@ -38,13 +38,18 @@ impl Session {
     pub(super) async fn forward(
         &self,
         id: ConversationId,
-        text: &str,
-        formatted: bool,
+        (text, formatted): (&str, bool),
         file: Option<FileId>,
+        was_encrypted: Option<bool>,
+        accept: Option<Risk>,
     ) -> Result<ItemId> {
-        let Some(file) = file else { return self.post(id, async |chat| chat.forward(text, formatted).await).await };
+        let Some(file) = file else {
+            return self
+                .post(id, async |chat| chat.accepting(accept).forward_text(text, formatted, was_encrypted).await)
+                .await;
+        };
         let (source, item, _) = self.attachment(file).await?;
-        self.post(id, async |chat| chat.forward_files(&source, item).await).await
+        self.post(id, async |chat| chat.accepting(accept).forward_files(&source, item).await).await
     }
 
     pub(super) async fn posted(&self, item: ItemId, is_message: bool) -> Result<Seq> {

@@ -24,6 +24,7 @@
 //! | `linking` | linking a device, the history code |
 //! | `messages` | reading, feeds, threads, read positions |
 //! | `posts` | composing and cancelling posts |
+//! | `forwarding` | copies of messages |
 //! | `files` | the limits of a message with files |
 //! | `search` | the search in the whole history |
 //! | `join_links` | the group of a join link |
@@ -36,6 +37,7 @@ mod data;
 mod encryption;
 mod export;
 mod files;
+mod forwarding;
 mod join_links;
 mod key_changes;
 mod linking;

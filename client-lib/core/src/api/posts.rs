@@ -12,8 +12,8 @@ use rove_protocol::ids::{AccountId, ConversationId, Seq};
 
 use super::reply::only;
 use super::{Api, Reply, Shell};
-use crate::client::{Answer, Client, Command, Conversation, ItemChange};
-use crate::compose::{Message, PostOptions, forwarded_item};
+use crate::client::{Answer, Client, Command, ItemChange};
+use crate::compose::{Message, PostOptions};
 use crate::error::Error;
 use crate::messages::drafts::SavedDraft;
 use crate::messages::timeline::{ItemId, LocalId, thread_of};
@@ -68,17 +68,6 @@ impl<S: Shell> Api<S> {
             return Some((stored.event.author, thread_of(&stored.event)));
         }
         self.within(LOOK_UP_MS, self.message(id, seq)).await?.ok()?.map(|item| (item.author, item.thread))
-    }
-
-    /// Returns the command that queues a copy of a posted message of `from`, with its files.
-    pub async fn forward(&self, id: ConversationId, from: ConversationId, item: ItemId) -> Result<Command, Error> {
-        Ok(Command::Post(id, forwarded_item(from, &self.posted(from, item).await?)?))
-    }
-
-    /// Returns whether the server could read a message of `from` only after it is forwarded here.
-    pub fn forward_discloses(&self, id: ConversationId, from: ConversationId) -> bool {
-        let is_encrypted = |core: &Client, id| core.conversation(id).is_some_and(Conversation::is_encrypted);
-        self.0.look(|core| is_encrypted(core, from) && !is_encrypted(core, id))
     }
 
     /// Waits until a post is stored. Returns its id in the timeline, and its id in the outbox.

@@ -12,7 +12,10 @@ use super::opened::{if_built, is_opened};
 use super::{Api, Shell, request};
 use crate::conversation::consent::Report;
 use crate::error::Error;
+use crate::risk::Risk;
 
+const DISCLOSED: &str =
+    "This conversation is encrypted. The operators get the reported messages in readable form, with their files.";
 /// Limit of all copies of one call, as for the events of a plain report.
 const COPIED_BYTES: usize = 64 * 1024;
 /// The events of one read in the search for edits: a few hundred kB.
@@ -51,10 +54,10 @@ fn has_content(event: &Event) -> bool {
 
 impl<S: Shell> Api<S> {
     /// Reports an account to the operators of the server. They get the texts and the files of the
-    /// named messages, also of encrypted ones.
-    pub async fn report(&self, report: Report) -> Result<(), Error> {
+    /// named messages. For encrypted ones, the call must accept [`Risk::Disclosure`].
+    pub async fn report(&self, report: Report, accept: Option<Risk>) -> Result<(), Error> {
         let report = message::Report::try_from(report)?;
-        if self.is_encrypted(report.conversation) && if_built(|| self.report_copies(&report)).await? {
+        if self.is_encrypted(report.conversation) && if_built(|| self.report_copies(&report, accept)).await? {
             return Ok(());
         }
         self.change(Ok(request(Method::Report, &report))).await
@@ -91,8 +94,11 @@ impl<S: Shell> Api<S> {
     }
 
     /// Reports with the copies of this device. Returns false, and sends nothing, if it has none.
-    async fn report_copies(&self, report: &message::Report) -> Result<bool, Error> {
+    async fn report_copies(&self, report: &message::Report, accept: Option<Risk>) -> Result<bool, Error> {
         let requests = requests(report, self.copies(report.conversation, &report.events).await?);
+        if !requests.is_empty() {
+            Risk::Disclosure.check(accept, DISCLOSED)?;
+        }
         for with in &requests {
             self.change(Ok(request(Method::ReportWith, with))).await?;
         }

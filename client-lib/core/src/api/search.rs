@@ -26,8 +26,11 @@ use crate::encryption::IS_BUILT;
 use crate::error::Error;
 use crate::messages::search::steps::{Cursor, Position, Source, found, position};
 use crate::messages::search::{Filters, Found, Partial, Query, SearchQuery, SearchResults, Wanted};
+use crate::risk::Risk;
 use crate::types::AccountInfo;
 
+const DISCLOSED: &str = "The server would get these words, which may be those of encrypted messages. A search of \
+                         this device or of one conversation does not disclose them.";
 /// How long a step waits for a connection: an app that has just started, or has lost its node, has
 /// one by then.
 const CONNECT_MS: u64 = 3_000;
@@ -55,6 +58,7 @@ impl<S: Shell> Api<S> {
     pub async fn search_history<F: Future<Output = Result<Vec<Found>, Error>>>(
         &self,
         query: &SearchQuery,
+        accept: Option<Risk>,
         stored: impl Fn(Wanted, Filters) -> F,
     ) -> Result<SearchResults, Error> {
         let start = (query.until_ms.unwrap_or(u64::MAX), MessageId(0));
@@ -64,6 +68,9 @@ impl<S: Shell> Api<S> {
         };
         let mut search = query.request(cursor.before);
         search.check().map_err(|_| Error::TooLong { what: "the search", limit: limits::SEARCH_TEXT })?;
+        if !query.local && !search.text.is_empty() && self.search_discloses(query.conversation) {
+            Risk::Disclosure.check(accept, DISCLOSED)?;
+        }
         let limit = search.limit as usize;
         let mut wanted = Wanted { conversation: query.conversation, limit, ..Wanted::new(&search.text) };
         let (mut results, newest) = (SearchResults::default(), wanted.before);

@@ -67,10 +67,12 @@ pub struct KnownVaults {
     pub(crate) simple: Option<VaultKey>,
     /// The same for the renewal key of `importing`.
     pub(crate) importing_simple: Option<VaultKey>,
+    /// The last archive that the device has written, if it left out none of its messages.
+    pub(crate) whole: Option<u64>,
 }
 stored!(KnownVaults {
     recovery, taking, giving, importing, renewed_at, tended_ms, imported, fuller
-} added { simple, importing_simple });
+} added { simple, importing_simple, whole });
 
 /// The row of version 0.1.0.
 struct FirstRow {

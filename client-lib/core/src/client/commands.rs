@@ -6,7 +6,7 @@ use super::conversations::features::encryption::request_made;
 use super::conversations::features::posts::{self, Origin};
 use super::conversations::features::{flags, preferences, reading, typing};
 use super::conversations::{Conversations, lost};
-use super::decisions::sibling_leaves;
+use super::decisions::{begin_log_out, sibling_leaves};
 use super::io::ReadTicket;
 use super::{Answer, CallId, Client, Command, Query};
 use crate::error::Error;
@@ -56,6 +56,7 @@ impl Client {
                 return account.set_identity(io, call, &password, token.as_deref());
             }
             Command::Export(after) => return account.export(io, call, after.as_deref()),
+            Command::BeginLogOut => return begin_log_out(io, call),
             Command::LogOut => return account.log_out(io, call),
             Command::Devices => return account.devices(io, call),
             Command::Revoke(device) => return account.revoke(io, call, device, sibling_leaves(&mut base.table)),

@@ -2,13 +2,23 @@
 
 use rove_protocol::ids::{AccountId, DeviceId};
 
-use super::Client;
 use super::conversations::Table;
 use super::io::Io;
+use super::{Answer, CallId, Client};
 use crate::encryption::{PublicKey, Siblings};
 
 pub(crate) fn is_checking_devices(client: &Client) -> bool {
     client.account.is_checking_devices()
+}
+
+pub(super) fn begin_log_out(io: &mut Io, call: CallId) {
+    io.decisions.is_logging_out = true;
+    io.write_decisions();
+    io.done_when_stored(call, Answer::Done);
+}
+
+pub(crate) fn is_logging_out(client: &Client) -> bool {
+    client.io.decisions.is_logging_out
 }
 
 pub(crate) fn undone_blocks(client: &Client) -> &[AccountId] {

@@ -258,6 +258,8 @@ pub enum Command {
     SetIdentity(String, Option<String>),
     /// Get a page of everything that the server has about the account.
     Export(Option<String>),
+    /// Store that the user has decided to log out.
+    BeginLogOut,
     LogOut,
     Devices,
     Revoke(DeviceId),

@@ -25,7 +25,7 @@
 //! | `event` | the events, commands and actions of the shell |
 //! | `commands`, `frames`, `relay` | which part gets a command, a frame, or the event of a part |
 //! | `queries`, `data` | the state that the shell may read |
-//! | `decisions` | the removed devices and the undone blocks, for the keys and the calls |
+//! | `decisions` | the removed devices, the undone blocks and a logout, for the keys and the calls |
 //! | `outages` | the reason why there is no session |
 //! | `quiet` | the acknowledgements of QUIC that answer heartbeats |
 //! | `trace` | the record of the connection, for app developers |

@@ -119,8 +119,9 @@ pub(crate) struct Keyring {
     pub(crate) audiences: BTreeMap<ConversationId, Audience>,
     /// The device's own clock. A server that stops its clock cannot keep old keys in use.
     pub(crate) wall_ms: u64,
-    /// True if posts wait until the user accepts the new readers of a verified group.
-    pub(crate) asks_about_readers: bool,
+    /// Whether the app asks its user about the new readers of a verified group. With `false`, it
+    /// accepts them all. If it has not said, posts wait, and their outcomes fail.
+    pub(crate) asks_about_readers: Option<bool>,
     /// True if a tree has brought news, until the device asks for the shared verifications.
     pub(crate) lacks_verifications: bool,
     pub(crate) vaults: Bytes,
@@ -150,7 +151,7 @@ impl Keyring {
             actions: OwnActions::default(),
             audiences: BTreeMap::new(),
             wall_ms: 0,
-            asks_about_readers: false,
+            asks_about_readers: None,
             lacks_verifications: true,
             vaults: Bytes::new(),
             recovery: RecoveryWatch::default(),

@@ -22,11 +22,11 @@ const KNOWN: usize = 200;
 pub struct Readers {
     /// The other accounts that have the keys.
     pub accounts: Vec<AccountId>,
-    /// The new readers of a group whose other readers are all verified. If the app asks about
-    /// readers, posts wait until the user accepts or verifies them.
+    /// The new readers of a group whose other readers are all verified. Posts wait until the user
+    /// accepts or verifies them.
     pub unaccepted: Vec<AccountId>,
-    /// True if posts wait for `unaccepted`: this app asks about readers, or one that does has left
-    /// posts in the queue.
+    /// True if the device has held a post back for `unaccepted`, after it has checked the members
+    /// and the verifications of the account's other devices.
     pub holds_posts: bool,
     /// The members that had no device with keys at the last post. They can never open it.
     pub without_device: Vec<AccountId>,
@@ -80,6 +80,8 @@ pub(crate) struct Audience {
     /// True if the timeline shows that the own account has left the group.
     pub(super) has_left: bool,
 
+    /// True if a post has waited for the user since the last tree.
+    has_held_post: bool,
     /// The members for the next comparison with a tree, if the roster may lack some.
     pub(crate) members: Vec<AccountId>,
     /// The members that have lost their last device, until the event of the commit shows them.
@@ -243,6 +245,7 @@ impl Keyring {
         audience.listed = None;
         audience.departed.0.clear();
         audience.awaits_invitation = false;
+        audience.has_held_post = false;
         audience.without_device.0.retain(is_outside);
         // Another device of the account may have verified one of them.
         self.lacks_verifications |= !audience.notices.waiting.is_empty();
@@ -344,16 +347,26 @@ impl Keyring {
 
     /// Returns whether posts wait until the user accepts a reader.
     pub(super) fn awaits_user(&self, id: ConversationId) -> bool {
-        let asks = |audience: &Audience| self.asks_about_readers || audience.has_guarded_posts;
+        let asks = |audience: &Audience| self.asks_about_readers != Some(false) || audience.has_guarded_posts;
         self.audiences.get(&id).is_some_and(asks) && !self.unaccepted(id).is_empty()
     }
 
-    /// Stores whether queued posts need the user's consent to a new reader. Otherwise a script or a
-    /// background job, which asks nobody, would send them.
+    /// Notes that a post cannot be sealed. Returns whether it waits for a user whom the app has not
+    /// promised to ask.
+    pub(crate) fn hold_post(&mut self, id: ConversationId) -> bool {
+        let awaits_user = self.awaits_user(id);
+        if let Some(audience) = self.audiences.get_mut(&id) {
+            audience.has_held_post = awaits_user;
+        }
+        awaits_user && self.asks_about_readers != Some(true)
+    }
+
+    /// Stores whether queued posts need the user's consent to a new reader. Otherwise a program
+    /// that accepts all readers would send them.
     pub(crate) fn note_queue(&mut self, id: ConversationId, has_posts: bool) {
         let may_ask = || self.peer(id).is_none() && self.pins.values().any(|pin| pin.verified.is_some());
         let had_posts = self.audiences.get(&id).is_some_and(|audience| audience.has_guarded_posts);
-        if has_posts != had_posts && (!has_posts || (self.asks_about_readers && may_ask())) {
+        if has_posts != had_posts && (!has_posts || (self.asks_about_readers == Some(true) && may_ask())) {
             self.audience(id).has_guarded_posts = has_posts;
         }
     }
@@ -376,7 +389,7 @@ impl Keyring {
         Readers {
             accounts: accounts.0,
             unaccepted: self.unaccepted(id),
-            holds_posts: self.awaits_user(id),
+            holds_posts: audience.has_held_post && self.awaits_user(id),
             without_device: audience.without_device.0.clone(),
         }
     }

@@ -3,7 +3,7 @@
 //! A [`LocationScan`] asks the shell for the parts of a file that describe its content, and returns
 //! [patches](Patch). The shell applies them while it encrypts the file. In a container with offsets
 //! a patch keeps its length, so all offsets stay valid. A part that the scan does not understand
-//! stays as it is, and the sender gets a warning.
+//! stays as it is, and the file is sent only with consent.
 //!
 //! No crate fits: `nom-exif` only reads, `little_exif` and `metastrip` know no videos, and
 //! `exiftool-rs` rewrites a whole file in memory.
@@ -19,10 +19,14 @@ mod tiff;
 
 use std::ops::Range;
 
+use rove_protocol::registry::FileKind;
+
 pub use self::plan::Patch;
 use self::plan::{Doubt, Part, Plan, Step};
 use self::signs::Container;
 use super::picture::OutgoingPicture;
+use crate::error::Error;
+use crate::risk::Risk;
 
 /// Enough to recognise a container, and for the comments of an Ogg.
 const FIRST_BYTES: u64 = 4_096;
@@ -41,6 +45,16 @@ pub struct Removal {
     pub patches: Vec<Patch>,
     /// Says why the patched file may still have a location.
     pub warning: Option<String>,
+}
+
+/// Fails if a file has the `warning` of a [`Removal`], unless the call accepts [`Risk::Location`].
+pub fn check_location(warning: Option<&str>, kind: FileKind, accept: Option<Risk>) -> Result<(), Error> {
+    match warning {
+        // The app has made these itself, and a recorder may write a container without an index.
+        Some(_) if [FileKind::Voice, FileKind::Link].contains(&kind) => Ok(()),
+        Some(warning) => Risk::Location.check(accept, warning),
+        None => Ok(()),
+    }
 }
 
 impl LocationScan {

@@ -1,4 +1,4 @@
-//! The decisions of the user that a restored server may have forgotten.
+//! The decisions of the user that the server may lack: after a restore, or during a logout.
 //!
 //! A removal of a device is final, so the client repeats it. Another device may have ended a block
 //! in the time that the server has lost, so the client only warns about a missing block.
@@ -26,8 +26,10 @@ pub(crate) struct Decisions {
     pub(crate) doubted_blocks: Many<AccountId>,
     /// Those of them that the restored server does not block, until the user decides again.
     pub(crate) undone_blocks: Many<AccountId>,
+    /// True from the start of a logout until the store is empty.
+    pub(crate) is_logging_out: bool,
 }
-stored!(Decisions { removed, checked, doubted_blocks, undone_blocks });
+stored!(Decisions { removed, checked, doubted_blocks, undone_blocks } added { is_logging_out });
 
 /// When the account was last known to have no removed device.
 #[derive(Debug, Clone, Copy)]

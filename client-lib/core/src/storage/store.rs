@@ -213,13 +213,21 @@ pub struct Loaded {
     pub nodes: Vec<String>,
     /// The networks on which UDP did not work last time, newest first.
     pub networks_without_udp: Vec<String>,
-    /// The removed devices and the undone blocks, encoded; empty if there never were any.
+    /// The removed devices, the undone blocks and a logout, encoded; empty if there never were any.
     pub decisions: Bytes,
     /// The highest local id that was ever assigned.
     pub last_local: u64,
     pub expiring: Expiring,
     /// The rows of [`Change::Keys`], in any order.
     pub keys: Vec<(Bytes, Bytes)>,
+}
+
+impl Loaded {
+    /// Returns whether a logout has begun and was interrupted. The shell then empties the store
+    /// instead of starting a client with it.
+    pub fn is_logging_out(&self) -> bool {
+        super::decisions::Decisions::decode(self.decisions.clone()).is_logging_out
+    }
 }
 
 #[derive(Debug, Clone)]

@@ -108,9 +108,9 @@ fn no_call_with_a_result_succeeds_with_a_wrong_answer() {
         let api = api(Some(answer.clone()));
         all_fail!(api:
             reset_password("code", "new"), recovery_codes("old"), export(None), devices(), renew(String::new()),
-            delete_account(Proof::Password(String::new())), register_push(push.clone()), unregister_push(),
+            delete_account(Proof::Password(String::new()), None), register_push(push.clone()), unregister_push(),
             find_accounts(&["bob"]), account_info(BOB), name_of(BOB), profile(BOB), set_name("Al"),
-            set_status("away", None), block(BOB), unblock(BOB), report(report.clone()), privacy(),
+            set_status("away", None), block(BOB), unblock(BOB), report(report.clone(), None), privacy(),
             set_privacy(SetPrivacy { presence: Audience::Nobody, activity: false }),
             create_direct("bob"), create_direct_with(BOB), create_group("crew", &[BOB]), notes(), join(&link, &[]),
             find_conversation(ConversationId([2; 16])), accept(ROOM), decline(ROOM), details(ROOM, BOB), members(ROOM),
@@ -120,7 +120,7 @@ fn no_call_with_a_result_succeeds_with_a_wrong_answer() {
             items(ROOM, 1), events_after(ROOM, Seq(0), 1), fetch_older(ROOM, Seq(9), 1), seq_at(ROOM, 0),
             message(ROOM, Seq(1)), attachment(ROOM, ITEM, 0), more(FeedId(1), End::Older, 1),
             load_feed(FeedId(1), Shows::Timeline(ROOM), 1), mark_threads_read(ROOM), follows_thread(ROOM, Seq(1)),
-            follow_thread(ROOM, Seq(1), true), forward(ROOM, ROOM, ITEM), cancel(ROOM, ITEM),
+            follow_thread(ROOM, Seq(1), true), forward(ROOM, ROOM, ITEM, None), cancel(ROOM, ITEM),
         );
         assert!(matches!(now(Api::<Fixed>::queued(Pending(Some(answer)))), Some(Err(_))));
     }

@@ -23,6 +23,7 @@ val RoveException.code: ErrorCode
         is RoveException.StoreFailed -> code
         is RoveException.Closed -> code
         is RoveException.Internal -> code
+        is RoveException.NeedsConsent -> code
     }
 
 /** A description in English, for developers. */
@@ -37,4 +38,5 @@ val RoveException.reason: String
         is RoveException.StoreFailed -> reason
         is RoveException.Closed -> reason
         is RoveException.Internal -> reason
+        is RoveException.NeedsConsent -> reason
     }

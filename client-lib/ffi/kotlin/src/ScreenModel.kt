@@ -35,12 +35,32 @@ abstract class ScreenModel internal constructor(parent: CoroutineScope) : AutoCl
     private val lasting = CoroutineScope(parent.coroutineContext + SupervisorJob())
     private val actions = Mutex()
     private val mutableError = MutableStateFlow<RoveException?>(null)
+    private var withConsent: (() -> Unit)? = null
 
     /** The last failure, until the next action or [clearError]. */
     val error: StateFlow<RoveException?> = mutableError.asStateFlow()
 
     fun clearError() {
         mutableError.value = null
+        withConsent = null
+    }
+
+    /**
+     * Repeats the action that has failed with [RoveException.NeedsConsent], and accepts its risk.
+     * Call it if the user agrees to the `reason` of that [error].
+     */
+    fun acceptRisk() {
+        withConsent?.invoke()
+    }
+
+    /** Runs `call`. If it needs consent, [acceptRisk] calls `again`. */
+    internal suspend fun <T> asking(again: (Risk) -> Unit, call: suspend () -> T): T {
+        try {
+            return call()
+        } catch (error: RoveException.NeedsConsent) {
+            withConsent = { again(error.risk) }
+            throw error
+        }
     }
 
     /** Stops following the client. */

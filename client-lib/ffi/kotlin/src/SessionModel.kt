@@ -110,21 +110,34 @@ class SessionModel(private val phone: Phone, scope: CoroutineScope) : ScreenMode
         ask { phone.logInWithIdToken(server.trim(), idToken, handle?.trim()) }
     }
 
-    /** Removes this device from the account, and deletes its data, also after it was logged out. */
-    fun logOut() = change {
-        ask {
-            user = null
-            phone.logOut()
-            null
+    /**
+     * Removes this device from the account, and deletes its data, also after it was logged out.
+     * Unsaved encrypted messages need [acceptRisk], or [acceptLoss] with [asksBeforeLoss].
+     */
+    fun logOut() = change { ask(agreed = { leave(Risk.HISTORY_LOSS) }) { leave(null) } }
+
+    private suspend fun leave(accept: Risk?): Client? {
+        val before = user
+        user = null
+        try {
+            asking({ risk -> change { show(leave(risk)) } }) { phone.logOut(accept) }
+        } catch (error: RoveException.NeedsConsent) {
+            user = user ?: before
+            throw error
         }
+        return null
     }
 
     /**
      * Deletes the account, logs all its devices out, and empties the store. Ask the user first. An
      * account without a password needs a new ID token. A wrong proof fails with `FORBIDDEN`.
+     * Unsaved encrypted messages need [acceptRisk].
      */
-    fun deleteAccount(password: String? = null, idToken: String? = null) = change {
-        phone.client()?.deleteAccount(password, idToken) ?: return@change
+    fun deleteAccount(password: String? = null, idToken: String? = null) = delete(password, idToken, null)
+
+    private fun delete(password: String?, idToken: String?, accept: Risk?): Unit = change {
+        val client = phone.client() ?: return@change
+        asking({ risk -> delete(password, idToken, risk) }) { client.deleteAccount(password, idToken, accept) }
         user = null
         show(null)
         // The phone still has the secret for push notifications.
@@ -154,11 +167,11 @@ class SessionModel(private val phone: Phone, scope: CoroutineScope) : ScreenMode
         }
     }
 
-    /** Runs an action that may empty the store, or lets it wait for the user. */
-    private suspend fun ask(action: suspend () -> Client?) {
+    /** Runs an action that may empty the store, or lets it or `agreed` wait for the user. */
+    private suspend fun ask(agreed: (suspend () -> Client?)? = null, action: suspend () -> Client?) {
         val lost = if (asksBeforeLoss) phone.prepareLogOut() else null
         if (lost == null || lost.isEmpty) return show(action())
-        waiting = action
+        waiting = agreed ?: action
         mutableLoss.value = lost
     }
 

@@ -142,10 +142,16 @@ class TimelineModel(private val client: Client, conversation: String, scope: Cor
     /**
      * Reports the author of an item to the operators of the server, who get a copy of the message.
      * Call it before [block], which hides the text. `onReported` runs when the server has the report.
+     * An encrypted message needs [acceptRisk].
      */
-    fun report(item: TimelineItem, reason: ReportReason, comment: String? = null, onReported: () -> Unit = {}) = act {
-        holder.use { client.report(it.id(), item.author, reason, listOfNotNull(item.position), comment) }
-        if (isOpen) onReported()
+    fun report(item: TimelineItem, reason: ReportReason, comment: String? = null, onReported: () -> Unit = {}) {
+        fun send(accept: Risk?): Unit = act {
+            asking(::send) {
+                holder.use { client.report(it.id(), item.author, reason, listOfNotNull(item.position), comment, accept) }
+            }
+            if (isOpen) onReported()
+        }
+        send(null)
     }
 
     /** Blocks an account, such as the `author` of an item. The account is not told. */

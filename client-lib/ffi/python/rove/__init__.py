@@ -42,6 +42,9 @@ if _typing.TYPE_CHECKING:
 
         class Internal(_Error): ...
 
+        class NeedsConsent(_Error):
+            risk: Risk
+
 
 _GENERATED_FOR_ITSELF = ("Protocol", "Impl", "InternalError", "stop_library", "library_was_forked")
 __all__ = [_name for _name in _rove.__all__ if not _name.endswith(_GENERATED_FOR_ITSELF)]

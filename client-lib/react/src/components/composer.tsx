@@ -1,9 +1,10 @@
 // The form in which a user writes.
 
 import { type ClipboardEvent, type KeyboardEvent, type ReactElement, type ReactNode, type RefObject } from "react";
-import { useEffect, useRef } from "react";
-import type { Conversation } from "rove-client";
-import { type ComposerResult, useComposer, useConversation } from "../hooks/index.ts";
+import { useCallback, useEffect, useRef } from "react";
+import type { Conversation, RoveError } from "rove-client";
+import { type ComposerResult, useClient, useComposer, useConversation } from "../hooks/index.ts";
+import { type Follower, useFollower } from "../hooks/store.ts";
 import { ErrorBar, Icon, IconButton, TextButton, useLasting } from "./basics.tsx";
 import { useTexts } from "./texts.tsx";
 import { Tray, dropTarget } from "./tray.tsx";
@@ -26,8 +27,39 @@ export function Composer({ conversationId, conversationKey }: ComposerProps): Re
   const { conversation, summary } = useConversation({ id: conversationId, key: conversationKey });
   return (
     <div className="rove rove-composer">
+      {conversation && (
+        <NewReaders conversation={conversation} accounts={summary?.readers?.unaccepted.join(" ") ?? ""} />
+      )}
       {conversation && summary?.can.post && <ComposerForm conversation={conversation} />}
       {summary?.can.post === false && <div className="rove-event">{texts.readOnly}</div>}
+    </div>
+  );
+}
+
+/** Asks about the new readers for whom posts wait. `accounts` has their ids, with spaces between. */
+function NewReaders({ conversation, accounts }: { conversation: Conversation; accounts: string }): ReactNode {
+  const texts = useTexts();
+  const client = useClient();
+  const follower: Follower<string[]> = useCallback(
+    (scope, show) => {
+      if (!client || !accounts) return;
+      const nameOf = (id: string) =>
+        client.accountInfo(id).then(
+          ({ name }) => name,
+          () => id,
+        );
+      scope.follow(() => Promise.all(accounts.split(" ").map(nameOf)).then(show));
+    },
+    [client, accounts],
+  );
+  const names = useFollower(follower);
+  if (!names) return null;
+  // After a failure, the question stays.
+  const accept = (): void => void conversation.acceptReaders(accounts.split(" ")).catch(() => {});
+  return (
+    <div className="rove-bar rove-error" role="alert">
+      <span>{texts.newReaders(names)}</span>
+      <TextButton onClick={accept}>{texts.sendAnyway}</TextButton>
     </div>
   );
 }
@@ -58,6 +90,11 @@ function ComposerForm({ conversation }: { conversation: Conversation }): ReactEl
   return (
     <div {...dropTarget(composer.attach)}>
       <ErrorBar error={composer.error} onDismiss={() => inField(composer.clearError)} />
+      {(composer.error as RoveError | undefined)?.risk && (
+        <div className="rove-bar">
+          <TextButton onClick={() => inField(composer.acceptRisk)}>{texts.sendAnyway}</TextButton>
+        </div>
+      )}
       {composer.refusedEdits.map((edit) => (
         <div key={edit.id} className="rove-bar rove-error" role="alert">
           <span>{texts.refusedEdit(edit.refusalReason)}</span>

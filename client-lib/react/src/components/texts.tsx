@@ -104,6 +104,9 @@ const ENGLISH = {
   attach: "Attach files",
   detach: (name: string): string => `Remove ${name}`,
   keepsLocation: "May show where it was taken",
+  newReaders: (names: readonly string[]): string =>
+    `Your messages wait, because you have not verified these new readers: ${names.join(", ")}`,
+  sendAnyway: "Send anyway",
   replyingTo: (name: string): string => (name ? `Reply to ${name}` : "Reply"),
   editing: "Edit the message",
   readOnly: "You cannot write in this conversation.",

@@ -1,7 +1,7 @@
 // The state and the actions of the field in which a user writes. `writing.ts` has the rules for the
 // draft, and the client's store merges the drafts of several windows.
 
-import type { Client, Conversation, RefusedEdit, SavedDraft, TimelineItem } from "rove-client";
+import type { Client, Conversation, RefusedEdit, Risk, RoveError, SavedDraft, TimelineItem } from "rove-client";
 import { keepOpenFor, withConversation } from "./pending.ts";
 import { Scope, toError } from "./scope.ts";
 import { NONE, Store } from "./store.ts";
@@ -54,6 +54,8 @@ export interface ComposerActions {
    * it fails, the text and the files return to the field.
    */
   readonly send: () => void;
+  /** Like `send`, and accepts the `risk` of `error`. Call it if the user agrees to its message. */
+  readonly acceptRisk: () => void;
   /** Moves the text of a refused edit into the draft. */
   readonly recover: (edit: RefusedEdit) => void;
   /** Drops a refused edit. */
@@ -72,6 +74,7 @@ export interface ComposerTarget {
 interface Submission {
   readonly sent: SavedDraft;
   readonly files: readonly ComposerFile[];
+  readonly accept?: Risk;
 }
 
 const EMPTY_FIELD: ComposerState = {
@@ -93,13 +96,13 @@ function isSameDraft(one: SavedDraft, other: SavedDraft): boolean {
   );
 }
 
-async function post(chat: Conversation, { sent, files }: Submission): Promise<void> {
+async function post(chat: Conversation, { sent, files, accept }: Submission): Promise<void> {
   const options = { replyTo: sent.reply?.id, thread: sent.thread, formatted: !sent.isVerbatim };
   // The indentation of a first line may belong to pasted code.
   const text = sent.text.replace(/^\s*\n/, "").trimEnd();
   chat.setTyping(false);
   if (sent.edit) await chat.edit(sent.edit.id, (sent.editText ?? "").trimEnd());
-  else if (files.length > 0) await chat.sendFiles(files, { ...options, caption: text });
+  else if (files.length > 0) await chat.sendFiles(files, { ...options, caption: text, accept });
   else await chat.send(text, options);
 }
 
@@ -135,6 +138,7 @@ export class ComposerModel {
     attach: (files) => this.#setFiles([...new Set([...this.#files, ...files])]),
     detach: (file) => this.#setFiles(this.#files.filter((other) => other !== file)),
     send: () => this.#send(),
+    acceptRisk: () => this.#send((this.store.get().error as RoveError | undefined)?.risk),
     recover: (edit) => this.#endRefused(edit, edit.text),
     dismiss: (edit) => this.#endRefused(edit, ""),
     clearError: () => this.store.update({ error: undefined }),
@@ -244,11 +248,11 @@ export class ComposerModel {
     return writing.submitEdit(this.#draft, isCaption, this.#subject?.text);
   }
 
-  #send(): void {
+  #send(accept?: Risk): void {
     const submission = this.#submission();
     if (!submission) return;
     const { rest, sent } = submission;
-    if (sent && !sent.edit && this.#files.length > 0) this.#sendFiles({ sent, files: this.#files });
+    if (sent && !sent.edit && this.#files.length > 0) this.#sendFiles({ sent, files: this.#files, accept });
     else if (sent) this.#submissions.push({ sent, files: NONE });
     if (sent && !sent.edit) {
       this.#files = NONE;

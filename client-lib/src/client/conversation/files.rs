@@ -32,6 +32,10 @@ impl Conversation {
     /// [`Error::InvalidArgument`] if a file cannot be read, or [changes](Attachment::from_path)
     /// meanwhile. Before anything is encrypted, [`Error::Server`] names a limit that the server has
     /// announced: `BodyTooLarge` for one file, and `LimitExceeded` for all together.
+    ///
+    /// [`Error::NeedsConsent`] for a file with a [warning](Attachment::location_warning), unless
+    /// the handle is [accepting](Conversation::accepting)
+    /// [`Risk::Location`](crate::Risk::Location).
     pub async fn send_files(
         &self,
         files: Vec<Attachment>,
@@ -71,9 +75,11 @@ impl Conversation {
     ///
     /// # Errors
     /// The errors of [`Conversation::post`] and [`Conversation::message`], and [`Error::NotFound`]
-    /// for an unknown message.
+    /// for an unknown message. [`Error::NeedsConsent`] if [`Conversation::forward_discloses`]
+    /// holds, unless the handle is [accepting](Conversation::accepting) that.
     pub async fn forward_files(&self, from: &Conversation, item: impl Into<ItemId>) -> Result<PostHandle, Error> {
-        self.queue_in_turn(self.api().forward(self.id, from.id, item.into()).await?).await
+        let command = self.api().forward(self.id, from.id, item.into(), self.client.accept).await;
+        self.queue_in_turn(std::future::ready(command)).await
     }
 
     /// Returns the preview of the file at `index` of
@@ -155,7 +161,7 @@ impl Conversation {
         let files: Vec<_> = blocking(|| files.map(Attachment::pinned).collect()).await?;
         let sizes: Vec<_> = files.iter().map(|(_, size)| size.given).collect();
         let limits = self.api().file_limits(caption, &sizes).await?;
-        Sealed::new(&self.client.inner, files, limits).await
+        Sealed::new(&self.client.inner, files, limits, self.client.accept).await
     }
 
     fn download(&self, item: Option<ItemId>, file: FileRef, key: FileKey) -> Download {

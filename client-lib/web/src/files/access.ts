@@ -3,7 +3,7 @@
 import * as platform from "#platform";
 import type { Caller } from "../caller.ts";
 import type { ArgsOf } from "../port.ts";
-import type { FileInfo, FileUrl, OutgoingFile, Progress } from "../types.ts";
+import type { Consent, FileInfo, FileUrl, OutgoingFile, Progress } from "../types.ts";
 import { FileReader, readPicture } from "./reader.ts";
 import { bytesOf } from "./segments.ts";
 import * as sender from "./sender.ts";
@@ -18,11 +18,11 @@ export async function prepare(caller: Caller, file: Blob | OutgoingFile): Promis
 /** Queues a message with files, and returns the id of its item. */
 export async function send(
   caller: Caller,
-  message: ArgsOf<"send">,
+  message: ArgsOf<"send"> & Consent,
   files: readonly (Blob | OutgoingFile)[],
   progress: Progress,
 ): Promise<string> {
-  const prepared = await sender.prepareAll(caller, files, message.text, progress.signal);
+  const prepared = await sender.prepareAll(caller, files, message, progress.signal);
   return sender.callWithFiles(caller, ["send", message], prepared, progress);
 }
 

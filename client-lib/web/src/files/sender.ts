@@ -8,7 +8,7 @@ import * as platform from "#platform";
 import type { Caller } from "../caller.ts";
 import { type RoveError, damaged } from "../error.ts";
 import type { ArgsOf, ResultOf, Sealing, Source } from "../port.ts";
-import type { FileDescription, OutgoingFile, Progress } from "../types.ts";
+import type { Consent, FileDescription, OutgoingFile, Progress } from "../types.ts";
 import { UNSAFE, formatOf } from "./formats.ts";
 import { withoutLocation } from "./location.ts";
 import { PIECE_SEGMENTS, SEGMENT, bytesOf } from "./segments.ts";
@@ -41,19 +41,21 @@ export async function prepare(caller: Caller, given: Blob | OutgoingFile): Promi
   return [prepared, warning];
 }
 
-/** Prepares the files of a message. Fails if they break a limit of the server. */
+/** Prepares the files of a message. Fails if they break a limit, or lack consent. */
 export async function prepareAll(
   caller: Caller,
   files: readonly (Blob | OutgoingFile)[],
-  caption: string,
+  { text: caption, accept }: { readonly text: string } & Consent,
   signal?: AbortSignal,
 ): Promise<Prepared[]> {
   const all = [];
   // One at a time, because a decoded picture needs up to 200 MB.
   for (const file of files) {
     signal?.throwIfAborted();
-    const [prepared, warning] = await prepare(caller, file);
-    if (warning && !("locationWarning" in file)) console.warn(`rove: ${warning}`);
+    const [prepared, found] = await prepare(caller, file);
+    // `Client.prepare` describes an unknown format as a file, which is not searched again.
+    const warning = found ?? (file instanceof Blob || file.asFile ? undefined : file.locationWarning);
+    if (warning) await caller.call("checkLocation", { warning, kind: prepared.kind, accept });
     all.push(prepared);
   }
   const sizes = all.map(({ data, preview }) => data.size + (preview?.size ?? 0));

@@ -189,7 +189,7 @@ for (const name of BROWSERS) {
         const { other } = await meet(t, page);
         const found = await page.evaluate(async (prefix) => {
           const files = app.hostileFiles().map((data) => ({ data, name: prefix + data.name }));
-          await app.chat.sendFiles(files, { caption: "hostile" });
+          await app.chat.sendFiles(files, { caption: "hostile", accept: "location" });
           const item = await app.postedItem(app.chat, "hostile");
           await app.client.save(item.files[0]!);
           const urls = await Promise.all(item.files.map((file) => app.client.fileUrl(file)));

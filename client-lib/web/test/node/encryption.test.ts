@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import * as fs from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import { Client, type Conversation, configure } from "rove-client";
+import { Client, type Consent, type Conversation, type Risk, configure } from "rove-client";
 import { first, textsUntil } from "../support/feeds.ts";
 import { PASSWORD, PATIENCE_MS, type Server, startServer, temporaryDirectory } from "../support/index.ts";
 
@@ -132,4 +132,29 @@ test("a revoked store stays for its account, and a log-out saves it", { timeout 
   assert.deepEqual(await textsUntil(await alice.conversation(group.id), "two"), ["one", "two"]);
   await alice.logOut();
   assert.equal((await (await logIn("alice")).useCode(code)).messages, 2);
+});
+
+test("a call that discloses or destroys encrypted messages needs consent", { timeout }, async (t) => {
+  const server = await startServer(t);
+  const [alice, bob] = [await withKeys(t, server, "alice"), await withKeys(t, server, "bob")];
+  const group = await alice.createEncryptedGroup("Family", [bob.account]);
+  const position = await say(group, "okapi");
+  const theirs = await bob.conversation(group.id);
+  await textsUntil(theirs, "okapi");
+  const item = (await theirs.message(position))!;
+  const notes = await bob.notes();
+  const report = { conversation: group.id, account: alice.account, reason: "spam", positions: [position] } as const;
+  const calls: [Risk, (consent: Consent) => Promise<unknown>][] = [
+    ["disclosure", (consent) => notes.forward(item, consent)],
+    ["disclosure", (consent) => notes.forward({ text: item.text, isFormatted: false }, consent)],
+    ["disclosure", (consent) => bob.report(report, consent)],
+    ["disclosure", (consent) => bob.searchHistory("okapi", consent)],
+    ["historyLoss", (consent) => alice.deleteAccount({ password: PASSWORD }, consent)],
+    ["historyLoss", (consent) => bob.logOut(consent)],
+  ];
+  await notes.forward({ text: "soup", isFormatted: false });
+  for (const [risk, call] of calls) {
+    await assert.rejects(call({}), { kind: "needsConsent", risk });
+    await call({ accept: risk });
+  }
 });

@@ -99,6 +99,10 @@ describe("files", () => {
     assert.deepEqual(await Promise.all(received), await Promise.all([clean, clean, data, photo].map(sha256Of)));
     assert.equal((await alice.prepare(data)).locationWarning, undefined);
     assert.match((await alice.prepare(video("lociPar"))).locationWarning!, /^a.mov may keep its location/);
+    for (const file of [video("lociPar"), await alice.prepare(new File(["RIFF\0\0\0\0AVI "], "a.avi"))]) {
+      await assert.rejects(mine.sendFiles([file]), { kind: "needsConsent", risk: "location" });
+      await (await mine.sendFiles([file], { accept: "location" })).posted();
+    }
   });
 
   it("a file above the limit is refused before it is encrypted", async () => {
@@ -109,7 +113,7 @@ describe("files", () => {
 
   it("hostile files have a harmless type and name", async () => {
     const { bob, mine, theirs } = await pair();
-    await mine.sendFiles(hostileFiles(), { caption: "hostile" });
+    await mine.sendFiles(hostileFiles(), { caption: "hostile", accept: "location" });
     for (const file of (await postedItem(theirs, "hostile")).files) {
       assert.deepEqual([file.kind, (await bob.download(file)).type], ["file", "application/octet-stream"], file.name);
       assert.match(file.name, /^\w[\w. ]*$/);

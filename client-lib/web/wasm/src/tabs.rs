@@ -10,6 +10,7 @@ use rove_client_core::client::{Command, Credentials, INITIAL_EVENTS, IdTokenLogI
 use rove_client_core::connection::carriers::{Carriers, QUIC_RETRY_MS};
 use rove_client_core::error::Error;
 use rove_client_core::requests::reconnect::CAP_MS;
+use rove_client_core::risk::Risk;
 use rove_client_core::storage::handover::{Handover, other_account};
 use rove_client_core::storage::store::{Change, Loaded};
 use rove_client_core::storage::user_store::{StoreClaim, check_user_id, must_keep};
@@ -53,7 +54,7 @@ pub(crate) struct Tabs {
     io: Rc<Io>,
     app: String,
     carriers: Carriers,
-    asks_about_readers: bool,
+    asks_about_readers: Option<bool>,
     is_browser: bool,
     current: RefCell<Option<Rc<Client>>>,
     attached: RefCell<Vec<Rc<Tab>>>,
@@ -79,7 +80,7 @@ impl Tabs {
             io,
             app: app.unwrap_or(concat!("rove-client ", env!("CARGO_PKG_VERSION"), " (web)")).to_owned(),
             carriers,
-            asks_about_readers: start.flag("askAboutReaders"),
+            asks_about_readers: start.get("askAboutReaders")?,
             is_browser: start.flag("isBrowser"),
             current: RefCell::default(),
             attached: RefCell::default(),
@@ -186,9 +187,11 @@ impl Tabs {
     fn start(&self, client: Rc<Client>) -> Rc<Client> {
         self.current.replace(Some(client.clone()));
         self.io.act(files(record! { "type": "keepFiles", "hashes": list(client.core().sealed_files()) }));
-        if encryption::HAS_ENCRYPTION && self.asks_about_readers {
+        if encryption::HAS_ENCRYPTION
+            && let Some(asks) = self.asks_about_readers
+        {
             // The core has it at once, and so before it seals the posts of the outbox.
-            drop(client.api().ask_about_readers(true));
+            drop(client.api().ask_about_readers(asks));
         }
         if self.is_browser {
             client.submit(Command::InBrowser);
@@ -201,6 +204,23 @@ impl Tabs {
         client
     }
 
+    /// Loads the store, after it has completed an interrupted logout.
+    async fn load(&self) -> Result<Loaded> {
+        let loaded = store::load(&self.io).await?;
+        if !loaded.is_logging_out() {
+            return Ok(loaded);
+        }
+        self.wipe(None).await?;
+        if let Some(account) = loaded.account {
+            let origin = Origin::parse(&account.server)?;
+            let client = self.new_client(origin, Loaded { account: Some(account), ..Loaded::default() })?;
+            client.has_store.set(false);
+            client.api().log_out().await;
+            client.end().await;
+        }
+        Ok(Loaded::default())
+    }
+
     fn open(&self, loaded: Loaded) -> Result<Rc<Client>> {
         let origin = Origin::parse(&loaded.account.as_ref().ok_or(Error::NotLoggedIn)?.server)?;
         Ok(self.start(self.new_client(origin, loaded)?))
@@ -209,7 +229,7 @@ impl Tabs {
     /// Returns the client of the store if this user is logged in with it. It starts no other one.
     async fn open_as_user(&self, (server, .., checks_pins, _): LogIn<'_>, user_id: &str) -> Result<Rc<Client>> {
         check_user_id(user_id)?;
-        let loaded = store::load(&self.io).await?;
+        let loaded = self.load().await?;
         match StoreClaim::of(&loaded, &Origin::parse(server)?.server, user_id, checks_pins) {
             StoreClaim::LoggedIn => {}
             StoreClaim::NeedsLogIn => return Err(Error::NotLoggedIn.into()),
@@ -223,7 +243,7 @@ impl Tabs {
     async fn attach(&self, earlier: Option<DeviceId>) -> Result<Rc<Client>> {
         let client = match self.current() {
             Some(client) => client,
-            None => self.open(store::load(&self.io).await?)?,
+            None => self.open(self.load().await?)?,
         };
         let device = client.core().account().device;
         if earlier.is_some_and(|earlier| earlier != device) {
@@ -236,7 +256,7 @@ impl Tabs {
     async fn enter(&self, log_in: LogIn<'_>, secret: Secret<'_>) -> Result<Rc<Client>> {
         let (server, .., checks_pins, keeps) = log_in;
         let server = Origin::parse(server)?.server;
-        let loaded = store::load(&self.io).await?;
+        let loaded = self.load().await?;
         let is_logged_in = match self.current() {
             Some(client) => !client.core().was_logged_out(),
             None => loaded.account.as_ref().is_some_and(|account| !account.is_revoked()),
@@ -362,21 +382,27 @@ impl Entry<'_> {
     }
 
     /// Returns whether the server has revoked the device.
-    async fn log_out(&self) -> Result<bool> {
+    async fn log_out(&self, accept: Option<Risk>) -> Result<bool> {
         // Another tab has logged out before, and the store may have a new account by now.
         let Some(client) = self.client()?.ok().filter(|client| !client.has_ended()) else { return Ok(true) };
+        client.api().begin_log_out(accept).await?;
         let is_revoked = client.api().log_out().await;
         self.tabs.wipe(None).await?;
         Ok(is_revoked)
     }
 
-    async fn delete_account(&self, password: Option<&str>, id_token: Option<&str>) -> Result<u64> {
+    async fn delete_account(
+        &self,
+        password: Option<&str>,
+        id_token: Option<&str>,
+        accept: Option<Risk>,
+    ) -> Result<u64> {
         let client = self.client()??;
         let proof = match id_token {
             Some(id_token) => Proof::IdToken(id_token.to_owned()),
             None => Proof::Password(password.ok_or_else(|| Failure::argument("password"))?.to_owned()),
         };
-        let erase_at_ms = client.api().delete_account(proof).await?;
+        let erase_at_ms = client.api().delete_account(proof, accept).await?;
         let _turn = self.tabs.io.turn(Lane::Tabs).await;
         if !client.has_ended() {
             self.tabs.wipe(None).await?;

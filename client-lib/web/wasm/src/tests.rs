@@ -34,6 +34,8 @@ pub(crate) struct Host {
     /// Whether each write was durable.
     pub(crate) writes: Vec<bool>,
     is_disk_full: bool,
+    /// True if HTTP requests get no answer, and no time passes.
+    stops_at_request: bool,
     answers: BTreeMap<u64, Value>,
     last_call: u64,
     steps: u8,
@@ -86,6 +88,9 @@ impl Host {
         if action.field("type").to() == Some("http") {
             let silence_ms = action.get("silenceMs").unwrap();
             self.requests.push((action.get("url").unwrap(), silence_ms));
+            if self.stops_at_request {
+                return None;
+            }
             match self.failures.pop_front() {
                 Some(Some(status)) => {
                     let body = if status == 503 { unavailable() } else { "<html>".to_owned() };
@@ -323,6 +328,19 @@ fn after_a_log_out_no_tab_touches_the_store() {
     let disk = host.disk.clone();
     host.call("b", "logOut", Value::Nothing).unwrap();
     assert_eq!(host.disk, disk);
+}
+
+#[test]
+fn the_next_engine_completes_an_interrupted_logout() {
+    let mut host = Host::logged_in();
+    host.stops_at_request = true;
+    let logout = host.begin("a", "logOut", Value::Nothing);
+    assert_eq!((host.answer(logout), host.requests.len()), (None, 1));
+
+    let mut host = Host::new(host.disk);
+    assert_eq!(host.call("a", "attach", Value::Nothing), error("loggedOut"));
+    assert_eq!(host.disk, Disk::new());
+    assert!(host.requests.iter().any(|(url, _)| url.ends_with("/v1/log-out")));
 }
 
 #[test]

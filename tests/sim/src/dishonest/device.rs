@@ -104,9 +104,8 @@ impl World {
             Client::with_encryption(options(&[NodeId(1)], 0, 6), device.handset.disk.written.load(), mls, rules)?;
         device.handset.start(core, self.rng.any());
         device.app = Some(WatchedApp { operations, feed: None });
-        if device.screen.asks && bug != Some(Bug::NeverAsks) {
-            self.command(at, Command::Keys(KeysCommand::AskAboutReaders(true)))?;
-        }
+        let asks = device.screen.asks && bug != Some(Bug::NeverAsks);
+        self.command(at, Command::Keys(KeysCommand::AskAboutReaders(asks)))?;
         self.note(at, "starts");
         self.command(at, Command::Start)
     }

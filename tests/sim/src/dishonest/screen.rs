@@ -64,7 +64,7 @@ pub(super) struct View {
 #[derive(Debug, Default)]
 pub(super) struct Screen {
     pub(super) me: AccountId,
-    /// Whether the app asks about new readers. A script does not.
+    /// Whether the app asks about new readers. Otherwise it accepts them all.
     pub(super) asks: bool,
     /// The accounts that the app has called verified. Only a user of the account ends that.
     pub(super) verified: BTreeSet<AccountId>,

@@ -100,6 +100,8 @@ impl World {
         let mut shown: Vec<_> = device.handset.disk.written.conversations.keys().copied().collect();
         shown.retain(|_| self.rng.chance(400));
         self.note(format_args!("d{at} starts"));
+        // These users write to all members. The simulator `dishonest` asks about new readers.
+        self.command(at, Command::Keys(rove_client_core::encryption::KeysCommand::AskAboutReaders(false)))?;
         self.command(at, Command::Start)?;
         shown.into_iter().try_for_each(|id| self.command(at, Command::Open(id)))
     }

@@ -6,13 +6,14 @@ use std::time::Duration;
 
 use jiff::tz::TimeZone;
 use rove_client::registry::ErrorCode;
-use rove_client::{Client, EncryptionStatus, Error, Options, PasswordChange, Proof};
+use rove_client::{Client, EncryptionStatus, Error, Options, PasswordChange, Proof, Risk};
 
 use super::account_args::{
     DeviceArgs, LinkIdentityArgs, LogInArgs, PasswordArgs, PasswordInput, ResetPasswordArgs, SignUpArgs,
 };
 use crate::cli::common::error::Failure;
 use crate::cli::common::loss::Warning;
+use crate::cli::common::question::{Consent, declined};
 use crate::cli::common::unsent::{self, Outbox};
 use crate::cli::common::{output, password, profile, target};
 
@@ -227,9 +228,17 @@ const FIRST_ATTEMPT: Duration = Duration::from_secs(3);
 pub async fn log_out(at: Option<&Path>, yes: bool) -> Result<(), Failure> {
     let client = Client::open(profile::existing(at)?).await?;
     let before = Outbox::of(&client).await?;
+    let has_keys = !matches!(client.device_keys(), EncryptionStatus::Off | EncryptionStatus::Unsupported);
+    if yes || (before.is_empty() && !has_keys) {
+        // No question will come, and each of the next steps may wait for the server.
+        begin_log_out(at, &client, yes.then_some(Risk::HistoryLoss)).await?;
+    }
     // After a suspension, the server accepts the device again, which can then save its history.
     client.is_logged_in().await;
-    let confirmed = Warning::save_and_confirm(&client, &before, "Log out?", yes).await;
+    let confirmed = match Warning::save_and_confirm(&client, &before, "Log out?", yes).await {
+        Ok(accept) => begin_log_out(at, &client, accept).await,
+        Err(failure) => Err(failure),
+    };
     // With nothing to save, the first attempt to connect has only just begun.
     _ = tokio::time::timeout(FIRST_ATTEMPT, crate::cli::common::waiting::is_online(&client)).await;
     target::note_outage(&client);
@@ -239,7 +248,6 @@ pub async fn log_out(at: Option<&Path>, yes: bool) -> Result<(), Failure> {
     }
     let handle = crate::users::own_name(&client);
     let is_revoked = client.log_out().await?;
-    profile::remove_files(at)?;
     tell!("logged out {handle}");
     if !is_revoked {
         note!(
@@ -250,8 +258,14 @@ pub async fn log_out(at: Option<&Path>, yes: bool) -> Result<(), Failure> {
     Ok(())
 }
 
+/// After this, the next command completes the logout if this one is interrupted.
+async fn begin_log_out(at: Option<&Path>, client: &Client, accept: Option<Risk>) -> Result<(), Failure> {
+    client.accepting(accept).begin_log_out().await?;
+    profile::remove_files(at)
+}
+
 /// Deletes the account, and its data from the profile.
-pub async fn delete(at: Option<&Path>, args: &password::ProofArgs) -> Result<(), Failure> {
+pub async fn delete(at: Option<&Path>, args: &password::ProofArgs, yes: bool) -> Result<(), Failure> {
     let client = profile::open(at).await?;
     let handle = crate::users::own_name(&client);
     if client.policy().await.is_some_and(|policy| !policy.delete_account) {
@@ -264,9 +278,14 @@ pub async fn delete(at: Option<&Path>, args: &password::ProofArgs) -> Result<(),
     );
     Warning::after_saving(&client).await?.print();
     let proof = args.get()?;
-    let deleted = client.delete_account(proof).await;
+    let delete = |accept| {
+        let client = client.accepting(accept);
+        let proof = proof.clone();
+        async move { client.delete_account(proof).await }
+    };
+    let deleted = Consent::new(yes, false).call("Delete the account?", delete).await;
     client.close().await;
-    let time = output::local(deleted?, &TimeZone::system());
+    let time = output::local(deleted?.ok_or_else(declined)?, &TimeZone::system());
     profile::remove_files(at)?;
     tell!("{handle} will be erased on {time}: log in before that to keep it");
     Ok(())

@@ -106,7 +106,10 @@ impl std::fmt::Display for Failure {
 impl From<Error> for Failure {
     fn from(error: Error) -> Self {
         let code = match &error {
-            Error::InvalidArgument(_) | Error::UnusablePicture { .. } | Error::Address(_) => 2,
+            Error::InvalidArgument(_)
+            | Error::UnusablePicture { .. }
+            | Error::NeedsConsent { .. }
+            | Error::Address(_) => 2,
             Error::NotLoggedIn | Error::Tls(_) => 3,
             Error::Server { code, .. } | Error::Closed(code) => match *code {
                 ErrorCode::Unauthenticated | ErrorCode::Revoked => 3,

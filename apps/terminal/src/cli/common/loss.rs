@@ -2,7 +2,7 @@
 
 use std::io::{IsTerminal as _, stderr, stdin};
 
-use rove_client::{Client, Error, Loss, LossReason};
+use rove_client::{Client, Error, Loss, LossReason, Risk};
 
 use super::error::Failure;
 use super::meter::with_meter;
@@ -35,14 +35,24 @@ impl Warning {
 
     /// Saves the history and asks about the rest. Messages may arrive during the question, so it
     /// then saves again, and asks again if that loses something else.
-    pub async fn save_and_confirm(client: &Client, before: &Outbox, question: &str, yes: bool) -> Result<(), Failure> {
-        let shown = Self::after_saving(client).await?;
+    ///
+    /// Returns the risk that the user has accepted.
+    pub async fn save_and_confirm(
+        client: &Client,
+        before: &Outbox,
+        question: &str,
+        yes: bool,
+    ) -> Result<Option<Risk>, Failure> {
+        let mut shown = Self::after_saving(client).await?;
         shown.confirm(before, question, yes)?;
-        if yes || !has_person() || shown.loss.is_empty() || shown.loss.reason == Some(LossReason::Failed) {
-            return Ok(());
+        if !yes && has_person() && !shown.loss.is_empty() && shown.loss.reason != Some(LossReason::Failed) {
+            let now = Self::after_saving(client).await?;
+            if now.loss.reason != shown.loss.reason {
+                now.confirm(before, question, yes)?;
+                shown = now;
+            }
         }
-        let now = Self::after_saving(client).await?;
-        if now.loss.reason == shown.loss.reason { Ok(()) } else { now.confirm(before, question, yes) }
+        Ok((yes || shown.loss.conversations > 0).then_some(Risk::HistoryLoss))
     }
 
     pub fn print(&self) {

@@ -16,6 +16,7 @@ pub const EXPORT_CURSOR: &str = "unsent.00000000000000000000000000000000.0";
 #[derive(Default)]
 pub struct Outbox {
     queued: usize,
+    has_texts: bool,
     /// By the title of the conversation and the error code.
     refused: BTreeMap<(String, String), usize>,
 }
@@ -26,6 +27,7 @@ impl Outbox {
         let (mut outbox, mut next) = (Self::default(), Some(EXPORT_CURSOR.to_owned()));
         while let Some(after) = next {
             let page = client.export(Some(&after)).await?;
+            outbox.has_texts |= !page.lines.is_empty();
             for line in page.lines.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok()) {
                 match line["title"].as_str().zip(line["refused"].as_str()) {
                     Some((title, code)) => *outbox.refused.entry((title.into(), code.into())).or_default() += 1,
@@ -35,6 +37,11 @@ impl Outbox {
             next = page.next;
         }
         Ok(outbox)
+    }
+
+    /// Returns whether there is neither an unsent post nor a draft.
+    pub fn is_empty(&self) -> bool {
+        !self.has_texts
     }
 
     pub fn refused(&self) -> usize {

@@ -14,6 +14,7 @@ use super::list;
 use crate::caution::Caution;
 use crate::cli::common::error::Failure;
 use crate::cli::common::output::{print_json, print_line};
+use crate::cli::common::question::Consent;
 use crate::cli::common::{names, profile, question, target};
 use crate::consent::{self, Decision, Reason, ReportDraft};
 use crate::wrap::{clean_line, cut, pad};
@@ -300,21 +301,23 @@ async fn report(client: &Client, args: ReportArgs) -> Result<bool, Failure> {
     }
     let conversation = client.open_conversation(id).await?;
     target::synchronize(client, &conversation).await?;
-    if conversation.summary().is_some_and(|summary| summary.is_encrypted())
-        && !question::goes_on(crate::encryption::REPORT_WARNING, "Send the report?", args.yes)?
-    {
-        return Ok(false);
-    }
     let other = consent::account(client, &args.handle).await?;
     let seqs = args.seq.into_iter().map(Seq).collect();
     let draft = ReportDraft::new(&conversation, &other, args.reason, args.comment.unwrap_or_default(), seqs).await?;
+    let asked = Consent::new(args.yes, false);
     if let Some(gap) = draft.gap() {
         let warning = format!("{gap}: it was deleted, has expired, or was edited during a block");
-        if !question::goes_on(&warning, "Send the report anyway?", args.yes)? {
+        if !matches!(asked, Consent::Person) {
+            // A report with less evidence discloses nothing more.
+            note!("rove: warning: {warning}");
+        } else if !question::agrees(&warning, "Send the report anyway?")? {
             return Ok(false);
         }
     }
-    print_line(&draft.send(client).await?).map_err(Failure::after_change)?;
+    let draft = &draft;
+    let send = |accept| async move { draft.send(&client.accepting(accept)).await };
+    let Some(sent) = asked.call("Send the report?", send).await? else { return Ok(false) };
+    print_line(&sent).map_err(Failure::after_change)?;
     Ok(true)
 }
 

@@ -47,6 +47,10 @@ pub struct HistoryArgs {
     #[arg(long, value_name = "ID", conflicts_with_all = ["before", "since", "thread", "limit", "lost", "json"])]
     pub remove_lost: Option<String>,
 
+    /// Do not ask before all lost messages are deleted
+    #[arg(long, requires = "remove_lost")]
+    pub yes: bool,
+
     /// Print at most this number of events
     #[arg(long, value_name = "N", default_value_t = 50)]
     pub limit: usize,
@@ -70,7 +74,7 @@ pub async fn run(at: Option<&Path>, args: HistoryArgs) -> Result<(), Failure> {
     if args.lost || args.remove_lost.is_some() {
         let print = |item| lost::print(&conversation, &item, args.json, &zone);
         let result = match &args.remove_lost {
-            Some(which) => lost::remove(&conversation, which).await,
+            Some(which) => lost::remove(&conversation, which, args.yes).await,
             None => crate::lost::all(&conversation).into_iter().try_for_each(print),
         };
         lost::mention_unlisted(&conversation);

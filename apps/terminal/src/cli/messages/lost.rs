@@ -7,6 +7,7 @@ use serde_json::json;
 use crate::caution::with_protection;
 use crate::cli::common::error::Failure;
 use crate::cli::common::output::{file_json, local, print_json, print_line, rfc_3339};
+use crate::cli::common::question::{Consent, require};
 use crate::lost::{MARK, all, author, explain, marked_author};
 use crate::wrap::{clean, clean_line};
 
@@ -32,13 +33,13 @@ pub fn print(conversation: &Conversation, item: &TimelineItem, json: bool, zone:
 }
 
 /// Deletes the lost message with this id, or `all`.
-pub async fn remove(conversation: &Conversation, which: &str) -> Result<(), Failure> {
+pub async fn remove(conversation: &Conversation, which: &str, yes: bool) -> Result<(), Failure> {
     let count = conversation.client().lost_count(conversation.id());
     let item = all(conversation).into_iter().map(|item| item.id).find(|id| id.to_string() == which);
     if item.is_none() && which != "all" {
         return Err(Failure::usage("no lost message has this id; see `rove history --lost --json`"));
     } else if item.is_none() && count > 0 {
-        crate::cli::common::question::warn_or_ask(&explain(count), "Delete this copy?", false)?;
+        require(Consent::new(yes, false).allows(&explain(count), "Delete this copy?")?)?;
     }
     conversation.remove_lost(item).await?;
     let deleted = count.saturating_sub(conversation.client().lost_count(conversation.id()));

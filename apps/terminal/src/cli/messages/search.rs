@@ -5,14 +5,14 @@ use std::path::Path;
 use clap::Args;
 use jiff::tz::TimeZone;
 use rove_client::ids::ConversationId;
-use rove_client::{Client, ConversationSummary, Found, SearchQuery};
+use rove_client::{Client, ConversationSummary, Error, Found, Risk, SearchQuery};
 use serde_json::{Value, json};
 
 use crate::caution::{Caution, with_protection};
 use crate::cli::common::error::Failure;
 use crate::cli::common::meter::Meter;
 use crate::cli::common::output::{author, file_json, handle_of, local, print_json, print_line};
-use crate::cli::common::{names, profile, target, waiting};
+use crate::cli::common::{names, profile, question, target, waiting};
 use crate::wrap::clean_line;
 
 #[derive(Debug, Args)]
@@ -46,7 +46,7 @@ pub struct SearchArgs {
     #[arg(long, requires = "words")]
     pub local: bool,
 
-    /// Give the words to the server without a warning, although you have encrypted conversations
+    /// Give the words to the server, although you have encrypted conversations
     #[arg(long, conflicts_with = "local")]
     pub remote: bool,
 
@@ -91,23 +91,29 @@ async fn search(client: &Client, args: &SearchArgs) -> Result<(), Failure> {
     if target::is_closed(client) {
         return Err(profile::logged_out(client));
     }
-    let discloses = !query.local && !query.text.trim().is_empty() && client.search_discloses(query.conversation);
-    let stays_local = discloses && !args.remote && !args.json && crate::cli::common::question::has_person();
-    if stays_local {
-        query.local = true;
-        note!("rove: you have encrypted conversations, so only this device is searched; --remote asks the server");
-    } else if discloses && !args.remote {
-        note!(
-            "rove: warning: the server gets these words, although you have encrypted conversations; \
-             --local keeps them on this device, and --remote ends this warning"
-        );
-    }
-    let is_local = args.local || stays_local;
+    let client = &client.accepting(args.remote.then_some(Risk::Disclosure));
+    let mut is_local = args.local;
     let mut meter = Meter::new("searching");
     let (mut printed, mut partial) = (0, None);
     while printed < args.limit {
         query.limit = args.limit - printed;
-        let step = client.search_history(&query).await?;
+        let step = match client.search_history(&query).await {
+            Err(Error::NeedsConsent { .. }) if args.json || !question::has_person() => {
+                return Err(Failure::usage(
+                    "the server would get these words, although you have encrypted conversations: \
+                     add --remote to allow that, or --local to search only this device",
+                ));
+            }
+            Err(Error::NeedsConsent { .. }) => {
+                note!(
+                    "rove: you have encrypted conversations, so only this device is searched; --remote asks the server"
+                );
+                query.local = true;
+                is_local = true;
+                continue;
+            }
+            step => step?,
+        };
         for found in &step.messages {
             let name = &name(client, found.conversation, step.partial.is_none()).await;
             let author = if args.json {

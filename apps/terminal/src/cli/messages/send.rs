@@ -14,7 +14,7 @@ use clap::{Args, Subcommand};
 use rove_client::ids::Seq;
 use rove_client::registry::ErrorCode;
 use rove_client::{
-    Client, ConnectionState, Conversation, CustomData, Error, ItemId, Outcome, PostOptions, TimelineItem,
+    Client, ConnectionState, Conversation, CustomData, Error, ItemId, Outcome, PostOptions, Risk, TimelineItem,
 };
 use rove_protocol::limits::BODY;
 use serde_json::json;
@@ -25,9 +25,11 @@ use super::history::NO_MESSAGE;
 use crate::cli::common::data::DataArgs;
 use crate::cli::common::error::Failure;
 use crate::cli::common::output::{print_json, print_line};
+use crate::cli::common::question::{Consent, declined, require};
 use crate::cli::common::waiting::{self, Limit};
 use crate::cli::common::warnings::Warnings;
 use crate::cli::common::{profile, target};
+use crate::encryption::{Hold, held_back};
 use crate::files::{self, Chosen};
 
 #[derive(Debug, Subcommand)]
@@ -107,9 +109,6 @@ The copy is marked as forwarded. It does not name the author.")]
         message: MessageArgs,
         /// The conversation that gets the copy
         to: String,
-        /// Do not ask before the server gets the text of an encrypted message
-        #[arg(long)]
-        yes: bool,
     },
 }
 
@@ -122,6 +121,11 @@ pub struct PostArgs {
     #[arg(long)]
     json: bool,
 
+    /// Do not ask before the server gets an encrypted text, a file keeps its location, or a
+    /// verified group's new reader gets the post
+    #[arg(long)]
+    yes: bool,
+
     /// Seconds to wait for the server, or for progress of an upload; after that, the post stays
     /// queued in the profile; the default grows on a slow link [default: 30]
     #[arg(long, value_name = "SECONDS", value_parser = rove_input::seconds)]
@@ -129,6 +133,10 @@ pub struct PostArgs {
 }
 
 impl PostArgs {
+    fn consent(&self) -> Consent {
+        Consent::new(self.yes, self.json)
+    }
+
     fn limit(&self) -> Limit {
         Limit::of(self.timeout, Duration::from_secs(30))
     }
@@ -144,10 +152,6 @@ pub struct SendArgs {
     /// scaled down]
     #[arg(long, requires = "files")]
     as_file: bool,
-
-    /// Do not ask before sending a file that may keep its location
-    #[arg(long, requires = "files")]
-    yes: bool,
 
     /// Reply to the message with this seq
     #[arg(long, value_name = "SEQ")]
@@ -261,6 +265,10 @@ async fn carry_out(
         let connected = waiting::within(client, target::PATIENCE, client.connected());
         _ = waiting::within(client, args.limit(), connected).await;
     }
+    let consent = args.consent();
+    if !matches!(command, Command::Delete(_)) && client.device_keys() != rove_client::EncryptionStatus::Unsupported {
+        client.ask_about_readers(true).await?;
+    }
     let mut conversation = client.open_conversation(id).await?;
     let needs_keys = !matches!(command, Command::Delete(_) | Command::Forward { .. });
     if needs_keys && conversation.summary().is_some_and(|summary| summary.is_encrypted()) {
@@ -272,12 +280,17 @@ async fn carry_out(
             let chosen = |path: &PathBuf| Chosen { path: path.clone(), as_file: options.as_file };
             let files: Vec<_> = options.files.iter().map(chosen).collect();
             for warning in files.iter().filter_map(Chosen::location_warning) {
-                crate::cli::common::question::warn_or_ask(&warning, "Send it?", options.yes || args.json)?;
+                require(consent.allows(&warning, "Send it?")?)?;
+                conversation = conversation.accepting(Risk::Location);
             }
             let (message, patience) = ((&*files, text, data, options.to_options()), args.limit());
-            let outcome =
-                unless_held_back(&conversation, &warnings, upload::send(attempts, &conversation, message, patience))
-                    .await?;
+            let outcome = unless_held_back(
+                &conversation,
+                args,
+                &warnings,
+                upload::send(attempts, &conversation, message, patience),
+            )
+            .await?;
             return report(attempts, &command, args, &conversation, "message", (None, outcome));
         }
         Command::Send { options, .. } => {
@@ -299,27 +312,19 @@ async fn carry_out(
         Command::Edit { message, .. } => {
             ("edit", Posting::New(conversation.edit_data(Seq(message.seq), text, data).await?))
         }
-        Command::Forward { message, to, yes } => {
+        Command::Forward { message, to } => {
             let (from, item) = (conversation.clone(), history::message(&conversation, Seq(message.seq)).await?);
             if item.files.is_empty() && item.text() == Some("") {
                 return Err(Failure::usage("the message was edited, and its new text is not available to you"));
             }
             conversation = client.open_conversation(target::find(client, to).await?).await?;
             target::check_title(client, to, conversation.id())?;
-            if conversation.forward_discloses(from.id()) {
-                crate::cli::common::question::warn_or_ask(
-                    crate::encryption::FORWARD_WARNING,
-                    "Forward it?",
-                    *yes || args.json,
-                )?;
-            }
-            let queue = async {
-                if item.files.is_empty() {
-                    conversation.forward(item.text().unwrap_or_default(), item.formatted).await
-                } else {
-                    conversation.forward_files(&from, Seq(message.seq)).await
-                }
+            let forward = |accept| {
+                let to = conversation.accepting(accept);
+                let from = &from;
+                async move { to.forward_files(from, Seq(message.seq)).await }
             };
+            let queue = async { consent.call("Forward it?", forward).await?.ok_or_else(declined) };
             let original = format!("forward {} {}", from.id(), message.seq);
             ("message", attempts.post(&conversation, (&original, PostOptions::default()), |_| true, queue).await?)
         }
@@ -333,25 +338,53 @@ async fn carry_out(
     let answered = outcome(&conversation, post, what, args.limit());
     let outcome = match command {
         Command::Delete(_) => answered.await?,
-        _ => unless_held_back(&conversation, &warnings, answered).await?,
+        _ => unless_held_back(&conversation, args, &warnings, answered).await?,
     };
     report(attempts, &command, args, &conversation, what, (Some(item), outcome))
 }
 
-/// Waits for the outcome of a post, and prints the warnings about its readers. Fails as soon as
-/// the post waits for the user.
+/// Waits for the outcome of a post, and prints the warnings about its readers. Asks about new
+/// readers, and fails as soon as the post waits for the user.
 async fn unless_held_back(
     conversation: &Conversation,
+    args: &PostArgs,
     warnings: &Warnings,
     outcome: impl Future<Output = Result<Outcome, Failure>>,
 ) -> Result<Outcome, Failure> {
-    let outcome = tokio::select! {
-        outcome = outcome => outcome,
-        cause = crate::encryption::held_back(conversation) => Err(Failure::failed(cause)),
+    let mut outcome = std::pin::pin!(outcome);
+    let outcome = loop {
+        let hold = tokio::select! {
+            biased;
+            outcome = &mut outcome => break outcome,
+            hold = held_back(conversation) => hold,
+        };
+        if let Err(failure) = release(conversation, args, hold).await {
+            break Err(failure);
+        }
     };
     let posted = if let Ok(Outcome::Posted { seq, .. }) = outcome { Some(seq) } else { None };
     warnings.print(conversation, posted).await;
     outcome
+}
+
+/// Lets the queued posts go to the new readers, if the user agrees.
+async fn release(conversation: &Conversation, args: &PostArgs, hold: Hold) -> Result<(), Failure> {
+    const QUEUED: &str = "the post stays queued until you accept or verify its readers";
+    let (readers, harm) = match hold {
+        Hold::Readers(readers, harm) => (readers, harm),
+        Hold::Identity(cause) => return Err(Failure::failed(cause)),
+    };
+    let consent = args.consent();
+    if !consent.allows(&harm, "Send it to all readers?").map_err(|failure| failure.prefixed(QUEUED))? {
+        return Err(Failure::failed(QUEUED));
+    }
+    conversation.accept_readers(&readers).await?;
+    if matches!(consent, Consent::Person) {
+        // The question has used up the time of the outcome. After a failure, that reports it.
+        let client = conversation.client();
+        _ = waiting::within(client, args.limit(), client.send_queued(Duration::MAX)).await;
+    }
+    Ok(())
 }
 
 /// Prints the seq of a post, or fails with the reason for its refusal.

@@ -1,38 +1,82 @@
 //! Carries out actions on the messages, members and settings of the open conversation.
 
 use futures::FutureExt as _;
-use rove_client::ids::Seq;
+use rove_client::ids::{ConversationId, Seq};
 use rove_client::registry::{ErrorCode, Role};
 use rove_client::{
-    AccountInfo, Cancel, Client, Conversation, Error, ItemId, LinkOptions, LocalId, Outcome, PostHandle, SettingChange,
+    AccountInfo, Cancel, Client, Conversation, Error, ItemId, LinkOptions, LocalId, Outcome, PostHandle, Risk,
+    SettingChange,
 };
 
+use super::groups::Offer;
 use super::jumps::Loaded;
 use super::{App, Done};
 use crate::consent::Decision;
 use crate::ui::command::NewLink;
-use crate::ui::state::{MessageAction, NOT_OPEN, Overlay, Picker};
+use crate::ui::state::{Action, MessageAction, NOT_OPEN, Overlay, Picker};
 use crate::ui::view;
 use crate::{explain, users};
 
+/// Returns the result of an action in a conversation, or the question if it needs consent.
+fn decided(id: Option<ConversationId>, action: Action, result: Result<String, Error>) -> Done {
+    match (id, result) {
+        (Some(id), Err(Error::NeedsConsent { harm, .. })) => {
+            Done::Offered(Ok(Offer::Page(Picker::disclosure(id, action, &harm))))
+        }
+        (_, result) => Done::Decided(result),
+    }
+}
+
 impl App {
-    pub(super) async fn act_on_message(&mut self, seq: Seq, action: MessageAction) -> Result<(), Error> {
+    /// Repeats an action with the user's consent, unless another conversation is open by now.
+    pub(super) async fn disclose(&mut self, id: ConversationId, action: Action) -> Result<(), Error> {
+        let accept = Some(Risk::Disclosure);
+        match action {
+            _ if !self.is_open(id) => self.state.notice = Some("nothing was sent: this is another chat".to_owned()),
+            Action::Message(seq, action) => {
+                let result = self.act_on_message(seq, action, accept).await;
+                self.acted(result)?;
+            }
+            Action::Decide(decision) => self.carry_out_decision(decision, accept),
+            _ => {}
+        }
+        Ok(())
+    }
+
+    pub(super) fn carry_out_decision(&mut self, decision: Decision, accept: Option<Risk>) {
+        self.state.notice = Some("waiting for the server".to_owned());
+        let client = self.client.accepting(accept);
+        let open = self.open.as_ref().map(|open| open.conversation.clone());
+        self.jobs.spawn(async move {
+            let result = decision.clone().carry_out(&client, open.as_ref()).await;
+            decided(open.map(|open| open.id()), Action::Decide(decision), result)
+        });
+    }
+
+    pub(super) async fn act_on_message(
+        &mut self,
+        seq: Seq,
+        action: MessageAction,
+        accept: Option<Risk>,
+    ) -> Result<(), Error> {
         let Some(open) = &self.open else { return Ok(()) };
         let conversation = open.conversation.clone();
-        let has_files = open.shown.items.iter().any(|item| item.seq == Some(seq) && !item.files.is_empty());
-        let from = conversation.clone();
-        let forward = async move |to: Conversation, text: String, formatted| {
-            if has_files { to.forward_files(&from, seq).await } else { to.forward(&text, formatted).await }
-        };
+        let id = Some(conversation.id());
+        let again = Action::Message(seq, action.clone());
         match action {
             MessageAction::Pin(true) => {
                 self.confirm("pinned; /pins lists all", |open| async move { open.pin(seq).await });
             }
             MessageAction::Pin(false) => self.confirm("unpinned", |open| async move { open.unpin(seq).await }),
-            MessageAction::Save { text, formatted } => self.confirm("saved in your /notes", |open| async move {
-                let notes = open.client().open_conversation(open.client().notes().await?).await?;
-                forward(notes, text, formatted).await.map(drop)
-            }),
+            MessageAction::Save => {
+                self.request(|open| async move {
+                    let save = async {
+                        let notes = open.client().open_conversation(open.client().notes().await?).await?;
+                        notes.accepting(accept).forward_files(&open, seq).await
+                    };
+                    decided(id, again, save.await.map(|_| "saved in your /notes".to_owned()))
+                });
+            }
             MessageAction::ShowReaders => self.load(|open| async move { readers(&open, seq).await.map(Loaded::Page) }),
             MessageAction::Delete => self.watch(
                 &conversation,
@@ -48,10 +92,15 @@ impl App {
                     );
                 }
             }
-            MessageAction::Forward { to, text, formatted } => {
-                forward(self.client.open_conversation(to).await?, text, formatted).await?;
-                // The timeline of that conversation shows the result.
-                self.jobs.spawn(std::future::ready(Done::Made(self.visit, Ok(to))));
+            MessageAction::Forward(to) => {
+                let target = self.client.open_conversation(to).await?.accepting(accept);
+                let done = match target.forward_files(&conversation, seq).await {
+                    // The timeline of that conversation shows the result.
+                    Ok(_) => Done::Made(self.visit, Ok(to)),
+                    Err(error @ Error::NeedsConsent { .. }) => decided(id, again, Err(error)),
+                    Err(error) => return Err(error),
+                };
+                self.jobs.spawn(std::future::ready(done));
             }
             MessageAction::Report(reason) => {
                 let item = open.shown.items.iter().find(|item| item.seq == Some(seq));
@@ -60,9 +109,9 @@ impl App {
                     let client = conversation.client();
                     let handle = Some(client.account_info(author).await?.handle);
                     let report = Decision::Report { handle, reason, comment: String::new(), seqs: vec![seq] };
-                    report.carry_out(client, Some(&conversation)).await
+                    report.carry_out(&client.accepting(accept), Some(&conversation)).await
                 };
-                self.request(|_| async { Done::Decided(report.await) });
+                self.request(|_| async move { decided(id, again, report.await) });
             }
         }
         Ok(())

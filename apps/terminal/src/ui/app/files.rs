@@ -259,10 +259,13 @@ impl App {
         }
         let options = self.post_options(message.reply_to, message.formatted);
         let root = options.thread;
+        // The line above the input has asked about these files.
+        let is_asked = message.files.iter().any(|file| self.state.files.located.contains(file));
+        let accept = is_asked.then_some(rove_client::Risk::Location);
         self.state.deselect();
         self.transfers.preparing += 1;
         self.jobs.spawn(async move {
-            let queued = conversation.send_files(attachments, &message.text, options).await;
+            let queued = conversation.accepting(accept).send_files(attachments, &message.text, options).await;
             Done::File(FileDone::Queued(conversation, root, message, queued.map(drop)))
         });
     }

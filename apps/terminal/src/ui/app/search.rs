@@ -1,7 +1,7 @@
 //! Runs `/search`, and shows its results on a page while they arrive.
 
 use rove_client::ids::{ConversationId, Seq};
-use rove_client::{Error, Found, SearchQuery, SearchResults, TimelineItem};
+use rove_client::{Error, Found, Risk, SearchQuery, SearchResults, TimelineItem};
 
 use super::copies::MessageKey;
 use super::{App, Done, UiError};
@@ -25,6 +25,8 @@ pub(super) struct Search {
     number: u64,
     title: String,
     query: Option<SearchQuery>,
+    /// Present if the user has asked for the server.
+    accept: Option<Risk>,
     found: Vec<Found>,
     last: SearchResults,
     wanted: usize,
@@ -55,20 +57,21 @@ impl App {
             return;
         }
         query.local = !query.text.is_empty() && self.client.search_discloses(query.conversation);
-        self.begin_search(format!("Search: {line}"), query, handle);
+        self.begin_search(format!("Search: {line}"), query, handle, None);
     }
 
     /// Repeats the last search, and gives its words to the server.
     pub(super) fn search_server(&mut self) {
         if let Some(mut query) = self.search.query.take() {
             (query.local, query.after) = (false, None);
-            self.begin_search(self.search.title.clone(), query, None);
+            self.begin_search(self.search.title.clone(), query, None, Some(Risk::Disclosure));
         }
     }
 
-    fn begin_search(&mut self, title: String, mut query: SearchQuery, handle: Option<String>) {
-        let (number, client) = (self.search.number + 1, self.client.clone());
-        self.search = Search { number, title, wanted: PAGE, is_running: true, ..Search::default() };
+    fn begin_search(&mut self, title: String, mut query: SearchQuery, handle: Option<String>, accept: Option<Risk>) {
+        let number = self.search.number + 1;
+        let client = self.client.accepting(accept);
+        self.search = Search { number, title, accept, wanted: PAGE, is_running: true, ..Search::default() };
         let first = async move {
             if let Some(handle) = handle {
                 query.author = Some(author(&client, &handle).await?);
@@ -98,7 +101,7 @@ impl App {
         let (Some(mut query), Some(next)) = (search.query.clone(), search.last.next.clone()) else { return };
         if !search.is_running && search.found.len() < search.wanted {
             (search.is_running, query.after) = (true, Some(next));
-            let (number, client) = (search.number, self.client.clone());
+            let (number, client) = (search.number, self.client.accepting(search.accept));
             self.jobs.spawn(async move {
                 let results = client.search_history(&query).await;
                 Done::Searched(Box::new((number, results.map(|results| (query, results)))))

@@ -135,7 +135,7 @@ fn the_help_and_a_large_group_fit_one_screen() {
 fn a_message_is_forwarded_to_a_conversation_of_the_list() {
     let mut state = long();
     state.set_items(vec![Item { forwarded: true, ..item(2, 0, "bob", "Closed today") }]);
-    let forward = MessageAction::Forward { to: id(3), text: "Closed today".into(), formatted: true };
+    let forward = MessageAction::Forward(id(3));
     assert_eq!(keys(&mut state, "↑f↓↓\n"), Some(on(2, forward)));
     golden("forward", &state);
     assert_eq!(keys(&mut state, "⎋hi\n"), Some(send("hi")));

@@ -35,19 +35,18 @@ fn secret() -> State {
 }
 
 #[test]
-fn an_encrypted_text_leaves_the_chat_only_after_a_question() {
+fn only_a_choice_repeats_an_action_that_needs_consent() {
     for typed in ["↑s", "↑f↓↓\n", "↑!1", "/report @bob spam\n"] {
         for (answer, agrees) in [("\n", false), ("⎋", false), ("↓\n", true)] {
             let mut state = secret();
-            assert_eq!(keys(&mut state, typed), None, "{typed}");
+            let refused = keys(&mut state, typed).unwrap();
+            let id = state.pane.as_ref().unwrap().id;
+            state.deselect();
+            state.overlay = Some(Overlay::Picker(Picker::disclosure(id, refused.clone(), "It is encrypted.")));
             assert!(text(&state).contains("is encrypted"), "{typed}");
-            let action = keys(&mut state, answer);
-            assert_eq!(action.map(|action| matches!(action, Action::Disclose(_))), agrees.then_some(true), "{typed}");
+            assert_eq!(keys(&mut state, answer), agrees.then(|| Action::Disclose(id, Box::new(refused))), "{typed}");
         }
     }
-    let mut state = secret();
-    state.rows[2].encrypted = true;
-    assert!(matches!(keys(&mut state, "↑f↓↓\n"), Some(Action::Message(..))));
 }
 
 #[test]

@@ -74,7 +74,7 @@ fn a_selected_message_is_pinned_unpinned_and_saved() {
     for (typed, action) in [
         ("↑py", on(9, MessageAction::Pin(true))),
         ("↑↑↑↑↑p\n", on(2, MessageAction::Pin(false))),
-        ("↑↑s", on(8, MessageAction::Save { text: "Rain at noon".into(), formatted: true })),
+        ("↑↑s", on(8, MessageAction::Save)),
         ("↑i", on(9, MessageAction::ShowReaders)),
     ] {
         assert_eq!(keys(&mut group(Role::Admin), typed), Some(action));

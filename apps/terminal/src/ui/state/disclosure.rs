@@ -1,34 +1,27 @@
 //! Asks before the server gets a text of an encrypted conversation.
 
-use super::{Action, MessageAction, Overlay, Picker, State};
-use crate::consent::Decision;
-use crate::encryption::{FORWARD_WARNING, REPORT_WARNING};
+use rove_client::ids::ConversationId;
+
+use super::{Action, MessageAction, Picker, State};
 
 impl State {
     /// Returns whether the open conversation is encrypted.
     pub fn is_encrypted(&self) -> bool {
         self.pane.as_ref().is_some_and(|pane| pane.settings.is_encrypted())
     }
+}
 
-    /// Returns an action that may run now. For another one, it shows the question.
-    pub(super) fn unless_disclosing(&mut self, action: Action) -> Option<Action> {
-        let is_plain = |id| !self.rows.iter().any(|row| row.id == id && row.encrypted);
-        let (label, warning) = match action {
-            _ if !self.is_encrypted() => return Some(action),
-            Action::Message(_, MessageAction::Save { .. }) => ("Save without encryption", FORWARD_WARNING),
-            Action::Message(_, MessageAction::Forward { to, .. }) if is_plain(to) => {
-                ("Forward without encryption", FORWARD_WARNING)
-            }
-            Action::Message(_, MessageAction::Report(_)) | Action::Decide(Decision::Report { .. }) => {
-                ("Send the report", REPORT_WARNING)
-            }
-            _ => return Some(action),
+impl Picker {
+    /// Returns the question about an action in a conversation, which the library has refused.
+    pub fn disclosure(id: ConversationId, action: Action, harm: &str) -> Self {
+        let label = match action {
+            Action::Message(_, MessageAction::Save) => "Save without encryption",
+            Action::Message(_, MessageAction::Forward(_)) => "Forward without encryption",
+            _ => "Send the report",
         };
-        let mut page = Picker::new(format!("{label}?"), warning);
+        let mut page = Self::new(format!("{label}?"), harm);
         page.offer_to_close("Cancel");
-        page.add(label, Action::Disclose(Box::new(action)));
-        self.deselect();
-        self.overlay = Some(Overlay::Picker(page));
-        None
+        page.add(label, Action::Disclose(id, Box::new(action)));
+        page
     }
 }

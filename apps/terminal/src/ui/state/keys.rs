@@ -34,7 +34,7 @@ impl State {
         }
         let action = self.action_of(key);
         self.end_command();
-        self.unless_disclosing(action?)
+        action
     }
 
     fn action_of(&mut self, key: KeyEvent) -> Option<Action> {

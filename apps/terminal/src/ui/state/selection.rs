@@ -22,17 +22,10 @@ pub enum MessageAction {
     /// Post these reactions in order. An empty one removes all reactions of the user.
     React(Vec<String>),
     Report(Reason),
-    /// Post this text in a conversation, and open that conversation.
-    Forward {
-        to: ConversationId,
-        text: String,
-        formatted: bool,
-    },
-    /// Forward this text to the notes of the user.
-    Save {
-        text: String,
-        formatted: bool,
-    },
+    /// Forward the message to a conversation, and open that conversation.
+    Forward(ConversationId),
+    /// Forward the message to the notes of the user.
+    Save,
     /// Pin the message, or unpin it.
     Pin(bool),
     ShowReaders,
@@ -342,10 +335,7 @@ impl State {
             (Step::Report, KeyCode::Char(digit)) => {
                 Some(MessageAction::Report(chosen(Reason::value_variants(), digit)?))
             }
-            (Step::Forward, KeyCode::Enter) => {
-                let (text, formatted) = (selection.text().to_owned(), selection.item.formatted);
-                Some(MessageAction::Forward { to: self.rows.get(self.selected)?.id, text, formatted })
-            }
+            (Step::Forward, KeyCode::Enter) => Some(MessageAction::Forward(self.rows.get(self.selected)?.id)),
             (Step::Forward, KeyCode::Up | KeyCode::Down | KeyCode::Home | KeyCode::End | KeyCode::Char('j' | 'k')) => {
                 return self.key_in_list(key);
             }
@@ -400,10 +390,7 @@ impl State {
         match step {
             Step::Thread => return Some(Action::Thread(selection.item.seq?)),
             Step::Quote => return selection.item.reply_to.as_ref().map(|(seq, _)| Action::Jump(*seq)),
-            Step::Save => {
-                let (text, formatted) = (selection.text().to_owned(), selection.item.formatted);
-                return Some(Action::Message(selection.item.seq?, MessageAction::Save { text, formatted }));
-            }
+            Step::Save => return Some(Action::Message(selection.item.seq?, MessageAction::Save)),
             Step::Readers => return Some(Action::Message(selection.item.seq?, MessageAction::ShowReaders)),
             Step::OpenFile | Step::SaveFile => {
                 let item = selection.item.clone();

@@ -109,6 +109,7 @@ impl<S: Shell> Api<S> {
             vaults.renewed_at = renewed_at;
             vaults.tended_ms = wall_ms;
             vaults.imported = archive.id;
+            vaults.whole = (archive.summary.is_complete && !has_disappearing).then_some(archive.id);
         })
         .await?;
         Ok((archive.summary, has_disappearing))

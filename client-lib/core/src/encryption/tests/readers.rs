@@ -103,9 +103,13 @@ fn a_look_at_the_safety_number_does_not_swallow_its_change() {
 
 #[test]
 fn posts_in_a_verified_group_wait_for_a_word_about_a_new_reader() {
-    for (asks, is_chosen, keeps_bob) in
-        [(true, false, true), (true, false, false), (true, true, true), (false, false, true)]
-    {
+    for (asks, is_chosen, keeps_bob) in [
+        (None, false, true),
+        (Some(true), false, true),
+        (Some(true), false, false),
+        (Some(true), true, true),
+        (Some(false), false, true),
+    ] {
         let ((mut alice, bob), eve) = (pair(), Device::new(9, 9, 9));
         alice.keyring.verify(BOB, Some(bob.put.identity));
         alice.keyring.asks_about_readers = asks;
@@ -113,7 +117,8 @@ fn posts_in_a_verified_group_wait_for_a_word_about_a_new_reader() {
         alice.commit(3, &[&eve, &bob][..=usize::from(keeps_bob)]);
         let notice = if is_chosen { EncryptionNotice::Invited { accounts: vec![EVE] } } else { entered(EVE) };
         assert_eq!(alice.notice(3), Some(notice));
-        assert_eq!(alice.keyring.may_seal(ROOM, NOW_MS), !asks || is_chosen);
+        assert_eq!(alice.keyring.may_seal(ROOM, NOW_MS), asks == Some(false) || is_chosen);
+        assert_eq!(alice.keyring.hold_post(ROOM), asks.is_none());
         alice.keyring.accept_readers(ROOM, Some(&[EVE]));
         assert!(alice.keyring.may_seal(ROOM, NOW_MS));
     }

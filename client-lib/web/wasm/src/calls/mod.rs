@@ -17,6 +17,7 @@ use rove_client_core::api::Api;
 use rove_client_core::encryption::EncryptionStatus;
 use rove_client_core::messages::search::{Filters, SearchQuery, SearchResults};
 use rove_client_core::requests::http::refused;
+use rove_client_core::risk::Risk;
 
 use self::posts::Post;
 use crate::client::{Client, Shell};
@@ -119,8 +120,8 @@ impl Call<'_> {
         Ok(self.search_store(wanted, Filters::NONE).await?)
     }
 
-    async fn search_history(&self, query: &SearchQuery) -> Result<SearchResults> {
-        Ok(self.api.search_history(query, |wanted, filters| self.search_store(wanted, filters)).await?)
+    async fn search_history(&self, query: &SearchQuery, accept: Option<Risk>) -> Result<SearchResults> {
+        Ok(self.api.search_history(query, accept, |wanted, filters| self.search_store(wanted, filters)).await?)
     }
 
     async fn search_store(&self, mut wanted: Wanted, filters: Filters) -> std::result::Result<Vec<Found>, Error> {

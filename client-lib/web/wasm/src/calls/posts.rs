@@ -7,11 +7,12 @@
 
 use rove_client_core::api::Api;
 use rove_client_core::client::{BackendView, Command, ItemChange};
-use rove_client_core::compose::{Message, PostOptions, forwarded};
+use rove_client_core::compose::{Message, PostOptions};
 use rove_client_core::error::{Error, describe};
 use rove_client_core::files::Attachment;
 use rove_client_core::messages::timeline::ItemId;
 use rove_client_core::outbox::{Delivery, Outcome};
+use rove_client_core::risk::Risk;
 use rove_protocol::ids::{ConversationId, PostTag, Seq};
 use rove_protocol::message::CustomData;
 use rove_protocol::registry::ErrorCode;
@@ -29,7 +30,13 @@ type Posting = (ConversationId, PostTag, bool);
 pub(super) enum Post<'a> {
     Message(&'a str, Option<Vec<Attachment>>, PostOptions, Option<CustomData>),
     /// The text and its format, or a file of the original.
-    Forward(&'a str, bool, Option<FileId>),
+    Forward {
+        text: &'a str,
+        formatted: bool,
+        file: Option<FileId>,
+        was_encrypted: Option<bool>,
+        accept: Option<Risk>,
+    },
     Edit(ItemId, &'a str, DataEdit),
     Change(ItemId, ItemChange),
 }
@@ -92,10 +99,12 @@ impl Call<'_> {
             Post::Edit(item, text, DataEdit::Replace(data)) => {
                 self.api.edited(id, self.known(id, item).await?, text)?.with_data(data.as_ref())
             }
-            Post::Forward(_, _, Some(FileId::Attachment(from, item, _))) => {
-                return Ok(self.api.forward(id, from, self.known(from, item).await?).await?);
+            Post::Forward { file: Some(FileId::Attachment(from, item, _)), accept, .. } => {
+                return Ok(self.api.forward(id, from, self.known(from, item).await?, accept).await?);
             }
-            Post::Forward(text, formatted, _) => return Ok(Command::Post(id, forwarded(text, formatted)?)),
+            Post::Forward { text, formatted, was_encrypted, accept, .. } => {
+                return Ok(self.api.forward_text(id, (text, formatted), was_encrypted, accept).await?);
+            }
             Post::Change(item, change) => return Ok(Command::Change(id, self.known(id, item).await?, change)),
         };
         Ok(self.api.compose(id, message?).await)

@@ -70,7 +70,7 @@ impl Attempts {
         conversation: &Conversation,
         (command, options): (&str, PostOptions),
         has_content: impl Fn(&TimelineItem) -> bool,
-        queue: impl Future<Output = Result<PostHandle, Error>>,
+        queue: impl Future<Output = Result<PostHandle, impl Into<Failure>>>,
     ) -> Result<Posting, Failure> {
         let sending = Sending::new(conversation.id(), command, &[])?;
         let mut notes = self.take_notes();
@@ -85,7 +85,7 @@ impl Attempts {
                 }
             }
         }
-        let post = queue.await?;
+        let post = queue.await.map_err(Into::into)?;
         self.begins(post.item(), sending);
         Ok(Posting::New(post))
     }

@@ -284,6 +284,13 @@ impl Table {
         }
     }
 
+    /// Tells the commands that wait for an outcome why the posts from `first` on stay queued.
+    pub(crate) fn report_held(&mut self, io: &mut Io, id: ConversationId, first: LocalId, error: &Error) {
+        for call in self.all.untracked(id).calls.split_off(&first).into_values().flatten() {
+            io.act(Action::Ended { call, outcome: Err(error.clone()) });
+        }
+    }
+
     /// Stores the acknowledgements of posts whose events the session has not brought.
     pub(crate) fn store_acknowledged(&mut self, io: &mut Io) {
         for id in self.ids_with(Concern::Sending) {

@@ -10,10 +10,33 @@ public class ScreenModel {
     /// The error of the last action that has failed.
     public private(set) var error: RoveError?
 
+    @ObservationIgnored private var withConsent: (@MainActor () -> Void)?
+
     init() {}
 
     /// Removes `error`, after the app has shown it.
-    public func clearError() { error = nil }
+    public func clearError() {
+        error = nil
+        withConsent = nil
+    }
+
+    /// Repeats the action that has failed with `needsConsent`, and accepts its risk. Call it if the
+    /// user agrees to the `reason` of that `error`.
+    public func acceptRisk() {
+        guard let again = withConsent else { return }
+        clearError()
+        again()
+    }
+
+    /// Runs `call`. If it needs consent, `acceptRisk` calls `again`.
+    func asking(again: @escaping @MainActor (Risk) -> Void, _ call: @MainActor () async throws -> Void) async throws {
+        do {
+            try await call()
+        } catch let error as RoveError {
+            if let risk = error.risk { withConsent = { again(risk) } }
+            throw error
+        }
+    }
 
     /// Runs `work` and keeps its error.
     func attempt(_ work: @MainActor () async throws -> Void) async {

@@ -85,20 +85,38 @@ public final class SessionModel: ScreenModel {
     }
 
     /// Logs this device out and empties the store, also after another device has logged it out.
+    /// Unsaved encrypted messages need `acceptRisk`, or `acceptLoss` with `asksBeforeLoss`.
     public func logOut() {
         change {
-            try await self.ask {
-                self.user = nil
-                _ = try await self.phone.logOut()
+            try await self.ask(agreed: { try await self.leave(.historyLoss) }, { try await self.leave(nil) })
+        }
+    }
+
+    private func leave(_ accept: Risk?) async throws {
+        let before = user
+        user = nil
+        do {
+            try await asking(again: { risk in self.change { try await self.leave(risk) } }) {
+                _ = try await self.phone.logOut(accept: accept)
             }
+        } catch let error as RoveError where error.risk != nil {
+            user = user ?? before
+            throw error
         }
     }
 
     /// Deletes the account, logs all its devices out, and empties the store. Ask the user first. An
     /// account without a password needs a new ID token. A wrong proof fails with `forbidden`.
+    /// Unsaved encrypted messages need `acceptRisk`.
     public func deleteAccount(password: String? = nil, idToken: String? = nil) {
+        delete(password, idToken, accept: nil)
+    }
+
+    private func delete(_ password: String?, _ idToken: String?, accept: Risk?) {
         change {
-            _ = try await self.phone.client()?.deleteAccount(password: password, idToken: idToken)
+            try await self.asking(again: { self.delete(password, idToken, accept: $0) }) {
+                _ = try await self.phone.client()?.deleteAccount(password: password, idToken: idToken, accept: accept)
+            }
             self.user = nil
             // Forgets the secret for push notifications.
             _ = try? await self.phone.logOut()
@@ -129,10 +147,17 @@ public final class SessionModel: ScreenModel {
 
     /// Runs an action that may empty the store, or lets it wait for the user.
     private func ask(_ action: @escaping @MainActor @Sendable () async throws -> Void) async throws {
+        try await ask(agreed: action, action)
+    }
+
+    /// Runs `action` if nothing is lost. Otherwise `agreed` waits for the user.
+    private func ask(
+        agreed: @escaping @MainActor @Sendable () async throws -> Void, _ action: @MainActor @Sendable () async throws -> Void
+    ) async throws {
         guard asksBeforeLoss else { return try await action() }
         let lost = try await phone.prepareLogOut()
         if lost.isEmpty { return try await action() }
-        waiting = action
+        waiting = agreed
         loss = lost
     }
 

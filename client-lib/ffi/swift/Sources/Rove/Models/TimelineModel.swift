@@ -158,13 +158,23 @@ public final class TimelineModel: ScreenModel {
 
     /// Reports the author of an item to the operators of the server, who get a copy of the message.
     /// Call it before `block`, which hides the text. `then` runs when the server has the report.
+    /// An encrypted message needs `acceptRisk`.
     public func report(
         _ item: TimelineItem, reason: ReportReason, comment: String? = nil, then: @escaping @MainActor @Sendable () -> Void = {}
     ) {
+        sendReport(item, reason, comment, accept: nil, then: then)
+    }
+
+    private func sendReport(
+        _ item: TimelineItem, _ reason: ReportReason, _ comment: String?, accept: Risk?, then: @escaping @MainActor @Sendable () -> Void
+    ) {
         let positions = item.position.map { [$0] } ?? []
         act {
-            try await self.client.report(
-                conversation: self.id, account: item.author, reason: reason, positions: positions, comment: comment)
+            try await self.asking(again: { self.sendReport(item, reason, comment, accept: $0, then: then) }) {
+                try await self.client.report(
+                    conversation: self.id, account: item.author, reason: reason, positions: positions, comment: comment,
+                    accept: accept)
+            }
             then()
         }
     }

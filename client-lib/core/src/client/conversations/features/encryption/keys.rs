@@ -87,7 +87,7 @@ impl Encryption {
             KeysCommand::Reset => Some(Wish::Reset),
             KeysCommand::Adopt(shared) => Some(Wish::Adopt(shared)),
             KeysCommand::AskAboutReaders(asks) => {
-                keyring.asks_about_readers = asks;
+                keyring.asks_about_readers = Some(asks);
                 self.keys_changed(base);
                 return io.done(call, Ok(Answer::Done));
             }

@@ -25,7 +25,9 @@ use crate::client::{Query, Rows};
 use crate::encryption::{Draw, EncryptionStatus, IS_BUILT, Plan, Protection, needs_target};
 use crate::error::Error;
 use crate::outbox::{Effects, LocalId, Outcome};
+use crate::risk::Risk;
 
+const NEW_READER: &str = "This group has a new reader, whom you have not verified like the others.";
 /// Limit of the leaves of a roster.
 const LEAVES: usize = limits::ENCRYPTED_MEMBERS as usize * limits::LEAVES;
 
@@ -118,6 +120,9 @@ impl Encryption {
             if !keyring.may_seal(id, now_ms) {
                 // An identity may have changed.
                 if !keyring.must_compare(id, now_ms) {
+                    if keyring.hold_post(id) {
+                        base.table.report_held(io, id, local, &Risk::NewReader.error(NEW_READER));
+                    }
                     base.table.show_list_again();
                     self.sharing.ask_soon(io);
                 }

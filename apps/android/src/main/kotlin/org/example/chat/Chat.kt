@@ -39,6 +39,9 @@ fun Views.chat(client: Client, id: String): View {
         offer(timeline.hasUnseen, "First unread", timeline::showUnread),
         offer(timeline.hasUnseen, "Mark as read", timeline::markRead),
         offer(timeline.hasNewer, "Newest", timeline::showNewest),
+        offer(timeline.readers.map { it?.unaccepted.orEmpty().isNotEmpty() }, "Send to the new readers too") {
+            timeline.acceptReaders(timeline.readers.value?.unaccepted.orEmpty())
+        },
     )
     val title = label("")
     on(timeline.title) { title.text = it }

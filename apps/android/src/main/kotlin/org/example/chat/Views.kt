@@ -17,11 +17,13 @@ import android.widget.EditText
 import android.widget.LinearLayout
 import android.widget.ListView
 import android.widget.TextView
+import chat.rove.RoveException
 import chat.rove.ScreenModel
 import chat.rove.reason
 import kotlinx.coroutines.CoroutineScope
 import kotlinx.coroutines.flow.Flow
 import kotlinx.coroutines.flow.StateFlow
+import kotlinx.coroutines.flow.filterIsInstance
 import kotlinx.coroutines.launch
 
 /** Makes the plain views of one screen. They follow their models until `scope` ends. */
@@ -65,6 +67,13 @@ class Views(val context: Context, val scope: CoroutineScope) {
     fun errors(model: ScreenModel) = label("").apply {
         setTextColor(Color.RED)
         setOnClickListener { model.clearError() }
+        on(model.error.filterIsInstance<RoveException.NeedsConsent>()) { error ->
+            AlertDialog.Builder(context)
+                .setMessage(error.reason)
+                .setPositiveButton("Continue") { _, _ -> model.acceptRisk() }
+                .setNegativeButton("Cancel") { _, _ -> model.clearError() }
+                .show()
+        }
         on(model.error) {
             text = it?.reason
             visibility = if (it == null) View.GONE else View.VISIBLE
