@@ -240,3 +240,30 @@ async fn the_terminal_answers_blocks_and_reports() {
     rove.prints("privacy --presence nobody");
     assert_eq!(rove.prints("privacy --activity off"), "presence: nobody\nactivity: off\n");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn every_report_is_listed_however_many_came_before() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = Server::start(dir.path());
+    assert_eq!(server.admin(&["set", "accounts.rate_limits", "false"]).0, Some(0));
+    let alice = Person::sign_up(&server, "alice").await;
+    let account = Person::sign_up(&server, "mallory").await.account();
+    let mut session = alice.connect(&server).await;
+    let conversation = direct(&mut session, account).await;
+    let comments: Vec<String> = (0..201).map(|number| number.to_string()).collect();
+    for comment in &comments {
+        let report = Report {
+            conversation,
+            account,
+            events: Vec::new().into(),
+            reason: ReportReason::Spam,
+            comment: comment.clone(),
+        };
+        done(&mut session, Method::Report, report.encode_body()).await;
+    }
+    let listed = reports(&server, &[]);
+    assert_eq!(listed.iter().map(|report| report["comment"].as_str().unwrap()).collect::<Vec<_>>(), comments);
+    let newest = listed[200]["report"].to_string();
+    let saved = server.admin(&["report", "save", &newest, dir.path().join("saved").to_str().unwrap()]);
+    assert_eq!(saved.0, Some(0), "{saved:?}");
+}
