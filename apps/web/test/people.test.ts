@@ -31,7 +31,7 @@ for (const name of BROWSERS.slice(0, 1)) {
     await step("the list has the author of an imported message before the group is opened", async () => {
       const log = join(server!.dir, "dock.log");
       writeFileSync(log, NICKS.map((nick) => `2024-05-31T10:00:00  <${nick}> can anyone help\n`).join(""));
-      const options = ["--source", "irc", "--owner", "alice", "--member", "ben"];
+      const options = ["--source", "irc", "--time-zone", "UTC", "--owner", "alice", "--member", "ben"];
       const config = ["--config", join(server!.dir, "rove.toml")];
       await promisify(execFile)(program("rove-server"), [
         "admin",

@@ -28,7 +28,7 @@ use rove_protocol::message::Body as _;
 use rove_protocol::registry::ContentType;
 
 pub use format::{Format, PICTURE_PIXELS, PREVIEW_PIXELS, check_picture, dimensions};
-pub use location::{LocationScan, Patch, Removal, check_location};
+pub use location::{LocationScan, Patch, Patched, Removal, check_location, scan_location};
 pub use name::clean_name;
 pub use picture::{OutgoingPicture, PHOTO_SIDE, PICTURE_BYTES, Treatment};
 pub use sizes::check_sizes;

@@ -4,13 +4,14 @@ use std::io::{self, Cursor, Read, Seek};
 use std::path::PathBuf;
 
 use bytes::Bytes;
-use rove_client_core::files::{Format, OutgoingPicture, Removal, Treatment, check_location, clean_name};
+use rove_client_core::files::{
+    Format, OutgoingPicture, Patched, Removal, Treatment, check_location, clean_name, scan_location,
+};
 use rove_protocol::file::{FileInfo, FileKind, segments};
 use rove_protocol::limits;
 use tokio_util::sync::CancellationToken;
 
 use super::folder::Folder;
-use super::location::{self, Patched};
 use super::snapshot::{Changed, Pinned, Snapshot};
 use super::{AttachedFile, Preview, cut};
 use crate::{Error, Risk};
@@ -187,7 +188,7 @@ impl Attachment {
         if self.is_unchanged() {
             return Ok(Removal::default());
         }
-        location::scan(source, &self.name, size).map_err(|error| self.unreadable(&error))
+        scan_location(source, &self.name, size).map_err(|error| self.unreadable(&error))
     }
 
     /// Opens the file, and keeps it open for [`Attachment::seal`]. Blocks.

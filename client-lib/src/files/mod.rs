@@ -6,7 +6,6 @@
 mod attachment;
 pub(crate) mod cipher;
 pub(crate) mod folder;
-mod location;
 #[cfg(feature = "previews")]
 mod page;
 #[cfg(feature = "previews")]

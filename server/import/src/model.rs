@@ -15,6 +15,9 @@ use crate::text::Text;
 use crate::unknown::UnknownNotices;
 use crate::{ChannelKind, Doubts, EMPTY, FILES, MASKED, ORPHANED, Person, PersonId, ReadError, Skipped};
 
+const BESIDE: &str = "a message names this file, but it may be no part of the export, so nothing was imported. Name the \
+    ZIP of the export, or a folder that has only the export with its attachments";
+
 #[derive(Debug, Clone, Default)]
 pub struct Channel {
     /// The same in every export of the other system.
@@ -98,6 +101,8 @@ pub struct Collector {
     pub skipped: Skipped,
     /// Sentences for the summary about what the reader has guessed.
     pub notes: Vec<String>,
+    /// Whether the time of a message has no offset, and so depends on the zone that the reader got.
+    pub has_local_times: bool,
     pub doubts: Doubts,
     pub unknown_notices: UnknownNotices,
     /// The people whose names identify them only within their chat. Each has the id of the contact
@@ -138,6 +143,7 @@ impl Collector {
             people: BTreeMap::new(),
             skipped: Skipped::default(),
             notes: Vec::new(),
+            has_local_times: false,
             doubts: Doubts::default(),
             unknown_notices: UnknownNotices::default(),
             namesakes: BTreeMap::new(),
@@ -212,6 +218,9 @@ impl Collector {
     ///
     /// A file that the export lacks is counted at `location`, and its name is added to the text. A
     /// message without text and files is counted too, and the result is `false`.
+    ///
+    /// Fails for a file beside a [named](Export::named) one. It may belong to something else, and a
+    /// later import could not add it.
     pub fn add(
         &mut self,
         channel: ChannelNo,
@@ -219,6 +228,11 @@ impl Collector {
         location: impl std::fmt::Display,
     ) -> Result<bool, ReadError> {
         let Message { files, text, .. } = &mut message;
+        if let Some(export) = self.export.as_ref().filter(|export| export.named().is_some())
+            && let Some(file) = files.iter().find(|file| export.size(&file.path).is_some())
+        {
+            return Err(export.error(&file.path, BESIDE));
+        }
         files.retain(|file| {
             let exists = self.export.as_ref().is_some_and(|export| export.size(&file.path).is_some());
             if !exists {

@@ -108,7 +108,7 @@ async fn a_growing_irc_log_is_continued_after_its_node_was_killed() {
     let log = dir.path().join("20240531.log");
     let said: Vec<_> = (0..600).map(|number| format!("line {number}")).collect();
     let lines: Vec<_> = said.iter().map(|text| format!("[10:00] <ada> {text}\n")).collect();
-    let arguments = ["irc", "#port", log.to_str().unwrap(), "--owner", "alice"];
+    let arguments = ["irc", "#port", log.to_str().unwrap(), "--time-zone", "UTC", "--owner", "alice"];
     std::fs::write(&log, lines[..300].concat()).unwrap();
     assert_eq!(import(cluster.node(1), &arguments), Ok([300, 0, 0]));
     let summary = read_up_to(&alice, "port", 301).await;
@@ -146,7 +146,7 @@ async fn real_irc_logs_are_imported_once() {
     let is_said = |line: &&str| line.starts_with('[');
     let said: usize =
         files.iter().map(|file| std::fs::read_to_string(file).unwrap().lines().filter(is_said).count()).sum();
-    let mut arguments = vec!["irc", "#ubuntu", "--owner", "operator"];
+    let mut arguments = vec!["irc", "#ubuntu", "--time-zone", "UTC", "--owner", "operator"];
     arguments.extend(files.iter().map(String::as_str));
     let dir = tempfile::tempdir().unwrap();
     let server = Server::start(dir.path());
@@ -197,7 +197,8 @@ async fn attached_files_are_encrypted_and_outlive_the_importing_node() {
     std::fs::write(export.path().join("import.jsonl"), lines.map(|line| line.to_string()).join("\n")).unwrap();
     let path = export.path().to_str().unwrap();
     for (node, messages, files) in [(1, 3, 20), (2, 0, 0)] {
-        let arguments = ["import", "mattermost", path, "--source", "port", "--member", "alice", "--json"];
+        let arguments =
+            ["import", "mattermost", path, "--source", "port", "--member", "alice", "--json", "--accept-locations"];
         let summary: Value = serde_json::from_str(&admin(cluster.node(node), &arguments).unwrap()).unwrap();
         assert_eq!((&summary["messages"], &summary["files"]), (&json!(messages), &json!(files)), "{summary}");
         assert!(summary["skipped"].as_object().unwrap().values().map(|one| &one["count"]).eq([&json!(1); 2]));

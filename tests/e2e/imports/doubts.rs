@@ -18,7 +18,8 @@ fn import(server: &Server, format: &str, name: &str, content: &str, flags: &[&st
 pub(super) fn whatsapp(server: &Server, title: &str, entries: &str, flags: &[&str]) -> Result<Value, String> {
     let lines: Vec<_> =
         entries.split('|').map(|entry| format!("13/05/24, 09:0{} -{}", &entry[..1], &entry[1..])).collect();
-    import(server, "whatsapp", &format!("WhatsApp Chat with {title}.txt"), &lines.join("\n"), flags)
+    let zone: &[&str] = if flags.contains(&"--time-zone") { &[] } else { &["--time-zone", "UTC"] };
+    import(server, "whatsapp", &format!("WhatsApp Chat with {title}.txt"), &lines.join("\n"), &[flags, zone].concat())
 }
 
 /// Returns the number of added messages, and the members of each conversation. These include the

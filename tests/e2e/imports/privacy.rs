@@ -28,7 +28,10 @@ async fn no_account_shows_a_phone_number_and_an_erased_one_stays_erased() {
     let log = "[10:00] <bob@example.org> a\n[10:01] <cy!cy@example.org> b\n";
     let dated = dir.path().join("2024-05-31.log");
     std::fs::write(&dated, log).unwrap();
-    assert_eq!(server.admin(&["import", "irc", "#dock", dated.to_str().unwrap(), "--source", "old"]).0, Some(0));
+    assert_eq!(
+        server.admin(&["import", "irc", "#dock", dated.to_str().unwrap(), "--time-zone", "UTC", "--source", "old"]).0,
+        Some(0)
+    );
     let (_, accounts, _) = server.admin(&["account", "list"]);
     assert!(accounts.contains("+44•••23") && accounts.contains("b•••@•••"), "{accounts}");
     assert!(!accounts.contains("900123") && !accounts.contains("example"), "{accounts}");

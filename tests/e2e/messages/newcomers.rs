@@ -127,7 +127,20 @@ async fn an_import_shares_its_messages_only_if_the_operator_says_so() {
     std::fs::write(&log, "--- Log opened Fri May 31 09:58:00 2024\n10:00 <@ines> long ago\n").unwrap();
     for (rule, is_shared) in [("all", true), ("joined", false)] {
         let (channel, log) = (format!("#{rule}"), log.to_str().unwrap());
-        let import = ["import", "irc", &channel, log, "--source", "port", "--owner", "alice", "--history", rule];
+        let import = [
+            "import",
+            "irc",
+            &channel,
+            log,
+            "--time-zone",
+            "UTC",
+            "--source",
+            "port",
+            "--owner",
+            "alice",
+            "--history",
+            rule,
+        ];
         let (code, _, error) = tokio::task::block_in_place(|| server.admin(&import));
         assert_eq!(code, Some(0), "{error}");
         let id = answered("the group", async || alice.conversation_list().into_iter().find(|one| one.title == rule))

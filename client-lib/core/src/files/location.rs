@@ -13,6 +13,7 @@ mod items;
 mod matroska;
 mod movie;
 mod plan;
+mod reader;
 mod signs;
 mod tags;
 mod tiff;
@@ -23,6 +24,7 @@ use rove_protocol::registry::FileKind;
 
 pub use self::plan::Patch;
 use self::plan::{Doubt, Part, Plan, Step};
+pub use self::reader::{Patched, scan_location};
 use self::signs::Container;
 use super::picture::OutgoingPicture;
 use crate::error::Error;

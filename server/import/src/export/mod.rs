@@ -8,7 +8,7 @@ pub(crate) mod tests;
 mod zipped;
 
 use std::fs::File;
-use std::io::{self, Read};
+use std::io::{self, Read, Seek as _, Write as _};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -84,6 +84,10 @@ impl Export {
         self.named.as_deref()
     }
 
+    pub(crate) fn is_zip(&self) -> bool {
+        matches!(self.source, Source::Zip(_))
+    }
+
     /// Enters the folders that only wrap the export, until one has files that `is_main` accepts.
     /// Returns these files, or else none. A [`Self::named`] file is the only result.
     pub fn find(&mut self, is_main: impl Fn(&str) -> bool) -> Result<Vec<String>, ReadError> {
@@ -148,6 +152,26 @@ impl Export {
             }
         };
         open().map_err(|error| self.error(name, error))
+    }
+
+    /// Opens a file for reading at any position. That of a ZIP is a temporary copy without a name.
+    /// Returns `None` if the file is damaged or unreadable, and fails if the copy does.
+    pub fn seekable(&self, name: &str) -> Result<Option<File>, ReadError> {
+        if let Source::Folder(root) = &self.source {
+            let path = self.parts(name).and_then(|parts| resolve(root, &parts)).filter(|path| path.is_file());
+            return Ok(path.and_then(|path| File::open(path).ok()));
+        }
+        let Ok(mut content) = self.bytes(name) else { return Ok(None) };
+        let no_copy = |error| self.error(name, format!("cannot write a temporary copy: {error}; set TMPDIR"));
+        let mut copy = tempfile::tempfile().map_err(no_copy)?;
+        let mut buffer = vec![0; 1 << 16];
+        loop {
+            match content.read(&mut buffer) {
+                Ok(0) => return copy.rewind().map(|()| Some(copy)).map_err(no_copy),
+                Ok(length) => copy.write_all(&buffer[..length]).map_err(no_copy)?,
+                Err(_) => return Ok(None),
+            }
+        }
     }
 
     /// Reads a file without its BOM, and converts UTF-16 to UTF-8.

@@ -207,6 +207,7 @@ impl Reader<'_> {
                         Some(file) if said.is_plain => format!("{file} {number}"),
                         _ => format!("{start} {number} {}", said.nick.to_lowercase()),
                     };
+                    self.into.has_local_times |= said.offset.or(log.offset()).is_none();
                     return self.add(id, &said, &mut timeline, location);
                 }
             };

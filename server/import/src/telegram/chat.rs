@@ -215,7 +215,7 @@ impl Chat {
             return time.as_second().try_into().ok();
         }
         let instant = self.timeline.next(date.parse::<DateTime>().ok()?, None, SignedDuration::ZERO)?;
-        context.local_times += 1;
+        context.into.has_local_times = true;
         (instant.written_ms / 1000).try_into().ok()
     }
 

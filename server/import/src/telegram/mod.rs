@@ -37,7 +37,7 @@ pub fn read(path: &Path, zone: Option<&TimeZone>, into: &mut Collector) -> Resul
     }
     let [name] = &names[..] else { return Err(export.error("", format!("there is no result.json: {ADVICE}"))) };
     into.files_from(&export);
-    let context = Context { into, path: export.location(name), zone, owner: None, local_times: 0, parts: Vec::new() };
+    let context = Context { into, path: export.location(name), zone, owner: None, parts: Vec::new() };
     let mut reader = Reader { json: Walker::new(export.text(name)?), context };
     match reader.export() {
         Ok(true) => {}
@@ -45,12 +45,7 @@ pub fn read(path: &Path, zone: Option<&TimeZone>, into: &mut Collector) -> Resul
         Err(Failure::Json(error)) => return Err(export.error(name, error)),
         Err(Failure::Read(error)) => return Err(error),
     }
-    let Context { local_times, parts, .. } = reader.context;
-    upgrades::pair(parts, into);
-    if local_times > 0 && zone.is_none() {
-        into.notes
-            .push(format!("{local_times} messages have only a local time. It was read as UTC; --time-zone sets it."));
-    }
+    upgrades::pair(reader.context.parts, into);
     Ok(())
 }
 
@@ -69,8 +64,6 @@ struct Context<'a> {
     zone: Option<&'a TimeZone>,
     /// The user who has made the export of an account.
     owner: Option<Owner>,
-    /// The number of messages without `date_unixtime`.
-    local_times: u64,
     parts: Vec<upgrades::Part>,
 }
 

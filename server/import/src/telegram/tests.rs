@@ -116,9 +116,8 @@ fn files_come_from_the_folder_or_the_zip_and_from_nowhere_else() {
         ("secret.txt", b"4"),
     ];
     let zipped = zip(&files);
-    for (files, path) in
-        [(&files[..], "ChatExport"), (&files, "ChatExport/result.json"), (&[("a.zip", &zipped[..])], "a.zip")]
-    {
+    assert!(import_with(&files, "ChatExport/result.json", None).err().unwrap().contains("no part of the export"));
+    for (files, path) in [(&files[..], "ChatExport"), (&[("a.zip", &zipped[..])], "a.zip")] {
         let shown = import_with(files, path, None).unwrap();
         let expected = [
             "the quay<p.jpg at photos/p.jpg>",
@@ -219,7 +218,6 @@ fn both_people_and_old_versions_export_the_same_ids() {
     assert_eq!(shown.lines(), ["2024-05-31T10:00:01Z user1: a\x1b\\x", "2024-05-31T10:00:02Z user2: b"]);
     assert_eq!((shown.ids(), &shown.channel().id), (new.ids(), &new.channel().id));
     assert_eq!((shown.channel().kind, shown.skipped().len(), shown.0.notes.len()), (ChannelKind::Direct, 0, 0));
-    assert!(import(old).unwrap().0.notes[0].contains("--time-zone"));
 }
 
 #[test]

@@ -93,6 +93,7 @@ pub fn read(path: &Path, options: &Options, into: &mut Collector) -> Result<(), 
         }
         into.people.entry(own).or_insert(person);
     }
+    let files = files_beside(&export, &name)?;
     let mut reader = Reader {
         export: &export,
         name: &name,
@@ -105,10 +106,20 @@ pub fn read(path: &Path, options: &Options, into: &mut Collector) -> Result<(), 
         into,
         timeline: Timeline::new(options.zone.clone()),
         minutes: BTreeMap::new(),
-        unused_files: files_beside(&export, &name)?,
+        unused_files: files.clone(),
     };
     entries::read(&export, &name, layout, |entry| reader.entry(&entry))?;
     let Reader { members, unused_files, .. } = reader;
+    // A member may have typed the name of any file in a folder such as Downloads.
+    if let Some(other) = unused_files.first().filter(|_| !export.is_zip())
+        && let Some(file) = files.difference(&unused_files).find(|name| !is_named_by_whatsapp(name))
+    {
+        let problem = format!(
+            "a message names this file, but the folder also has files of no message, such as {other:?}, so nothing \
+             was imported. Name the ZIP of the export, or a folder that has only the chat with its attachments"
+        );
+        return Err(export.error(file, problem));
+    }
     for file in unused_files {
         into.skipped.add_named(UNUSED_FILES, file);
     }
@@ -168,6 +179,16 @@ fn chat_in(export: &mut Export) -> Result<(String, Layout), ReadError> {
 fn files_beside(export: &Export, chat: &str) -> Result<BTreeSet<String>, ReadError> {
     let files = if export.named().is_some() { Vec::new() } else { export.list("")?.files };
     Ok(files.iter().filter(|name| *name != chat).map(|name| rove_text::nfc(name)).collect())
+}
+
+/// Recognises names such as `IMG-20240531-WA0001.jpg` of Android, and `00000012-tides.pdf` of iOS.
+fn is_named_by_whatsapp(name: &str) -> bool {
+    let is_number = |part: &str| part.len() == 8 && part.bytes().all(|byte| byte.is_ascii_digit());
+    match name.split('-').collect::<Vec<_>>()[..] {
+        [_, date, number] if is_number(date) && number.starts_with("WA") => true,
+        [number, _, ..] => is_number(number) && number.starts_with('0'),
+        _ => false,
+    }
 }
 
 /// Finds the name of the chat in that of its file, folder or ZIP, or else in its first notice.

@@ -61,7 +61,10 @@ fn an_export_of_android_has_texts_files_and_counted_losses() {
         ("notes.txt", b"4"),
     ];
     let (options, zipped) = (Options::default(), zip(&files));
-    for (files, path) in [(&files[..], ""), (&files, CHAT), (&[("a.zip", &zipped[..])], "a.zip")] {
+    for (path, problem) in [("", "files of no message"), (CHAT, "no part of the export")] {
+        assert!(import_with(&files, path, &options).err().unwrap().contains(problem));
+    }
+    for (files, path) in [(&files[..4], ""), (&[("a.zip", &zipped[..])], "a.zip")] {
         let shown = import_with(files, path, &options).unwrap();
         let expected = [
             "Note: two lines\n\nand 31/05/2024 is a date",
@@ -80,7 +83,7 @@ fn an_export_of_android_has_texts_files_and_counted_losses() {
         assert_eq!((&*shown.channel().title, shown.channel().kind), ("Dock", ChannelKind::Private));
         let mut skipped = shown.skipped();
         skipped.retain(|what, _| !what.starts_with("attached files"));
-        assert_eq!(skipped.remove(UNUSED_FILES), (path != CHAT).then_some(1));
+        assert_eq!(skipped.remove(UNUSED_FILES), (path == "a.zip").then_some(1));
         assert_eq!(
             skipped,
             counts([(NOTICES, 3), (OMITTED, 2), (DELETED, 1), (WITHHELD, 1), (EDITED, 1), (MASKED, 1)])

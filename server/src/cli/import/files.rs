@@ -1,21 +1,24 @@
-//! Encrypts attached files as a client does (`spec/files.md`), and uploads them to the node.
+//! Removes the location from attached files and encrypts them, as a client does (`spec/files.md`),
+//! and uploads them to the node.
 //!
 //! An upload names the hash of its ciphertext. So a file is encrypted twice with the same key:
-//! first for the hash, then for the node. No copy is written, and one chunk is in memory.
+//! first for the hash, then for the node. One chunk is in memory.
 //! The import stops if the two passes differ, and a repeat continues with this file.
 
-use std::io::{self, Read};
+use std::fs::File;
+use std::io::{self, Read, Seek as _};
 
 use http::Method;
 use ring::digest::{Context, SHA256};
 use ring::rand::{SecureRandom as _, SystemRandom};
+use rove_client_core::files::{Patch, Patched, Removal, scan_location};
 use rove_core::command::import::{Import, Step};
 use rove_import::Skipped;
-use rove_import::export::{Content, Export};
+use rove_import::export::Export;
 use rove_import::media::FIRST_BYTES;
 use rove_import::model::{Attachment, Message};
 use rove_protocol::file::segments::{self, SEGMENT};
-use rove_protocol::file::{Attachments, FileHash, FileInfo, FileKey, FileRef};
+use rove_protocol::file::{Attachments, FileHash, FileInfo, FileKey, FileKind, FileRef};
 use rove_protocol::message::Body as _;
 
 use super::planner::Piece;
@@ -27,17 +30,52 @@ use crate::media::cipher::FileCipher;
 /// Segments of one request. They stay below the 2 MB that the node accepts.
 const CHUNK_SEGMENTS: u64 = 30;
 const CHANGED: &str = "the file has changed during the import; run the command again when the export is complete";
+const DAMAGED: &str = "attached files that are damaged or unreadable; their names are kept";
+const LOCATED: &str = "attached files that may keep a location, without --accept-locations; their names are kept";
 
 pub(super) struct Files<'a> {
     admin: &'a Admin,
     export: &'a Export,
     /// The limit of a ciphertext.
     most_bytes: u64,
+    accepts_locations: bool,
+}
+
+/// An attached file, with the patches that remove its location.
+struct Plain {
+    file: File,
+    size: u64,
+    patches: Vec<Patch>,
+}
+
+impl Plain {
+    /// Returns the patched bytes from the beginning, and their number.
+    fn read(&self) -> io::Result<(Patched<&File>, u64)> {
+        (&self.file).rewind()?;
+        Ok(Patched::new(&self.file, self.size, self.patches.clone()))
+    }
+
+    fn sealer(&self, info: &FileInfo) -> io::Result<Sealer<Patched<&File>>> {
+        Sealer::new(self.read()?.0, info)
+    }
+
+    /// Draws the key of the file, and hashes its ciphertext.
+    fn describe(&self, attached: &Attachment) -> io::Result<(FileRef, FileInfo)> {
+        let (bytes, size) = self.read()?;
+        let mut first = Vec::new();
+        bytes.take(FIRST_BYTES as u64).read_to_end(&mut first)?;
+        let mut key = FileKey::default();
+        SystemRandom::new().fill(&mut key.0).map_err(failed)?;
+        let info = FileInfo { key, size, ..attached.info(&first) };
+        let mut sealer = self.sealer(&info)?;
+        while sealer.chunk()?.is_some() {}
+        Ok((sealer.file(), info))
+    }
 }
 
 /// The ciphertext of a file, in chunks.
-struct Sealer {
-    plain: Content,
+struct Sealer<R> {
+    plain: R,
     cipher: FileCipher,
     size: u64,
     /// The index of the next segment.
@@ -47,9 +85,9 @@ struct Sealer {
 
 impl<'a> Files<'a> {
     /// Fails if the cluster cannot import files yet.
-    pub(super) fn new(admin: &'a Admin, export: &'a Export) -> Result<Self, ImportError> {
+    pub(super) fn new(admin: &'a Admin, export: &'a Export, accepts_locations: bool) -> Result<Self, ImportError> {
         let FileLimit { bytes } = admin.ask(Method::GET, FILES, &())?;
-        Ok(Self { admin, export, most_bytes: bytes })
+        Ok(Self { admin, export, most_bytes: bytes, accepts_locations })
     }
 
     /// Replaces the files above the server's limit by their names.
@@ -80,24 +118,25 @@ impl<'a> Files<'a> {
         let (mut uploaded, mut infos) = (Vec::new(), Vec::new());
         for attached in &files {
             let size = self.export.size(&attached.path);
-            let described = size.and_then(|size| self.describe(attached, size).ok());
+            let described = self.open(attached)?.and_then(|plain| {
+                let described = plain.describe(attached).map_err(|_| DAMAGED)?;
+                Ok((plain, described))
+            });
             // A repeat adds no file to a message, so a file that changes must not count as damaged.
             if self.export.size(&attached.path) != size {
                 return Err(self.export.error(&attached.path, CHANGED).into());
             }
-            let Some((file, info)) = described else {
-                let gap = if post.text.is_empty() { "" } else { "\n" };
-                post.text.extend([gap, "[file: ", &attached.short_name(), "]"]);
-                let location = self.export.location(&attached.path);
-                skipped.add(
-                    "attached files that are damaged or unreadable; their names are kept",
-                    1,
-                    location.display(),
-                );
-                continue;
+            let (plain, (file, info)) = match described {
+                Ok(described) => described,
+                Err(reason) => {
+                    let gap = if post.text.is_empty() { "" } else { "\n" };
+                    post.text.extend([gap, "[file: ", &attached.short_name(), "]"]);
+                    skipped.add(reason, 1, self.export.location(&attached.path).display());
+                    continue;
+                }
             };
             let unreadable = |error| self.export.error(&attached.path, error);
-            let (mut sealer, mut offset) = (self.sealer(attached, &info).map_err(unreadable)?, 0);
+            let (mut sealer, mut offset) = (plain.sealer(&info).map_err(unreadable)?, 0);
             while let Some(chunk) = sealer.chunk_of(file).map_err(unreadable)? {
                 let path = format!("{FILES}/{conversation}/{}/{}/{}/{offset}", post.author.0, file.sha256, file.size);
                 offset += chunk.len() as u64;
@@ -114,23 +153,28 @@ impl<'a> Files<'a> {
         Ok(Step::Files { post, files: uploaded, body })
     }
 
-    /// Draws the key of a file, and hashes its ciphertext.
-    fn describe(&self, attached: &Attachment, size: u64) -> io::Result<(FileRef, FileInfo)> {
-        let (mut first, mut key) = (Vec::new(), FileKey::default());
-        self.open(attached)?.take(FIRST_BYTES as u64).read_to_end(&mut first)?;
-        SystemRandom::new().fill(&mut key.0).map_err(failed)?;
-        let info = FileInfo { key, size, ..attached.info(&first) };
-        let mut sealer = self.sealer(attached, &info)?;
-        while sealer.chunk()?.is_some() {}
-        Ok((sealer.file(), info))
+    /// Counts the files of a message that [`Self::step`] would leave out.
+    pub(super) fn count_unusable(&self, message: &Message, skipped: &mut Skipped) -> Result<(), ImportError> {
+        for attached in &message.files {
+            if let Err(reason) = self.open(attached)? {
+                skipped.add(reason, 1, self.export.location(&attached.path).display());
+            }
+        }
+        Ok(())
     }
 
-    fn open(&self, attached: &Attachment) -> io::Result<Content> {
-        self.export.bytes(&attached.path).map_err(io::Error::other)
-    }
-
-    fn sealer(&self, attached: &Attachment, info: &FileInfo) -> io::Result<Sealer> {
-        Sealer::new(self.open(attached)?, info)
+    /// Returns the file, or the reason to leave it out.
+    fn open(&self, attached: &Attachment) -> Result<Result<Plain, &'static str>, ImportError> {
+        let Some(mut file) = self.export.seekable(&attached.path)? else { return Ok(Err(DAMAGED)) };
+        let Ok(size) = file.metadata().map(|metadata| metadata.len()) else { return Ok(Err(DAMAGED)) };
+        let Ok(Removal { patches, warning }) = scan_location(&mut file, &attached.name, size) else {
+            return Ok(Err(DAMAGED));
+        };
+        // A recorder may write a container without an index, and records no location.
+        if warning.is_some() && attached.kind != FileKind::Voice && !self.accepts_locations {
+            return Ok(Err(LOCATED));
+        }
+        Ok(Ok(Plain { file, size, patches }))
     }
 }
 
@@ -138,8 +182,8 @@ fn failed(_: ring::error::Unspecified) -> io::Error {
     io::Error::other("the encryption failed")
 }
 
-impl Sealer {
-    fn new(plain: Content, info: &FileInfo) -> io::Result<Self> {
+impl<R: Read> Sealer<R> {
+    fn new(plain: R, info: &FileInfo) -> io::Result<Self> {
         let cipher = FileCipher::new(info.key, info.size).map_err(failed)?;
         Ok(Self { plain, cipher, size: info.size, next: 0, hash: Context::new(&SHA256) })
     }
@@ -182,7 +226,7 @@ mod tests {
     #[test]
     fn the_second_pass_fails_if_the_file_has_changed() {
         let info = FileInfo { size: 3, ..FileInfo::default() };
-        let sealer = |text: &'static str| Sealer::new(Box::new(text.as_bytes()), &info).unwrap();
+        let sealer = |text: &'static str| Sealer::new(text.as_bytes(), &info).unwrap();
         let mut first = sealer("old");
         let chunk = first.chunk().unwrap();
         assert_eq!(sealer("old").chunk_of(first.file()).unwrap(), chunk);

@@ -47,7 +47,7 @@ use crate::output::{Progress, print, say};
 #[command(after_help = "Examples:
   rove-server admin import slack export.zip --source acme --dry-run --config rove.toml
   rove-server admin import mattermost export.zip --source acme --same alice --config rove.toml
-  rove-server admin import irc '#rove' logs/*.log --source libera --owner alice --config rove.toml
+  rove-server admin import irc '#rove' logs/*.log --source libera --time-zone UTC --config rove.toml
   rove-server admin import telegram ChatExport/ --source telegram --config rove.toml
   rove-server admin import whatsapp chat.zip --source alice --time-zone Asia/Tokyo --config rove.toml
 
@@ -62,7 +62,7 @@ pub(super) enum ImportCommand {
         /// Logs of any common client or bouncer: files, .gz files, folders or ZIPs
         #[arg(required = true, value_parser = rove_input::path_parser())]
         files: Vec<PathBuf>,
-        /// The time zone of the logs, such as Europe/Berlin [default: UTC]
+        /// The time zone of the logs, such as Europe/Berlin. Required for times without an offset
         #[arg(long, value_name = "ZONE", value_parser = TimeZone::get)]
         time_zone: Option<TimeZone>,
         /// The encoding of lines that are not UTF-8, such as windows-1252 or koi8-r
@@ -76,7 +76,7 @@ pub(super) enum ImportCommand {
     },
     /// Import a bulk export of Mattermost
     Mattermost {
-        /// The ZIP of the export, its folder, or its .jsonl file
+        /// The ZIP of the export, its folder, or a .jsonl file without attachments
         #[arg(value_parser = rove_input::path_parser())]
         file: PathBuf,
         #[command(flatten)]
@@ -92,10 +92,10 @@ pub(super) enum ImportCommand {
     },
     /// Import an export of Telegram Desktop in JSON, of one chat or of an account
     Telegram {
-        /// The folder of the export, its result.json, or a ZIP
+        /// The folder of the export, a ZIP, or a result.json without attachments
         #[arg(value_parser = rove_input::path_parser())]
         export: PathBuf,
-        /// The time zone of an export from before 2022, such as Europe/Berlin [default: UTC]
+        /// The time zone of an export from before 2022, such as Europe/Berlin. Required for it
         #[arg(long, value_name = "ZONE", value_parser = TimeZone::get)]
         time_zone: Option<TimeZone>,
         #[command(flatten)]
@@ -103,12 +103,12 @@ pub(super) enum ImportCommand {
     },
     /// Import a chat that WhatsApp has exported
     Whatsapp {
-        /// The ZIP of the export, its folder, or its .txt file
+        /// The ZIP of the export, its folder, or a .txt file without attachments
         #[arg(value_parser = rove_input::path_parser())]
         export: PathBuf,
-        /// The time zone of the phone, such as Europe/Berlin [default: UTC]
+        /// The time zone of the phone, such as Europe/Berlin
         #[arg(long, value_name = "ZONE", value_parser = TimeZone::get)]
-        time_zone: Option<TimeZone>,
+        time_zone: TimeZone,
         /// The order in dates such as 01/02/24: dmy, mdy or ymd [default: found from the chat]
         #[arg(long, value_name = "ORDER")]
         date_order: Option<DateOrder>,
@@ -150,6 +150,9 @@ pub(super) struct Options {
     /// Append messages that are older than the last event of their conversation, with its time
     #[arg(long)]
     append_late: bool,
+    /// Also import pictures and videos whose location cannot be removed for sure
+    #[arg(long)]
+    accept_locations: bool,
     /// List the accounts, the members and all guesses, but change nothing
     #[arg(long)]
     dry_run: bool,
@@ -196,6 +199,11 @@ pub(super) enum ImportError {
          Two contacts may have this name; import this chat with another --source"
     )]
     OtherContact(String),
+    #[error(
+        "nothing was imported, because the export has times without a zone, which cannot be corrected later. Give \
+         the zone in which it was written, such as --time-zone Europe/Berlin or --time-zone UTC"
+    )]
+    NoZone,
     #[error("{0} was taken during the import")]
     Overtaken(String),
     #[error("{0}\nThe import is incomplete. Run the same command again to continue it.")]
@@ -256,10 +264,10 @@ impl ImportCommand {
 
     /// Reads the export, and returns the name of its format. Accounts are recognised by this name.
     fn read(&self, into: &mut Collector) -> Result<&'static str, ReadError> {
-        let or_utc = |zone: &Option<TimeZone>| zone.clone().unwrap_or(TimeZone::UTC);
         match self {
             Self::Irc { channel, files, time_zone, encoding, date_order, .. } => {
-                let options = irc::Options { zone: or_utc(time_zone), encoding: *encoding, date_order: *date_order };
+                let zone = time_zone.clone().unwrap_or(TimeZone::UTC);
+                let options = irc::Options { zone, encoding: *encoding, date_order: *date_order };
                 irc::read(channel, files, &options, into).map(|()| "irc")
             }
             Self::Mattermost { file, .. } => mattermost::read(file, into).map(|()| "mattermost"),
@@ -268,8 +276,8 @@ impl ImportCommand {
                 telegram::read(export, time_zone.as_ref(), into).map(|()| "telegram")
             }
             Self::Whatsapp { export, time_zone, date_order, title, .. } => {
-                let (zone, title) = (or_utc(time_zone), title.clone());
-                let options = whatsapp::Options { zone, date_order: *date_order, title };
+                let options =
+                    whatsapp::Options { zone: time_zone.clone(), date_order: *date_order, title: title.clone() };
                 whatsapp::read(export, &options, into).map(|()| "whatsapp")
             }
         }
@@ -289,6 +297,11 @@ fn import(admin: &Admin, command: &ImportCommand, options: &Options) -> Result<S
     let mut collector = Collector::new(move |messages| reading.show(format_args!("reading: {messages} messages")));
     // A nick on IRC proves nothing about the user with the same name in another system.
     let source = format!("{} {}", command.read(&mut collector)?, options.source);
+    let lacks_zone =
+        matches!(command, ImportCommand::Irc { time_zone: None, .. } | ImportCommand::Telegram { time_zone: None, .. });
+    if lacks_zone && collector.has_local_times {
+        return Err(ImportError::NoZone);
+    }
     let mut archive = collector.finish()?;
     let (mut skipped, notes) = (std::mem::take(&mut archive.skipped), std::mem::take(&mut archive.notes));
     let (found, people, channels) = (archive.counts, archive.people.len(), archive.channels.len());
@@ -311,7 +324,11 @@ fn import(admin: &Admin, command: &ImportCommand, options: &Options) -> Result<S
     finder.find(&mut archive)?;
     let Finder { homes, namesakes, .. } = finder;
     name_doubted(&archive, &mut doubts);
-    let files = archive.export.as_ref().filter(|_| found.files > 0).map(|export| Files::new(admin, export));
+    let files = archive
+        .export
+        .as_ref()
+        .filter(|_| found.files > 0)
+        .map(|export| Files::new(admin, export, options.accept_locations));
     let (files, mut progress) = (files.transpose()?, Progress::new());
     let mut inherited = people::inherited(earlier, &archive)?;
     inherited.add(earlier, &archive, namesakes, &mut doubts)?;

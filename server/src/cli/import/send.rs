@@ -56,6 +56,7 @@ impl Sender<'_> {
             }
             if let Some(files) = self.files.as_ref().filter(|_| self.summary.dry_run) {
                 files.remove_oversized(&mut message, &channel.title, &mut self.summary.skipped);
+                files.count_unusable(&message, &mut self.summary.skipped)?;
             }
         }
         if survey.messages == 0 && !home.omitted.is_empty() && home.existing.is_none() {

@@ -1,12 +1,12 @@
-//! Reads a file without its location. The core decides which bytes change.
+//! Reads a file without its location. The caller supplies the source, and so all I/O.
 
 use std::collections::VecDeque;
 use std::io::{self, Cursor, Read, Seek, SeekFrom};
 
-use rove_client_core::files::{LocationScan, Patch, Removal};
+use super::{LocationScan, Patch, Removal};
 
 /// Reads the parts of a file that can have a location, and rewinds it.
-pub(super) fn scan(source: &mut (impl Read + Seek), name: &str, size: u64) -> io::Result<Removal> {
+pub fn scan_location(source: &mut (impl Read + Seek), name: &str, size: u64) -> io::Result<Removal> {
     let (mut scan, mut part) = (LocationScan::new(name, size), Vec::new());
     while let Some(range) = scan.wanted() {
         part.clear();
@@ -19,7 +19,7 @@ pub(super) fn scan(source: &mut (impl Read + Seek), name: &str, size: u64) -> io
 }
 
 /// A file with patches, from its beginning.
-pub(super) struct Patched<R> {
+pub struct Patched<R> {
     source: R,
     at: u64,
     end: u64,
@@ -27,9 +27,15 @@ pub(super) struct Patched<R> {
     replacement: Box<dyn Read>,
 }
 
+impl<R> std::fmt::Debug for Patched<R> {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Patched").field("at", &self.at).finish_non_exhaustive()
+    }
+}
+
 impl<R> Patched<R> {
     /// Also returns the size after the patches.
-    pub(super) fn new(source: R, size: u64, patches: Vec<Patch>) -> (Self, u64) {
+    pub fn new(source: R, size: u64, patches: Vec<Patch>) -> (Self, u64) {
         let patched = patches.iter().fold(size, |size, Patch { range, bytes, zeros }| {
             size - (range.end - range.start) + bytes.len() as u64 + zeros
         });
