@@ -26,7 +26,7 @@ fn with_webhook(server: &Server, hook: &Webhook) -> Bot {
 }
 
 fn count(server: &Server, counter: &str) -> u64 {
-    status(server)["services"][0][counter].as_u64().unwrap()
+    status(server)["services"].as_array().unwrap().last().unwrap()[counter].as_u64().unwrap()
 }
 
 #[tokio::test(flavor = "multi_thread")]

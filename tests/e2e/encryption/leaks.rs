@@ -181,8 +181,8 @@ fn restored(cluster: &Cluster, dir: &Path) -> PathBuf {
 async fn check_nodes(mut cluster: Cluster, groups: &[Group; 2]) {
     let all = groups[1].secrets.names();
     for node in cluster.ids() {
-        let (status, metrics) = http3::get_text(cluster.node(node), "/metrics").await;
-        assert!(status == 200 && search(groups, "the metrics", metrics.as_bytes()).is_empty());
+        let metrics = http3::metrics(cluster.node(node)).await;
+        assert!(search(groups, "the metrics", metrics.as_bytes()).is_empty());
     }
     cluster.kill_all();
     for home in cluster.ids().map(|node| cluster.home(node)) {

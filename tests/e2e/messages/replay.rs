@@ -63,7 +63,7 @@ fn ignore(mut progress: BufReader<ChildStderr>) {
 /// Checks that the server has refused nothing because of a limit since its start.
 fn no_limit_was_met(server: &Server) {
     let runtime = tokio::runtime::Runtime::new().expect("a runtime");
-    let (_, metrics) = runtime.block_on(http3::get_text(server, "/metrics"));
+    let metrics = runtime.block_on(http3::metrics(server));
     let refused: Vec<_> = metrics.lines().filter(|line| line.starts_with("rove_refused_total{")).collect();
     assert!(refused.len() > 10 && refused.iter().all(|line| line.ends_with(" 0")), "{refused:#?}");
 }

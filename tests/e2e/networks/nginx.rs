@@ -105,7 +105,7 @@ async fn users_keep_their_addresses_behind_nginx_and_quic_passes_beside_it() {
     edit(home, |_| {
         ["[::]:443", "chat.example:443"].iter().fold(keys, |keys, old| replaced(&keys, old, &front.to_string()))
     });
-    let mut server = Server::builder(home).in_environment().start();
+    let mut server = Server::builder(home).in_environment().variable("ROVE_ACCOUNTS_SIGN_UP", "open").start();
     let upstream = replaced(&block(PAGE, "# /etc/nginx/conf.d/rove-nodes.conf, for one"), "127.0.0.1:7683", &node);
     let Some(_nginx) = Nginx::start(home, &(upstream + &site(home, front)), &[front]).await else { return };
 
@@ -114,7 +114,7 @@ async fn users_keep_their_addresses_behind_nginx_and_quic_passes_beside_it() {
     is_on(&alice, Carrier::Quic).await;
     drop(alice);
     User(&server, 1).is_audited_as("", "127.0.1.1").await;
-    assert!(User(&server, 1).ask("", "GET /metrics", "").await.starts_with("404"));
+    assert!(User(&server, 1).ask("", "GET /metrics", "").await.starts_with("401"));
     assert!(User(&server, 1).ask("", "GET /chat/v1/discovery", "").await.contains("sub-path"));
 
     // One network uses up its sign-ups, and the others keep theirs.

@@ -42,8 +42,12 @@ async fn a_waiting_node_names_the_nodes_that_it_waits_for() {
     let (code, metrics, error) = block_in_place(|| one.admin(&["metrics"]));
     assert_eq!(code, Some(0), "{error}");
     assert!(metrics.contains("rove_node_ready 0\n") && metrics.contains("rove_peer_connected{peer=\"3\"} 0\n"));
-    let public = Http::new(one, "").over(Version::HTTP_11).try_call(Method::GET, "/metrics", &[], Bytes::new()).await;
-    assert!(String::from_utf8_lossy(&public.unwrap().body).contains("rove_node_ready 0\n"));
+    let scrape = async |token: &str| {
+        let http = Http::new(one, token).over(Version::HTTP_11);
+        String::from_utf8_lossy(&http.try_call(Method::GET, "/metrics", &[], Bytes::new()).await.unwrap().body)
+            .contains("rove_node_ready 0\n")
+    };
+    assert!(scrape(&rove_tests::http3::metrics_token(one)).await && !scrape("").await);
 
     let third = cluster.node(3).begin();
     block_in_place(|| (1..).zip([first, second, third]).for_each(|(node, one)| cluster.wait_for_node(node, one)));

@@ -82,7 +82,7 @@ async fn a_node_gets_and_renews_a_certificate_and_keeps_its_pin() {
     run(&[&place[..], &acme, &["--acme-ca", ca_file.to_str().unwrap()]].concat());
 
     // The authority is down. The node says so, and serves its self-signed certificate.
-    let server = Server::builder(dir.path()).in_environment().start();
+    let server = Server::builder(dir.path()).in_environment().variable("ROVE_ACCOUNTS_SIGN_UP", "open").start();
     warned(&server, &directory).await;
     server.wait_for_log("the certificate cannot be ordered").await;
     let alice = sign_up(&server, "alice").await;

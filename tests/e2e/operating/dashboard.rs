@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command};
 use std::time::{Instant, SystemTime};
 
-use rove_tests::http3::{get_text, metric};
+use rove_tests::http3::{metric, metrics};
 use rove_tests::talk::{Posting, say, wait_for_events};
 use rove_tests::tools::has_program;
 use rove_tests::{Cluster, PATIENCE, Server, alice_and_bob, answered, sign_up, until};
@@ -155,7 +155,7 @@ async fn every_panel_and_every_alert_has_data_in_prometheus() {
 
 /// Returns the value of a series that need not be a whole number.
 async fn sample(server: &Server, series: &str) -> f64 {
-    let (_, text) = get_text(server, "/metrics").await;
+    let text = metrics(server).await;
     let value = text.lines().find_map(|line| line.strip_prefix(series)?.strip_prefix(' '));
     value.unwrap_or_else(|| panic!("no {series} in\n{text}")).parse().unwrap()
 }

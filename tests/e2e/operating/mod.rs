@@ -1,6 +1,7 @@
 //! What an operator does with a node: packages, settings, certificates, logs and metrics.
 
 pub(crate) mod acme;
+mod closed;
 mod dashboard;
 mod doctor;
 mod log_pipe;

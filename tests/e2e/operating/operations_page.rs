@@ -215,8 +215,7 @@ async fn every_metric_of_an_alert_is_served_by_a_node_of_a_cluster() {
     assert!(names.len() > 10, "{names:?}");
     let dir = tempfile::tempdir().unwrap();
     let cluster = Cluster::start(dir.path());
-    let (status, text) = http3::get_text(cluster.node(1), "/metrics").await;
-    assert_eq!(status, 200, "{text}");
+    let text = http3::metrics(cluster.node(1)).await;
     let served =
         |name: &&str| text.lines().any(|line| line.strip_prefix(name).is_some_and(|rest| rest.starts_with(['{', ' '])));
     let missing: Vec<_> = names.iter().filter(|name| !served(name)).collect();

@@ -33,6 +33,7 @@ async fn a_server_sends_web_push_with_the_files_of_init() {
         ("ROVE_PUSH_ALLOW", "['127.0.0.1']"),
         ("ROVE_PUSH_WEB_PORTS", &ports),
         ("SSL_CERT_FILE", ca.to_str().unwrap()),
+        ("ROVE_ACCOUNTS_SIGN_UP", "open"),
         ("ROVE_ACCOUNTS_CONSENT", "open"),
         ("HTTPS_PROXY", &proxy_url),
         ("NO_PROXY", ""),
@@ -53,6 +54,18 @@ async fn a_server_sends_web_push_with_the_files_of_init() {
     let push = service.pushes.next().await.json();
     assert_eq!((&push["content"]["seq"], &push["body"]), (&json!(seq.0), &json!(null)), "{push}");
     assert!(!server.log().contains("push.web.contact"), "{}", server.log());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_table_for_webhooks_leaves_web_push_on() {
+    let webhooks = "[push]\nkey_file = 'web-push.pem'\n[push.webhook]\nenabled = true\n";
+    for (web, services) in [("", json!(["webpush", "webhook"])), ("[push.web]\nenabled = false\n", json!(["webhook"]))]
+    {
+        let dir = initialised();
+        rove_kit::server::edit_config(dir.path(), |text| text + webhooks + web).unwrap();
+        let server = Server::builder(dir.path()).configured().start();
+        assert_eq!(http3::get(&server, "/v1/push").await.1["services"], services);
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -3,7 +3,7 @@
 use std::process::Command;
 
 use rove_tests::Cluster;
-use rove_tests::http3::get_text;
+use rove_tests::http3::metrics;
 use rove_tests::server::binary;
 use serde_json::Value;
 
@@ -30,6 +30,6 @@ async fn programs_status_and_metrics_show_the_commit_of_the_checkout() {
     cluster.status_until(1, "the commits", |status| (0..3).all(|at| is_this(&status["nodes"][at]))).await;
     let (_, table, _) = cluster.command(1, &["status"]);
     assert_eq!(table.matches(commit).count(), 3, "{table}");
-    let (_, metrics) = get_text(cluster.node(2), "/metrics").await;
+    let metrics = metrics(cluster.node(2)).await;
     assert!(metrics.contains(&format!("rove_commit_info{{commit=\"{commit}\"}} 1")), "{metrics}");
 }

@@ -364,7 +364,6 @@ fn a_wrong_push_setting_is_named_and_the_server_ends_with_exit_code_2() {
     let good = config(dir.path(), "", &[]);
     for (text, key) in [
         ("\n[push]\nkey_file = \"none.pem\"\n".to_owned(), "push.key_file"),
-        ("\n[push]\n".to_owned(), "key_file"),
         (format!("{good}\n[push.web]\ncontact = \"admin\"\n"), "push.web.contact"),
         (format!("{good}\n[push.fcm]\nservice_account_file = \"none.json\"\n"), "push.fcm.service_account_file"),
         (format!("{good}\n[push.webhook]\nenabld = true\n"), "enabld"),

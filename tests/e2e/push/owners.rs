@@ -120,7 +120,10 @@ async fn a_waiting_push_does_not_reach_the_next_user() {
     until("the first attempt", async || world.apns.server.requests() > 0).await;
     world.user("second").await;
     world.apns.server.release();
-    until("the end of the push", async || status(&world.server)["services"][0]["read_first"] == 1).await;
+    until("the end of the push", async || {
+        status(&world.server)["services"].as_array().unwrap().last().unwrap()["read_first"] == 1
+    })
+    .await;
     assert!(world.apns.pushes.is_empty());
 }
 

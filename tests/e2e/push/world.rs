@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 
 /// Writes a push key to `dir`. Returns the `[push]` section with these keys and the sections of the
-/// services, which may be on loopback.
+/// services, which may be on loopback. Web Push is on too, and comes first in the status.
 pub(crate) fn config(dir: &Path, keys: &str, sections: &[String]) -> String {
     let key = dir.join("push.pem");
     if !key.exists() {
@@ -57,7 +57,7 @@ impl World {
     }
 
     pub(super) fn status(&self) -> Value {
-        status(&self.server)["services"][0].clone()
+        status(&self.server)["services"].as_array().unwrap().last().unwrap().clone()
     }
 
     pub(super) async fn counts(&self, name: &str, value: u64) {

@@ -222,7 +222,7 @@ async fn an_operator_closes_sign_up_with_one_command_and_for_good() {
         assert!(code != Some(0) && error.contains(key), "{error}");
     }
     assert_eq!(admin(&server, &["set", "accounts.sign_up", "closed"]).trim(), "changed: accounts.sign_up");
-    assert_eq!(file().replace("\nsign_up = \"closed\"", ""), before);
+    assert_eq!(file().replace("\nsign_up = \"closed\"", "\nsign_up = \"open\""), before);
     let refused = Client::sign_up(&server.address(), "alice", PASSWORD, Options::new(StoreLocation::Memory)).await;
     assert_eq!(code_of(refused), Some(ErrorCode::Forbidden));
     server.kill();

@@ -35,8 +35,13 @@ fn key(number: u8) -> Ed25519KeyPair {
 impl Provider {
     /// Starts a provider, and a Rove server that trusts it.
     async fn start(dir: &Path, sign_up: bool) -> (Self, Server) {
+        Self::start_with(dir, sign_up, "").await
+    }
+
+    /// Like [`Provider::start`]. `keys` are further lines of `[oidc]`.
+    async fn start_with(dir: &Path, sign_up: bool, keys: &str) -> (Self, Server) {
         let (provider, section) = Self::with_section(dir, sign_up).await;
-        (provider, Server::start_with(dir, &format!("key_reset_needs_proof = true\n{section}")))
+        (provider, Server::start_with(dir, &format!("key_reset_needs_proof = true\n{section}{keys}\n")))
     }
 
     /// Starts a provider, and returns `[oidc]` for it.
@@ -90,7 +95,7 @@ async fn log_in(server: &Server, token: &str, handle: Option<&str>) -> Result<Cl
 #[tokio::test(flavor = "multi_thread")]
 async fn rove_7_13_2_an_identity_has_one_account_whatever_its_name_is() {
     let dir = tempfile::tempdir().unwrap();
-    let (provider, server) = Provider::start(dir.path(), true).await;
+    let (provider, server) = Provider::start_with(dir.path(), true, "handle = 'app'").await;
     let bob = sign_up(&server, "bob").await;
     let alice = log_in(&server, &provider.token(1, "a", "alice"), None).await.unwrap();
     assert_eq!(alice.create_direct("bob").await.unwrap(), bob.create_direct("alice").await.unwrap());
@@ -147,12 +152,9 @@ async fn one_id_token_adds_a_limited_number_of_devices() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_signed_claim_can_decide_the_handle() {
+async fn the_signed_claim_decides_the_handle() {
     let dir = tempfile::tempdir().unwrap();
-    let (provider, first) = Provider::start(dir.path(), true).await;
-    drop(first);
-    let variables = [("ROVE_OIDC_HANDLE", "claim"), ("ROVE_OIDC_HANDLE_DOMAINS", "['corp.example']")];
-    let server = Server::builder(dir.path()).configured().variables(&variables).start();
+    let (provider, server) = Provider::start_with(dir.path(), true, "handle_domains = ['corp.example']").await;
     for (claim, handle, suffix) in [
         ("alice@partner.example", "alice_at_partner.example", 0),
         ("", "user-", 4),
@@ -164,6 +166,43 @@ async fn the_signed_claim_can_decide_the_handle() {
         let rest = answer["handle"].as_str().and_then(|given| given.strip_prefix(handle));
         assert_eq!(rest.map(str::len), Some(suffix), "{answer}");
     }
+}
+
+/// Returns the account of a backend's user, whom it creates if necessary.
+async fn user_of(server: &Server, key: &str, id: &str) -> String {
+    let path = format!("/v1/app/users/{id}");
+    let (_, user) = http3::call(server, http::Method::PUT, &path, key, Some(&json!({}))).await;
+    user["account"].as_str().unwrap().to_owned()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn only_the_named_backend_shares_the_ids_of_the_provider() {
+    let dir = tempfile::tempdir().unwrap();
+    let (provider, mut server) = Provider::start(dir.path(), true).await;
+    let [shop, portal] = ["shop", "portal"]
+        .map(|bot| server.admin(&["bot", "key", "create", bot, "--scopes", "all"]).1.trim().to_owned());
+    let employee = async |server: &Server, sub: &str| {
+        log_in(server, &provider.token(1, sub, ""), None).await.unwrap().account().0.to_string()
+    };
+    // Returns whether a user and an employee with one id have one account, in both orders.
+    let meet = async |server: &Server, key: &str, [first, second]: [&str; 2]| {
+        [
+            employee(server, first).await == user_of(server, key, first).await,
+            user_of(server, key, second).await == employee(server, second).await,
+        ]
+    };
+    assert_eq!(meet(&server, &portal, ["1", "2"]).await, [false; 2]);
+
+    server.kill();
+    server.restart_with_variable("ROVE_OIDC_BACKEND", "Portal");
+    assert_eq!(meet(&server, &shop, ["3", "4"]).await, [false; 2]);
+    assert_eq!(meet(&server, &portal, ["3", "5"]).await, [true; 2]);
+    assert_eq!(meet(&server, &portal, ["1", "2"]).await, [false; 2], "two accounts stay two");
+    assert_eq!(meet(&server, &shop, ["3", "5"]).await, [false; 2]);
+
+    server.kill();
+    server.restart();
+    assert_eq!(meet(&server, &portal, ["3", "5"]).await, [true; 2], "links stay");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -247,7 +286,7 @@ async fn errors_the_log_and_the_doctor_give_the_reason_of_the_provider() {
 #[tokio::test(flavor = "multi_thread")]
 async fn rove_7_13_3_a_link_needs_both_proofs_and_a_free_identity() {
     let dir = tempfile::tempdir().unwrap();
-    let (provider, server) = Provider::start(dir.path(), true).await;
+    let (provider, server) = Provider::start_with(dir.path(), true, "handle = 'app'").await;
     let (alice, bob) = (sign_up(&server, "alice").await, sign_up(&server, "bob").await);
     let [a, b, c] = ["a", "b", "c"].map(|subject| provider.token(1, subject, "alice"));
     let account = async |token: &str| log_in(&server, token, None).await.ok().map(|client| client.account());

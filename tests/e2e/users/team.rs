@@ -85,6 +85,8 @@ async fn rove_16_5_1_one_link_gives_a_newcomer_colleagues_and_groups() {
     assert_eq!(code(bob.create_sign_up_link(SignUpLinkOptions::default()).await), Some(ErrorCode::Forbidden));
     let listed = ada.team().await.unwrap().links.remove(0);
     assert_eq!(listed.used, 11);
+    let hours = listed.until_ms.map(|until_ms| (until_ms - listed.created_ms + 1_800_000) / 3_600_000);
+    assert_eq!(hours, Some(7 * 24));
     ada.revoke_sign_up_link(&listed.id).await.unwrap();
     assert!(invited(&server, "eve", &link).await.unwrap_err().to_string().contains("revoked"));
 
@@ -106,6 +108,12 @@ async fn the_terminal_browses_joins_and_invites() {
         rove
     };
     let ada = enter("ada", &first);
+    for (flags, has_end) in [("", true), (" --for forever", false)] {
+        ada.prints(&format!("team invite{flags}"));
+        let team: Value = serde_json::from_str(&ada.prints("team --json")).unwrap();
+        assert_eq!(team["links"][0]["until_ms"].is_u64(), has_end, "{team}");
+        ada.prints(&format!("team revoke {}", team["links"][0]["id"].as_str().unwrap()));
+    }
     for title in ["General", "Lunch"] {
         ada.prints(&format!("new-group {title}"));
         assert!(ada.prints(&format!("settings #{title} --open yes")).contains("open "));

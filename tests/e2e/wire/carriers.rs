@@ -82,7 +82,7 @@ async fn rove_9_1_1_each_carrier_has_posts_datagrams_and_codes() {
 
         newer.connection.close(ErrorCode::Busy, "the client's code");
         let counted = format!("rove_sessions_closed_total{{code=\"Busy\"}} {closes}");
-        until("the client's code", async || http3::get_text(&server, "/metrics").await.1.contains(&counted)).await;
+        until("the client's code", async || http3::metrics(&server).await.contains(&counted)).await;
     }
 }
 

@@ -123,7 +123,7 @@ fn other_machines_reach_the_admin_interface_with_the_token() {
     }
     let dir = tempfile::tempdir().unwrap();
     std::fs::write(dir.path().join("admin-token"), format!("{TOKEN}\n")).unwrap();
-    let table = "admin = { listen = \"127.0.0.1:0\", token_file = \"admin-token\", public_metrics = false }\n";
+    let table = "admin = { listen = \"127.0.0.1:0\", token_file = \"admin-token\" }\n";
     let server = Server::start_with(dir.path(), table);
     let log = server.log();
     let line = log.lines().find(|line| line.contains("the admin interface accepts")).expect("the log has the address");
@@ -148,7 +148,7 @@ fn other_machines_reach_the_admin_interface_with_the_token() {
             assert!(status == "401" && answer.contains("admin.token_file"), "{path}: {status}, {answer}");
         }
     }
-    assert_eq!(curl_get(&server, "/metrics").0, 404, "public_metrics = false");
+    assert_eq!(curl_get(&server, "/metrics").0, 401, "[admin] does not open the port for clients");
 
     // A new token counts at once.
     std::fs::write(dir.path().join("admin-token"), TOKEN.replace('0', "f")).unwrap();

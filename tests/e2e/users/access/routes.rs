@@ -8,10 +8,9 @@ use super::cast::{Cast, Which, Who};
 
 /// The routes that everybody may call. Their answers depend on a password, a code, a refresh
 /// token or the secret of a device, or tell nothing about people.
-const PUBLIC: [&str; 16] = [
+const PUBLIC: [&str; 15] = [
     "GET /healthz",
     "GET /j",
-    "GET /metrics",
     "GET /readyz",
     "GET /v1/discovery",
     "GET /v1/push",
@@ -48,8 +47,8 @@ pub(super) async fn all(server: &Server) -> Vec<Route> {
     assert_eq!(status, 200);
     let mut routes = Vec::new();
     let paths = document["paths"].as_object().expect("paths");
-    // `crate::backend::scopes` tries the routes for back ends.
-    for (path, methods) in paths.iter().filter(|(path, _)| !path.starts_with("/v1/app/")) {
+    // `crate::backend::scopes` tries the routes for back ends, and `crate::operating::closed` the metrics.
+    for (path, methods) in paths.iter().filter(|(path, _)| !path.starts_with("/v1/app/") && *path != "/metrics") {
         for (method, operation) in methods.as_object().expect("methods") {
             let parameters = operation["parameters"].as_array().into_iter().flatten();
             // `after` continues an export. It names no resource.
