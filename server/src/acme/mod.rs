@@ -45,7 +45,7 @@ use record::{Attempt, Issued, Message, Record, next_stamp};
 
 /// The files in the data directory.
 const RECORD: &str = "acme/certificate.json";
-const ACCOUNT: &str = "acme/account.json";
+pub(crate) const ACCOUNT: &str = "acme/account.json";
 /// The interval of exchanges with the peers. Each costs one packet in each direction.
 const EVERY: Duration = Duration::from_secs(1);
 /// Limit of an error that is sent to the peers with each exchange. The log has all of it.

@@ -34,6 +34,7 @@ mod media;
 mod pki;
 mod purge;
 mod reload;
+mod removed;
 mod renew;
 mod report;
 mod restore;
@@ -300,6 +301,7 @@ fn serve(args: ServeArgs, release: Release, page: EmbeddedPage) -> Result<(), Cl
         installed::become_user(&source)?;
     }
     logging::detach()?;
+    removed::check(&source)?;
     container::prepare(&first_start, &source)?;
     let with_arguments = move |mut config: Config| {
         config.release = release;
@@ -332,9 +334,13 @@ fn serve(args: ServeArgs, release: Release, page: EmbeddedPage) -> Result<(), Cl
     if let Some(warning) = written.warning() {
         tracing::warn!("{warning}");
     }
-    let start = Start { ready_file, announce: Announce::Line, log, read_config, written, source, page };
+    let start = Start { ready_file, announce: Announce::Line, log, read_config, written, source: source.clone(), page };
     server::run(&config, start).map_err(|error| match error {
         RunError::StartAgain(_) => start_again(error),
+        RunError::NotAdmitted(FormationError::Removed { .. }) => {
+            removed::delete_keys(&config, &source);
+            error.into()
+        }
         error => error.into(),
     })
 }

@@ -86,6 +86,24 @@ fn settings(server: &Server) -> Value {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_removed_node_keeps_no_key_of_the_cluster() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut cluster = block_in_place(|| Cluster::found(dir.path(), "partitions = 1\n", ""));
+    for (node, token) in (2..).zip(cluster.invite(1, &["2"])) {
+        succeeds(&mut cluster.join(&token, node));
+    }
+    start_both(&mut cluster).await;
+    let home = cluster.home(3);
+    crate::backup::world::at(&home, &["backup", "init", "../backups"]).succeeded();
+    let keys = || rove_tests::files::containing(&home, "PRIVATE KEY-----");
+    assert!(keys().contains(&home.join("cluster-ca/ca.key")), "{:?}", keys());
+    assert_eq!(block_in_place(|| cluster.command(1, &["remove", "3"])).0, Some(0));
+    assert_eq!(block_in_place(|| cluster.node_mut(3).ended()).code(), Some(3));
+    assert!(keys().is_empty(), "{:?}", keys());
+    assert!(home.join("backup.key").exists() && cluster.node(3).log().contains("backup.key stays"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn three_nodes_from_tokens_share_keys_and_survive_the_first() {
     let dir = tempfile::tempdir().unwrap();
     let push_key = dir.path().join("elsewhere.pem");

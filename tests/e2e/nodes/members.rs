@@ -239,6 +239,8 @@ async fn a_node_is_added_and_another_one_removed() {
     drop(carol);
 
     refused(&cluster, 3, &["remove", "3"], &["node 3 cannot remove itself", "another node"]);
+    let keys = ["key.pem", "node-3.key"].map(|name| cluster.home(3).join(name));
+    let contents = keys.each_ref().map(|key| std::fs::read(key).unwrap());
     let (out, _) = done(&cluster, 1, &["remove", "3"]);
     assert!(out.contains("node 3 is no longer a member of the cluster"), "{out}");
     let without = |status: &Value| {
@@ -261,7 +263,10 @@ async fn a_node_is_added_and_another_one_removed() {
             .count(),
         2
     );
-    // With an empty disk, it is a new node that waits for admission.
+    // With an empty disk and its keys back, it is a new node that waits for admission.
+    for (key, content) in keys.iter().zip(contents) {
+        std::fs::File::create_new(key).and_then(|mut file| std::io::Write::write_all(&mut file, &content)).unwrap();
+    }
     std::fs::remove_dir_all(cluster.node(3).dir().join("data")).unwrap();
     let starting = cluster.node(3).begin();
     cluster.status_until(1, "node 3 waiting", |status| waits(status, 3) == Some(true)).await;
