@@ -187,7 +187,7 @@ impl Store for Client {
         if puts.len() >= self.in_flight() {
             puts.pop_front().map_or(Ok(()), |oldest| self.join(oldest))?;
         }
-        kill::step();
+        kill::step_at(name);
         puts.push_back(self.begin(self.path(name), move |objects, path| {
             let bytes = bytes.clone();
             async move { objects.put(&path, bytes).await.map(drop) }
@@ -225,7 +225,7 @@ impl Store for Client {
 
     fn delete(&self, names: &[String], until: Duration) -> Result<usize, BackupError> {
         let deletions = names.iter().take_while(|_| self.now() < until).map(|name| {
-            kill::step();
+            kill::step_at(name);
             self.begin(self.path(name), |objects, path| async move { if_found(objects.delete(&path).await) })
         });
         self.wait(async {

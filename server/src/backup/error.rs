@@ -134,6 +134,16 @@ pub(crate) enum BackupError {
          file. A token of `cluster invite` is for `rove-server join`"
     )]
     NoToken,
+    #[error(
+        "both copies of the journal's entry {0} are lost, so the restore could give a revoked access back. Nothing \
+         was restored. To accept that, add --journal readable"
+    )]
+    JournalLost(String),
+    #[error(
+        "the journal of revocations has changed, so the restored nodes would differ. Stop the old nodes, and \
+         restore all new ones again, beginning with the first"
+    )]
+    JournalChanged,
     #[error("the backup cannot be restored: {0}")]
     Restore(String),
     #[error("{path}: {source}")]

@@ -14,6 +14,7 @@ use rove_core::versioned;
 use rove_protocol::ids::NodeId;
 use serde::{Deserialize, Serialize};
 
+use super::journal::{Extent, JournalUse};
 use super::repository::Entry;
 use super::{BackupError, Key};
 use crate::interconnect::pki;
@@ -23,7 +24,7 @@ pub(super) const FIRST: NodeId = NodeId(1);
 pub(crate) const PREFIX: &str = "rove-restore-";
 /// No object has this name, so a token opens as nothing else.
 const SEALED_AS: &str = "restore token";
-const VERSION: u8 = 1;
+const VERSION: u8 = 2;
 /// The files of the cluster's authority.
 const AUTHORITY: [&str; 3] = [pki::CA_CERTIFICATE, pki::CA_KEY, pki::CA_CLUSTER];
 
@@ -32,6 +33,7 @@ const AUTHORITY: [&str; 3] = [pki::CA_CERTIFICATE, pki::CA_KEY, pki::CA_CLUSTER]
 pub(crate) struct Founding {
     pub(crate) node: NodeId,
     pub(crate) nodes: u8,
+    pub(crate) journal: JournalUse,
     /// The ids of all data directories follow from it.
     seed: [u8; 16],
     /// `None` on the first node, which decides these things.
@@ -44,6 +46,8 @@ pub(super) struct First {
     pub(super) backup: u64,
     pub(super) backup_ms: u64,
     pub(super) restored_ms: u64,
+    /// The entries of the journal that it has applied.
+    pub(super) journal: Option<Extent>,
     /// The address at which other nodes reach it.
     pub(super) address: String,
     /// The contents of [`AUTHORITY`].
@@ -58,7 +62,7 @@ impl Default for Founding {
 
 impl Founding {
     pub(crate) fn first_of(nodes: u8) -> Self {
-        Self { node: FIRST, nodes, seed: rand::random(), first: None }
+        Self { node: FIRST, nodes, journal: JournalUse::All, seed: rand::random(), first: None }
     }
 
     pub(crate) fn from_token(token: &str, key: &Key) -> Result<Self, BackupError> {
@@ -73,13 +77,13 @@ impl Founding {
     pub(super) fn tokens(
         &self,
         key: &Key,
-        (entry, restored_ms): (Entry, u64),
+        (entry, restored_ms, journal): (Entry, u64, Option<Extent>),
         (address, ca): (&str, &Path),
     ) -> Result<Vec<String>, BackupError> {
         let read = |name| std::fs::read_to_string(ca.join(name)).map_err(BackupError::file(ca));
         let [certificate, ca_key, cluster] = AUTHORITY.map(read);
         let (authority, address) = ([certificate?, ca_key?, cluster?], address.to_owned());
-        let first = First { backup: entry.number, backup_ms: entry.time_ms, restored_ms, address, authority };
+        let first = First { backup: entry.number, backup_ms: entry.time_ms, restored_ms, journal, address, authority };
         let token = |node: u8| {
             let theirs = Self { node: NodeId(node.into()), first: Some(first.clone()), ..*self };
             let sealed = key.seal(SEALED_AS, &versioned::encode(VERSION, &theirs), true);
@@ -120,7 +124,7 @@ mod tests {
     fn a_token_gives_the_same_map_and_opens_only_whole_and_with_its_key() {
         let (dir, key, first) = (tempfile::tempdir().unwrap(), Key::generate(), Founding::first_of(4));
         first.write_authority(dir.path(), "chat").unwrap();
-        let tokens = first.tokens(&key, (Entry { number: 7, time_ms: 8 }, 9), ("one:7684", dir.path())).unwrap();
+        let tokens = first.tokens(&key, (Entry { number: 7, time_ms: 8 }, 9, None), ("one:7684", dir.path())).unwrap();
         let others: Vec<_> = tokens.iter().map(|token| Founding::from_token(token, &key).unwrap()).collect();
         assert_eq!(others.iter().map(|other| other.node.0).collect::<Vec<_>>(), [2, 3, 4]);
         assert!(first.map(6).spread && others.iter().all(|other| other.map(6) == first.map(6)));

@@ -7,3 +7,10 @@
 pub(super) fn step() {
     crate::kill::step("ROVE_KILL_BACKUP_AT");
 }
+
+/// Counts a write or a deletion, unless it is of the journal: that has no fixed order with a backup.
+pub(super) fn step_at(name: &str) {
+    if !name.starts_with(super::store::JOURNAL) {
+        step();
+    }
+}

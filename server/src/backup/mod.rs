@@ -8,6 +8,7 @@
 //!   rows and files that `source` and `capture` read. `cutters` get it the history that only other
 //!   nodes have.
 //! - `ownership` and `turn` keep other writers out, with what `memory` stores.
+//! - `journal` records revocations between the backups.
 //! - `prune` deletes expired backups, and `verify` checks the others.
 //! - `restore` fills a new directory, the `target`. `settings` carries the configuration there,
 //!   and `founding` what several restored nodes share.
@@ -22,6 +23,7 @@ mod client;
 mod cutters;
 mod error;
 mod founding;
+mod journal;
 mod key;
 mod kill;
 mod manifest;
@@ -47,6 +49,7 @@ mod write;
 
 pub(crate) use error::BackupError;
 pub(crate) use founding::{Founding, PREFIX as RESTORE_TOKEN};
+pub(crate) use journal::JournalUse;
 pub(crate) use key::Key;
 pub(crate) use memory::Remembered;
 pub(crate) use ownership::Claimant;

@@ -5,6 +5,7 @@
 //! catalog                   the backups that should exist, and the policy
 //! backups/<number>-<time>   a manifest. It is written last: without it there is no backup
 //! objects/<xx>/<id>         a chunk, or a piece of a file; backups share them
+//! journal/<place>-<copy>    an entry of the journal of revocations
 //! ```
 
 use std::collections::{BTreeSet, HashSet};
@@ -17,7 +18,7 @@ use xxhash_rust::xxh3::xxh3_64;
 use super::client::Client;
 use super::key::{Key, ObjectId};
 use super::manifest::{FORMAT, Listed, Manifest, pieces};
-use super::store::Store;
+use super::store::{JOURNAL, Store};
 use super::{BackupError, Patience};
 use crate::config::{BackupSection, BucketSection, directory_of, portable};
 
@@ -165,7 +166,8 @@ impl Repository {
             // Without the header, a manifest proves the key.
             Err(error @ (BackupError::NoRepository(_) | BackupError::DamagedHeader(_))) => {
                 let is_ours = |name: &String| {
-                    matches!(error, BackupError::DamagedHeader(_)) && [HEADER, CATALOG].contains(&name.as_str())
+                    matches!(error, BackupError::DamagedHeader(_))
+                        && [HEADER, CATALOG, JOURNAL].contains(&name.as_str())
                 };
                 let backups = repository.backups()?;
                 if backups.is_empty() {
@@ -329,7 +331,7 @@ impl Repository {
         files.iter().copied().flat_map(of_file)
     }
 
-    fn opened(&self, name: &str, sealed: Option<Vec<u8>>) -> Result<Vec<u8>, BackupError> {
+    pub(super) fn opened(&self, name: &str, sealed: Option<Vec<u8>>) -> Result<Vec<u8>, BackupError> {
         let sealed = sealed.ok_or_else(|| BackupError::Missing { url: self.url(), name: name.to_owned() })?;
         self.key.open(name, sealed).ok_or_else(|| BackupError::Damaged { url: self.url(), name: name.to_owned() })
     }

@@ -1,4 +1,5 @@
-//! Writes the backups of a running node: on the schedule, and when the operator asks.
+//! Writes the backups of a running node: on the schedule, and when the operator asks. Keeps their
+//! journal up to date in between.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -11,6 +12,7 @@ use tokio::runtime::Handle;
 use tokio::sync::{Notify, mpsc};
 use tokio_util::sync::CancellationToken;
 
+use super::journal::{JournalState, JournalWriter};
 use super::repository::Repository;
 use super::source::Source;
 use super::write::{Request, back_up};
@@ -20,6 +22,7 @@ use crate::config::{BackupSection, Config};
 use crate::engine::Node;
 use crate::interconnect::{Interconnect, Pipe};
 use crate::media::Media;
+use crate::storage::access_changes::AccessChanges;
 
 /// The longest wait before the schedule is looked at again. The wall clock may jump.
 const LOOK_EVERY: Duration = Duration::from_secs(60);
@@ -28,6 +31,8 @@ const LOOK_EVERY: Duration = Duration::from_secs(60);
 const READY_EVERY: Duration = Duration::from_secs(1);
 /// How long a node that stops waits for its backup. One that makes progress ends within a chunk.
 const END_WITHIN: Duration = Duration::from_secs(10);
+/// How long a node that stops tries to write its last revocations.
+const LAST_ENTRY_WITHIN: Duration = Duration::from_secs(3);
 /// Limit of a problem's text. Nodes exchange their problems every second.
 const PROBLEM_CHARS: usize = 400;
 /// Limit of the backups of other nodes that this one cuts for at a time, and of those that wait.
@@ -50,6 +55,9 @@ pub struct Backups {
 struct State {
     config: Arc<Config>,
     status: BackupStatus,
+    journal: JournalState,
+    /// Ends the writer of the journal.
+    ends_journal: CancellationToken,
     /// The next backup that the operator waits for. Equal requests share it.
     waiting: Option<Request>,
 }
@@ -63,7 +71,13 @@ struct Schedule {
 
 impl Backups {
     pub(crate) fn new(node: Node, media: Media, transport: Option<Interconnect>, config: &Config) -> Arc<Self> {
-        let state = State { config: Arc::new(config.clone()), status: BackupStatus::default(), waiting: None };
+        let state = State {
+            config: Arc::new(config.clone()),
+            status: BackupStatus::default(),
+            journal: JournalState::Behind,
+            ends_journal: CancellationToken::new(),
+            waiting: None,
+        };
         let (data_dir, memory) = (config.data_dir.clone(), Remembered::read(&config.data_dir));
         let (sender, receiver) = mpsc::channel(OWNERS);
         let (owners, state) = ((sender, Mutex::new(Some(receiver))), Mutex::new(state));
@@ -95,7 +109,12 @@ impl Backups {
 
     /// Uses this configuration from the next backup on.
     pub(crate) fn configure(&self, config: &Config) {
-        self.state.lock().config = Arc::new(Config { data_dir: self.data_dir.clone(), ..config.clone() });
+        let mut state = self.state.lock();
+        if state.config.own_backup().ok() != config.own_backup().ok() {
+            state.ends_journal.cancel();
+            state.journal = JournalState::Behind;
+        }
+        state.config = Arc::new(Config { data_dir: self.data_dir.clone(), ..config.clone() });
         self.changed.notify_one();
     }
 
@@ -103,7 +122,14 @@ impl Backups {
     pub(crate) fn status(&self) -> Result<BackupStatus, String> {
         let state = self.state.lock();
         let section = state.config.own_backup()?;
-        Ok(BackupStatus { url: section.url.clone(), every_s: section.every_s, ..state.status.clone() })
+        let has_no_changes = self.node.stores().access_changes().into_iter().all(AccessChanges::is_empty);
+        Ok(BackupStatus {
+            url: section.url.clone(),
+            every_s: section.every_s,
+            is_journal_current: state.journal == JournalState::Current && has_no_changes,
+            journal_error: if let JournalState::Failed(error) = &state.journal { Some(error.clone()) } else { None },
+            ..state.status.clone()
+        })
     }
 
     /// Returns the problems for `cluster status` of all nodes. Each continues a sentence that
@@ -156,6 +182,9 @@ impl Backups {
                 return Err("a backup with other options waits for its turn; try again after it".to_owned());
             }
             state.status.requested += 1;
+            if request.repair {
+                self.node.state().access_changes().of_everything();
+            }
         }
         self.changed.notify_one();
         self.status()
@@ -172,6 +201,7 @@ impl Backups {
         tokio::join!(
             self.follow_schedule(&nodes, &stop),
             self.answer_questions(&stop),
+            self.keep_journal(&stop),
             self.serve_owners(&stop),
             stop.run_until_cancelled(remembering)
         );
@@ -224,6 +254,62 @@ impl Backups {
         }
     }
 
+    async fn keep_journal(self: &Arc<Self>, stop: &CancellationToken) {
+        loop {
+            let ends = stop.child_token();
+            self.state.lock().ends_journal = ends.clone();
+            match self.section() {
+                Some(section) => self.write_journal(section, ends).await,
+                None => self.node.stores().access_changes().into_iter().for_each(AccessChanges::stop),
+            }
+            if stop.run_until_cancelled(tokio::time::sleep(READY_EVERY)).await.is_none() {
+                return;
+            }
+        }
+    }
+
+    /// Writes the journal until `ends` is cancelled, or the repository has to be opened again.
+    async fn write_journal(self: &Arc<Self>, section: BackupSection, ends: CancellationToken) {
+        let report = {
+            let (this, ends) = (self.clone(), ends.clone());
+            move |new: JournalState| {
+                let mut state = this.state.lock();
+                if ends.is_cancelled() {
+                    return;
+                }
+                if let JournalState::Failed(error) = &new
+                    && !matches!(state.journal, JournalState::Failed(_))
+                {
+                    tracing::warn!(%error, "revocations do not reach the backups");
+                }
+                state.journal = new;
+            }
+        };
+        let requests = CancellationToken::new();
+        let told = report.clone();
+        let patience = Patience::long(requests.clone(), move |why| told(JournalState::Failed(why.to_owned())));
+        let (this, until, runtime) = (self.clone(), ends.clone(), Handle::current());
+        let writing = blocking(&ends, move || {
+            let repository = Repository::unchecked(&section, patience)
+                .inspect_err(|error| report(JournalState::Failed(error.to_string())))?;
+            let claimant = Claimant::new(&section, &this.data_dir, &this.memory);
+            let source = this.source(runtime, &until);
+            JournalWriter { repository: &repository, claimant, node: &this.node, source: &source, report: &report }
+                .run();
+            Ok(())
+        });
+        let giving_up = async {
+            ends.cancelled().await;
+            tokio::time::sleep(LAST_ENTRY_WITHIN).await;
+            requests.cancel();
+            std::future::pending::<()>().await;
+        };
+        tokio::select! {
+            _ = writing => {}
+            () = giving_up => {}
+        }
+    }
+
     async fn follow_schedule(self: &Arc<Self>, nodes: &Nodes, stop: &CancellationToken) {
         // A node with a new disk learns from the others that the repository is its own.
         if self.section().is_some() && self.memory.get().writers.is_empty() {
@@ -266,17 +352,21 @@ impl Backups {
         let (this, of, patience) = (self.clone(), section.clone(), Patience::short(stop.clone()));
         let found = blocking(stop, move || {
             let repository = Repository::of(&of, patience)?;
-            let since_ms = Claimant::new(&of, &this.data_dir, &this.memory).check(&repository)?;
+            let claimant = Claimant::new(&of, &this.data_dir, &this.memory);
+            let header = claimant.own_header(&repository)?;
+            let since_ms = header.since_ms;
             let newest_ms = repository.listed()?.last().map(|newest| newest.time_ms);
             this.memory.set_up(&of, since_ms, newest_ms.unwrap_or(0)).map_err(BackupError::Memory)?;
-            Ok((since_ms, newest_ms))
+            Ok((since_ms, newest_ms, claimant.is_elsewhere(&header)))
         });
         let found = found.await;
         self.state.lock().status.error = found.as_ref().err().map(ToString::to_string);
         Some(match found {
-            Ok((since_ms, newest_ms)) => {
+            Ok((since_ms, newest_ms, has_moved)) => {
                 self.set_newest(newest_ms);
-                Schedule { section, last_ms: newest_ms.unwrap_or(0).max(since_ms), failed_ms: None }
+                // On another machine, the journal waits for the first backup.
+                let last_ms = if has_moved { 0 } else { newest_ms.unwrap_or(0).max(since_ms) };
+                Schedule { section, last_ms, failed_ms: None }
             }
             Err(error) => {
                 tracing::error!(%error, "the backups cannot be read");

@@ -20,6 +20,12 @@ pub struct BackupStatus {
     pub error: Option<String>,
     /// The result of the last attempt since the node started, if it has succeeded.
     pub last: Option<Summary>,
+    /// Whether the journal has all revocations that this node knows.
+    #[serde(default)]
+    pub is_journal_current: bool,
+    /// The reason why the journal cannot be written.
+    #[serde(default)]
+    pub journal_error: Option<String>,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -77,7 +83,9 @@ impl BackupStatus {
 
     pub fn warnings(&self) -> Vec<String> {
         let failed = self.error.iter().map(|error| format!("the last backup has failed: {error}"));
-        failed.chain(self.last.iter().flat_map(Summary::warnings)).collect()
+        let journal = self.journal_error.iter().filter(|error| Some(*error) != self.error.as_ref());
+        let journal = journal.map(|error| format!("revocations do not reach the backups: {error}"));
+        failed.chain(journal).chain(self.last.iter().flat_map(Summary::warnings)).collect()
     }
 }
 

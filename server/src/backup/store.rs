@@ -4,6 +4,9 @@ use std::time::Duration;
 
 use super::BackupError;
 
+/// The folder of the journal of revocations.
+pub(super) const JOURNAL: &str = "journal";
+
 pub(super) type Items<'a, T> = Box<dyn Iterator<Item = T> + 'a>;
 /// The bytes of an object, or `None` if it does not exist.
 pub(super) type Found = Result<Option<Vec<u8>>, BackupError>;

@@ -19,6 +19,8 @@ pub(crate) struct Verified {
     pub(crate) lacking_files: Vec<u64>,
     /// The numbers of the backups that cannot be restored.
     pub(crate) broken: Vec<u64>,
+    /// Whether a copy of an entry of the journal of revocations is damaged or missing.
+    pub(crate) is_journal_damaged: bool,
     pub(crate) objects: u64,
     /// The first objects that are damaged or missing.
     pub(crate) problems: Vec<String>,
@@ -43,7 +45,7 @@ struct Verifier<'a, 'r> {
     report: Report<'r>,
 }
 
-/// Reads and decrypts the objects of all backups.
+/// Reads and decrypts the objects of all backups, and the journal.
 pub(crate) fn verify(repository: &Repository, report: Report<'_>) -> Result<Verified, BackupError> {
     // The objects of these backups were written before this listing.
     let backups = repository.backups()?;
@@ -70,6 +72,11 @@ pub(crate) fn verify(repository: &Repository, report: Report<'_>) -> Result<Veri
             verifier.lists.retain(|_, intact| *intact);
         }
     }
+    let ((), journal) = repository.read_journal(backups[0].time_ms, None, |(), _| Ok(()))?;
+    let lost = journal.lost.iter().map(|name| format!("both copies of {name} are lost"));
+    let problems: Vec<_> = lost.chain(journal.damage.iter().map(ToString::to_string)).take(NAMED).collect();
+    verified.is_journal_damaged = !problems.is_empty();
+    verifier.problems.extend(problems);
     Ok(Verified { objects: verifier.checked.len() as u64, problems: verifier.problems, ..verified })
 }
 

@@ -9,7 +9,7 @@ use rove_core::cluster::membership::SPREAD_MEMBERS;
 use super::backup::{BackupCliError, BucketArgs, patience, show_progress};
 use super::site::{free_port, host};
 use super::{installed, print, say};
-use crate::backup::{BackupError, Founding, Key, Placement, Repository, Restored, restore, time};
+use crate::backup::{BackupError, Founding, JournalUse, Key, Placement, Repository, Restored, restore, time};
 use crate::config::Environment;
 use crate::output::word;
 
@@ -24,6 +24,9 @@ The directory gets the data, the configuration and the certificate of the old cl
 keep their pin. The node is a cluster of one, and the command prints how to add others. It never
 changes the backups. After a kill or a failure of the store, run it again: it continues. After any
 other error, the directory is as it was.
+
+An access that has ended since the backup stays ended: the backups have a journal of changed
+passwords, revoked devices and keys, suspensions, removals and blocks.
 
 With --nodes, it prints a token for each other machine. Run the command there with --token. From
 four nodes on, the history is sharded, and each machine needs room only for its part.
@@ -52,6 +55,9 @@ pub(super) struct RestoreArgs {
     /// The number of the backup, as in `backup list` [default: the newest]
     #[arg(long, value_name = "NUMBER")]
     backup: Option<u64>,
+    /// The entries of the journal of revocations to apply
+    #[arg(long, value_name = "ENTRIES", value_enum, default_value_t, conflicts_with = "token")]
+    journal: JournalUse,
     /// Make this the first node of a cluster of N, and print a token for each other node
     #[arg(long, value_name = "N", value_parser = nodes, conflicts_with = "rehearsal")]
     nodes: Option<u8>,
@@ -139,7 +145,9 @@ fn placement(args: &RestoreArgs) -> Result<Placement, BackupCliError> {
     }
     let data_dir = named_data_dir(args)?.unwrap_or_else(|| installed::data_dir(&args.dir).into());
     let (dir, media_dir) = (args.dir.clone(), variable(args, "media.dir")?.unwrap_or_default());
-    let (host, founding) = (args.host.clone(), Founding::first_of(args.nodes.unwrap_or(1)));
+    let host = args.host.clone();
+    let mut founding = Founding::first_of(args.nodes.unwrap_or(1));
+    founding.journal = args.journal;
     Ok(Placement { dir, data_dir, media_dir, rehearsal, host, listen, cluster_listen, take_bucket, founding })
 }
 
@@ -184,7 +192,7 @@ not the token."
     };
     format!(
         "restored backup {number} of {began} to {dir}
-Everything after that time is undone, also revocations, suspensions and deletions. Tell your users.
+Later messages, accounts and devices are lost, and messages that were deleted later are back. Tell your users.
 {notes}
 Stop the nodes of the old cluster, then start this one:
   {start}

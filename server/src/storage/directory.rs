@@ -40,7 +40,7 @@ const STATEMENTS: usize = 128;
 pub struct DirectoryDb {
     files: DirectoryFiles,
     connection: Connection,
-    /// Whether the connection collects changes for the checksums. Only writes need that.
+    /// Whether the connection collects changes, for the checksums and the journal of the backups.
     is_watched: bool,
 }
 
@@ -93,6 +93,7 @@ impl DirectoryDb {
     pub fn begin(&mut self) -> Result<DirectoryRows<Transaction<'_>>, DirectoryError> {
         if !self.is_watched {
             checksums::watch_changes(&self.connection).map_err(sql::noted(self.files.damage()))?;
+            self.committed().watch_access()?;
             self.is_watched = true;
         }
         let transaction = self.connection.transaction_with_behavior(TransactionBehavior::Immediate);
@@ -106,7 +107,7 @@ impl DirectoryDb {
     }
 
     pub fn reader(&self) -> Result<DirectoryReader, DirectoryError> {
-        DirectoryReader::open(self.files.clone())
+        self.files.reader()
     }
 
     /// Makes committed transactions durable. Returns the durable applied index, or `None` if a

@@ -2,6 +2,7 @@
 //!
 //! The three stores share no file, batch or lock (D12).
 
+pub(crate) mod access_changes;
 pub(crate) mod background;
 pub mod damaged;
 pub mod directory;

@@ -10,6 +10,7 @@ use rove_core::conversation::read;
 use rove_core::raft::{Committed, Recovered};
 use rove_protocol::ids::PartitionId;
 
+use super::access_changes::AccessChanges;
 use super::damaged::{Store, StoreFiles};
 use super::directory::{DirectoryDb, DirectoryFiles};
 use super::raft_log::RaftLog;
@@ -45,6 +46,11 @@ impl Stores {
         let state = StateDb::open_read_only(&state).map_err(|error| failed(&error))?;
         let directory = DirectoryDb::open(&directory).map_err(|error| failed(&error))?.files().clone();
         Ok((Self { log: Arc::new(log), state: Arc::new(state), directory, partitions: identity.partitions }, lock))
+    }
+
+    /// Returns the changes for the journal of the backups.
+    pub(crate) fn access_changes(&self) -> [&AccessChanges; 2] {
+        [self.directory.access_changes(), self.state.access_changes()]
     }
 
     /// Returns the entries of a partition's log after `applied`, committed or not.

@@ -91,6 +91,8 @@ async fn a_flipped_bit_or_a_missing_object_is_named_and_repaired() {
     let mut intact = tree(&world.backups);
     // No restore needs the catalog.
     intact.remove(&world.backups.join("catalog")).unwrap();
+    // The journal has two copies, and a test of its own.
+    intact.retain(|path, _| !path.starts_with(world.backups.join("journal")));
     assert!(intact.len() > 6, "{:?}", intact.keys());
     let new = world.dir.path().join("deep/new");
     let mut costs_files = Vec::new();

@@ -15,6 +15,7 @@ mod disaster;
 mod doubts;
 mod faults;
 mod fixture;
+mod journal;
 mod rehearsal;
 mod schedule;
 pub(crate) mod world;

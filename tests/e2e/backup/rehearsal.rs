@@ -12,7 +12,7 @@ use rove_tests::talk::{say, texts, wait_for_events};
 use rove_tests::{Cluster, Server, until, within_patience};
 use tokio::task::block_in_place;
 
-use super::world::{at, from_manual, is_healthy, run, serve, tree, warns};
+use super::world::{at, from_manual, has_journal, is_healthy, run, serve, tree, warns};
 use crate::push::world::config;
 
 async fn log_in(address: &ServerAddress) -> Result<Client, rove_client::Error> {
@@ -38,6 +38,7 @@ async fn the_rehearsal_of_the_manual_touches_nothing_of_production() {
     assert_eq!(hook.calls.next().await.json["content"]["text"], "before");
     at(&home, &["backup", "init", "../backups"]).succeeded();
     at(&home, &["backup", "run"]).succeeded();
+    has_journal(&home).await;
     let before = tree(&dir.join("backups"));
 
     let paths = [("/mnt/backups/rove", "backups"), ("backup.key", "node/backup.key")];

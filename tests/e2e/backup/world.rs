@@ -4,8 +4,9 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use rove_protocol::ids::{ConversationId, Seq, WriterId};
-use rove_protocol::message::{Body as _, ConversationDown, Event};
+use rove_protocol::ids::{AccountId, ConversationId, Seq, WriterId};
+use rove_protocol::message::{Body as _, ChangeMembers, ConversationDown, Event, MemberChange};
+use rove_protocol::registry::{ErrorCode, Method, Role};
 use rove_tests::Server;
 use rove_tests::person::Person;
 use rove_tests::raw::{Credentials, Raw};
@@ -84,9 +85,27 @@ pub(crate) async fn is_healthy(home: &Path) {
     .await;
 }
 
+/// Waits until the journal has all revocations that the node in `home` knows.
+pub(crate) async fn has_journal(home: &Path) {
+    rove_tests::until("the journal of revocations", async || {
+        let status = serde_json::from_str::<Value>(&at(home, &["cluster", "status", "--json"]).out);
+        status.is_ok_and(|status| status["backup"]["is_journal_current"] == true)
+    })
+    .await;
+}
+
+/// Asks to withdraw an invitation that does not exist, which only a member may do.
+pub(crate) async fn is_member(server: &Server, person: &Person, group: ConversationId) -> bool {
+    let changes = vec![MemberChange { account: AccountId(1), role: Role::None }].into();
+    let request = ChangeMembers { conversation: group, changes }.encode_body();
+    let code = person.connect(server).await.request(Method::ChangeMembers, request).await.code;
+    assert!([ErrorCode::None, ErrorCode::Forbidden].contains(&code), "{code:?}");
+    code == ErrorCode::None
+}
+
 /// Returns the numbers of the backups, which must all be whole.
 pub(crate) fn intact(home: &Path) -> Value {
-    at(home, &["backup", "verify", "--read", "--json"]).json()["intact"].take()
+    at(home, &["backup", "verify", "--json"]).json()["intact"].take()
 }
 
 /// Starts the node whose configuration is in `home`.
@@ -179,6 +198,7 @@ impl BackedUp {
         let history = History::write(&server, &alice, 1, 1_000).await;
         at(&home, &["backup", "init", "../backups/"]).succeeded();
         at(&home, &["backup", "run"]).succeeded();
+        has_journal(&home).await;
         Self { server, alice, history, home, backups, dir }
     }
 

@@ -33,8 +33,13 @@ pub(crate) fn back_up(server: &Server, dir: &Path) {
     });
 }
 
-/// Destroys the node, and restores the backup in `dir` at the same address.
+/// Like [`restore_with`], and undoes the revocations too: clients must not depend on the journal.
 pub(crate) fn restore(server: &mut Server, dir: &Path) {
+    restore_with(server, dir, &["--journal", "none"]);
+}
+
+/// Destroys the node, and restores the backup in `dir` at the same address.
+pub(crate) fn restore_with(server: &mut Server, dir: &Path, flags: &[&str]) {
     let (home, backups, key) = (server.dir().to_owned(), dir.join("backups"), dir.join("backup.key"));
     block_in_place(|| {
         server.kill();
@@ -43,7 +48,7 @@ pub(crate) fn restore(server: &mut Server, dir: &Path) {
         let peers = rove_tests::ports::reserve(1).to_string();
         let place =
             ["--dir", text(&home), "--host", "127.0.0.1", "--listen", "127.0.0.1:0", "--cluster-listen", &peers];
-        run(&[&["restore", text(&backups), "--key", text(&key)][..], &place].concat());
+        run(&[&["restore", text(&backups), "--key", text(&key)][..], &place, flags].concat());
         server.restart();
     });
 }

@@ -5,6 +5,7 @@
 //! - [`Written`] and a [`ChunkMap`] form a [`Basis`], with which it also reads only those chunks.
 //! - [`cutter`] chooses the replica that cuts, if the history is spread.
 //! - [`Unapplied`] adds the end of the log to the state of a node that has lost its cluster.
+//! - [`journal`] keeps a restore from giving access back.
 //! - [`reconcile`] makes a restored directory agree with the restored partitions.
 //! - [`Policy`] and [`due_ms`] are the schedule, and [`Rereading`] that of the checks for damage.
 //! - [`Memory`] is what a cluster remembers of its backups.
@@ -12,6 +13,7 @@
 mod chunks;
 mod cut;
 mod cutters;
+pub mod journal;
 mod keys;
 mod map;
 mod memory;

@@ -131,7 +131,7 @@ fn check_gates(
     Ok(wanted.into_iter().map(|(backend, is_on)| Gate::Check { backend, is_on }).collect())
 }
 
-fn revoke(directory: &mut impl DirectoryTx, device: DeviceId, time_ms: u64) -> Result<(), DirectoryError> {
+pub(super) fn revoke(directory: &mut impl DirectoryTx, device: DeviceId, time_ms: u64) -> Result<(), DirectoryError> {
     let Some(row) = directory.device(device)?.filter(|row| row.revoked_ms.is_none()) else { return Ok(()) };
     directory.put_device(&DeviceRow { revoked_ms: Some(time_ms), ..row })?;
     directory.remove_tokens_of(device)?;

@@ -14,7 +14,7 @@ use super::encryption::RosterNumbers;
 use super::membership::{Membership, SettingValues, is_account};
 use super::posts::Messages;
 use super::state::{End, Transaction, advance, decoded, failed, system_event};
-use super::{ConversationRow, Departure, MemberRow, ReadError, Tags};
+use super::{ConversationRow, MemberRow, ReadError, Tags};
 use crate::command::app::{AppChange, AppGroup, Oversight};
 use crate::command::{Actor, ConversationOutcome};
 use crate::store::StateRead;
@@ -166,7 +166,6 @@ impl<'t, 'a, S: StateRead> AppGroups<'t, 'a, S> {
         })
     }
 
-    /// The row keeps its stays, because the erasure of the account finds its messages by them.
     fn withdraw(
         &mut self,
         actor: Actor,
@@ -175,19 +174,10 @@ impl<'t, 'a, S: StateRead> AppGroups<'t, 'a, S> {
         account: AccountId,
     ) -> Result<ConversationOutcome, ReadError> {
         let outcome = self.set_role(actor, id, row, (account, Role::None))?;
-        let member = self.tx.find_member(id, account)?.filter(|member| member.has_left() && !member.is_withdrawn());
-        let Some(left) = member.and_then(|member| member.left) else { return Ok(outcome) };
-        if outcome != ConversationOutcome::Done {
-            return Ok(outcome);
+        if outcome == ConversationOutcome::Done {
+            self.membership().hide_group(id, account)?;
         }
-        self.tx.own_change(id, account, |member| {
-            member.set_withdrawn(true);
-            member.hidden = vec![(Seq(1), Seq(left.0 - 1))];
-            member.mentions.clear();
-            member.preferences.clear();
-            let role = member.departure().map_or(Role::None, |departure| departure.role);
-            member.set_departure(Some(&Departure { role, title: String::new() }));
-        })
+        Ok(outcome)
     }
 
     /// The first settings have no event, so the timeline begins without notices about them.

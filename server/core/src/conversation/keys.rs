@@ -23,8 +23,8 @@ pub(super) mod table {
     pub(super) const REFERENCE: u8 = 9;
     pub(super) const PUSH: u8 = 10;
     pub(super) const EDITED: u8 = 11;
-    pub(super) const BLOCK: u8 = 12;
-    pub(super) const PRIVACY: u8 = 13;
+    pub(in crate::conversation) const BLOCK: u8 = 12;
+    pub(in crate::conversation) const PRIVACY: u8 = 13;
     pub(super) const REPORT: u8 = 14;
     pub(super) const THREAD: u8 = 15;
     pub(super) const EXPIRY: u8 = 16;
@@ -39,7 +39,7 @@ pub(super) mod table {
     pub(super) const COMMIT: u8 = 25;
     pub(super) const COMMIT_PART: u8 = 26;
     pub(super) const WELCOME: u8 = 27;
-    pub(super) const VAULT: u8 = 28;
+    pub(in crate::conversation) const VAULT: u8 = 28;
     pub(super) const VAULT_END: u8 = 29;
     pub(super) const ARCHIVE: u8 = 30;
     pub(super) const VERIFICATIONS: u8 = 31;

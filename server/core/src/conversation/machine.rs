@@ -1,6 +1,7 @@
 //! The state machine of one partition.
 
 mod dispatch;
+mod restored;
 
 use rove_protocol::ids::PartitionId;
 

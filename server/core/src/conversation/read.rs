@@ -1,6 +1,7 @@
 //! Reads the state of a partition, for the edge and its pool of readers. Each function sees a
 //! single moment if its store is a snapshot.
 
+pub mod access;
 pub mod app;
 mod backup;
 mod encryption;

@@ -26,6 +26,7 @@ mod model;
 mod oversight;
 mod posting;
 mod reading;
+mod restored;
 mod search;
 pub(crate) mod support;
 mod unread;

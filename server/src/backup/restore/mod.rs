@@ -2,13 +2,15 @@
 //!
 //! 1. Each partition is installed like a snapshot, with the voters of the new cluster. At its first
 //!    start, the node begins each log after the snapshot. A thin replica gets no history or files.
-//! 2. The directory forgets the old members, and is [reconciled](rove_core::backup::reconcile)
+//! 2. The [journal](rove_core::backup::journal) ends the access that has ended since the backup.
+//! 3. The directory forgets the old members, and is [reconciled](rove_core::backup::reconcile)
 //!    with the partitions. It records the restore, so that clients notice it.
-//! 3. `cluster.json` names the new nodes. Without the file, the empty log would count as a new
+//! 4. `cluster.json` names the new nodes. Without the file, the empty log would count as a new
 //!    disk, and two empty nodes could form a cluster with it and outvote its data.
-//! 4. The cluster gets a new certificate authority, so that no old node can connect.
+//! 5. The cluster gets a new certificate authority, so that no old node can connect.
 
 mod files;
+mod journal;
 
 use std::path::{Path, PathBuf};
 
@@ -23,6 +25,7 @@ use rove_core::raft::{ConfState, Install};
 use rove_protocol::ids::PartitionId;
 
 use super::founding::{FIRST, Founding};
+use super::journal::Extent;
 use super::manifest::Manifest;
 use super::memory::FILE as MEMORY;
 use super::patience::Patience;
@@ -64,13 +67,11 @@ pub(crate) fn restore(
     let mut target = Target::check(dir, &config)?;
     // A restore of hours must not fail at its end.
     let listed = repository.check_state(&manifest)?;
+    let extent = journal::prepare(repository, entry, founding)?;
     let newest_ms = repository.find(None)?.time_ms;
     let memory = memory(repository, &config, newest_ms)?;
 
-    // The work for another place in the cluster cannot be continued.
-    let place =
-        if founding.nodes > 1 { format!(", node {} of {}", founding.node, founding.nodes) } else { String::new() };
-    target.begin(&format!("{:.8}", repository.key.fingerprint().to_string()), &(entry.name() + &place))?;
+    target.begin(&format!("{:.8}", repository.key.fingerprint().to_string()), &work_name(entry, founding, extent))?;
     let (data_dir, mut media) = (dir.join(&config.data_dir), config.media.clone());
     media.resolve(dir);
     // The size of the compressed rows is not known, so only the files count.
@@ -84,10 +85,10 @@ pub(crate) fn restore(
     let total_bytes = (!founding.is_spread()).then_some(manifest.state_bytes + manifest.file_bytes);
     let (progress, map) = (Progress { total_bytes, ..Progress::default() }, founding.map(config.partitions));
     let (manifest, data_dir) = (&manifest, data_dir.as_path());
-    let mut restorer = Restorer { repository, manifest, data_dir, founding, map, patience, progress, report };
+    let mut restorer = Restorer { repository, manifest, data_dir, founding, extent, map, patience, progress, report };
     let filled = restorer.conversations().and_then(|state| {
         notes.extend(restorer.files(&media, &listed)?);
-        restorer.directory(&state, entry, newest_ms)
+        restorer.directory(&state, entry, newest_ms, &mut notes)
     });
     // A missing object was there at the beginning, so its share may have gone away.
     if let Err(error @ (BackupError::Store { .. } | BackupError::Missing { .. })) = filled {
@@ -97,7 +98,8 @@ pub(crate) fn restore(
     let restored_ms = filled?;
     found_cluster(dir, data_dir, &config, founding)?;
     let own = config.cluster.iter().flat_map(|cluster| &cluster.peers).next().filter(|_| founding.first.is_none());
-    let tokens = own.map(|own| founding.tokens(&repository.key, (entry, restored_ms), (&own.address, &dir.join("ca"))));
+    let tokens =
+        own.map(|own| founding.tokens(&repository.key, (entry, restored_ms, extent), (&own.address, &dir.join("ca"))));
     let tokens = tokens.transpose()?.unwrap_or_default();
     let last = LastTime { sure_ms: newest_ms, used_ms: newest_ms };
     let noted = time_file(data_dir).write(&last).and_then(|()| NoteFile::new(data_dir, MEMORY).write(&memory));
@@ -118,6 +120,14 @@ pub(crate) fn restore(
         notes.push(format!("the backup lacks {} files", manifest.missing_files));
     }
     Ok(Restored { entry, config, pin: identity.pin(), notes, tokens })
+}
+
+/// Names the work of a restore. That for another place in the cluster cannot be continued, nor that
+/// with another journal than the other nodes get.
+fn work_name(entry: Entry, founding: &Founding, extent: Option<Extent>) -> String {
+    let place =
+        if founding.nodes > 1 { format!(", node {} of {}", founding.node, founding.nodes) } else { String::new() };
+    format!("{}{place}, journal {:?} {:x}", entry.name(), founding.journal, extent.unwrap_or_default().digest)
 }
 
 /// Returns the backup that the first node has restored, or else backup `number`.
@@ -193,6 +203,7 @@ struct Restorer<'a, 'r> {
     manifest: &'a Manifest,
     data_dir: &'a Path,
     founding: &'a Founding,
+    extent: Option<Extent>,
     map: MemberMap,
     patience: &'a Patience,
     progress: Progress,
@@ -240,7 +251,13 @@ impl Restorer<'_, '_> {
     }
 
     /// Returns the time of the restore. Given that, the directory is the same on every machine.
-    fn directory(&mut self, state: &StateDb, entry: Entry, newest_ms: u64) -> Result<u64, BackupError> {
+    fn directory(
+        &mut self,
+        state: &StateDb,
+        entry: Entry,
+        newest_ms: u64,
+        notes: &mut Vec<String>,
+    ) -> Result<u64, BackupError> {
         let (repository, manifest) = (self.repository, self.manifest);
         "restoring the directory".clone_into(&mut self.progress.step);
         let path = StoreFiles::of(self.data_dir, Store::Directory).path();
@@ -251,24 +268,25 @@ impl Restorer<'_, '_> {
             staged.write(&piece).map_err(BackupError::restore)?;
             self.passed(piece.len() as u64);
         }
-        let adopt = || -> Result<u64, Box<dyn std::error::Error>> {
-            let applied = staged.applied()?;
-            database.install(staged, &self.snapshot_at(DIRECTORY, applied))?;
-            kill::step();
-            let mut rows = database.begin()?;
+        let applied = staged.applied().map_err(BackupError::restore)?;
+        database.install(staged, &self.snapshot_at(DIRECTORY, applied)).map_err(BackupError::restore)?;
+        kill::step();
+        let mut rows = database.begin().map_err(BackupError::restore)?;
+        // Clients refuse a restore with a lower time than the one they know.
+        let after_ms = rows.restore().map_err(BackupError::restore)?.map_or(0, |last| last.restored_ms).max(newest_ms);
+        let restored_ms = if now_ms() > after_ms { now_ms() } else { after_ms + rand::random_range(1..1_000) };
+        let restored_ms = self.founding.first.as_ref().map_or(restored_ms, |first| first.restored_ms);
+        notes.extend(self.journal((state, &mut rows), entry, restored_ms)?);
+        let adopt = || -> Result<(), Box<dyn std::error::Error>> {
             rows.forget_members()?;
             let blocked = rows.blocked()?;
             reconcile(&mut rows, &blocked, state, manifest.partitions.len().try_into()?)?;
-            // Clients refuse a restore with a lower time than the one they know.
-            let after_ms = rows.restore()?.map_or(0, |last| last.restored_ms).max(newest_ms);
-            let restored_ms = if now_ms() > after_ms { now_ms() } else { after_ms + rand::random_range(1..1_000) };
-            let restored_ms = self.founding.first.as_ref().map_or(restored_ms, |first| first.restored_ms);
             rows.put_restore(&RestoreRow { restored_ms, backup_ms: entry.time_ms })?;
-            rows.commit()?;
-            database.checkpoint()?.ok_or("another program reads the directory")?;
-            Ok(restored_ms)
+            Ok(rows.commit()?)
         };
-        adopt().map_err(BackupError::restore)
+        adopt().map_err(BackupError::restore)?;
+        let durable = database.checkpoint().map_err(BackupError::restore)?;
+        durable.map(|_| restored_ms).ok_or_else(|| BackupError::restore("another program reads the directory"))
     }
 
     fn passed(&mut self, bytes: u64) {

@@ -289,6 +289,7 @@ fn verify(args: &VerifyArgs) -> Result<(), BackupCliError> {
             faults.push(format!("these backups {what}: {}", numbers.join(", ")));
         }
     }
+    faults.extend(verified.is_journal_damaged.then(|| "the journal of revocations is damaged".to_owned()));
     let intact = verified.intact.len();
     if args.from.json {
         print(&json!(verified).to_string());

@@ -49,7 +49,10 @@ impl SqlDirectory {
         for entry in entries {
             self.machine.apply(&mut rows, entry.index, &entry.data, effects)?;
         }
-        rows.commit()
+        let changed = rows.take_changed_access()?;
+        rows.commit()?;
+        self.db.files().access_changes().of_directory(changed);
+        Ok(())
     }
 
     /// Applies the entries before the first one that this program cannot apply. Returns why it

@@ -287,6 +287,8 @@ impl StateWriter {
         }
         let partition = self.appliers.first().map_or(PartitionId(0), |applier| applier.partition);
         self.state.write(&batch).map_err(|error| FatalError::Apply { partition, message: error.to_string() })?;
+        let effects = self.appliers.iter().map(|applier| (applier.partition, &applier.effects[..]));
+        self.state.access_changes().of_write(&batch, effects);
         self.shared.stats.apply_rounds.inc();
         self.shared.crash_points.passed(Point::Applied);
         for applier in &mut self.appliers {

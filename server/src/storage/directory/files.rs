@@ -26,6 +26,7 @@ use rove_core::directory::DirectoryError;
 use rove_core::raft::Install;
 use xxhash_rust::xxh3::xxh3_64;
 
+use crate::storage::access_changes::AccessChanges;
 use crate::storage::damaged::Damage;
 use crate::storage::installed;
 
@@ -44,6 +45,7 @@ struct Inner {
     current: AtomicU32,
     used: AtomicU32,
     damage: Damage,
+    access_changes: AccessChanges,
 }
 
 impl DirectoryFiles {
@@ -58,6 +60,7 @@ impl DirectoryFiles {
             current: AtomicU32::new(number),
             used: AtomicU32::new(number),
             damage: Damage::default(),
+            access_changes: AccessChanges::default(),
         }));
         files.delete_leftovers().map_err(|error| failed(dir, &error))?;
         Ok(files)
@@ -66,6 +69,10 @@ impl DirectoryFiles {
     /// Returns whether the database was found to be damaged.
     pub fn damage(&self) -> &Damage {
         &self.0.damage
+    }
+
+    pub(crate) fn access_changes(&self) -> &AccessChanges {
+        &self.0.access_changes
     }
 
     pub(super) fn current(&self) -> u32 {

@@ -15,6 +15,12 @@ pub struct DirectoryReader {
     rows: DirectoryRows<Box<Connection>>,
 }
 
+impl DirectoryFiles {
+    pub fn reader(&self) -> Result<DirectoryReader, DirectoryError> {
+        DirectoryReader::open(self.clone())
+    }
+}
+
 impl DirectoryReader {
     pub(super) fn open(files: DirectoryFiles) -> Result<Self, DirectoryError> {
         let number = files.current();

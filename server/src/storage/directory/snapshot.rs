@@ -206,6 +206,7 @@ impl DirectoryDb {
         // The connection must be closed before its files are deleted.
         drop(std::mem::replace(&mut self.connection, connection));
         self.is_watched = false;
+        self.files.access_changes().of_everything();
         delete_or_warn(&before);
         Ok(())
     }

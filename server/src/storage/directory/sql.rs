@@ -1,5 +1,6 @@
 //! Reads the rows of the tables, and compares them with their checksums.
 
+mod access;
 mod backends;
 pub(super) mod names;
 mod write;

@@ -42,6 +42,7 @@ use history::Elsewhere;
 use options::CONVERSATION_PREFIX;
 use tracking::Tracking;
 
+use crate::storage::access_changes::AccessChanges;
 use crate::storage::damaged::Damage;
 
 pub use history::Remote;
@@ -67,6 +68,7 @@ pub struct StateDb {
     heads: Heads,
     elsewhere: Elsewhere,
     tracking: Tracking,
+    access_changes: AccessChanges,
     cache_scale: usize,
 }
 
@@ -99,6 +101,7 @@ impl StateDb {
             heads: Heads::new(),
             elsewhere: Elsewhere::new(),
             tracking: Tracking::default(),
+            access_changes: AccessChanges::default(),
             cache_scale,
         }
     }
@@ -107,6 +110,10 @@ impl StateDb {
     /// state. Readers and writers report such errors to their callers as well.
     pub fn damage(&self) -> &Damage {
         self.db.damage()
+    }
+
+    pub(crate) fn access_changes(&self) -> &AccessChanges {
+        &self.access_changes
     }
 
     /// Returns a consistent view for several reads. It is cheap, but blocks compaction while it

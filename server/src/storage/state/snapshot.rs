@@ -197,6 +197,7 @@ impl StateDb {
         self.write_installed(staging, install)?;
         self.elsewhere.forget(staging.partition);
         let before = self.heads.replace(|| self.generations.flip(staging.partition, staging.generation, is_thin));
+        self.access_changes.of_everything();
         self.delete(staging.partition, before)
     }
 

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use tokio::task::block_in_place;
 
 use super::{Archive, done, healthy, only_voters_are_whole, whole};
-use crate::backup::world::{History, Ran, at, from_manual, serve, tree};
+use crate::backup::world::{History, Ran, at, from_manual, has_journal, is_member, serve, tree};
 
 /// Runs the `restore` of the manual that has `words`, with `instead` in their place. The node gets
 /// the directory and the ports of node `place`.
@@ -66,6 +66,8 @@ async fn a_node_without_history_backs_it_up_and_four_nodes_restore_it() {
     assert!(first["fetched_bytes"].as_u64() > Some(16 * 300_000), "{first}");
 
     let history = History::write(cluster.node(4), &alice, 1, 100_000).await;
+    let bob = Person::sign_up(cluster.node(4), "bob").await;
+    let board = alice.connect(cluster.node(4)).await.group(9, "Board", &[bob.account()]).await;
     let second = back_up(&cluster, 4, &[]);
     assert!(second["fetched_bytes"].as_u64() < Some(100_000) && second["full_read"] == false, "{second}");
     // Another voter reads everything, but sends only what the repository lacks.
@@ -76,8 +78,16 @@ async fn a_node_without_history_backs_it_up_and_four_nodes_restore_it() {
     cluster.node(2).resume();
     assert_eq!(at(&cluster.home(4), &["backup", "verify", "--read", "--json"]).json()["intact"], json!([1, 2, 3]));
 
+    // A thin replica writes this to the journal, and applies it like the whole ones.
+    alice.connect(cluster.node(4)).await.remove(board, bob.account()).await;
+    has_journal(&cluster.home(4)).await;
     let tokens = destroy_and_restore(&mut cluster, 4);
     only_voters_are_whole(&cluster, 4).await;
+    for node in [1, 4] {
+        assert!(
+            is_member(cluster.node(node), &alice, board).await && !is_member(cluster.node(node), &bob, board).await
+        );
+    }
     archive.is_whole_at(&cluster, cluster.ids()).await;
     history.check(cluster.node(4), &alice).await;
     let files = |node| stored_bytes(&cluster.home(node).join("data/media/files"));

@@ -157,11 +157,19 @@ impl<S: StateRead> Membership<'_, '_, S> {
         peer: AccountId,
         blocked: bool,
     ) -> Result<ConversationOutcome, ReadError> {
-        let partition = self.tx.partition();
-        let account = actor.account;
         if self.tx.is_actor_blocked(actor)? {
             return Ok(failed(ErrorCode::Revoked));
         }
+        self.set_block(actor.account, peer, blocked)
+    }
+
+    pub(crate) fn set_block(
+        &mut self,
+        account: AccountId,
+        peer: AccountId,
+        blocked: bool,
+    ) -> Result<ConversationOutcome, ReadError> {
+        let partition = self.tx.partition();
         if !is_account(peer) || peer == account {
             return Ok(failed(ErrorCode::InvalidArgument));
         }

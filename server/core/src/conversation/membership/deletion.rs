@@ -96,6 +96,13 @@ impl<S: StateRead> Membership<'_, '_, S> {
         Ok(Some(outcome))
     }
 
+    /// Ends a group for an operator, and leaves all steps of its erasure to the leader.
+    pub(super) fn begin_deletion(&mut self, id: ConversationId) -> Result<(), ReadError> {
+        self.end_group(id, AccountId(0))?;
+        self.tx.append_row(keys::key(self.tx.partition(), keys::table::DELETING, &[&id.0]), vec![1]);
+        Ok(())
+    }
+
     fn end_group(&mut self, id: ConversationId, by: AccountId) -> Result<(), ReadError> {
         // A frame cannot list 10,000 members. The others learn their role from the inbox entry.
         let mut changes = Vec::new();

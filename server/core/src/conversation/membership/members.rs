@@ -33,7 +33,7 @@ use super::changes::count;
 use crate::command::{Actor, ConversationOutcome};
 use crate::conversation::encryption::Rosters;
 use crate::conversation::state::{End, RoleChange, failed};
-use crate::conversation::{Consent, ConversationRow, MemberRow, ReadError};
+use crate::conversation::{Consent, ConversationRow, Departure, MemberRow, ReadError};
 use crate::store::StateRead;
 
 /// A count while changes are collected. Increases and decreases are summed separately, because only
@@ -263,6 +263,22 @@ impl<S: StateRead> Membership<'_, '_, S> {
         }
         Ok(self.tx.conversation(id)?.allows(Right::Add, own)
             && (own.may_manage() || !Admissions::new(self.tx).needs_admin(id, change.account)?))
+    }
+
+    /// Hides a group and its history from a former member. The row keeps its stays, because the
+    /// erasure of the account finds its messages by them.
+    pub(crate) fn hide_group(&mut self, id: ConversationId, account: AccountId) -> Result<(), ReadError> {
+        let member = self.tx.find_member(id, account)?.filter(|member| member.has_left() && !member.is_withdrawn());
+        let Some(left) = member.and_then(|member| member.left) else { return Ok(()) };
+        self.tx.own_change(id, account, |member| {
+            member.set_withdrawn(true);
+            member.hidden = vec![(Seq(1), Seq(left.0 - 1))];
+            member.mentions.clear();
+            member.preferences.clear();
+            let role = member.departure().map_or(Role::None, |departure| departure.role);
+            member.set_departure(Some(&Departure { role, title: String::new() }));
+        })?;
+        Ok(())
     }
 
     pub(crate) fn erase_member(

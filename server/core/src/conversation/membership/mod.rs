@@ -7,6 +7,7 @@ mod deletion;
 mod links;
 mod members;
 mod open;
+mod restored;
 mod settings;
 mod shared_history;
 mod take_over;

@@ -9,6 +9,7 @@ mod verifications;
 use super::state::Transaction;
 use crate::store::StateRead;
 
+pub(super) use self::vaults::usable_vaults;
 pub use self::vaults::{archive_part, expired_vaults, vault};
 pub use self::verifications::verifications;
 

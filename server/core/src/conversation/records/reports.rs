@@ -162,9 +162,20 @@ impl<S: StateRead> Records<'_, '_, S> {
         if self.tx.is_actor_blocked(actor)? {
             return Ok(failed(ErrorCode::Revoked));
         }
-        let privacy = PrivacyRow { presence, activity };
-        self.tx.append_row(keys::privacy(self.tx.partition(), actor.account), privacy.encode(self.tx.version()));
-        self.tx.emit(Effect::Privacy { account: actor.account, privacy });
+        self.put_privacy(actor.account, PrivacyRow { presence, activity });
         Ok(ConversationOutcome::Done)
+    }
+
+    /// Writes the privacy settings of an account, unless it has these.
+    pub(crate) fn replace_privacy(&mut self, account: AccountId, privacy: PrivacyRow) -> Result<(), ReadError> {
+        if self.tx.uncached(&keys::privacy(self.tx.partition(), account))? != Some(privacy) {
+            self.put_privacy(account, privacy);
+        }
+        Ok(())
+    }
+
+    fn put_privacy(&mut self, account: AccountId, privacy: PrivacyRow) {
+        self.tx.append_row(keys::privacy(self.tx.partition(), account), privacy.encode(self.tx.version()));
+        self.tx.emit(Effect::Privacy { account, privacy });
     }
 }

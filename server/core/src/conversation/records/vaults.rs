@@ -81,6 +81,15 @@ impl Slots {
         self.0[usize::from(is_lasting)].vault.is_some_and(|vault| vault.stage < VaultStage::Ended)
     }
 
+    /// Returns the vaults that a new device can open.
+    fn usable(&self) -> impl Iterator<Item = VaultId> {
+        self.0
+            .iter()
+            .filter_map(|slot| slot.vault)
+            .filter(|vault| vault.stage == VaultStage::Open)
+            .map(|vault| vault.id)
+    }
+
     fn expire(&mut self, now_ms: u64) {
         for slot in &mut self.0 {
             slot.upload = slot.upload.filter(|(_, ends_ms)| *ends_ms > now_ms);
@@ -198,6 +207,20 @@ impl<S: StateRead> Records<'_, '_, S> {
         Ok(ConversationOutcome::Done)
     }
 
+    /// Ends the vaults of an account that are not among `kept`.
+    pub(crate) fn end_vaults_except(&mut self, account: AccountId, kept: &[VaultId]) -> Result<(), ReadError> {
+        let before = Slots::decode(self.tx.appended_row(&keys::vaults(self.tx.partition(), account))?)?;
+        let mut slots = before;
+        for id in before.usable().filter(|id| !kept.contains(id)) {
+            // The end of a vault needs no device and no time, and never fails.
+            _ = slots.mark(DeviceId(0), Some(id), VaultStage::Ended, 0);
+        }
+        if slots != before {
+            self.write_slots(account, &before, &slots);
+        }
+        Ok(())
+    }
+
     /// Writes the slots, and deletes the rows that they no longer name.
     fn write_slots(&mut self, account: AccountId, before: &Slots, after: &Slots) {
         let partition = self.tx.partition();
@@ -238,6 +261,15 @@ pub fn vault(
     let may_read = id.is_some() && slots.has_sealed(is_lasting) && (is_lasting || taker == Some(actor.device));
     let sealed = if may_read { store.get(&keys::sealed_vault(partition, actor.account, is_lasting))? } else { None };
     Ok(Some(Vault::new(is_lasting, stage, taker, written_ms, archive, parts, sealed.unwrap_or_default())))
+}
+
+/// Returns the vaults of an account that a new device can open, also expired ones.
+pub(in crate::conversation) fn usable_vaults(
+    store: &impl StateRead,
+    partition: PartitionId,
+    account: AccountId,
+) -> Result<Vec<VaultId>, ReadError> {
+    Ok(Slots::decode(store.get(&keys::vaults(partition, account))?)?.usable().collect())
 }
 
 /// Returns a part of an archive of the account.
