@@ -25,7 +25,7 @@ const IN_TESTS: &[(&str, &str, &str)] = &[
     ("backup init", "backup/schedule.rs", "a_restored_node_writes_backups_only_after_it_takes_them_over"),
     ("backup run", "backup/schedule.rs", "a_restored_node_writes_backups_only_after_it_takes_them_over"),
     ("backup list", "backup/schedule.rs", "a_restored_node_writes_backups_only_after_it_takes_them_over"),
-    ("backup verify --read", "backup/schedule.rs", "a_deleted_file_leaves_the_backups_when_they_expire"),
+    ("backup verify", "backup/schedule.rs", "a_deleted_file_leaves_the_backups_when_they_expire"),
     ("backup run --alone", "backup/disaster.rs", "the_last_disk_of_a_cluster_becomes_a_new_cluster"),
     ("restore --dir --host --key", "backup/disaster.rs", "the_last_disk_of_a_cluster_becomes_a_new_cluster"),
     ("cluster accept-time", "backup/doubts.rs", "a_machine_that_was_off_for_a_year_comes_back"),
