@@ -64,7 +64,11 @@ async fn a_command_that_posts_warns_about_its_readers() {
     let number = last_json(&alice, "safety-number bob");
     bob.prints(&format!("safety-number alice --verify {}", number["digits"].as_str().unwrap()));
     alice.prints("members #Plans add eve");
-    assert_eq!(warnings(&bob, "send #Plans three"), "rove: Warning: New reader: eve can read new messages\n");
+    assert_eq!(
+        warnings(&bob, "send #Plans three --yes"),
+        "rove: warning: you have verified all readers of this group except the new reader eve\n\
+         rove: Warning: New reader: eve can read new messages\n"
+    );
     assert_eq!(warnings(&bob, "send #Plans four"), "");
 
     // A command that prints no notices does not use up the warning.
