@@ -41,7 +41,12 @@ pub(super) fn delete_keys(config: &Config, source: &Source) {
     }
     // A configuration with another name may share its directory with those of other nodes.
     let home = source.file.as_deref().filter(|file| file.ends_with("rove.toml")).and_then(|file| folder_of(file).ok());
-    for (setting, path) in key_files(config).into_iter().filter(|(_, path)| path.exists()) {
+    // A reload may have added keys since the start.
+    let mut files = key_files(config);
+    files.extend(source.read().iter().flat_map(key_files));
+    files.sort();
+    files.dedup();
+    for (setting, path) in files.into_iter().filter(|(_, path)| path.exists()) {
         let deleted = if setting == BACKUP_KEY {
             Err("it may be the only key of the backups".to_owned())
         } else if is_own(&path, home.as_deref(), &config.data_dir) {
