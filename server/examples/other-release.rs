@@ -16,6 +16,8 @@ fn main() -> Result<ExitCode, &'static str> {
         // This release serves nobody with its apply version. Tests upgrade from it, and use its
         // rules for edits, deletions and reactions as planted bugs.
         Some("rove-server-previous") => Release { version: "0.1.0-previous", applies: up_to(9), ..this },
+        // It has the apply version of the last release.
+        Some("rove-server-last") => Release { version: "0.1.2-last", applies: up_to(11), ..this },
         // Its additional apply version changes nothing.
         Some("rove-server-next") => Release {
             version: concat!(env!("CARGO_PKG_VERSION"), "-next"),
@@ -26,7 +28,7 @@ fn main() -> Result<ExitCode, &'static str> {
         Some("rove-server-far") => {
             Release { version: concat!(env!("CARGO_PKG_VERSION"), "-far"), speaks: (newest + 1, newest + 2), ..this }
         }
-        _ => return Err("start this program as rove-server-previous, rove-server-next or rove-server-far"),
+        _ => return Err("start this program as rove-server-previous, -last, -next or -far"),
     };
     Ok(rove_server::cli::main(release, &[]))
 }

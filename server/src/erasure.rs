@@ -1,6 +1,7 @@
 //! Background tasks that erase what is deleted or has expired: accounts, groups, messages, vaults.
 
 mod backlog;
+mod retention;
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -44,6 +45,7 @@ pub(crate) async fn watch(node: Node, within: EraseWithin, stop: CancellationTok
             erase_groups(&node),
             expire_messages(&node),
             backlog::sweep(&node),
+            retention::sweep(&node),
             advance_logs(&node, within.append_every())
         )
     })

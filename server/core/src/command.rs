@@ -299,6 +299,12 @@ pub enum ConversationCommand {
     /// Like `command`, whose effect differs before this apply version. A partition that does not
     /// have the version yet answers `Unavailable`.
     Since { version: u16, command: Box<Self> },
+    /// Erases the messages from before a time, in each conversation up to a seq at most. The
+    /// outcomes are those of `Purge`.
+    EraseOld { before_ms: u64, ends: Vec<(ConversationId, Seq)> },
+    /// Like `Limited`, but only leaves out the imported messages that are older than `keep_s`
+    /// seconds. The others get no expiry.
+    SkipOld { keep_s: u64, command: Box<Self> },
 }
 
 /// A part of a partition's events, in the order of their keys.
@@ -368,13 +374,25 @@ impl ConversationCommand {
         (keep_s > 0 && self.adds_messages()).then(|| Self::Limited { keep_s, command: Box::new(self.clone()) })
     }
 
+    /// Returns the import without its messages that are older than `keep_s`. `None` for other
+    /// commands.
+    pub fn skipping_old(&self, keep_s: u64) -> Option<Self> {
+        matches!(self.innermost(), Self::Import { .. })
+            .then(|| Self::SkipOld { keep_s, command: Box::new(self.clone()) })
+    }
+
     fn adds_messages(&self) -> bool {
+        matches!(self.innermost(), Self::Post { .. } | Self::FencedPost { .. } | Self::Import { .. })
+    }
+
+    /// Returns the command within those that can wrap a post or an import.
+    fn innermost(&self) -> &Self {
         match self {
             Self::WithFiles { command, .. }
             | Self::WithHistory { command }
             | Self::Checked { command, .. }
-            | Self::OfBackend { command, .. } => command.adds_messages(),
-            _ => matches!(self, Self::Post { .. } | Self::FencedPost { .. } | Self::Import { .. }),
+            | Self::OfBackend { command, .. } => command.innermost(),
+            _ => self,
         }
     }
 
@@ -401,6 +419,7 @@ impl ConversationCommand {
             Self::Ask { command, .. }
             | Self::WithFiles { command, .. }
             | Self::Limited { command, .. }
+            | Self::SkipOld { command, .. }
             | Self::Checked { command, .. }
             | Self::OfBackend { command, .. }
             | Self::Since { command, .. }
@@ -420,6 +439,7 @@ impl ConversationCommand {
             | Self::Expire { .. }
             | Self::Purge { .. }
             | Self::SweepBacklog { .. }
+            | Self::EraseOld { .. }
             | Self::Audit { .. } => None,
         }
     }

@@ -32,7 +32,7 @@ pub mod status;
 
 use serde::{Deserialize, Serialize};
 
-pub use reload::{Reload, Reloaded, Settings};
+pub use reload::{Reload, Reloaded, SettingRefused, Settings};
 pub use remote::Remote;
 pub use server::{Admin, AdminServer};
 pub use starting::Starting;

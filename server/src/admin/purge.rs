@@ -12,6 +12,7 @@ use http::StatusCode;
 use rove_core::cluster::time_gap::AGREE_MS;
 use rove_core::command::{ConversationCommand, ConversationOutcome};
 use rove_core::conversation::{PurgeCount, purge_step};
+use rove_core::directory::DAY_MS;
 use rove_protocol::ids::{ConversationId, PartitionId, Seq};
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
@@ -27,11 +28,14 @@ pub(crate) const PURGE: &str = "/v1/purge";
 const WORK_FOR: Duration = Duration::from_secs(1);
 
 /// `GET` only counts, and `POST` erases.
-#[derive(Debug, Clone, Copy, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Purge {
     /// Milliseconds of the Unix epoch.
     pub(crate) before_ms: u64,
+    /// Replaces `before_ms` by the time that lies so many days before that of the node.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) older_than_days: Option<u64>,
     /// `next` of the last answer. `None` in the first request.
     pub(crate) from: Option<Position>,
 }
@@ -63,7 +67,9 @@ pub(super) fn router(node: Node) -> Router {
     Router::new().route(PURGE, get(handler(Mode::Count)).post(handler(Mode::Erase))).with_state(node)
 }
 
-async fn work(node: &Node, Purge { before_ms, from }: Purge, mode: Mode) -> Result<Purged, Response> {
+async fn work(node: &Node, purge: Purge, mode: Mode) -> Result<Purged, Response> {
+    let Purge { before_ms, older_than_days, from } = purge;
+    let before_ms = older_than_days.map_or(before_ms, |days| node.now_ms().saturating_sub(days.saturating_mul(DAY_MS)));
     // A date such as "90 days ago" comes from the clock of this machine.
     let is_ahead = node.clock().wall_ms() > node.clock().earliest_ms() + AGREE_MS;
     if is_ahead && (mode == Mode::Erase || before_ms > node.now_ms()) {
@@ -174,7 +180,7 @@ mod tests {
         assert_eq!(expiry_of_post(&node, group, 1).await, None);
 
         node.set_keep_days(2);
-        let purge = Purge { before_ms: node.now_ms(), from: None };
+        let purge = Purge { before_ms: node.now_ms(), ..Purge::default() };
         assert_eq!(expiry_of_post(&node, group, 2).await, Some(2 * 86_400));
         assert!(refusal(&node, Purge { before_ms: u64::MAX, ..purge }).await.contains("in the future"));
         let from = Some(Position { partition: 0, after: None });

@@ -2,7 +2,9 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
+use std::sync::Arc;
 
+use futures::future::BoxFuture;
 use serde::{Deserialize, Serialize};
 
 /// The answer to `POST /v1/reload`.
@@ -39,21 +41,32 @@ impl fmt::Display for Reloaded {
 /// The settings in force, by their keys: the answer to `GET /v1/settings`.
 pub type Settings = BTreeMap<String, toml::Value>;
 
+/// The reason why a setting is unchanged. The texts are for the operator.
+#[derive(Debug, thiserror::Error)]
+pub enum SettingRefused {
+    #[error("{0}")]
+    Invalid(String),
+    #[error("keep_days is unchanged, because this period erases older messages; confirm with ?erase=true")]
+    Unconfirmed,
+    #[error("{0}")]
+    Unavailable(String),
+}
+
 /// A node that can read its configuration again while it runs.
 pub trait Reload: Send + Sync {
-    /// Reads and checks everything, then applies it.
-    ///
-    /// # Errors
-    /// Something is wrong, and nothing has changed. The text is for the operator.
-    fn reload(&self) -> Result<Reloaded, String>;
+    /// Reads and checks everything, then applies it. After an error, nothing has changed.
+    fn reload(self: Arc<Self>) -> BoxFuture<'static, Result<Reloaded, SettingRefused>>;
 
     fn settings(&self) -> Settings;
 
-    /// Writes a value to the configuration file, and reloads.
-    ///
-    /// # Errors
-    /// The value is not in force. The text is for the operator.
-    fn set(&self, key: &str, value: &toml::Value) -> Result<Reloaded, String>;
+    /// Changes a key of the cluster's policy. Writes any other key to the configuration file, and
+    /// reloads. A shorter retention needs `may_erase`.
+    fn set(
+        self: Arc<Self>,
+        key: String,
+        value: toml::Value,
+        may_erase: bool,
+    ) -> BoxFuture<'static, Result<Reloaded, SettingRefused>>;
 }
 
 #[cfg(test)]

@@ -37,8 +37,9 @@ sections:
     GET /v1/settings:
       about: Returns the settings in force, like `rove-server admin settings`.
     PUT /v1/settings/{key}:
-      about: Writes one setting into this node's configuration file and reloads it, like `rove-server admin set`. The
-        body is the new value. The [configuration reference](configuration.md) says which keys can be set.
+      about: Changes a setting, like `rove-server admin set`. The body is the new value. The
+        [configuration reference](configuration.md) says which keys can be set, and which apply to the whole cluster.
+        A `keep_days` that can erase more messages than the present one returns 409, unless the query is `erase=true`.
       example: '"closed"'
       response: &reloaded The keys in `changed` and `needs_restart`, any `warnings`, and the `pin` and
         `certificate_expires` (Unix seconds) of the certificate. A wrong value changes nothing, and returns 422.
@@ -148,6 +149,7 @@ sections:
         undone.** Send the request again with `from` set to `next` of the response, until that is `null`.
       body:
         before_ms: Required. Messages before this time are erased.
+        older_than_days: Replaces `before_ms` by an age, which the node counts back from its own time.
         from: The value of `next` in the previous response.
       example: '{"before_ms": 1735689600000}'
       response: The numbers of this step in `messages`, `reactions`, `files`, `file_bytes` and `kept`, and `next`.

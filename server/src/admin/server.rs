@@ -27,7 +27,7 @@ use super::push::{PushStatus, PushTested, TestPush};
 use super::remote::AuditSlot;
 use super::reports;
 use super::status::Status;
-use super::{Drain, Failure, Reload, Reloaded, Remote, SOCKET, Settings, TransferLeader};
+use super::{Drain, Failure, Reload, Reloaded, Remote, SOCKET, SettingRefused, Settings, TransferLeader};
 use crate::acme::Acme;
 use crate::backup::Backups;
 use crate::cluster::MapKeeper;
@@ -297,14 +297,19 @@ async fn settings(State(admin): State<Admin>) -> Json<Settings> {
 async fn set(
     State(admin): State<Admin>,
     extract::Path(key): extract::Path<String>,
+    extract::RawQuery(query): extract::RawQuery,
     Json(value): Json<toml::Value>,
 ) -> Response {
-    reloaded(move || admin.reload.set(&key, &value)).await
+    reloaded(admin.reload.set(key, value, has_pair(query, "erase=true")).await)
+}
+
+fn has_pair(query: Option<String>, wanted: &str) -> bool {
+    query.is_some_and(|query| query.split('&').any(|pair| pair == wanted))
 }
 
 /// With `?fresh=true`, the node asks all other nodes first.
 async fn status(State(admin): State<Admin>, extract::RawQuery(query): extract::RawQuery) -> Json<Status> {
-    let is_fresh = query.is_some_and(|query| query.split('&').any(|pair| pair == "fresh=true"));
+    let is_fresh = has_pair(query, "fresh=true");
     let seen = if is_fresh { admin.nodes.seen_afresh().await } else { admin.nodes.seen() };
     let members = admin.cluster().map(|keeper| keeper.status(admin.nodes.node()));
     let mut status = Status::new(
@@ -339,15 +344,15 @@ async fn transfer_leader(State(admin): State<Admin>, Json(body): Json<TransferLe
 }
 
 async fn reload(State(admin): State<Admin>) -> Response {
-    reloaded(move || admin.reload.reload()).await
+    reloaded(admin.reload.reload().await)
 }
 
-/// Runs a reload on a thread that may wait for files.
-async fn reloaded(reload: impl FnOnce() -> Result<Reloaded, String> + Send + 'static) -> Response {
-    match tokio::task::spawn_blocking(reload).await {
-        Ok(Ok(reloaded)) => Json(reloaded).into_response(),
-        Ok(Err(error)) => failure(StatusCode::UNPROCESSABLE_ENTITY, error),
-        Err(error) => failure(StatusCode::INTERNAL_SERVER_ERROR, error.to_string()),
+fn reloaded(result: Result<Reloaded, SettingRefused>) -> Response {
+    match result {
+        Ok(reloaded) => Json(reloaded).into_response(),
+        Err(error @ SettingRefused::Invalid(_)) => failure(StatusCode::UNPROCESSABLE_ENTITY, error.to_string()),
+        Err(error @ SettingRefused::Unconfirmed) => failure(StatusCode::CONFLICT, error.to_string()),
+        Err(error @ SettingRefused::Unavailable(_)) => failure(StatusCode::SERVICE_UNAVAILABLE, error.to_string()),
     }
 }
 

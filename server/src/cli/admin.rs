@@ -13,10 +13,11 @@ use super::group::{self, GroupCommand};
 use super::import::{self, ImportCommand, ImportError};
 use super::purge::{self, PurgeArgs, PurgeError};
 use super::report::{self, ReportCommand};
+use super::set::{self, SetArgs};
+use crate::admin::Settings;
 use crate::admin::accounts::{Codes, Invite};
 use crate::admin::client::{AdminError, ask, ask_for_bytes};
 use crate::admin::push::{PushStatus, PushTested, TestPush};
-use crate::admin::{Reloaded, Settings};
 use crate::config::ConfigError;
 
 #[derive(Debug, Args)]
@@ -74,15 +75,8 @@ enum AdminCommand {
         #[arg(long)]
         json: bool,
     },
-    /// Change a setting of this node at once, and in its configuration file
-    Set {
-        /// Such as accounts.sign_up
-        key: String,
-        /// Such as closed
-        value: String,
-        #[command(flatten)]
-        config: ConfigArgs,
-    },
+    /// Change a setting at once: a policy for the whole cluster, others for this node
+    Set(SetArgs),
     /// Print the metrics of this node
     Metrics(ConfigArgs),
 }
@@ -180,12 +174,7 @@ pub(super) fn command(args: &AdminArgs) -> Result<(), AdminCliError> {
             super::print(&if *as_json { json(&settings) } else { lines.join("\n") });
             Ok(())
         }
-        AdminCommand::Set { key, value, config } => {
-            let value = value.parse().unwrap_or_else(|_| toml::Value::String(value.clone()));
-            let path = format!("/v1/settings/{}", account::escaped(&key.to_ascii_lowercase()));
-            super::print(&asked::<Reloaded>(config, Method::PUT, &path, Some(&value))?.to_string());
-            Ok(())
-        }
+        AdminCommand::Set(args) => set::run(args),
         AdminCommand::Metrics(config) => {
             let data_dir = config.data_dir()?;
             let metrics = wait_for(ask_for_bytes(&data_dir, Method::GET, "/metrics", None::<&()>))?;

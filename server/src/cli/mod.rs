@@ -38,6 +38,7 @@ mod removed;
 mod renew;
 mod report;
 mod restore;
+mod set;
 mod shell;
 mod site;
 mod wait;

@@ -207,9 +207,34 @@ impl Nodes {
         *self.about.write() = Arc::new(about);
     }
 
-    /// Sets the settings in force, which are compared with those of the other nodes.
+    /// Sets the settings in force. The nodes compare those that the cluster's policy lacks.
     pub fn set_settings(&self, settings: &BTreeMap<String, toml::Value>) {
-        *self.settings.lock() = notes::shared(settings);
+        let policy = self.node.policy();
+        let mut compared = notes::shared(settings);
+        compared.retain(|key, _| !policy.values.contains_key(key));
+        *self.settings.lock() = compared;
+    }
+
+    /// Returns the compared settings that are known to be equal on all members.
+    pub(crate) fn agreed_settings(&self) -> BTreeMap<String, String> {
+        let notes = self.notes();
+        let mut agreed = self.settings.lock().clone();
+        for peer in self.links() {
+            agreed.retain(|key, value| notes.get(&peer.node).and_then(|notes| notes.settings.get(key)) == Some(value));
+        }
+        agreed
+    }
+
+    /// Waits until all nodes follow the cluster's policy. Returns those that have not confirmed it.
+    pub(crate) async fn spread_policy(&self) -> Vec<NodeId> {
+        self.node.policy_in_force().await;
+        let Some(cluster) = &self.cluster else { return Vec::new() };
+        let if_absent = async |peer: PeerStatus| {
+            let answer = tokio::time::timeout(STALE, cluster.call(peer.node, Question::Policy.encode())).await;
+            let follows = matches!(answer, Ok(Ok(answer)) if report::decode_answer(&answer) == Some(true));
+            (!follows).then_some(peer.node)
+        };
+        join_all(cluster.peers().into_iter().map(if_absent)).await.into_iter().flatten().collect()
     }
 
     /// Sets the source of [`Notes::problems`] and [`Notes::backups`]. Only the first call counts.
@@ -341,6 +366,9 @@ impl Nodes {
                 report::answer(&done)
             }),
             Some(Question::Time) => Box::pin(std::future::ready(super::time::answer(&self.node))),
+            Some(Question::Policy) => {
+                Box::pin(async move { report::answer(&self.node.catch_up_policy().await.is_ok()) })
+            }
             Some(Question::News(from)) => Box::pin(async move {
                 join_all(self.cluster.iter().map(|cluster| self.ask(cluster, from))).await;
                 report::answer(&())

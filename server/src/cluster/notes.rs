@@ -84,7 +84,7 @@ pub fn warnings(notes: &BTreeMap<NodeId, Notes>) -> Vec<String> {
 }
 
 /// Returns a text such as "node 3" or "nodes 2, 3".
-pub(super) fn listed(noun: &str, items: impl IntoIterator<Item = impl ToString>) -> String {
+pub(crate) fn listed(noun: &str, items: impl IntoIterator<Item = impl ToString>) -> String {
     let items: Vec<_> = items.into_iter().map(|item| item.to_string()).collect();
     format!("{noun}{} {}", if items.len() == 1 { "" } else { "s" }, items.join(", "))
 }

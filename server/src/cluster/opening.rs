@@ -34,6 +34,7 @@ pub(crate) async fn open(node: Node, stop: CancellationToken) {
             tracing::warn!("this node is not ready: {}", why_closed(&node));
             raised(&node).await;
         }
+        node.policy_in_force().await;
         node.set_open(true);
     })
     .await;

@@ -30,6 +30,8 @@ const CONFIRM: u8 = b'C';
 const NEWS: u8 = b'N';
 /// Asks for the time that the receiver is sure of.
 const TIME: u8 = b'T';
+/// Makes the receiver catch up with the cluster's policy. The response says whether it has.
+const POLICY: u8 = b'P';
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Question {
@@ -38,6 +40,7 @@ pub(super) enum Question {
     Confirm(Runs),
     News(NodeId),
     Time,
+    Policy,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -183,6 +186,7 @@ impl Question {
         match self {
             Self::Report => vec![REPORT, VERSION].into(),
             Self::Time => vec![TIME, VERSION].into(),
+            Self::Policy => vec![POLICY, VERSION].into(),
             Self::HandOver(body) => framed(vec![HAND_OVER, VERSION], body),
             Self::Confirm(runs) => framed(vec![CONFIRM, VERSION], runs),
             Self::News(node) => framed(vec![NEWS, VERSION], node),
@@ -194,6 +198,7 @@ impl Question {
         match bytes {
             [REPORT, VERSION, ..] => Some(Self::Report),
             [TIME, VERSION, ..] => Some(Self::Time),
+            [POLICY, VERSION, ..] => Some(Self::Policy),
             [CONFIRM, VERSION, body @ ..] => postcard::take_from_bytes(body).ok().map(|(runs, _)| Self::Confirm(runs)),
             [NEWS, VERSION, body @ ..] => postcard::take_from_bytes(body).ok().map(|(node, _)| Self::News(node)),
             [HAND_OVER, VERSION, body @ ..] => {

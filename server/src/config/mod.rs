@@ -22,6 +22,7 @@ pub(crate) mod prepared;
 mod proxy;
 #[cfg(test)]
 mod reference;
+pub(crate) mod replicated;
 pub(crate) mod settings;
 mod spelling;
 pub(crate) mod upgrade;

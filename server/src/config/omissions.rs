@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 use toml::{Table, Value};
 
 use super::environment::flat;
+use super::replicated::{PolicyLines, replicated_keys};
 use super::settings::{self, OmissionRisk};
 use super::{Config, ConfigError, ProxyUrl, Source, keys, spelling};
 use crate::storage::notes::NoteFile;
@@ -56,6 +57,7 @@ pub(crate) struct Written {
     values: BTreeMap<String, Value>,
     /// The keys of `values` that the file has lost, and that stay in force.
     kept: Vec<String>,
+    pub(crate) policy: PolicyLines,
     /// False if a release up to 0.1.2 has stored this.
     pub(super) has_closed_defaults: bool,
 }
@@ -109,7 +111,12 @@ impl Source {
         self.parse_after(&self.text()?, earlier, flags)
     }
 
-    fn parse_after(&self, text: &str, earlier: &Written, flags: &[&str]) -> Result<(Config, Written), ConfigError> {
+    pub(super) fn parse_after(
+        &self,
+        text: &str,
+        earlier: &Written,
+        flags: &[&str],
+    ) -> Result<(Config, Written), ConfigError> {
         let in_file = self.values(text);
         if let (Some(path), Some(in_file)) = (&self.file, &in_file)
             && in_file.is_empty()
@@ -131,7 +138,7 @@ impl Source {
         let open_number = self.open_number(text, &in_file);
         let is_lost = |key: &String, old: &Value| match in_file.get(key) {
             Some(new) => open_number == Some(key) && new != old && old.to_string().starts_with(&new.to_string()),
-            None => is_unsafe(key, old, &now),
+            None => !earlier.policy.is_shared(key) && is_unsafe(key, old, &now),
         };
         let mut lost = earlier.values.clone();
         lost.retain(|key, old| !is_set_elsewhere(key) && is_lost(key, old));
@@ -139,8 +146,12 @@ impl Source {
         let mut values = in_file.clone();
         values.retain(|key, value| value.is_integer() || risk(key).is_some());
         values.extend(lost.clone());
+        let is_written = |key: &&str| (in_file.contains_key(*key) || is_set_elsewhere(key)) && !lost.contains_key(*key);
+        let lines =
+            replicated_keys().filter(is_written).filter_map(|key| Some((key.to_owned(), now.get(key)?.clone())));
+        let policy = earlier.policy.with_present(lines.collect());
         let kept = lost.keys().cloned().collect();
-        let written = Written { has_settings: !in_file.is_empty(), values, kept, has_closed_defaults: true };
+        let written = Written { has_settings: !in_file.is_empty(), values, kept, policy, has_closed_defaults: true };
         if lost.is_empty() {
             return Ok((config, written));
         }

@@ -32,6 +32,7 @@ The column \"change\" says how a new value takes effect. [install.md](../operati
 | restart | only at the next start |
 | reload | also after `rove-server reload` or SIGHUP; no session ends |
 | reload, set | also with `rove-server admin set KEY VALUE`, which writes the file and reloads |
+| cluster | on all nodes, with `rove-server admin set KEY VALUE` on one; see [the policy](../operating/install.md#the-clusters-policy) |
 
 Adding or removing a whole table takes effect with a reload only if all of its keys do. A reload also reads the files
 of the certificates again. If a value or a certificate is wrong, it changes nothing.
@@ -63,6 +64,7 @@ fn row(setting: &Setting) -> String {
     let change = match setting.effect {
         TakesEffect::Restart => "restart",
         TakesEffect::Reload => "reload",
+        TakesEffect::ReloadOrSet if setting.is_replicated() => "cluster",
         TakesEffect::ReloadOrSet => "reload, set",
     };
     format!("| `{}` | {default} | {variable} | {change} |\n", setting.name())

@@ -123,7 +123,7 @@ fn configuration(facts: &Facts, found: &mut Findings) {
 }
 
 fn key_resets(facts: &Facts, found: &mut Findings) {
-    if !facts.config.key_reset_needs_proof || facts.key_reset_needs_proof == Some(false) {
+    if !facts.key_reset_needs_proof.unwrap_or(facts.config.key_reset_needs_proof) {
         found.advice(
             "key resets need no proof: a stolen session can replace an account's keys and delete its archive",
             "once no app of version 0.1.0 is in use, run `rove-server admin set key_reset_needs_proof true`",

@@ -78,6 +78,7 @@ pub(super) struct Shared {
     pub(super) applies: ApplyVersions,
     /// The apply version in force, as of the last directory entry applied here.
     pub(super) apply_version: watch::Sender<u16>,
+    pub(super) policy: super::policy::SharedPolicy,
     pub(super) hooks: watch::Sender<Vec<HookRow>>,
     /// See [`Node::is_open`].
     pub(super) open: watch::Sender<bool>,

@@ -49,6 +49,7 @@ mod linearizable;
 mod listeners;
 mod members;
 mod peers;
+mod policy;
 mod proposals;
 mod raft_logger;
 mod read_pool;

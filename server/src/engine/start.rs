@@ -225,6 +225,7 @@ fn run(
     let stores = stores.map(|(store, damage)| (StoreFiles::of(&config.data_dir, store), damage.clone()));
     let shared = shared(&config, identity, map, members, directory.apply_version(), watermark.runs(), stores)?;
     shared.hooks.send_replace(directory.rows().hooks().map_err(failed)?);
+    shared.policy.stored.send_replace(directory.rows().policy().map_err(failed)?.into());
     let started = Instant::now();
     let now = shared.clock.for_event(started.elapsed());
     let core = core(&config, identity, map, found, outbox, now)?;
@@ -371,6 +372,7 @@ fn shared(
         applies: config.applies,
         apply_version: watch::Sender::new(apply_version),
         hooks: watch::Sender::default(),
+        policy: super::policy::SharedPolicy::default(),
         open: watch::Sender::new(true),
         revocations: AtomicU64::new(0),
         disk_spare: AtomicU64::new(u64::MAX),

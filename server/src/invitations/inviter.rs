@@ -250,6 +250,7 @@ impl Inviter {
         let welcome = self.blocking(move |this| {
             // A cut-off file must not make an open node.
             let (config, _) = this.source.read_after(&Written::recall(&this.data_dir), &[])?;
+            let config = config.without_policy(&this.nodes.node().policy());
             let (authority, (settings, files)) = (this.signer.authority()?, portable::pack(&config)?);
             Ok(Welcome { node, peers, ca: authority.certificates, ca_key: authority.key, settings, files })
         });

@@ -17,6 +17,7 @@ mod notes;
 mod notify;
 mod open_files;
 mod peers;
+mod policy;
 pub(crate) mod reload;
 mod stop;
 
@@ -391,10 +392,13 @@ struct Running {
 }
 
 impl Running {
-    fn start(config: &Config, start: Start, parts: Parts) -> Result<Self, RunError> {
+    fn start(file: &Config, start: Start, parts: Parts) -> Result<Self, RunError> {
         let Parts { hub, push, node, media, disk_reserve, transport, keeper, clients, interface, hangup, shutdown } =
             parts;
         let Clients { quic, sessions, udp, https, served, acme, web } = clients;
+        let policy = if file.development { Arc::default() } else { node.policy() };
+        let config = &start.written.policy.in_force(file, &policy);
+        hub.set_policy(config.policy.into());
         node.set_keep_days(config.keep_days);
         let quic_address = udp.local_addr().map_err(system("the UDP socket has no address"))?;
         let about = about(config, quic_address, &served.current().pin());
@@ -464,8 +468,9 @@ impl Running {
             log,
             listening: listening.clone(),
         };
-        let reloader = Reloader::new(read_config, source, config.clone(), written, changeable);
-        let reloading = reloader.clone().watch(hangup, shutdown.clone());
+        let reloader = Reloader::new(read_config, source, file.clone(), written, changeable);
+        let following = reloader.clone().follow_policy(shutdown.clone());
+        let reloading = futures::future::join(reloader.clone().watch(hangup, shutdown.clone()), following);
         let optional = futures::future::join3(inviting, OptionFuture::from(members), OptionFuture::from(pushing));
         let watching = tokio::spawn(async {
             _ = tokio::join!(upkeep, expiring, reloading, repairing, backing_up, optional);

@@ -4,23 +4,26 @@
 //! Everything is read and checked before anything is applied, so an error changes nothing. Existing
 //! connections continue; new ones get the new certificate.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use parking_lot::Mutex;
+use rove_core::directory::policy::ClusterPolicy;
 use tokio::signal::unix::Signal;
 use tokio_util::sync::CancellationToken;
 
 use super::listen::Listening;
 use super::logging::{self, LogLevel};
 use crate::acme::Acme;
-use crate::admin::{Reload, Reloaded, Settings};
+use crate::admin::{Reload, Reloaded, SettingRefused, Settings};
 use crate::backup::Backups;
-use crate::cluster::Drainer;
-use crate::config::settings::{self, TakesEffect, is_at_once, is_within};
+use crate::cluster::{Drainer, Nodes};
+use crate::config::replicated::PolicyLines;
+use crate::config::settings::{self, Setting, TakesEffect, is_at_once, is_within};
 use crate::config::{ClusterSection, Config, ConfigError, Source, Written, keys, secret_keys, set_value};
 use crate::edge::{EdgeLimits, Hub};
 use crate::expiry::Expiry;
@@ -74,10 +77,16 @@ pub(super) struct Reloader {
     source: Mutex<Source>,
     /// The configuration at the start. Keys that need a restart still have its values.
     started: Config,
-    /// The configuration of the last reload, for all other keys.
+    /// The configuration of the last reload with the cluster's policy, for all other keys.
     current: Mutex<Config>,
-    /// What the file had at the last reload. Locked during a reload.
+    /// The same without the policy.
+    file: Mutex<Config>,
+    /// What the file had at the last reload. Locked during a reload, and while a policy is applied.
     written: Mutex<Written>,
+    /// A copy of its part about the policy, for readers that must not wait for the disk.
+    lines: Mutex<PolicyLines>,
+    /// The warnings about the policy that are in the log.
+    logged: Mutex<Vec<String>>,
     /// Stores `written` for the next start.
     memory: Arc<BackgroundWriter<Written>>,
     parts: Changeable,
@@ -138,11 +147,81 @@ impl Reloader {
         let has_file = !started.development;
         let memory =
             BackgroundWriter::new(move |written: &Written| if has_file { written.store(&data_dir) } else { Ok(()) });
-        let current = Mutex::new(started.clone());
-        let this =
-            Self { read_config, source: source.into(), current, written: written.into(), memory, started, parts };
-        this.remember(&this.written.lock());
+        let this = Self {
+            read_config,
+            source: source.into(),
+            current: started.clone().into(),
+            file: started.clone().into(),
+            lines: written.policy.clone().into(),
+            logged: Mutex::default(),
+            written: written.into(),
+            memory,
+            started,
+            parts,
+        };
+        if has_file {
+            this.apply_policy();
+        }
         Arc::new(this)
+    }
+
+    pub(super) fn nodes(&self) -> &Nodes {
+        &self.parts.listening.nodes
+    }
+
+    /// Returns whether this is `rove-server dev`, which follows its arguments and no policy.
+    pub(super) fn is_development(&self) -> bool {
+        self.started.development
+    }
+
+    pub(super) fn config_in_force(&self) -> Config {
+        self.current.lock().clone()
+    }
+
+    /// See [`PolicyLines::edits`].
+    pub(super) fn edits(&self, policy: &ClusterPolicy) -> BTreeMap<String, String> {
+        self.lines.lock().edits(policy)
+    }
+
+    /// Puts the policy of this node's replica in force.
+    pub(super) fn apply_policy(&self) {
+        let mut written = self.written.lock();
+        let policy = self.nodes().node().policy();
+        let file = self.file.lock().clone();
+        let warnings = self.follow(file, &mut written, &policy);
+        self.nodes().node().set_policy_in_force(policy.version);
+        let mut logged = self.logged.lock();
+        for warning in warnings.iter().filter(|warning| !logged.contains(warning)) {
+            tracing::warn!("{warning}");
+        }
+        *logged = warnings;
+    }
+
+    /// Applies a configuration together with the policy, and remembers its lines.
+    fn follow(&self, file: Config, written: &mut Written, policy: &ClusterPolicy) -> Vec<String> {
+        let config = written.policy.in_force(&file, policy);
+        let mut warnings = written.policy.warnings(&file, policy);
+        if policy.version > 0 && !policy.covers_old_messages && config.keep_days > 0 {
+            warnings.push(format!(
+                "keep_days applies only to new messages, and each keeps the period that it was posted with. To \
+                 apply it to all, run `rove-server admin set keep_days {}`",
+                config.keep_days
+            ));
+        }
+        self.apply(&config);
+        self.parts.backups.configure(&file.without_policy(policy));
+        written.policy.settle(policy);
+        *self.lines.lock() = written.policy.clone();
+        *self.current.lock() = config;
+        *self.file.lock() = file;
+        self.remember(written);
+        warnings
+    }
+
+    /// Returns the answer of a reload that has changed nothing.
+    pub(super) fn unchanged(&self) -> Reloaded {
+        let served = self.parts.served.current();
+        Reloaded { pin: served.pin(), certificate_expires: served.validity().until, ..Reloaded::default() }
     }
 
     fn remember(&self, written: &Written) {
@@ -159,17 +238,18 @@ impl Reloader {
                 Some(()) = hangup.recv() => {}
                 () = stop.cancelled() => return,
             }
-            let this = self.clone();
             // The result is in the log.
-            let _ = tokio::task::spawn_blocking(move || this.reload()).await;
+            _ = self.clone().reload().await;
         }
     }
 
     fn try_reload(&self) -> Result<Reloaded, ReloadError> {
         let mut earlier = self.written.lock();
-        let (config, written) = (self.read_config)(&earlier)?;
+        let (file, mut written) = (self.read_config)(&earlier)?;
         written.check_complete(&earlier)?;
-        let mut current = self.current.lock();
+        let policy = if self.is_development() { Arc::default() } else { self.nodes().node().policy() };
+        let config = written.policy.in_force(&file, &policy);
+        let current = self.config_in_force();
         let filter = logging::filter(&config.log_level)?;
         let proxy = config.load_proxy()?;
         let identity = Identity::load(&config.tls_cert, &config.tls_key)?;
@@ -200,22 +280,25 @@ impl Reloader {
         // Clients whose address contains only the old pin can no longer connect.
         let pin = identity.pin();
         let unannounced = pin != self.parts.served.current().pin() && !current.next_pins.contains(&pin);
-        self.apply(&config, identity);
+        let has_new_pin = pin != self.parts.served.current().pin();
+        self.parts.served.replace(identity);
+        let mut warnings = self.follow(file, &mut written, &policy);
+        if let Some(acme) = &self.parts.acme {
+            acme.configure(&config);
+        }
+        if has_new_pin {
+            self.parts.listening.pin_changed();
+        }
         if let Some(files) = page {
             self.parts.api.replace_page(files);
         }
-        *current = config;
-        // Readers of the settings do not wait for the disk.
-        drop(current);
-        self.remember(&written);
+        warnings.extend(unannounced.then(|| UNANNOUNCED.to_owned()).into_iter().chain(written.warning()));
         *earlier = written;
-        let served = self.parts.served.current();
         Ok(Reloaded {
             changed: changed.into_iter().collect(),
             needs_restart: needs_restart.into_iter().collect(),
-            warnings: unannounced.then(|| UNANNOUNCED.to_owned()).into_iter().chain(earlier.warning()).collect(),
-            pin: served.pin(),
-            certificate_expires: served.validity().until,
+            warnings,
+            ..self.unchanged()
         })
     }
 
@@ -228,11 +311,9 @@ impl Reloader {
     }
 
     /// Applies all keys that need no restart. Cannot fail.
-    fn apply(&self, config: &Config, identity: Identity) {
+    fn apply(&self, config: &Config) {
         let Changeable { served, api, edge, hub, drainer, disk_reserve, expiry, listening, .. } = &self.parts;
-        let (old_pin, pin) = (served.current().pin(), identity.pin());
-        served.replace(identity);
-        listening.nodes.set_about(super::about(config, listening.quic, &pin));
+        listening.nodes.set_about(super::about(config, listening.quic, &served.current().pin()));
         listening.nodes.set_settings(&self.in_force(config));
         let drain = Duration::from_secs(config.drain_s);
         drainer.set_stay(drain);
@@ -243,22 +324,10 @@ impl Reloader {
         api.configure(super::api_config(config));
         disk_reserve.store(config.disk_reserve << 20, Ordering::Relaxed);
         expiry.update_metrics();
-        self.parts.backups.configure(config);
-        if let Some(acme) = &self.parts.acme {
-            acme.configure(config);
-        }
-        if pin != old_pin {
-            listening.pin_changed();
-        }
-    }
-}
-
-impl Reload for Reloader {
-    fn settings(&self) -> Settings {
-        self.in_force(&self.current.lock())
     }
 
-    fn set(&self, key: &str, value: &toml::Value) -> Result<Reloaded, String> {
+    /// Writes a key of this node to its file, and reloads.
+    fn set_in_file(&self, key: &str, value: &toml::Value) -> Result<Reloaded, String> {
         let settable = settings::all().filter(|setting| setting.effect == TakesEffect::ReloadOrSet);
         let settable: Vec<_> = settable.map(|setting| setting.key).collect();
         if !settable.contains(&key) {
@@ -273,10 +342,10 @@ impl Reload for Reloader {
             return Err(format!("{key} is unchanged: {error}"));
         }
         set_value(&source, key, value).map_err(|error| format!("{key} is unchanged: {error}"))?;
-        self.reload().map_err(|error| format!("{key} is in the file, but not in force: {error}"))
+        self.reload_file().map_err(|error| format!("{key} is in the file, but not in force: {error}"))
     }
 
-    fn reload(&self) -> Result<Reloaded, String> {
+    fn reload_file(&self) -> Result<Reloaded, String> {
         match self.try_reload() {
             Ok(reloaded) => {
                 tracing::info!(changed = reloaded.changed.join(", "), "the configuration was read again");
@@ -295,6 +364,41 @@ impl Reload for Reloader {
             }
         }
     }
+}
+
+impl Reload for Reloader {
+    fn settings(&self) -> Settings {
+        self.in_force(&self.current.lock())
+    }
+
+    fn set(
+        self: Arc<Self>,
+        key: String,
+        value: toml::Value,
+        may_erase: bool,
+    ) -> BoxFuture<'static, Result<Reloaded, SettingRefused>> {
+        if settings::find(&key).is_some_and(Setting::is_replicated) && !self.is_development() {
+            return Box::pin(async move { self.set_replicated(&key, &value, may_erase).await });
+        }
+        Box::pin(with_files(self, move |this| this.set_in_file(&key, &value)))
+    }
+
+    fn reload(self: Arc<Self>) -> BoxFuture<'static, Result<Reloaded, SettingRefused>> {
+        Box::pin(with_files(self, Self::reload_file))
+    }
+}
+
+/// Runs a reload on a thread that may wait for files, and gives its edits to the cluster.
+async fn with_files(
+    reloader: Arc<Reloader>,
+    reload: impl FnOnce(&Reloader) -> Result<Reloaded, String> + Send + 'static,
+) -> Result<Reloaded, SettingRefused> {
+    let this = reloader.clone();
+    let result = tokio::task::spawn_blocking(move || reload(&this)).await;
+    let mut reloaded =
+        result.map_err(|error| SettingRefused::Unavailable(error.to_string()))?.map_err(SettingRefused::Invalid)?;
+    reloaded.warnings.extend(reloader.spread_edits().await);
+    Ok(reloaded)
 }
 
 #[cfg(test)]

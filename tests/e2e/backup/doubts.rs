@@ -120,7 +120,7 @@ async fn a_machine_that_was_off_for_a_year_comes_back() {
     assert_eq!((world.messages(), &intact(home)[0]), (before + 2, &json!(1)));
 
     at(home, &["cluster", "accept-time"]).succeeded();
-    until("the expiry of the old message", async || world.messages() == before + 1).await;
+    until("the erasure of the old messages", async || world.messages() == 2).await;
     at(home, &["backup", "run"]).succeeded();
     assert_eq!(intact(home)[0], 2);
     restart_with_clock(&mut world.server, 365);

@@ -128,23 +128,17 @@ async fn a_purge_and_keep_days_free_the_disks_of_all_nodes() {
     let [old, new] = [(); 2].map(|()| random_text(24));
     let alice = Person::sign_up(cluster.node(1), "alice").await;
     let group = alice.connect(cluster.node(1)).await.group(1, "Lunch", &[]).await;
-    let last_old = talk(cluster.node(1), group, &old).await;
+    talk(cluster.node(1), group, &old).await;
     stored(&cluster, &old).await;
     let date = present().await;
 
-    // Two days later, the operator limits new messages.
+    // Two days later, the operator sets a period that all messages are still within.
     cluster.kill_all();
     block_in_place(|| cluster.restart_all_with_clock_ahead(2 * DAY));
-    for node in cluster.ids() {
-        assert_eq!(cluster.node(node).admin(&["set", "keep_days", "1"]).0, Some(0));
-    }
+    assert_eq!(cluster.node(1).admin(&["set", "keep_days", "3"]).0, Some(0));
     let last = talk(cluster.node(2), group, &new).await;
     let before = stored(&cluster, &new).await;
     let device = new_device(cluster.node(1), group, last).await;
-    let events = device.events_after(Seq(0), 1_000).await.unwrap();
-    for event in events.iter().map(|stored| &stored.event).filter(|event| event.kind == EventKind::Message) {
-        assert_eq!(event.extensions.expires_s(), (event.seq > last_old).then_some(DAY.as_secs()), "{}", event.seq);
-    }
     for node in cluster.ids() {
         let mut metrics = http3::Metrics::connect(cluster.node(node)).await;
         for partition in 1..=6 {
@@ -179,12 +173,13 @@ async fn a_purge_and_keep_days_free_the_disks_of_all_nodes() {
     until("the purge on the device", async || shown(&device).await == (1 + MESSAGES, 0, 2)).await;
     assert_eq!(shown(&new_device(cluster.node(3), group, last).await).await, (1 + MESSAGES, 0, 2));
 
-    // After two more days, the new messages have expired.
+    // After four more days, the new messages have expired.
     let before = sizes(&cluster);
     cluster.kill_all();
     for node in cluster.ids() {
         edit(cluster.node(node).dir(), |text| format!("erase_within_s = 16\n{text}"));
     }
-    block_in_place(|| cluster.restart_all_with_clock_ahead(4 * DAY));
+    block_in_place(|| cluster.restart_all_with_clock_ahead(6 * DAY));
     gone(&cluster, &new, &before).await;
+    assert_eq!(shown(&new_device(cluster.node(2), group, last).await).await, (1, 0, 0));
 }

@@ -147,13 +147,20 @@ async fn a_check_of_the_status_fails_for_other_settings_and_lost_nodes() {
     let mut cluster = Cluster::start(dir.path());
     healthy(&cluster).await;
 
-    set(cluster.node(2), "accounts.sign_up", "closed");
-    let (code, out, error) = block_in_place(|| cluster.command(1, &["status", "--check"]));
-    let differs = r#"accounts.sign_up differs between the nodes: "closed" on node 2; "open" on nodes 1, 3"#;
-    assert!(code == Some(1) && out.contains(differs) && error.contains(differs), "{code:?} {out}{error}");
     // This setting is not in force before a restart.
-    edit(cluster.node(2).dir(), |text| text + "\n[media]\nmax_file_mib = 1\n");
-    set(cluster.node(2), "accounts.sign_up", "open");
+    let line = "\n[media]\nmax_file_mib = 1\n";
+    edit(cluster.node(2).dir(), |text| text + line);
+    set(cluster.node(2), "drain_s", "1");
+    healthy(&cluster).await;
+    cluster.node_mut(2).kill();
+    block_in_place(|| cluster.node_mut(2).restart());
+    let differs = "media.max_file_mib differs between the nodes: 1 on node 2; ";
+    warns(&cluster, 1, differs).await;
+    let (code, out, error) = block_in_place(|| cluster.command(1, &["status", "--check"]));
+    assert!(code == Some(1) && out.contains(differs) && error.contains(differs), "{code:?} {out}{error}");
+    edit(cluster.node(2).dir(), |text| text.replace(line, "\n[media]\nmax_file_mib = 2048\n"));
+    cluster.node_mut(2).kill();
+    block_in_place(|| cluster.node_mut(2).restart());
     healthy(&cluster).await;
 
     cluster.node_mut(2).kill();

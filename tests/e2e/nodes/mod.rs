@@ -9,6 +9,7 @@ mod join;
 mod members;
 mod old_disk;
 pub(crate) mod opening;
+mod policy;
 mod returning;
 mod rolling;
 mod spread;

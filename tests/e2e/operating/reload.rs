@@ -233,13 +233,13 @@ async fn sign_up_status(server: &Server) -> u16 {
 async fn only_a_written_value_opens_a_server() {
     let dir = tempfile::tempdir().unwrap();
     let (mut server, whole) = closed_server(dir.path());
+    server.wait_for_log("has taken these settings").await;
     let file = dir.path().join("rove.toml");
     let cut = whole.split_once("\n[accounts]").unwrap().0;
     for (text, words) in [
         ("", "has no settings"),
         (whole.split_once("\nnode_id").unwrap().0, "has no settings"),
         (&"\0".repeat(whole.len()), "rove.toml"),
-        (cut, "accounts.sign_up = \"closed\""),
     ] {
         std::fs::write(&file, text).unwrap();
         let (code, _, error) = reload(&server, &[]);
@@ -252,13 +252,12 @@ async fn only_a_written_value_opens_a_server() {
     assert!(server.admin(&["set", "drain_s", "1"]).2.contains("has no settings"));
     assert_eq!(sign_up_status(&server).await, 403);
 
-    // A restart refuses the empty file, and keeps the values that the cut-off one has lost.
+    // A restart refuses the empty file, and the policy needs no lines.
     server.kill();
     assert_eq!(server.begin().ended().code(), Some(2));
     std::fs::write(&file, cut).unwrap();
     server.restart();
-    server.wait_for_log("has lost settings that stay in force").await;
-    assert!(reloaded(&server)["warnings"][0].as_str().unwrap().contains("policy.leave = false"));
+    server.wait_for_log("keeps policy.leave = false without its line").await;
     assert_eq!(sign_up_status(&server).await, 403);
 
     assert_eq!(server.admin(&["set", "accounts.sign_up", "open"]).0, Some(0));
@@ -266,9 +265,10 @@ async fn only_a_written_value_opens_a_server() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_that_joins_gets_the_values_that_a_cut_off_file_has_lost() {
+async fn a_node_that_joins_gets_the_policy_and_no_lines_for_it() {
     let dir = tempfile::tempdir().unwrap();
     let (server, _) = closed_server(&dir.path().join("one"));
+    server.wait_for_log("has taken these settings").await;
     let (_, token, error) = rove_tests::cluster::command(&server.dir().join("rove.toml"), &["invite"]);
     assert!(!token.is_empty(), "{error}");
     edit(server.dir(), |text| text.split_once("\n[accounts]").unwrap().0.to_owned());
@@ -276,7 +276,12 @@ async fn a_node_that_joins_gets_the_values_that_a_cut_off_file_has_lost() {
     let listen = rove_tests::ports::reserve(2).to_string();
     let home = two.to_str().unwrap();
     rove_tests::server::run(&["join", token.trim(), "--dir", home, "--host", "127.0.0.1", "--listen", &listen]);
-    assert!(std::fs::read_to_string(two.join("rove.toml")).unwrap().contains("sign_up = \"closed\""));
+    let text = std::fs::read_to_string(two.join("rove.toml")).unwrap();
+    assert!(!text.contains("sign_up") && !text.contains("[policy]"), "{text}");
+    let joined = Server::builder(&two).configured().start();
+    let is_closed = async || joined.admin(&["settings"]).1.contains("policy.leave = false");
+    rove_tests::until("the policy", is_closed).await;
+    assert_eq!(sign_up_status(&joined).await, 403);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -27,6 +27,7 @@ impl ConversationCommand {
             | Self::CloseReport { .. }
             | Self::Expire { .. }
             | Self::Purge { .. }
+            | Self::EraseOld { .. }
             | Self::EraseEvents { .. }
             | Self::EraseMember { .. }
             | Self::SweepBacklog { .. }

@@ -2,8 +2,8 @@
 
 use super::{ConversationCommand, Gate, VaultChange};
 use crate::apply_version::{
-    FIRST, SECOND_RELEASE, WITH_BACKENDS, WITH_BACKLOG_SWEEP, WITH_ENCRYPTION, WITH_RETENTION, WITH_SHARED_HISTORY,
-    WITH_TEAMS, WITH_VERIFICATIONS,
+    FIRST, SECOND_RELEASE, WITH_BACKENDS, WITH_BACKLOG_SWEEP, WITH_ENCRYPTION, WITH_RETENTION, WITH_SAFE_DEFAULTS,
+    WITH_SHARED_HISTORY, WITH_TEAMS, WITH_VERIFICATIONS,
 };
 
 impl ConversationCommand {
@@ -53,6 +53,8 @@ impl ConversationCommand {
             Self::EventTable { .. } | Self::Group { .. } | Self::Audit { .. } => WITH_BACKENDS,
             Self::App { change, .. } => change.needs_version(),
             Self::SweepBacklog { .. } => WITH_BACKLOG_SWEEP,
+            Self::EraseOld { .. } => WITH_SAFE_DEFAULTS,
+            Self::SkipOld { command, .. } => command.needs_version().max(WITH_SAFE_DEFAULTS),
             Self::Since { version, command } => command.needs_version().max(*version).max(WITH_TEAMS),
             Self::Ask { command, .. } | Self::WithFiles { command, .. } => command.needs_version().max(SECOND_RELEASE),
             Self::Limited { command, .. } => command.needs_version().max(WITH_RETENTION),

@@ -302,7 +302,7 @@ impl<'t, 'a, S: StateRead> Importer<'t, 'a, S> {
         let age_ms = self.tx.time_ms().saturating_sub(time_ms);
         if self.imported_seq(id, writer)?.is_some() {
             imported.repeated += 1;
-        } else if is_message && self.terms.keep_s.is_some_and(|keep_s| age_ms / 1_000 >= keep_s) {
+        } else if is_message && self.terms.oldest_s.is_some_and(|oldest_s| age_ms / 1_000 >= oldest_s) {
             imported.expired += 1;
         } else if !may_post {
             imported.refused += 1;

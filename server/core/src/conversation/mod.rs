@@ -48,7 +48,8 @@ use crate::store::StoreError;
 use crate::versioned::VersionedError;
 
 pub use erasure::{
-    Backlog, ErasureStep, PurgeCount, PurgeStep, backlog, backlog_step, blank, erasure_step, purge_step,
+    Backlog, ErasureStep, PurgeCount, PurgeStep, RetentionStep, backlog, backlog_step, blank, erasure_step, purge_step,
+    retention_step,
 };
 pub(crate) use keys::is_member as is_member_key;
 pub use keys::{

@@ -17,11 +17,13 @@ use super::rows::{CodePurpose, Digest, LinkRow, PushTargetRow, StatusRow};
 use super::team::{PresentedLink, TeamChange};
 use crate::apply_version::{
     FIRST, SECOND_RELEASE, WITH_BACKENDS, WITH_ENCRYPTION, WITH_FAMILY_ROWS, WITH_GUARDED_SECRETS,
-    WITH_IDENTITY_ALIASES, WITH_INVITATIONS, WITH_LINKED_IDENTITIES, WITH_PUSH_CLAIMS, WITH_SPREAD, WITH_TEAMS,
+    WITH_IDENTITY_ALIASES, WITH_INVITATIONS, WITH_LINKED_IDENTITIES, WITH_PUSH_CLAIMS, WITH_SAFE_DEFAULTS, WITH_SPREAD,
+    WITH_TEAMS,
 };
 use crate::cluster::membership::MemberMap;
 use crate::command::{Actor, CommandError, Origin};
 use crate::directory::invitations::Invitations;
+use crate::directory::policy::ClusterPolicy;
 use crate::versioned;
 
 const VERSION: u8 = 1;
@@ -291,6 +293,9 @@ pub enum DirectoryCommand {
         device: NewDevice,
         idempotency: Option<Digest>,
     },
+    /// Replaces the settings that the cluster shares. The outcomes are those of
+    /// [`DirectoryCommand::ChangeMembers`].
+    ChangePolicy { policy: ClusterPolicy },
 }
 
 impl DirectoryCommand {
@@ -337,6 +342,7 @@ impl DirectoryCommand {
             Self::ReclaimPush { .. } => WITH_PUSH_CLAIMS,
             Self::ChangeTeam { .. } | Self::SignUpLinked { .. } => WITH_TEAMS,
             Self::AliasIdentity { .. } => WITH_IDENTITY_ALIASES,
+            Self::ChangePolicy { .. } => WITH_SAFE_DEFAULTS,
         }
     }
 
@@ -360,6 +366,7 @@ impl DirectoryCommand {
             Self::GateDone { .. }
             | Self::ChangeMembers { .. }
             | Self::ChangeInvitations { .. }
+            | Self::ChangePolicy { .. }
             | Self::RaiseApplyVersion { .. }
             | Self::RevokeDevice { .. }
             | Self::SuspendAccount { .. }
@@ -468,6 +475,7 @@ pub enum DirectoryEffect {
     },
     /// A back end has set or removed a hook.
     HooksChanged,
+    PolicyChanged,
     OutboxGrew,
     /// Every gate up to this number has left the outbox.
     GatesDone(u64),

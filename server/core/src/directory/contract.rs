@@ -48,6 +48,7 @@ pub fn suite<S: DirectoryStore>(make: impl Fn() -> S) {
     avatars_are_replaced_removed_and_listed_in_pages(&mut make());
     the_last_restore_replaces_earlier_ones(&mut make());
     the_last_invitations_replace_earlier_ones(&mut make());
+    the_last_policy_replaces_earlier_ones(&mut make());
     backends::users_are_found_by_any_id_and_listed_in_pages(&mut make());
     backends::keys_and_hooks_belong_to_their_back_end(&mut make());
     names::the_index_has_the_present_names_of_accounts_with_a_device(&mut make());
@@ -470,6 +471,17 @@ fn the_last_restore_replaces_earlier_ones<S: DirectoryStore>(store: &mut S) {
     for row in [RestoreRow { restored_ms: 9, backup_ms: 7 }, RestoreRow { restored_ms: 8, backup_ms: 3 }] {
         store.transaction(&mut |tx| tx.put_restore(&row)).unwrap();
         assert_eq!(read(store, restore), Some(row));
+    }
+}
+
+fn the_last_policy_replaces_earlier_ones<S: DirectoryStore>(store: &mut S) {
+    let stored = |rows: &dyn DirectoryRead| rows.policy();
+    let mut policy = read(store, stored);
+    assert_eq!(policy.version, 0);
+    for days in ["30", "7"] {
+        policy = policy.with([("keep_days".to_owned(), days.to_owned())]);
+        store.transaction(&mut |tx| tx.put_policy(&policy)).unwrap();
+        assert_eq!(read(store, stored), policy);
     }
 }
 

@@ -29,6 +29,7 @@ use crate::apply_version::{ApplyVersions, SECOND_RELEASE, WITH_SPREAD};
 use crate::cluster::membership::MemberMap;
 use crate::command::{Actor, Batch, Gate};
 use crate::directory::invitations::Invitations;
+use crate::directory::policy::ClusterPolicy;
 
 /// Applies the directory's log. Keeps only the counters of the last applied entry in memory.
 #[derive(Debug, Clone)]
@@ -184,6 +185,7 @@ impl<T: DirectoryTx + ?Sized> Step<'_, T> {
             }
             DirectoryCommand::ChangeMembers { map } => self.change_members(map),
             DirectoryCommand::ChangeInvitations { invitations } => self.change_invitations(&invitations),
+            DirectoryCommand::ChangePolicy { policy } => self.change_policy(&policy),
             DirectoryCommand::RaiseApplyVersion { version, members } => self.raise(version, members),
             DirectoryCommand::SignUpInvited { invitation, handle, name, password_hash, device, idempotency } => {
                 self.sign_up_invited(&invitation, &handle, name, password_hash, device, idempotency)
@@ -276,6 +278,15 @@ impl<T: DirectoryTx + ?Sized> Step<'_, T> {
             return Ok(DirectoryOutcome::Overtaken);
         }
         self.tx.put_invitations(invitations).map(|()| DirectoryOutcome::Done)
+    }
+
+    fn change_policy(&mut self, policy: &ClusterPolicy) -> Result<DirectoryOutcome, DirectoryError> {
+        if !policy.may_follow(&self.tx.policy()?) {
+            return Ok(DirectoryOutcome::Overtaken);
+        }
+        self.tx.put_policy(policy)?;
+        self.effects.push(DirectoryEffect::PolicyChanged);
+        Ok(DirectoryOutcome::Done)
     }
 
     fn raise(&mut self, version: u16, members: u64) -> Result<DirectoryOutcome, DirectoryError> {

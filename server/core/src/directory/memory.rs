@@ -19,6 +19,7 @@ use super::store::{DirectoryRead, DirectoryStore, DirectoryTx};
 use super::team::TeamRow;
 use crate::cluster::membership::MemberMap;
 use crate::directory::invitations::Invitations;
+use crate::directory::policy::ClusterPolicy;
 
 /// A directory in memory. Only changes through [`DirectoryStore::transaction`] can be rolled back.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -48,6 +49,7 @@ pub struct MemoryDirectory {
     hooks: BTreeMap<(AccountId, HookKind), HookRow>,
     members: Option<MemberMap>,
     invitations: Invitations,
+    policy: ClusterPolicy,
     team: TeamRow,
     restore: Option<RestoreRow>,
 }
@@ -154,6 +156,10 @@ impl DirectoryRead for MemoryDirectory {
         let all: BTreeSet<_> = listed.iter().filter_map(|id| self.accounts.get(id)).flat_map(names::entries).collect();
         Ok(all.into_iter().filter(|entry| entry.starts_with(prefix) && &entry[..] > after).take(limit).collect())
     }
+    fn policy(&self) -> Result<ClusterPolicy, DirectoryError> {
+        Ok(self.policy.clone())
+    }
+
     fn invitations(&self) -> Result<Invitations, DirectoryError> {
         Ok(self.invitations.clone())
     }
@@ -327,6 +333,11 @@ impl DirectoryTx for MemoryDirectory {
         self.team = team.clone();
         Ok(())
     }
+    fn put_policy(&mut self, policy: &ClusterPolicy) -> Result<(), DirectoryError> {
+        self.policy = policy.clone();
+        Ok(())
+    }
+
     fn put_invitations(&mut self, invitations: &Invitations) -> Result<(), DirectoryError> {
         self.invitations = invitations.clone();
         Ok(())

@@ -30,6 +30,7 @@ mod keys;
 mod machine;
 mod memory;
 pub mod names;
+pub mod policy;
 mod refresh;
 mod rows;
 mod store;

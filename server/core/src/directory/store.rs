@@ -15,6 +15,7 @@ use super::rows::{
 use super::team::TeamRow;
 use crate::cluster::membership::MemberMap;
 use crate::directory::invitations::Invitations;
+use crate::directory::policy::ClusterPolicy;
 
 /// Read access. Every function is a point look-up or has a bounded result.
 pub trait DirectoryRead {
@@ -100,6 +101,7 @@ pub trait DirectoryRead {
     fn members(&self) -> Result<Option<MemberMap>, DirectoryError>;
     /// Returns the invitations for new nodes.
     fn invitations(&self) -> Result<Invitations, DirectoryError>;
+    fn policy(&self) -> Result<ClusterPolicy, DirectoryError>;
     fn team(&self) -> Result<TeamRow, DirectoryError>;
     /// Returns the [entries of people](super::names) that begin with `prefix` and follow `after`,
     /// ascending, at most `limit`. `after` begins with `prefix` too.
@@ -161,6 +163,7 @@ pub trait DirectoryTx: DirectoryRead {
     fn forget(&mut self, account: AccountId) -> Result<(), DirectoryError>;
     fn put_members(&mut self, map: &MemberMap) -> Result<(), DirectoryError>;
     fn put_invitations(&mut self, invitations: &Invitations) -> Result<(), DirectoryError>;
+    fn put_policy(&mut self, policy: &ClusterPolicy) -> Result<(), DirectoryError>;
     fn put_team(&mut self, team: &TeamRow) -> Result<(), DirectoryError>;
     fn put_identity_key(&mut self, row: &IdentityKeyRow) -> Result<(), DirectoryError>;
     fn put_leaf(&mut self, row: &LeafRow) -> Result<(), DirectoryError>;

@@ -68,23 +68,8 @@ pub(super) fn run(args: &PurgeArgs) -> Result<(), AdminCliError> {
     let before = rove_input::past(&text, &now).map_err(|error| PurgeError::Date(text, error))?;
     let before_ms = before.timestamp().as_millisecond().unsigned_abs();
     let before = before.strftime("%-d %B %Y, %H:%M:%S %Z");
-    let (data_dir, runtime) = (args.config.data_dir()?, runtime()?);
-    let request =
-        |method: Method, from| runtime.block_on(ask(&data_dir, method, PURGE, Some(&Purge { before_ms, from })));
-    let pass = |method: Method, line: &dyn Fn(&PurgeCount) -> String| {
-        let (mut sum, mut from, mut progress) = (PurgeCount::default(), None, Progress::new());
-        loop {
-            let Purged { found, next } = request(method.clone(), from)?;
-            sum += found;
-            if next.is_none() {
-                return Ok::<_, AdminError>(sum);
-            }
-            from = next;
-            progress.show(format_args!("{}", line(&sum)));
-        }
-    };
-
-    let mut found = pass(Method::GET, &|sum| format!("counted {} messages", sum.messages + sum.kept))?;
+    let purge = Purge { before_ms, ..Purge::default() };
+    let mut found = count(&args.config, purge)?;
     let mut result = format!("From before {before}:\n{}", table(&found));
     if args.dry_run {
         result.push_str("\nThis was a dry run: nothing was erased.");
@@ -94,15 +79,46 @@ pub(super) fn run(args: &PurgeArgs) -> Result<(), AdminCliError> {
         if !args.yes && total + found.reactions > 0 && !confirmed("Erase them on all nodes?") {
             return Err(PurgeError::Unconfirmed.into());
         }
-        let erased = pass(Method::POST, &|sum| format!("erased {} of {total} messages", sum.messages));
-        found = erased.map_err(PurgeError::Interrupted)?;
+        let erased =
+            pass(&args.config, &Method::POST, purge, |sum| format!("erased {} of {total} messages", sum.messages));
+        found = erased.map_err(|error| match error {
+            AdminCliError::Admin(error) => PurgeError::Interrupted(error).into(),
+            error => error,
+        })?;
         result = format!("erased {} messages and {} reactions", found.messages, found.reactions);
     }
     print(&if args.json { json(&Summary { dry_run: args.dry_run, before_ms, found }) } else { result });
     Ok(())
 }
 
-fn table(PurgeCount { messages, reactions, files, file_bytes, kept }: &PurgeCount) -> String {
+/// Counts what a purge would erase.
+pub(super) fn count(config: &ConfigArgs, purge: Purge) -> Result<PurgeCount, AdminCliError> {
+    pass(config, &Method::GET, purge, |sum| format!("counted {} messages", sum.messages + sum.kept))
+}
+
+/// Counts or erases in all partitions, and shows `line` as the progress.
+fn pass(
+    config: &ConfigArgs,
+    method: &Method,
+    mut request: Purge,
+    line: impl Fn(&PurgeCount) -> String,
+) -> Result<PurgeCount, AdminCliError> {
+    let data_dir = config.data_dir()?;
+    let runtime = runtime()?;
+    let mut sum = PurgeCount::default();
+    let mut progress = Progress::new();
+    loop {
+        let Purged { found, next } = runtime.block_on(ask(&data_dir, method.clone(), PURGE, Some(&request)))?;
+        sum += found;
+        if next.is_none() {
+            return Ok(sum);
+        }
+        request.from = next;
+        progress.show(format_args!("{}", line(&sum)));
+    }
+}
+
+pub(super) fn table(PurgeCount { messages, reactions, files, file_bytes, kept }: &PurgeCount) -> String {
     let rest = match (messages, kept) {
         (1.., 0) => "These are ALL messages of the server.".to_owned(),
         _ => format!("{kept} newer messages stay."),

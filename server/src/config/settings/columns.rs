@@ -28,6 +28,11 @@ impl Setting {
         Self { line, ..self }
     }
 
+    /// Returns whether the key is part of the cluster's policy, and so has one value for all nodes.
+    pub(crate) fn is_replicated(&self) -> bool {
+        self.scope == SettingScope::Shared && self.effect == TakesEffect::ReloadOrSet
+    }
+
     /// Returns the key without its tables.
     pub(crate) fn name(&self) -> &'static str {
         self.key.rsplit_once('.').map_or(self.key, |(_, name)| name)
@@ -79,8 +84,9 @@ pub(crate) enum SettingScope {
     Local,
     /// `join` copies the value, and the nodes may differ later.
     Copied,
-    /// `join` copies the value, and the nodes warn if they differ. Its effect must not depend on
-    /// the node that a client reaches, or that leads.
+    /// The effect must not depend on the node that a client reaches, or that leads. A key that the
+    /// admin interface can set is [replicated](Setting::is_replicated). `join` copies the others,
+    /// and the nodes warn if they differ.
     Shared,
     /// `join` and backups carry the file under this name. Backups store the name: never change it.
     Packed(&'static str),

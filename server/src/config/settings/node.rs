@@ -105,8 +105,8 @@ pub(super) const NODE: SettingTable = SettingTable {
             &[row("erase_within_s", Seconds, Shared, Restart, Rise)],
         ),
         topic(
-            "Days after which each new message disappears, with its files. 0 keeps messages forever. Existing
-             messages keep their time; `rove-server admin purge` erases them. Use the same value on every node.",
+            "Days after which a message is erased, with its files. 0 keeps messages forever. Once a server has
+             started, only `rove-server admin set keep_days` shortens this, because it asks first.",
             &[row("keep_days", Days, Shared, ReloadOrSet, Change)],
         ),
         topic(

@@ -14,13 +14,12 @@ pub(super) const ACCOUNTS: SettingTable = SettingTable {
     topics: &[
         topic(
             r#"Who can create an account: "open" (everybody), "invitation" (see `rove-server admin invite`) or
-               "closed". Use the same value on every node."#,
+               "closed"."#,
             &[row("accounts.sign_up", Choice, Shared, ReloadOrSet, Change)],
         ),
         topic(
             r#"Whether strangers must ask first: "ask", or "open" if everybody knows each other, as in a company.
-               With "ask", direct messages of strangers are requests, and groups send invitations. Use the same
-               value on every node."#,
+               With "ask", direct messages of strangers are requests, and groups send invitations."#,
             &[row("accounts.consent", Choice, Shared, ReloadOrSet, Harmless)],
         ),
         topic(
@@ -61,9 +60,9 @@ pub(super) const ACCOUNTS: SettingTable = SettingTable {
 
 pub(super) const POLICY: SettingTable = SettingTable {
     name: "policy",
-    purpose: "What [users may do](../backend/policy.md). Use the same values on every node.",
+    purpose: "What [users may do](../backend/policy.md).",
     init: InitTable::Keys(
-        "What users may do; see docs/backend/policy.md. Use the same values on every node.
+        "What users may do; see docs/backend/policy.md.
          The keys count only if there is no # before [policy].",
     ),
     is_presence_shared: false,

@@ -1,4 +1,5 @@
-//! Applies `keep_days` to all commands that add messages, wherever they come from.
+//! Applies `keep_days` to the commands that add messages, wherever they come from. An import leaves
+//! out older messages. Until the cluster's period covers old messages, each new one gets an expiry.
 //!
 //! The limit travels in the log beside the post, for two reasons. Apply must not read a setting of
 //! its node (D8). And the bytes of a post must not change: they identify a repeat, which may reach
@@ -19,7 +20,7 @@ pub(in crate::engine) struct Retention {
 }
 
 impl Node {
-    /// Limits the life of the messages that this node proposes from now on. 0 means no limit.
+    /// Sets the period for the commands that this node proposes from now on. 0 means no limit.
     pub fn set_keep_days(&self, days: u64) {
         self.0.shared.retention.keep_s.store(days.saturating_mul(DAY_S), Ordering::Relaxed);
     }
@@ -29,6 +30,9 @@ impl Node {
         let keep_s = self.0.shared.retention.keep_s.load(Ordering::Relaxed);
         if keep_s == 0 {
             return None;
+        }
+        if self.policy().covers_old_messages {
+            return command.skipping_old(keep_s);
         }
         command.limited(keep_s + self.clock().margin_ms() / 1_000)
     }

@@ -109,6 +109,11 @@ impl DirectoryWriter {
         Ok(())
     }
 
+    fn load_policy(&self) -> Result<(), DirectoryError> {
+        self.shared.policy.stored.send_replace(self.directory.rows().policy()?.into());
+        Ok(())
+    }
+
     fn report_outbox(&self) -> Result<(), DirectoryError> {
         let rows = self.directory.rows().outbox(GATES_AT_ONCE)?;
         self.turns.report(Event::Outbox(rows));
@@ -146,6 +151,9 @@ impl DirectoryWriter {
         if effects.contains(&DirectoryEffect::HooksChanged) {
             self.load_hooks()?;
         }
+        if effects.contains(&DirectoryEffect::PolicyChanged) {
+            self.load_policy()?;
+        }
         for effect in &effects {
             self.publish(effect);
         }
@@ -168,6 +176,7 @@ impl DirectoryWriter {
         self.count_revocation();
         self.sink.replaced();
         self.load_hooks()?;
+        self.load_policy()?;
         let rows = self.directory.rows();
         let mut effects: Vec<DirectoryEffect> = rows.members()?.map(DirectoryEffect::Members).into_iter().collect();
         effects.push(DirectoryEffect::ApplyVersion(rows.meta()?.apply_version));
@@ -216,7 +225,7 @@ impl DirectoryWriter {
             DirectoryEffect::ManyDevices(account) => self.sink.many_devices(account),
             DirectoryEffect::ProfileChanged(account) => self.sink.profile_changed(account),
             DirectoryEffect::AvatarChanged { account, old, new } => self.sink.avatar_changed(account, old, new),
-            DirectoryEffect::OutboxGrew | DirectoryEffect::HooksChanged => {}
+            DirectoryEffect::OutboxGrew | DirectoryEffect::HooksChanged | DirectoryEffect::PolicyChanged => {}
             DirectoryEffect::GatesDone(number) => {
                 let later = self.gated.split_off(&(number + 1));
                 for (origin, outcome) in std::mem::replace(&mut self.gated, later).into_values().flatten() {

@@ -109,7 +109,7 @@ pub(in crate::http) async fn sign_up(
     IdempotencyKey(key): IdempotencyKey,
     Body(request): Body<SignUp>,
 ) -> Result<(StatusCode, Json<SignedIn>), ApiError> {
-    let invitation = invitations::begin(&api, from, request.invitation.as_deref())?;
+    let invitation = invitations::begin(&api, from, request.invitation.as_deref()).await?;
     let typed_handle = rove_text::bare_handle(&request.handle);
     let handle = Handle::parse(typed_handle).map_err(|error| ApiError::invalid(error.to_string()))?;
     let password = password::to_hash(&request.password)?;

@@ -31,9 +31,20 @@ fn malformed(text: &str) -> ApiError {
 }
 
 /// Counts a sign-up, and returns the invitation that it needs.
-pub(super) fn begin(api: &Api, from: IpAddr, text: Option<&str>) -> Result<Option<Invitation>, ApiError> {
+pub(super) async fn begin(api: &Api, from: IpAddr, text: Option<&str>) -> Result<Option<Invitation>, ApiError> {
+    if matches!(needed(api, text), Ok(Some(Invitation::Link(_)))) {
+        api.0.limits.sign_up_with_link(from, api.node().now_ms())?;
+    } else {
+        api.0.limits.sign_up(from, api.node().now_ms())?;
+    }
+    // A node that was down may not know yet that the signup is closed.
+    api.node().catch_up_policy().await?;
+    needed(api, text)
+}
+
+fn needed(api: &Api, text: Option<&str>) -> Result<Option<Invitation>, ApiError> {
     let link = text.and_then(SignUpSecret::parse).map(link_digest);
-    let invitation = match (api.sign_ups(), link, text) {
+    match (api.sign_ups(), link, text) {
         (SignUps::Closed, ..) => Err(refused("sign-up is closed on this server")),
         (_, Some(link), _) if Some(link) == api.first_admin_link() => {
             Ok(Some(Invitation::Link(PresentedLink::FirstAdmin)))
@@ -42,13 +53,7 @@ pub(super) fn begin(api: &Api, from: IpAddr, text: Option<&str>) -> Result<Optio
         (_, Some(link), _) => Ok(Some(Invitation::Link(PresentedLink::OfAdmin(link)))),
         (_, _, None) => Err(refused("sign-up needs an invitation; ask an admin or the operator of this server")),
         (_, _, Some(text)) => codes::digest_of(text).map(Invitation::Code).map(Some).ok_or_else(|| malformed(text)),
-    };
-    if matches!(invitation, Ok(Some(Invitation::Link(_)))) {
-        api.0.limits.sign_up_with_link(from, api.node().now_ms())?;
-    } else {
-        api.0.limits.sign_up(from, api.node().now_ms())?;
     }
-    invitation
 }
 
 impl Invitation {

@@ -62,6 +62,7 @@ lookups! {
     32 APP_USER: "app_user", 3, [1, 2], None;
     33 TEAM: "team", 2, [], None;
     34 NAME_ENTRIES_OF: "name_entry", 2, [1], None;
+    35 POLICY: "policy", 2, [], None;
 }
 
 /// Returns the lookups of each table.

@@ -227,6 +227,11 @@ const ADDITIONS: &[&str] = &[
         account INTEGER NOT NULL
      ) STRICT, WITHOUT ROWID;
      CREATE INDEX IF NOT EXISTS name_entry_of_account ON name_entry (account, entry);",
+    // The settings that the cluster shares.
+    "CREATE TABLE IF NOT EXISTS policy (
+        one INTEGER PRIMARY KEY CHECK (one = 1),
+        policy BLOB NOT NULL
+     ) STRICT;",
     // The checksums. Only earlier releases run the triggers, and each of their writes has one of
     // these two rows.
     "CREATE TABLE IF NOT EXISTS checksum (

@@ -13,6 +13,7 @@ use rove_core::cluster::membership::MemberMap;
 use rove_core::command::Gate;
 use rove_core::directory::backends::{AppKeyRow, AppUserRow, HookRow};
 use rove_core::directory::invitations::Invitations;
+use rove_core::directory::policy::ClusterPolicy;
 use rove_core::directory::team::TeamRow;
 use rove_core::directory::{
     AccessTokenRow, AccountFilter, AccountRow, AccountState, CodePurpose, CodeRow, DeviceRow, Digest, DirectoryError,
@@ -484,6 +485,12 @@ impl<C: Deref<Target = Connection>> DirectoryRead for DirectoryRows<C> {
     fn due_erasure(&self, now_ms: u64) -> Result<Option<AccountId>, DirectoryError> {
         let query = "SELECT * FROM erasure WHERE at_ms <= ?1 ORDER BY at_ms, account";
         Ok(self.list(lookups::ERASURE, query, [sql(now_ms)], 1, |row| Ok(Some(AccountId(number(row, 0)?))))?.pop())
+    }
+
+    fn policy(&self) -> Result<ClusterPolicy, DirectoryError> {
+        let bytes = self.one(lookups::POLICY, "SELECT * FROM policy", &[], |row| row.get::<_, Vec<u8>>(1))?;
+        let corrupt = |error: VersionedError| DirectoryError::Corrupt(format!("policy: {error}"));
+        bytes.map_or(Ok(ClusterPolicy::default()), |bytes| ClusterPolicy::decode(&bytes).map_err(corrupt))
     }
 
     fn invitations(&self) -> Result<Invitations, DirectoryError> {

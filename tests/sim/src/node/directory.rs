@@ -76,6 +76,7 @@ impl Running {
                 | DirectoryEffect::ManyDevices(_)
                 | DirectoryEffect::ProfileChanged(_)
                 | DirectoryEffect::HooksChanged
+                | DirectoryEffect::PolicyChanged
                 | DirectoryEffect::AvatarChanged { .. }
                 | DirectoryEffect::ApplyVersion(_) => {}
             }

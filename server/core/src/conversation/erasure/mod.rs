@@ -9,6 +9,7 @@ mod journal;
 mod old_changes;
 mod purge;
 mod reactions;
+mod retention;
 mod stubs;
 
 use super::state::Transaction;
@@ -20,6 +21,7 @@ pub use self::erase_account::{ErasureStep, erasure_step};
 #[cfg(test)]
 pub(super) use self::erase_account::{STEP_BYTES, STEP_EVENTS};
 pub use self::purge::{PurgeCount, PurgeStep, purge_step};
+pub use self::retention::{RetentionStep, retention_step};
 
 /// Removes texts, with their files, mentions and pins. Owns the journal.
 pub(crate) struct Eraser<'t, 'a, S> {

@@ -109,7 +109,7 @@ pub fn purge_step(
 
 /// Returns whether a purge has to change the event. `body_of` reads another event of the same
 /// conversation.
-fn is_due(
+pub(super) fn is_due(
     event: &Event,
     before_ms: u64,
     body_of: impl FnOnce(Seq) -> Result<Option<Bytes>, ReadError>,
@@ -163,7 +163,7 @@ impl<S: StateRead> Eraser<'_, '_, S> {
         Ok(ConversationOutcome::Done)
     }
 
-    fn purge_message(&mut self, id: ConversationId, seq: Seq) -> Result<(), ReadError> {
+    pub(super) fn purge_message(&mut self, id: ConversationId, seq: Seq) -> Result<(), ReadError> {
         self.retract(id, seq)?;
         self.erase_with_edit(id, seq)?;
         let row = self.tx.event(id, seq)?;

@@ -50,11 +50,19 @@ impl<'t, 'a, S: StateRead> Applier<'t, 'a, S> {
             ConversationCommand::Since { command, .. } => *command,
             command => command,
         };
-        let (keep_s, command) = match command {
-            ConversationCommand::Limited { keep_s, command } => (Some(keep_s), *command),
-            command => (None, command),
+        self.terms = PostTerms::default();
+        let command = match command {
+            ConversationCommand::Limited { keep_s, command } => {
+                self.terms.expires_s = Some(keep_s);
+                self.terms.oldest_s = Some(keep_s);
+                *command
+            }
+            ConversationCommand::SkipOld { keep_s, command } => {
+                self.terms.oldest_s = Some(keep_s);
+                *command
+            }
+            command => command,
         };
-        self.terms.keep_s = keep_s;
         let (checked, command) = match command {
             ConversationCommand::Checked { check, command } => (Some(check), *command),
             command => (None, command),
@@ -133,6 +141,7 @@ impl<'t, 'a, S: StateRead> Applier<'t, 'a, S> {
             // The commands that wrap another one come only in the order of `command`.
             Command::Since { .. }
             | Command::Limited { .. }
+            | Command::SkipOld { .. }
             | Command::Checked { .. }
             | Command::WithHistory { .. }
             | Command::Encrypted { .. }
@@ -160,6 +169,7 @@ impl<'t, 'a, S: StateRead> Applier<'t, 'a, S> {
             Command::EventTable { backend, change } => self.tx.change_event_table(backend, change)?,
             Command::Expire { due } => Eraser::new(self.tx).expire(&due)?,
             Command::Purge { before_ms, events } => Eraser::new(self.tx).purge(before_ms, &events)?,
+            Command::EraseOld { before_ms, ends } => Eraser::new(self.tx).erase_old(before_ms, &ends)?,
             Command::SweepBacklog { step } => Eraser::new(self.tx).sweep_backlog(&step)?,
             Command::Import { import, readers } => self.importer().import(*import, &readers, check)?,
             Command::Vault { actor, change } => Records::new(self.tx).change_vault(actor, change)?,

@@ -18,7 +18,9 @@ pub(super) use self::writers::Writers;
 #[derive(Clone, Copy, Default)]
 pub(crate) struct PostTerms {
     /// The limit for the life of messages.
-    pub(crate) keep_s: Option<u64>,
+    pub(crate) expires_s: Option<u64>,
+    /// The age from which imported messages are left out.
+    pub(crate) oldest_s: Option<u64>,
     /// The verdict of the back end.
     pub(crate) checked: Option<PostCheck>,
 }

@@ -128,7 +128,7 @@ impl<S: StateRead> Posts<'_, '_, S> {
         if self.tx.version() < SECOND_RELEASE {
             return Ok(None);
         }
-        let keep_s = self.terms.keep_s;
+        let keep_s = self.terms.expires_s;
         let has_words = self.tx.has_journal() && post.kind.row().needs_right_for_words(&post.body);
         let row = self.tx.conversation(id)?;
         let is_message = post.kind == EventKind::Message;

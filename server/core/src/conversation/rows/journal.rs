@@ -7,6 +7,8 @@ use super::{ConversationRow, field, set_field};
 
 /// The id of the [`Journal`] in [`ConversationRow::more`].
 const JOURNAL: u32 = 8;
+/// The id of the cursor of the retention there.
+const ERASED_UNTIL: u32 = 30;
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Journal {
@@ -26,6 +28,15 @@ impl ConversationRow {
 
     pub(crate) fn set_journal(&mut self, journal: Journal) {
         set_field(&mut self.more, JOURNAL, Some(&journal));
+    }
+
+    /// Returns the seq up to which the retention period has erased all messages, or 0.
+    pub(crate) fn erased_until(&self) -> Seq {
+        field(&self.more, ERASED_UNTIL).unwrap_or_default()
+    }
+
+    pub(crate) fn set_erased_until(&mut self, seq: Seq) {
+        set_field(&mut self.more, ERASED_UNTIL, Some(&seq));
     }
 }
 

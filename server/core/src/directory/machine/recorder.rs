@@ -11,6 +11,7 @@ use crate::directory::backends::{AppKeyRow, AppUserRow, HookKind, HookRow};
 use crate::directory::error::DirectoryError;
 use crate::directory::invitations::Invitations;
 use crate::directory::keys::{IdentityKeyRow, LeafRow};
+use crate::directory::policy::ClusterPolicy;
 use crate::directory::rows::{
     AccessTokenRow, AccountFilter, AccountRow, CodePurpose, CodeRow, DeviceRow, Digest, FamilyId, FamilyRow,
     IdempotencyRow, LinkRow, Meta, OutboxRow, PushClaim, PushTargetRow, RefreshTokenRow, RestoreRow, StatusRow,
@@ -70,6 +71,7 @@ enum Change {
     Family,
     PushClaim,
     Team,
+    Policy,
 }
 
 impl<'a, T: DirectoryTx + ?Sized> Recorder<'a, T> {
@@ -184,6 +186,10 @@ impl<T: DirectoryTx + ?Sized> DirectoryRead for Recorder<'_, T> {
     fn name_entries(&self, prefix: &[u8], after: &[u8], limit: usize) -> Result<Vec<Vec<u8>>, DirectoryError> {
         self.tx.name_entries(prefix, after, limit)
     }
+    fn policy(&self) -> Result<ClusterPolicy, DirectoryError> {
+        self.tx.policy()
+    }
+
     fn invitations(&self) -> Result<Invitations, DirectoryError> {
         self.tx.invitations()
     }
@@ -324,6 +330,11 @@ impl<T: DirectoryTx + ?Sized> DirectoryTx for Recorder<'_, T> {
         self.fold(Change::Team, team)?;
         self.tx.put_team(team)
     }
+    fn put_policy(&mut self, policy: &ClusterPolicy) -> Result<(), DirectoryError> {
+        self.fold(Change::Policy, policy)?;
+        self.tx.put_policy(policy)
+    }
+
     fn put_invitations(&mut self, invitations: &Invitations) -> Result<(), DirectoryError> {
         self.fold(Change::Invitations, invitations)?;
         self.tx.put_invitations(invitations)

@@ -5,6 +5,7 @@ use rove_core::cluster::membership::MemberMap;
 use rove_core::command::Gate;
 use rove_core::directory::backends::{AppKeyRow, AppUserRow, HookKind, HookRow};
 use rove_core::directory::invitations::Invitations;
+use rove_core::directory::policy::ClusterPolicy;
 use rove_core::directory::team::TeamRow;
 use rove_core::directory::{
     AccessTokenRow, AccountRow, AccountState, CodePurpose, CodeRow, DeviceRow, Digest, DirectoryError, DirectoryTx,
@@ -246,6 +247,10 @@ impl DirectoryTx for DirectoryRows<Transaction<'_>> {
 
     fn put_members(&mut self, map: &MemberMap) -> Result<(), DirectoryError> {
         self.execute("INSERT OR REPLACE INTO members VALUES (1, ?1)", [map.encode()])
+    }
+
+    fn put_policy(&mut self, policy: &ClusterPolicy) -> Result<(), DirectoryError> {
+        self.execute("INSERT OR REPLACE INTO policy VALUES (1, ?1)", [policy.encode()])
     }
 
     fn put_invitations(&mut self, invitations: &Invitations) -> Result<(), DirectoryError> {

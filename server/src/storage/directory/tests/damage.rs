@@ -10,6 +10,7 @@ use rove_core::cluster::membership::MemberMap;
 use rove_core::command::Gate;
 use rove_core::directory::backends::{AppKeyRow, AppUserRow, HookKind, HookRow, Scopes};
 use rove_core::directory::invitations::Invitations;
+use rove_core::directory::policy::ClusterPolicy;
 use rove_core::directory::team::TeamRow;
 use rove_core::directory::{
     AccessTokenRow, AccountFilter, CodePurpose, CodeRow, Digest, FamilyId, FamilyRow, IdempotencyRow, IdentityKeyRow,
@@ -75,6 +76,7 @@ fn with_all_tables(dir: &Path) -> Vec<u8> {
         (1..=ACCOUNTS).try_for_each(|number| put_rows_of(rows, number))?;
         rows.put_members(&MemberMap::founded(&[(NodeId(1), StoreId([1; 16]))].into(), 2))?;
         rows.put_invitations(&Invitations::default())?;
+        rows.put_policy(&ClusterPolicy::default())?;
         rows.put_team(&TeamRow::default())?;
         rows.put_restore(&RestoreRow { restored_ms: 7, backup_ms: 6 })
     };
@@ -92,7 +94,15 @@ macro_rules! answers {
 
 /// Reads every row by each of its keys, and also keys without a row.
 fn by_key(rows: &dyn DirectoryRead) -> Answers {
-    let mut all = answers![rows.meta(), rows.members(), rows.invitations(), rows.team(), rows.restore(), rows.hooks()];
+    let mut all = answers![
+        rows.meta(),
+        rows.members(),
+        rows.invitations(),
+        rows.policy(),
+        rows.team(),
+        rows.restore(),
+        rows.hooks()
+    ];
     for number in 0..=ACCOUNTS + 1 {
         let account = AccountId(number.into());
         let device = DeviceId(number.into());

@@ -12,7 +12,7 @@ use crate::conversation::erasure::{STEP_BYTES, STEP_EVENTS};
 use crate::conversation::tests::files::{edit, group, with_files};
 use crate::conversation::tests::import::{channel, command, old};
 use crate::conversation::tests::support::*;
-use crate::conversation::{PurgeCount, purge_step, read};
+use crate::conversation::{PurgeCount, purge_step, read, retention_step};
 
 fn limited(keep_s: u64, command: &ConversationCommand) -> ConversationCommand {
     command.limited(keep_s).expect("the command adds messages")
@@ -39,6 +39,25 @@ impl World {
             if after.is_none() {
                 return (found, sizes);
             }
+        }
+    }
+
+    /// Takes one pass of the retention. Each command is applied twice. Returns their number.
+    pub(crate) fn erase_old(&mut self, before_ms: u64) -> usize {
+        let mut commands = 0;
+        let mut after = None;
+        loop {
+            let step = retention_step(&self.store, PARTITION, before_ms, after).unwrap();
+            if let Some(command) = step.command {
+                assert_eq!(self.run(command.clone()), ConversationOutcome::Done);
+                self.run(command);
+                assert_eq!(self.effects, [], "a repeat changes nothing");
+                commands += 1;
+            }
+            if step.is_last {
+                return commands;
+            }
+            after = step.after;
         }
     }
 
@@ -225,4 +244,72 @@ fn the_apply_version_before_has_no_retention() {
         assert_eq!(world.run(command), failed(ErrorCode::Unavailable));
     }
     assert_eq!(world.with_text(id), [3]);
+}
+
+#[test]
+fn the_retention_leaves_the_events_that_a_purge_leaves() {
+    for seed in 1..=20_u64 {
+        let [mut retained, mut purged] = [(); 2].map(|()| World::raised());
+        let groups = [&mut retained, &mut purged]
+            .map(|world| [world.direct(alice(), bob()), world.group(alice(), &[(bob(), Role::Member)])])[0];
+        let began_ms = retained.now_ms;
+        let mut posts = [0; 2];
+        let mut messages = [Vec::new(), Vec::new()];
+        for round in 0..300 {
+            let draw = xxhash_rust::xxh3::xxh3_64_with_seed(&u64::to_le_bytes(round), seed);
+            let place = usize::from(draw % 4 == 0);
+            let target = messages[place].get((draw >> 8) as usize % messages[place].len().max(1)).copied();
+            posts[place] += 1;
+            let no = posts[place];
+            let post = match (draw >> 32 & 7, target) {
+                (0, Some(seq)) => about(no, EventKind::Edit, seq),
+                (1, Some(seq)) => about(no, EventKind::Reaction, seq),
+                (2, Some(seq)) => Post { body: "".into(), ..about(no, EventKind::Deletion, seq) },
+                _ => message(no, "hi"),
+            };
+            for world in [&mut retained, &mut purged] {
+                world.now_ms += 1;
+                world.post(groups[place], bob(), &post);
+            }
+            if post.kind == EventKind::Message {
+                messages[place].push(retained.conversation(groups[place]).head.0);
+            }
+            if round % 97 == seed || round == 299 {
+                let before_ms = began_ms + (draw >> 40) % (round + 1);
+                retained.erase_old(before_ms);
+                purged.purge(before_ms);
+                for id in groups {
+                    assert_eq!(retained.with_text(id), purged.with_text(id), "seed {seed}, round {round}");
+                    assert_eq!(retained.expiries(id), purged.expiries(id), "seed {seed}, round {round}");
+                }
+            }
+        }
+    }
+}
+
+#[test]
+fn the_retention_takes_bounded_steps_and_passes_each_event_once() {
+    let (mut world, id) = group();
+    posted(world.send(id, bob(), &with_files(1, &[1])));
+    for no in 2..=300 {
+        world.say(id, bob(), no, "old");
+    }
+    world.now_ms += 1;
+    let new = world.say(id, bob(), 301, "new").seq;
+    let early = ConversationCommand::EraseOld { before_ms: world.now_ms + 1, ends: vec![(id, new)] };
+    assert_eq!(world.run(early), ConversationOutcome::Failed(ErrorCode::Unavailable));
+    assert_eq!([world.erase_old(world.now_ms), world.erase_old(world.now_ms)], [3, 0]);
+    world.run(ConversationCommand::EraseOld { before_ms: world.now_ms, ends: vec![(id, Seq(u64::MAX))] });
+    assert_eq!((world.with_text(id), world.used(bob())), (vec![new.0], 0));
+    assert!(world.conversation(id).journal().is_some(), "devices are told");
+}
+
+#[test]
+fn an_import_under_a_retention_skips_old_messages_and_gives_the_others_no_expiry() {
+    let mut world = World::new();
+    world.now_ms = 100_000;
+    world.raise();
+    let outcome = world.run(command(channel([39, 40, 41].map(old))).skipping_old(60).unwrap());
+    assert_eq!(outcome, ConversationOutcome::Imported(Imported { messages: 1, expired: 2, ..Imported::default() }));
+    assert_eq!(world.expiries(channel([]).conversation()), [None]);
 }

@@ -1,0 +1,81 @@
+//! The settings that the cluster shares, such as who may sign up.
+//!
+//! Apply reads none of them (D8). Each node reads its replica of the row when it answers a request.
+//! Each change makes a new version, and the directory accepts one of two changes of the same
+//! version.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use crate::versioned::{self, VersionedError};
+
+const VERSION: u8 = 1;
+/// The key of the retention period. 0 days mean forever.
+pub const KEEP_DAYS: &str = "keep_days";
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ClusterPolicy {
+    /// 0 before the first change.
+    pub version: u64,
+    /// Each node follows its own file for a key that is not here.
+    pub values: BTreeMap<String, PolicyValue>,
+    /// Whether [`KEEP_DAYS`] applies to all messages. Without it, each new message gets the period
+    /// as its expiry. Only an operator can decide this for the messages of an earlier release.
+    pub covers_old_messages: bool,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PolicyValue {
+    /// As in the configuration file.
+    pub toml: String,
+    /// The version of the policy that has last set the key. 0 if it is from the nodes' files.
+    pub version: u64,
+}
+
+impl ClusterPolicy {
+    pub fn encode(&self) -> Vec<u8> {
+        versioned::encode(VERSION, self)
+    }
+
+    pub fn decode(bytes: &[u8]) -> Result<Self, VersionedError> {
+        versioned::decode(VERSION, bytes)
+    }
+
+    /// Returns the next version, with these keys and values.
+    #[must_use]
+    pub fn with(&self, changes: impl IntoIterator<Item = (String, String)>) -> Self {
+        let mut next = self.clone();
+        next.version += 1;
+        let version = next.version;
+        next.values.extend(changes.into_iter().map(|(key, toml)| (key, PolicyValue { toml, version })));
+        next
+    }
+
+    /// Returns the next version, with those values of the nodes' files whose keys this one lacks.
+    /// `None` if there are none.
+    pub fn seeded(&self, agreed: &BTreeMap<String, String>, is_new_server: bool) -> Option<Self> {
+        let mut next = self.with([]);
+        for (key, toml) in agreed.iter().filter(|(key, _)| !self.values.contains_key(*key)) {
+            next.covers_old_messages |= key == KEEP_DAYS && (is_new_server || toml == "0");
+            next.values.insert(key.clone(), PolicyValue { toml: toml.clone(), version: 0 });
+        }
+        (next.values.len() > self.values.len()).then_some(next)
+    }
+
+    /// Returns whether this policy may replace `before`, the current one of the directory.
+    pub fn may_follow(&self, before: &Self) -> bool {
+        self.version == before.version + 1
+    }
+
+    /// Returns the age in days at which every message is erased, if there is one.
+    pub fn retention_days(&self) -> Option<u64> {
+        let days = self.values.get(KEEP_DAYS)?.toml.parse().ok()?;
+        (self.covers_old_messages && days > 0).then_some(days)
+    }
+
+    /// Returns whether a period of `days` for all messages erases some that this policy keeps.
+    pub fn erases_more_with(&self, days: u64) -> bool {
+        days > 0 && self.retention_days().is_none_or(|present| days < present)
+    }
+}
