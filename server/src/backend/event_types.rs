@@ -7,8 +7,7 @@ use rove_protocol::registry::{EventKind, PostExtension};
 use serde::Serialize;
 use utoipa::ToSchema;
 
-/// The kind of an event. `other` covers changes of encryption keys, and kinds of later releases. A
-/// report has the type `report` only for a reader whose filter names it, and is `other` otherwise.
+/// The kind of an event. `other` covers changes of encryption keys, and kinds of later releases.
 // The order is that of the bits of a stored filter.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
@@ -61,14 +60,8 @@ impl EventType {
 pub(crate) struct EventFilter(pub(crate) Option<u32>);
 
 impl EventFilter {
-    /// Returns the type that the reader sees, or `None` if it does not want the event. A generated
-    /// client of an earlier release fails on a type that it does not know.
-    pub(crate) fn shown(self, kind: EventType) -> Option<EventType> {
-        match self.0 {
-            Some(bits) => (bits & (1 << kind as u32) != 0).then_some(kind),
-            None if kind == EventType::Report => Some(EventType::Other),
-            None => Some(kind),
-        }
+    pub(crate) fn passes(self, kind: EventType) -> bool {
+        self.0.is_none_or(|bits| bits & (1 << kind as u32) != 0)
     }
 
     pub(crate) fn names(self) -> Option<Vec<String>> {
@@ -96,11 +89,7 @@ impl FromStr for EventFilter {
                 None => return Err(UnknownType(name.to_owned())),
             }
         }
-        Ok(match (bits, wants_all) {
-            (0, _) => Self(None),
-            (_, true) => Self(Some((1 << NAMES.len()) - 1)),
-            (_, false) => Self(Some(bits)),
-        })
+        Ok(Self((bits != 0 && !wants_all).then_some(bits)))
     }
 }
 
@@ -126,12 +115,12 @@ mod tests {
         for (bit, kind) in all.into_iter().enumerate() {
             let filter: EventFilter = serde_json::to_value(kind).unwrap().as_str().unwrap().parse().unwrap();
             assert_eq!(filter, EventFilter(Some(1 << bit)));
-            assert_eq!(all.into_iter().filter_map(|other| filter.shown(other)).collect::<Vec<_>>(), [kind]);
+            assert_eq!(all.into_iter().filter(|other| filter.passes(*other)).collect::<Vec<_>>(), [kind]);
         }
         let names = |text: &str| text.parse::<EventFilter>().map(|filter| filter.names().map(|all| all.join(" ")));
         assert_eq!(names(" Report, members-changed,"), Ok(Some("members_changed report".to_owned())));
         assert_eq!([names(""), names("all")], [Ok(None), Ok(None)]);
         assert_eq!(names("messages"), Err(UnknownType("messages".to_owned())));
-        assert_eq!(EventFilter(None).shown(Type::Report), Some(Type::Other));
+        assert!(EventFilter(None).passes(Type::Report));
     }
 }

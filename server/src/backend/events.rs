@@ -96,7 +96,9 @@ impl Loaded {
                 (EventType::of(&event), stored.body.len(), Subject::Event(event))
             };
             loaded.examined += 1;
-            let Some(kind) = filter.shown(kind) else { continue };
+            if !filter.passes(kind) {
+                continue;
+            }
             loaded.rows.push(LoadedRow { index, listed, key: key.clone(), kind, subject });
             size += length;
             if size > bytes || loaded.rows.len() == limit {

@@ -66,6 +66,7 @@ async fn a_backend_scans_a_waiting_file_and_gets_it_again_with_a_report() {
     app.must(&server, "DELETE conversations/order", Value::Null).await;
     assert!(download(&app, &server, &report["messages"][0]["files"][0]["id"]).await == (200, bytes.to_vec()));
     assert_eq!(app.column(&server, "events?types=report", "id").await, json!([event["id"]]));
+    assert!(app.column(&server, "events", "type").await.as_array().unwrap().contains(&json!("report")));
     assert!(!app.column(&server, "events", "type").await.to_string().contains("report"));
     assert_eq!(other.column(&server, "events", "id").await, json!([]));
 }

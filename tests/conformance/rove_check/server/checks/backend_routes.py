@@ -125,7 +125,7 @@ async def a_report_reaches_the_backend_with_its_copies(w: World) -> None:
     report = events[0]["report"]
     equal("the report", (report["user"], report["reason"], report["comment"]), (b.user_id, "spam", "again"))
     equal("its copies", [(it["seq"], it["text"]) for it in report["messages"]], [(seq, "an insult")])
-    equal("its type without a filter", [it["type"] for it in await app.events(group.id) if it["report"]], ["other"])
+    equal("its type without a filter", [it["type"] for it in await app.events(group.id) if it["report"]], ["report"])
     equal("the reports for another backend", await Backend(w, 1).events(group.id, "report"), [])
 
 
