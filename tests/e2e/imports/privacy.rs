@@ -53,4 +53,13 @@ async fn no_account_shows_a_phone_number_and_an_erased_one_stays_erased() {
         assert_eq!((&*handle_of(&summary, "447700900124"), &summary["messages"]), ("447700900124", &added.into()));
         assert!(summary["notes"].to_string().contains("delete HANDLE --now`: 447700900124"), "{summary}");
     }
+
+    // Nothing in the export leads to the handle of this account.
+    let _renamed = sign_up(&server, "b.lind").await;
+    let chat = "0 Ada: i|1 Bea: j";
+    assert_eq!(outcome(whatsapp(&server, "Sails", chat, &["--same", "Bea=b.lind"])), "2 [ada,b.lind]");
+    assert_eq!(server.admin(&["account", "delete", "b.lind", "--now"]).0, Some(0));
+    until("the erasure", async || server.admin(&["account", "show", "b.lind"]).0 != Some(0)).await;
+    let again = whatsapp(&server, "Sails", chat, &["--dry-run"]).unwrap();
+    assert_eq!(again["skipped"]["messages of skipped people"]["count"], 1, "{again}");
 }

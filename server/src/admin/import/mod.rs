@@ -104,6 +104,12 @@ async fn find_person(State(node): State<Node>, Json(person): Json<Person>) -> Re
     retried(|| find(&node, person.link(), handle.clone())).await.map(Json)
 }
 
+/// Returns the key of a link that belongs to no account. It outlasts the erasure of the person's
+/// account, so that a repeated import cannot bring the texts back.
+fn trace_of(link: Digest) -> Digest {
+    Digest::of_parts(&[b"imported", &link.0])
+}
+
 async fn find(node: &Node, link: Digest, handle: Handle) -> Attempt<Found> {
     node.catch_up_directory().await?;
     let read = node.read_directory(move |rows| -> Result<Found, DirectoryError> {
@@ -111,6 +117,9 @@ async fn find(node: &Node, link: Digest, handle: Handle) -> Attempt<Found> {
             && let Some(AccountRow { id, handle, .. }) = rows.account(link.account)?
         {
             return Ok(Found::Linked(Account { account: id, handle }));
+        }
+        if rows.link(&trace_of(link))?.is_some() {
+            return Ok(Found::Erased);
         }
         Ok(match handle.owner(rows)? {
             Some(owner) if owner.state == AccountState::Erased => Found::Erased,
@@ -129,7 +138,12 @@ async fn add_person(State(node): State<Node>, Json(person): Json<Person>) -> Res
     };
     let add = || async {
         node.run(&command).await?;
-        find(&node, link, handle.clone()).await
+        let found = find(&node, link, handle.clone()).await?;
+        if matches!(found, Found::Linked(_)) {
+            let trace = LinkRow { key: trace_of(link), account: AccountId(0), expires_ms: NEVER_MS };
+            node.run(&DirectoryCommand::Link(trace)).await?;
+        }
+        Ok(found)
     };
     retried(add).await.map(Json)
 }
