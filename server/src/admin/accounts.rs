@@ -337,7 +337,13 @@ async fn show(
 
 async fn suspend(extract::State(api): extract::State<Api>, Path(handle): Path<String>) -> Result<StatusCode, Response> {
     let account = find(&api, &handle).await?.id;
-    propose(api.node(), &DirectoryCommand::SuspendAccount { account }).await
+    ban(&api, account).await
+}
+
+async fn ban(api: &Api, account: AccountId) -> Result<StatusCode, Response> {
+    let ban = DirectoryCommand::BanAccount { account };
+    let is_known = ban.needs_version() <= api.node().apply_version();
+    propose(api.node(), &if is_known { ban } else { DirectoryCommand::SuspendAccount { account } }).await
 }
 
 async fn restore(extract::State(api): extract::State<Api>, Path(handle): Path<String>) -> Result<StatusCode, Response> {
@@ -353,6 +359,7 @@ async fn delete(
     let account = find(&api, &handle).await?.id;
     must_have_no_check(&api, account, &handle).await?;
     let erase_at_ms = if now { api.node().clock().earliest_ms() } else { api.erase_at_ms() };
+    ban(&api, account).await?;
     propose(api.node(), &DirectoryCommand::DeleteAccount { account, owner: None, erase_at_ms }).await?;
     Ok(Json(Deleted { erase_at_ms }))
 }

@@ -53,3 +53,21 @@ async fn a_repeat_gets_its_first_response_whoever_was_removed_since() {
     assert_eq!(send_all(&App::create(&server, "rides")).await, first);
     assert_eq!(app.call(&server, "GET users", Value::Null).await.0, 401, "the old key stays revoked");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_backend_cannot_undo_what_the_operator_has_decided() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = Server::start(dir.path());
+    let app = App::create(&server, "rides");
+    let handle = app.must(&server, "PUT users/dov", Value::Null).await["handle"].as_str().unwrap().to_owned();
+    let operate = |verb| assert_eq!(tokio::task::block_in_place(|| server.admin(&["account", verb, &handle])).0, Some(0));
+    let restore = async || app.call(&server, "POST users/dov/restore", Value::Null).await.0;
+    for verb in ["suspend", "delete"] {
+        app.must(&server, "POST users/dov/suspend", Value::Null).await;
+        assert_eq!(restore().await, 200);
+        operate(verb);
+        assert_eq!(restore().await, 403, "{verb}");
+        assert_eq!(app.must(&server, "GET users/dov", Value::Null).await["suspended"], true);
+        operate("restore");
+    }
+}

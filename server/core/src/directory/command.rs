@@ -296,6 +296,8 @@ pub enum DirectoryCommand {
     /// Replaces the settings that the cluster shares. The outcomes are those of
     /// [`DirectoryCommand::ChangeMembers`].
     ChangePolicy { policy: ClusterPolicy },
+    /// Like [`DirectoryCommand::SuspendAccount`], for an operator. It records a [ban](super::ban).
+    BanAccount { account: AccountId },
 }
 
 impl DirectoryCommand {
@@ -342,7 +344,7 @@ impl DirectoryCommand {
             Self::ReclaimPush { .. } => WITH_PUSH_CLAIMS,
             Self::ChangeTeam { .. } | Self::SignUpLinked { .. } => WITH_TEAMS,
             Self::AliasIdentity { .. } => WITH_IDENTITY_ALIASES,
-            Self::ChangePolicy { .. } => WITH_SAFE_DEFAULTS,
+            Self::ChangePolicy { .. } | Self::BanAccount { .. } => WITH_SAFE_DEFAULTS,
         }
     }
 
@@ -370,6 +372,7 @@ impl DirectoryCommand {
             | Self::RaiseApplyVersion { .. }
             | Self::RevokeDevice { .. }
             | Self::SuspendAccount { .. }
+            | Self::BanAccount { .. }
             | Self::RestoreAccount { .. }
             | Self::DropPush { .. }
             | Self::SetBotToken { .. }

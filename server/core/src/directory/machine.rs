@@ -185,6 +185,7 @@ impl<T: DirectoryTx + ?Sized> Step<'_, T> {
             }
             DirectoryCommand::ChangeMembers { map } => self.change_members(map),
             DirectoryCommand::ChangeInvitations { invitations } => self.change_invitations(&invitations),
+            DirectoryCommand::BanAccount { account } => self.ban(account),
             DirectoryCommand::ChangePolicy { policy } => self.change_policy(&policy),
             DirectoryCommand::RaiseApplyVersion { version, members } => self.raise(version, members),
             DirectoryCommand::SignUpInvited { invitation, handle, name, password_hash, device, idempotency } => {
@@ -362,11 +363,21 @@ impl<T: DirectoryTx + ?Sized> Step<'_, T> {
         self.gate(Gate::AccountSuspended(account))
     }
 
+    fn ban(&mut self, account: AccountId) -> Result<DirectoryOutcome, DirectoryError> {
+        if self.existing(account)?.is_some() {
+            self.tx.put_link(&super::ban::row(account, true))?;
+        }
+        self.suspend(account)
+    }
+
     fn restore(&mut self, account: AccountId) -> Result<DirectoryOutcome, DirectoryError> {
         let Some(mut row) = self.existing(account)? else {
             return Ok(DirectoryOutcome::Failed(ErrorCode::NotFound));
         };
         self.end_erasure(account)?;
+        if super::ban::is_banned(&self.tx, account)? {
+            self.tx.put_link(&super::ban::row(account, false))?;
+        }
         if row.state == AccountState::Active {
             return Ok(DirectoryOutcome::Done);
         }

@@ -19,6 +19,7 @@
 //!    [`DirectoryCommand::GateDone`], which removes the row.
 
 pub mod backends;
+pub mod ban;
 mod command;
 pub mod contract;
 pub mod devices;

@@ -9,7 +9,7 @@ use http::request::Parts;
 use rove_core::command::Actor;
 use rove_core::directory::backends::{AppUserRow, BackendChange, Scope};
 use rove_core::directory::{
-    AccountState, Digest, DirectoryCommand, DirectoryError, DirectoryOutcome, DirectoryRead, Handle,
+    AccountState, Digest, DirectoryCommand, DirectoryError, DirectoryOutcome, DirectoryRead, Handle, ban,
 };
 use rove_protocol::ids::AccountId;
 use rove_protocol::message::AvatarId;
@@ -314,10 +314,16 @@ pub(super) async fn suspend_user(backend: Backend, UserPath { id }: UserPath) ->
     backend.change(&id, |account| DirectoryCommand::SuspendAccount { account }).await
 }
 
-/// Ends the suspension of a user, and cancels its deletion.
+/// Ends the suspension of a user, and cancels its deletion. Refused if the operator has decided one.
 #[utoipa::path(post, path = "/v1/app/users/{id}/restore", security(("key" = ["users"])), params(UserPath),
     responses((status = 200, description = "The user", body = User)))]
 pub(super) async fn restore_user(backend: Backend, UserPath { id }: UserPath) -> Result<Json<User>, ApiError> {
+    let user = backend.user(&id).await?.account;
+    backend.api.node().catch_up_directory().await?;
+    if backend.directory(move |rows, _| ban::is_banned(rows, user)).await? {
+        let why = "the operator has suspended or deleted this user; only `rove-server admin account restore` ends that";
+        return Err(ApiError::new(ErrorCode::Forbidden, why));
+    }
     backend.change(&id, |account| DirectoryCommand::RestoreAccount { account }).await
 }
 
