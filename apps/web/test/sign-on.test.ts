@@ -157,6 +157,8 @@ for (const name of BROWSERS.slice(0, 1)) {
       ]) {
         provider.fault = fault;
         await tab.click(BUTTON);
+        // The provider still has a session, but after a logout it must ask.
+        await allow(tab, "twin");
         await fails(text);
       }
       provider.fault = {};
@@ -165,6 +167,7 @@ for (const name of BROWSERS.slice(0, 1)) {
     await step("a missing client secret is named", async () => {
       await restart({ ROVE_OIDC_WEB_CLIENT_ID: "client_secret_basic" });
       await tab.click(BUTTON);
+      await allow(tab, "twin");
       await tab.sees("not set up correctly");
       await fails("invalid_client: client authentication failed");
       assert.match(server.log, /client authentication failed; check oidc.web_client_id/);
@@ -216,9 +219,12 @@ for (const name of BROWSERS.slice(0, 1)) {
       await tab.sees("keeps the messages of carol");
       await admin("account", "suspend", "carol");
       await tab.click(BUTTON);
+      await allow(tab, "carol");
       await fails("This account is suspended");
       await admin("account", "restore", "carol");
-      await tab.click(BUTTON, "Settings");
+      await tab.click(BUTTON);
+      await allow(tab, "carol");
+      await tab.click("Settings");
       await tab.element("[data-status=on]");
     });
 

@@ -12,6 +12,7 @@ import {
 } from "oauth4webapi";
 import { t } from "../base/language.ts";
 import { ask } from "../platform/server.ts";
+import { remember } from "../platform/storage.ts";
 import { client } from "../state/session.ts";
 
 /** The action that needs an ID token. */
@@ -40,6 +41,8 @@ export interface Identity {
 
 /** A key of `sessionStorage`, so each tab has its own trip. */
 const TRIP = "signOn";
+/** A key of `localStorage`: somebody has signed on in this browser, and the provider may still know that person. */
+const WAS_USED = "hasSignedOn";
 /** As for the reasons that the server passes on. A longer text would fill the dialog. */
 const REASON_LENGTH = 500;
 const REDIRECT = `${location.origin}/`;
@@ -78,7 +81,7 @@ export async function start(purpose: Purpose, asksAgain = purpose !== "logIn"): 
     nonce: challenge,
     code_challenge: challenge,
     code_challenge_method: "S256",
-    ...(asksAgain && { prompt: "login" }),
+    ...((asksAgain || !!localStorage.getItem(WAS_USED)) && { prompt: "login" }),
   };
   const url = new URL(provider.authorization_endpoint);
   for (const [name, value] of Object.entries(parameters)) url.searchParams.set(name, value);
@@ -109,10 +112,12 @@ function codeOf({ provider, state }: Trip, answer: string): string {
 }
 
 /** Exchanges the query with which the provider has sent the user back. */
-export function redeem(trip: Trip, answer: string): Promise<Identity> {
-  return call<Identity>("token", ["id_token", "may_sign_up"], {
+export async function redeem(trip: Trip, answer: string): Promise<Identity> {
+  const identity = await call<Identity>("token", ["id_token", "may_sign_up"], {
     code: codeOf(trip, answer),
     code_verifier: trip.verifier,
     redirect_uri: REDIRECT,
   });
+  remember(WAS_USED, "yes");
+  return identity;
 }
