@@ -169,6 +169,7 @@ pub enum Command {
 /// The limits of a new join link.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct NewLink {
+    /// `None` for the usual life, and 0 for no end.
     pub for_ms: Option<u64>,
     pub max_uses: Option<u32>,
     pub approval: bool,

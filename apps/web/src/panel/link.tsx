@@ -49,17 +49,20 @@ export function JoinLink() {
   );
 }
 
+const USUAL_MS = 7 * 86_400_000;
+const NO_END = 0;
+
 function LinkDialog({ conversation }: { conversation: Conversation }) {
   const create = ({ duration = "", uses = "", approval = "" }) =>
     conversation.createLink({
-      untilMs: endAfter(duration),
+      untilMs: endAfter(duration) ?? NO_END,
       maxUses: Number(uses) || undefined,
       approval: !!approval,
     });
   return (
     <FormDialog title={t("Create a join link")} submit={t("Create link")} action={create}>
       <p>{t("Everybody who has the link can join, so treat it like a password.")}</p>
-      <Select label={t("Valid for")} name="duration" choices={[[0, t("No time limit")], ...DURATIONS]} />
+      <Select label={t("Valid for")} name="duration" choices={[...DURATIONS, [0, t("No time limit")]]} value={USUAL_MS} />
       <Field label={t("Number of uses")} name="uses" type="number" min={1} placeholder={t("No limit")} />
       <Switch label={t("An admin approves each person")} name="approval" />
     </FormDialog>

@@ -6,6 +6,7 @@ use rove_protocol::limits;
 use rove_protocol::message::{self, Browse, CreateSignUpLink, OpenGroup, SignUpLinkInfo};
 
 use crate::accounts::people::FoundPerson;
+use crate::conversation::join::LinkOptions;
 use crate::error::Error;
 use crate::types::AccountInfo;
 
@@ -134,9 +135,6 @@ impl SignUpLink {
     }
 }
 
-/// 7 days: enough for a team to arrive, and a forgotten link stops working.
-const LINK_LIFE_MS: u64 = 7 * 86_400_000;
-
 /// The conditions of a new signup link. By default, any number of people can use it for seven days.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 #[non_exhaustive]
@@ -150,7 +148,7 @@ pub struct SignUpLinkOptions {
 
 impl SignUpLinkOptions {
     /// The `until_ms` of a link that works until it is revoked.
-    pub const NO_END: u64 = 0;
+    pub const NO_END: u64 = LinkOptions::NO_END;
 
     /// Limits the time and the uses of a link.
     #[must_use]
@@ -160,10 +158,7 @@ impl SignUpLinkOptions {
 
     pub(crate) fn request(self, secret: [u8; 16], now_ms: u64) -> Result<CreateSignUpLink, Error> {
         let Self { until_ms, max_uses } = self;
-        let until_ms = until_ms.unwrap_or(now_ms.saturating_add(LINK_LIFE_MS));
-        let until_ms = (until_ms != Self::NO_END).then_some(until_ms);
-        let link =
-            crate::conversation::join::LinkOptions { until_ms, max_uses, approval: false }.with_secret(secret)?;
+        let link = LinkOptions { until_ms, max_uses, approval: false }.with_secret(secret, now_ms)?;
         Ok(CreateSignUpLink::new(secret, link.until_ms, link.max_uses))
     }
 }

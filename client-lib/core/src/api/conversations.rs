@@ -294,7 +294,7 @@ impl<S: Shell> Api<S> {
 
     /// Replaces the join link of a group, and returns the new one.
     pub async fn create_link(&self, id: ConversationId, options: LinkOptions) -> Result<JoinLink, Error> {
-        let link = options.with_secret(self.0.random())?;
+        let link = options.with_secret(self.0.random(), self.0.look(Client::server_time_ms))?;
         self.change_settings(id, &[SettingChange::Link(Some(link))]).await?;
         Ok(link)
     }

@@ -89,10 +89,10 @@ fn is_loopback(rest: &str) -> bool {
     ["localhost", "127.0.0.1", "[::1]"].into_iter().any(names)
 }
 
-/// The conditions of a new join link. The default has none.
+/// The conditions of a new join link. By default, any number of people can use it for seven days.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct LinkOptions {
-    /// The end of the link, in milliseconds of the Unix epoch.
+    /// The end of the link, in milliseconds of the Unix epoch, or [`Self::NO_END`].
     pub until_ms: Option<u64>,
     /// The number of accounts that can use the link.
     pub max_uses: Option<u32>,
@@ -101,13 +101,20 @@ pub struct LinkOptions {
 }
 
 impl LinkOptions {
+    /// The `until_ms` of a link that works until it is revoked.
+    pub const NO_END: u64 = 0;
+    /// The life of a link without `until_ms`. 7 days: enough for people to arrive, and a forgotten
+    /// link stops working.
+    pub const LIFE_MS: u64 = 7 * 86_400_000;
+
     /// Creates the setting. `secret` must be random.
-    pub fn with_secret(self, secret: [u8; 16]) -> Result<JoinLink, Error> {
+    pub fn with_secret(self, secret: [u8; 16], now_ms: u64) -> Result<JoinLink, Error> {
         // On the wire, 0 means "no limit".
-        if self.until_ms == Some(0) || self.max_uses == Some(0) {
-            return Err(Error::InvalidArgument("the end and the uses of a link must be above 0".to_owned()));
+        if self.max_uses == Some(0) {
+            return Err(Error::InvalidArgument("the uses of a link must be above 0".to_owned()));
         }
-        let (until_ms, max_uses) = (self.until_ms.unwrap_or(0), self.max_uses.unwrap_or(0));
+        let until_ms = self.until_ms.unwrap_or(now_ms.saturating_add(Self::LIFE_MS));
+        let max_uses = self.max_uses.unwrap_or(0);
         Ok(JoinLink { secret, until_ms, max_uses, used: 0, approval: self.approval })
     }
 }
@@ -192,6 +199,12 @@ mod tests {
 
     #[test]
     fn zero_uses_do_not_make_an_unlimited_link() {
-        assert!(LinkOptions { max_uses: Some(0), ..LinkOptions::default() }.with_secret([1; 16]).is_err());
+        assert!(LinkOptions { max_uses: Some(0), ..LinkOptions::default() }.with_secret([1; 16], 5).is_err());
+    }
+
+    #[test]
+    fn a_link_ends_after_a_week_unless_it_has_another_end() {
+        let end = |until_ms| LinkOptions { until_ms, ..LinkOptions::default() }.with_secret([1; 16], 5).unwrap().until_ms;
+        assert_eq!([None, Some(9), Some(LinkOptions::NO_END)].map(end), [5 + 604_800_000, 9, 0]);
     }
 }

@@ -31,9 +31,9 @@ pub struct LinkArgs {
     #[arg(long)]
     new: bool,
 
-    /// End the link after 30m, 8h, 2d, … [default: no end]
-    #[arg(long = "for", value_name = "TIME", requires = "new", value_parser = parse_time)]
-    for_ms: Option<u64>,
+    /// End the link after 30m, 8h, 2d, …, or keep it `forever` [default: 7d]
+    #[arg(long = "for", value_name = "TIME", requires = "new", value_parser = parse_end)]
+    until_ms: Option<u64>,
 
     /// Let only this number of accounts use the link
     #[arg(long, value_name = "N", requires = "new")]
@@ -44,7 +44,7 @@ pub struct LinkArgs {
     approval: bool,
 
     /// Revoke the link
-    #[arg(long, conflicts_with_all = ["new", "for_ms", "uses", "approval"])]
+    #[arg(long, conflicts_with_all = ["new", "until_ms", "uses", "approval"])]
     revoke: bool,
 
     /// Print JSON
@@ -81,6 +81,14 @@ fn entrance(text: &str) -> Result<Entrance, String> {
     text.parse().map(Entrance::Link).map_err(|error| format!("{error}{hint}"))
 }
 
+/// Parses the life of a link, and returns its end.
+pub(super) fn parse_end(text: &str) -> Result<u64, String> {
+    if rove_input::trim(text).eq_ignore_ascii_case("forever") {
+        return Ok(LinkOptions::NO_END);
+    }
+    parse_time(text).map(|for_ms| now_ms().saturating_add(for_ms))
+}
+
 pub async fn run(client: &Client, args: &LinkArgs) -> Result<(), Failure> {
     if !target::names_group(&args.group) {
         return Err(Failure::usage(format!("name a group: write '#{}', or its id", args.group)));
@@ -90,10 +98,10 @@ pub async fn run(client: &Client, args: &LinkArgs) -> Result<(), Failure> {
         return super::settings::set(&group, SettingChange::Link(None)).await;
     }
     let (link, details) = if args.new {
-        let until_ms = args.for_ms.map(|for_ms| now_ms().saturating_add(for_ms));
+        let until_ms = args.until_ms.or(Some(now_ms() + LinkOptions::LIFE_MS));
         let options = LinkOptions { until_ms, max_uses: args.uses, approval: args.approval };
         let link = group.create_link(options).await?;
-        let details = options.with_secret(link.secret)?;
+        let details = options.with_secret(link.secret, now_ms())?;
         (link, details)
     } else if group.can(Right::Add) {
         let found = group.link().zip(group.summary().and_then(|summary| summary.settings.link()));

@@ -6,11 +6,10 @@ use rove_client::{Client, SignUpLink, SignUpLinkOptions};
 use serde_json::json;
 
 use super::browse;
+use super::link::parse_end;
 use crate::cli::common::error::Failure;
 use crate::cli::common::output::{handle_of, local, print_json, print_line};
 use crate::cli::common::target;
-use crate::mute::parse_time;
-use crate::ui::now_ms;
 use crate::wrap::clean_line;
 
 #[derive(Debug, Args)]
@@ -68,14 +67,6 @@ enum Change {
         #[arg(long)]
         undo: bool,
     },
-}
-
-/// Parses the life of a link, and returns its end.
-fn parse_end(text: &str) -> Result<u64, String> {
-    if rove_input::trim(text).eq_ignore_ascii_case("forever") {
-        return Ok(SignUpLinkOptions::NO_END);
-    }
-    parse_time(text).map(|for_ms| now_ms().saturating_add(for_ms))
 }
 
 pub async fn run(client: &Client, args: &TeamArgs) -> Result<(), Failure> {

@@ -163,10 +163,10 @@ impl State {
         }
         if pane.role.may_manage() {
             let open = NewLink::default();
-            page.add("New link for 7 days", Action::Link(NewLink { for_ms: Some(7 * DAY_S * 1_000), ..open }));
+            page.add("New link for 7 days", Action::Link(open));
             page.add("New link for one person", Action::Link(NewLink { max_uses: Some(1), ..open }));
             page.add("New link that needs an admin's approval", Action::Link(NewLink { approval: true, ..open }));
-            page.add("New link without limits", Action::Link(open));
+            page.add("New link without limits", Action::Link(NewLink { for_ms: Some(0), ..open }));
             page.choices.push(("New link with other limits".into(), Command::Write("/link 2d 10 approval".into())));
             if pane.link.is_some() {
                 page.add("Revoke the link", Action::Set(SettingChange::Link(None)));
