@@ -60,7 +60,8 @@ async fn a_backend_cannot_undo_what_the_operator_has_decided() {
     let server = Server::start(dir.path());
     let app = App::create(&server, "rides");
     let handle = app.must(&server, "PUT users/dov", Value::Null).await["handle"].as_str().unwrap().to_owned();
-    let operate = |verb| assert_eq!(tokio::task::block_in_place(|| server.admin(&["account", verb, &handle])).0, Some(0));
+    let operate =
+        |verb| assert_eq!(tokio::task::block_in_place(|| server.admin(&["account", verb, &handle])).0, Some(0));
     let restore = async || app.call(&server, "POST users/dov/restore", Value::Null).await.0;
     for verb in ["suspend", "delete"] {
         app.must(&server, "POST users/dov/suspend", Value::Null).await;

@@ -204,7 +204,8 @@ mod tests {
 
     #[test]
     fn a_link_ends_after_a_week_unless_it_has_another_end() {
-        let end = |until_ms| LinkOptions { until_ms, ..LinkOptions::default() }.with_secret([1; 16], 5).unwrap().until_ms;
+        let end =
+            |until_ms| LinkOptions { until_ms, ..LinkOptions::default() }.with_secret([1; 16], 5).unwrap().until_ms;
         assert_eq!([None, Some(9), Some(LinkOptions::NO_END)].map(end), [5 + 604_800_000, 9, 0]);
     }
 }

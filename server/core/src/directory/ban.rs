@@ -9,7 +9,7 @@ fn key(account: AccountId) -> Digest {
 }
 
 /// Returns the row that begins or ends a ban.
-pub(super) fn row(account: AccountId, is_banned: bool) -> LinkRow {
+pub(crate) fn row(account: AccountId, is_banned: bool) -> LinkRow {
     LinkRow { key: key(account), account, expires_ms: if is_banned { NEVER_MS } else { 0 } }
 }
 

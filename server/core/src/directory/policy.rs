@@ -63,6 +63,19 @@ impl ClusterPolicy {
         (next.values.len() > self.values.len()).then_some(next)
     }
 
+    /// Returns the policy of a restored backup that had this one, if its cluster has had `later`
+    /// since. The longer retention counts, because the restore may be meant to undo a shorter one.
+    #[must_use]
+    pub fn followed_by(&self, later: &Self) -> Self {
+        let mut next = later.clone();
+        if later.retention_days().is_some_and(|days| self.erases_more_with(days)) {
+            next.values.remove(KEEP_DAYS);
+            next.values.extend(self.values.get_key_value(KEEP_DAYS).map(|(key, old)| (key.clone(), old.clone())));
+            next.covers_old_messages = self.covers_old_messages;
+        }
+        next
+    }
+
     /// Returns whether this policy may replace `before`, the current one of the directory.
     pub fn may_follow(&self, before: &Self) -> bool {
         self.version == before.version + 1
@@ -77,5 +90,21 @@ impl ClusterPolicy {
     /// Returns whether a period of `days` for all messages erases some that this policy keeps.
     pub fn erases_more_with(&self, days: u64) -> bool {
         days > 0 && self.retention_days().is_none_or(|present| days < present)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_restore_takes_the_later_policy_with_the_longer_retention() {
+        let policy = |sign_up: &str, days: u64| {
+            let values = [("sign_up".to_owned(), sign_up.to_owned()), (KEEP_DAYS.to_owned(), days.to_string())];
+            ClusterPolicy { covers_old_messages: true, ..ClusterPolicy::default().with(values) }
+        };
+        for (backup, later, restored) in [(30, 1, 30), (0, 1, 0), (30, 365, 365), (30, 0, 0)] {
+            assert_eq!(policy("open", backup).followed_by(&policy("closed", later)), policy("closed", restored));
+        }
     }
 }

@@ -182,7 +182,8 @@ impl App {
     }
 
     pub(super) fn create_link(&mut self, NewLink { for_ms, max_uses, approval }: NewLink) {
-        let until_ms = for_ms.map(|for_ms| if for_ms == 0 { LinkOptions::NO_END } else { self.state.now_ms.saturating_add(for_ms) });
+        let until_ms = for_ms
+            .map(|for_ms| if for_ms == 0 { LinkOptions::NO_END } else { self.state.now_ms.saturating_add(for_ms) });
         self.request(|open| async move {
             match open.create_link(LinkOptions { until_ms, max_uses, approval }).await {
                 Ok(_) => Done::LinkCreated(open.id()),

@@ -9,21 +9,23 @@ use serde::{Deserialize, Serialize};
 
 use crate::backup::reconcile::revoke;
 use crate::directory::backends::{AppKeyRow, HookRow};
+use crate::directory::policy::ClusterPolicy;
 use crate::directory::team::TeamRow;
 use crate::directory::{
     AccessTokenRow, AccountRow, AccountState, CodeRow, DAY_MS, DeviceRow, Digest, DirectoryError, DirectoryTx,
-    FamilyId, IdentityKeyRow, PushTargetRow,
+    FamilyId, IdentityKeyRow, PushTargetRow, ban,
 };
 
 /// The least time between a restore and an erasure that it plans. A day: the operator may have
 /// restored the backup in order to save that account.
 const ERASE_AFTER_MS: u64 = DAY_MS;
 
-/// The admins, and the ways to sign up.
+/// The admins, the ways to sign up, and the policy.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SignUpAccess {
     pub team: TeamRow,
     pub codes: Vec<CodeRow>,
+    pub policy: ClusterPolicy,
 }
 
 /// Everything that lets somebody act as an account, or get its messages.
@@ -31,6 +33,8 @@ pub struct SignUpAccess {
 pub struct AccountAccess {
     pub account: AccountId,
     pub state: AccountState,
+    /// See [`ban`].
+    pub is_banned: bool,
     pub password_hash: String,
     pub erase_at_ms: Option<u64>,
     /// The public key of end-to-end encryption.
@@ -59,6 +63,9 @@ impl SignUpAccess {
         if self.team != restored.team {
             directory.put_team(&self.team)?;
         }
+        if self.policy != restored.policy {
+            directory.put_policy(&restored.policy.followed_by(&self.policy))?;
+        }
         replace_codes(&restored.codes, &self.codes, directory)
     }
 }
@@ -86,6 +93,9 @@ impl AccountAccess {
         } else {
             AccountRow { state: self.state, password_hash: self.password_hash.clone(), ..row }
         })?;
+        if self.is_banned != restored.is_banned {
+            directory.put_link(&ban::row(self.account, self.is_banned))?;
+        }
         let erase_at_ms = if is_erased { Some(0) } else { self.erase_at_ms };
         let is_planned = erase_at_ms.is_some() && erase_at_ms != restored.erase_at_ms;
         if erase_at_ms != restored.erase_at_ms {

@@ -7,7 +7,7 @@ use rove_core::backup::journal::{
 };
 use rove_core::cluster::placement::DIRECTORY;
 use rove_core::directory::{
-    AccessTokenRow, CodeRow, DAY_MS, DeviceRow, DirectoryError, DirectoryRead as _, FamilyId, NEVER_MS,
+    AccessTokenRow, CodeRow, DAY_MS, DeviceRow, DirectoryError, DirectoryRead as _, FamilyId, NEVER_MS, ban,
 };
 use rove_protocol::ids::AccountId;
 use rusqlite::{Connection, Transaction};
@@ -43,6 +43,7 @@ fn watch(connection: &Connection) -> rusqlite::Result<()> {
     }
     triggers.extend([
         ("INSERT ON main.team".to_owned(), note("0", "NULL")),
+        ("INSERT ON main.policy".to_owned(), note("0", "NULL")),
         (
             "UPDATE ON main.account WHEN OLD.password_hash != NEW.password_hash OR OLD.state != NEW.state".to_owned(),
             note("NEW.id", "NULL"),
@@ -105,9 +106,11 @@ impl<C: Deref<Target = Connection>> DirectoryRows<C> {
     /// Returns the present access, if the directory knows the subject.
     pub fn access(&self, subject: AccessSubject) -> Result<Option<AccessRecord>, DirectoryError> {
         Ok(match subject {
-            AccessSubject::SignUp => {
-                Some(AccessRecord::SignUp(SignUpAccess { team: self.team()?, codes: self.codes_of(AccountId(0))? }))
-            }
+            AccessSubject::SignUp => Some(AccessRecord::SignUp(SignUpAccess {
+                team: self.team()?,
+                codes: self.codes_of(AccountId(0))?,
+                policy: self.policy()?,
+            })),
             AccessSubject::Account(account) => self.account_access(account)?.map(Box::new).map(AccessRecord::Account),
             AccessSubject::Conversation(_) => None,
         })
@@ -122,6 +125,7 @@ impl<C: Deref<Target = Connection>> DirectoryRows<C> {
         Ok(Some(AccountAccess {
             account,
             state: row.state,
+            is_banned: ban::is_banned(self, account)?,
             password_hash: row.password_hash,
             erase_at_ms: self.erasure(account)?,
             identity_key: self.identity_key(account)?.map(|row| row.key),
