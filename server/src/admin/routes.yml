@@ -132,8 +132,11 @@ sections:
       about: Lists the open reports of users, the oldest first.
       query:
         closed: With `true`, closed reports are listed too.
-      response: A list of `reports`, each with its number in `report`, `time_ms`, `account`, `reporter`, `conversation`,
-        `reason`, `comment`, `closed` and `messages`. A message has `from`, `time_ms`, `text`, `files` and these fields.
+        after: The `next` of the previous page.
+        limit: The most reports in the page, up to 1,000. The default is 100.
+      response: A list of `reports`, and `next` if more follow. Each report has its number in `report`, `time_ms`,
+        `account`, `reporter`, `conversation`, `reason`, `comment`, `closed` and `messages`. A message has
+        `from`, `time_ms`, `text`, `files` and these fields.
       fields:
         other_texts: Further texts that the recipients can read, such as the previews of web pages.
         edit: True if this is the new text of an earlier message.

@@ -111,7 +111,7 @@ pub(super) const NODE: SettingTable = SettingTable {
         ),
         topic(
             "Free space to keep on the disk of data_dir, in MiB. Below it, new messages and requests are
-             answered with Busy; everything else continues.",
+             answered with Busy. Reading, deleting and revoking continue.",
             &[row("disk_reserve", Mib, Copied, ReloadOrSet, Fall)],
         ),
         topic(
