@@ -305,6 +305,18 @@ pub enum ConversationCommand {
     /// Like `Limited`, but only leaves out the imported messages that are older than `keep_s`
     /// seconds. The others get no expiry.
     SkipOld { keep_s: u64, command: Box<Self> },
+    /// Records calls that bots have not accepted, and removes those that need no further attempt.
+    /// The outcome is [`ConversationOutcome::Done`].
+    LateCalls { added: Vec<LateCall>, ended: Vec<LateCall> },
+}
+
+/// A message whose call the webhook of a bot has not accepted yet.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct LateCall {
+    pub bot: AccountId,
+    pub message: MessageId,
+    pub conversation: ConversationId,
+    pub seq: Seq,
 }
 
 /// A part of a partition's events, in the order of their keys.
@@ -434,6 +446,7 @@ impl ConversationCommand {
             Self::CreateGroup { actor, nonce, .. } => Some(ConversationId::group(actor.account, *nonce)),
             Self::Gate { .. }
             | Self::PushSettled { .. }
+            | Self::LateCalls { .. }
             | Self::EventTable { .. }
             | Self::CloseReport { .. }
             | Self::Expire { .. }

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use futures::FutureExt as _;
+use rove_core::command::LateCall;
 use rove_core::conversation::ConversationRow;
 use rove_core::directory::{AccountRow, AccountState, Digest, DirectoryError, DirectoryRead, PushTargetRow};
 use rove_core::push::Due;
@@ -42,9 +43,21 @@ type Accounts = BTreeMap<AccountId, (AccountRow, Option<PushTargetRow>)>;
 pub(super) async fn look(push: &Push, partition: PartitionId, due: &Due) -> Option<Calls> {
     let (id, after) = (due.conversation, due.after);
     let page = logged(push.node.read(move |state| Page::read(state, partition, id, after)).await.ok()?)?;
-    let Some(Page { row, messages, last, rest }) = page else {
-        return Some(Calls { messages: Vec::new(), last: after, rest: None });
-    };
+    match page {
+        Some(page) => prepare(push, id, page).await,
+        None => Some(Calls { messages: Vec::new(), last: after, rest: None }),
+    }
+}
+
+/// Prepares a late call, unless its bot may not get it or has no webhook. `None` if a read fails.
+pub(super) async fn look_late(push: &Push, partition: PartitionId, call: LateCall) -> Option<Vec<Ready>> {
+    let page = logged(push.node.read(move |state| Page::of_late(state, partition, call)).await.ok()?)?;
+    let Some(page) = page else { return Some(Vec::new()) };
+    let calls = prepare(push, call.conversation, page).await?;
+    Some(calls.messages.into_iter().flat_map(|message| message.jobs).map(|(_, ready)| ready).collect())
+}
+
+async fn prepare(push: &Push, id: ConversationId, Page { row, messages, last, rest }: Page) -> Option<Calls> {
     let named = messages.iter().flat_map(|(event, members)| members.iter().copied().chain([event.author])).collect();
     let accounts = accounts(push, named).await?;
     for (account, _) in accounts.values() {

@@ -18,7 +18,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use rove_core::command::ConversationCommand;
+use rove_core::command::{ConversationCommand, LateCall};
 use rove_core::conversation::ReadError;
 use rove_core::conversation::Services;
 use rove_core::conversation::read::{self, Unsettled};
@@ -46,8 +46,8 @@ const SETTLE_EVERY: Duration = Duration::from_secs(5);
 const LOOKS: usize = 16;
 /// The delay after a failed read. The node was busy, or its disk has a problem.
 const RETRY: Duration = Duration::from_secs(1);
-/// The age at which a push is given up if the queue of its service is still full. 5 min, as long as
-/// a service retries.
+/// The age at which a push is given up, and a call to a bot becomes late, if its queue is still
+/// full. 5 min, as long as a service retries.
 const GIVE_UP_MS: u64 = 300_000;
 
 /// The receivers that a [`Leader`] serves. Bots and people do not wait for each other.
@@ -73,6 +73,8 @@ struct Ended {
     gone: Option<(DeviceId, Digest)>,
     /// Whether the push was not sent, because this node did not lead at that moment.
     left: bool,
+    /// A call to a bot that must be recorded before its message is settled.
+    late: Option<LateCall>,
 }
 
 /// A look in progress, with the results of its pages so far.
@@ -230,7 +232,10 @@ impl Leader {
     fn work(&mut self) {
         let now = self.push.node.now_ms();
         let mut left = false;
-        for ended in std::mem::take(&mut *self.ended.lock()) {
+        let all = std::mem::take(&mut *self.ended.lock());
+        let (late, others) = all.into_iter().partition(|ended| ended.late.is_some());
+        self.record_late(late);
+        for ended in others {
             if let Some(led) = self.led.get_mut(&ended.partition).filter(|led| led.epoch == ended.epoch) {
                 if ended.left {
                     // If this node leads again by now, it continues from the replicated settled
@@ -430,7 +435,7 @@ fn submit(
         let job = job.done(move |verdict| {
             let gone = (verdict == Verdict::Gone).then_some((device, digest));
             let left = left.load(Ordering::Relaxed);
-            ended.lock().push(Ended { partition, epoch, sent, gone, left });
+            ended.lock().push(Ended { partition, epoch, sent, gone, left, late: None });
             news.wake();
         });
         match push.sender.submit(job) {

@@ -15,6 +15,7 @@
 mod badge;
 mod bots;
 mod content;
+mod late_calls;
 mod leader;
 mod look;
 mod news;
@@ -101,7 +102,10 @@ impl Push {
         let leading = futures::future::join_all([Audience::People].into_iter().chain(bots).map(lead));
         let stopping = push.clone();
         (push, async move {
-            leading.await;
+            tokio::select! {
+                _ = leading => {}
+                () = late_calls::repeat(&stopping), if bots.is_some() => {}
+            }
             stopping.sender.stop().await;
         })
     }

@@ -108,6 +108,36 @@ async fn rove_7_14_2_a_bot_gets_each_message_although_the_leader_dies() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn rove_7_14_2_a_bot_that_was_down_for_days_gets_its_messages() {
+    let dir = tempfile::tempdir().unwrap();
+    let hook = Webhook::start(Http::Any).await;
+    let keys = format!("partitions = 1\n{}", config(dir.path(), "", &[hook.section(dir.path())]));
+    let mut server = Server::start_with(dir.path(), &keys);
+    let bot = with_webhook(&server, &hook);
+    let alice = Person::sign_up(&server, "alice").await;
+    let mut session = alice.connect(&server).await;
+    let id = session.group(1, "", &[bot.account]).await;
+    // The pause is longer than the queue keeps a call.
+    hook.server.always(Some(Fault::Status(503, Some("3600".to_owned()), String::new())));
+    let deleted = session.say(id, "deleted", &[bot.account]).await;
+    let texts: BTreeSet<String> = (0..20).map(|number| number.to_string()).collect();
+    for text in &texts {
+        session.say(id, text, &[bot.account]).await;
+    }
+    until("a second round of calls", async || count(&server, "failed") > 1 + texts.len() as u64).await;
+    session.delete(id, deleted).await;
+
+    hook.server.always(None);
+    assert!(tokio::task::block_in_place(|| server.terminate()).success());
+    tokio::task::block_in_place(|| server.restart_with_clock_ahead(std::time::Duration::from_secs(6 * 86_400)));
+    let mut got = BTreeSet::new();
+    while got.len() < texts.len() {
+        got.insert(hook.calls.next().await.json["content"]["text"].as_str().unwrap().to_owned());
+    }
+    assert_eq!(got, texts);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn the_example_bot_answers_and_refuses_a_wrong_signature() {
     let test = "the_example_bot_answers_and_refuses_a_wrong_signature";
     if !tools::has_python(test, "ssl") || !tools::has_curl(test) {

@@ -22,6 +22,7 @@ impl ConversationCommand {
         match self {
             Self::Gate { .. }
             | Self::PushSettled { .. }
+            | Self::LateCalls { .. }
             | Self::EventTable { .. }
             | Self::Block { .. }
             | Self::CloseReport { .. }

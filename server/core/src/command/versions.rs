@@ -52,6 +52,7 @@ impl ConversationCommand {
             },
             Self::EventTable { .. } | Self::Group { .. } | Self::Audit { .. } => WITH_BACKENDS,
             Self::App { change, .. } => change.needs_version(),
+            Self::LateCalls { .. } => WITH_SAFE_DEFAULTS,
             Self::SweepBacklog { .. } => WITH_BACKLOG_SWEEP,
             Self::EraseOld { .. } => WITH_SAFE_DEFAULTS,
             Self::SkipOld { command, .. } => command.needs_version().max(WITH_SAFE_DEFAULTS),

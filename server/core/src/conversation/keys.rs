@@ -52,6 +52,7 @@ pub(super) mod table {
     pub(super) const BACKLOG: u8 = 40;
     pub(super) const TAGGED: u8 = 41;
     pub(super) const OPEN_GROUP: u8 = 42;
+    pub(super) const LATE_CALL: u8 = 43;
     /// Describes one replica, so apply never writes it.
     pub(super) const MARK: u8 = 250;
 }
@@ -149,6 +150,15 @@ pub(crate) fn tagged(
 pub(crate) fn position_of_tagged(key: &[u8]) -> Option<(u64, ConversationId)> {
     let (rest, id) = key.split_last_chunk()?;
     Some((u64::from_be_bytes(*rest.last_chunk()?), ConversationId(*id)))
+}
+
+pub(crate) fn late_call(partition: PartitionId, bot: AccountId, message: MessageId) -> Vec<u8> {
+    key(partition, table::LATE_CALL, &[&bot.0.to_be_bytes(), &message.0.to_be_bytes()])
+}
+
+/// Returns the range `[from, to)` of the late calls from one on.
+pub(crate) fn late_calls(partition: PartitionId, bot: AccountId, message: MessageId) -> (Vec<u8>, Vec<u8>) {
+    (late_call(partition, bot, message), key(partition, table::LATE_CALL + 1, &[]))
 }
 
 pub(crate) fn open_group(partition: PartitionId, id: ConversationId) -> Vec<u8> {

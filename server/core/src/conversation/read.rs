@@ -26,6 +26,7 @@ use rove_protocol::wire::{Reader, Wire};
 use super::rows::event::EventRow;
 use super::rows::{BlockRow, PushRow, Row, WriterRow};
 use super::{ConversationRow, MemberRow, PartitionRow, PrivacyRow, ReadError, ReportRow, keys};
+use crate::command::LateCall;
 use crate::store::StateRead;
 
 pub(crate) use backup::{Age, age, events_first, gates};
@@ -215,6 +216,21 @@ pub fn last_post_no(
 pub fn push_settled(store: &impl StateRead, partition: PartitionId) -> Result<Vec<(u16, MessageId)>, ReadError> {
     let row: Option<PushRow> = row(store, &keys::push(partition))?;
     Ok(row.unwrap_or_default().settled)
+}
+
+/// Returns at most `limit` late calls, by bot and message, from those of `bot` and `message` on.
+pub fn late_calls(
+    store: &impl StateRead,
+    partition: PartitionId,
+    (bot, message): (AccountId, MessageId),
+    limit: usize,
+) -> Result<Vec<LateCall>, ReadError> {
+    let mut found = Vec::new();
+    all(store, keys::late_calls(partition, bot, message), &mut |_, call| {
+        found.push(call);
+        found.len() < limit
+    })?;
+    Ok(found)
 }
 
 /// Visits all blocks that this partition decides about: the blocker, then the blocked account.

@@ -36,6 +36,7 @@ pub(crate) use self::journal::{BacklogRow, Erased, Journal, JournalRow, SweepRow
 pub(crate) use self::open::OpenGroupRow;
 use super::ReadError;
 use crate::apply_version::SECOND_RELEASE;
+use crate::command::LateCall;
 pub use crate::command::{Consent, PrivacyRow};
 use crate::versioned::{self, RowField, VersionedError};
 
@@ -535,6 +536,7 @@ rows! {
     MembershipRow: "membership",
     GateRow: "gate",
     PushRow: "push",
+    LateCall: "late call",
     ReferenceRow: "reference",
     EditedRow: "edited",
     ImportRow: "import",

@@ -4,6 +4,10 @@
 //! addresses it. So bots have their own [`Planner`](super::Planner) and their own settled id. A
 //! look reads one page of the log, and the next look continues after it.
 //!
+//! A call that a bot has not accepted after some minutes becomes a [`LateCall`] in the state, and is
+//! repeated from there for [`KEPT_MS`]. So a bot that is down does not hold the settled id back,
+//! from which a new leader would call all other bots again.
+//!
 //! Nearly all messages address no bot. They cause no look: see [`KnownPeople`].
 
 use std::collections::BTreeSet;
@@ -13,6 +17,7 @@ use rove_protocol::ids::{AccountId, ConversationId, MessageId, PartitionId, Seq}
 use rove_protocol::message::{Body as _, Event};
 use rove_protocol::registry::{ContentType, EventKind, PostExtension};
 
+use crate::command::LateCall;
 use crate::conversation::{ConversationRow, ReadError, SERVICES, View, read};
 use crate::directory::AccountRow;
 use crate::store::StateRead;
@@ -25,6 +30,8 @@ pub const PAUSE_MS: u64 = 50;
 /// Limit of unfinished calls to one bot on a node: 1/32 of the queue of webhooks, so that a bot
 /// that is down leaves room for the others.
 pub const CALLS: usize = 256;
+/// The age of a message at which its late call is given up. 7 days, as for the events of backends.
+pub const KEPT_MS: u64 = 7 * 86_400_000;
 /// Limit of events in a page. Each may need the rows of 64 members.
 const EVENTS: u64 = 128;
 /// Limit of bytes in a page: eight of the largest events.
@@ -68,6 +75,13 @@ pub struct Page {
 }
 
 impl Page {
+    /// Returns the page with only the message of a late call. `None` if its bot may not get it.
+    pub fn of_late(store: &impl StateRead, partition: PartitionId, call: LateCall) -> Result<Option<Self>, ReadError> {
+        let Some(row) = read::conversation(store, partition, call.conversation)? else { return Ok(None) };
+        let event = newest(store, partition, call.conversation, call.bot, call.seq)?;
+        Ok(event.map(|event| Self { row, messages: vec![(event, vec![call.bot])], last: call.seq, rest: None }))
+    }
+
     /// Reads the events after `after`. `None` if there is no such conversation.
     pub fn read(
         store: &impl StateRead,

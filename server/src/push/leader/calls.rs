@@ -1,10 +1,12 @@
 //! Submits the calls to the webhooks of bots.
 //!
-//! If a queue is full, the look ends before that message, and the log keeps the rest.
+//! If a queue is full, the look ends before that message, and the log keeps the rest. A call that
+//! has waited or failed for 5 minutes is recorded as late, and [`late_calls`] repeats it.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use rove_core::command::{ConversationCommand, ConversationOutcome, LateCall};
 use rove_core::push::{BUSY_MS, bots};
 use rove_protocol::ids::{AccountId, Seq};
 use rove_push::Verdict;
@@ -12,9 +14,10 @@ use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
 
 use super::{Done, Ended, GIVE_UP_MS, Leader, Looking};
-use crate::push::Push;
+use crate::engine::{CallError, ProposeError};
 use crate::push::bots::{Addressed, Calls, look};
 use crate::push::look::Ready;
+use crate::push::{Push, late_calls};
 
 /// Reads the next page of a conversation in a task.
 pub(super) fn spawn(tasks: &mut JoinSet<Done>, push: &Arc<Push>, looking: Looking) {
@@ -30,25 +33,25 @@ impl Leader {
     pub(super) fn call_bots(&mut self, looking: &Looking, calls: Option<Calls>, now: u64) {
         let Some(led) = self.led.get_mut(&looking.partition).filter(|led| led.epoch == looking.epoch) else { return };
         let Some(Calls { messages, mut last, mut rest }) = calls else { return led.planner.failed(&looking.due, now) };
-        let (mut pause_ms, mut dropped) = (bots::PAUSE_MS, 0);
+        let mut pause_ms = bots::PAUSE_MS;
         for Addressed { seq, message_id, jobs } in messages {
             let is_old = now.saturating_sub(message_id.millis()) > GIVE_UP_MS;
             let mut unsent = jobs.len();
             // If one bot of a message is busy, all wait. Otherwise the others would get it again.
             if is_old || jobs.iter().all(|(bot, _)| self.places_of(*bot).available_permits() > 0) {
                 for (bot, ready) in jobs {
-                    unsent -= usize::from(self.call(looking, bot, ready));
+                    let call = LateCall { bot, message: message_id, conversation: looking.due.conversation, seq };
+                    if self.call(looking, call, ready) {
+                        unsent -= 1;
+                    } else if is_old {
+                        self.postpone(looking, call);
+                    }
                 }
             }
             if unsent > 0 && !is_old {
                 (last, rest, pause_ms) = (Seq(seq.0 - 1), Some(message_id), BUSY_MS);
                 break;
             }
-            dropped += unsent;
-        }
-        if dropped > 0 {
-            let conversation = looking.due.conversation;
-            tracing::warn!(%conversation, dropped, "messages were not sent to a bot, which is down or too slow");
         }
         if let Some(led) = self.led.get_mut(&looking.partition) {
             led.planner.handled(&looking.due, last, rest, pause_ms, now);
@@ -60,14 +63,18 @@ impl Leader {
     }
 
     /// Queues a call. Returns false if there is no room for it.
-    fn call(&mut self, looking: &Looking, bot: AccountId, Ready { device, digest, job, left }: Ready) -> bool {
-        let Ok(place) = self.places_of(bot).try_acquire_owned() else { return false };
+    fn call(&mut self, looking: &Looking, call: LateCall, Ready { device, digest, job, left }: Ready) -> bool {
+        let Ok(place) = self.places_of(call.bot).try_acquire_owned() else { return false };
         let (sent, partition, epoch) = (looking.due.sent(bots::SERVICE), looking.partition, looking.epoch);
         let (ended, news) = (self.ended.clone(), self.news.clone());
         let job = job.done(move |verdict| {
             drop(place);
             let gone = (verdict == Verdict::Gone).then_some((device, digest));
-            ended.lock().push(Ended { partition, epoch, sent, gone, left: left.load(Ordering::Relaxed) });
+            // A call that ends with the sender is not settled: the next leader makes it.
+            let left = left.load(Ordering::Relaxed) || verdict == Verdict::Unfinished;
+            // An unwanted call may belong to a webhook that has been replaced.
+            let late = (!left && matches!(verdict, Verdict::GivenUp(_) | Verdict::Unwanted)).then_some(call);
+            ended.lock().push(Ended { partition, epoch, sent, gone, left, late });
             news.wake();
         });
         let is_queued = self.push.sender.submit(job).is_ok();
@@ -75,5 +82,35 @@ impl Leader {
             led.planner.sent(sent);
         }
         is_queued
+    }
+
+    /// Makes a call late without an attempt.
+    fn postpone(&mut self, &Looking { partition, epoch, ref due, .. }: &Looking, call: LateCall) {
+        let Some(led) = self.led.get_mut(&partition) else { return };
+        let sent = due.sent(bots::SERVICE);
+        led.planner.sent(sent);
+        self.ended.lock().push(Ended { partition, epoch, sent, gone: None, left: false, late: Some(call) });
+    }
+
+    /// Replicates late calls, and then reports them as ended.
+    pub(super) fn record_late(&mut self, mut all: Vec<Ended>) {
+        while let Some(partition) = all.first().map(|ended| ended.partition) {
+            let of_partition = all.extract_if(.., |ended| ended.partition == partition);
+            let mut part: Vec<_> = of_partition.take(late_calls::PER_COMMAND).collect();
+            let added: Vec<_> = part.iter_mut().filter_map(|ended| ended.late.take()).collect();
+            let (node, ended) = (self.push.node.clone(), self.ended.clone());
+            self.tasks.spawn(async move {
+                match node.run_in(partition, &ConversationCommand::LateCalls { added, ended: Vec::new() }).await {
+                    Ok(ConversationOutcome::Done) => {}
+                    Err(CallError::NotProposed(ProposeError::TooEarly(_))) => {
+                        let dropped = part.len();
+                        tracing::warn!(dropped, "a bot that is down misses messages until all nodes are upgraded");
+                    }
+                    _ => part.iter_mut().for_each(|call| call.left = true),
+                }
+                ended.lock().extend(part);
+                Done::Command
+            });
+        }
     }
 }

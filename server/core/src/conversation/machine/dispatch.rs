@@ -137,6 +137,7 @@ impl<'t, 'a, S: StateRead> Applier<'t, 'a, S> {
             Command::SetPreferences { conversation, account, preferences } => {
                 Unread::new(self.tx).set_preferences(conversation, account, preferences)?
             }
+            Command::LateCalls { added, ended } => Records::new(self.tx).late_calls(&added, &ended),
             Command::PushSettled { service, up_to } => Records::new(self.tx).push_settled(service, up_to)?,
             // The commands that wrap another one come only in the order of `command`.
             Command::Since { .. }

@@ -1,9 +1,9 @@
-//! Records which push notifications are settled.
+//! Records which push notifications are settled, and which calls to bots are late.
 
 use rove_protocol::ids::MessageId;
 
 use super::Records;
-use crate::command::ConversationOutcome;
+use crate::command::{ConversationOutcome, LateCall};
 use crate::conversation::rows::{PushRow, Row as _};
 use crate::conversation::{ReadError, keys};
 use crate::store::StateRead;
@@ -21,5 +21,16 @@ impl<S: StateRead> Records<'_, '_, S> {
         // Unlike other appended rows, this one is written again. The last value of a round counts.
         self.tx.append_row(key, row);
         Ok(ConversationOutcome::Done)
+    }
+
+    pub(crate) fn late_calls(&mut self, added: &[LateCall], ended: &[LateCall]) -> ConversationOutcome {
+        let partition = self.tx.partition();
+        for call in added {
+            self.tx.set_row(keys::late_call(partition, call.bot, call.message), Some(call));
+        }
+        for call in ended {
+            self.tx.delete_row(keys::late_call(partition, call.bot, call.message));
+        }
+        ConversationOutcome::Done
     }
 }
