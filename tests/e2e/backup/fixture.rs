@@ -57,6 +57,7 @@ async fn restore(fixture: &Path) {
     let old: rove_client::ServerAddress = record["address"].as_str().unwrap().parse().unwrap();
     assert_eq!(server.address().trust, old.trust);
 
+    at(dir.path(), &["cluster", "accept-time"]).succeeded();
     // The old token has expired, but the password and the old device work.
     let (credentials, token) = logged_in(&server, "alice").await;
     let device = rove_protocol::ids::DeviceId(record["device"].as_u64().unwrap());
@@ -70,7 +71,6 @@ async fn restore(fixture: &Path) {
             .check(&server, &alice)
             .await;
     }
-    at(dir.path(), &["cluster", "accept-time"]).succeeded();
     History::write(&server, &alice, 3, 10).await;
 
     // The repository goes on, and loses no backup although it does not know its policy.
