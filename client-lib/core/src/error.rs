@@ -118,6 +118,17 @@ pub enum RefusalCause {
 }
 
 /// Constructors for shells and for the tests of apps.
+impl Risk {
+    /// Fails unless the caller accepts this risk. `harm` tells the user what would happen.
+    pub(crate) fn check(self, accept: Option<Self>, harm: impl std::fmt::Display) -> Result<(), Error> {
+        if accept == Some(self) { Ok(()) } else { Err(self.error(harm)) }
+    }
+
+    pub(crate) fn error(self, harm: impl std::fmt::Display) -> Error {
+        Error::NeedsConsent { risk: self, harm: harm.to_string() }
+    }
+}
+
 impl Error {
     /// Returns an [`Error::Server`] without a cause or a time to wait.
     pub fn refused(code: ErrorCode, message: impl Into<String>) -> Self {

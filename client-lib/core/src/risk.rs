@@ -1,12 +1,8 @@
 //! The harms that a call does only with the user's consent.
 //!
-//! Such a call fails with [`Error::NeedsConsent`] unless its argument `accept` names the risk. So a
+//! Such a call fails with `Error::NeedsConsent` unless its argument `accept` names the risk. So a
 //! program that asks nobody discloses and destroys nothing. An app shows the error's text, and
 //! repeats the call with the error's risk if the user agrees.
-
-use std::fmt;
-
-use crate::error::Error;
 
 /// A harm that cannot be undone.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -24,15 +20,6 @@ pub enum Risk {
 }
 
 impl Risk {
-    /// Fails unless the caller accepts this risk. `harm` tells the user what would happen.
-    pub(crate) fn check(self, accept: Option<Self>, harm: impl fmt::Display) -> Result<(), Error> {
-        if accept == Some(self) { Ok(()) } else { Err(self.error(harm)) }
-    }
-
-    pub(crate) fn error(self, harm: impl fmt::Display) -> Error {
-        Error::NeedsConsent { risk: self, harm: harm.to_string() }
-    }
-
     /// Returns the next step for the developer of an app.
     pub(crate) fn advice(self) -> &'static str {
         match self {

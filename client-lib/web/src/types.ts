@@ -1198,7 +1198,10 @@ export interface Consent {
 
 /** The conditions of a join link. */
 export interface LinkOptions {
-  /** The end of the link, in milliseconds of the Unix epoch. */
+  /**
+   * The end of the link, in milliseconds of the Unix epoch. A new link without it ends in seven
+   * days, and with 0 never.
+   */
   readonly untilMs?: number;
   readonly maxUses?: number;
   /** If true, an admin must approve each new member. */
@@ -1207,7 +1210,10 @@ export interface LinkOptions {
 
 /** The conditions of a signup link. */
 export interface SignUpLinkOptions {
-  /** The end of the link, in milliseconds of the Unix epoch. */
+  /**
+   * The end of the link, in milliseconds of the Unix epoch. A new link without it ends in seven
+   * days, and with 0 never.
+   */
   readonly untilMs?: number;
   readonly maxUses?: number;
 }

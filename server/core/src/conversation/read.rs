@@ -218,6 +218,21 @@ pub fn push_settled(store: &impl StateRead, partition: PartitionId) -> Result<Ve
     Ok(row.unwrap_or_default().settled)
 }
 
+/// Returns at most `limit` conversations after one, ascending by id.
+pub(crate) fn conversations_after(
+    store: &impl StateRead,
+    partition: PartitionId,
+    after: Option<ConversationId>,
+    limit: usize,
+) -> Result<Vec<(ConversationId, ConversationRow)>, ReadError> {
+    let mut found = Vec::new();
+    all(store, keys::conversations(partition, after), &mut |key, row| {
+        found.extend(keys::conversation_of(key).map(|id| (id, row)));
+        found.len() < limit
+    })?;
+    Ok(found)
+}
+
 /// Returns at most `limit` late calls, by bot and message, from those of `bot` and `message` on.
 pub fn late_calls(
     store: &impl StateRead,

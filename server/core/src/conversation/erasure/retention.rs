@@ -13,7 +13,7 @@ use super::purge::is_due;
 use crate::command::{ConversationCommand, ConversationOutcome};
 use crate::conversation::rows::Erased;
 use crate::conversation::state::{decoded, failed};
-use crate::conversation::{ConversationRow, ReadError, keys, read};
+use crate::conversation::{ReadError, read};
 use crate::store::StateRead;
 
 /// Limit of the events that one command passes. It delays posts by a few milliseconds.
@@ -38,16 +38,13 @@ pub fn retention_step(
     before_ms: u64,
     after: Option<ConversationId>,
 ) -> Result<RetentionStep, ReadError> {
-    let mut conversations = Vec::new();
-    read::all(store, keys::conversations(partition, after), &mut |key, row: ConversationRow| {
-        let head = if row.is_deleted() { Seq(0) } else { row.head };
-        conversations.extend(keys::conversation_of(key).map(|id| (id, row.erased_until(), head)));
-        conversations.len() < SEARCHED_AT_ONCE
-    })?;
+    let conversations = read::conversations_after(store, partition, after, SEARCHED_AT_ONCE)?;
     let mut step = RetentionStep { command: None, after, is_last: conversations.len() < SEARCHED_AT_ONCE };
     let mut ends = Vec::new();
     let mut room = PASSED_AT_ONCE;
-    for (id, cursor, head) in conversations {
+    for (id, row) in conversations {
+        let cursor = row.erased_until();
+        let head = if row.is_deleted() { Seq(0) } else { row.head };
         let mut end = cursor;
         while end < head && room > 0 {
             let next = Seq(end.0 + 1);
