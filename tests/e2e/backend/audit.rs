@@ -107,14 +107,15 @@ async fn the_audit_log_outlives_a_node_and_a_time_without_a_quorum() {
     cluster.node_mut(1).kill();
     until("the record without its node", async || lines(cluster.node(3), "--search closed").len() == 1).await;
     cluster.node_mut(2).kill();
-    admin(cluster.node(3), "set accounts.sign_up invitation");
+    admin(cluster.node(3), "set drain_s 7");
     let alone = admin_json(cluster.node(3), "audit");
     assert_eq!((&alone["waiting"], &alone["current"]), (&json!(1), &json!(false)));
     cluster.node_mut(3).kill();
     block_in_place(|| cluster.restart_all());
     until("an empty queue", async || admin_json(cluster.node(3), "audit")["waiting"] == 0).await;
-    let line = |value| format!("local 200 PUT /v1/settings/{{key}} {{key:accounts.sign_up,value:{value}}}");
-    until("both records", async || lines(cluster.node(2), "--kind operator") == ["closed", "invitation"].map(line))
+    let line = |change| format!("local 200 PUT /v1/settings/{{key}} {{key:{change}}}");
+    let both = ["accounts.sign_up,value:closed", "drain_s,value:7"].map(line);
+    until("both records", async || lines(cluster.node(2), "--kind operator") == both)
         .await;
 }
 

@@ -67,7 +67,6 @@ async fn a_backend_scans_a_waiting_file_and_gets_it_again_with_a_report() {
     assert!(download(&app, &server, &report["messages"][0]["files"][0]["id"]).await == (200, bytes.to_vec()));
     assert_eq!(app.column(&server, "events?types=report", "id").await, json!([event["id"]]));
     assert!(app.column(&server, "events", "type").await.as_array().unwrap().contains(&json!("report")));
-    assert!(!app.column(&server, "events", "type").await.to_string().contains("report"));
     assert_eq!(other.column(&server, "events", "id").await, json!([]));
 }
 

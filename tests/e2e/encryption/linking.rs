@@ -383,7 +383,12 @@ async fn the_terminal_links_a_device_and_recovers_the_history() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_archive_keeps_messages_that_have_only_the_servers_retention() {
-    let world = World::start_with(&[("ROVE_KEEP_DAYS", "30")]);
+    // This release gives each message the period as its expiry.
+    let dir = tempfile::tempdir().unwrap();
+    let last = rove_tests::server::other_release("last");
+    let builder = rove_tests::Server::builder(&dir.path().join("node")).program(&last).variable("ROVE_KEEP_DAYS", "30");
+    std::fs::create_dir(dir.path().join("node")).unwrap();
+    let world = World { server: tokio::task::block_in_place(|| builder.start()), dir };
     let alice = world.keyed("alice").await;
     let bob = world.keyed("bob").await;
     let (at_alice, at_bob) = encrypted_direct(&alice, &bob).await;

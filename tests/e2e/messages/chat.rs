@@ -232,7 +232,8 @@ async fn a_message_to_a_handle_does_not_go_to_a_group_of_that_title() {
     let send = |target: &str, text: &str| ended(rove(&alice, &["send", target, text]).spawn().unwrap());
 
     assert_eq!(send("#erin", "for the group").await, (Some(0), String::new()));
-    assert_eq!(send("erin", "for erin").await, (Some(0), String::new()));
+    assert_eq!(send("erin", "for which").await.0, Some(2));
+    assert_eq!(send("@erin", "for erin").await, (Some(0), String::new()));
     let direct = erin.create_direct("alice").await.unwrap();
     let at_erin = erin.open_conversation(direct).await.unwrap();
     let last = say(&at_erin, "thanks").await;
@@ -300,9 +301,10 @@ async fn a_bare_title_reaches_a_joined_group_if_no_account_has_the_name() {
     output_of(rove(&alice, &["leave", &trap.to_string()])).await;
     assert_eq!(send("Lunch", "after leaving the other").await, (Some(0), String::new()));
 
-    // An account comes first, also before a group that the user has joined.
+    // A name that fits an account and a joined group reaches neither.
     accept(invite(&mallory, "bob").await).await;
-    assert_eq!(send("bob", "for bob").await, (Some(0), String::new()));
+    assert_eq!(send("bob", "for which").await.0, Some(2));
+    assert_eq!(send("@bob", "for bob").await, (Some(0), String::new()));
     let direct = bob.create_direct("alice").await.unwrap();
     for (id, expected) in [(lunch, &["at noon", "after leaving the other", "end"][..]), (direct, &["for bob", "end"])] {
         let at_bob = bob.open_conversation(id).await.unwrap();

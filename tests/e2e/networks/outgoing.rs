@@ -155,7 +155,8 @@ async fn a_private_proxy_opens_no_private_address_to_webhooks() {
     let target =
         |host: String| json!({ "service": "webhook", "url": format!("https://{host}/"), "secret": hook.secret() });
     push_to(&server, &hosts.map(target)).await;
-    until("the refusals", async || status(&server)["services"][0]["failed"] == 3).await;
+    let has_failed = |service: &serde_json::Value| service["service"] == "webhook" && service["failed"] == 3;
+    until("the refusals", async || status(&server)["services"].as_array().unwrap().iter().any(has_failed)).await;
     server.wait_for_log("is not a public address").await;
     assert_eq!((proxy.requests().len(), hook.server.connections()), (0, 0));
 

@@ -99,6 +99,7 @@ async fn one_command_closes_the_signup_on_all_nodes_also_on_one_that_is_down() {
         assert!(reload(cluster.node(node)).contains("\"open\" has no effect"));
     }
     let (starting, _) = cluster.lose_disk(3);
+    until("the replacement", async || block_in_place(|| cluster.command(1, &["replace", "3"])).0 == Some(0)).await;
     cluster.wait_for_node(3, starting);
     assert_eq!(sign_up_status(cluster.node(3), "mallory").await, 403);
 }

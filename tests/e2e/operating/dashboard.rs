@@ -36,6 +36,7 @@ impl Prometheus {
     async fn start(dir: &Path, cluster: &Cluster) -> Self {
         let targets: Vec<_> = cluster.ids().map(|node| cluster.node(node).https.to_string()).collect();
         let job = json!({ "job_name": "rove", "scheme": "https", "tls_config": { "insecure_skip_verify": true },
+            "authorization": { "credentials": rove_kit::server::METRICS_TOKEN },
             "static_configs": [{ "targets": targets }] });
         let config = json!({ "global": { "scrape_interval": "1s", "evaluation_interval": "1s" },
             "rule_files": [docs("alerts.yml")], "scrape_configs": [job] });
