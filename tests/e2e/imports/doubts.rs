@@ -102,7 +102,7 @@ fn what_a_release_has_merged_is_not_imported_twice() {
         let notes = whatsapp(&server, "Dock", "0 Ada: a|1 ~ Cleo: b|2 ~ Zoe: c", &[]).unwrap()["notes"].to_string();
         assert!(notes.contains("separates them: ~Cleo as cleo\"") && notes.contains("joins them: ~Zoe\""), "{notes}");
     }
-    let without_beginning = whatsapp(&server, "Dock", "2 ~ Zoe: c|3 Ada: d", &["--title", "Dock"]);
+    let without_beginning = whatsapp(&server, "Dock", "2 ~ Zoe: c|3 Ada: d", &["--title", "Dock", "--yes"]);
     assert_eq!(outcome(without_beginning), "1 [ada,cleo,zoe]");
 }
 
@@ -163,7 +163,24 @@ fn a_supergroup_continues_its_group_in_one_or_several_exports() {
         for (parts, expected) in story {
             let list: Vec<_> = parts.split(' ').map(|name| part(name, id)).collect();
             let export = format!(r#"{{"chats": {{"list": [{}]}}}}"#, list.join(","));
-            assert_eq!(outcome(import(&server, "telegram", "result.json", &export, &[])), *expected, "{id}: {parts}");
+            let summary = import(&server, "telegram", "result.json", &export, &["--yes"]);
+            assert_eq!(outcome(summary), *expected, "{id}: {parts}");
         }
     }
+}
+
+#[test]
+fn new_private_messages_reach_a_non_member_only_with_consent() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = Server::start(dir.path());
+    let run = |name: &str, flags: &[&str]| {
+        let export = format!(r#"{{"chats": {{"list": [{}]}}}}"#, part(name, 1));
+        import(&server, "telegram", "result.json", &export, flags)
+    };
+    assert_eq!(outcome(run("old", &[])), "2 [xan,yul]");
+    let refusal = run("new", &[]).unwrap_err();
+    assert!(refusal.contains("xan in Kayak 1") && refusal.contains("--yes"), "{refusal}");
+    assert_ne!(server.admin(&["account", "show", "wes"]).0, Some(0));
+    assert_eq!(outcome(run("new", &["--yes"])), "1 [wes,xan]");
+    assert_eq!(outcome(run("new", &[])), "0 [wes,xan]");
 }

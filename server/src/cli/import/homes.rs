@@ -18,8 +18,8 @@ const SPLIT: &str = "These groups became supergroups, but their parts stay two g
     first, is public, or has lost the owner of the old group";
 const ONE_PART: &str = "These groups became supergroups, and no other part was found. To get one group, import the \
     older part first";
-const OUTSIDERS: &str = "These accounts are no members in the export, but read its new messages unless they are \
-    removed before the import";
+pub(super) const OUTSIDERS: &str = "These accounts are no members in the export, but read its new messages unless \
+    they are removed before the import";
 const ABSENT: &str = "These people are not in their existing group. They join it, unless they have left it before; \
     then their new messages are skipped";
 
@@ -35,6 +35,8 @@ pub(super) struct Home {
     pub(super) new_ids: HashMap<String, String>,
     /// The members of the existing group who have left, as the export says.
     pub(super) leaving: BTreeSet<AccountId>,
+    /// The handles of those who would read the new messages, and are no members in the export.
+    pub(super) outsiders: Vec<String>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -55,6 +57,7 @@ impl Home {
             omitted: HashMap::new(),
             new_ids: HashMap::new(),
             leaving: BTreeSet::new(),
+            outsiders: Vec::new(),
         }
     }
 
@@ -221,12 +224,16 @@ impl Finder<'_> {
         let mut leaving = self.accounts_of(posters.difference(&channel.members))?;
         leaving.extend(self.departed(channel, &group)?.iter().map(|member| member.account));
         leaving.retain(|account| present.contains(account) && !staying.contains(account));
+        let mut outsiders = Vec::new();
         for member in group.members.iter().filter(|member| !staying.contains(&member.account)) {
             if !(member.is_removable && leaving.contains(&member.account)) {
                 self.doubts.add(OUTSIDERS, format_args!("{} in {}", member.handle, channel.title));
+                outsiders.push(member.handle.clone());
             }
         }
-        self.homes.entry(*number).and_modify(|home| home.leaving = leaving);
+        if let Some(home) = self.homes.get_mut(number) {
+            (home.leaving, home.outsiders) = (leaving, outsiders);
+        }
         Ok(())
     }
 }

@@ -3,6 +3,7 @@
 //! in parts ([`planner`], [`send`]), with its [`files`].
 
 mod compare;
+mod consent;
 mod earlier;
 mod files;
 mod handles;
@@ -153,6 +154,9 @@ pub(super) struct Options {
     /// Also import pictures and videos whose location cannot be removed for sure
     #[arg(long)]
     accept_locations: bool,
+    /// Do not ask before accounts that are no members in the export get its private messages
+    #[arg(long)]
+    yes: bool,
     /// List the accounts, the members and all guesses, but change nothing
     #[arg(long)]
     dry_run: bool,
@@ -204,6 +208,8 @@ pub(super) enum ImportError {
          the zone in which it was written, such as --time-zone Europe/Berlin or --time-zone UTC"
     )]
     NoZone,
+    #[error("nothing was imported, because no later import could undo the above. Correct it, or accept it with --yes")]
+    Unconfirmed,
     #[error("{0} was taken during the import")]
     Overtaken(String),
     #[error("{0}\nThe import is incomplete. Run the same command again to continue it.")]
@@ -338,6 +344,11 @@ fn import(admin: &Admin, command: &ImportCommand, options: &Options) -> Result<S
     privacy::name_people(admin, &archive, &people, &mut doubts)?;
     for (number, channel) in &archive.channels {
         privacy::name_title(channel.kind, &channel.title, &homes[number], &mut doubts);
+    }
+    if !options.dry_run {
+        let mut harms = Doubts::default();
+        consent::name_outsiders(&archive, &homes, &mut harms);
+        consent::ask(&harms, options.yes)?;
     }
     let mut summary = Summary {
         dry_run: options.dry_run,
