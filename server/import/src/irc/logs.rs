@@ -1,6 +1,5 @@
 //! Finds the log files of a channel, opens them, and reads the dates in their paths.
 
-use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::{self, BufRead as _, BufReader, Read};
 use std::path::{Path, PathBuf};
@@ -103,26 +102,25 @@ fn of_channel(title: &str, names: Vec<String>) -> Result<(Vec<String>, Vec<Strin
     };
     // A name such as `2024/05/31.log` belongs to the folder that the operator has given.
     let is_only_date = |name: &String| {
-        !name.contains('#') && !name.split('.').next().unwrap_or_default().contains(char::is_alphabetic)
+        let stem = name.rsplit_once('.').map_or(name.as_str(), |(stem, _)| stem);
+        !name.contains('#')
+            && !name.split('.').next().unwrap_or_default().contains(char::is_alphabetic)
+            && words(stem).is_empty()
     };
     for test in tests {
         if names.iter().any(|name| names_it(name, test)) {
             return Ok(names.into_iter().partition(|name| names_it(name, test) || is_only_date(name)));
         }
     }
-    let channel = |name: &str| {
-        let word = name.split_once('#')?.1.split(['.', '/', ' ']).next()?;
-        Some(word.trim_end_matches(|letter: char| !letter.is_alphabetic()).to_lowercase())
-    };
-    let channels: BTreeSet<_> = names.iter().filter_map(|name| channel(name)).collect();
-    match (channels.first(), channels.last()) {
-        _ if names.is_empty() => Err("there are no files here".to_owned()),
-        (Some(one), Some(other)) if one != other => {
-            Err(format!("here are logs of #{one} and #{other}, but none of #{title}; name the files of one channel"))
-        }
-        (Some(_), _) => Ok(names.into_iter().partition(|name| name.contains('#') || is_only_date(name))),
-        (None, _) => Ok((names, Vec::new())),
+    let (dated, others): (Vec<_>, Vec<_>) = names.into_iter().partition(is_only_date);
+    if !dated.is_empty() {
+        return Ok((dated, others));
     }
+    let Some(other) = others.first() else { return Err("there are no files here".to_owned()) };
+    Err(format!(
+        "no path here names #{title}, and files such as {other} may be of other channels or private; name each log of \
+         the channel instead, and unpack a ZIP for that"
+    ))
 }
 
 /// Returns the words of a path in lower case, without dates and the endings of logs.

@@ -237,8 +237,18 @@ fn a_folder_gives_only_the_logs_of_the_channel() {
         assert_eq!(shown.texts(), ["one", "two"]);
         assert_eq!(shown.skipped().into_values().collect::<Vec<_>>(), [1, 2, 1]);
     }
-    let others: [(&str, &[u8]); 2] = [("#a.log", b""), ("#b.log", b"")];
-    assert!(import_folder(&others).err().unwrap().contains("#a and #b"));
+}
+
+#[test]
+fn without_the_name_of_the_channel_a_folder_gives_only_logs_named_by_a_date() {
+    let secret = &b"2024-05-31T10:00:00  <ines> secret"[..];
+    for name in ["staff.log", "#staff.log", "board/2024-05-31.log", "2024-05-31.board.log"] {
+        let refusal = import_folder(&[(name, secret)]).err().unwrap();
+        assert!(refusal.contains("no path here names #dock") && refusal.contains(name), "{refusal}");
+        let files: [(&str, &[u8]); 2] = [(name, secret), ("2024/06/01.log", b"[10:00] <ines> one")];
+        assert_eq!(import_folder(&files).unwrap().texts(), ["one"], "{name}");
+        assert_eq!(import(name, secret).texts(), ["secret"], "{name}");
+    }
 }
 
 #[test]
@@ -248,7 +258,7 @@ fn similar_channels_and_private_talks_stay_out_of_a_channel() {
         import_folder(&[(&own, b"[10:00] <ines> one"), (&other, b"\n[10:01] <maria> two")]).unwrap()
     };
     for (own, other) in
-        [("#dock", "##dock"), ("#dock", "#dock-2"), ("#dock", "#dock.de"), ("#dock", "#42"), ("talk", "maria")]
+        [("#dock", "##dock"), ("#dock", "#dock-2"), ("#dock", "#dock.de"), ("#dock", "#42"), ("dock", "dock/maria")]
     {
         assert_eq!(with(own, other).texts(), ["one"], "{other}");
     }
