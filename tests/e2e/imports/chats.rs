@@ -104,7 +104,7 @@ async fn no_format_guesses_the_zone_of_a_local_time() {
     let telegram = r#"{"name": "Old", "type": "private_group", "id": 7, "messages": [
         {"id": 1, "type": "message", "date": "2024-05-31T10:00:00", "from": "Tomo", "from_id": 2, "text": "ahoy"}]}"#;
     for (format, title, name, content) in [
-        (&["whatsapp"][..], "Boat", "WhatsApp Chat with Boat.txt", "31/05/24, 10:00 - Ada: ahoy"),
+        (&["whatsapp"][..], "Boat", "WhatsApp Chat with Boat.txt", "31/05/2024, 10:00 - Ada: ahoy"),
         (&["irc", "#dock"], "dock", "dock.log", "2024-05-31T10:00:00  <ines> ahoy\n"),
         (&["telegram"], "Old", "result.json", telegram),
     ] {
@@ -126,7 +126,7 @@ async fn a_file_that_only_lies_beside_a_chat_is_not_published() {
     let server = Server::start(dir.path());
     sign_up(&server, "reader").await;
     let chat = downloads.path().join("WhatsApp Chat with Boat.txt");
-    std::fs::write(&chat, "31/05/24, 10:01 - Ben: payslip.pdf (file attached)").unwrap();
+    std::fs::write(&chat, "31/05/2024, 10:01 - Ben: payslip.pdf (file attached)").unwrap();
     for name in ["payslip.pdf", "ticket.pdf"] {
         std::fs::write(downloads.path().join(name), "%PDF-1.4").unwrap();
     }
@@ -149,7 +149,7 @@ async fn a_photo_loses_its_location_and_one_that_may_keep_it_needs_a_flag() {
     let photo = [&plain[..33], &length, b"eXIf", &exif, &[0; 4], &plain[33..]].concat();
     std::fs::write(export.path().join("photo.png"), photo).unwrap();
     std::fs::write(export.path().join("clip.avi"), [b"RIFF\0\0\0\0AVI ", PLACE].concat()).unwrap();
-    let chat = "31/05/24, 10:00 - Ada: photo.png (file attached)\n31/05/24, 10:01 - Ada: clip.avi (file attached)";
+    let chat = "31/05/2024, 10:00 - Ada: photo.png (file attached)\n31/05/2024, 10:01 - Ada: clip.avi (file attached)";
     std::fs::write(export.path().join("_chat.txt"), chat).unwrap();
     let arguments = ["whatsapp", export.path().to_str().unwrap(), "--time-zone", "UTC", "--title"];
     let with = |more: &[&str]| import(&server, &[&arguments[..], more].concat()).unwrap();

@@ -17,7 +17,7 @@ fn import(server: &Server, format: &str, name: &str, content: &str, flags: &[&st
 /// Each entry begins with its minute.
 pub(super) fn whatsapp(server: &Server, title: &str, entries: &str, flags: &[&str]) -> Result<Value, String> {
     let lines: Vec<_> =
-        entries.split('|').map(|entry| format!("13/05/24, 09:0{} -{}", &entry[..1], &entry[1..])).collect();
+        entries.split('|').map(|entry| format!("13/05/2024, 09:0{} -{}", &entry[..1], &entry[1..])).collect();
     let zone: &[&str] = if flags.contains(&"--time-zone") { &[] } else { &["--time-zone", "UTC"] };
     import(server, "whatsapp", &format!("WhatsApp Chat with {title}.txt"), &lines.join("\n"), &[flags, zone].concat())
 }

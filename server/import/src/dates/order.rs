@@ -109,10 +109,10 @@ impl Evidence {
     pub(crate) fn orders(&self) -> Vec<DateOrder> {
         let mut fitting: Vec<_> = ORDERS.into_iter().zip(self.readings).collect();
         fitting.retain(|(_, reading)| reading.invalid.is_none());
-        // Few phones begin with a year of two digits. In other orders, their days would be years.
+        // If the year comes last, ymd reads days as years, and the file seems far longer.
         let others = fitting.iter().filter(|(order, _)| *order != DateOrder::Ymd);
         let shortest = others.map(|(_, reading)| reading.days()).min().unwrap_or(0);
-        prefer(&mut fitting, |order, reading| order != DateOrder::Ymd || reading.days() * 10 < shortest);
+        prefer(&mut fitting, |order, reading| order != DateOrder::Ymd || reading.days() <= shortest * 10);
         // No country writes month.day.year with dots.
         if (self.has_dots || self.example.is_none()) && fitting.iter().any(|(order, _)| *order == DateOrder::Dmy) {
             prefer(&mut fitting, |order, _| order != DateOrder::Mdy);
@@ -152,7 +152,7 @@ impl Evidence {
                 None => format!("--date-order {order}"),
             }
         });
-        format!("the order of day and month is ambiguous; give {}", choices.collect::<Vec<_>>().join(", or "))
+        format!("the order of day, month and year is ambiguous; give {}", choices.collect::<Vec<_>>().join(", or "))
     }
 }
 

@@ -29,7 +29,7 @@ fn android(entries: &[&str]) -> String {
 fn ios(entries: &[&str]) -> String {
     let line = |entry: &&str| {
         let (mark, entry) = entry.strip_prefix('¦').map_or(("", *entry), |entry| ("¦", entry));
-        format!("{mark}[31/05/24, 10:00:00] {entry}\r\n").replace('¦', "\u{200e}")
+        format!("{mark}[31/05/2024, 10:00:00] {entry}\r\n").replace('¦', "\u{200e}")
     };
     entries.iter().map(line).collect()
 }
@@ -437,8 +437,6 @@ proptest! {
         prop_assert_eq!(&import(Some(order)).unwrap().lines(), &expected);
         match import(None) {
             Err(error) => prop_assert!(error.contains(&format!("--date-order {order}")), "{error}"),
-            // A short chat with the year first also fits the far more common orders.
-            Ok(_) if format.starts_with("%y") => {}
             Ok(shown) => prop_assert_eq!(shown.lines(), expected),
         }
     }
