@@ -154,7 +154,10 @@ async fn a_photo_loses_its_location_and_one_that_may_keep_it_needs_a_flag() {
     let arguments = ["whatsapp", export.path().to_str().unwrap(), "--time-zone", "UTC", "--title"];
     let with = |more: &[&str]| import(&server, &[&arguments[..], more].concat()).unwrap();
     assert!(with(&["Boat", "--dry-run"])["skipped"].to_string().contains("--accept-locations"));
-    with(&["Boat"]);
+    let refusal = import(&server, &[&arguments[..], &["Boat"]].concat()).unwrap_err();
+    assert!(refusal.contains("--accept-locations: clip.avi in Boat"), "{refusal}");
+    assert_eq!(with(&["Boat", "--yes"])["messages"], 2);
+    assert_eq!(with(&["Boat"])["messages"], 0);
 
     let (boat, posts) = posts(&reader, "Boat", 2).await;
     let sent = boat.read_file(posts[0].seq, 0, 0..1 << 30).await.unwrap();

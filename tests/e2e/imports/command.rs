@@ -196,9 +196,13 @@ async fn attached_files_are_encrypted_and_outlive_the_importing_node() {
     ];
     std::fs::write(export.path().join("import.jsonl"), lines.map(|line| line.to_string()).join("\n")).unwrap();
     let path = export.path().to_str().unwrap();
-    for (node, messages, files) in [(1, 3, 20), (2, 0, 0)] {
-        let arguments =
-            ["import", "mattermost", path, "--source", "port", "--member", "alice", "--json", "--accept-locations"];
+    let command = ["import", "mattermost", path, "--source", "port", "--member", "alice", "--json"];
+    let refusal = admin(cluster.node(1), &command).unwrap_err();
+    assert!(refusal.contains("media.max_file_mib first: large in "), "{refusal}");
+    assert!(admin(cluster.node(1), &["account", "show", "ada"]).is_err());
+    // A repeat has nothing to lose, so it does not ask.
+    for (node, consent, messages, files) in [(1, &["--yes"][..], 3, 20), (2, &[], 0, 0)] {
+        let arguments = [&command[..], &["--accept-locations"], consent].concat();
         let summary: Value = serde_json::from_str(&admin(cluster.node(node), &arguments).unwrap()).unwrap();
         assert_eq!((&summary["messages"], &summary["files"]), (&json!(messages), &json!(files)), "{summary}");
         assert!(summary["skipped"].as_object().unwrap().values().map(|one| &one["count"]).eq([&json!(1); 2]));

@@ -2,12 +2,16 @@
 
 use std::collections::BTreeMap;
 
-use rove_import::Doubts;
-use rove_import::model::{Archive, ChannelNo};
+use rove_import::model::{Archive, Channel, ChannelNo};
+use rove_import::{ChannelKind, Doubts};
+use rove_protocol::ids::ConversationId;
 
 use super::ImportError;
+use super::earlier::Earlier;
+use super::files::Files;
 use super::homes::{Home, OUTSIDERS};
-use crate::output::{confirmed, say};
+use super::planner::{group_with, writer_of};
+use crate::output::{Progress, confirmed, say};
 
 /// Names the accounts that would get the private messages of other people.
 pub(super) fn name_outsiders(archive: &Archive, homes: &BTreeMap<ChannelNo, Home>, harms: &mut Doubts) {
@@ -16,6 +20,52 @@ pub(super) fn name_outsiders(archive: &Archive, homes: &BTreeMap<ChannelNo, Home
             harms.add(OUTSIDERS, format_args!("{handle} in {}", channel.title));
         }
     }
+}
+
+/// Names the files of new messages that only a flag or a setting would save.
+pub(super) fn name_lost_files(
+    earlier: Earlier<'_>,
+    archive: &Archive,
+    homes: &BTreeMap<ChannelNo, Home>,
+    files: &Files<'_>,
+    harms: &mut Doubts,
+) -> Result<(), ImportError> {
+    let mut progress = Progress::new();
+    for (number, channel) in &archive.channels {
+        let home = &homes[number];
+        let conversations = conversations_of(earlier, channel, home)?;
+        for message in archive.messages(*number) {
+            let message = message?;
+            if message.files.is_empty() || home.omission(&message.id).is_some() {
+                continue;
+            }
+            let writer = writer_of(home.new_ids.get(&message.id).unwrap_or(&message.id), 0);
+            let mut is_new = true;
+            for conversation in &conversations {
+                is_new &= earlier.admin.is_wanted(*conversation, writer, message.time_ms, true)?;
+            }
+            if is_new {
+                files.name_lost(&message, &channel.title, harms)?;
+            }
+            progress.show(format_args!("checking the files of {}", channel.title));
+        }
+    }
+    Ok(())
+}
+
+/// Returns the conversations in which an earlier import may have put the messages of a channel.
+fn conversations_of(earlier: Earlier<'_>, channel: &Channel, home: &Home) -> Result<Vec<ConversationId>, ImportError> {
+    let mut conversations = vec![group_with(home.key)];
+    if channel.kind == ChannelKind::Direct {
+        let mut accounts = Vec::new();
+        for person in &channel.members {
+            accounts.extend(earlier.linked(person)?.map(|linked| linked.account));
+        }
+        if let [one, other] = accounts[..] {
+            conversations.push(ConversationId::direct(one, other));
+        }
+    }
+    Ok(conversations)
 }
 
 /// Prints the harms. Fails unless there are none, or the operator accepts them.

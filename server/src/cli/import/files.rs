@@ -13,10 +13,10 @@ use ring::digest::{Context, SHA256};
 use ring::rand::{SecureRandom as _, SystemRandom};
 use rove_client_core::files::{Patch, Patched, Removal, scan_location};
 use rove_core::command::import::{Import, Step};
-use rove_import::Skipped;
 use rove_import::export::Export;
 use rove_import::media::FIRST_BYTES;
 use rove_import::model::{Attachment, Message};
+use rove_import::{Doubts, Skipped};
 use rove_protocol::file::segments::{self, SEGMENT};
 use rove_protocol::file::{Attachments, FileHash, FileInfo, FileKey, FileKind, FileRef};
 use rove_protocol::message::Body as _;
@@ -32,6 +32,9 @@ const CHUNK_SEGMENTS: u64 = 30;
 const CHANGED: &str = "the file has changed during the import; run the command again when the export is complete";
 const DAMAGED: &str = "attached files that are damaged or unreadable; their names are kept";
 const LOCATED: &str = "attached files that may keep a location, without --accept-locations; their names are kept";
+const RAISE_LIMIT: &str = "These files are left out for good, unless you raise media.max_file_mib first";
+const ACCEPT_LOCATIONS: &str =
+    "These files may keep a location. They are left out for good, unless you pass --accept-locations";
 
 pub(super) struct Files<'a> {
     admin: &'a Admin,
@@ -90,10 +93,26 @@ impl<'a> Files<'a> {
         Ok(Self { admin, export, most_bytes: bytes, accepts_locations })
     }
 
+    fn fits(&self, file: &Attachment) -> bool {
+        self.export.size(&file.path).is_none_or(|size| segments::sealed_size(size) <= self.most_bytes)
+    }
+
+    /// Names the files of a message that only a flag or a setting would save.
+    pub(super) fn name_lost(&self, message: &Message, title: &str, harms: &mut Doubts) -> Result<(), ImportError> {
+        for file in &message.files {
+            if !self.fits(file) {
+                harms.add(RAISE_LIMIT, format_args!("{} in {title}", file.name));
+            } else if !self.accepts_locations && self.open(file)?.is_err_and(|reason| reason == LOCATED) {
+                harms.add(ACCEPT_LOCATIONS, format_args!("{} in {title}", file.name));
+            }
+        }
+        Ok(())
+    }
+
     /// Replaces the files above the server's limit by their names.
     pub(super) fn remove_oversized(&self, message: &mut Message, title: &str, skipped: &mut Skipped) {
         message.files.retain(|file| {
-            let fits = self.export.size(&file.path).is_none_or(|size| segments::sealed_size(size) <= self.most_bytes);
+            let fits = self.fits(file);
             if !fits {
                 message.text.name_file(&file.name);
                 let location = format_args!("{} in {title}", file.name);

@@ -154,7 +154,7 @@ pub(super) struct Options {
     /// Also import pictures and videos whose location cannot be removed for sure
     #[arg(long)]
     accept_locations: bool,
-    /// Do not ask before accounts that are no members in the export get its private messages
+    /// Do not ask before files are left out for good, or non-members get private messages
     #[arg(long)]
     yes: bool,
     /// List the accounts, the members and all guesses, but change nothing
@@ -348,6 +348,9 @@ fn import(admin: &Admin, command: &ImportCommand, options: &Options) -> Result<S
     if !options.dry_run {
         let mut harms = Doubts::default();
         consent::name_outsiders(&archive, &homes, &mut harms);
+        if let Some(files) = &files {
+            consent::name_lost_files(earlier, &archive, &homes, files, &mut harms)?;
+        }
         consent::ask(&harms, options.yes)?;
     }
     let mut summary = Summary {
