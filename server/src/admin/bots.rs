@@ -43,9 +43,12 @@ pub struct BotToken {
 #[serde(deny_unknown_fields)]
 pub struct SetWebhook {
     pub url: String,
+    /// Replaces the secret of an existing webhook.
+    #[serde(default)]
+    pub new_secret: bool,
 }
 
-/// The key of the signatures of a webhook. The server never returns it again.
+/// The key of the signatures of a webhook.
 #[derive(Serialize, Deserialize)]
 pub struct WebhookSecret {
     pub secret: String,
@@ -157,13 +160,22 @@ async fn remove(State(Admin { api, .. }): State<Admin>, Path(handle): Path<Strin
 async fn set_webhook(
     State(Admin { api, push, .. }): State<Admin>,
     Path(handle): Path<String>,
-    Json(SetWebhook { url }): Json<SetWebhook>,
+    Json(SetWebhook { url, new_secret }): Json<SetWebhook>,
 ) -> Result<Json<WebhookSecret>, Response> {
     let Some(push) = push.filter(|push| push.services().contains(&Service::Webhook)) else {
         return Err(failure(StatusCode::CONFLICT, "webhooks are not enabled: see [push.webhook] in docs/sdk/bots.md"));
     };
     let actor = find_with_device(&api, &handle).await?;
-    let secret = Secret::draw().map_err(|error| ApiError::from(error).into_response())?.webhook_text();
+    let device = actor.device;
+    let old = read(&api, move |directory| directory.push_target(device)).await?.filter(|_| !new_secret);
+    let secret = match old.map(|row| push.opened(&row)) {
+        Some(Some(Target::Webhook { secret, .. })) => String::clone(&secret),
+        Some(None) => {
+            let advice = "this node's key cannot read the webhook's secret; set the webhook again with --new-secret";
+            return Err(failure(StatusCode::CONFLICT, advice));
+        }
+        _ => Secret::draw().map_err(|error| ApiError::from(error).into_response())?.webhook_text(),
+    };
     let target = Target::webhook(&url, &secret).map_err(invalid)?;
     let registered = push.register(actor, &Registration { target, options: PushOptions::default() }).await;
     registered.map_err(|error| failure(StatusCode::CONFLICT, error.message))?;

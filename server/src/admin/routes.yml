@@ -204,7 +204,8 @@ sections:
       about: Sends the messages for a bot to a URL. It needs `[push.webhook]`.
       body:
         url: &url Required. The URL to call.
-      response: The new `secret` of the signatures.
+        new_secret: With `true`, the node creates a new secret. By default, an existing secret stays.
+      response: The `secret` of the signatures.
     DELETE /v1/bots/{handle}/webhook:
       about: Removes the webhook of a bot.
     GET /v1/bots/{handle}/keys:

@@ -44,13 +44,16 @@ pub(super) enum BotCommand {
     Key(key::KeyCommand),
     #[command(flatten)]
     Hook(HookCommand),
-    /// Send the messages for a bot to a URL, and print the new secret of their signatures
+    /// Send the messages for a bot to a URL, and print the secret of their signatures
     Webhook {
         #[command(flatten)]
         bot: BotArgs,
         /// An https URL, or `off`
         #[arg(value_parser = rove_input::trimmed)]
         url: String,
+        /// Replace the secret with a random one. By default, a webhook keeps its secret
+        #[arg(long)]
+        new_secret: bool,
     },
     /// Print how many events wait for the webhook of a backend, and the last errors
     Lag {
@@ -91,12 +94,12 @@ pub(super) fn manage(command: &BotCommand) -> Result<(), AdminCliError> {
             if *as_json { json(&bots) } else { bots.to_string() }
         }
         BotCommand::Token(bot) => asked::<BotToken>(&bot.config, Method::POST, &bot.path("/token"), None::<&()>)?.token,
-        BotCommand::Webhook { bot, url } if url == "off" => {
+        BotCommand::Webhook { bot, url, .. } if url == "off" => {
             asked::<()>(&bot.config, Method::DELETE, &bot.path("/webhook"), None::<&()>)?;
             format!("{} has no webhook", bot.handle)
         }
-        BotCommand::Webhook { bot, url } => {
-            let set = SetWebhook { url: url.clone() };
+        BotCommand::Webhook { bot, url, new_secret } => {
+            let set = SetWebhook { url: url.clone(), new_secret: *new_secret };
             asked::<WebhookSecret>(&bot.config, Method::PUT, &bot.path("/webhook"), Some(&set))?.secret
         }
         BotCommand::Hook(command) => hooks::manage(command)?,

@@ -113,6 +113,11 @@ impl Push {
         Ok(token)
     }
 
+    /// Decrypts the address of a device. `None` if this node's key does not fit.
+    pub fn opened(&self, row: &PushTargetRow) -> Option<Target> {
+        self.seal.open(&row.device.0.to_be_bytes(), &row.address).ok()
+    }
+
     /// Gives a displaced device its pushes back, because it has begun a session. Retries until that
     /// succeeds.
     pub async fn reclaim(&self, device: DeviceId) {

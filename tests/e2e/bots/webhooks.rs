@@ -138,6 +138,23 @@ async fn rove_7_14_2_a_bot_that_was_down_for_days_gets_its_messages() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_webhook_keeps_its_secret_until_the_operator_asks_for_a_new_one() {
+    let dir = tempfile::tempdir().unwrap();
+    let hook = Webhook::start(Http::Any).await;
+    let server = Server::start_with(dir.path(), &config(dir.path(), "", &[hook.section(dir.path())]));
+    let bot = Bot::create(&server, "ci");
+    let secret = admin(&server, &["webhook", "ci", &format!("{}/wrong", hook.server.url())]);
+    assert_eq!(admin(&server, &["webhook", "ci", &hook.url()]), secret);
+    hook.expect_secret(&secret);
+    let alice = Person::sign_up(&server, "alice").await;
+    let mut session = alice.connect(&server).await;
+    let id = session.group(1, "", &[bot.account]).await;
+    session.say(id, "signed", &[bot.account]).await;
+    assert_eq!(hook.calls.next().await.json["content"]["text"], "signed");
+    assert_ne!(admin(&server, &["webhook", "ci", &hook.url(), "--new-secret"]), secret);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn the_example_bot_answers_and_refuses_a_wrong_signature() {
     let test = "the_example_bot_answers_and_refuses_a_wrong_signature";
     if !tools::has_python(test, "ssl") || !tools::has_curl(test) {
