@@ -56,6 +56,9 @@ pub struct Options {
     /// Limit of queued posts in one conversation. Further posts fail with
     /// [`Error::OutboxFull`](crate::Error::OutboxFull).
     pub outbox_posts: usize,
+    /// With [`Risk::HistoryLoss`](crate::Risk::HistoryLoss), a login or signup may delete the
+    /// encrypted and unsent messages of another account from the store. No other call uses it.
+    pub accept: Option<crate::Risk>,
     /// The longest pause between two attempts to connect.
     pub max_backoff: Duration,
     /// The first interval between tries of QUIC on a network that blocks UDP. It doubles with each
@@ -81,6 +84,7 @@ impl Options {
             endpoint: None,
             foreground: true,
             outbox_posts: OUTBOX_POSTS,
+            accept: None,
             max_backoff: Duration::from_millis(CAP_MS),
             quic_retry: Duration::from_millis(QUIC_RETRY_MS),
             initial_events: INITIAL_EVENTS,

@@ -101,13 +101,14 @@ impl Phone {
         invitation: Option<String>,
     ) -> Result<Client, Error> {
         let options = self.shared.options_now()?;
-        let options = Options { invitation: invitation.or_else(|| options.invitation.clone()), ..options };
+        let options =
+            Options { invitation: invitation.or_else(|| options.invitation.clone()), accept: self.accept, ..options };
         self.enter(options.foreground, Client::sign_up(server, handle, password, options).boxed()).await
     }
 
     /// Adds this device to an account, like [`Client::log_in`].
     pub async fn log_in(&self, server: &ServerAddress, handle: &str, password: &str) -> Result<Client, Error> {
-        let options = self.shared.options_now()?;
+        let options = Options { accept: self.accept, ..self.shared.options_now()? };
         self.enter(options.foreground, Client::log_in(server, handle, password, options).boxed()).await
     }
 
@@ -118,7 +119,7 @@ impl Phone {
         id_token: &str,
         handle: Option<&str>,
     ) -> Result<Client, Error> {
-        let options = self.shared.options_now()?;
+        let options = Options { accept: self.accept, ..self.shared.options_now()? };
         self.enter(options.foreground, Client::log_in_with_id_token(server, id_token, handle, options).boxed()).await
     }
 

@@ -107,7 +107,6 @@ fun main(args: Array<String>) = runBlocking {
     val again = ComposerModel(session.client(), id, this)
     until("the stored draft") { again.text.value == "For tomorrow" }
 
-    session.asksBeforeLoss = true
     session.client().enableEncryption()
     Client.logIn(server, "ann", PASSWORD, Options("$directory/other.db")).use { other ->
         other.revokeDevice(other.devices().first { !it.isThis }.id)

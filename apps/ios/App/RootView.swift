@@ -27,9 +27,6 @@ struct RootView: View {
                 Button("Log out") { session.logOut() }
             }
         }
-        .task {
-            session.asksBeforeLoss = true
-            await session.run()
-        }
+        .task { await session.run() }
     }
 }

@@ -23,6 +23,8 @@ pub(super) type Enter = Box<dyn FnOnce(&Api<Native>) -> Reply<Done, ()> + Send>;
 /// What a log-in does with the store of another account.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Foreign {
+    /// The account is new, so the store is always another one's.
+    SignUp,
     Empty,
     Refuse,
 }
@@ -51,6 +53,8 @@ impl Client {
     /// - [`Error::Server`] with `Forbidden` if sign-up is closed, or [`Options::invitation`] is not
     ///   valid.
     /// - [`Error::AlreadyLoggedIn`] if an account is logged in with this store.
+    /// - [`Error::NeedsConsent`] if the store has encrypted or unsent messages of another account.
+    ///   See [`Options::accept`].
     /// - The errors of the store and of the network.
     pub async fn sign_up(
         server: &ServerAddress,
@@ -59,17 +63,19 @@ impl Client {
         options: Options,
     ) -> Result<Self, Error> {
         let credentials = credentials(server, handle, password, &options);
-        Self::enter(server, Box::new(|api| api.sign_up(credentials)), Foreign::Empty, options).await
+        Self::enter(server, Box::new(|api| api.sign_up(credentials)), Foreign::SignUp, options).await
     }
 
     /// Adds this device to an existing account, and connects.
     ///
     /// If the store is that of a device that was logged out, the same account keeps its messages,
-    /// keys and unsent posts. Another account empties it: see [`Client::log_in_again`].
+    /// keys and unsent posts. Another account gets an empty store.
     ///
     /// # Errors
     /// - [`Error::Server`] with `Unauthenticated` for a wrong handle or password.
     /// - [`Error::AlreadyLoggedIn`] if an account is logged in with this store.
+    /// - [`Error::NeedsConsent`] if the store has encrypted or unsent messages of another account.
+    ///   See [`Options::accept`].
     /// - The errors of the store and of the network.
     pub async fn log_in(server: &ServerAddress, handle: &str, password: &str, options: Options) -> Result<Self, Error> {
         let credentials = credentials(server, handle, password, &options);
@@ -86,6 +92,8 @@ impl Client {
     /// - [`Error::Server`] with `NameTaken` or `InvalidArgument`: try again with another handle.
     /// - [`Error::Server`] with `NotFound` if the server has no issuer.
     /// - [`Error::AlreadyLoggedIn`] if an account is logged in with this store.
+    /// - [`Error::NeedsConsent`] if the store has encrypted or unsent messages of another account.
+    ///   See [`Options::accept`].
     /// - The errors of the store and of the network.
     pub async fn log_in_with_id_token(
         server: &ServerAddress,
@@ -162,7 +170,7 @@ impl Client {
 
     async fn enter(server: &ServerAddress, enter: Enter, foreign: Foreign, options: Options) -> Result<Self, Error> {
         let (mut store, mut loaded) = open_store(&options).await?;
-        if foreign == Foreign::Empty && loaded.account.as_ref().is_some_and(|account| !account.is_revoked()) {
+        if foreign != Foreign::Refuse && loaded.account.as_ref().is_some_and(|account| !account.is_revoked()) {
             return Err(Error::AlreadyLoggedIn);
         }
         if let Some(handover) = Handover::new(&loaded, true) {
@@ -211,14 +219,22 @@ impl Client {
         (enter, foreign): (Enter, Foreign),
         options: Options,
     ) -> Result<Self, Error> {
+        if foreign == Foreign::SignUp {
+            handover.check_emptying(options.accept)?;
+        }
         let address = handover.address(&server.to_string()).parse()?;
         let in_memory = Options { store: StoreLocation::Memory, ..options.clone() };
         let entered = Self::enter_empty(open_store(&in_memory).await?, &address, enter, in_memory).await?;
         let account = entered.inner.client().account().clone();
         let kept = handover.keep(&account, WriterId(random_bytes()));
-        if kept.is_none() && foreign == Foreign::Refuse {
+        let refusal = if foreign == Foreign::Refuse {
+            Some(other_account())
+        } else {
+            handover.check_emptying(options.accept).err()
+        };
+        if let Some(error) = refusal.filter(|_| kept.is_none()) {
             entered.log_out().await?;
-            return Err(other_account());
+            return Err(error);
         }
         entered.inner.end().await;
         if kept.is_none() {

@@ -87,7 +87,8 @@ export class Client {
    * `refused` and the code `unauthenticated` if the handle or the password is wrong.
    *
    * If the store is that of a device that was logged out, the same account keeps its messages, keys
-   * and unsent posts. Another account empties it: see `logInAgain`.
+   * and unsent posts. Another account gets an empty store. If that would delete encrypted or unsent
+   * messages, the call fails with `needsConsent` until the old account has called `logOut`.
    */
   static logIn(server: string, handle: string, password: string, options: LogInOptions = {}): Promise<Client> {
     return Client.#enter("logIn", { server, handle, password }, options);

@@ -74,13 +74,21 @@ async fn only_a_successful_log_in_of_another_account_empties_the_store() {
     rejected(bob).await;
 
     let (address, options) = (world.server.address(), || Options::new(world.store("bob")));
-    Client::log_in(&address, "bob", "a wrong password", options()).await.unwrap_err();
-    Client::sign_up(&address, "alice", PASSWORD, options()).await.unwrap_err();
+    let accepting = || Options { accept: Some(Risk::HistoryLoss), ..options() };
+    Client::log_in(&address, "bob", "a wrong password", accepting()).await.unwrap_err();
+    Client::sign_up(&address, "alice", PASSWORD, accepting()).await.unwrap_err();
     assert_eq!(world.log_in_again("alice", "bob").await.unwrap_err().code(), ErrorCode::Forbidden);
+    let log_in = Client::log_in(&address, "alice", PASSWORD, options()).await;
+    assert_eq!(log_in.unwrap_err().risk(), Some(Risk::HistoryLoss));
+    let signed_up = Client::sign_up(&address, "carol", PASSWORD, options()).await;
+    assert_eq!(signed_up.unwrap_err().risk(), Some(Risk::HistoryLoss));
+    // The refused signup has not taken the handle.
+    world.plain("carol").await;
     assert!(world.has_on_disk("bob", "Confidential"));
     assert_eq!(alice.devices().await.unwrap().len(), 1);
 
-    assert_eq!(world.log_in("alice", "bob").await.device_keys(), EncryptionStatus::Off);
+    let other = Client::log_in(&address, "alice", PASSWORD, accepting()).await.unwrap();
+    assert_eq!(other.device_keys(), EncryptionStatus::Off);
     assert!(!world.has_on_disk("bob", "Confidential"));
 }
 

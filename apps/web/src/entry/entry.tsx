@@ -7,7 +7,7 @@ import { Later, loadExtras, withExtras } from "../later.tsx";
 import type { Explanations } from "../state/errors.ts";
 import { pendingLink, replaceView, showView, view } from "../state/route.ts";
 import { pendingCode, pendingInvitation } from "../state/secrets.ts";
-import { OPTIONS, type Proof, begin, farewell, kept, resumed } from "../state/session.ts";
+import { OPTIONS, type Proof, begin, farewell, forgetAccount, kept, resumed } from "../state/session.ts";
 import { useTitle } from "../state/title.ts";
 import { Logo } from "../ui/basics.tsx";
 import { Field, Form, PasswordField } from "../ui/form.tsx";
@@ -105,8 +105,17 @@ function Kept() {
 export async function replaceKept(action: () => Promise<void>, errors?: Explanations): Promise<void> {
   await resumed;
   const store = kept.value;
-  if (!store || store.loss.isEmpty) return action();
-  (await loadExtras()).askToDeleteKept(store, action, errors);
+  if (!store) return action();
+  const agreed = () =>
+    action().catch(async (error: RoveError) => {
+      if (error.kind !== "needsConsent") throw error;
+      await (await Client.open(OPTIONS)).logOut({ accept: "historyLoss" });
+      forgetAccount();
+      kept.value = undefined;
+      await action();
+    });
+  if (store.loss.isEmpty) return agreed();
+  (await loadExtras()).askToDeleteKept(store, agreed, errors);
 }
 
 /** Logs in to an existing account, and keeps the store if it is that account's. */

@@ -5,7 +5,7 @@
 //!
 //! - The same account keeps everything. The store gets a new writer, and with it a new leaf.
 //!   Queued posts move to that writer like those of a restored store.
-//! - Another account gets an empty store.
+//! - Another account gets an empty store. That needs consent if it deletes an only copy.
 //!
 //! Any server can name any account. So only TLS proves that the server is the same one: it has a
 //! key that the store has pinned, or a public certificate for the same host.
@@ -16,7 +16,11 @@ use rove_protocol::registry::ErrorCode;
 use crate::connection::address::{Address, canonical};
 use crate::encryption::{IS_BUILT, with_former_device};
 use crate::error::Error;
-use crate::storage::store::{AccountRow, Change, Loaded};
+use crate::risk::Risk;
+use crate::storage::store::{AccountRow, Change, Loaded, OutboxRow};
+
+const ONLY_COPY: &str = "This device has encrypted or unsent messages of an account that was logged out, which \
+    another account would delete. Log in as that account to keep them, or log it out first to delete them.";
 
 /// A log-in with a store that has the account of an earlier device.
 #[derive(Debug, Clone, Copy)]
@@ -56,6 +60,21 @@ impl<'a> Handover<'a> {
     /// ignores the pins of an address.
     pub fn new(loaded: &'a Loaded, checks_pins: bool) -> Option<Self> {
         Some(Self { loaded, earlier: loaded.account.as_ref()?, checks_pins })
+    }
+
+    /// Fails if an empty store would lose encrypted messages or unsent posts, unless the call
+    /// accepts [`Risk::HistoryLoss`]. A signup checks this before it creates the account.
+    pub fn check_emptying(&self, accept: Option<Risk>) -> Result<(), Error> {
+        let loaded = self.loaded;
+        let has_history = !loaded.keys.is_empty() && loaded.conversations.iter().any(|row| row.settings.is_encrypted());
+        let is_unsent = |row: &OutboxRow| {
+            row.refused.is_some()
+                || (row.item.void != Some(ErrorCode::Cancelled) && !row.item.draft.state.is_acknowledged)
+        };
+        if has_history || loaded.outbox.iter().any(is_unsent) {
+            return Risk::HistoryLoss.check(accept, ONLY_COPY);
+        }
+        Ok(())
     }
 
     fn has_pin(&self, pin: &str) -> bool {

@@ -34,12 +34,9 @@ class SessionModel(private val phone: Phone, scope: CoroutineScope) : ScreenMode
     @Volatile private var user: Pair<String, suspend () -> Client>? = null
 
     /**
-     * Set it if the app shows [loss]. A log-out, or the log-in of another account, then waits for
-     * [acceptLoss] before it deletes something that only this device has.
+     * What a log-out, or the log-in of another account, would delete of what only this device has.
+     * The action waits for [acceptLoss] or [cancelLoss].
      */
-    var asksBeforeLoss = false
-
-    /** What the waiting action would delete. Call [acceptLoss] or [cancelLoss]. */
     val loss: StateFlow<Loss?> = mutableLoss.asStateFlow()
 
     /** Becomes [SessionState.LoggedOut] by itself if another device logs this one out. */
@@ -98,21 +95,22 @@ class SessionModel(private val phone: Phone, scope: CoroutineScope) : ScreenMode
     }
 
     fun signUp(server: String, handle: String, password: String, invitation: String? = null) = change {
-        ask { phone.signUp(server.trim(), handle.trim(), password, invitation?.trim()?.ifEmpty { null }) }
+        replace { phone.signUp(server.trim(), handle.trim(), password, invitation?.trim()?.ifEmpty { null }) }
     }
 
     fun logIn(server: String, handle: String, password: String) = change {
-        if (!logsInAgain(server, handle, password, null)) ask { phone.logIn(server.trim(), handle.trim(), password) }
+        if (logsInAgain(server, handle, password, null)) return@change
+        replace { phone.logIn(server.trim(), handle.trim(), password) }
     }
 
     fun logInWithIdToken(server: String, idToken: String, handle: String? = null) = change {
         if (logsInAgain(server, handle.orEmpty(), null, idToken)) return@change
-        ask { phone.logInWithIdToken(server.trim(), idToken, handle?.trim()) }
+        replace { phone.logInWithIdToken(server.trim(), idToken, handle?.trim()) }
     }
 
     /**
      * Removes this device from the account, and deletes its data, also after it was logged out.
-     * Unsaved encrypted messages need [acceptRisk], or [acceptLoss] with [asksBeforeLoss].
+     * It sets [loss] and waits if that would lose something.
      */
     fun logOut() = change { ask(agreed = { leave(Risk.HISTORY_LOSS) }) { leave(null) } }
 
@@ -159,19 +157,32 @@ class SessionModel(private val phone: Phone, scope: CoroutineScope) : ScreenMode
     /** Returns whether it has logged in without emptying the store. */
     private suspend fun logsInAgain(server: String, handle: String, password: String?, idToken: String?): Boolean {
         try {
-            if (asksBeforeLoss) show(phone.logInAgain(server.trim(), handle.trim(), password, idToken))
-            return asksBeforeLoss
+            show(phone.logInAgain(server.trim(), handle.trim(), password, idToken))
+            return true
         } catch (error: RoveException.Refused) {
             if (error.code != ErrorCode.FORBIDDEN) throw error
             return false
         }
     }
 
-    /** Runs an action that may empty the store, or lets it or `agreed` wait for the user. */
-    private suspend fun ask(agreed: (suspend () -> Client?)? = null, action: suspend () -> Client?) {
-        val lost = if (asksBeforeLoss) phone.prepareLogOut() else null
-        if (lost == null || lost.isEmpty) return show(action())
-        waiting = agreed ?: action
+    /** Enters another account than that of the store. It asks first if that loses something. */
+    private suspend fun replace(enter: suspend () -> Client) {
+        val agreed: suspend () -> Client? = {
+            try {
+                enter()
+            } catch (error: RoveException.NeedsConsent) {
+                phone.logOut(error.risk)
+                enter()
+            }
+        }
+        ask(agreed, agreed)
+    }
+
+    /** Runs `action` if nothing is lost. Otherwise `agreed` waits for the user. */
+    private suspend fun ask(agreed: suspend () -> Client?, action: suspend () -> Client?) {
+        val lost = phone.prepareLogOut()
+        if (lost.isEmpty) return show(action())
+        waiting = agreed
         mutableLoss.value = lost
     }
 

@@ -267,6 +267,9 @@ impl Tabs {
             return Err(Error::AlreadyLoggedIn.into());
         }
         let (handover, writer) = (Handover::new(&loaded, checks_pins), WriterId(self.io.random()));
+        if let (Some(handover), Secret::NewAccount { .. }) = (handover, &secret) {
+            handover.check_emptying(None)?;
+        }
         if handover.is_none() {
             // A store that cannot be written must fail before the server creates an account.
             self.wipe(Some(writer)).await?;
@@ -277,10 +280,16 @@ impl Tabs {
         account.user_id = user_id.map(Into::into).or(account.user_id);
         let kept = handover.and_then(|handover| handover.keep(&account, writer));
         let is_foreign = handover.is_some() && kept.is_none();
-        if is_foreign && keeps {
+        let refusal = if keeps {
+            Some(other_account())
+        } else {
+            // For a backend's user, `must_keep` has decided.
+            handover.filter(|_| user_id.is_none()).and_then(|handover| handover.check_emptying(None).err())
+        };
+        if let Some(error) = refusal.filter(|_| is_foreign) {
             entered.api().log_out().await;
             entered.end().await;
-            return Err(other_account().into());
+            return Err(error.into());
         }
         entered.end().await;
         self.end_client().await;

@@ -48,7 +48,6 @@ func models(server: String) async throws {
     }
 
     // Another device logs this one out.
-    session.asksBeforeLoss = true
     try await ann.enableEncryption()
     let other = try await Client.logIn(server: server, handle: "ann", password: password, options: Options(store: "other.db"))
     for device in try await other.devices() where device.name == "iPhone" { try await other.revokeDevice(device: device.id) }

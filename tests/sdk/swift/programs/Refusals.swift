@@ -18,7 +18,6 @@ extension SessionModel {
 func refusals(server: String, token: String) async throws {
     let rove = RoveApp.open(appGroup: NotificationService().appGroup)
     let session = SessionModel(phone: rove.phone)
-    session.asksBeforeLoss = true
     UIApplication.shared.standInEnterScreen()
     try await session.perform { $0.signUp(server: server, handle: "ann", password: password) }
     expect(session.error, nil)

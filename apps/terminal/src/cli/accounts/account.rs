@@ -20,9 +20,9 @@ use crate::cli::common::{output, password, profile, target};
 /// Creates an account and logs in.
 pub async fn sign_up(at: Option<&Path>, args: SignUpArgs) -> Result<(), Failure> {
     let options = Options { invitation: args.invitation, ..new_profile(at, &args.device)? };
-    earlier_device(at).await?.confirm_deletion(args.device.yes)?;
+    let accept = earlier_device(at).await?.confirm_deletion(args.device.yes)?;
     let password = password::get(args.device.password_stdin, true)?;
-    let client = Client::sign_up(&args.device.server, &args.handle, &password, options).await?;
+    let client = Client::sign_up(&args.device.server, &args.handle, &password, Options { accept, ..options }).await?;
     profile::remove_files(at)?;
     entered("signed up", client).await;
     Ok(())
@@ -38,7 +38,7 @@ pub async fn log_in(at: Option<&Path>, args: LogInArgs) -> Result<(), Failure> {
     };
     let client = match Client::log_in_again(server, handle, proof.clone(), options.clone()).await {
         Err(error) if error.code() == ErrorCode::Forbidden && !matches!(earlier, Earlier::None) => {
-            earlier.confirm_deletion(args.device.yes)?;
+            let options = Options { accept: earlier.confirm_deletion(args.device.yes)?, ..options };
             earlier = Earlier::None;
             profile::remove_files(at)?;
             match &proof {
@@ -75,12 +75,13 @@ enum Earlier {
 }
 
 impl Earlier {
-    /// Fails unless another account may empty the profile.
-    fn confirm_deletion(&self, yes: bool) -> Result<(), Failure> {
+    /// Fails unless another account may empty the profile. Returns the accepted risk.
+    fn confirm_deletion(&self, yes: bool) -> Result<Option<Risk>, Failure> {
         match self {
-            Self::None => Ok(()),
+            Self::None => Ok(None),
             Self::LoggedOut(warning, outbox) => {
-                warning.confirm(outbox, "Empty the profile for the other account?", yes)
+                warning.confirm(outbox, "Empty the profile for the other account?", yes)?;
+                Ok(Some(Risk::HistoryLoss))
             }
             Self::Replaced(_) => Err(Error::AlreadyLoggedIn.into()),
         }

@@ -17,10 +17,8 @@ public final class SessionModel: ScreenModel {
     public private(set) var state = State.opening
     /// True during an action. Other actions are ignored meanwhile, such as a second tap.
     public private(set) var isBusy = false
-    /// Set it if the app shows `loss`. A log-out, or the log-in of another account, then waits for
-    /// `acceptLoss` before it deletes something that only this device has.
-    public var asksBeforeLoss = false
-    /// What the waiting action would delete. Call `acceptLoss` or `cancelLoss`.
+    /// What a log-out, or the log-in of another account, would delete of what only this device has.
+    /// The action waits for `acceptLoss` or `cancelLoss`.
     public private(set) var loss: Loss?
     /// Why the client does not reach its server. The user stays logged in, and messages wait.
     public private(set) var outage: Outage?
@@ -65,13 +63,13 @@ public final class SessionModel: ScreenModel {
     public func logIn(server: String, handle: String, password: String) {
         change {
             if try await self.logsInAgain(server, handle, password: password) { return }
-            try await self.ask { _ = try await self.phone.logIn(server: server, handle: handle, password: password) }
+            try await self.replace { _ = try await self.phone.logIn(server: server, handle: handle, password: password) }
         }
     }
 
     public func signUp(server: String, handle: String, password: String, invitation: String? = nil) {
         change {
-            try await self.ask {
+            try await self.replace {
                 _ = try await self.phone.signUp(server: server, handle: handle, password: password, invitation: invitation)
             }
         }
@@ -80,12 +78,12 @@ public final class SessionModel: ScreenModel {
     public func logInWithIdToken(server: String, idToken: String, handle: String? = nil) {
         change {
             if try await self.logsInAgain(server, handle ?? "", idToken: idToken) { return }
-            try await self.ask { _ = try await self.phone.logInWithIdToken(server: server, idToken: idToken, handle: handle) }
+            try await self.replace { _ = try await self.phone.logInWithIdToken(server: server, idToken: idToken, handle: handle) }
         }
     }
 
     /// Logs this device out and empties the store, also after another device has logged it out.
-    /// Unsaved encrypted messages need `acceptRisk`, or `acceptLoss` with `asksBeforeLoss`.
+    /// It sets `loss` and waits if that would lose something.
     public func logOut() {
         change {
             try await self.ask(agreed: { try await self.leave(.historyLoss) }, { try await self.leave(nil) })
@@ -136,7 +134,6 @@ public final class SessionModel: ScreenModel {
 
     /// Returns whether it has logged in without emptying the store.
     private func logsInAgain(_ server: String, _ handle: String, password: String? = nil, idToken: String? = nil) async throws -> Bool {
-        guard asksBeforeLoss else { return false }
         do {
             _ = try await phone.logInAgain(server: server, handle: handle, password: password, idToken: idToken)
             return true
@@ -145,16 +142,23 @@ public final class SessionModel: ScreenModel {
         }
     }
 
-    /// Runs an action that may empty the store, or lets it wait for the user.
-    private func ask(_ action: @escaping @MainActor @Sendable () async throws -> Void) async throws {
-        try await ask(agreed: action, action)
+    /// Enters another account than that of the store. It asks first if that loses something.
+    private func replace(_ enter: @escaping @MainActor @Sendable () async throws -> Void) async throws {
+        let agreed: @MainActor @Sendable () async throws -> Void = {
+            do {
+                try await enter()
+            } catch let error as RoveError where error.risk != nil {
+                _ = try await self.phone.logOut(accept: error.risk)
+                try await enter()
+            }
+        }
+        try await ask(agreed: agreed, agreed)
     }
 
     /// Runs `action` if nothing is lost. Otherwise `agreed` waits for the user.
     private func ask(
         agreed: @escaping @MainActor @Sendable () async throws -> Void, _ action: @MainActor @Sendable () async throws -> Void
     ) async throws {
-        guard asksBeforeLoss else { return try await action() }
         let lost = try await phone.prepareLogOut()
         if lost.isEmpty { return try await action() }
         waiting = agreed

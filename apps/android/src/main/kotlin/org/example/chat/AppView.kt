@@ -27,7 +27,6 @@ class AppView(context: Context, private val session: SessionModel, scope: Corout
 
     init {
         fitsSystemWindows = true
-        session.asksBeforeLoss = true
         scope.launch {
             combine(session.state, conversation, session.loss, ::Triple).collectLatest { (state, id, loss) ->
                 // The models of a screen end with this scope, when the next screen comes.
