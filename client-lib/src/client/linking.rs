@@ -67,8 +67,13 @@ impl Client {
     /// While this device runs, it renews the archive daily, or weekly above 3 MB. It keeps nothing
     /// that opens the archive. Offer a new code after the user has revoked a device: with the
     /// server's help, that device could forge an archive.
+    ///
+    /// # Errors
+    /// [`Error::NeedsConsent`] if the earlier code may open messages that this device lacks, unless
+    /// the client is [accepting](Client::accepting)
+    /// [`Risk::HistoryLoss`](crate::Risk::HistoryLoss).
     pub async fn create_recovery_code(&self) -> Result<String, Error> {
-        self.api().create_recovery_code().await
+        self.api().create_recovery_code(self.accept).await
     }
 
     /// Replaces the archive of the history code with the present history.
@@ -82,8 +87,11 @@ impl Client {
     }
 
     /// Makes the history code invalid, and deletes its archive at the server.
+    ///
+    /// # Errors
+    /// [`Error::NeedsConsent`] as in [`Client::create_recovery_code`].
     pub async fn remove_recovery_code(&self) -> Result<(), Error> {
-        self.api().remove_recovery_code().await
+        self.api().remove_recovery_code(self.accept).await
     }
 
     /// Asks the server for the state of the history code. Returns `None` if there is none.

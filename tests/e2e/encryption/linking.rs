@@ -260,10 +260,10 @@ async fn a_wrong_used_or_expired_code_has_its_own_error() {
     assert_fails(sent, ErrorKind::NotFound, "cancelled");
 
     let replaced = alice.create_recovery_code().await.unwrap();
-    let removed = second.create_recovery_code().await.unwrap();
+    let removed = second.accepting(Risk::HistoryLoss).create_recovery_code().await.unwrap();
     assert_fails(third.use_code(&replaced).await, ErrorKind::NotFound, "replaced");
     assert_no_keys(alice.renew_recovery().await);
-    alice.remove_recovery_code().await.unwrap();
+    alice.accepting(Risk::HistoryLoss).remove_recovery_code().await.unwrap();
     assert_fails(third.use_code(&removed).await, ErrorKind::NotFound, "removed");
     assert_fails(second.renew_recovery().await, ErrorKind::NotFound, "no history code");
 

@@ -78,6 +78,27 @@ async fn the_only_copy_is_deleted_only_with_consent() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn an_archive_with_more_than_the_device_is_deleted_only_with_consent() {
+    let world = World::start();
+    let alice = world.keyed("alice").await;
+    let id = alice.create_encrypted_group("Diary", &[]).await.unwrap();
+    say(&open(&alice, id).await, "okapi").await;
+    alice.create_recovery_code().await.unwrap();
+    // The device that has written the archive loses nothing.
+    alice.create_recovery_code().await.unwrap();
+    alice.close().await;
+
+    let new = world.log_in("alice", "new").await;
+    new.reset_encryption().await.unwrap();
+    let before = new.recovery_status().await.unwrap();
+    assert_eq!(risk_of(new.create_recovery_code().await), Some(Risk::HistoryLoss));
+    assert_eq!(risk_of(new.remove_recovery_code().await), Some(Risk::HistoryLoss));
+    assert!(before.is_some() && new.recovery_status().await.unwrap() == before);
+    new.accepting(Risk::HistoryLoss).create_recovery_code().await.unwrap();
+    new.remove_recovery_code().await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_post_waits_for_the_consent_to_a_new_reader_unless_the_app_accepts_all() {
     let world = World::start();
     let (alice, bob) = tokio::join!(world.keyed("alice"), world.keyed("bob"));

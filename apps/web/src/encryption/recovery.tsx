@@ -1,6 +1,7 @@
 // The lasting code that brings back the keys and the encrypted messages without another device.
 
 import { signal } from "@preact/signals";
+import type { Consent } from "rove-client";
 import { formatFull } from "../base/format.ts";
 import { t } from "../base/language.ts";
 import { hasKeys } from "../state/encryption.ts";
@@ -44,7 +45,7 @@ export function RecoveryLines() {
     );
   }
   const text = t("The old code stops working. The new one opens only the messages that this device has.");
-  const replace = () => show(<CreateDialog title={t("Replace the history code")} text={text} />);
+  const replace = () => show(<ReplaceDialog text={text} />);
   return (
     <>
       <LineButton icon="notes" label={t("Replace the history code")} onClick={replace} />
@@ -78,13 +79,18 @@ export async function offerNewRecovery(reason: keyof typeof REASONS): Promise<vo
   // After a reset, the news of the keys may still be on its way.
   if (reason === "revocation" && !hasKeys.value) return;
   if (!(await client.recoveryStatus().catch(ignore))) return reason === "reset" ? askToCreate() : undefined;
-  show(<CreateDialog title={t("Replace the history code")} text={REASONS[reason]} />);
+  show(<ReplaceDialog text={REASONS[reason]} />);
 }
 
-function CreateDialog({ title, text }: { title: string; text: string }) {
+/** `text` must tell that the new code opens only the messages of this device. */
+function ReplaceDialog({ text }: { text: string }) {
+  return <CreateDialog title={t("Replace the history code")} text={text} consent={{ accept: "historyLoss" }} />;
+}
+
+function CreateDialog({ title, text, consent }: { title: string; text: string; consent?: Consent }) {
   const lateError = useLateError();
   async function create() {
-    const code = await withProgress(t("Creating a code…"), client.createRecoveryCode()).catch(lateError);
+    const code = await withProgress(t("Creating a code…"), client.createRecoveryCode(consent)).catch(lateError);
     noteRecoveryChange();
     // Also if the user has closed this dialog: the old code has stopped working.
     show(<CodeDialog code={code} />);
@@ -121,6 +127,6 @@ function askToRemove(): void {
     title: t("Remove the history code?"),
     text: t("The server deletes the copy of your encrypted messages. Then they are only on your devices."),
     submit: t("Remove"),
-    action: () => client.removeRecoveryCode().then(noteRecoveryChange),
+    action: () => client.removeRecoveryCode({ accept: "historyLoss" }).then(noteRecoveryChange),
   });
 }

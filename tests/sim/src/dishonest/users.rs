@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use rove_client_core::client::{Client, Command};
 use rove_client_core::conversation::settings::SettingChange;
 use rove_client_core::encryption::KeysCommand;
+use rove_client_core::risk::Risk;
 use rove_protocol::ids::{ConversationId, DeviceId};
 use rove_protocol::registry::Role;
 
@@ -336,8 +337,11 @@ impl World {
                 archived.extend(secrets.map(|item| (id, item.message_id)));
             }
         }
-        let code =
-            if self.rng.chance(600) { self.call(old, async |api| api.create_recovery_code().await)? } else { None };
+        let code = if self.rng.chance(600) {
+            self.call(old, async |api| api.create_recovery_code(Some(Risk::HistoryLoss)).await)?
+        } else {
+            None
+        };
         let at = self.log_in(self.devices[old].screen.me)?;
         self.devices[at].screen.invited = self.devices[old].screen.invited.clone();
         if let Some(code) = code {

@@ -4,7 +4,7 @@ use std::io::{IsTerminal as _, stdin};
 
 use clap::Subcommand;
 use jiff::tz::TimeZone;
-use rove_client::{Client, HistorySummary};
+use rove_client::{Client, HistorySummary, Risk};
 use serde_json::json;
 
 use crate::cli::common::error::Failure;
@@ -14,7 +14,8 @@ use crate::cli::common::question::confirm;
 
 const REPLACE_WARNING: &str = "Your present history code stops working. The new one opens only the messages that \
     this device has.";
-const REMOVE_WARNING: &str = "Without a history code, you lose your encrypted messages if you lose all your devices.";
+const REMOVE_WARNING: &str = "Without a history code, you lose your encrypted messages if you lose all your devices. \
+    Messages that only the code opens are lost at once.";
 
 #[derive(Debug, Subcommand)]
 pub enum Command {
@@ -122,10 +123,12 @@ async fn recovery(client: &Client, command: Recovery, json: bool) -> Result<(), 
         Recovery::Status => {}
         Recovery::New { yes } => {
             client.encryption_status().await?.check()?;
-            if client.recovery_status().await?.is_some() {
+            let replaces = client.recovery_status().await?.is_some();
+            if replaces {
                 confirm(REPLACE_WARNING, "Replace the history code?", yes)?;
             }
-            let code = with_meter(client, client.create_recovery_code()).await?;
+            let agreed = client.accepting(replaces.then_some(Risk::HistoryLoss));
+            let code = with_meter(client, agreed.create_recovery_code()).await?;
             let lost = |failure: Failure| failure.prefixed("only the new code works, and it is lost; create another");
             if json {
                 return print_json(&json!({ "code": code })).map_err(lost);
@@ -141,7 +144,7 @@ async fn recovery(client: &Client, command: Recovery, json: bool) -> Result<(), 
             if client.recovery_status().await?.is_some() {
                 client.encryption_status().await?.check()?;
                 confirm(REMOVE_WARNING, "Remove the history code?", yes)?;
-                client.remove_recovery_code().await?;
+                client.accepting(Risk::HistoryLoss).remove_recovery_code().await?;
                 note!("rove: the history code and its copy are removed");
             }
         }

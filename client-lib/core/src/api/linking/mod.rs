@@ -32,6 +32,7 @@ use crate::archive::{
 use crate::client::{Client, Command};
 use crate::encryption::{EncryptionStatus, IS_BUILT, MlsError, RecoveryNews};
 use crate::error::Error;
+use crate::risk::Risk;
 
 /// The time between two looks at the stage of a one-time vault.
 const ASK_EVERY_MS: u64 = 500;
@@ -123,8 +124,9 @@ impl<S: Shell> Api<S> {
     }
 
     /// Uploads the history, and returns a lasting code that opens it. It replaces an earlier one.
-    pub async fn create_recovery_code(&self) -> Result<String, Error> {
-        if_built(|| self.create_recovery()).await
+    /// That needs [`Risk::HistoryLoss`] unless this device has all of its archive.
+    pub async fn create_recovery_code(&self, accept: Option<Risk>) -> Result<String, Error> {
+        if_built(|| self.create_recovery(accept)).await
     }
 
     /// Replaces the archive of the history code with the present history.
@@ -135,12 +137,14 @@ impl<S: Shell> Api<S> {
     }
 
     /// Makes the history code invalid, and deletes its archive.
-    pub async fn remove_recovery_code(&self) -> Result<(), Error> {
+    /// That needs [`Risk::HistoryLoss`] unless this device has all of its archive.
+    pub async fn remove_recovery_code(&self, accept: Option<Risk>) -> Result<(), Error> {
         if_built(|| async {
             if self.recovery().await?.is_none() {
                 return Ok(());
             }
             self.encryption_status().await?.check()?;
+            self.check_archive_loss(accept).await?;
             self.mark(None, VaultStage::Ended).await?;
             self.keep(|vaults| vaults.recovery = None).await?;
             note(self, RecoveryNews::Changed { exists: false }).await

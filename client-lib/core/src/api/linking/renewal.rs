@@ -18,10 +18,13 @@ use crate::archive::{
 use crate::client::Client;
 use crate::encryption::RecoveryNews;
 use crate::error::Error;
+use crate::risk::Risk;
 
 const UNKNOWN: &str = "this device does not know the history code: enter the code here once, or create a new one";
 const FULLER: &str = "the history code opens messages that this device lacks, so its copy stays as it is: enter the \
     code here once, or give those messages up and create a new code";
+const DELETES: &str = "The present history code may open messages that this device lacks. They are lost, unless \
+    another device has them. To keep them, first enter that code on this device.";
 
 impl<S: Shell> Api<S> {
     /// Returns the lasting vault, and the key for its renewal if this device has it.
@@ -68,7 +71,29 @@ impl<S: Shell> Api<S> {
         Ok(())
     }
 
-    pub(super) async fn create_recovery(&self) -> Result<String, Error> {
+    /// Fails unless this device is known to have all of the present archive, or the call accepts
+    /// its loss.
+    pub(super) async fn check_archive_loss(&self, accept: Option<Risk>) -> Result<(), Error> {
+        if accept == Some(Risk::HistoryLoss) {
+            return Ok(());
+        }
+        let Some((vault, key)) = self.recovery().await? else { return Ok(()) };
+        if self.0.look(Client::known_vaults).imported == vault.archive {
+            return Ok(());
+        }
+        if let Some(inventory) = key.and_then(|key| self.inventory(&vault, &key)) {
+            let turn = self.turn(HistoryStep::Reading).await?;
+            self.read_to_confirmed_ends(&turn).await?;
+            if self.has_all(&inventory).await? {
+                return Ok(());
+            }
+        }
+        Err(Risk::HistoryLoss.error(DELETES))
+    }
+
+    pub(super) async fn create_recovery(&self, accept: Option<Risk>) -> Result<String, Error> {
+        self.shared()?;
+        self.check_archive_loss(accept).await?;
         let code = Code::new(self.0.random(), false);
         let key = self.with_mls(|mls| Ok(code.key(mls)?))?;
         let renewal = self.with_mls(|mls| Ok(key.renewal(mls, false)?))?;
