@@ -371,7 +371,24 @@ impl PostHandle {
         self.item
     }
 
-    /// Waits for the final answer of the server, across any number of reconnects.
+    /// Waits until the server has accepted the post, and returns its position.
+    ///
+    /// # Errors
+    /// - [`Error::Server`] with the reason if the server refuses the post. A refused message stays
+    ///   in the timeline until it is retried or cancelled.
+    /// - The errors of [`PostHandle::outcome`], after which the post stays in the outbox.
+    pub async fn posted(self) -> Result<Seq, Error> {
+        match self.explained_outcome().await? {
+            (Outcome::Posted { seq, .. }, _) => Ok(seq),
+            (Outcome::Refused(code), explanation) => {
+                let why = explanation.unwrap_or_else(|| code.to_string());
+                Err(Error::refused(code, format!("the post was refused: {why}")))
+            }
+        }
+    }
+
+    /// Waits for the final answer of the server, across any number of reconnects. Unlike
+    /// [`PostHandle::posted`], it returns a refusal as a value.
     ///
     /// # Errors
     /// After an error the post stays in the outbox, so do not post it again:

@@ -75,7 +75,7 @@ async fn every_call_may_be_dropped_after_each_poll() {
     let room = room(&client).await;
     let first = room.post("first").await.unwrap();
     let item = first.item();
-    soon(first.outcome()).await.unwrap();
+    _ = soon(first.outcome()).await.unwrap();
     post_all(&room, 0, 0).await;
     let (mut timeline, mut lines) = (room.timeline(1_000).await.unwrap(), Vec::<TimelineItem>::new());
     let mut sent = 0;

@@ -13,10 +13,10 @@ async fn the_text_of_a_deleted_message_leaves_the_wal() {
     };
     let post = conversation.post("Regrettable").await.unwrap();
     let item = post.item();
-    soon(post.outcome()).await.unwrap();
+    _ = soon(post.outcome()).await.unwrap();
     wait_for_events(&conversation, 1).await;
     assert!(conversation.items(1).await.is_ok() && has_text());
-    soon(conversation.delete(item).await.unwrap().outcome()).await.unwrap();
+    _ = soon(conversation.delete(item).await.unwrap().outcome()).await.unwrap();
     soon(async {
         while has_text() {
             tokio::time::sleep(Duration::from_millis(50)).await;

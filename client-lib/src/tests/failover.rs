@@ -191,7 +191,7 @@ async fn a_post_waits_for_the_upgrade_of_an_old_server() {
     soon(client.state().wait_for(is_too_old)).await.unwrap();
     let post = room.post("queued").await.unwrap();
     fake.world.lock().old_minor = None;
-    soon(post.outcome()).await.unwrap();
+    _ = soon(post.outcome()).await.unwrap();
     assert_eq!(fake.world.lock().texts(), ["queued"]);
     assert_eq!(client.outage(), None);
 }

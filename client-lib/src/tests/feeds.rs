@@ -38,7 +38,7 @@ async fn a_timeline_follows_the_log_and_reaches_back_to_its_beginning() {
     shows(&mut timeline, &mut lines, "own").await;
     let id = lines[300].id;
     assert!(matches!(id, ItemId::Post(_)), "{id}");
-    soon(handle.outcome()).await.unwrap();
+    _ = soon(handle.outcome()).await.unwrap();
     soon(async {
         while lines[300].seq.is_none() {
             apply(timeline.next().await.unwrap(), &mut lines);

@@ -54,7 +54,7 @@ async fn a_refused_message_is_sent_again_and_a_posted_one_edited() {
     assert!(matches!(soon(again.outcome()).await.unwrap(), Outcome::Posted { seq: Seq(1), .. }));
     wait_for_events(&room, 1).await;
     // The message has kept its id since it was queued.
-    soon(room.edit(item, "polite").await.unwrap().outcome()).await.unwrap();
+    _ = soon(room.edit(item, "polite").await.unwrap().outcome()).await.unwrap();
     let mut lines: Vec<TimelineItem> = Vec::new();
     soon(async {
         while lines.iter().all(|line| line.text() != Some("polite")) {
@@ -63,7 +63,7 @@ async fn a_refused_message_is_sent_again_and_a_posted_one_edited() {
     })
     .await;
     assert_eq!(lines.iter().map(|line| (line.id, line.edited)).collect::<Vec<_>>(), [(item, true)]);
-    soon(room.delete(item).await.unwrap().outcome()).await.unwrap();
+    _ = soon(room.delete(item).await.unwrap().outcome()).await.unwrap();
 }
 
 #[tokio::test]
@@ -87,7 +87,7 @@ async fn a_message_waits_while_an_earlier_one_looks_up_its_mentions() {
     soon(client.connected()).await.unwrap();
     let (one, two) = tokio::join!(room.post("@nobody 1"), room.post("2"));
     for handle in [one, two] {
-        soon(handle.unwrap().outcome()).await.unwrap();
+        _ = soon(handle.unwrap().outcome()).await.unwrap();
     }
     wait_for_events(&room, 2).await;
     assert_eq!(texts(&room).await, ["@nobody 1", "2"]);

@@ -36,9 +36,9 @@ async fn own_messages_are_changed_without_an_open_timeline() {
     let room = room(&client).await;
     let post = room.post("helo").await.unwrap();
     let item = post.item();
-    soon(post.outcome()).await.unwrap();
+    _ = soon(post.outcome()).await.unwrap();
     wait_for_events(&room, 1).await;
-    soon(room.edit(item, "hello").await.unwrap().outcome()).await.unwrap();
+    _ = soon(room.edit(item, "hello").await.unwrap().outcome()).await.unwrap();
     wait_for_events(&room, 2).await;
     let items = room.items(10).await.unwrap();
     assert_eq!(items.iter().filter_map(TimelineItem::text).collect::<Vec<_>>(), ["hello"]);

@@ -284,6 +284,8 @@ async fn a_preserved_conversation_is_named_as_the_cause_of_a_refusal() {
     let (outcome, why) = chat.delete(seq).await.unwrap().explained_outcome().await.unwrap();
     assert_eq!(outcome, Outcome::Refused(ErrorCode::Forbidden));
     assert!(why.as_ref().unwrap().contains("preserve"), "{why:?}");
+    let refusal = chat.delete(seq).await.unwrap().posted().await.unwrap_err();
+    assert!(refusal.code() == ErrorCode::Forbidden && refusal.to_string().contains("preserve"), "{refusal}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

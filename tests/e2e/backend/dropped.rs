@@ -36,7 +36,7 @@ async fn rove_8_9_4_a_group_leaves_the_disks_of_present_and_former_members() {
     let data = CustomData::new("card".into(), format!("{SECRET:?}"));
     chat.set_data(Some(&data.json)).await.unwrap();
     let file = vec![Attachment::from_bytes(SECRET, "content")];
-    chat.send_files_data(file, SECRET, Some(&data), PostOptions::default()).await.unwrap().outcome().await.unwrap();
+    _ = chat.send_files_data(file, SECRET, Some(&data), PostOptions::default()).await.unwrap().outcome().await.unwrap();
     let last = say(&chat, SECRET).await;
     for client in [&alice, &away, &former] {
         let chat = client.open_conversation(id).await.unwrap();

@@ -151,8 +151,8 @@ async fn events_tell_the_story_of_a_conversation_in_the_apps_own_ids() {
     let settings = json!({ "data": [81], "rights": { "post": "backend" } });
     world.app.must(&world.server, "POST conversations/ride/messages", card.clone()).await;
     wait_for_events(&chat, seq.next()).await;
-    chat.edit(seq, "here").await.unwrap().outcome().await.unwrap();
-    chat.react(seq, "👍").await.unwrap().outcome().await.unwrap();
+    _ = chat.edit(seq, "here").await.unwrap().outcome().await.unwrap();
+    _ = chat.react(seq, "👍").await.unwrap().outcome().await.unwrap();
     world.app.must(&world.server, "PUT conversations/ride", settings.clone()).await;
     let news = world.news().await;
     assert_eq!(column(&news, "type"), json!(["message", "edit", "reaction", "settings_changed"]));

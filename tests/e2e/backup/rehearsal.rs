@@ -112,7 +112,7 @@ async fn rove_6_2_12_old_nodes_take_no_post_after_a_restore() {
     let _control = raw.stream(StreamType::Control, &hello).await;
     assert_eq!(raw.close_code().await, ErrorCode::Unavailable);
     block_in_place(|| new.restart());
-    within_patience("the post", post.outcome()).await.unwrap();
+    _ = within_patience("the post", post.outcome()).await.unwrap();
     wait_for_events(&chat, say(&chat, "four").await).await;
     assert_eq!(texts(&chat).await, ["one", "two", "three", "four"]);
 }

@@ -70,7 +70,7 @@ async fn rove_7_14_3_a_bot_gets_only_the_messages_that_address_it() {
     let before = hook.server.requests();
     let seq = say(&direct, "the code is 4711").await;
     until("the first attempt", async || hook.server.requests() > before).await;
-    direct.edit(seq, "ask for the code").await.unwrap().outcome().await.unwrap();
+    _ = direct.edit(seq, "ask for the code").await.unwrap().outcome().await.unwrap();
     // An attempt may have read the message before the edit.
     let before = hook.server.requests();
     until("another attempt", async || hook.server.requests() > before).await;

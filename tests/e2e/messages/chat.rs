@@ -96,7 +96,7 @@ async fn clients_resume_when_the_server_restarts() {
     server.kill();
     let offline = at_alice.post("while it was away").await.expect("the outbox accepts posts offline");
     server.restart();
-    within_patience("the acknowledgement", offline.outcome()).await.expect("the client is running");
+    _ = within_patience("the acknowledgement", offline.outcome()).await.expect("the client is running");
     let last = say(&at_bob, "after").await;
     wait_for_events(&at_alice, last).await;
     wait_for_events(&at_bob, last).await;
@@ -147,12 +147,12 @@ async fn a_deleted_message_is_gone_from_the_files_of_clients() {
     let seq = say(&at_alice, "the word is xylophone").await;
     say(&at_bob, "which word?").await;
     let edit = at_alice.edit(seq, "the word is glockenspiel").await.unwrap();
-    within_patience("the edit", edit.outcome()).await.unwrap();
+    _ = within_patience("the edit", edit.outcome()).await.unwrap();
     wait_for_events(&at_bob, seq.next().next()).await;
     assert_eq!(bob.search(Wanted::new("glockenspiel")).await.unwrap().len(), 1);
 
     let deletion = at_alice.delete(seq).await.unwrap();
-    within_patience("the deletion", deletion.outcome()).await.unwrap();
+    _ = within_patience("the deletion", deletion.outcome()).await.unwrap();
     let last = say(&at_alice, "never mind").await;
     wait_for_events(&at_bob, last).await;
     // A new device receives the log without the texts.

@@ -43,7 +43,7 @@ async fn a_deleted_message_leaves_the_files_of_all_nodes() {
     stored(&cluster, "raft", SECRET).await;
     stored(&cluster, "state", SECRET).await;
 
-    within_patience("the deletion", chat.delete(secret).await.unwrap().outcome()).await.unwrap();
+    _ = within_patience("the deletion", chat.delete(secret).await.unwrap().outcome()).await.unwrap();
     gone(&cluster, SECRET).await;
 
     cluster.kill_all();

@@ -185,7 +185,7 @@ async fn a_thin_node_delivers_without_remote_reads_and_keeps_no_deleted_text() {
     let before = metric(cluster.node(4), reads).await;
     assert_eq!(raw.history(id).await.unwrap()[0], SECRET);
     assert_eq!(metric(cluster.node(4), reads).await, before + 1, "a page is one read");
-    within_patience("the deletion", chat.delete(secret).await.unwrap().outcome()).await.unwrap();
+    _ = within_patience("the deletion", chat.delete(secret).await.unwrap().outcome()).await.unwrap();
     assert!(!raw.history(id).await.unwrap().contains(&SECRET.to_owned()));
     until("the end of the last copy", async || containing(cluster.dir(), SECRET).is_empty()).await;
 }
@@ -228,7 +228,7 @@ async fn six_spread_nodes_change_and_fail_while_people_post() {
     cluster.status_until(1, "node 4 being noticed", |status| status["members"]["waiting"][0]["node"] == 4).await;
     let deletion = group.delete(secret).await.unwrap();
     done(&cluster, 1, &["replace", "4"]);
-    within_patience("the deletion", deletion.outcome()).await.unwrap();
+    _ = within_patience("the deletion", deletion.outcome()).await.unwrap();
     cluster.wait_for_node(4, starting);
     only_voters_are_whole(&cluster, 4).await;
 

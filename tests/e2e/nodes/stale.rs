@@ -25,7 +25,7 @@ async fn leave_behind(conversation: &Conversation) {
         handles.push(conversation.post(&"x".repeat(LETTERS)).await.unwrap());
     }
     for handle in handles {
-        within_patience("an acknowledgement", handle.outcome()).await.unwrap();
+        _ = within_patience("an acknowledgement", handle.outcome()).await.unwrap();
     }
 }
 

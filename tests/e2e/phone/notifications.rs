@@ -14,7 +14,7 @@ async fn a_phone_learns_which_notified_messages_have_changed() {
     }
     let [deleted, edited, later] = [0, 1, 2].map(|index| shown[index].0);
     bob.delete(deleted).await.unwrap();
-    bob.edit(edited, "new").await.unwrap().outcome().await.unwrap();
+    _ = bob.edit(edited, "new").await.unwrap().outcome().await.unwrap();
 
     let phone = phone(world.dir.path(), None);
     phone.set_on_screen(true);

@@ -40,7 +40,7 @@ async fn burst(chat: &Conversation, numbers: RangeInclusive<u32>, thread: Option
         let options = PostOptions { thread, ..PostOptions::default() };
         last = Some(chat.post_with(&format!("<{number}>"), options).await.unwrap());
     }
-    within_patience("the burst", last.unwrap().outcome()).await.unwrap();
+    _ = within_patience("the burst", last.unwrap().outcome()).await.unwrap();
 }
 
 #[tokio::test]

@@ -204,6 +204,7 @@ impl Item {
 
 /// The final outcome of a post.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[must_use = "the post may have been refused"]
 pub enum Outcome {
     /// The post is in the log, durable on a majority.
     Posted {
