@@ -86,6 +86,15 @@ impl Client {
         self.api().renew_recovery().await
     }
 
+    /// Does the daily or weekly renewal of the archive, if it is due and the client is connected.
+    /// A program that runs only for seconds calls it before [`Client::close`].
+    ///
+    /// # Errors
+    /// Those of [`Client::renew_recovery`].
+    pub async fn renew_recovery_if_due(&self) -> Result<(), Error> {
+        self.api().renew_recovery_if_due().await
+    }
+
     /// Makes the history code invalid, and deletes its archive at the server.
     ///
     /// # Errors

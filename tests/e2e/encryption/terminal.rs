@@ -20,6 +20,20 @@ fn alice_and_bob(world: &World) -> [Rove; 2] {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_single_command_renews_an_archive_of_yesterday() {
+    let mut world = World::start();
+    let [alice, _] = alice_and_bob(&world);
+    let created = json(&alice, "encryption recovery new").remove(0);
+    block_in_place(|| {
+        world.server.terminate();
+        world.server.restart_with_clock_ahead(std::time::Duration::from_secs(25 * 3_600));
+    });
+    alice.posts("send bob later");
+    let new = world.log_in("alice", "new").await;
+    assert_eq!(new.use_code(created["code"].as_str().unwrap()).await.unwrap().messages, 1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn scripts_send_read_and_search_encrypted_messages() {
     let world = World::start();
     let [alice, bob] = alice_and_bob(&world);

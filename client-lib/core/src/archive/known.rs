@@ -118,6 +118,11 @@ impl KnownVaults {
         let by_server = vault.written_ms.saturating_add(every_ms) <= server_ms && self.fuller != Some(vault.archive);
         by_server || (is_old(self.tended_ms) && inventory.is_none_or(|it| is_old(it.written_ms)))
     }
+
+    /// Returns whether it is worth a request to learn if a renewal [is due](Self::is_due).
+    pub(crate) fn may_be_due(&self, server_ms: u64, wall_ms: u64) -> bool {
+        self.recovery.is_some() && [server_ms, wall_ms].iter().any(|now_ms| now_ms.abs_diff(self.tended_ms) >= RENEW_MS)
+    }
 }
 
 #[cfg(test)]

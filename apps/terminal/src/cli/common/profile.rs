@@ -90,8 +90,17 @@ pub async fn run(
 ) -> Result<(), Failure> {
     let client = open(given).await?;
     let result = command(&client).await;
-    client.close().await;
+    close(client).await;
     result
+}
+
+/// Ends a command. It first renews the archive of the history code if that is due, because a
+/// command ends before the client does so by itself.
+pub async fn close(client: Client) {
+    if let Err(error) = Box::pin(client.renew_recovery_if_due()).await {
+        note!("rove: warning: the newest messages are not saved for your history code: {error}");
+    }
+    client.close().await;
 }
 
 /// Like [`open`], with changed options.

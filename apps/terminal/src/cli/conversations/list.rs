@@ -124,7 +124,7 @@ pub async fn run(at: Option<&Path>, args: &ListArgs) -> Result<(), Failure> {
     if archived > 0 && !args.json && !args.archived {
         note!("archived conversations: {archived}; see `rove list --archived`");
     }
-    client.close().await;
+    profile::close(client).await;
     Ok(())
 }
 

@@ -136,7 +136,7 @@ async fn recovery(client: &Client, command: Recovery, json: bool) -> Result<(), 
             print_line(&code).map_err(lost)?;
             note!("this is your history code: write it down, and keep it secret; it is not shown again");
             note!("on a new device, log in and run `rove encryption use-code`");
-            note!("the chat saves new messages for it daily; without the chat, run `rove encryption recovery renew`");
+            note!("rove saves new messages for it daily, while you use it");
             return Ok(());
         }
         Recovery::Renew => return print_summary("saved", with_meter(client, client.renew_recovery()).await?, json),

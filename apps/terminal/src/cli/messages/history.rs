@@ -103,7 +103,7 @@ pub async fn run(at: Option<&Path>, args: HistoryArgs) -> Result<(), Failure> {
     }
     lost.try_for_each(|item| lost::print(&conversation, &item, false, &zone))?;
     let explained = explain_missing(&client, &conversation).await;
-    client.close().await;
+    profile::close(client).await;
     explained?;
     // Scripts would take an empty output for an empty history.
     if is_unknown { Err(Failure::unreachable(NOT_LOADED)) } else { Ok(()) }

@@ -233,7 +233,7 @@ pub async fn run(at: Option<&Path>, command: Command) -> Result<(), Failure> {
     let result = carry_out(&client, &mut attempts, command, &text, data.as_ref()).await;
     crate::cli::common::key_warning::print(&client);
     crate::cli::common::undone_blocks::print(&client).await;
-    client.close().await;
+    profile::close(client).await;
     result
 }
 

@@ -1,4 +1,4 @@
-//! The calls after which the shell empties the store. They send and save what they can first.
+//! The calls after which the shell empties the store or ends. They send and save what they can.
 
 use rove_protocol::registry::ErrorCode;
 
@@ -96,6 +96,21 @@ impl<S: Shell> Api<S> {
         self.check_loss(accept).await?;
         self.send_and_save().await;
         self.ask(Ok(Command::DeleteAccount(proof)), only!(Answer::EraseAt(time_ms) => time_ms)).await
+    }
+
+    /// Renews the archive if that is due, for a program that ends before [`Api::keep_archives`]
+    /// begins. It returns at once without a connection.
+    pub async fn renew_recovery_if_due(&self) -> Result<(), Error> {
+        let may_be_due = |core: &Client| {
+            core.session_id().is_some()
+                && core.encryption_status() == EncryptionStatus::On
+                && core.known_vaults().may_be_due(core.server_time_ms(), core.wall_ms())
+        };
+        if !self.0.look(may_be_due) {
+            return Ok(());
+        }
+        self.settle().await;
+        if_built(|| self.while_advancing(Box::pin(self.renew_if_due()))).await
     }
 
     /// Fails if an empty store would lose encrypted messages, unless the call accepts that.
