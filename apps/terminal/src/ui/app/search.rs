@@ -162,6 +162,9 @@ impl App {
         let status = match (&search.failure, search.last.partial) {
             (Some(failure), _) => format!("The search has stopped: {failure}"),
             _ if search.is_running => format!("Searching: {}%", search.last.percent),
+            _ if search.found.len() >= MOST && search.last.next.is_some() => {
+                format!("These are the newest {count} results. Add words or a filter to find older ones.")
+            }
             _ if is_local => format!("Found on this device: {count}. The server has not seen these words."),
             (_, Some(_)) => format!("Found: {count}; {WHY_PARTIAL}."),
             _ if count == 0 => "Nothing found.".to_owned(),
