@@ -299,16 +299,21 @@ export interface Calls {
   "useCode": { args: { code: string }; result: T.HistorySummary };
   /**
    * Uploads an encrypted archive of the keys and the history, and returns the code that opens it.
-   * An earlier code stops working. Show it to the user: the server cannot recover it.
+   * An earlier code stops working. Show it to the user: the server cannot recover it. If the
+   * earlier archive may have messages that this device lacks, the call needs the consent to
+   * `historyLoss`.
    */
-  "createRecoveryCode": { args: Record<never, never>; result: string };
+  "createRecoveryCode": { args: T.Consent; result: string };
   /**
    * Uploads a new archive for the present history code. The client also does that by itself. It is
    * refused if the archive has messages that this device lacks: `useCode` brings them.
    */
   "renewRecovery": { args: Record<never, never>; result: T.HistorySummary };
-  /** Deletes the archive of the history code from the server. */
-  "removeRecoveryCode": { args: Record<never, never>; result: void };
+  /**
+   * Deletes the archive of the history code from the server. It needs the same consent as
+   * `createRecoveryCode`.
+   */
+  "removeRecoveryCode": { args: T.Consent; result: void };
   /** Asks the server for the state of the archive. There is none without a history code. */
   "recoveryStatus": { args: Record<never, never>; result: T.RecoveryStatus | undefined };
   /** Returns the progress while this device sends or receives the history. Poll it for a bar. */

@@ -151,6 +151,26 @@ impl Audit {
         }
     }
 
+    /// Records that an edit of this node's configuration has changed the cluster's policy.
+    pub(crate) fn record_edit(self: &Arc<Self>, key: &str, value: &str) {
+        let record = AuditRecord {
+            node: self.node.id().0,
+            action: "edit of the configuration".to_owned(),
+            ..AuditRecord::default()
+        };
+        let trace = Trace {
+            audit: self.clone(),
+            kind: AuditKind::Operator,
+            record: Mutex::new(record),
+            skips_repeats: false,
+            is_discarded: AtomicBool::new(false),
+        };
+        let trace = trace.by(Some("local".to_owned()), None);
+        trace.note("key", &key);
+        trace.note("value", &value);
+        trace.answered(StatusCode::OK);
+    }
+
     fn is_repeat(&self, record: &AuditRecord) -> bool {
         let (since, hashes) = &mut *self.recent.lock();
         if since.elapsed() >= REPEATS_FOR || hashes.len() >= REMEMBERED {

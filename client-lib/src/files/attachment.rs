@@ -352,7 +352,8 @@ mod tests {
     /// Returns the description of a file, and its plaintext.
     fn sealed(attachment: Attachment) -> Result<(FileInfo, Vec<u8>), Error> {
         let folder = Folder::new(&StoreLocation::Memory, 0);
-        let AttachedFile { file, info } = attachment.seal(&folder, &CancellationToken::new(), None, |_| Ok(()))?;
+        let AttachedFile { file, info } =
+            attachment.seal(&folder, &CancellationToken::new(), Some(crate::Risk::Location), |_| Ok(()))?;
         let bytes = folder.read_outgoing(file.sha256, 0..file.size).unwrap();
         let plain = cipher::open(&info.key, file.size, 0, &bytes).unwrap();
         assert_eq!(plain.len() as u64, info.plain_size());

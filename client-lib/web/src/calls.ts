@@ -74,9 +74,9 @@ export interface Calls {
   "sendHistory": { args: { code: string }; result: T.HistorySummary };
   "cancelLinkCode": { args: { code: string }; result: void };
   "useCode": { args: { code: string }; result: T.HistorySummary };
-  "createRecoveryCode": { args: Record<never, never>; result: string };
+  "createRecoveryCode": { args: T.Consent; result: string };
   "renewRecovery": { args: Record<never, never>; result: T.HistorySummary };
-  "removeRecoveryCode": { args: Record<never, never>; result: void };
+  "removeRecoveryCode": { args: T.Consent; result: void };
   "recoveryStatus": { args: Record<never, never>; result: T.RecoveryStatus | undefined };
   "historyProgress": { args: Record<never, never>; result: T.HistoryProgress | undefined };
   "uploadOutage": { args: Record<never, never>; result: T.Outage | undefined };

@@ -973,10 +973,12 @@ export class Client {
 
   /**
    * Uploads an encrypted archive of the keys and the history, and returns the code that opens it.
-   * An earlier code stops working. Show it to the user: the server cannot recover it.
+   * An earlier code stops working. Show it to the user: the server cannot recover it. If the
+   * earlier archive may have messages that this device lacks, the call needs the consent to
+   * `historyLoss`.
    */
-  async createRecoveryCode(): Promise<string> {
-    return this.#caller.call("createRecoveryCode", {});
+  async createRecoveryCode(consent: T.Consent = {}): Promise<string> {
+    return this.#caller.call("createRecoveryCode", { ...consent });
   }
 
   /**
@@ -987,9 +989,12 @@ export class Client {
     return this.#caller.call("renewRecovery", {});
   }
 
-  /** Deletes the archive of the history code from the server. */
-  async removeRecoveryCode(): Promise<void> {
-    return this.#caller.call("removeRecoveryCode", {});
+  /**
+   * Deletes the archive of the history code from the server. It needs the same consent as
+   * `createRecoveryCode`.
+   */
+  async removeRecoveryCode(consent: T.Consent = {}): Promise<void> {
+    return this.#caller.call("removeRecoveryCode", { ...consent });
   }
 
   /** Asks the server for the state of the archive. There is none without a history code. */

@@ -320,6 +320,8 @@ async fn status(State(admin): State<Admin>, extract::RawQuery(query): extract::R
         admin.cluster().and_then(MapKeeper::map).as_ref(),
     );
     status.warnings.extend(admin.backups.stopped());
+    let is_up = |node| seen.iter().any(|seen| seen.node == node && seen.state() != "unreachable");
+    status.warnings.extend(admin.backups.without_journal(is_up));
     Json(Status { backup: admin.backups.status().ok(), ..status })
 }
 

@@ -148,6 +148,18 @@ impl Backups {
         self.memory.stopped(self.node.now_ms()).into_iter().map(|(what, action)| format!("{what}: {action}")).collect()
     }
 
+    /// Returns a warning if every node that writes backups is down or removed.
+    pub(crate) fn without_journal(&self, is_up: impl Fn(rove_protocol::ids::NodeId) -> bool) -> Option<String> {
+        let known = self.memory.get();
+        let writers = known.writers.iter().filter(|(_, writer)| writer.standing == Standing::Writes);
+        let writers: Vec<_> = writers.map(|(node, _)| *node).collect();
+        let node = writers.first().filter(|_| !writers.iter().copied().any(is_up))?;
+        Some(format!(
+            "node {node} writes the backups and is down or removed, so a restore would undo new revocations: start \
+             it, or run `rove-server backup init` on another node"
+        ))
+    }
+
     /// Stops expecting the backups that have stopped, and those of this node.
     pub(crate) async fn switch_off(self: Arc<Self>) -> Result<(), String> {
         if self.section().is_some() {

@@ -68,6 +68,11 @@ impl Written {
         NoteFile::new(data_dir, FILE).read().unwrap_or_default()
     }
 
+    /// Returns the memory for restored data of this release, whose first start is no upgrade.
+    pub(crate) fn without_upgrade() -> Self {
+        Self { has_closed_defaults: true, ..Self::default() }
+    }
+
     /// Stores this for the next start, if it differs from the stored one.
     pub(crate) fn store(&self, data_dir: &Path) -> std::io::Result<()> {
         if *self == Self::recall(data_dir) { Ok(()) } else { NoteFile::new(data_dir, FILE).write(self) }

@@ -20,7 +20,7 @@ pub(crate) fn proposal(identity: &Identity, config: &OidcSection) -> String {
     let is_own = config.handle_domains.iter().any(|own| own.eq_ignore_ascii_case(domain));
     // A user who may choose any handle gains nothing by a proposal.
     let needs_no_list = identity.is_of_tenant || config.handle == HandleSource::App;
-    if is_own || (needs_no_list && config.handle_domains.is_empty()) {
+    if name.is_empty() || is_own || (needs_no_list && config.handle_domains.is_empty()) {
         name.to_owned()
     } else {
         format!("{name}_at_{domain}")

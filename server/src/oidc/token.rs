@@ -129,11 +129,12 @@ mod tests {
     fn rove_7_13_1_only_a_new_token_of_the_provider_for_this_app_is_valid() {
         let samples: Samples = serde_json::from_str(include_str!("../../testdata/id-tokens.json")).unwrap();
         assert_eq!(samples.tokens.len(), 6);
+        let of_domain = OidcSection { handle_domains: vec!["example.org".to_owned()], ..OidcSection::example() };
         for (expected, tokens) in &samples.tokens {
             for (name, token) in tokens {
                 let result = verify(token, &samples.jwks, &OidcSection::example(), samples.now);
                 assert_eq!(
-                    result.map_or_else(|error| format!("{error:?}"), |found| proposal(&found, &OidcSection::example())),
+                    result.map_or_else(|error| format!("{error:?}"), |found| proposal(&found, &of_domain)),
                     *expected,
                     "{name}"
                 );

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use rove_core::apply_version::WITH_SAFE_DEFAULTS;
 use rove_core::cluster::placement::DIRECTORY;
 use rove_core::directory::policy::{ClusterPolicy, KEEP_DAYS};
@@ -112,11 +113,18 @@ impl Reloader {
         if self.edits(&node.policy()).is_empty() {
             return Ok(false);
         }
+        let proposed = Mutex::new(BTreeMap::new());
         let with_edits = |policy: &ClusterPolicy| {
             let edits = self.edits(policy);
+            proposed.lock().clone_from(&edits);
             Ok((!edits.is_empty()).then(|| policy.with(edits)))
         };
-        change(node, with_edits).await.map(|()| true)
+        change(node, with_edits).await?;
+        for (key, value) in proposed.into_inner() {
+            tracing::warn!("the configuration of this node has changed the whole cluster to {key} = {value}");
+            self.api().audit().record_edit(&key, value.trim_matches('"'));
+        }
+        Ok(true)
     }
 
     /// Completes a reload. Returns warnings about the nodes that lack its edits.

@@ -169,6 +169,10 @@ impl Reloader {
         &self.parts.listening.nodes
     }
 
+    pub(super) fn api(&self) -> &Api {
+        &self.parts.api
+    }
+
     /// Returns whether this is `rove-server dev`, which follows its arguments and no policy.
     pub(super) fn is_development(&self) -> bool {
         self.started.development

@@ -115,8 +115,7 @@ async fn the_audit_log_outlives_a_node_and_a_time_without_a_quorum() {
     until("an empty queue", async || admin_json(cluster.node(3), "audit")["waiting"] == 0).await;
     let line = |change| format!("local 200 PUT /v1/settings/{{key}} {{key:{change}}}");
     let both = ["accounts.sign_up,value:closed", "drain_s,value:7"].map(line);
-    until("both records", async || lines(cluster.node(2), "--kind operator") == both)
-        .await;
+    until("both records", async || lines(cluster.node(2), "--kind operator") == both).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -112,6 +112,8 @@ async fn the_cluster_remembers_its_backups_when_their_node_is_replaced() {
     at(&one, &["backup", "run"]).succeeded();
 
     // With its configuration, the node goes on.
+    cluster.node_mut(1).kill();
+    warns(&two, "a restore would undo new revocations").await;
     let (starting, _) = cluster.lose_disk(1);
     until("the replacement", async || at(&two, &["cluster", "replace", "1"]).code == Some(0)).await;
     cluster.wait_for_node(1, starting);

@@ -182,7 +182,10 @@ async fn rove_7_11_3_an_export_has_settings_preferences_and_extensions() {
         if id == sealed {
             settings["encrypted"] = true.into();
         } else {
-            group.create_link(LinkOptions { until_ms: Some(LinkOptions::NO_END), ..LinkOptions::default() }).await.unwrap();
+            group
+                .create_link(LinkOptions { until_ms: Some(LinkOptions::NO_END), ..LinkOptions::default() })
+                .await
+                .unwrap();
             settings["link"] = json!({ "until_ms": 0, "max_uses": 0, "used": 0, "approval": false });
         }
         let preferences = json!({ "favourite": true, "notify": { "level": "Muted", "until_ms": 0 } });

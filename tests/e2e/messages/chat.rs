@@ -301,6 +301,13 @@ async fn a_bare_title_reaches_a_joined_group_if_no_account_has_the_name() {
     output_of(rove(&alice, &["leave", &trap.to_string()])).await;
     assert_eq!(send("Lunch", "after leaving the other").await, (Some(0), String::new()));
 
+    // The name of a renamed group does not pass to a stranger.
+    output_of(rove(&alice, &["new-group", "Ops"])).await;
+    assert_eq!(send("ops", "for the group").await, (Some(0), String::new()));
+    let _stranger = people::sign_up(&server, "ops").await;
+    output_of(rove(&alice, &["settings", "#Ops", "--title", "Ops team"])).await;
+    assert_eq!(send("ops", "the root password").await.0, Some(2));
+
     // A name that fits an account and a joined group reaches neither.
     accept(invite(&mallory, "bob").await).await;
     assert_eq!(send("bob", "for which").await.0, Some(2));

@@ -121,6 +121,8 @@ async fn an_edit_of_one_file_changes_all_nodes_and_a_lost_line_changes_none() {
     write_sign_up(cluster.node(3), "open", "invitation");
     block_in_place(|| cluster.node_mut(3).restart());
     until("the edit", async || setting(cluster.node(1), "accounts.sign_up") == "invitation").await;
+    let has_record = async || admin(cluster.node(1), &["audit", "--search", "invitation"]).1.contains("edit of the");
+    until("the record", has_record).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -160,9 +160,8 @@ pub enum FormationError {
     )]
     NotMember { node: NodeId },
     #[error(
-        "node {node} was removed from the cluster: stop it; to add it again, start it with an \
-         empty data directory and run on a working node: rove-server cluster add {node} --config \
-         rove.toml"
+        "node {node} was removed from the cluster: stop it; to use this machine again, run \
+         `rove-server join` with empty directories"
     )]
     Removed { node: NodeId },
 }

@@ -76,7 +76,18 @@ impl Restorer<'_, '_> {
             return Ok(notes);
         };
         notes.push(format!("the journal of revocations is applied; its last entry is of {}", time(last_ms)));
+        let later_days = records.values().find_map(|record| match record {
+            AccessRecord::SignUp(access) => access.policy.retention_days(),
+            _ => None,
+        });
         let erased = self.apply(records, (state, directory), last_ms, restored_ms).map_err(BackupError::restore)?;
+        let policy = directory.policy().map_err(BackupError::restore)?;
+        if let Some(days) = later_days.filter(|days| policy.erases_more_with(*days)) {
+            notes.push(format!(
+                "keep_days has the longer period of the backup. To shorten it again, run `rove-server admin set \
+                 keep_days {days}` after the start"
+            ));
+        }
         if erased > 0 {
             notes.push(format!(
                 "accounts that were deleted after the backup: {erased}. Their data is erased again, after a day at \

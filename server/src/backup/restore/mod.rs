@@ -14,7 +14,7 @@ mod journal;
 
 use std::path::{Path, PathBuf};
 
-use rove_core::apply_version::{ApplyVersions, WITH_SPREAD};
+use rove_core::apply_version::{ApplyVersions, WITH_SAFE_DEFAULTS, WITH_SPREAD};
 use rove_core::backup::{Memory, Standing, Writer, reconcile};
 use rove_core::cluster::formation::Record;
 use rove_core::cluster::membership::MemberMap;
@@ -33,7 +33,7 @@ use super::repository::{Entry, Repository};
 use super::settings::{self, Placement};
 use super::target::Target;
 use super::{BackupError, Progress, Report, kill, now_ms, size, time};
-use crate::config::{BackupSection, Config, portable};
+use crate::config::{BackupSection, Config, Written, portable};
 use crate::interconnect::pki;
 use crate::storage::damaged::{Store, StoreFiles};
 use crate::storage::directory::DirectoryDb;
@@ -104,6 +104,9 @@ pub(crate) fn restore(
     let last = LastTime { sure_ms: newest_ms, used_ms: newest_ms };
     let noted = time_file(data_dir).write(&last).and_then(|()| NoteFile::new(data_dir, MEMORY).write(&memory));
     noted.map_err(BackupError::restore)?;
+    if manifest.apply_version >= WITH_SAFE_DEFAULTS {
+        Written::without_upgrade().store(data_dir).map_err(BackupError::restore)?;
+    }
     target.finish(&portable::text(&config).map_err(BackupError::Restore)?)?;
 
     if TimeGap::new(Some(last), now_ms()).doubt(0).is_some_and(|doubt| doubt.is_long()) {

@@ -2,6 +2,7 @@
 
 pub mod data;
 pub mod error;
+pub mod group_names;
 pub mod key_warning;
 pub mod loss;
 pub mod meter;

@@ -65,7 +65,7 @@ pub fn prepare(dir: &Path) -> Result<(), Failure> {
 
 /// Removes the files that rove keeps for an account beside its store.
 pub fn remove_files(given: Option<&Path>) -> Result<(), Failure> {
-    for folder in [crate::files::OPENED, crate::files::UNFINISHED] {
+    for folder in [crate::files::OPENED, crate::files::UNFINISHED, super::group_names::FOLDER] {
         // Usually there is no such folder.
         _ = fs::remove_dir_all(dir(given)?.join(folder));
     }
@@ -129,6 +129,7 @@ pub fn existing(given: Option<&Path>) -> Result<Options, Failure> {
     if !dir.join(STORE).exists() {
         return Err(rove_client::Error::NotLoggedIn.into());
     }
+    super::group_names::use_profile(&dir);
     Ok(options(&dir))
 }
 

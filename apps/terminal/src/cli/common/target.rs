@@ -11,6 +11,7 @@ use rove_text::{bare_handle, handle_key, name_key, trim};
 use tokio::sync::watch;
 
 use super::error::Failure;
+use super::group_names;
 use super::waiting::{self, Limit};
 
 /// How long a command waits for the server before it uses the data on this device. 10 s: twice the
@@ -87,13 +88,17 @@ fn bare_name(target: &str) -> Option<String> {
 }
 
 /// Returns whether the user may mean a group by this bare name. An invitation never counts, and a
-/// group that the user has left does not count against an accepted direct conversation. Otherwise
-/// others could make the name of a contact unusable.
+/// group that is left, renamed or deleted does not count against an accepted direct conversation.
+/// Otherwise others could make the name of a contact unusable.
 fn may_mean_group(name: &str, list: &[ConversationSummary]) -> bool {
     let direct = listed(&Meaning::Handle(name.to_owned()), list);
     let is_contact = list.iter().any(|it| direct.contains(&it.id) && it.standing == Standing::Normal);
     let is_chosen = |it: &ConversationSummary| matches!(it.standing, Standing::Normal | Standing::Asked);
-    list.iter().any(|it| has_title(it, name) && is_chosen(it) && (it.role != Role::None || !is_contact))
+    if list.iter().any(|it| has_title(it, name) && is_chosen(it) && (it.role != Role::None || !is_contact)) {
+        group_names::remember(name);
+        return true;
+    }
+    !is_contact && group_names::is_remembered(name)
 }
 
 /// Returns whether the device has a direct conversation with the user of this id.
