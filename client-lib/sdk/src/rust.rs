@@ -192,7 +192,7 @@ fn take(all: &Definition, member: &Member, is_field: bool) -> String {
     let type_ = taken(all, &member.type_);
     let value = if all.platform == Native {
         format!("Take::take(&{}{name})?", if is_field { "given." } else { "" })
-    } else if type_ == "bool" {
+    } else if type_ == "bool" && member.default.as_deref() != Some("true") {
         format!("given.flag({web_name:?})")
     } else {
         let get = if is_field { format!("given.field({web_name:?}).to") } else { "given.get".to_owned() };
