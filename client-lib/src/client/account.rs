@@ -343,6 +343,7 @@ impl Client {
     pub async fn delete_account(&self, proof: Proof) -> Result<u64, Error> {
         let client = self.clone();
         let delete = async move {
+            let _deleting = client.inner.deleting.lock().await;
             let erase_at_ms = client.api().delete_account(proof, client.accept).await?;
             client.end().await;
             client.inner.store.wipe().await?;

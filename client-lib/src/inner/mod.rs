@@ -92,6 +92,8 @@ pub(crate) struct Inner {
     pub(crate) runtime: Handle,
     /// Held while the client pauses or resumes.
     pausing: tokio::sync::Mutex<()>,
+    /// Held while the account is deleted. The server may end the session before it answers.
+    pub(crate) deleting: tokio::sync::Mutex<()>,
     /// One lock for each conversation, held until a new message is queued.
     turns: Mutex<HashMap<ConversationId, Arc<tokio::sync::Mutex<()>>>>,
     started: Instant,
@@ -209,6 +211,7 @@ impl Inner {
             tasks: TaskTracker::new(),
             runtime: Handle::current(),
             pausing: tokio::sync::Mutex::new(()),
+            deleting: tokio::sync::Mutex::new(()),
             turns: Mutex::default(),
             started: instant(),
         });

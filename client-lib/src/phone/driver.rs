@@ -188,6 +188,8 @@ impl Shared {
 
     /// Closes a client. A device that was logged out shows no more notifications.
     async fn release(&self, client: Client) {
+        // Closing would drop the answer to a deletion, after which the store is emptied.
+        drop(client.inner.deleting.lock().await);
         if client.was_logged_out()
             && let Err(error) = self.forget_push().await
         {
