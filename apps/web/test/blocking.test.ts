@@ -50,7 +50,7 @@ test("chromium: a block and a refusal offer a report first", { skip: !BROWSERS.i
 
   await server.kill();
   const places = `--host 127.0.0.1 --listen ${server.place} --cluster-listen 127.0.0.1:${await reservePort()}`;
-  operate(`restore ../backups --key backup.key --dir ../new ${places}`);
+  operate(`restore ../backups --key backup.key --journal none --dir ../new ${places}`);
   rmSync(server.dir, { recursive: true });
   renameSync(join(server.dir, "../new"), server.dir);
   await server.start();

@@ -227,8 +227,7 @@ fn run(
     shared.hooks.send_replace(directory.rows().hooks().map_err(failed)?);
     shared.policy.stored.send_replace(directory.rows().policy().map_err(failed)?.into());
     let started = Instant::now();
-    let now = shared.clock.for_event(started.elapsed());
-    let core = core(&config, identity, map, found, outbox, now)?;
+    let core = core(&config, identity, map, found, outbox, shared.clock.for_event(started.elapsed()))?;
     let stats = Arc::clone(&shared.stats);
     // Before any client can connect.
     stats.partitions_restoring.set(core.statuses().filter(|(_, of)| of.restoring).count() as u64);

@@ -102,7 +102,7 @@ impl Reloader {
             accounts.len() < EARLY_ACCOUNTS && accounts.iter().all(|account| account.created_ms >= started_ms)
         });
         change(node, |policy| Ok(policy.seeded(&agreed, is_new_server))).await?;
-        let keys = Vec::from_iter(agreed.into_keys()).join(", ");
+        let keys = agreed.into_keys().collect::<Vec<_>>().join(", ");
         tracing::info!(keys, "the cluster has taken these settings from the configuration; `admin set` changes them");
         Ok(())
     }

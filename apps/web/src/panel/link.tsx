@@ -62,7 +62,12 @@ function LinkDialog({ conversation }: { conversation: Conversation }) {
   return (
     <FormDialog title={t("Create a join link")} submit={t("Create link")} action={create}>
       <p>{t("Everybody who has the link can join, so treat it like a password.")}</p>
-      <Select label={t("Valid for")} name="duration" choices={[...DURATIONS, [0, t("No time limit")]]} value={USUAL_MS} />
+      <Select
+        label={t("Valid for")}
+        name="duration"
+        choices={[...DURATIONS, [0, t("No time limit")]]}
+        value={USUAL_MS}
+      />
       <Field label={t("Number of uses")} name="uses" type="number" min={1} placeholder={t("No limit")} />
       <Switch label={t("An admin approves each person")} name="approval" />
     </FormDialog>

@@ -147,7 +147,8 @@ class TimelineModel(private val client: Client, conversation: String, scope: Cor
     fun report(item: TimelineItem, reason: ReportReason, comment: String? = null, onReported: () -> Unit = {}) {
         fun send(accept: Risk?): Unit = act {
             asking(::send) {
-                holder.use { client.report(it.id(), item.author, reason, listOfNotNull(item.position), comment, accept) }
+                val positions = listOfNotNull(item.position)
+                holder.use { client.report(it.id(), item.author, reason, positions, comment, accept) }
             }
             if (isOpen) onReported()
         }

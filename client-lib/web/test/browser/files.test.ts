@@ -127,7 +127,7 @@ for (const name of BROWSERS) {
         const samples = await app.unusualPictures();
         await app.chat.sendFiles(
           samples.map(({ file }) => file),
-          { caption: "unusual" },
+          { caption: "unusual", accept: "location" },
         );
         const { files } = await app.postedItem(app.chat, "unusual");
         const describe = async (file: (typeof files)[number], index: number) => {

@@ -77,7 +77,7 @@ test("a direct conversation and a group are encrypted, also after reopening", { 
   await assert.rejects(alice.verifyIdentity(bob.account, "12345"), { kind: "invalidInput" });
   await alice.verifyIdentity(bob.account, digits);
   assert.deepEqual(await alice.safetyNumber(bob.account), { digits, isVerified: true, hasChanged: false });
-  await bob.resetEncryption();
+  await bob.resetEncryptionWithPassword(PASSWORD);
   await say(await bob.conversation(direct.id), "new keys");
   await first(alice.encryption(), ([state]) => state?.changedIdentities.includes(bob.account));
   const timeline = (await alice.conversation(direct.id)).timeline();

@@ -257,7 +257,7 @@ fn the_retention_leaves_the_events_that_a_purge_leaves() {
         let mut messages = [Vec::new(), Vec::new()];
         for round in 0..300 {
             let draw = xxhash_rust::xxh3::xxh3_64_with_seed(&u64::to_le_bytes(round), seed);
-            let place = usize::from(draw % 4 == 0);
+            let place = usize::from(draw.is_multiple_of(4));
             let target = messages[place].get((draw >> 8) as usize % messages[place].len().max(1)).copied();
             posts[place] += 1;
             let no = posts[place];
