@@ -107,6 +107,10 @@ impl Evidence {
 
     /// Returns the orders that fit the file. They give different dates.
     pub(crate) fn orders(&self) -> Vec<DateOrder> {
+        // Without a date in numbers, the order has no effect.
+        if self.readings.iter().all(|reading| reading.range.is_none()) {
+            return vec![DateOrder::Dmy];
+        }
         let mut fitting: Vec<_> = ORDERS.into_iter().zip(self.readings).collect();
         fitting.retain(|(_, reading)| reading.invalid.is_none());
         // If the year comes last, ymd reads days as years, and the file seems far longer.
