@@ -116,7 +116,7 @@ pub(crate) fn custom_data(
     }
 }
 
-/// What an edit does to the custom data of its message.
+/// The effect of an edit on the message's custom data.
 pub(crate) enum DataEdit {
     Keep,
     Replace(Option<CustomData>),

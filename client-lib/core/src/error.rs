@@ -50,7 +50,7 @@ pub enum Error {
     #[error("{harm}\n{} ({risk:?}).", .risk.advice())]
     NeedsConsent {
         risk: Risk,
-        /// What would happen, in English sentences for the user.
+        /// An English description of the disclosure or loss, for the user.
         harm: String,
     },
     /// The conversation, account or message is unknown to the store or to the server.

@@ -119,8 +119,8 @@ pub(crate) struct Keyring {
     pub(crate) audiences: BTreeMap<ConversationId, Audience>,
     /// The device's own clock. A server that stops its clock cannot keep old keys in use.
     pub(crate) wall_ms: u64,
-    /// Whether the app asks its user about the new readers of a verified group. With `false`, it
-    /// accepts them all. If it has not said, posts wait, and their outcomes fail.
+    /// The app's rule for new readers of a verified group. With `true`, the app asks its user. With
+    /// `false`, it accepts all readers. With `None`, posts wait, and their outcomes fail.
     pub(crate) asks_about_readers: Option<bool>,
     /// True if a tree has brought news, until the device asks for the shared verifications.
     pub(crate) lacks_verifications: bool,

@@ -34,7 +34,7 @@ class SessionModel(private val phone: Phone, scope: CoroutineScope) : ScreenMode
     @Volatile private var user: Pair<String, suspend () -> Client>? = null
 
     /**
-     * What a log-out, or the log-in of another account, would delete of what only this device has.
+     * The data that only this device has, and that a log-out or another account's log-in deletes.
      * The action waits for [acceptLoss] or [cancelLoss].
      */
     val loss: StateFlow<Loss?> = mutableLoss.asStateFlow()

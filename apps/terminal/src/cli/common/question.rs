@@ -13,7 +13,7 @@ pub fn has_person() -> bool {
     stdin().is_terminal() && stdout().is_terminal() && stderr().is_terminal()
 }
 
-/// Who answers the question before a command discloses or destroys something.
+/// The source of consent for a command that discloses or destroys something.
 #[derive(Debug, Clone, Copy)]
 pub enum Consent {
     /// The command has `--yes`.

@@ -76,7 +76,7 @@ pub struct JournalEntry {
     pub lineage: Lineage,
     /// A time after the records were read, in milliseconds of the Unix epoch.
     pub time_ms: u64,
-    /// Whether the series has every subject with this entry.
+    /// True if this entry completes a snapshot, so that the series covers every subject.
     pub ends_snapshot: bool,
     pub parts: Vec<JournalPart>,
 }

@@ -1,7 +1,7 @@
 //! Gives the groups of a restored partition the access that the journal of the backups has.
 //!
-//! Nobody joins, and no group opens. Nothing here reads an event, so a thin replica gets the same
-//! rows as a whole one.
+//! This module adds no member and opens no group. It reads no events, so a thin replica gets the
+//! same rows as a whole one.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;

@@ -17,7 +17,7 @@ public final class SessionModel: ScreenModel {
     public private(set) var state = State.opening
     /// True during an action. Other actions are ignored meanwhile, such as a second tap.
     public private(set) var isBusy = false
-    /// What a log-out, or the log-in of another account, would delete of what only this device has.
+    /// The data that only this device has, and that a log-out or another account's log-in deletes.
     /// The action waits for `acceptLoss` or `cancelLoss`.
     public private(set) var loss: Loss?
     /// Why the client does not reach its server. The user stays logged in, and messages wait.
