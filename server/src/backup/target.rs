@@ -15,14 +15,15 @@ use rove_core::cluster::membership::SPREAD_MEMBERS;
 use super::repository::LOST_AND_FOUND;
 use super::{BackupError, kill};
 use crate::config::portable::packed_files;
-use crate::config::{Config, Source};
+use crate::config::{Config, Source, Written};
 
 const CONFIG: &str = "rove.toml";
 pub(crate) const UNFINISHED: &str = "rove.toml.restoring";
 /// Marks the data directory too, which another configuration may name.
 pub(crate) const HALF_DATA: &str = "restoring";
 /// The entries that each attempt writes again, besides the packed files and the node's certificate.
-const QUICK: [&str; 7] = ["ca", "ca.pem", "backup.key", "directory", "cluster.json", "time.json", super::memory::FILE];
+const QUICK: [&str; 8] =
+    ["ca", "ca.pem", "backup.key", "directory", "cluster.json", "time.json", super::memory::FILE, Written::FILE];
 /// The entries that take long: the conversations, and the files.
 const STATE: &str = "state";
 const MEDIA: [&str; 2] = ["files", "avatars"];

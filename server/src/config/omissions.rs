@@ -16,7 +16,6 @@ use super::settings::{self, OmissionRisk};
 use super::{Config, ConfigError, ProxyUrl, Source, keys, spelling};
 use crate::storage::notes::NoteFile;
 
-const FILE: &str = "settings.json";
 const PROXY: &str = "proxy.url";
 /// Keys whose values a start cannot keep. The note lacks the password of the proxy, and a rehearsal
 /// must be known before the environment is read.
@@ -63,9 +62,12 @@ pub(crate) struct Written {
 }
 
 impl Written {
+    /// The name of its file in the data directory.
+    pub(crate) const FILE: &str = "settings.json";
+
     /// Returns what the last run has stored. A new node and an earlier release have stored nothing.
     pub(crate) fn recall(data_dir: &Path) -> Self {
-        NoteFile::new(data_dir, FILE).read().unwrap_or_default()
+        NoteFile::new(data_dir, Self::FILE).read().unwrap_or_default()
     }
 
     /// Returns the memory for restored data of this release, whose first start is no upgrade.
@@ -75,7 +77,7 @@ impl Written {
 
     /// Stores this for the next start, if it differs from the stored one.
     pub(crate) fn store(&self, data_dir: &Path) -> std::io::Result<()> {
-        if *self == Self::recall(data_dir) { Ok(()) } else { NoteFile::new(data_dir, FILE).write(self) }
+        if *self == Self::recall(data_dir) { Ok(()) } else { NoteFile::new(data_dir, Self::FILE).write(self) }
     }
 
     /// Keeps a value in force until the file has one, as if the file had lost its line.
