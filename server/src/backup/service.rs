@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures::StreamExt as _;
+use futures::{FutureExt as _, StreamExt as _};
 use parking_lot::Mutex;
 use rove_core::backup::{Memory, Standing, due_ms};
 use tokio::runtime::Handle;
@@ -204,9 +204,12 @@ impl Backups {
 
     /// Runs until `stop` is cancelled.
     pub(crate) async fn watch(self: Arc<Self>, nodes: Arc<Nodes>, stop: CancellationToken) {
+        let this = self.clone();
+        let until = stop.clone();
+        nodes.set_store_backups(move |others| this.clone().remember(others, until.clone()).boxed());
         let remembering = async {
             loop {
-                self.remember(&nodes, &stop).await;
+                self.clone().remember(nodes.backups(), stop.clone()).await;
                 tokio::time::sleep(READY_EVERY).await;
             }
         };
@@ -220,9 +223,10 @@ impl Backups {
     }
 
     /// Adds what the other nodes remember, and notices that this node has lost its `[backup]`.
-    async fn remember(self: &Arc<Self>, nodes: &Nodes, stop: &CancellationToken) {
-        let (this, others, id) = (self.clone(), nodes.backups(), self.node.id());
-        let stored = blocking(stop, move || {
+    async fn remember(self: Arc<Self>, others: Vec<Memory>, stop: CancellationToken) {
+        let this = self.clone();
+        let id = self.node.id();
+        let stored = blocking(&stop, move || {
             let update = |memory: &mut Memory| {
                 for theirs in &others {
                     memory.merge(theirs);
@@ -326,7 +330,7 @@ impl Backups {
         // A node with a new disk learns from the others that the repository is its own.
         if self.section().is_some() && self.memory.get().writers.is_empty() {
             stop.run_until_cancelled(nodes.seen_afresh()).await;
-            self.remember(nodes, stop).await;
+            self.clone().remember(nodes.backups(), stop.clone()).await;
         }
         let mut known: Option<Schedule> = None;
         while !stop.is_cancelled() {

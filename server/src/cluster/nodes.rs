@@ -148,6 +148,7 @@ pub enum TransferError {
 
 pub type CountSessions = Arc<dyn Fn() -> usize + Send + Sync>;
 type OtherNotes = Box<dyn Fn() -> Notes + Send + Sync>;
+type StoreBackups = Box<dyn Fn(Vec<Memory>) -> BoxFuture<'static, ()> + Send + Sync>;
 
 /// The nodes of the cluster.
 pub struct Nodes {
@@ -162,6 +163,7 @@ pub struct Nodes {
     pub(super) health: Mutex<OwnHealth>,
     settings: Mutex<BTreeMap<String, String>>,
     other_notes: OnceLock<OtherNotes>,
+    store_backups: OnceLock<StoreBackups>,
 }
 
 impl fmt::Debug for Nodes {
@@ -191,6 +193,7 @@ impl Nodes {
             health: Mutex::default(),
             settings: Mutex::default(),
             other_notes: OnceLock::new(),
+            store_backups: OnceLock::new(),
         })
     }
 
@@ -240,6 +243,14 @@ impl Nodes {
     /// Sets the source of [`Notes::problems`] and [`Notes::backups`]. Only the first call counts.
     pub fn set_notes(&self, notes: impl Fn() -> Notes + Send + Sync + 'static) {
         let _ = self.other_notes.set(Box::new(notes));
+    }
+
+    /// Sets what stores the peers' memory of the backups. Only the first call counts.
+    pub(crate) fn set_store_backups(
+        &self,
+        store: impl Fn(Vec<Memory>) -> BoxFuture<'static, ()> + Send + Sync + 'static,
+    ) {
+        let _ = self.store_backups.set(Box::new(store));
     }
 
     pub fn leaving(&self) -> &Arc<Leaving> {
@@ -371,6 +382,9 @@ impl Nodes {
             }
             Some(Question::News(from)) => Box::pin(async move {
                 join_all(self.cluster.iter().map(|cluster| self.ask(cluster, from))).await;
+                if let Some(store) = self.store_backups.get() {
+                    store(self.backups()).await;
+                }
                 report::answer(&())
             }),
             // `confirmation` answers this one, also before the replicas start.
@@ -378,7 +392,8 @@ impl Nodes {
         }
     }
 
-    /// Returns when the connected peers have the report of this node, at the latest after 2 s.
+    /// Returns when the connected peers have the report of this node, and its memory of the backups
+    /// is on their disks. Waits for at most 2 s.
     pub(crate) async fn share_notes(&self) {
         let Some(cluster) = &self.cluster else { return };
         let news = Question::News(self.node.id()).encode();
