@@ -53,8 +53,11 @@ async fn no_restore_gives_a_revoked_access_back() {
     let key = admin(home, "bot key create shop --scopes all");
     let mut session = alice.connect(server).await;
     let group = session.group(2, "Board", &[bob.account()]).await;
+    let (_, tokens) = http3::post(server, "/v1/log-in", &json!({ "handle": "bob", "password": PASSWORD })).await;
+    let used = json!({ "refresh_token": tokens["refresh_token"] });
     at(home, &["backup", "run"]).succeeded();
 
+    assert_eq!(http3::post(server, "/v1/refresh", &used).await.0, 200);
     change_password(server, alice, PASSWORD, NEW_PASSWORD).await;
     let path = format!("/v1/devices/{}", stolen.device.0);
     assert_eq!(http3::call(server, Method::DELETE, &path, &alice.token, None).await.0, 204);
@@ -79,6 +82,7 @@ async fn no_restore_gives_a_revoked_access_back() {
             logs_in(&new, "deleted", PASSWORD).await,
             is_member(&new, &bob, group).await,
         ];
+        assert_eq!(http3::post(&new, "/v1/refresh", &used).await.0, 401, "a used refresh token");
         let is_undone = entries == "none";
         assert_eq!((has_access, notes.contains("are undone")), ([is_undone; 6], is_undone), "{number}: {notes}");
         assert_eq!(logs_in(&new, "alice", NEW_PASSWORD).await, !is_undone);
@@ -117,6 +121,21 @@ async fn people_go_on_after_a_restore_without_those_whom_they_have_shut_out() {
     assert!(nila.prints("history #Board").contains("4711"));
     assert!(!otto.prints("members #Board").contains("mal") && otto.prints("blocked").contains("mal"));
     assert!(!mal.prints("history #Board").contains("4711"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_timer_that_was_set_after_the_backup_still_counts() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut server = Server::start(&dir.path().join("node"));
+    let [otto, nila] = ["otto", "nila"].map(|handle| Rove::sign_up(&server, dir.path(), handle));
+    otto.posts("send @nila hello");
+    nila.posts("send @otto hello");
+    back_up(&server, dir.path());
+    otto.prints("settings @nila --keep 1h");
+    has_journal(server.dir()).await;
+    restore_with(&mut server, dir.path(), &[]);
+    nila.posts("send @otto secret");
+    assert!(otto.prints("history @nila --json").contains(r#""expires_s":3600"#));
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -172,7 +172,7 @@ fn compare(
 /// Returns whether the backup has the accounts of a subject.
 fn has_accounts(directory: &Directory<'_>, subject: ConversationSubject) -> Result<bool, Failure> {
     let accounts: &[AccountId] = match subject {
-        ConversationSubject::Group(_) => &[],
+        ConversationSubject::Group(_) | ConversationSubject::Timer(_) => &[],
         ConversationSubject::Block(blocker, blocked) => &[blocker, blocked],
         ConversationSubject::Member(_, account)
         | ConversationSubject::Privacy(account)

@@ -3,8 +3,9 @@
 //! 1. Each partition is installed like a snapshot, with the voters of the new cluster. At its first
 //!    start, the node begins each log after the snapshot. A thin replica gets no history or files.
 //! 2. The [journal](rove_core::backup::journal) ends the access that has ended since the backup.
-//! 3. The directory forgets the old members, and is [reconciled](rove_core::backup::reconcile)
-//!    with the partitions. It records the restore, so that clients notice it.
+//! 3. The directory forgets the old members and the refresh tokens, and is
+//!    [reconciled](rove_core::backup::reconcile) with the partitions. It records the restore, so
+//!    that clients notice it.
 //! 4. `cluster.json` names the new nodes. Without the file, the empty log would count as a new
 //!    disk, and two empty nodes could form a cluster with it and outvote its data.
 //! 5. The cluster gets a new certificate authority, so that no old node can connect.
@@ -282,6 +283,7 @@ impl Restorer<'_, '_> {
         notes.extend(self.journal((state, &mut rows), entry, restored_ms)?);
         let adopt = || -> Result<(), Box<dyn std::error::Error>> {
             rows.forget_members()?;
+            rows.forget_refresh_tokens()?;
             let blocked = rows.blocked()?;
             reconcile(&mut rows, &blocked, state, manifest.partitions.len().try_into()?)?;
             rows.put_restore(&RestoreRow { restored_ms, backup_ms: entry.time_ms })?;

@@ -199,6 +199,13 @@ impl DirectoryRows<Transaction<'_>> {
         self.execute("DELETE FROM members", [])
     }
 
+    /// Deletes all refresh tokens, for a restored directory: any of them may have been used since.
+    /// Devices get new ones with their secrets.
+    pub fn forget_refresh_tokens(&mut self) -> Result<(), DirectoryError> {
+        self.execute("DELETE FROM refresh_token", [])?;
+        self.execute("DELETE FROM token_family", [])
+    }
+
     pub fn commit(self) -> Result<(), DirectoryError> {
         self.connection.commit().map_err(noted(&self.damage))
     }

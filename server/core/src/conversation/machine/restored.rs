@@ -36,8 +36,11 @@ impl PartitionMachine {
                 ConversationAccess::Block(blocker, blocked, true) => {
                     Membership::new(&mut tx, &mut self.rosters, None).set_block(*blocker, *blocked, true)?;
                 }
-                // The end of a block reads events, and ends no access.
-                ConversationAccess::Block(.., false) => {}
+                ConversationAccess::Timer(id, Some(seconds)) => {
+                    Membership::new(&mut tx, &mut self.rosters, None).restore_timer(*id, *seconds)?;
+                }
+                // The end of a block or of a timer ends no access.
+                ConversationAccess::Block(.., false) | ConversationAccess::Timer(_, None) => {}
                 ConversationAccess::Privacy(account, privacy) => {
                     Records::new(&mut tx).replace_privacy(*account, *privacy)?;
                 }

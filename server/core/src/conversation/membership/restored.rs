@@ -59,6 +59,17 @@ impl<S: StateRead> Membership<'_, '_, S> {
         })
     }
 
+    /// Sets the timer that the members have chosen last, because they go on relying on it.
+    pub(crate) fn restore_timer(&mut self, id: ConversationId, seconds: u64) -> Result<(), ReadError> {
+        let Some(row) = self.tx.find_conversation(id)?.filter(|row| !row.is_deleted()) else { return Ok(()) };
+        let mut settings = row.settings();
+        if settings.keep_s() == Some(seconds) {
+            return Ok(());
+        }
+        settings.set(Setting::Keep.to(&seconds));
+        self.tx.shared_change(id, |row| row.store_settings(&settings))
+    }
+
     /// Each account is the author of its own change, because the journal does not know who made it.
     pub(crate) fn restrict_members(
         &mut self,

@@ -22,6 +22,7 @@ pub enum ConversationSubject {
     Block(AccountId, AccountId),
     Privacy(AccountId),
     Vaults(AccountId),
+    Timer(ConversationId),
 }
 
 /// The order of variants and fields is the format in the backups.
@@ -33,6 +34,8 @@ pub enum ConversationAccess {
     Privacy(AccountId, PrivacyRow),
     /// The vaults that a code can open.
     Vaults(AccountId, Vec<VaultId>),
+    /// The seconds after which new messages disappear, in any kind of conversation.
+    Timer(ConversationId, Option<u64>),
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -64,6 +67,7 @@ impl ConversationAccess {
             Self::Block(blocker, blocked, _) => ConversationSubject::Block(blocker, blocked),
             Self::Privacy(account, _) => ConversationSubject::Privacy(account),
             Self::Vaults(account, _) => ConversationSubject::Vaults(account),
+            Self::Timer(id, _) => ConversationSubject::Timer(id),
         }
     }
 }
@@ -116,13 +120,14 @@ impl ConversationSubject {
                 if EventPrefix::of(body).is_ok_and(|event| event.kind == EventKind::SettingsChanged) =>
             {
                 visit(Self::Group(*conversation));
+                visit(Self::Timer(*conversation));
             }
             _ => {}
         }
     }
 
-    /// Returns the present access. `None` if the partition does not know the subject, or if its
-    /// conversation is no group.
+    /// Returns the present access. `None` if the partition does not know the subject, or if a
+    /// subject of groups names another kind of conversation.
     pub fn read(self, store: &impl StateRead, partition: PartitionId) -> Result<Option<ConversationAccess>, ReadError> {
         let group =
             |id| conversation(store, partition, id).map(|row| row.filter(|row| row.kind == ConversationKind::Group));
@@ -135,6 +140,9 @@ impl ConversationSubject {
             Self::Block(blocker, blocked) => row::<BlockRow>(store, &keys::block(partition, blocker, blocked))?
                 .map(|row| ConversationAccess::Block(blocker, blocked, row.blocked)),
             Self::Privacy(account) => Some(ConversationAccess::Privacy(account, privacy(store, partition, account)?)),
+            Self::Timer(id) => {
+                conversation(store, partition, id)?.map(|row| ConversationAccess::Timer(id, row.keep_s()))
+            }
             Self::Vaults(account) => {
                 Some(ConversationAccess::Vaults(account, usable_vaults(store, partition, account)?))
             }
@@ -142,7 +150,8 @@ impl ConversationSubject {
     }
 }
 
-/// A page of all access in a partition. It lacks the vaults, because an ended one leaves no row.
+/// A page of all access in a partition. It lacks the vaults, because an ended one leaves no row,
+/// and the timers that are off.
 #[derive(Debug, Default)]
 pub struct AccessPage {
     pub records: Vec<ConversationAccess>,
@@ -186,6 +195,10 @@ pub fn page(
                 })?;
             }
             page.records.extend(record);
+            if let ConversationSubject::Group(id) = subject {
+                let timer = ConversationSubject::Timer(id).read(store, partition)?;
+                page.records.extend(timer.filter(|timer| matches!(timer, ConversationAccess::Timer(_, Some(_)))));
+            }
         }
     }
     Ok(page)

@@ -71,7 +71,7 @@ fn random_command(conversation: ConversationId, below: &mut impl FnMut(u64) -> u
     let is_on = below(2) == 0;
     let set =
         |field| ConversationCommand::ChangeSettings { actor, conversation, changes: vec![RowField::from(&field)] };
-    match below(40) {
+    match below(43) {
         0 if is_on => ConversationCommand::Group { conversation, change: GroupChange::Delete { by: actor.account } },
         0..12 => change_command(actor, conversation, &[(other, role)]),
         12..16 => ConversationCommand::Ask {
@@ -86,6 +86,7 @@ fn random_command(conversation: ConversationId, below: &mut impl FnMut(u64) -> u
         30..33 => set(if is_on { Setting::History.to(&true) } else { Setting::History.to_default() }),
         33..35 => set(Right::Add.setting().to(&role)),
         35..39 => ConversationCommand::Block { actor, peer: other.account, blocked: is_on },
+        39..42 => set(if is_on { Setting::Keep.to(&(3_600_u64 << below(2))) } else { Setting::Keep.to_default() }),
         _ => ConversationCommand::SetPrivacy { actor, presence: Audience::Conversations, activity: is_on },
     }
 }
@@ -114,6 +115,7 @@ fn check_group(restored: &MemoryStore, world: &World, id: ConversationId, seed: 
     assert!(row.is_open() <= last.is_open() && row.shares_history() <= last.shares_history(), "{seed}");
     assert!(row.settings().link().is_none_or(|link| Some(link) == last.settings().link()), "{seed}");
     assert_eq!(row.settings().get(Right::Add.setting()), last.settings().get(Right::Add.setting()), "{seed}");
+    assert!(last.keep_s().is_none() || row.keep_s() == last.keep_s(), "{seed}");
     let members = read::members(restored, PARTITION, id, AccountId(0), 99).unwrap();
     let owners = members.iter().filter(|(_, member)| member.role == Role::Owner).count();
     assert_eq!((row.member_count as usize, row.owner_count as usize), (members.len(), owners), "{seed}");
@@ -149,6 +151,7 @@ fn a_restored_partition_gives_no_access_that_has_ended_since_its_backup() {
         for _ in 0..15 {
             run_with_journal(&mut world, random_command(id, &mut below), &mut journal);
         }
+        journal.retain(|_, record| !matches!(record, ConversationAccess::Timer(_, None)));
         assert_eq!(journal, snapshot(&world.store), "{seed}: a change was not noticed");
 
         let changed: Vec<_> = journal.values().filter(|new| backup.get(&new.subject()) != Some(new)).cloned().collect();
