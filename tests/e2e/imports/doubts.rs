@@ -61,8 +61,11 @@ fn whatsapp_chats_and_strangers_with_one_name_stay_apart() {
     let trial = whatsapp(&server, "Crew", unclear, &["--dry-run", "--same", "Lind, Ada=tea"]).unwrap();
     assert_eq!(trial["chats"], json!([{ "title": "Crew", "members": ["tea"], "former": ["jo"] }]));
     assert!(trial["notes"].to_string().contains("Jo (id jo, line 3) in Crew"), "{trial}");
+    assert!(whatsapp(&server, "Crew", unclear, &[]).unwrap_err().contains("Jo (id jo, line 3) in Crew"));
     assert_eq!(outcome(whatsapp(&server, "Crew", unclear, &["--keep", "Jo"])), "3 [jo,lind,_ada]");
     assert_eq!(outcome(whatsapp(&server, "Crew", unclear, &[])), "0 [jo,lind,_ada]");
+    let unclear = "0 Eli: a|1 Flo: b|2 Uma removed Flo from the community|3 Eli: c";
+    assert_eq!(outcome(whatsapp(&server, "Sails", unclear, &["--left", "Flo"])), "3 [eli]");
 
     let unknown = "0 Kim: a|1 Lu: b|2 Lu poistui|3 Kim: c";
     let trial = whatsapp(&server, "Oars", unknown, &["--dry-run"]).unwrap();

@@ -22,6 +22,22 @@ pub(super) fn name_outsiders(archive: &Archive, homes: &BTreeMap<ChannelNo, Home
     }
 }
 
+/// Names the people who lose a private group on a guess, in the channels that `includes`.
+pub(super) fn name_doubted(archive: &Archive, includes: impl Fn(ChannelNo) -> bool, doubts: &mut Doubts) {
+    const DOUBTED: &str = "These people may have left, so they see nothing after their last message. --left USER \
+        confirms that. --keep USER keeps a member, but cannot add one again";
+    for (number, channel) in &archive.channels {
+        if channel.kind != ChannelKind::Private || !includes(*number) {
+            continue;
+        }
+        for (id, line) in channel.doubted.iter().filter(|(id, _)| !channel.members.contains(*id)) {
+            if let Some(person) = archive.people.get(id) {
+                doubts.add(DOUBTED, format_args!("{} (id {id}, line {line}) in {}", person.username, channel.title));
+            }
+        }
+    }
+}
+
 /// Names the files of new messages that only a flag or a setting would save.
 pub(super) fn name_lost_files(
     earlier: Earlier<'_>,

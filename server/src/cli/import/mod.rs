@@ -154,7 +154,8 @@ pub(super) struct Options {
     /// Also import pictures and videos whose location cannot be removed for sure
     #[arg(long)]
     accept_locations: bool,
-    /// Do not ask before files are left out for good, or non-members get private messages
+    /// Do not ask before files or doubtful members are left out for good, or non-members get
+    /// private messages
     #[arg(long)]
     yes: bool,
     /// List the accounts, the members and all guesses, but change nothing
@@ -329,7 +330,7 @@ fn import(admin: &Admin, command: &ImportCommand, options: &Options) -> Result<S
         Finder { earlier, same: &same, added: known.keys().copied().collect(), doubts: &mut doubts, homes, namesakes };
     finder.find(&mut archive)?;
     let Finder { homes, namesakes, .. } = finder;
-    name_doubted(&archive, &mut doubts);
+    consent::name_doubted(&archive, |_| true, &mut doubts);
     let files = archive
         .export
         .as_ref()
@@ -347,6 +348,8 @@ fn import(admin: &Admin, command: &ImportCommand, options: &Options) -> Result<S
     }
     if !options.dry_run {
         let mut harms = Doubts::default();
+        let changes_members = |number| homes[&number].existing.is_none() || !homes[&number].leaving.is_empty();
+        consent::name_doubted(&archive, changes_members, &mut harms);
         consent::name_outsiders(&archive, &homes, &mut harms);
         if let Some(files) = &files {
             consent::name_lost_files(earlier, &archive, &homes, files, &mut harms)?;
@@ -403,21 +406,10 @@ fn remove(archive: &mut Archive, users: &[String]) -> Result<(), ImportError> {
         let person = people::named(archive, "--left", user)?;
         for (_, channel) in archive.channels.iter_mut().filter(|(_, channel)| channel.kind == ChannelKind::Private) {
             channel.former.extend(channel.members.take(&person));
+            channel.former.extend(channel.doubted.remove_entry(&person).map(|(person, _)| person));
         }
     }
     Ok(())
-}
-
-fn name_doubted(archive: &Archive, doubts: &mut Doubts) {
-    const DOUBTED: &str = "These people may have left, so they see nothing after their last message. --keep USER keeps \
-        a member, but cannot add one again";
-    for (_, channel) in archive.channels.iter().filter(|(_, channel)| channel.kind == ChannelKind::Private) {
-        for (id, line) in channel.doubted.iter().filter(|(id, _)| !channel.members.contains(*id)) {
-            if let Some(person) = archive.people.get(id) {
-                doubts.add(DOUBTED, format_args!("{} (id {id}, line {line}) in {}", person.username, channel.title));
-            }
-        }
-    }
 }
 
 /// Returns a valid title or display name.
