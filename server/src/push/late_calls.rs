@@ -93,6 +93,10 @@ async fn pass(push: &Push, (partition, bot): (PartitionId, AccountId)) -> (Parti
     (partition, bot)
 }
 
+pub(super) fn warn_of_removal(bot: AccountId) {
+    tracing::warn!(%bot, "a bot's webhook has answered 410, and is removed; `admin bot webhook` sets it again");
+}
+
 /// Queues a call, and returns whether it needs no further attempt.
 async fn attempt(push: &Push, partition: PartitionId, call: LateCall) -> bool {
     let Some(mut ready) = look_late(push, partition, call).await else { return false };
@@ -102,12 +106,16 @@ async fn attempt(push: &Push, partition: PartitionId, call: LateCall) -> bool {
         return false;
     }
     match verdict.await {
-        Ok(Verdict::Delivered | Verdict::Rejected(_)) => true,
+        Ok(Verdict::Delivered) => true,
         Ok(Verdict::Gone) => {
+            warn_of_removal(call.bot);
             _ = push.node.run(&DirectoryCommand::DropPush { device, digest: Some(digest) }).await;
             true
         }
         // If the call is unwanted because the webhook was replaced, the next pass calls the new one.
-        Ok(Verdict::Unwanted | Verdict::GivenUp(_) | Verdict::Replaced | Verdict::Unfinished) | Err(_) => false,
+        Ok(
+            Verdict::Unwanted | Verdict::GivenUp(_) | Verdict::Rejected(_) | Verdict::Replaced | Verdict::Unfinished,
+        )
+        | Err(_) => false,
     }
 }

@@ -138,6 +138,27 @@ async fn rove_7_14_2_a_bot_that_was_down_for_days_gets_its_messages() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_bot_gets_the_message_that_its_proxy_has_answered_with_404() {
+    let dir = tempfile::tempdir().unwrap();
+    let hook = Webhook::start(Http::Any).await;
+    let keys = format!("partitions = 1\n{}", config(dir.path(), "", &[hook.section(dir.path())]));
+    let mut server = Server::start_with(dir.path(), &keys);
+    let bot = with_webhook(&server, &hook);
+    let alice = Person::sign_up(&server, "alice").await;
+    let mut session = alice.connect(&server).await;
+    let id = session.group(1, "", &[bot.account]).await;
+    hook.server.always(Some(Fault::Status(404, None, String::new())));
+    session.say(id, "hello", &[bot.account]).await;
+    until("a second call", async || count(&server, "failed") >= 2).await;
+
+    hook.server.always(None);
+    // The restart ends the pause before the next attempt.
+    assert!(tokio::task::block_in_place(|| server.terminate()).success());
+    tokio::task::block_in_place(|| server.restart());
+    assert_eq!(hook.calls.next().await.json["content"]["text"], "hello");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_webhook_keeps_its_secret_until_the_operator_asks_for_a_new_one() {
     let dir = tempfile::tempdir().unwrap();
     let hook = Webhook::start(Http::Any).await;

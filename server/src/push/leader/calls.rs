@@ -70,10 +70,15 @@ impl Leader {
         let job = job.done(move |verdict| {
             drop(place);
             let gone = (verdict == Verdict::Gone).then_some((device, digest));
+            if gone.is_some() {
+                late_calls::warn_of_removal(call.bot);
+            }
             // A call that ends with the sender is not settled: the next leader makes it.
             let left = left.load(Ordering::Relaxed) || verdict == Verdict::Unfinished;
             // An unwanted call may belong to a webhook that has been replaced.
-            let late = (!left && matches!(verdict, Verdict::GivenUp(_) | Verdict::Unwanted)).then_some(call);
+            // A rejection may come from a proxy, while the bot behind it is down.
+            let has_failed = matches!(verdict, Verdict::GivenUp(_) | Verdict::Unwanted | Verdict::Rejected(_));
+            let late = (!left && has_failed).then_some(call);
             ended.lock().push(Ended { partition, epoch, sent, gone, left, late });
             news.wake();
         });
