@@ -167,7 +167,7 @@ async fn set_webhook(
     };
     let actor = find_with_device(&api, &handle).await?;
     let device = actor.device;
-    let old = read(&api, move |directory| directory.push_target(device)).await?.filter(|_| !new_secret);
+    let old = if new_secret { None } else { read(&api, move |directory| directory.push_target(device)).await? };
     let secret = match old.map(|row| push.opened(&row)) {
         Some(Some(Target::Webhook { secret, .. })) => String::clone(&secret),
         Some(None) => {

@@ -134,7 +134,7 @@ async fn list(
     let mut rows = find(&api, MessageId(after), move |row| closed || !row.closed, limit + 1).await?;
     let has_more = rows.len() > limit;
     rows.truncate(limit);
-    let next = rows.last().filter(|_| has_more).map(|(number, _)| number.0);
+    let next = if has_more { rows.last().map(|(number, _)| number.0) } else { None };
     let events = |row: &ReportRow| -> Vec<Event> {
         row.events.iter().filter_map(|event| Event::decode_body(Bytes::copy_from_slice(event)).ok()).collect()
     };

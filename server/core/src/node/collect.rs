@@ -22,7 +22,7 @@ impl Node {
             let has_room = !self.rounds.is_log_full() || self.rounds.is_log_late(self.now.clock);
             let proposes = has_room && !self.rounds.is_full(writer);
             let ahead_ms = if partition == DIRECTORY { 0 } else { self.now.dates_ahead_ms };
-            let time_ms = self.now.time_ms.filter(|_| proposes).map(|time_ms| time_ms + ahead_ms);
+            let time_ms = if proposes { self.now.time_ms.map(|time_ms| time_ms + ahead_ms) } else { None };
             let Some(one) = self.partitions.get_mut(&partition) else { continue };
             let mut outputs = PartitionOutputs::default();
             let asked = loop {

@@ -111,7 +111,8 @@ pub fn read(path: &Path, options: &Options, into: &mut Collector) -> Result<(), 
     entries::read(&export, &name, layout, |entry| reader.entry(&entry))?;
     let Reader { members, unused_files, .. } = reader;
     // A member may have typed the name of any file in a folder such as Downloads.
-    if let Some(other) = unused_files.first().filter(|_| !export.is_zip())
+    if !export.is_zip()
+        && let Some(other) = unused_files.first()
         && let Some(file) = files.difference(&unused_files).find(|name| !is_named_by_whatsapp(name))
     {
         let problem = format!(

@@ -100,8 +100,10 @@ impl App {
         let search = &mut self.search;
         let (Some(mut query), Some(next)) = (search.query.clone(), search.last.next.clone()) else { return };
         if !search.is_running && search.found.len() < search.wanted {
-            (search.is_running, query.after) = (true, Some(next));
-            let (number, client) = (search.number, self.client.accepting(search.accept));
+            search.is_running = true;
+            query.after = Some(next);
+            let number = search.number;
+            let client = self.client.accepting(search.accept);
             self.jobs.spawn(async move {
                 let results = client.search_history(&query).await;
                 Done::Searched(Box::new((number, results.map(|results| (query, results)))))
