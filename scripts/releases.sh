@@ -83,7 +83,10 @@ examine() (
     # With its own cache, the release does not replace today's installation of rove-check.
     ROVE_CACHE_DIR=$home pinned_python "$package" || exit
     "$venv/pip" install --quiet --disable-pip-version-check --no-deps --no-build-isolation --force-reinstall "$package" || exit
-    server_settings=(ROVE_POLICY_SIGNALS=true)
+    # The release expects public metrics.
+    openssl rand -hex 32 >"$1/admin-token"
+    server_settings=(ROVE_POLICY_SIGNALS=true ROVE_ADMIN_PUBLIC_METRICS=true ROVE_ADMIN_LISTEN=127.0.0.1:0
+        "ROVE_ADMIN_TOKEN_FILE=$1/admin-token")
     ROVE_BIN=$bin start_cluster 1 || exit
     "$venv/rove-check" server "$address" --timeout 30 --strict | sed -u '/^ok /d' || status=1
     "$venv/rove-check" client --server "$address" --timeout 30 -- "$venv/python3" "$package/adapters/terminal.py" |

@@ -94,12 +94,13 @@ def operator(stage: Stage) -> None:
         operate(f"admin account {action} bob --json")
     operate("admin account show nobody --json", codes=(1,))
     operate("admin account list --json")
+    operate("reload --json")
     operate("admin set accounts.sign_up invitation")
     stage.rove("carla", "sign-up carla", codes=(5,))
     stage.rove("carla", "sign-up carla --invitation {}", operate("admin invite"))
     operate("admin import irc rove '{}/irc/2024-05-31.log' --source irc --time-zone UTC --rename-taken --json", SAMPLES)
     operate("admin import slack '{}/slack' --source slack --rename-taken --json", SAMPLES)
-    for line in ("admin purge --before 2000-01-01 --yes", "media check", "reload", "cluster wait"):
+    for line in ("admin purge --before 2000-01-01 --yes", "media check", "cluster wait"):
         operate(f"{line} --json")
     for line in ("backup run", "backup list", "backup verify --read", "cluster status", "admin metrics"):
         operate(line)
