@@ -49,6 +49,22 @@ async fn the_server_gets_an_encrypted_text_only_with_consent() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_search_needs_consent_before_a_new_device_has_its_list() {
+    let world = World::start();
+    let (alice, bob) = tokio::join!(world.keyed("alice"), world.keyed("bob"));
+    let _carol = world.plain("carol").await;
+    encrypted_direct(&alice, &bob).await;
+    for (handle, expected) in [("alice", Some(Risk::Disclosure)), ("carol", None)] {
+        let options = Options::new(rove_client::StoreLocation::Memory);
+        let new = Client::log_in(&world.server.address(), handle, rove_tests::people::PASSWORD, options).await.unwrap();
+        assert!(expected.is_none() || new.search_discloses(None));
+        let found = new.search_history(&SearchQuery::new("okapi")).await;
+        assert!(found.iter().all(|found| found.partial.is_none()));
+        assert_eq!(risk_of(found), expected);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_file_keeps_its_location_only_with_consent() {
     let world = World::start();
     let alice = world.plain("alice").await;

@@ -14,7 +14,7 @@ const WORDS = 5;
 
 /** Asks a team's server for the open groups that a text may name, unless the chat is encrypted. */
 export function lookUpNames(chat: Chat, text: string): void {
-  if (!chat.isEncrypted.peek()) void lookUpGroups(chat.conversation.id, namedWords(text).slice(0, WORDS));
+  if (!chat.isEncrypted.peek()) void lookUpGroups(namedWords(text).slice(0, WORDS));
 }
 
 /** A plain text in which the names of groups are links. */

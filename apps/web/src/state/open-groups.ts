@@ -2,7 +2,6 @@
 
 import { computed, signal } from "@preact/signals";
 import type { OpenGroup } from "rove-client";
-import { ignore } from "./errors.ts";
 import { client, connection, isTeam } from "./session.ts";
 import { browseGroups, firstPages } from "./team.ts";
 
@@ -50,9 +49,9 @@ export async function listOpenGroups(): Promise<void> {
   });
 }
 
-/** Loads the groups that words of a conversation may name, unless those words are secret. */
-export async function lookUpGroups(conversation: string, words: readonly string[]): Promise<void> {
-  if (!isDue() || (await client.searchDiscloses(conversation).catch(ignore)) !== false) return;
+/** Loads the groups that words may name. The server gets the words. */
+export async function lookUpGroups(words: readonly string[]): Promise<void> {
+  if (!isDue()) return;
   await listOpenGroups();
   for (const word of isWhole ? [] : words) {
     await once(word, FRESH_MS, async () => keep(word, (await browseGroups(word)).items));

@@ -107,6 +107,40 @@ test("a new device reads nothing until a code gives it the keys and the history"
   }
 });
 
+test("a new device asks about a reader that the account has not accepted", { timeout }, async (t) => {
+  const server = await startServer(t);
+  const [phone, bob, eve] = [
+    await withKeys(t, server, "alice"),
+    await withKeys(t, server, "bob"),
+    await withKeys(t, server, "eve"),
+  ];
+  const group = await bob.createEncryptedGroup("Family", [phone.account]);
+  await say(group, "hello");
+  const atPhone = await phone.conversation(group.id);
+  await textsUntil(atPhone, "hello");
+  await phone.verifyIdentity(bob.account, (await bob.safetyNumber(phone.account)).digits);
+  async function link(readsFirst: boolean): Promise<Conversation> {
+    const device = await closedAfter(t, Client.logIn(server.address, "alice", PASSWORD));
+    if (readsFirst) {
+      const items = (await device.conversation(group.id)).timeline();
+      await first(items, (items) => items.some(({ notice }) => notice?.kind === "notOpened"));
+    }
+    const code = await phone.createLinkCode();
+    await Promise.all([phone.sendHistory(code), device.useCode(code)]);
+    return device.conversation(group.id);
+  }
+
+  const early = await link(false);
+  await group.changeMembers([{ account: eve.account, role: "member" }]);
+  for (const chat of [early, await link(false), await link(true)]) {
+    await assert.rejects(say(chat, "okapi"), { kind: "needsConsent", risk: "newReader" });
+  }
+  await first(atPhone.summaries(), ({ readers }) => readers?.unaccepted.length === 1);
+  await atPhone.acceptReaders([eve.account]);
+  await say(atPhone, "welcome");
+  await say(await link(false), "tapir");
+});
+
 test("a revoked store stays for its account, and a log-out saves it", { timeout }, async (t) => {
   const server = await startServer(t);
   const store = temporaryDirectory();
