@@ -213,7 +213,7 @@ pub fn name_in(client: &Client, info: &AccountInfo) -> String {
 /// Returns the account with this handle or user id.
 pub async fn account(client: &Client, handle: &str) -> Result<AccountInfo, Error> {
     let handle = handle.trim_start_matches('@');
-    if let Some(user) = users::find(client, handle).await {
+    if let Some(user) = client.find_typed_user(handle).await? {
         return Ok(user);
     }
     let found = client.find_accounts(&[handle]).await?.pop();

@@ -93,7 +93,7 @@ async fn find(client: &Client, handles: &[String]) -> Result<BTreeMap<String, Ac
     let mut handles: Vec<&str> = handles.iter().map(|handle| rove_text::bare_handle(handle)).collect();
     let mut found = BTreeMap::new();
     for user_id in &handles {
-        found.extend(users::find(client, user_id).await.map(|user| ((*user_id).to_owned(), user.account)));
+        found.extend(client.find_typed_user(user_id).await?.map(|user| ((*user_id).to_owned(), user.account)));
     }
     handles.retain(|user_id| !found.contains_key(*user_id));
     let by_handle = client.find_accounts(&handles).await?;

@@ -4,13 +4,8 @@
 use rove_client::{AccountInfo, Client, ConversationSummary, is_generated_handle};
 
 /// Returns an account with its user id in place of a generated handle.
-pub fn by_id(client: &Client, mut info: AccountInfo) -> AccountInfo {
-    if is_generated_handle(&info.handle)
-        && let Some(user_id) = client.user_id(info.account)
-    {
-        info.handle = user_id;
-    }
-    info
+pub fn by_id(client: &Client, info: AccountInfo) -> AccountInfo {
+    AccountInfo { handle: client.typed_name(&info), ..info }
 }
 
 /// Like [`by_id`], for all accounts of a summary.
@@ -25,13 +20,4 @@ pub fn summary_by_ids(client: &Client, mut summary: ConversationSummary) -> Conv
 pub fn own_name(client: &Client) -> String {
     let user_id = if is_generated_handle(client.handle()) { client.own_user_id() } else { None };
     user_id.unwrap_or_else(|| client.handle().to_owned())
-}
-
-/// Returns the user with this id, if this account is a user too. The id may be in quotes.
-pub async fn find(client: &Client, user_id: &str) -> Option<AccountInfo> {
-    if !is_generated_handle(client.handle()) {
-        return None;
-    }
-    let unquoted = user_id.strip_prefix('"').and_then(|rest| rest.strip_suffix('"'));
-    client.find_users(&[unquoted.unwrap_or(user_id)]).await.ok()?.pop()
 }

@@ -33,6 +33,22 @@ impl Client {
         self.api().find_users(user_ids).await
     }
 
+    /// Returns the account of a typed user id, if this account is a backend's user too. `None` if
+    /// the name can only be a handle.
+    ///
+    /// # Errors
+    /// [`Error::InvalidArgument`] if another known account has this id as its handle. The results
+    /// of [`Client::typed_name`] name each of them.
+    pub async fn find_typed_user(&self, name: &str) -> Result<Option<AccountInfo>, Error> {
+        self.api().find_typed_user(name).await
+    }
+
+    /// Returns the user id or the handle of an account. If a user id is the handle of another known
+    /// account, they are `"carol"` and `carol#1234`. [`Client::create_direct`] accepts all forms.
+    pub fn typed_name(&self, account: &AccountInfo) -> String {
+        BackendView::of(&self.inner.client_naming(account.account)).typed_name(account)
+    }
+
     /// Returns the text that mentions an account: `@` and its handle, or the id of a backend's
     /// user. An id that is not like a handle is in quotes: `@"anna@example.org"`.
     pub fn mention_of(&self, account: &AccountInfo) -> String {

@@ -13,6 +13,7 @@ use rove_protocol::wire::List;
 use super::reply::response;
 use super::{Api, Reply, Shell, request};
 use crate::client::{Answer, BackendView, Client, Command};
+use crate::conversation::consent::Standing;
 use crate::conversation::join::{GroupLink, Joined, LinkOptions};
 use crate::conversation::preference::Flag;
 use crate::conversation::settings::{self, History, SettingChange, notes_id};
@@ -90,18 +91,28 @@ fn known_direct(core: &Client, handle: &str) -> Option<ConversationId> {
     named.min_by_key(|conv| !conv.is_encrypted()).map(|conv| conv.row.id)
 }
 
+/// Returns whether the server must first say that no user has the handle of this conversation's
+/// peer as its id. Offline, a conversation that the user has accepted counts.
+fn may_mean_user(core: &Client, handle: &str, id: ConversationId) -> bool {
+    let is_accepted = core.conversation(id).is_some_and(|conv| conv.row.standing == Standing::Normal);
+    BackendView::of(core).handle_owner(handle).is_some() && (core.session_id().is_some() || !is_accepted)
+}
+
 impl<S: Shell> Api<S> {
     /// Returns the direct conversation with the account of this handle or user id, from the device
     /// if it has it. Creates it if there is none.
     pub async fn create_direct(&self, handle: &str) -> Result<ConversationId, Error> {
         let handle = rove_text::bare_handle(handle);
-        if let Some(id) = self.0.look(|core| known_direct(core, handle)) {
+        self.0.look(|core| BackendView::of(core).check_unambiguous(handle))?;
+        let known = self.0.look(|core| known_direct(core, handle));
+        if let Some(id) = known.filter(|id| !self.0.look(|core| may_mean_user(core, handle, *id))) {
             return Ok(id);
         }
         let not_found = || Error::NotFound(format!("an account with the handle \"{handle}\""));
-        let found = match self.typed_user(handle).await {
-            None => self.find_accounts(&[handle]).await?.first().map(|info| info.account),
-            user => user,
+        let found = match (self.find_typed_user(handle).await?, known) {
+            (Some(user), _) => Some(user.account),
+            (None, Some(id)) => return Ok(id),
+            (None, None) => self.find_accounts(&[handle]).await?.first().map(|info| info.account),
         };
         // The server cannot free a pinned handle by denying its account.
         let peer = found.or_else(|| self.0.look(|core| core.trust().pinned_account(handle)));

@@ -68,14 +68,18 @@ impl<S: Shell> Api<S> {
         };
         let mut search = query.request(cursor.before);
         search.check().map_err(|_| Error::TooLong { what: "the search", limit: limits::SEARCH_TEXT })?;
-        if !query.local && !search.text.is_empty() && self.search_discloses(query.conversation) {
-            Risk::Disclosure.check(accept, DISCLOSED)?;
+        let mut is_local = query.local;
+        if !is_local && !search.text.is_empty() && query.conversation.is_none() && accept != Some(Risk::Disclosure) {
+            is_local = !self.await_list().await;
+            if !is_local && self.search_discloses(None) {
+                Risk::Disclosure.check(accept, DISCLOSED)?;
+            }
         }
         let limit = search.limit as usize;
         let mut wanted = Wanted { conversation: query.conversation, limit, ..Wanted::new(&search.text) };
         let (mut results, newest) = (SearchResults::default(), wanted.before);
         match cursor.source {
-            Source::Server { .. } if query.local => cursor.source = Source::Device(Partial::Offline, newest),
+            Source::Server { .. } if is_local => cursor.source = Source::Device(Partial::Offline, newest),
             Source::Server { .. } if query.after.is_some() => {
                 match self.search_step(&search, cursor.before == start).await? {
                     Err(partial) => cursor.source = Source::Device(partial, newest),
@@ -120,9 +124,22 @@ impl<S: Shell> Api<S> {
     }
 
     /// Returns whether a search gives the server words that may be those of encrypted messages. A
-    /// search in one conversation never does.
+    /// search in one conversation never does. Until a new device has the list of conversations,
+    /// every other search may.
     pub fn search_discloses(&self, conversation: Option<ConversationId>) -> bool {
-        conversation.is_none() && self.0.look(|core| core.conversations().any(Conversation::is_encrypted))
+        let may_have_encrypted =
+            |core: &Client| !core.has_loaded_list() || core.conversations().any(Conversation::is_encrypted);
+        conversation.is_none() && self.0.look(may_have_encrypted)
+    }
+
+    /// Waits until a new device has the list of conversations. Returns false without a connection.
+    async fn await_list(&self) -> bool {
+        while !self.until(CONNECT_MS, Client::has_loaded_list).await {
+            if self.0.look(|core| core.session_id().is_none() || core.is_closed()) {
+                return false;
+            }
+        }
+        true
     }
 
     /// Returns the account with this handle, or else the only one with this word in its name.
@@ -133,6 +150,7 @@ impl<S: Shell> Api<S> {
         if key.is_empty() {
             return Ok(None);
         }
+        self.0.look(|core| BackendView::of(core).check_unambiguous(name))?;
         let by_handle = |core: &Client| {
             let known = core.names().values().map(|info| (info.account, &info.handle));
             let mut all = [(core.account().account, &core.account().handle)].into_iter().chain(known);
@@ -143,8 +161,8 @@ impl<S: Shell> Api<S> {
             && self.0.look(by_handle).is_none()
             && self.until(CONNECT_MS, |core| core.session_id().is_some()).await
         {
-            if let Some(user) = self.typed_user(name).await {
-                return Ok(Some(user));
+            if let Some(user) = self.find_typed_user(name).await? {
+                return Ok(Some(user.account));
             }
             if let Some(info) = self.find_accounts(&[name]).await?.pop() {
                 return Ok(Some(info.account));

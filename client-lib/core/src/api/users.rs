@@ -1,6 +1,6 @@
 //! The users and conversations of a backend, by the app's ids.
 
-use rove_protocol::ids::{AccountId, ConversationId};
+use rove_protocol::ids::ConversationId;
 use rove_protocol::limits;
 use rove_protocol::message::{AccountRef, ConversationInfo, FindByKey, FindUsers, GetProfiles, UserRef};
 use rove_protocol::registry::{ErrorCode, Method, Role};
@@ -8,7 +8,7 @@ use rove_protocol::registry::{ErrorCode, Method, Role};
 use super::reply::response;
 use super::{Api, Shell, request};
 use crate::client::{BackendView, Client};
-use crate::error::Error;
+use crate::error::{Error, ErrorKind};
 use crate::types::AccountInfo;
 
 /// How long an opened store waits for the server's verdict on its device, and a stored key for its
@@ -67,12 +67,26 @@ impl<S: Shell> Api<S> {
         Ok(self.0.look(|core| user_ids.iter().filter_map(|id| BackendView::of(core).user(id).cloned()).collect()))
     }
 
-    /// Returns the account of a name that a user of a backend has typed as an id.
-    pub(super) async fn typed_user(&self, user_id: &str) -> Option<AccountId> {
+    /// Returns the account of a name that a user of a backend has typed as an id, or as the result
+    /// of [`BackendView::typed_name`]. `None` if the name can only be a handle.
+    pub async fn find_typed_user(&self, name: &str) -> Result<Option<AccountInfo>, Error> {
         if !self.0.look(|core| BackendView::of(core).is_user()) {
-            return None;
+            return Ok(None);
         }
-        Some(self.find_users(&[user_id]).await.ok()?.pop()?.account)
+        let owner_of = |handle| self.0.look(|core| BackendView::of(core).handle_owner(handle).cloned());
+        if let Some((handle, account)) = name.rsplit_once('#')
+            && let Some(owner) = owner_of(handle).filter(|owner| owner.account.to_string() == account)
+        {
+            return Ok(Some(owner));
+        }
+        let unquoted = name.strip_prefix('"').and_then(|rest| rest.strip_suffix('"'));
+        let user_ids: Vec<&str> = [name].into_iter().chain(unquoted).collect();
+        let users = match self.find_users(&user_ids).await {
+            Err(error) if error.kind() == ErrorKind::Offline && owner_of(name).is_some() => return Err(error),
+            users => users.unwrap_or_default(),
+        };
+        self.0.look(|core| BackendView::of(core).check_unambiguous(name))?;
+        Ok(users.into_iter().next())
     }
 
     /// Loads the user ids that the accounts of an answer lack, and names the nameless ones by them.

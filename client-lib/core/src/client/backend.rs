@@ -6,6 +6,7 @@ use rove_protocol::registry::{ErrorCode, EventKind};
 use super::conversations::view;
 use super::{Client, Conversation, FeedId};
 use crate::accounts::users::mention_of;
+use crate::error::Error;
 use crate::feed::Change;
 use crate::messages::streamed::StreamedMessage;
 use crate::messages::timeline::ItemId;
@@ -47,6 +48,47 @@ impl<'a> BackendView<'a> {
     pub(crate) fn user(self, user_id: &str) -> Option<&'a AccountInfo> {
         let profiles = self.0.conversations.base.table.profiles();
         profiles.names().values().find(|info| profiles.user_id(info.account) == Some(user_id))
+    }
+
+    /// Returns the known account with this handle, for a user of a backend. It may not be the user
+    /// who has this id.
+    pub(crate) fn handle_owner(self, handle: &str) -> Option<&'a AccountInfo> {
+        if !self.is_user() {
+            return None;
+        }
+        let key = rove_text::handle_key(handle);
+        self.0.names().values().find(|info| !info.is_deleted() && rove_text::handle_key(&info.handle) == key)
+    }
+
+    /// Returns the account with this handle, if another known account has it as its user id.
+    fn namesake(self, name: &str) -> Option<&'a AccountInfo> {
+        let user = self.user(name)?;
+        self.handle_owner(name).filter(|owner| owner.account != user.account)
+    }
+
+    /// Fails if a name is the user id of one known account, and the handle of another.
+    pub(crate) fn check_unambiguous(self, name: &str) -> Result<(), Error> {
+        let Some(owner) = self.namesake(name) else { return Ok(()) };
+        Err(Error::InvalidArgument(format!(
+            "{name} is both a user id and the handle of another account: write \"{name}\" with the quotes for the \
+             user, or {} for the account",
+            self.typed_name(owner)
+        )))
+    }
+
+    /// Returns the user id or the handle of an account, in a form that means nobody else.
+    pub fn typed_name(self, info: &AccountInfo) -> String {
+        match self.0.user_id(info.account) {
+            Some(user_id) if is_generated_handle(&info.handle) => {
+                if self.namesake(&user_id).is_some() {
+                    format!("\"{user_id}\"")
+                } else {
+                    user_id
+                }
+            }
+            _ if self.namesake(&info.handle).is_some() => format!("{}#{}", info.handle, info.account),
+            _ => info.handle.clone(),
+        }
     }
 
     /// Returns the reason, if the backend's moderation has refused this post. It may be empty.

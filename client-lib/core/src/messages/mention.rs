@@ -98,6 +98,14 @@ fn mentioned(spans: &[Span]) -> Vec<AccountId> {
     found
 }
 
+/// Returns the accounts whose handles are among the mentions. One that is also a user id may mean
+/// either, so both are told, if they are members.
+fn namesakes(spans: &[Span], accounts: &[(AccountId, String)]) -> Vec<AccountId> {
+    let mentions = spans.iter().filter(|span| matches!(span.kind, SpanKind::Mention(_)));
+    let keys = mentions.map(|span| rove_text::handle_key(rove_text::bare_handle(&span.text)));
+    keys.filter_map(|key| accounts.iter().find(|(_, handle)| *handle == key)).map(|(account, _)| *account).collect()
+}
+
 /// Gives a draft the mentions of its text among `accounts`, and the kept ones. The draft is
 /// unresolved if the server may know more.
 pub(crate) fn apply(draft: &mut Draft, open: Unresolved, accounts: &[(AccountId, String)]) {
@@ -109,7 +117,7 @@ pub(crate) fn apply(draft: &mut Draft, open: Unresolved, accounts: &[(AccountId,
     let extensions = std::mem::take(&mut draft.extensions).with_flag(PostExtension::Everyone, everyone);
     draft.extensions = extensions.with_flag(PostExtension::Here, only_here);
     draft.mentions = mentioned(&spans);
-    for account in &open.kept {
+    for account in namesakes(&spans, accounts).iter().chain(&open.kept) {
         if draft.mentions.len() < limits::MENTIONS && !draft.mentions.contains(account) {
             draft.mentions.push(*account);
         }

@@ -202,6 +202,10 @@ pub async fn find(client: &Client, target: &str) -> Result<ConversationId, Failu
         }
     }
     match (found.as_slice(), meaning) {
+        // For a backend's user, the name may also be a user id.
+        ([one], Meaning::Handle(handle)) if client.own_user_id().is_some() && !is_absent(client, *one) => {
+            Ok(client.create_direct(&handle).await?)
+        }
         ([one], _) => Ok(*one),
         ([], Meaning::Id(id)) => Ok(id),
         ([], Meaning::Title(title)) => Err(match unsynced {
