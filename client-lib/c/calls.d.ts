@@ -461,20 +461,20 @@ export interface Calls {
    */
   "attach": { args: Record<never, never>; result: Attached };
   /** Creates an account, and logs in. */
-  "signUp": { args: { server: string; handle: string; password: string; invitation?: string }; result: Attached };
+  "signUp": { args: T.Consent & { server: string; handle: string; password: string; invitation?: string }; result: Attached };
   /**
    * Adds this device to an account. With `keeps`, it never empties the store of another account.
    */
-  "logIn": { args: { server: string; handle: string; password: string; keeps?: boolean }; result: Attached };
+  "logIn": { args: T.Consent & { server: string; handle: string; password: string; keeps?: boolean }; result: Attached };
   /** Logs in with an ID token of the server's OIDC issuer, or with a token from your backend. */
-  "logInWithIdToken": { args: { server: string; idToken: string; handle?: string; keeps?: boolean }; result: Attached };
+  "logInWithIdToken": { args: T.Consent & { server: string; idToken: string; handle?: string; keeps?: boolean }; result: Attached };
   /**
    * Opens the store of one of your backend's users, and closes that of the previous user. After the
    * kind `loggedOut`, fetch a token and call `logInAsUser`.
    */
   "openAsUser": { args: { server: string; userId: string }; result: Attached };
   /** Like `openAsUser`, and logs in with the token if that is needed. */
-  "logInAsUser": { args: { server: string; userId: string; idToken: string }; result: Attached };
+  "logInAsUser": { args: T.Consent & { server: string; userId: string; idToken: string }; result: Attached };
   /** Sets a new password with a password reset code, and returns the handle. */
   "resetPassword": { args: { server: string; code: string; newPassword: string }; result: string };
   /** Logs this device out, and empties the store. Returns whether the server knows of it. */

@@ -1,21 +1,14 @@
-//! Logouts that the server does not know of yet (spec/http.md, 7.4).
+//! Keeps each [`PendingLogOut`] as a file in the folder `FILE.logouts`.
 //!
-//! A logout empties the store also without a network. The device then still exists at the server,
-//! which goes on sending its push notifications. So the folder `FILE.logouts` keeps a file for each
-//! such device, with a token that can only revoke it. Files are only added and removed, so an app
-//! and its extension need no lock.
+//! Files are only added and removed, so an app and its extension need no lock.
 
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
-use base64::Engine as _;
-use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use futures::FutureExt as _;
 use ring::digest::{SHA256, digest};
-use rove_client_core::requests::http::HttpRequest;
+use rove_client_core::storage::log_out::{MAX_LOG_OUTS, PendingLogOut};
 use rove_client_core::storage::store::AccountRow;
-use rove_protocol::registry::ErrorCode;
-use serde::{Deserialize, Serialize};
 
 use crate::files::blocking;
 use crate::net::Network;
@@ -23,44 +16,19 @@ use crate::store::{log_outs_of, open_private};
 use crate::system::disk_error;
 use crate::{Error, ServerAddress, StoreLocation, http_api};
 
-/// Limit of kept logouts. Each needs a login, which finishes the others of its server. So more
-/// than one is rare.
-const MAX_LOG_OUTS: usize = 8;
 const EXTENSION: &str = "json";
 
-/// The content of a file.
-#[derive(Serialize, Deserialize)]
-struct LogOut {
-    server: String,
-    device: u64,
-    token: String,
+fn sha256(bytes: &[u8]) -> Vec<u8> {
+    digest(&SHA256, bytes).as_ref().to_vec()
 }
 
-fn token(secret: &[u8]) -> String {
-    URL_SAFE_NO_PAD.encode(digest(&SHA256, &[b"rove/1 log-out", digest(&SHA256, secret).as_ref()].concat()))
-}
-
-impl LogOut {
-    /// Tells the server, and then removes `file`.
-    async fn finish(self, file: PathBuf) -> Result<(), Error> {
-        let server: ServerAddress = self.server.parse()?;
-        let request = HttpRequest {
-            method: "POST",
-            path: "/v1/finish-log-out".to_owned(),
-            bearer: None,
-            key: format!("log-out-of-device-{}", self.device),
-            body: Some(serde_json::json!({ "device": self.device, "token": self.token }).to_string().into()),
-        };
-        match http_api::call(&Network::new(&server.trust, None)?, &server, &request).await {
-            // With the error, the server does not have this device any more.
-            Ok(_) | Err(Error::Server { code: ErrorCode::Unauthenticated, .. }) => {
-                // If the file stays, the server gets a repeat.
-                blocking(move || Ok(std::fs::remove_file(file))).await.map(drop)
-            }
-            // A suspension may end.
-            Err(error) => Err(error),
-        }
-    }
+/// Tells the server, and then removes `file`.
+async fn finish(log_out: PendingLogOut, file: PathBuf) -> Result<(), Error> {
+    let server: ServerAddress = log_out.server.parse()?;
+    let network = Network::new(&server.trust, None)?;
+    PendingLogOut::outcome(http_api::call(&network, &server, &log_out.request()).await)?;
+    // If the file stays, the server gets a repeat.
+    blocking(move || Ok(std::fs::remove_file(file))).await.map(drop)
 }
 
 /// The unfinished logouts of one store. A store in memory has none.
@@ -79,7 +47,7 @@ fn files(folder: &Path) -> io::Result<Vec<PathBuf>> {
     Ok(files)
 }
 
-fn write(folder: &Path, log_out: &LogOut) -> Result<(), Error> {
+fn write(folder: &Path, log_out: &PendingLogOut) -> Result<(), Error> {
     let failed = |error| disk_error(folder.display(), &error);
     std::fs::create_dir_all(folder).map_err(failed)?;
     for oldest in files(folder).map_err(failed)?.iter().rev().skip(MAX_LOG_OUTS - 1) {
@@ -93,7 +61,7 @@ fn write(folder: &Path, log_out: &LogOut) -> Result<(), Error> {
     std::fs::rename(&partial, partial.with_extension(EXTENSION)).map_err(failed)
 }
 
-fn read(folder: &Path) -> io::Result<Vec<(PathBuf, LogOut)>> {
+fn read(folder: &Path) -> io::Result<Vec<(PathBuf, PendingLogOut)>> {
     let mut log_outs = Vec::new();
     for file in files(folder)? {
         match std::fs::read(&file).map(|json| serde_json::from_slice(&json)) {
@@ -121,7 +89,7 @@ impl LogOuts {
     /// Notes that the device of `account` has logged out. `server` has all known nodes.
     pub(crate) async fn add(&self, server: &ServerAddress, account: &AccountRow) -> Result<(), Error> {
         let Some(folder) = self.0.clone() else { return Ok(()) };
-        let log_out = LogOut { server: server.to_string(), device: account.device.0, token: token(&account.secret) };
+        let Some(log_out) = PendingLogOut::new(server.to_string(), account, sha256) else { return Ok(()) };
         blocking(move || write(&folder, &log_out)).await
     }
 
@@ -135,14 +103,22 @@ impl LogOuts {
         let Some(folder) = self.0.clone() else { return Ok(()) };
         let log_outs = blocking(move || read(&folder).map_err(|error| disk_error(folder.display(), &error))).await?;
         // At once, so that a server which is gone does not delay the others.
-        let attempts = log_outs.into_iter().map(|(file, log_out)| log_out.finish(file).boxed());
+        let attempts = log_outs.into_iter().map(|(file, log_out)| finish(log_out, file).boxed());
         futures::future::join_all(attempts).await.into_iter().collect()
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use base64::Engine as _;
+    use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+
     use super::*;
+
+    fn token(secret: &[u8]) -> String {
+        let account = AccountRow { secret: secret.to_vec().into(), ..AccountRow::default() };
+        PendingLogOut::new(String::new(), &account, sha256).unwrap().token
+    }
 
     #[test]
     fn logout_tokens_match_the_vectors() {
@@ -155,7 +131,8 @@ mod tests {
     #[test]
     fn the_folder_is_limited_and_a_damaged_file_hides_no_other() {
         let dir = tempfile::tempdir().unwrap();
-        let log_out = |device: u64| LogOut { server: String::new(), device, token: token(&device.to_be_bytes()) };
+        let log_out =
+            |device: u64| PendingLogOut { server: String::new(), device, token: token(&device.to_be_bytes()) };
         for device in 0..20 {
             write(dir.path(), &log_out(device)).unwrap();
         }

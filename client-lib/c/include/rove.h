@@ -62,7 +62,10 @@ typedef void (*rove_callback)(void *context, bool is_error, const char *json, si
  *                      a store. Without it, the client uses the Phone of the Kotlin or Swift adapter.
  *   "app"              optional: the name and version of the program, for the server's logs
  *   "deviceName"       optional: the name of this device in the account's list of devices
- *   "askAboutReaders"  optional: as in the TypeScript library */
+ *   "askAboutReaders"  optional: as in the TypeScript library
+ *   "ignoreUnknownFields"
+ *                      optional: true lets calls have further fields. It is for a wrapper whose
+ *                      compiler checks the arguments */
 rove_status rove_open(const char *options, rove_client *client);
 
 /* Starts the call `name`. `arguments` is a JSON object, or NULL for none. If `call` is not NULL, it

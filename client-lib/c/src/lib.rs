@@ -11,13 +11,14 @@
 //! | `session` | the calls of an account that is logged in, its handles, posts and files |
 //! | `feeds` | the feeds of `rove-client`, as changes of values |
 //! | `store`, `device` | what the clients of one store share |
-//! | `value`, `json`, `failure`, `types` | arguments, results and errors |
+//! | `value`, `json`, `fields`, `failure`, `types` | arguments, results and errors |
 
 mod device;
 mod exports;
 #[path = "../../sdk/dynamic/failure.rs"]
 mod failure;
 mod feeds;
+mod fields;
 mod json;
 mod port;
 mod session;

@@ -10,11 +10,14 @@ use tokio_util::sync::CancellationToken;
 
 use crate::failure::{Failure, Result};
 use crate::feeds::{State, state_of};
-use crate::session::{Session, Started};
+use crate::fields;
+use crate::session::{Session, Started, fields_of_call};
 use crate::store::Store;
 use crate::value::Value;
 
 include!(concat!(env!("OUT_DIR"), "/entries.rs"));
+
+const OPTIONS: [&str; 5] = ["store", "app", "deviceName", "askAboutReaders", "ignoreUnknownFields"];
 
 #[derive(Clone, Copy)]
 enum Secret<'a> {
@@ -28,6 +31,7 @@ enum Secret<'a> {
 pub(crate) struct Port {
     store: Arc<Store>,
     asks_about_readers: Option<bool>,
+    checks_fields: bool,
     /// A login holds the lock, so that the calls after it find its session.
     session: RwLock<Option<Rc<Session>>>,
     closing: CancellationToken,
@@ -35,6 +39,7 @@ pub(crate) struct Port {
 
 impl Port {
     pub(crate) fn open(given: &Value) -> Result<Self> {
+        fields::check(given, &OPTIONS)?;
         let app: Option<String> = given.get("app")?;
         let device_name = given.get("deviceName")?;
         let options = |store| {
@@ -46,7 +51,14 @@ impl Port {
             None => Store::of_app()?,
         };
         let asks_about_readers = given.get("askAboutReaders")?;
-        Ok(Self { store, asks_about_readers, session: RwLock::default(), closing: CancellationToken::new() })
+        let checks_fields = !given.flag("ignoreUnknownFields");
+        Ok(Self {
+            store,
+            asks_about_readers,
+            checks_fields,
+            session: RwLock::default(),
+            closing: CancellationToken::new(),
+        })
     }
 
     pub(crate) fn runtime(&self) -> Handle {
@@ -54,6 +66,10 @@ impl Port {
     }
 
     pub(crate) async fn run(&self, name: &str, given: &Value) -> Result<Value> {
+        if self.checks_fields {
+            let entry = fields::of_call(entries_calls::FIELDS, name).map(<[_]>::to_vec);
+            entry.or_else(|| fields_of_call(name, given)).map_or(Ok(()), |known| fields::check(given, &known))?;
+        }
         match entries_calls::start(self, name, given)? {
             Some(started) => started.await,
             None => self.session().await?.run(name, given).await,
@@ -79,11 +95,11 @@ impl Port {
         self.session.read().await.clone().ok_or_else(missing)
     }
 
-    async fn enter(&self, secret: Secret<'_>) -> Result<(Client, State)> {
+    async fn enter(&self, secret: Secret<'_>, accept: Option<Risk>) -> Result<(Client, State)> {
         let mut session = self.session.write().await;
         let device = self
             .store
-            .enter(async || Box::pin(log_in(&self.store.phone, secret)).await)
+            .enter(async || Box::pin(log_in(&self.store.phone.accepting(accept), secret)).await)
             .await
             .map_err(Failure::entering)?;
         let client = device.client.clone();

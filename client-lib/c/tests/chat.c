@@ -104,7 +104,8 @@ static void bad_arguments_are_errors(void) {
     rove_client client = 0;
     CHECK(rove_open(NULL, &client) == ROVE_NULL_ARGUMENT);
     CHECK(rove_open("{}", NULL) == ROVE_NULL_ARGUMENT);
-    const char *invalid[][2] = {{"", "invalid JSON"}, {"{}", "there is no store"}, {"{\"store\": 1}", "`store`"}};
+    const char *invalid[][2] = {
+        {"", "invalid JSON"}, {"{}", "there is no store"}, {"{\"store\": 1}", "`store`"}, {"{\"ap\": 1}", "`ap`"}};
     for (size_t at = 0; at < sizeof invalid / sizeof *invalid; at++) {
         client = open_with(invalid[at][0]);
         fails(start(client, "attach", "{}"), invalid[at][1]);
@@ -119,6 +120,10 @@ static void bad_arguments_are_errors(void) {
     fails(start(client, "notes", "{}"), "has no account yet");
     fails(start(client, "attach", "{'a': '\xff'}"), "invalid JSON");
     fails(start(client, "signUp", "{'server': '%s', 'handle': 7}", address), "`handle` is missing or invalid");
+    fails(start(client, "send", "{'text': 'a', 'keep_seconds': 5}"), "no field `keep_seconds`");
+    fails(start(client, "sendFiles", "{'files': [{'path': 'a'}, {'Name': 'b'}]}"), "no field `Name`");
+    fails(start(client, "next", "{'handle': 1, 'shows': 'state', 'items': 5}"), "no field `items`");
+    fails(start(client, "logIn", "{'keep': true}"), "no field `keep`");
     close_and_wait(client);
 
     rove_client invalid_numbers[] = {client, 0, UINT64_MAX};

@@ -6,6 +6,8 @@ use std::sync::Arc;
 use rove_client::{Options as RustOptions, StoreLocation};
 
 use crate::error::RoveError;
+use crate::types::accepted;
+use crate::types::app::Risk;
 
 /// The options of a client.
 #[derive(uniffi::Record)]
@@ -30,6 +32,10 @@ pub struct Options {
     /// with `Client::set_foreground`.
     #[uniffi(default = true)]
     pub foreground: bool,
+    /// With `Risk::HistoryLoss`, a login or signup may delete the encrypted and unsent messages of
+    /// another account from the store. A `Phone` ignores it: call `Phone::log_out` instead.
+    #[uniffi(default = None)]
+    pub accept: Option<Risk>,
 }
 
 impl TryFrom<Options> for RustOptions {
@@ -46,6 +52,7 @@ impl TryFrom<Options> for RustOptions {
             device_name: options.device_name,
             invitation: options.invitation,
             foreground: options.foreground,
+            accept: accepted(options.accept)?,
             ..defaults
         })
     }

@@ -26,7 +26,10 @@ export async function openPort(options: LogInOptions, _files: Files, _isShared: 
     throw new RoveError({ kind: "internal", message });
   }
   const { app, deviceName, askAboutReaders } = options;
-  const client = native.open(encode({ store: storePath(options), app, deviceName, askAboutReaders }));
+  // The classes of client-lib/web add fields that only the wasm needs.
+  const ignoreUnknownFields = true;
+  const store = storePath(options);
+  const client = native.open(encode({ store, app, deviceName, askAboutReaders, ignoreUnknownFields }));
   return {
     async call(name, { signal, ...args }) {
       // A login whose token comes late must not close the client of the next user.

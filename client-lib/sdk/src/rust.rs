@@ -225,6 +225,28 @@ fn expression(all: &Definition, group: &Item, call: &Member) -> String {
     })
 }
 
+/// Returns the names of arguments in JSON, and those of their fields after a dot.
+fn paths(all: &Definition, members: &[Member]) -> Vec<String> {
+    let mut found = Vec::new();
+    for member in members {
+        if let Some(options) = all.flattened(member) {
+            found.extend(paths(all, &options.members));
+            continue;
+        }
+        found.push(member.web_name.clone());
+        let mut type_ = &member.type_;
+        while let Type::Optional(inner) | Type::List(inner) = type_ {
+            type_ = inner;
+        }
+        if let Type::Named(name) = type_
+            && all.item(name).kind == Kind::Input
+        {
+            found.extend(paths(all, &all.item(name).members).iter().map(|path| format!("{}.{path}", member.web_name)));
+        }
+    }
+    found
+}
+
 fn group(all: &Definition, group: &Item) -> String {
     let name = &group.name;
     if all.platform == Native {
@@ -249,9 +271,16 @@ fn group(all: &Definition, group: &Item) -> String {
     if all.platform == C {
         let owner = group.sources.first().map_or(name, |(_, owner)| owner);
         let result = if group.kind == Kind::Feeds { "Opening" } else { "Started" };
-        let names = each(&group.members, |call| format!("{:?}, ", call.wasm_name()));
+        let fields = each(&group.members, |call| {
+            let mut paths = paths(all, &call.arguments);
+            if name == "Conversation" {
+                paths.insert(0, "conversation".to_owned());
+            }
+            format!("({:?}, &{paths:?}),\n", call.wasm_name())
+        });
         return format!(
-            "pub(super) const NAMES: &[&str] = &[{names}];\npub(super) fn start<'a>(this: &'a {owner}, name: &str, given: &'a Value) \
+            "pub(super) const FIELDS: crate::fields::FieldTable = &[{fields}];\n\
+             pub(super) fn start<'a>(this: &'a {owner}, name: &str, given: &'a Value) \
              -> Result<Option<{result}<'a>>> {{\nOk(Some(match name {{\n{arms}_ => return Ok(None),\n}}))\n}}\n"
         );
     }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use rove_client_core::api::{Api, Reply};
 use rove_client_core::client::{Command, Credentials, IdTokenLogIn, LogInMethods, PasswordChange, Proof};
-use rove_client_core::storage::handover::{Handover, Kept, other_account};
+use rove_client_core::storage::handover::{Emptying, Handover, Kept};
 use rove_client_core::storage::store::{AccountRow, Change, Loaded};
 use rove_client_core::types::ExportPage;
 use rove_protocol::ids::WriterId;
@@ -219,20 +219,18 @@ impl Client {
         (enter, foreign): (Enter, Foreign),
         options: Options,
     ) -> Result<Self, Error> {
+        let emptying = if foreign == Foreign::Refuse { Emptying::Forbidden } else { Emptying::Allowed(options.accept) };
         if foreign == Foreign::SignUp {
-            handover.check_emptying(options.accept)?;
+            handover.check_emptying(emptying)?;
         }
         let address = handover.address(&server.to_string()).parse()?;
         let in_memory = Options { store: StoreLocation::Memory, ..options.clone() };
         let entered = Self::enter_empty(open_store(&in_memory).await?, &address, enter, in_memory).await?;
         let account = entered.inner.client().account().clone();
         let kept = handover.keep(&account, WriterId(random_bytes()));
-        let refusal = if foreign == Foreign::Refuse {
-            Some(other_account())
-        } else {
-            handover.check_emptying(options.accept).err()
-        };
-        if let Some(error) = refusal.filter(|_| kept.is_none()) {
+        if kept.is_none()
+            && let Err(error) = handover.check_emptying(emptying)
+        {
             entered.log_out().await?;
             return Err(error);
         }

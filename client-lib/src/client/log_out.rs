@@ -17,8 +17,7 @@ const AGAIN: Duration = Duration::from_secs(60);
 /// Completes a logout that an earlier run has begun.
 pub(super) async fn complete(store: &Store, loaded: &Loaded) -> Result<(), Error> {
     let log_outs = LogOuts::beside(store.path());
-    // Without its secret, the device cannot prove the logout.
-    if let Some(account) = loaded.account.as_ref().filter(|account| !account.secret.is_empty())
+    if let Some(account) = &loaded.account
         && let Ok(server) = account.server.parse()
     {
         leave_for_later(&log_outs, &server, account).await;

@@ -8,9 +8,9 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use rove_client_core::client::{Command, IdTokenLogIn};
-use rove_client_core::storage::handover::{Handover, other_account};
+use rove_client_core::storage::handover::{Emptying, Handover};
 use rove_client_core::storage::store::AccountRow;
-use rove_client_core::storage::user_store::{StoreClaim, check_user_id, must_keep};
+use rove_client_core::storage::user_store::{StoreClaim, check_user_id};
 use rove_protocol::ids::WriterId;
 use rove_protocol::transport::TransportError;
 use tokio::sync::OwnedMutexGuard;
@@ -188,9 +188,12 @@ impl<'a> UserLogIn<'a> {
             location = self.own.clone();
             (store, loaded) = open_store(&self.with_store(&location)).await?;
         }
-        if kept.is_none() && must_keep(&loaded) {
+        if kept.is_none()
+            && let Some(handover) = Handover::new(&loaded, true)
+            && let Err(error) = handover.check_emptying(Emptying::Allowed(self.options.accept))
+        {
             entered.log_out().await?;
-            return Err(other_account());
+            return Err(error);
         }
         entered.inner.end().await;
         let options = self.with_store(&location);
@@ -249,6 +252,8 @@ impl Client {
     /// - [`Error::Server`] with `Unauthenticated` if the server refuses both tokens.
     /// - [`Error::Server`] with `Forbidden` if the user's store has unsent posts or keys for
     ///   another server.
+    /// - [`Error::NeedsConsent`] if it has encrypted or unsent messages of an account that was
+    ///   logged out, such as a deleted one with this user id. See [`Options::accept`].
     /// - [`Error::Transport`] with the text of the error of `fetch_token`.
     /// - The errors of the store and of the network.
     pub async fn log_in_as_user<Token, Failure>(

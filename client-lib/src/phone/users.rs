@@ -83,7 +83,7 @@ impl Phone {
     ) -> Result<Client, Error> {
         let hold = Hold::new(&self.shared, Task::Call);
         let opening = self.shared.opening.lock().await;
-        let options = self.shared.named_options();
+        let options = Options { accept: self.accept, ..self.shared.named_options() };
         let foreground = options.foreground;
         let log_in = UserLogIn::new(server, user_id, options)?;
         if let Some(client) = self.shared.open_client(&opening).await {

@@ -209,6 +209,7 @@ export interface LogIn {
   readonly checksPins?: boolean;
   /** True if the log-in must not empty the store. */
   readonly keeps?: boolean;
+  readonly accept?: T.Risk;
 }
 
 /** What the engine knows when a tab attaches. */

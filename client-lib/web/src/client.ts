@@ -34,6 +34,8 @@ export interface LogInOptions extends Options {
   readonly invitation?: string;
   /** For `signUp`: the name that others see, from their first look at the account on. */
   readonly displayName?: string;
+  /** With `historyLoss`, the store may lose the encrypted and unsent messages of another account. */
+  readonly accept?: T.Risk;
 }
 
 /**
@@ -88,7 +90,7 @@ export class Client {
    *
    * If the store is that of a device that was logged out, the same account keeps its messages, keys
    * and unsent posts. Another account gets an empty store. If that would delete encrypted or unsent
-   * messages, the call fails with `needsConsent` until the old account has called `logOut`.
+   * messages, the call fails with `needsConsent` until it has the option `accept`.
    */
   static logIn(server: string, handle: string, password: string, options: LogInOptions = {}): Promise<Client> {
     return Client.#enter("logIn", { server, handle, password }, options);
@@ -182,9 +184,9 @@ export class Client {
   ): Promise<Client> {
     const port = await openPort(options, isShared).catch(fail);
     try {
-      const { deviceName, invitation, displayName } = options;
+      const { deviceName, invitation, displayName, accept } = options;
       const checksPins = platform.checksPins;
-      const logIn = { deviceName, invitation, displayName, checksPins };
+      const logIn = { deviceName, invitation, displayName, accept, checksPins };
       const attached = (await port.call(name, { ...args, ...logIn })) as Attached;
       return new Client(new Caller(port, attached.device), attached);
     } catch (thrown) {

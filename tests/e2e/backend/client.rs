@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use rove_client::{
-    Client, Conversation, Error, Feed, Options, Outcome, Phone, PhoneSystem, SpanKind, StoreLocation, Unsent,
+    Client, Conversation, Error, Feed, Options, Outcome, Phone, PhoneSystem, Risk, SpanKind, StoreLocation, Unsent,
 };
 use rove_protocol::registry::ErrorCode;
 use rove_tests::talk::{say, texts, wait_for_events};
@@ -92,6 +92,29 @@ async fn another_user_neither_sees_nor_destroys_unsent_posts() {
     wait_for_events(&chat, say(&chat, "first").await).await;
     let _ria = enter(&server, "ria", &[]).await.unwrap();
     until("the post of the first user", async || texts(&chat).await == ["first", "unsent"]).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_new_account_with_the_same_user_id_deletes_no_unsent_post_without_consent() {
+    let dir = tempfile::tempdir().unwrap();
+    let (mut server, app) = shop(dir.path(), "").await;
+    let ria = enter(&server, "ria", &[&app.token(&server, "ria").await]).await.unwrap();
+    let chat = order(&ria).await;
+    let handle = ria.handle().to_owned();
+    let account = ria.account();
+    server.kill();
+    chat.post("unsent").await.unwrap();
+    ria.close().await;
+    tokio::task::block_in_place(|| server.restart());
+    assert_eq!(server.admin(&["account", "delete", &handle, "--now"]).0, Some(0));
+    until("a new account", async || app.call(&server, "PUT users/ria", json!({})).await.0 == 201).await;
+
+    let refused = enter(&server, "ria", &[&app.token(&server, "ria").await]).await.unwrap_err();
+    assert!(matches!(refused, Error::NeedsConsent { risk: Risk::HistoryLoss, .. }), "{refused}");
+    let options = Options { accept: Some(Risk::HistoryLoss), ..options(server.dir()) };
+    let token = app.token(&server, "ria").await;
+    let new = Client::open_as_user(&server.address(), "ria", Some(token), options).await.unwrap();
+    assert_ne!(new.account(), account);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -185,6 +208,34 @@ async fn a_phone_keeps_its_last_user_also_if_their_login_fails() {
     assert!(failed.to_string().contains("the backend is down"), "{failed}");
     assert!(phone.client().await.unwrap().is_none());
     assert_eq!(phone.log_in_as_user(&address, "ria", no_token).await.unwrap().own_user_id().as_deref(), Some("ria"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_name_that_is_a_user_id_and_a_handle_means_nobody_by_itself() {
+    let dir = tempfile::tempdir().unwrap();
+    let (server, app) = shop(dir.path(), "").await;
+    app.must(&server, "PUT users/carol", json!({})).await;
+    let ria = app.client(&server, "ria").await;
+    let options = Options::new(StoreLocation::Memory);
+    let stranger = Client::sign_up(&server.address(), "carol", rove_tests::people::PASSWORD, options).await.unwrap();
+    let request = stranger.create_direct(ria.handle()).await.unwrap();
+    say(&stranger.open_conversation(request).await.unwrap(), "hello").await;
+    let peer = || ria.summary(request)?.peer.filter(|peer| peer.handle == "carol");
+    until("the request", async || peer().is_some()).await;
+
+    let refused = ria.create_direct("carol").await.unwrap_err();
+    assert!(matches!(refused, Error::InvalidArgument(_)), "{refused}");
+    let user = ria.find_users(&["carol"]).await.unwrap().remove(0);
+    assert_eq!(ria.typed_name(&user), "\"carol\"");
+    assert_ne!(ria.create_direct("\"carol\"").await.unwrap(), request);
+    assert_eq!(ria.create_direct(&ria.typed_name(&peer().unwrap())).await.unwrap(), request);
+
+    let chat = ria.open_conversation(request).await.unwrap();
+    ria.accept(request).await.unwrap();
+    let seq = say(&chat, "hello @carol").await;
+    wait_for_events(&chat, seq).await;
+    let events = chat.events_after(rove_protocol::ids::Seq(seq.0 - 1), 1).await.unwrap();
+    assert!(events[0].event.mentions.iter().any(|one| one.account == stranger.account()));
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -44,6 +44,14 @@ pub(super) struct Handle {
 
 pub(super) type Handles = RefCell<HashMap<u64, Rc<Handle>>>;
 
+/// Returns the paths of the arguments of a feed. Without a known name, those of all feeds.
+pub(super) fn fields_of_feed(shows: Option<&str>) -> Vec<&'static str> {
+    match shows.and_then(|name| crate::fields::of_call(feeds_calls::FIELDS, name)) {
+        Some(fields) => fields.to_vec(),
+        None => feeds_calls::FIELDS.iter().flat_map(|(_, fields)| *fields).copied().collect(),
+    }
+}
+
 pub(super) fn other_kind() -> Failure {
     Error::InvalidArgument("`handle` is in use for something else".to_owned()).into()
 }

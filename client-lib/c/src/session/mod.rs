@@ -20,6 +20,7 @@ use self::handles::Handles;
 use self::posts::Posts;
 use crate::device::{Device, Wish};
 use crate::failure::{Failure, Result};
+use crate::fields;
 use crate::store::Store;
 use crate::types::LocalFuture;
 use crate::value::Value;
@@ -41,6 +42,17 @@ pub(crate) type Started<'a> = LocalFuture<'a, Result<Value>>;
 
 fn done(result: Value) -> Started<'static> {
     Box::pin(std::future::ready(Ok(result)))
+}
+
+/// Returns the paths of the arguments of a call, or `None` if there is no such call.
+pub(crate) fn fields_of_call(name: &str, given: &Value) -> Option<Vec<&'static str>> {
+    let tables = [sessions_calls::FIELDS, client_calls::FIELDS, conversation_calls::FIELDS];
+    let mut known = tables.into_iter().find_map(|table| fields::of_call(table, name))?.to_vec();
+    if matches!(name, "next" | "older" | "newer") {
+        known.push("shows");
+        known.extend(handles::fields_of_feed(given.field("shows").to()));
+    }
+    Some(known)
 }
 
 pub(crate) struct Session {
@@ -85,7 +97,7 @@ impl Session {
         if let Some(started) = client_calls::start(self.client(), name, given)? {
             return started.await;
         }
-        if !conversation_calls::NAMES.contains(&name) {
+        if fields::of_call(conversation_calls::FIELDS, name).is_none() {
             return Err(Error::InvalidArgument(format!("there is no call `{name}`")).into());
         }
         let conversation = self.conversation(given.get("conversation")?).await?;

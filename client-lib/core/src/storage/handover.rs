@@ -20,7 +20,7 @@ use crate::risk::Risk;
 use crate::storage::store::{AccountRow, Change, Loaded, OutboxRow};
 
 const ONLY_COPY: &str = "This device has encrypted or unsent messages of an account that was logged out, which \
-    another account would delete. Log in as that account to keep them, or log it out first to delete them.";
+    another account would delete. Log in as that account to keep them.";
 
 /// A log-in with a store that has the account of an earlier device.
 #[derive(Debug, Clone, Copy)]
@@ -28,6 +28,14 @@ pub struct Handover<'a> {
     loaded: &'a Loaded,
     earlier: &'a AccountRow,
     checks_pins: bool,
+}
+
+/// Whether a log-in may empty the store of another account.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Emptying {
+    Forbidden,
+    /// With the risk that the call accepts.
+    Allowed(Option<Risk>),
 }
 
 /// How a store passes to a new device of its account.
@@ -62,10 +70,18 @@ impl<'a> Handover<'a> {
         Some(Self { loaded, earlier: loaded.account.as_ref()?, checks_pins })
     }
 
-    /// Fails if an empty store would lose encrypted messages or unsent posts, unless the call
-    /// accepts [`Risk::HistoryLoss`]. A signup checks this before it creates the account.
-    pub fn check_emptying(&self, accept: Option<Risk>) -> Result<(), Error> {
+    /// Decides whether another account may empty the store. A signup checks this before it creates
+    /// the account.
+    ///
+    /// The loss of encrypted messages or unsent posts needs consent. If the earlier device is still
+    /// logged in, its server can take the posts and keys, so no consent is enough.
+    pub fn check_emptying(&self, emptying: Emptying) -> Result<(), Error> {
         let loaded = self.loaded;
+        let Emptying::Allowed(accept) = emptying else { return Err(other_account()) };
+        let has_posts_or_keys = !loaded.outbox.is_empty() || !loaded.keys.is_empty();
+        if has_posts_or_keys && !self.earlier.is_revoked() {
+            return Err(other_account());
+        }
         let has_history = !loaded.keys.is_empty() && loaded.conversations.iter().any(|row| row.settings.is_encrypted());
         let is_unsent = |row: &OutboxRow| {
             row.refused.is_some()

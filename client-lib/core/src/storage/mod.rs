@@ -3,6 +3,7 @@
 pub(crate) mod comparison;
 pub(crate) mod decisions;
 pub mod handover;
+pub mod log_out;
 pub mod loss;
 pub mod lost;
 pub(crate) mod record;

@@ -47,13 +47,6 @@ impl StoreClaim {
     }
 }
 
-/// Returns whether a login must fail instead of emptying the user's own store. That store can have
-/// another account only after a change of the server, or after the user was deleted.
-pub fn must_keep(loaded: &Loaded) -> bool {
-    loaded.account.as_ref().is_some_and(|row| !row.is_revoked())
-        && !(loaded.outbox.is_empty() && loaded.keys.is_empty())
-}
-
 /// Returns an error for an id that no user can have.
 pub fn check_user_id(user_id: &str) -> Result<(), Error> {
     if (1..=limits::USER_ID).contains(&user_id.len()) {

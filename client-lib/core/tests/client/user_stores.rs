@@ -1,9 +1,10 @@
 //! The choice of the store for a backend's user.
 
 use bytes::Bytes;
+use rove_client_core::risk::Risk;
+use rove_client_core::storage::handover::{Emptying, Handover};
 use rove_client_core::storage::store::{AccountRow, AppInfo, Loaded, NameRow};
 use rove_client_core::storage::user_store::StoreClaim::{self, LoggedIn, NeedsLogIn, Other};
-use rove_client_core::storage::user_store::must_keep;
 use rove_client_core::types::AccountInfo;
 use rove_protocol::ids::AccountId;
 
@@ -53,6 +54,9 @@ fn the_store_of_an_earlier_release_is_judged_by_its_profile() {
 #[test]
 fn a_login_does_not_empty_the_keys_of_a_device_that_is_logged_in() {
     let with_keys = |loaded| Loaded { keys: vec![(Bytes::new(), Bytes::new())], ..loaded };
-    assert!(must_keep(&with_keys(store(|_| {}))));
-    assert!(!must_keep(&store(|_| {})) && !must_keep(&with_keys(store(|row| row.refresh_token.clear()))));
+    let may_empty = |loaded| {
+        Handover::new(&loaded, true).unwrap().check_emptying(Emptying::Allowed(Some(Risk::HistoryLoss))).is_ok()
+    };
+    assert!(!may_empty(with_keys(store(|_| {}))));
+    assert!(may_empty(store(|_| {})) && may_empty(with_keys(store(|row| row.refresh_token.clear()))));
 }

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { Client, type FetchToken } from "rove-client";
-import { Backend } from "../support/backend.ts";
+import { Backend, admin } from "../support/backend.ts";
 import { first, textsUntil } from "../support/feeds.ts";
 import { PATIENCE_MS, startServer, temporaryDirectory, until } from "../support/index.ts";
 
@@ -40,6 +40,39 @@ test("users share a place, and open their stores without a server", { timeout },
   const reopened = await again.conversationByKey("order-1");
   await server.start();
   assert.deepEqual(await textsUntil(reopened, "unsent"), ["unsent"]);
+});
+
+test("the next login finishes a logout that had no server", { timeout }, async (t) => {
+  const { server, enter } = await setUp(t);
+  const ria = await enter("ria");
+  await server.kill();
+  assert.equal(await ria.logOut(), false);
+  await assert.rejects(
+    enter("ria", () => "token"),
+    { kind: "offline" },
+  );
+  await server.start();
+  assert.equal((await (await enter("ria")).devices()).length, 1);
+});
+
+test("a new account with the same user id needs consent to delete unsent posts", { timeout }, async (t) => {
+  const { server, backend, store, enter } = await setUp(t);
+  const ria = await enter("ria");
+  const chat = await ria.conversationByKey("order-1");
+  await server.kill();
+  await chat.send("unsent");
+  await ria.close();
+  await server.start();
+  await admin(server, "account", "delete", ria.handle, "--now");
+  await until("a new account", () => backend.call("PUT users/ria", {}).then(Boolean, () => false));
+
+  await assert.rejects(enter("ria"), { kind: "needsConsent", risk: "historyLoss" });
+  const next = await Client.logInAsUser(server.address, "ria", () => backend.token("ria"), {
+    store,
+    accept: "historyLoss",
+  });
+  t.after(() => next.close());
+  assert.notEqual(next.account, ria.account);
 });
 
 test("a wrong token is refused, and a stale one is replaced once", { timeout }, async (t) => {

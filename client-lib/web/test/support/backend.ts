@@ -45,7 +45,7 @@ export class Backend {
 }
 
 /** Runs an admin command, and returns its output. */
-async function admin(server: Server, ...command: string[]): Promise<string> {
+export async function admin(server: Server, ...command: string[]): Promise<string> {
   const env = { ...process.env, ROVE_DATA_DIR: join(server.dir, "data") };
   return (await promisify(execFile)(program("rove-server"), ["admin", ...command], { env })).stdout.trim();
 }

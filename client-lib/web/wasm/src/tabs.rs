@@ -11,9 +11,9 @@ use rove_client_core::connection::carriers::{Carriers, QUIC_RETRY_MS};
 use rove_client_core::error::Error;
 use rove_client_core::requests::reconnect::CAP_MS;
 use rove_client_core::risk::Risk;
-use rove_client_core::storage::handover::{Handover, other_account};
-use rove_client_core::storage::store::{Change, Loaded};
-use rove_client_core::storage::user_store::{StoreClaim, check_user_id, must_keep};
+use rove_client_core::storage::handover::{Emptying, Handover, other_account};
+use rove_client_core::storage::store::{AccountRow, Change, Loaded};
+use rove_client_core::storage::user_store::{StoreClaim, check_user_id};
 use rove_client_core::types::Carrier;
 use rove_protocol::ids::{AccountId, DeviceId, WriterId};
 use rove_protocol::registry::ErrorCode;
@@ -33,9 +33,15 @@ include!(concat!(env!("OUT_DIR"), "/tabs.rs"));
 /// The server, the account, its handle, the device, the state of the connection, and the user id.
 type Attached = (String, AccountId, String, DeviceId, State, Option<String>);
 
-/// The server, the name of the device, an invitation, whether the platform checks pins, and whether
-/// the store must be kept.
-type LogIn<'a> = (&'a str, Option<&'a str>, Option<&'a str>, Option<&'a str>, bool, bool);
+#[derive(Clone, Copy)]
+struct LogIn<'a> {
+    server: &'a str,
+    device_name: Option<&'a str>,
+    invitation: Option<&'a str>,
+    display_name: Option<&'a str>,
+    checks_pins: bool,
+    emptying: Emptying,
+}
 
 enum Secret<'a> {
     NewAccount { handle: &'a str, password: &'a str },
@@ -204,21 +210,28 @@ impl Tabs {
         client
     }
 
-    /// Loads the store, after it has completed an interrupted logout.
+    /// Loads the store, after it has completed earlier logouts.
     async fn load(&self) -> Result<Loaded> {
-        let loaded = store::load(&self.io).await?;
-        if !loaded.is_logging_out() {
-            return Ok(loaded);
+        let mut loaded = store::load(&self.io).await?;
+        if loaded.is_logging_out() {
+            self.wipe_after_log_out(loaded.account.as_ref()).await?;
+            loaded = Loaded::default();
         }
-        self.wipe(None).await?;
-        if let Some(account) = loaded.account {
-            let origin = Origin::parse(&account.server)?;
-            let client = self.new_client(origin, Loaded { account: Some(account), ..Loaded::default() })?;
-            client.has_store.set(false);
-            client.api().log_out().await;
-            client.end().await;
+        if loaded.account.is_none() {
+            // After a failure, the next start or login tries again.
+            _ = store::log_outs::finish(&self.io).await;
         }
-        Ok(Loaded::default())
+        Ok(loaded)
+    }
+
+    /// Empties the store. `unrevoked` is the account of a device that the server still has.
+    async fn wipe_after_log_out(&self, unrevoked: Option<&AccountRow>) -> Result<()> {
+        self.end_client().await;
+        if let Some(account) = unrevoked {
+            // A full disk must not prevent the logout.
+            _ = store::log_outs::add(&self.io, account).await;
+        }
+        self.wipe(None).await
     }
 
     fn open(&self, loaded: Loaded) -> Result<Rc<Client>> {
@@ -227,7 +240,7 @@ impl Tabs {
     }
 
     /// Returns the client of the store if this user is logged in with it. It starts no other one.
-    async fn open_as_user(&self, (server, .., checks_pins, _): LogIn<'_>, user_id: &str) -> Result<Rc<Client>> {
+    async fn open_as_user(&self, LogIn { server, checks_pins, .. }: LogIn<'_>, user_id: &str) -> Result<Rc<Client>> {
         check_user_id(user_id)?;
         let loaded = self.load().await?;
         match StoreClaim::of(&loaded, &Origin::parse(server)?.server, user_id, checks_pins) {
@@ -254,7 +267,7 @@ impl Tabs {
 
     /// Logs in. A refused log-in leaves the store of an earlier device as it is.
     async fn enter(&self, log_in: LogIn<'_>, secret: Secret<'_>) -> Result<Rc<Client>> {
-        let (server, .., checks_pins, keeps) = log_in;
+        let LogIn { server, checks_pins, emptying, .. } = log_in;
         let server = Origin::parse(server)?.server;
         let loaded = self.load().await?;
         let is_logged_in = match self.current() {
@@ -262,13 +275,12 @@ impl Tabs {
             None => loaded.account.as_ref().is_some_and(|account| !account.is_revoked()),
         };
         let user_id = if let Secret::User { user_id, .. } = secret { Some(user_id) } else { None };
-        let keeps = keeps || (user_id.is_some() && must_keep(&loaded));
-        if is_logged_in && !keeps && user_id.is_none() {
+        if is_logged_in && emptying != Emptying::Forbidden && user_id.is_none() {
             return Err(Error::AlreadyLoggedIn.into());
         }
         let (handover, writer) = (Handover::new(&loaded, checks_pins), WriterId(self.io.random()));
         if let (Some(handover), Secret::NewAccount { .. }) = (handover, &secret) {
-            handover.check_emptying(None)?;
+            handover.check_emptying(emptying)?;
         }
         if handover.is_none() {
             // A store that cannot be written must fail before the server creates an account.
@@ -280,13 +292,7 @@ impl Tabs {
         account.user_id = user_id.map(Into::into).or(account.user_id);
         let kept = handover.and_then(|handover| handover.keep(&account, writer));
         let is_foreign = handover.is_some() && kept.is_none();
-        let refusal = if keeps {
-            Some(other_account())
-        } else {
-            // For a backend's user, `must_keep` has decided.
-            handover.filter(|_| user_id.is_none()).and_then(|handover| handover.check_emptying(None).err())
-        };
-        if let Some(error) = refusal.filter(|_| is_foreign) {
+        if is_foreign && let Some(Err(error)) = handover.map(|handover| handover.check_emptying(emptying)) {
             entered.api().log_out().await;
             entered.end().await;
             return Err(error.into());
@@ -309,7 +315,7 @@ impl Tabs {
         &self,
         origin: Origin,
         server: String,
-        (_, device_name, invitation, display_name, ..): LogIn<'_>,
+        LogIn { device_name, invitation, display_name, .. }: LogIn<'_>,
         secret: Secret<'_>,
     ) -> Result<Rc<Client>> {
         let device_name = device_name.unwrap_or(&self.app).to_owned();
@@ -396,7 +402,8 @@ impl Entry<'_> {
         let Some(client) = self.client()?.ok().filter(|client| !client.has_ended()) else { return Ok(true) };
         client.api().begin_log_out(accept).await?;
         let is_revoked = client.api().log_out().await;
-        self.tabs.wipe(None).await?;
+        let unrevoked = if is_revoked { None } else { Some(client.core().account().clone()) };
+        self.tabs.wipe_after_log_out(unrevoked.as_ref()).await?;
         Ok(is_revoked)
     }
 

@@ -106,7 +106,7 @@ impl Host {
         }
         let value = match action.get("type").unwrap() {
             "answer" => return self.answers.insert(id, action.clone()).map(|_| panic!("two answers")),
-            "http" if action.get::<&str>("url").unwrap().ends_with("/v1/log-out") => {
+            "http" if action.get::<&str>("url").unwrap().ends_with("log-out") => {
                 record! { "status": 204_u64, "body": Bytes::new() }
             }
             "http" => record! { "status": 200_u64, "body": Bytes::from(SIGNED_IN) },
@@ -340,7 +340,7 @@ fn the_next_engine_completes_an_interrupted_logout() {
     let mut host = Host::new(host.disk);
     assert_eq!(host.call("a", "attach", Value::Nothing), error("loggedOut"));
     assert_eq!(host.disk, Disk::new());
-    assert!(host.requests.iter().any(|(url, _)| url.ends_with("/v1/log-out")));
+    assert!(host.requests.iter().any(|(url, _)| url.ends_with("/v1/finish-log-out")));
 }
 
 #[test]

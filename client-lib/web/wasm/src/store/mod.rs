@@ -7,6 +7,7 @@
 //! target. So one scan finds all edits and reactions of a page.
 
 mod load;
+pub(crate) mod log_outs;
 mod read;
 mod rows;
 mod search;
@@ -72,8 +73,8 @@ enum Table {
     Reference = 33,
     /// Conversation and first seq.
     Unavailable = 34,
-    /// No key begins with it.
-    End = 255,
+    /// The time of the logout. These rows outlast the emptying of the store, so it is the last table.
+    LogOut = 254,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]

@@ -16,7 +16,7 @@ use crate::io::Io;
 use crate::value::{Value, record};
 
 #[derive(Default)]
-struct Transaction(Vec<Value>);
+pub(super) struct Transaction(Vec<Value>);
 
 /// Writes changes. After an error, none of them was written. No other write may be under way.
 pub(crate) async fn write(io: &Io, changes: &[Change]) -> Result<()> {
@@ -35,10 +35,10 @@ pub(crate) async fn write(io: &Io, changes: &[Change]) -> Result<()> {
     transaction.commit(io, changes.iter().any(Change::is_durable)).await
 }
 
-/// Deletes all rows. With a writer, the store is then ready for a log-in.
+/// Deletes all rows but the pending logouts. With a writer, the store is then ready for a log-in.
 pub(crate) async fn reset(io: &Io, writer: Option<WriterId>) -> Result<()> {
     let mut transaction = Transaction::default();
-    transaction.delete_range(&Table::Version.key(), &Table::End.key());
+    transaction.delete_range(&Table::Version.key(), &Table::LogOut.key());
     if let Some(writer) = writer {
         transaction.put(&Table::Version.key(), row![VERSION]);
         transaction.apply(&Change::Writer(writer));
@@ -47,12 +47,12 @@ pub(crate) async fn reset(io: &Io, writer: Option<WriterId>) -> Result<()> {
 }
 
 impl Transaction {
-    async fn commit(self, io: &Io, durable: bool) -> Result<()> {
+    pub(super) async fn commit(self, io: &Io, durable: bool) -> Result<()> {
         let write = record! { "type": "write", "changes": Value::List(self.0), "durable": durable };
         io.ask(write).await.map(|_| ()).map_err(|failed| Error::store(failed.text))
     }
 
-    fn put(&mut self, key: &Key, value: Bytes) {
+    pub(super) fn put(&mut self, key: &Key, value: Bytes) {
         self.0.push(record! { "type": "put", "key": key, "value": value, "secret": key.is_secret() });
     }
 
@@ -61,7 +61,7 @@ impl Transaction {
     }
 
     /// Deletes the keys that begin with `prefix`.
-    fn delete(&mut self, prefix: &Key) {
+    pub(super) fn delete(&mut self, prefix: &Key) {
         self.delete_range(prefix, &prefix.end());
     }
 
