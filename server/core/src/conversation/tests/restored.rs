@@ -151,7 +151,10 @@ fn a_restored_partition_gives_no_access_that_has_ended_since_its_backup() {
         for _ in 0..15 {
             run_with_journal(&mut world, random_command(id, &mut below), &mut journal);
         }
-        journal.retain(|_, record| !matches!(record, ConversationAccess::Timer(_, None)));
+        if world.conversation(id).keep_s().is_none() {
+            // A snapshot lacks a timer that is off, or whose group is deleted.
+            journal.remove(&ConversationSubject::Timer(id));
+        }
         assert_eq!(journal, snapshot(&world.store), "{seed}: a change was not noticed");
 
         let changed: Vec<_> = journal.values().filter(|new| backup.get(&new.subject()) != Some(new)).cloned().collect();
