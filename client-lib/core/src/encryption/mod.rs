@@ -20,7 +20,7 @@
 //! | `names` | the handles and titles that belong to these accounts and to groups |
 //! | `own_actions` | the user's invitations and blocks |
 //! | `verifications` | how the devices of an account share all three |
-//! | `readers`, `news` | who can read a conversation, and what the user must learn about that |
+//! | `readers`, `newcomers`, `news` | who can read a conversation, and what the user must learn about that |
 //! | `protection` | whether a message was encrypted |
 //! | `notice` | the notes about encryption in a timeline |
 //! | `warning` | changes of the keys and the history code by other devices |
@@ -30,6 +30,7 @@ mod group;
 mod history;
 mod keyring;
 mod names;
+mod newcomers;
 mod news;
 mod notice;
 mod own;
@@ -58,6 +59,7 @@ pub(crate) use self::former::with_former_device;
 pub use self::history::HistoryNote;
 pub(crate) use self::keyring::{Keyring, Many, listed_rows, stored};
 pub use self::names::NameHash;
+pub use self::newcomers::Newcomers;
 pub use self::notice::EncryptionNotice;
 pub(crate) use self::own::{Check, Wish};
 pub(crate) use self::pins::safety_number;
@@ -198,6 +200,8 @@ pub enum KeysCommand {
     /// Set whether posts wait until the user accepts [`Readers::unaccepted`].
     AskAboutReaders(bool),
     AcceptReaders(ConversationId, Vec<AccountId>),
+    /// Add the newcomers that the stored events of a group show.
+    AddNewcomers(ConversationId, Newcomers),
 }
 
 /// Returns the error of a call that needs the feature.

@@ -7,9 +7,10 @@ use bytes::Bytes;
 use rove_mls_api::Leaf;
 use rove_protocol::ids::{AccountId, ConversationId, Seq};
 use rove_protocol::message::{Event, MemberChange};
-use rove_protocol::registry::{PostExtension, Role};
+use rove_protocol::registry::Role;
 
 use super::keyring::{Many, Row, stored};
+use super::newcomers::Newcomers;
 use super::news::{Notices, insert};
 use super::{EncryptionNotice, Keyring, PublicKey};
 
@@ -66,9 +67,8 @@ pub(crate) struct Audience {
     pub(super) is_created_here: bool,
     /// Until the first tree: the members that the timeline has shown since the creation.
     pub(super) listed: Option<Many<AccountId>>,
-    /// Until the first tree: those whom others have added since the account has last written. Its
-    /// other devices may be asking the user about them. `None` until the group has been in use.
-    newcomers: Option<Many<AccountId>>,
+    /// Until the first tree.
+    newcomers: Newcomers,
     without_device: Many<AccountId>,
     pub(super) notices: Notices,
     /// True if an app that asks about readers has queued posts here, until the queue is empty.
@@ -235,7 +235,7 @@ impl Keyring {
             if stays.is_none() && !is_own {
                 insert(if is_expected { &mut news.first } else { &mut news.entered }, account);
             }
-            let is_newcomer = audience.newcomers.as_ref().is_some_and(|newcomers| newcomers.0.contains(&account));
+            let is_newcomer = audience.newcomers.contains(account);
             let is_accepted = is_chosen || (is_expected && !is_newcomer) || stays.is_some_and(|old| old.is_accepted);
             audience.known.0.push(Reader::of(leaf, is_accepted));
         }
@@ -245,7 +245,7 @@ impl Keyring {
         audience.known.0.extend(outside.take(room).map(|old| Reader { is_in_tree: false, ..old }));
         audience.chosen.0.retain(is_outside);
         audience.listed = None;
-        audience.newcomers = None;
+        audience.newcomers = Newcomers::default();
         audience.departed.0.clear();
         audience.awaits_invitation = false;
         audience.has_held_post = false;
@@ -307,16 +307,17 @@ impl Keyring {
         }
     }
 
-    /// Notes a message or a commit in the timeline. With an own message, the user has accepted its
-    /// readers.
-    pub(crate) fn posted_in_timeline(&mut self, id: ConversationId, is_own_message: bool) {
+    /// Follows the [newcomers](super::newcomers) of a group until its first tree.
+    pub(crate) fn change_newcomers(&mut self, id: ConversationId, change: impl FnOnce(&mut Newcomers)) {
         let audience = self.audiences.get(&id);
         if audience.is_some_and(|audience| !audience.known.0.is_empty() || audience.peer.is_some()) {
             return;
         }
-        let newcomers = audience.and_then(|audience| audience.newcomers.as_ref());
-        if newcomers.is_none_or(|newcomers| is_own_message && !newcomers.0.is_empty()) {
-            self.audience(id).newcomers = Some(Many::default());
+        let before = audience.map(|audience| audience.newcomers.clone()).unwrap_or_default();
+        let mut after = before.clone();
+        change(&mut after);
+        if after != before {
+            self.audience(id).newcomers = after;
         }
     }
 
@@ -324,9 +325,6 @@ impl Keyring {
     pub(crate) fn members_changed(&mut self, id: ConversationId, event: &Event, changes: &[MemberChange]) {
         self.audience(id).listed(changes.iter().map(|change| change.account), false);
         let is_own = event.author == self.account;
-        if !event.extensions.has(PostExtension::RolesChanged) {
-            self.note_newcomers(id, is_own, changes);
-        }
         for &MemberChange { account, role } in changes {
             if account == self.account && self.peer(id).is_none() {
                 self.audience(id).has_left = role == Role::None;
@@ -339,18 +337,6 @@ impl Keyring {
                 audience.last_departure = event.seq;
                 insert(&mut audience.departed, account);
             }
-        }
-    }
-
-    fn note_newcomers(&mut self, id: ConversationId, is_own: bool, changes: &[MemberChange]) {
-        let me = self.account;
-        let newcomers = &mut self.audience(id).newcomers;
-        if changes.iter().any(|change| change.account == me) {
-            *newcomers = None;
-        }
-        if !is_own && let Some(newcomers) = newcomers {
-            let added = changes.iter().filter(|change| change.role != Role::None);
-            added.for_each(|change| insert(newcomers, change.account));
         }
     }
 

@@ -69,9 +69,10 @@ constexpr int8_t kReady = 0;
 
 Adapter::Adapter(const std::string& store) {
   uniffi_rove_ffi_fn_init_callback_vtable_phonesystem(&kSystem);
-  // `Options`: the length of the path and the path, four absent values, and `foreground = false`.
+  // `Options`: the length of the path and the path, four absent values, `foreground = false`,
+  // and no `accept`.
   const std::string length = {0, 0, static_cast<char>(store.size() >> 8), static_cast<char>(store.size())};
-  const std::string options = length + store + std::string(5, 0);
+  const std::string options = length + store + std::string(6, 0);
   const Borrowed bytes = {static_cast<int32_t>(options.size()), options.data()};
   const Buffer buffer = ffi_rove_ffi_rustbuffer_from_bytes(bytes, Checked().get());
   phone_ = uniffi_rove_ffi_fn_constructor_phone_new(buffer, kSystemHandle, Checked().get());

@@ -123,7 +123,7 @@ test("a new device asks about a reader that the account has not accepted", { tim
     const device = await closedAfter(t, Client.logIn(server.address, "alice", PASSWORD));
     if (readsFirst) {
       const items = (await device.conversation(group.id)).timeline();
-      await first(items, (items) => items.some(({ notice }) => notice?.kind === "notOpened"));
+      await first(items, (items) => items.length > 2);
     }
     const code = await phone.createLinkCode();
     await Promise.all([phone.sendHistory(code), device.useCode(code)]);
@@ -132,8 +132,8 @@ test("a new device asks about a reader that the account has not accepted", { tim
 
   const early = await link(false);
   await group.changeMembers([{ account: eve.account, role: "member" }]);
-  for (const chat of [early, await link(false), await link(true)]) {
-    await assert.rejects(say(chat, "okapi"), { kind: "needsConsent", risk: "newReader" });
+  for (const [name, chat] of Object.entries({ early, late: await link(false), reading: await link(true) })) {
+    await assert.rejects(say(chat, "okapi"), { kind: "needsConsent", risk: "newReader" }, name);
   }
   await first(atPhone.summaries(), ({ readers }) => readers?.unaccepted.length === 1);
   await atPhone.acceptReaders([eve.account]);

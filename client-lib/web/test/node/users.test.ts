@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { Client, type FetchToken } from "rove-client";
-import { Backend, admin } from "../support/backend.ts";
+import { Backend } from "../support/backend.ts";
 import { first, textsUntil } from "../support/feeds.ts";
 import { PATIENCE_MS, startServer, temporaryDirectory, until } from "../support/index.ts";
 
@@ -63,7 +63,7 @@ test("a new account with the same user id needs consent to delete unsent posts",
   await chat.send("unsent");
   await ria.close();
   await server.start();
-  await admin(server, "account", "delete", ria.handle, "--now");
+  await backend.erase(ria.handle);
   await until("a new account", () => backend.call("PUT users/ria", {}).then(Boolean, () => false));
 
   await assert.rejects(enter("ria"), { kind: "needsConsent", risk: "historyLoss" });

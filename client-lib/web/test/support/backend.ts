@@ -34,6 +34,11 @@ export class Backend {
     return JSON.parse(text || "{}");
   }
 
+  /** Erases an account as the operator. */
+  async erase(handle: string): Promise<void> {
+    await admin(this.server, "account", "delete", handle, "--now");
+  }
+
   async token(userId: string): Promise<string> {
     return (await this.call(`POST users/${userId}/token`)).token as string;
   }
@@ -45,7 +50,7 @@ export class Backend {
 }
 
 /** Runs an admin command, and returns its output. */
-export async function admin(server: Server, ...command: string[]): Promise<string> {
+async function admin(server: Server, ...command: string[]): Promise<string> {
   const env = { ...process.env, ROVE_DATA_DIR: join(server.dir, "data") };
   return (await promisify(execFile)(program("rove-server"), ["admin", ...command], { env })).stdout.trim();
 }

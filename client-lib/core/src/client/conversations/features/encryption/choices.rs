@@ -128,9 +128,9 @@ pub(crate) fn request_accepted(io: &mut Io, base: &mut Base, asked: &Asked, resp
 
 /// Handles an event that the timeline has got.
 pub(super) fn event_shown(io: &mut Io, base: &mut Base, id: ConversationId, event: &Event) -> Option<()> {
-    if matches!(event.kind, EventKind::Message | EventKind::Commit) && base.table.opens(id) {
-        let is_own_message = event.kind == EventKind::Message && event.author == base.table.me().account;
-        base.table.keyring_mut()?.posted_in_timeline(id, is_own_message);
+    if base.table.opens(id) {
+        let me = base.table.me().account;
+        base.table.keyring_mut()?.change_newcomers(id, |newcomers| newcomers.follow(me, event));
     }
     if event.kind == EventKind::SettingsChanged {
         let (changes, conv) = (event.extensions.changed_settings()?, base.table.get(id)?);

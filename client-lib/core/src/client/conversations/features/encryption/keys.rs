@@ -96,6 +96,10 @@ impl Encryption {
                 self.keys_changed(base);
                 return io.done_when_stored(call, Answer::Done);
             }
+            KeysCommand::AddNewcomers(id, stored) => {
+                keyring.change_newcomers(id, |newcomers| newcomers.merge(stored));
+                return io.done(call, Ok(Answer::Done));
+            }
             KeysCommand::Seen(account, identity) => {
                 keyring.seen(account, identity);
                 None

@@ -1,0 +1,51 @@
+//! The members whom others have added to a group since the account last wrote there.
+//!
+//! A device trusts the readers of its first tree. But the account's other devices may be asking the
+//! user about some of them, so a new device finds those in the timeline, and asks too.
+
+use rove_protocol::ids::AccountId;
+use rove_protocol::message::{Body as _, Event, MembersChanged};
+use rove_protocol::registry::{EventKind, PostExtension, Role};
+
+use super::keyring::{Many, stored};
+use super::news::insert;
+
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Newcomers {
+    /// False from the account's join until the next message or commit. No device has had a tree
+    /// before that, so nobody was new.
+    is_in_use: bool,
+    accounts: Many<AccountId>,
+}
+stored!(Newcomers { is_in_use, accounts });
+
+impl Newcomers {
+    /// Takes the next event of the group.
+    pub(crate) fn follow(&mut self, me: AccountId, event: &Event) {
+        self.is_in_use |= matches!(event.kind, EventKind::Message | EventKind::Commit);
+        if event.kind == EventKind::Message && event.author == me {
+            self.accounts.0.clear();
+        }
+        if event.kind != EventKind::MembersChanged || event.extensions.has(PostExtension::RolesChanged) {
+            return;
+        }
+        let Ok(MembersChanged { changes }) = MembersChanged::decode_body(event.body.clone()) else { return };
+        if changes.iter().any(|change| change.account == me) {
+            *self = Self::default();
+        }
+        if self.is_in_use && event.author != me {
+            let added = changes.iter().filter(|change| change.role != Role::None);
+            added.for_each(|change| insert(&mut self.accounts, change.account));
+        }
+    }
+
+    /// Adds the result of other events of the same group.
+    pub(crate) fn merge(&mut self, other: Self) {
+        self.is_in_use |= other.is_in_use;
+        other.accounts.0.into_iter().for_each(|account| insert(&mut self.accounts, account));
+    }
+
+    pub(super) fn contains(&self, account: AccountId) -> bool {
+        self.accounts.0.contains(&account)
+    }
+}
