@@ -123,6 +123,7 @@ static void bad_arguments_are_errors(void) {
     fails(start(client, "send", "{'text': 'a', 'keep_seconds': 5}"), "no field `keep_seconds`");
     fails(start(client, "sendFiles", "{'files': [{'path': 'a'}, {'Name': 'b'}]}"), "no field `Name`");
     fails(start(client, "next", "{'handle': 1, 'shows': 'state', 'items': 5}"), "no field `items`");
+    fails(start(client, "updateDraft", "{'base': {'thred': 2}}"), "no field `thred`");
     fails(start(client, "logIn", "{'keep': true}"), "no field `keep`");
     close_and_wait(client);
 

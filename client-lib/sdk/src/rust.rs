@@ -239,7 +239,7 @@ fn paths(all: &Definition, members: &[Member]) -> Vec<String> {
             type_ = inner;
         }
         if let Type::Named(name) = type_
-            && all.item(name).kind == Kind::Input
+            && matches!(all.item(name).kind, Kind::Input | Kind::Record)
         {
             found.extend(paths(all, &all.item(name).members).iter().map(|path| format!("{}.{path}", member.web_name)));
         }

@@ -213,7 +213,7 @@ async fn a_phone_keeps_its_last_user_also_if_their_login_fails() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_name_that_is_a_user_id_and_a_handle_means_nobody_by_itself() {
     let dir = tempfile::tempdir().unwrap();
-    let (server, app) = shop(dir.path(), "").await;
+    let (mut server, app) = shop(dir.path(), "").await;
     app.must(&server, "PUT users/carol", json!({})).await;
     let ria = app.client(&server, "ria").await;
     let options = Options::new(StoreLocation::Memory);
@@ -223,19 +223,35 @@ async fn a_name_that_is_a_user_id_and_a_handle_means_nobody_by_itself() {
     let peer = || ria.summary(request)?.peer.filter(|peer| peer.handle == "carol");
     until("the request", async || peer().is_some()).await;
 
-    let refused = ria.create_direct("carol").await.unwrap_err();
-    assert!(matches!(refused, Error::InvalidArgument(_)), "{refused}");
+    let agent = app.client(&server, "agent").await;
+    for (client, name) in [(&ria, "carol"), (&ria, "Carol"), (&agent, "Carol")] {
+        let refused = client.create_direct(name).await.unwrap_err();
+        assert!(matches!(refused, Error::InvalidArgument(_)), "{name}: {refused}");
+    }
     let user = ria.find_users(&["carol"]).await.unwrap().remove(0);
     assert_eq!(ria.typed_name(&user), "\"carol\"");
-    assert_ne!(ria.create_direct("\"carol\"").await.unwrap(), request);
+    let with_user = ria.create_direct("\"carol\"").await.unwrap();
+    assert_ne!(with_user, request);
+    until("the conversation", async || ria.summary(with_user).is_some_and(|it| it.peer.is_some())).await;
     assert_eq!(ria.create_direct(&ria.typed_name(&peer().unwrap())).await.unwrap(), request);
 
     let chat = ria.open_conversation(request).await.unwrap();
     ria.accept(request).await.unwrap();
-    let seq = say(&chat, "hello @carol").await;
-    wait_for_events(&chat, seq).await;
-    let events = chat.events_after(rove_protocol::ids::Seq(seq.0 - 1), 1).await.unwrap();
-    assert!(events[0].event.mentions.iter().any(|one| one.account == stranger.account()));
+    let owner = peer().unwrap();
+    for (mention, accounts) in [
+        ("@carol".to_owned(), vec![user.account, owner.account]),
+        (ria.mention_of(&user), vec![user.account]),
+        (ria.mention_of(&owner), vec![owner.account]),
+    ] {
+        let seq = say(&chat, &format!("hello {mention}!")).await;
+        wait_for_events(&chat, seq).await;
+        let event = chat.events_after(rove_protocol::ids::Seq(seq.0 - 1), 1).await.unwrap().remove(0).event;
+        assert_eq!(event.mentions.iter().map(|one| one.account).collect::<Vec<_>>(), accounts, "{mention}");
+    }
+
+    server.kill();
+    assert_eq!(ria.create_direct("\"carol\"").await.unwrap(), with_user);
+    assert_eq!(ria.create_direct(&ria.typed_name(&owner)).await.unwrap(), request);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -65,6 +65,24 @@ async fn a_search_needs_consent_before_a_new_device_has_its_list() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_search_needs_consent_if_the_first_encrypted_conversation_began_while_the_device_was_off() {
+    let world = World::start();
+    let alice = world.keyed("alice").await;
+    let laptop = world.log_in("alice", "laptop").await;
+    laptop.synced().await.unwrap();
+    laptop.close().await;
+    alice.create_encrypted_group("Diary", &[]).await.unwrap();
+
+    let laptop = world.reopen("laptop").await;
+    let mut query = SearchQuery::new("okapi");
+    let steps = async {
+        query.after = laptop.search_history(&query).await?.next;
+        laptop.search_history(&query).await
+    };
+    assert_eq!(risk_of(steps.await), Some(Risk::Disclosure));
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_file_keeps_its_location_only_with_consent() {
     let world = World::start();
     let alice = world.plain("alice").await;

@@ -78,6 +78,11 @@ impl LookAlikes {
         misleads
     }
 
+    /// Returns the accounts whose name or handle looks like this text.
+    pub(crate) fn like(&self, text: &str) -> impl Iterator<Item = AccountId> {
+        self.with(look(text))
+    }
+
     fn with(&self, look: String) -> impl Iterator<Item = AccountId> {
         self.looks.range((look.clone(), AccountId(0))..=(look, AccountId(u64::MAX))).map(|(_, account)| *account)
     }

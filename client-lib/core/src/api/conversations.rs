@@ -12,14 +12,14 @@ use rove_protocol::wire::List;
 
 use super::reply::response;
 use super::{Api, Reply, Shell, request};
-use crate::client::{Answer, BackendView, Client, Command};
+use crate::client::{Answer, BackendView, Client, Command, Conversation};
 use crate::conversation::consent::Standing;
 use crate::conversation::join::{GroupLink, Joined, LinkOptions};
 use crate::conversation::preference::Flag;
 use crate::conversation::settings::{self, History, SettingChange, notes_id};
 use crate::error::Error;
 use crate::messages::timeline::ItemId;
-use crate::types::{AccountInfo, ConversationDetails};
+use crate::types::{AccountInfo, ConversationDetails, is_generated_handle};
 
 pub(super) fn created(answer: Answer) -> Result<ConversationId, Error> {
     Ok(response::<ConversationInfo>(answer)?.conversation)
@@ -95,7 +95,9 @@ fn known_direct(core: &Client, handle: &str) -> Option<ConversationId> {
 /// peer as its id. Offline, a conversation that the user has accepted counts.
 fn may_mean_user(core: &Client, handle: &str, id: ConversationId) -> bool {
     let is_accepted = core.conversation(id).is_some_and(|conv| conv.row.standing == Standing::Normal);
-    BackendView::of(core).handle_owner(handle).is_some() && (core.session_id().is_some() || !is_accepted)
+    !is_generated_handle(handle)
+        && BackendView::of(core).handle_owner(handle).is_some()
+        && (core.session_id().is_some() || !is_accepted)
 }
 
 impl<S: Shell> Api<S> {
@@ -116,7 +118,13 @@ impl<S: Shell> Api<S> {
         };
         // The server cannot free a pinned handle by denying its account.
         let peer = found.or_else(|| self.0.look(|core| core.trust().pinned_account(handle)));
-        self.create_direct_with(peer.ok_or_else(not_found)?).await
+        let peer = peer.ok_or_else(not_found)?;
+        let id = self.0.look(|core| ConversationId::direct(core.account().account, peer));
+        let is_listed = |conv: &Conversation| conv.row.kind == ConversationKind::Direct && !conv.is_absent();
+        if self.0.look(|core| BackendView::of(core).is_user() && core.conversation(id).is_some_and(is_listed)) {
+            return Ok(id);
+        }
+        self.create_direct_with(peer).await
     }
 
     /// Returns the direct conversation with an account. Creates it if there is none.

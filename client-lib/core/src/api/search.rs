@@ -69,9 +69,12 @@ impl<S: Shell> Api<S> {
         let mut search = query.request(cursor.before);
         search.check().map_err(|_| Error::TooLong { what: "the search", limit: limits::SEARCH_TEXT })?;
         let mut is_local = query.local;
-        if !is_local && !search.text.is_empty() && query.conversation.is_none() && accept != Some(Risk::Disclosure) {
-            is_local = !self.await_list().await;
-            if !is_local && self.search_discloses(None) {
+        if !is_local && !search.text.is_empty() && accept != Some(Risk::Disclosure) {
+            // Another device may have begun an encrypted conversation while this one was off.
+            let asks_server = query.after.is_some() && matches!(cursor.source, Source::Server { .. });
+            let knows_enough = if asks_server { Client::is_up_to_date } else { Client::has_loaded_list };
+            is_local = (asks_server || query.conversation.is_none()) && !self.while_connected(knows_enough).await;
+            if !is_local && self.search_discloses(query.conversation) {
                 Risk::Disclosure.check(accept, DISCLOSED)?;
             }
         }
@@ -132,9 +135,9 @@ impl<S: Shell> Api<S> {
         conversation.is_none() && self.0.look(may_have_encrypted)
     }
 
-    /// Waits until a new device has the list of conversations. Returns false without a connection.
-    async fn await_list(&self) -> bool {
-        while !self.until(CONNECT_MS, Client::has_loaded_list).await {
+    /// Waits for a state of the client. Returns false if it stays without a connection.
+    async fn while_connected(&self, is_so: fn(&Client) -> bool) -> bool {
+        while !self.until(CONNECT_MS, is_so).await {
             if self.0.look(|core| core.session_id().is_none() || core.is_closed()) {
                 return false;
             }

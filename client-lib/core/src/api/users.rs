@@ -1,6 +1,6 @@
 //! The users and conversations of a backend, by the app's ids.
 
-use rove_protocol::ids::ConversationId;
+use rove_protocol::ids::{AccountId, ConversationId};
 use rove_protocol::limits;
 use rove_protocol::message::{AccountRef, ConversationInfo, FindByKey, FindUsers, GetProfiles, UserRef};
 use rove_protocol::registry::{ErrorCode, Method, Role};
@@ -73,20 +73,40 @@ impl<S: Shell> Api<S> {
         if !self.0.look(|core| BackendView::of(core).is_user()) {
             return Ok(None);
         }
-        let owner_of = |handle| self.0.look(|core| BackendView::of(core).handle_owner(handle).cloned());
-        if let Some((handle, account)) = name.rsplit_once('#')
-            && let Some(owner) = owner_of(handle).filter(|owner| owner.account.to_string() == account)
+        let is_user_id = self.0.look(|core| BackendView::of(core).user(name).is_some());
+        if !is_user_id
+            && let Some((handle, number)) = name.rsplit_once('#')
+            && let Ok(account) = number.parse::<AccountId>()
+            && let Some(owner) = self.find_handle_owner(handle).await.ok().flatten()
+            && owner.account == account
         {
             return Ok(Some(owner));
         }
-        let unquoted = name.strip_prefix('"').and_then(|rest| rest.strip_suffix('"'));
-        let user_ids: Vec<&str> = [name].into_iter().chain(unquoted).collect();
-        let users = match self.find_users(&user_ids).await {
-            Err(error) if error.kind() == ErrorKind::Offline && owner_of(name).is_some() => return Err(error),
-            users => users.unwrap_or_default(),
-        };
+        let quoted = name.strip_prefix('"').and_then(|rest| rest.strip_suffix('"'));
+        let user_id = if is_user_id { name } else { quoted.unwrap_or(name) };
+        let is_known = self.0.look(|core| BackendView::of(core).user(user_id).is_some());
+        // A handle ignores the letter case, so `Fay` must not pass the user `fay` by.
+        let key = rove_text::handle_key(user_id);
+        let user_ids = if is_known || key == user_id { vec![user_id] } else { vec![user_id, &key] };
+        if let Err(error) = self.find_users(&user_ids).await
+            && error.kind() == ErrorKind::Offline
+            && self.0.look(|core| BackendView::of(core).handle_owner(name).is_some())
+        {
+            return Err(error);
+        }
+        let user = self.0.look(|core| BackendView::of(core).user(user_id).cloned());
+        if user.is_none() && self.0.look(|core| BackendView::of(core).user_id_like(name).is_some()) {
+            self.find_handle_owner(name).await?;
+        }
         self.0.look(|core| BackendView::of(core).check_unambiguous(name))?;
-        Ok(users.into_iter().next())
+        Ok(user)
+    }
+
+    async fn find_handle_owner(&self, handle: &str) -> Result<Option<AccountInfo>, Error> {
+        match self.0.look(|core| BackendView::of(core).handle_owner(handle).cloned()) {
+            None => Ok(self.find_accounts(&[handle]).await?.pop()),
+            known => Ok(known),
+        }
     }
 
     /// Loads the user ids that the accounts of an answer lack, and names the nameless ones by them.

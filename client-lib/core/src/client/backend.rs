@@ -17,6 +17,11 @@ fn post(conv: &Conversation, item: ItemId) -> Option<Pending<'_>> {
     conv.outbox.pending().into_iter().find(|post| post.tag.map_or(ItemId::Queued(post.local), ItemId::Post) == item)
 }
 
+/// Returns the name of an account whose handle is also a user id.
+fn numbered(info: &AccountInfo) -> String {
+    format!("{}#{}", info.handle, info.account)
+}
+
 /// A view of the backend's users and moderation verdicts in a client.
 #[derive(Debug, Clone, Copy)]
 #[non_exhaustive]
@@ -30,9 +35,11 @@ impl<'a> BackendView<'a> {
     /// Returns the text that mentions an account: `@` and its handle or its user id.
     pub fn mention_of(self, info: &AccountInfo) -> String {
         match self.0.user_id(info.account) {
-            Some(user_id) if is_generated_handle(&info.handle) => mention_of(&user_id),
+            Some(user_id) if is_generated_handle(&info.handle) && self.typed_name(info) == user_id => {
+                mention_of(&user_id)
+            }
             _ if info.handle.is_empty() => String::new(),
-            _ => ["@", &info.handle].concat(),
+            _ => ["@", &self.typed_name(info)].concat(),
         }
     }
 
@@ -53,26 +60,29 @@ impl<'a> BackendView<'a> {
     /// Returns the known account with this handle, for a user of a backend. It may not be the user
     /// who has this id.
     pub(crate) fn handle_owner(self, handle: &str) -> Option<&'a AccountInfo> {
-        if !self.is_user() {
-            return None;
-        }
-        let key = rove_text::handle_key(handle);
-        self.0.names().values().find(|info| !info.is_deleted() && rove_text::handle_key(&info.handle) == key)
+        if self.is_user() { self.0.conversations.base.table.profiles().with_handle(handle) } else { None }
     }
 
-    /// Returns the account with this handle, if another known account has it as its user id.
-    fn namesake(self, name: &str) -> Option<&'a AccountInfo> {
-        let user = self.user(name)?;
-        self.handle_owner(name).filter(|owner| owner.account != user.account)
+    /// Returns the id of a known user that differs from `name` at most as two spellings of a handle do.
+    pub(crate) fn user_id_like(self, name: &str) -> Option<&'a str> {
+        let profiles = self.0.conversations.base.table.profiles();
+        let key = rove_text::handle_key(name);
+        let mut users = profiles.names().values().filter_map(|info| profiles.shown_user_id(info));
+        users.find(|id| rove_text::handle_key(id) == key)
     }
 
-    /// Fails if a name is the user id of one known account, and the handle of another.
+    /// Returns whether a name fits the user id of one known account, and the handle of another.
+    fn is_ambiguous(self, name: &str) -> bool {
+        !is_generated_handle(name) && self.handle_owner(name).is_some() && self.user_id_like(name).is_some()
+    }
+
     pub(crate) fn check_unambiguous(self, name: &str) -> Result<(), Error> {
-        let Some(owner) = self.namesake(name) else { return Ok(()) };
+        let Some(owner) = self.handle_owner(name) else { return Ok(()) };
+        let Some(user_id) = self.user_id_like(name) else { return Ok(()) };
         Err(Error::InvalidArgument(format!(
-            "{name} is both a user id and the handle of another account: write \"{name}\" with the quotes for the \
+            "{name} is both a user id and the handle of another account: write \"{user_id}\" with the quotes for the \
              user, or {} for the account",
-            self.typed_name(owner)
+            numbered(owner)
         )))
     }
 
@@ -80,13 +90,13 @@ impl<'a> BackendView<'a> {
     pub fn typed_name(self, info: &AccountInfo) -> String {
         match self.0.user_id(info.account) {
             Some(user_id) if is_generated_handle(&info.handle) => {
-                if self.namesake(&user_id).is_some() {
+                if self.handle_owner(&user_id).is_some_and(|owner| owner.account != info.account) {
                     format!("\"{user_id}\"")
                 } else {
                     user_id
                 }
             }
-            _ if self.namesake(&info.handle).is_some() => format!("{}#{}", info.handle, info.account),
+            _ if self.is_ambiguous(&info.handle) => numbered(info),
             _ => info.handle.clone(),
         }
     }

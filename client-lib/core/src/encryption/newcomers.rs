@@ -3,7 +3,7 @@
 //! A device trusts the readers of its first tree. But the account's other devices may be asking the
 //! user about some of them, so a new device finds those in the timeline, and asks too.
 
-use rove_protocol::ids::AccountId;
+use rove_protocol::ids::{AccountId, PostNo};
 use rove_protocol::message::{Body as _, Event, MembersChanged};
 use rove_protocol::registry::{EventKind, PostExtension, Role};
 
@@ -22,8 +22,10 @@ stored!(Newcomers { is_in_use, accounts });
 impl Newcomers {
     /// Takes the next event of the group.
     pub(crate) fn follow(&mut self, me: AccountId, event: &Event) {
-        self.is_in_use |= matches!(event.kind, EventKind::Message | EventKind::Commit);
-        if event.kind == EventKind::Message && event.author == me {
+        // A post or a commit that the device cannot open has lost its kind.
+        let is_post = event.post_no > PostNo(0);
+        self.is_in_use |= is_post || matches!(event.kind, EventKind::Commit | EventKind::Void);
+        if is_post && event.author == me {
             self.accounts.0.clear();
         }
         if event.kind != EventKind::MembersChanged || event.extensions.has(PostExtension::RolesChanged) {
@@ -40,9 +42,13 @@ impl Newcomers {
     }
 
     /// Adds the result of other events of the same group.
-    pub(crate) fn merge(&mut self, other: Self) {
+    pub(super) fn merge(&mut self, other: Self) {
         self.is_in_use |= other.is_in_use;
         other.accounts.0.into_iter().for_each(|account| insert(&mut self.accounts, account));
+    }
+
+    pub(super) fn retain(&mut self, stays: impl Fn(AccountId) -> bool) {
+        self.accounts.0.retain(|account| stays(*account));
     }
 
     pub(super) fn contains(&self, account: AccountId) -> bool {

@@ -321,6 +321,18 @@ impl Keyring {
         }
     }
 
+    /// Adds the newcomers of stored events. An import brings those also after the first tree.
+    pub(crate) fn add_newcomers(&mut self, id: ConversationId, mut stored: Newcomers) {
+        stored.retain(|account| self.actions.last(id, account).and_then(|action| action.head).is_none());
+        let is_accepted_newcomer = |reader: &Reader| reader.is_accepted && stored.contains(reader.account);
+        if self.audiences.get(&id).is_some_and(|audience| audience.known.0.iter().any(is_accepted_newcomer)) {
+            for reader in &mut self.audience(id).known.0 {
+                reader.is_accepted &= !stored.contains(reader.account);
+            }
+        }
+        self.change_newcomers(id, |newcomers| newcomers.merge(stored));
+    }
+
     /// Notes a line of the timeline about the members of a group.
     pub(crate) fn members_changed(&mut self, id: ConversationId, event: &Event, changes: &[MemberChange]) {
         self.audience(id).listed(changes.iter().map(|change| change.account), false);

@@ -49,6 +49,17 @@ fn meaning(candidate: &Candidate, accounts: &[(AccountId, String)]) -> Option<Sp
     if candidate.key == EVERYONE { Some(SpanKind::Everyone) } else { account.map(|(id, _)| SpanKind::Mention(*id)) }
 }
 
+/// Returns the end of a handle with the number of its account, as in `@carol#1234`. That form means
+/// no user of the same id.
+fn numbered_at(text: &str, mention: Mention<'_>, accounts: &[(AccountId, String)]) -> Option<(usize, SpanKind)> {
+    let typed = after_at(text, mention);
+    let length = typed.bytes().take(limits::HANDLE + 1).position(|byte| byte == b'#')?;
+    let key = rove_text::handle_key(&typed[..length]);
+    let (account, _) = accounts.iter().find(|(_, handle)| !key.is_empty() && *handle == key)?;
+    let rest = typed[length + 1..].strip_prefix(&account.to_string()).filter(|rest| may_end_mention(rest))?;
+    Some((text.len() - rest.len(), SpanKind::Mention(*account)))
+}
+
 /// Returns the end of a mention that is `@here`. An account or a user of that name comes first.
 fn here_at(text: &str, mention: Mention<'_>) -> Option<(usize, SpanKind)> {
     let Candidate { end, key, .. } = mention.guess()?;
@@ -61,6 +72,9 @@ pub fn spans(text: &str, formatted: bool, accounts: &[(AccountId, String)], ever
     const NOBODY: SpanKind = SpanKind::Mention(AccountId(0));
     let mut spans = spans_with(text, formatted, &mut |text, mention| {
         let mut found = mention.candidates().iter().find_map(|one| Some((one.end, meaning(one, accounts)?)));
+        if let Some(numbered) = numbered_at(text, mention, accounts) {
+            return Some(numbered);
+        }
         if let Some((end, user)) = user_at(text, mention, accounts)
             && found.is_none_or(|(other, _)| other <= end)
         {

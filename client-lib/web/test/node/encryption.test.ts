@@ -135,6 +135,13 @@ test("a new device asks about a reader that the account has not accepted", { tim
   for (const [name, chat] of Object.entries({ early, late: await link(false), reading: await link(true) })) {
     await assert.rejects(say(chat, "okapi"), { kind: "needsConsent", risk: "newReader" }, name);
   }
+  // More events than a device loads at first.
+  for (let count = 0; count < 300; count++) await group.send(`${count}`);
+  await say(group, "last");
+  await textsUntil(atPhone, "last");
+  await atPhone.markRead((await atPhone.items()).at(-1)!.id);
+  await assert.rejects(say(await link(true), "okapi"), { kind: "needsConsent", risk: "newReader" });
+
   await first(atPhone.summaries(), ({ readers }) => readers?.unaccepted.length === 1);
   await atPhone.acceptReaders([eve.account]);
   await say(atPhone, "welcome");

@@ -217,9 +217,14 @@ impl Tabs {
             self.wipe_after_log_out(loaded.account.as_ref()).await?;
             loaded = Loaded::default();
         }
+        let io = self.io.clone();
+        // After a failure, the next start or login tries again.
+        let finish = async move { _ = store::log_outs::finish(&io).await };
+        // Without an account, the engine may end right after this call.
         if loaded.account.is_none() {
-            // After a failure, the next start or login tries again.
-            _ = store::log_outs::finish(&self.io).await;
+            finish.await;
+        } else {
+            self.io.spawn(finish);
         }
         Ok(loaded)
     }

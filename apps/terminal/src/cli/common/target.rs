@@ -101,10 +101,13 @@ fn may_mean_group(name: &str, list: &[ConversationSummary]) -> bool {
     !is_contact && group_names::is_remembered(name)
 }
 
-/// Returns whether the device has a direct conversation with the user of this id.
-fn has_user(client: &Client, user_id: &str) -> bool {
+/// Returns whether the device has a direct conversation with the user of this id, or with the
+/// account of this [typed name](Client::typed_name).
+fn has_user(client: &Client, name: &str) -> bool {
     let mut peers = client.conversation_list_of(Filter::AnyStanding).into_iter().filter_map(|summary| summary.peer);
-    peers.any(|peer| client.user_id(peer.account).as_deref() == Some(user_id))
+    peers.any(|peer| {
+        client.typed_name(&peer) == name || client.user_id(peer.account).as_deref() == Some(name.trim_matches('"'))
+    })
 }
 
 fn fits_both(name: &str) -> Failure {
@@ -149,6 +152,7 @@ async fn stranger(client: &Client, target: &str) -> Result<Option<String>, Failu
     let meaning = meaning(target);
     if let Meaning::Handle(handle) = &meaning
         && listed(&meaning, &client.conversation_list_of(Filter::AnyStanding)).is_empty()
+        && !has_user(client, handle)
         && let Ok(peer) = crate::consent::account(client, handle).await
         && peer.account != client.account()
     {

@@ -45,7 +45,8 @@ impl<S: Shell> Api<S> {
                 _ = self.ask(Ok(Command::Linking(LinkingCommand::Reload(feed))), |_| Ok(())).await;
             }
         }
-        imported
+        imported?;
+        self.recall_newcomers().await
     }
 
     async fn import_chunks(

@@ -7,6 +7,7 @@
 //! | `renewal` | writes the lasting vault |
 //! | `export`, `import` | write and read an archive |
 //! | `lasting` | the events that an archive keeps |
+//! | `newcomers` | finds the readers about whom a new device must ask |
 //! | `steps` | the steps that they share |
 
 mod export;
@@ -14,15 +15,15 @@ mod giving;
 mod import;
 mod lasting;
 mod leaving;
+mod newcomers;
 mod renewal;
 mod rescue;
 mod steps;
 mod taking;
 
-use rove_protocol::ids::Seq;
 use rove_protocol::limits;
 use rove_protocol::message::Vault;
-use rove_protocol::registry::{ConversationKind, ErrorCode, VaultStage};
+use rove_protocol::registry::{ErrorCode, VaultStage};
 
 use super::key_changes::{check_identity, note};
 use super::opened::if_built;
@@ -30,8 +31,8 @@ use super::{Api, Shell};
 use crate::archive::{
     Code, HistoryProgress, HistoryStep, HistorySummary, LinkingCommand, RecoveryStatus, RenewalKey, Taking,
 };
-use crate::client::{Client, Command, Conversation};
-use crate::encryption::{EncryptionStatus, IS_BUILT, KeysCommand, MlsError, Newcomers, RecoveryNews};
+use crate::client::{Client, Command};
+use crate::encryption::{EncryptionStatus, IS_BUILT, MlsError, RecoveryNews};
 use crate::error::Error;
 use crate::risk::Risk;
 
@@ -113,7 +114,10 @@ impl<S: Shell> Api<S> {
         if_built(|| async {
             let (key, is_bound) = (self.key_of(code)?, Code::parse(code)?.is_bound());
             let turn = self.turn(HistoryStep::Registering).await?;
-            self.recall_newcomers().await?;
+            if self.0.look(Client::encryption_status) != EncryptionStatus::On {
+                // The wasm without encryption has stored events without a look.
+                self.recall_newcomers().await?;
+            }
             let earlier = self.0.look(Client::known_vaults).taking.filter(|taking| taking.key == key);
             let taking = earlier.unwrap_or(Taking { key, is_bound, seed: None });
             let summary = self.receive(&turn, taking, limits::LINK_MS).await?;
@@ -123,33 +127,6 @@ impl<S: Shell> Api<S> {
             Ok(summary)
         })
         .await
-    }
-
-    /// Finds the [`Newcomers`] in the stored events of a device without keys. The wasm without
-    /// encryption has stored them without a look.
-    async fn recall_newcomers(&self) -> Result<(), Error> {
-        const PAGE: usize = 512;
-        if self.0.look(Client::encryption_status) == EncryptionStatus::On {
-            return Ok(());
-        }
-        let me = self.0.look(|core| core.account().account);
-        let is_encrypted_group =
-            |conv: &&Conversation| conv.is_encrypted() && conv.row.kind != ConversationKind::Direct;
-        let groups: Vec<_> =
-            self.0.look(|core| core.conversations().filter(is_encrypted_group).map(|conv| conv.row.id).collect());
-        for id in groups {
-            let mut newcomers = Newcomers::default();
-            let mut after = Some(Seq(0));
-            while let Some(seq) = after {
-                let page = self.events_after(id, seq, PAGE).await?;
-                for stored in &page {
-                    newcomers.follow(me, &stored.event);
-                }
-                after = page.last().map(|stored| stored.seq);
-            }
-            self.run(Command::Keys(KeysCommand::AddNewcomers(id, newcomers))).await?;
-        }
-        Ok(())
     }
 
     /// Uploads the history, and returns a lasting code that opens it. It replaces an earlier one.

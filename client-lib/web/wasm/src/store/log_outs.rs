@@ -33,7 +33,7 @@ pub(crate) async fn add(io: &Io, account: &AccountRow) -> Result<()> {
     transaction.commit(io, true).await
 }
 
-/// Tells the servers of all logouts, and removes those that are finished. No client may run.
+/// Tells the servers of all logouts, and removes those that are finished.
 pub(crate) async fn finish(io: &Io) -> Result<()> {
     let rows = rows(io).await?;
     // All requests leave at once, so that a server which is gone does not delay the others.

@@ -83,6 +83,13 @@ impl Profiles {
         self.names.get(&account).cloned().unwrap_or(unknown)
     }
 
+    /// Returns the known account with this handle.
+    pub(crate) fn with_handle(&self, handle: &str) -> Option<&AccountInfo> {
+        let key = rove_text::handle_key(handle);
+        let mut alike = self.look_alikes.like(handle).filter_map(|account| self.names.get(&account));
+        alike.find(|info| !info.is_deleted() && rove_text::handle_key(&info.handle) == key)
+    }
+
     pub(crate) fn is_bot(&self, account: AccountId) -> bool {
         self.apps.get(&account).is_some_and(|info| info.is_bot)
     }

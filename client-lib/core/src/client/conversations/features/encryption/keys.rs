@@ -97,7 +97,8 @@ impl Encryption {
                 return io.done_when_stored(call, Answer::Done);
             }
             KeysCommand::AddNewcomers(id, stored) => {
-                keyring.change_newcomers(id, |newcomers| newcomers.merge(stored));
+                keyring.add_newcomers(id, stored);
+                self.keys_changed(base);
                 return io.done(call, Ok(Answer::Done));
             }
             KeysCommand::Seen(account, identity) => {
