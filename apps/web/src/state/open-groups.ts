@@ -2,7 +2,7 @@
 
 import { computed, signal } from "@preact/signals";
 import type { OpenGroup } from "rove-client";
-import { client, connection, isTeam } from "./session.ts";
+import { connection, isTeam } from "./session.ts";
 import { browseGroups, firstPages } from "./team.ts";
 
 /** 5 pages are 160 groups. A team with more is asked for single words. */

@@ -16,6 +16,7 @@
 //! | `export` | the export of the account |
 //! | `people` | accounts, profiles, blocks, privacy |
 //! | `users`, `user_log_in` | users and conversations by the ids of a backend |
+//! | `typed_names` | names that may be a user id or a handle |
 //! | `reports` | reports to the operators |
 //! | `conversations` | creating and joining, members, settings, preferences |
 //! | `data` | the data of conversations, signals, streamed messages, the policy |
@@ -50,6 +51,7 @@ mod reports;
 mod search;
 mod team;
 mod threads;
+mod typed_names;
 mod unsent;
 mod user_log_in;
 mod users;
