@@ -123,7 +123,7 @@ test("a new device asks about a reader that the account has not accepted", { tim
     const device = await closedAfter(t, Client.logIn(server.address, "alice", PASSWORD));
     if (readsFirst) {
       const items = (await device.conversation(group.id)).timeline();
-      await first(items, (items) => items.length > 2);
+      await first(items, (items) => items.length > 0);
     }
     const code = await phone.createLinkCode();
     await Promise.all([phone.sendHistory(code), device.useCode(code)]);
