@@ -163,6 +163,29 @@ async fn a_post_waits_for_the_consent_to_a_new_reader_unless_the_app_accepts_all
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_linked_device_does_not_ask_about_the_first_readers_of_a_later_group() {
+    let world = World::start();
+    let (alice, bob, carol) = tokio::join!(world.keyed("alice"), world.keyed("bob"), world.keyed("carol"));
+    let digits = bob.safety_number(alice.account()).await.unwrap().digits;
+    alice.verify_identity(bob.account(), &digits).await.unwrap();
+    super::readers::link(&world, &alice, "laptop").await.close().await;
+    let id = bob.create_encrypted_group("Club", &[carol.account()]).await.unwrap();
+    let at_bob = open(&bob, id).await;
+    say(&at_bob, "before").await;
+    bob.change_members(id, &[(alice.account(), Role::Member)]).await.unwrap();
+    // More events than a device loads at first.
+    for _ in 0..300 {
+        at_bob.post("more").await.unwrap();
+    }
+    say(&at_bob, "last").await;
+
+    let laptop = world.reopen("laptop").await;
+    laptop.synced().await.unwrap();
+    assert_eq!(laptop.verified_accounts()[0].account, bob.account());
+    say(&open(&laptop, id).await, "hello").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn the_next_start_completes_an_interrupted_logout() {
     let world = World::start();
     let alice = world.plain("alice").await;

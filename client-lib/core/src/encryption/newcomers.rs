@@ -15,9 +15,12 @@ pub struct Newcomers {
     /// False from the account's join until the next message or commit. No device has had a tree
     /// before that, so nobody was new.
     is_in_use: bool,
+    /// True if the events reach back to the account's last post or its join, or if there are no
+    /// older ones to get.
+    pub(crate) is_complete: bool,
     accounts: Many<AccountId>,
 }
-stored!(Newcomers { is_in_use, accounts });
+stored!(Newcomers { is_in_use, is_complete, accounts });
 
 impl Newcomers {
     /// Takes the next event of the group.
@@ -27,13 +30,15 @@ impl Newcomers {
         self.is_in_use |= is_post || matches!(event.kind, EventKind::Commit | EventKind::Void);
         if is_post && event.author == me {
             self.accounts.0.clear();
+            self.is_complete = true;
         }
+        self.is_complete |= event.kind == EventKind::Created;
         if event.kind != EventKind::MembersChanged || event.extensions.has(PostExtension::RolesChanged) {
             return;
         }
         let Ok(MembersChanged { changes }) = MembersChanged::decode_body(event.body.clone()) else { return };
         if changes.iter().any(|change| change.account == me) {
-            *self = Self::default();
+            *self = Self { is_complete: true, ..Self::default() };
         }
         if self.is_in_use && event.author != me {
             let added = changes.iter().filter(|change| change.role != Role::None);
@@ -44,6 +49,7 @@ impl Newcomers {
     /// Adds the result of other events of the same group.
     pub(super) fn merge(&mut self, other: Self) {
         self.is_in_use |= other.is_in_use;
+        self.is_complete |= other.is_complete;
         other.accounts.0.into_iter().for_each(|account| insert(&mut self.accounts, account));
     }
 

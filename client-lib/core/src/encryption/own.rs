@@ -52,6 +52,8 @@ pub(super) struct Own {
     /// When the batch was made, by the device's clock. The server may confirm it much later.
     batch_wall_ms: Option<u64>,
     weeks: Weeks,
+    /// True if a code has brought the identity, so the device may lack the past of its groups.
+    pub(super) is_linked: bool,
 
     /// The unconfirmed `PutKeys` of the batch, and the number of the change that stores it.
     upload: Option<(Bytes, u64)>,
@@ -59,7 +61,7 @@ pub(super) struct Own {
 stored!(Own {
     identity, replaces, leaf, leaf_key, writer, former, is_registered, is_outdated, is_replaced, batch, batch_ms,
     retired, made_ms
-} added { batch_wall_ms, weeks } ..Self::default());
+} added { batch_wall_ms, weeks, is_linked } ..Self::default());
 
 /// The confirmed batches at the beginnings of the last two weeks, by the device's clock. A jump of
 /// that clock counts as one week, so it alone deletes no package that a sender may still use.
@@ -187,6 +189,7 @@ impl Keyring {
             self.new_leaf(writer, new[1]);
             let own = self.own.get_or_insert_default();
             (own.identity, own.replaces) = (identity.0, replaces);
+            own.is_linked = matches!(wish, Wish::Adopt(_));
         }
         true
     }

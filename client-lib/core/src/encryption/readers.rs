@@ -69,6 +69,8 @@ pub(crate) struct Audience {
     pub(super) listed: Option<Many<AccountId>>,
     /// Until the first tree.
     newcomers: Newcomers,
+    /// True if the first tree came before the history, so that each of its readers may be new.
+    lacks_history: bool,
     without_device: Many<AccountId>,
     pub(super) notices: Notices,
     /// True if an app that asks about readers has queued posts here, until the queue is empty.
@@ -92,7 +94,7 @@ pub(crate) struct Audience {
 }
 stored!(Audience {
     peer, known, chosen, is_created_here, without_device, notices, listed
-} added { has_guarded_posts, departed, last_departure, awaits_invitation, has_left, newcomers } ..Self::default());
+} added { has_guarded_posts, departed, last_departure, awaits_invitation, has_left, newcomers, lacks_history } ..Self::default());
 
 impl Audience {
     /// Notes that the user has added these accounts on this device, or has created the group.
@@ -212,6 +214,9 @@ impl Keyring {
         );
         let mut audience = self.audience(id).clone();
         let before = std::mem::take(&mut audience.known.0);
+        if before.is_empty() && !audience.is_created_here && !audience.newcomers.is_complete {
+            audience.lacks_history = self.own.as_ref().is_some_and(|own| own.is_linked);
+        }
         for leaf in leaves {
             let (account, identity) = (leaf.account, leaf.identity);
             if audience.known.0.iter().any(|reader| reader.has(leaf)) {
@@ -330,7 +335,16 @@ impl Keyring {
                 reader.is_accepted &= !stored.contains(reader.account);
             }
         }
+        if stored.is_complete {
+            self.end_lack_of_history(id);
+        }
         self.change_newcomers(id, |newcomers| newcomers.merge(stored));
+    }
+
+    fn end_lack_of_history(&mut self, id: ConversationId) {
+        if self.audiences.get(&id).is_some_and(|audience| audience.lacks_history) {
+            self.audience(id).lacks_history = false;
+        }
     }
 
     /// Notes a line of the timeline about the members of a group.
@@ -368,7 +382,8 @@ impl Keyring {
         let mut accounts = Many::default();
         // The server cannot avoid the question by leaving the verified accounts out of the tree.
         let mut known = others.map(|reader| &reader.account).chain(&audience.chosen.0);
-        if unverified.clone().all(|reader| !reader.is_accepted) && known.any(|it| self.verified(*it).is_some()) {
+        let may_all_be_new = audience.lacks_history || unverified.clone().all(|reader| !reader.is_accepted);
+        if may_all_be_new && known.any(|it| self.verified(*it).is_some()) {
             unverified.for_each(|reader| insert(&mut accounts, reader.account));
         }
         accounts.0
@@ -404,9 +419,11 @@ impl Keyring {
     pub(crate) fn accept_readers(&mut self, id: ConversationId, accounts: Option<&[AccountId]>) {
         let is_meant = |it: &Reader| it.is_in_tree && accounts.is_none_or(|accounts| accounts.contains(&it.account));
         // One accepted reader ends the question, so the user must have seen all of them.
-        if accounts.is_none_or(|accounts| self.unaccepted(id).iter().all(|account| accounts.contains(account)))
-            && self.audiences.get(&id).is_some_and(|all| all.in_tree().any(|it| !it.is_accepted && is_meant(it)))
-        {
+        if accounts.is_some_and(|accounts| self.unaccepted(id).iter().any(|account| !accounts.contains(account))) {
+            return;
+        }
+        self.end_lack_of_history(id);
+        if self.audiences.get(&id).is_some_and(|all| all.in_tree().any(|it| !it.is_accepted && is_meant(it))) {
             self.audience(id).known.0.iter_mut().for_each(|reader| reader.is_accepted |= is_meant(reader));
         }
     }
@@ -417,7 +434,12 @@ impl Keyring {
         audience.in_tree().filter(|it| it.account != self.account).for_each(|it| insert(&mut accounts, it.account));
         Readers {
             accounts: accounts.0,
-            unaccepted: self.unaccepted(id),
+            // The history usually arrives before the first post, and shows that nobody is new.
+            unaccepted: if audience.lacks_history && !audience.has_held_post {
+                Vec::new()
+            } else {
+                self.unaccepted(id)
+            },
             holds_posts: audience.has_held_post && self.awaits_user(id),
             without_device: audience.without_device.0.clone(),
         }

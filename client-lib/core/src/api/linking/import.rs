@@ -46,7 +46,7 @@ impl<S: Shell> Api<S> {
             }
         }
         imported?;
-        self.recall_newcomers().await
+        self.recall_newcomers(true).await
     }
 
     async fn import_chunks(

@@ -116,7 +116,7 @@ impl<S: Shell> Api<S> {
             let turn = self.turn(HistoryStep::Registering).await?;
             if self.0.look(Client::encryption_status) != EncryptionStatus::On {
                 // The wasm without encryption has stored events without a look.
-                self.recall_newcomers().await?;
+                self.recall_newcomers(false).await?;
             }
             let earlier = self.0.look(Client::known_vaults).taking.filter(|taking| taking.key == key);
             let taking = earlier.unwrap_or(Taking { key, is_bound, seed: None });

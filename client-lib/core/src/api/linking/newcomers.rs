@@ -16,7 +16,8 @@ fn is_encrypted_group(conv: &Conversation) -> bool {
 }
 
 impl<S: Shell> Api<S> {
-    pub(super) async fn recall_newcomers(&self) -> Result<(), Error> {
+    /// `has_history` is true after an import, when the store has all events that it will get.
+    pub(super) async fn recall_newcomers(&self, has_history: bool) -> Result<(), Error> {
         let me = self.0.look(|core| core.account().account);
         let groups: Vec<_> = self.0.look(|core| {
             core.conversations().filter(|conv| is_encrypted_group(conv)).map(|conv| conv.row.id).collect()
@@ -31,6 +32,7 @@ impl<S: Shell> Api<S> {
                 }
                 after = page.last().map(|stored| stored.seq);
             }
+            newcomers.is_complete |= has_history;
             self.run(Command::Keys(KeysCommand::AddNewcomers(id, newcomers))).await?;
         }
         Ok(())

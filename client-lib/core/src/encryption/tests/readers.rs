@@ -1,11 +1,11 @@
 //! The server brings in a reader, and tries to keep that from the user.
 
-use rove_protocol::message::{MemberChange, Unavailable};
+use rove_protocol::message::{MemberChange, MembersChanged, Unavailable};
 use rove_protocol::registry::{Role, UnavailableReason};
 
 use super::*;
 use crate::archive::Contents;
-use crate::encryption::{Protection, received};
+use crate::encryption::{Newcomers, Protection, received};
 
 const ALICE: AccountId = AccountId(1);
 const BOB: AccountId = AccountId(2);
@@ -181,6 +181,37 @@ fn a_first_tree_warns_of_an_account_that_the_timeline_lacks() {
     alice.commit(2, &[&bob, &Device::new(9, 9, 9)]);
     assert!(alice.notice(2).unwrap().is_warning());
     assert_eq!(alice.keyring.readers(ROOM).unaccepted, [EVE]);
+}
+
+#[test]
+fn a_linked_device_holds_posts_until_the_history_shows_who_is_new() {
+    for is_eve_new in [None, Some(false), Some(true)] {
+        let mut alice = Device::new(1, 1, 1);
+        let bob = Device::new(2, 2, 2);
+        alice.keyring.own.as_mut().unwrap().is_linked = true;
+        alice.keyring.verify(BOB, Some(bob.put.identity));
+        alice.commit(9, &[&bob, &Device::new(9, 9, 9)]);
+        alice.notice(9);
+        restart(&mut alice);
+        assert_eq!(alice.keyring.readers(ROOM).unaccepted, []);
+        assert!(alice.keyring.hold_post(ROOM));
+        assert_eq!(alice.keyring.readers(ROOM).unaccepted, [EVE]);
+
+        if let Some(is_eve_new) = is_eve_new {
+            let changes = vec![MemberChange { account: EVE, role: Role::Member }].into();
+            let body = MembersChanged { changes }.encode_body().into();
+            let join = bob.event(3, Post { kind: EventKind::MembersChanged, body, ..text(0, "") });
+            let own_post = alice.event(4, text(1, "hello"));
+            let mut newcomers = Newcomers::default();
+            for event in if is_eve_new { [&own_post, &join] } else { [&join, &own_post] } {
+                newcomers.follow(ALICE, event);
+            }
+            alice.keyring.add_newcomers(ROOM, newcomers);
+        } else {
+            alice.keyring.accept_readers(ROOM, Some(&[EVE]));
+        }
+        assert_eq!(alice.keyring.hold_post(ROOM), is_eve_new == Some(true));
+    }
 }
 
 #[test]
