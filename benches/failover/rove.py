@@ -163,3 +163,4 @@ class Rove(Cluster):
                 key = "node-{node + 1}.key"
                 peers = [{listed}]
             """)
+        await output_of([program, "cluster", "init", "--config", self.directory / "node-1/rove.toml"], log)

@@ -155,6 +155,8 @@ class Rove(Service):
                 await output_of(
                     [self.program, "pki", "node", "--ca", authority, "--node", node + 1, "--out", home], log
                 )
+        if len(self.ports) > 1:
+            await output_of([self.program, "cluster", "init", "--config", self._config(0)], log)
         await asyncio.gather(*(self.start_node(node) for node in range(len(self.ports))))
 
     async def start_node(self, node: int) -> None:

@@ -9,12 +9,10 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 pub use rove_client_core::connection::address::DEFAULT_PORT;
 pub(crate) use rove_client_core::connection::address::authority;
 use rove_client_core::connection::address::{Address, canonical};
+use rove_client_core::connection::pins::MAX_PINS;
 pub use rove_quic::Trust;
 
 use crate::Error;
-
-/// Limit of pins in an address: the current key and the next one, each for two operators.
-const MAX_PINS: usize = 4;
 
 /// The address of a server or a cluster, and the certificates to trust there.
 ///
@@ -82,7 +80,7 @@ impl FromStr for ServerAddress {
             pins.push(pin.ok_or_else(|| invalid("the pin is incomplete or damaged; copy the whole address"))?);
         }
         if pins.len() > MAX_PINS {
-            return Err(invalid("it has more than four pins"));
+            return Err(invalid("it has too many pins"));
         }
         let trust = if pins.is_empty() { Trust::System } else { Trust::Pins(pins) };
         Ok(Self { host: host.to_owned(), port, others, trust })

@@ -12,6 +12,7 @@ mod causes;
 mod certificate;
 mod handshake;
 mod http;
+mod keys;
 mod knock;
 mod lines;
 mod name;
@@ -72,6 +73,7 @@ pub(crate) struct Network {
     pub(crate) pace: Pace,
     pub(crate) lines: Lines,
     pub(crate) routes: Routes,
+    keys: keys::ServerKeys,
 }
 
 #[derive(Debug, Default)]
@@ -157,19 +159,28 @@ impl Network {
             Some(shared) => shared.0.clone(),
             None => Endpoint::open(),
         };
+        let keys = trust.into();
         Ok(Self {
             endpoint: Mutex::new(Some(endpoint)),
             shared: shared.is_some(),
-            rove: Tls::new(trust, registry::ALPN)?,
-            h3: Tls::new(trust, H3)?,
+            rove: Tls::new(&keys, registry::ALPN)?,
+            h3: Tls::new(&keys, H3)?,
             transport,
             answered: Mutex::default(),
             early: Counts::default(),
-            tcp: Tcp::new(trust)?,
+            tcp: Tcp::new(&keys)?,
             pace: Pace::default(),
             lines: Lines::new(),
             routes: Routes::new(),
+            keys,
         })
+    }
+
+    /// Accepts only the pins of `address` from now on.
+    pub(crate) fn trust(&self, address: &str) {
+        if address.parse().is_ok_and(|address: ServerAddress| self.keys.replace(address.trust)) {
+            self.lines.drop_all();
+        }
     }
 
     /// Moves the connections to `socket` or to a new socket. Returns false if they stay, because

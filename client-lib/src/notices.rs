@@ -13,7 +13,7 @@ use serde::Deserialize;
 
 use self::stream::{HEAD_MS, Stream};
 use crate::system::random;
-use crate::{Client, Error, Options};
+use crate::{Client, Error, Options, Trust};
 use rove_client_core::client::Command;
 use rove_client_core::types::{AccountInfo, Carrier};
 
@@ -254,15 +254,23 @@ impl Notifications {
     async fn connect(&mut self) -> Result<(), Error> {
         tokio::time::sleep(Duration::from_millis(self.wait_ms)).await;
         let access = self.client.access_token();
-        let (stream, nodes) = match self.open_with(&access).await {
+        let (stream, discovery) = match self.open_with(&access).await {
             Err(error) if error.is_signed_out() => {
                 let access = self.client.api().renew(access).await.map_err(signed_out)?;
                 self.open_with(&access).await.map_err(signed_out)?
             }
             stream => stream?,
         };
+        if let Some(pins) = discovery.pins() {
+            let before = self.client.cluster().trust;
+            self.client.inner.call(Command::HearPins(Box::new(pins))).await?;
+            if is_narrower(&self.client.cluster().trust, &before) {
+                // The stream may come from the holder of a key that no longer counts.
+                return Ok(());
+            }
+        }
         self.stream = Some(stream);
-        if let Some(nodes) = self.nodes.welcomed(&self.at, nodes) {
+        if let Some(nodes) = self.nodes.welcomed(&self.at, discovery.nodes()) {
             // The next start needs these addresses if the one that the app was given no longer
             // exists.
             self.client.inner.call(Command::SetNodes(nodes)).await?;
@@ -271,7 +279,7 @@ impl Notifications {
     }
 
     /// Other nodes race the chosen one, because a dead node and a slow link look the same at first.
-    async fn open_with(&mut self, access: &str) -> Result<(Stream, Vec<String>), Error> {
+    async fn open_with(&mut self, access: &str) -> Result<(Stream, stream::Discovery), Error> {
         let inner = &self.client.inner;
         let others = self.nodes.elsewhere().into_iter().chain(self.nodes.home().map(str::to_owned));
         let mut nodes = vec![self.at.clone()];
@@ -296,4 +304,8 @@ fn signed_out(error: Error) -> Error {
         Error::Server { code: code @ (ErrorCode::Unauthenticated | ErrorCode::Revoked), .. } => Error::Closed(code),
         error => error,
     }
+}
+
+fn is_narrower(now: &Trust, before: &Trust) -> bool {
+    matches!((now, before), (Trust::Pins(now), Trust::Pins(before)) if before.iter().any(|pin| !now.contains(pin)))
 }

@@ -91,6 +91,8 @@ pub const OTHER_SETTINGS_BYTES: usize = 512;
 pub const TOPIC: usize = 512;
 /// Pinned messages of a conversation.
 pub const PINS: usize = 50;
+/// Items in each list of the frame `Pins`.
+pub const KEY_PINS: usize = 4;
 /// Accounts that wait for approval in one group. Each inbox entry of an admin lists them.
 pub const ASKING: usize = 100;
 /// Messages with `@everyone` that count as unread mentions: the newest of a group.

@@ -100,6 +100,8 @@ registry! {
         Suspend = 0x06,
         /// Server, control: the profiles of these accounts may have changed.
         ProfilesChanged = 0x08,
+        /// Server, control: the TLS keys of the cluster, for a client that pins them.
+        Pins = 0x0a,
         /// Client, inbox: subscribes to the changes after these cursors.
         InboxOpen = 0x10,
         /// Server, inbox: the newest state of one conversation.
@@ -457,6 +459,8 @@ registry! {
     HelloExtension(u32) {
         /// The clock of the device, and the last restore that it knows: `DeviceTimes`.
         Times = 0x02,
+        /// The client pins the server's key, and asks for the frame `Pins`. The value is empty.
+        WantsPins = 0x04,
     }
 }
 

@@ -155,6 +155,7 @@ pub(crate) fn limits_of_code() -> BTreeMap<String, u64> {
         OTHER_SETTINGS_BYTES,
         TOPIC,
         PINS,
+        KEY_PINS,
         ASKING,
         UNREAD_EVERYONE,
         THREAD_FOLLOWERS,

@@ -136,6 +136,7 @@ make_node() {
 
 rove-server pki ca --cluster demo --out ca 2>/dev/null
 for node in 1 2 3; do make_node "$node"; done
+rove-server cluster init --config "$(config 1)" >/dev/null
 echo "Three nodes in $dir, on $host."
 for node in 1 2 3; do start "$node"; done
 for node in 1 2 3; do ready "$node"; done

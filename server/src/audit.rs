@@ -153,9 +153,21 @@ impl Audit {
 
     /// Records that an edit of this node's configuration has changed the cluster's policy.
     pub(crate) fn record_edit(self: &Arc<Self>, key: &str, value: &str) {
+        self.record("edit of the configuration", "local", None, &[("key", &key), ("value", &value)]);
+    }
+
+    /// Records an event of this node that is no request of the admin API.
+    pub(crate) fn record(
+        self: &Arc<Self>,
+        action: &str,
+        actor: &str,
+        from: Option<SocketAddr>,
+        details: &[(&str, &dyn Display)],
+    ) {
         let record = AuditRecord {
             node: self.node.id().0,
-            action: "edit of the configuration".to_owned(),
+            address: from.map(|from| from.ip().to_canonical().to_string()),
+            action: action.to_owned(),
             ..AuditRecord::default()
         };
         let trace = Trace {
@@ -165,9 +177,10 @@ impl Audit {
             skips_repeats: false,
             is_discarded: AtomicBool::new(false),
         };
-        let trace = trace.by(Some("local".to_owned()), None);
-        trace.note("key", &key);
-        trace.note("value", &value);
+        let trace = trace.by(Some(actor.to_owned()), None);
+        for (name, value) in details {
+            trace.note(name, value);
+        }
         trace.answered(StatusCode::OK);
     }
 

@@ -1,6 +1,7 @@
 //! Background tasks that erase what is deleted or has expired: accounts, groups, messages, vaults.
 
 mod backlog;
+pub(crate) mod holds;
 mod retention;
 
 use std::collections::VecDeque;
@@ -26,7 +27,7 @@ const VAULTS_AT_ONCE: usize = 16;
 const GROUPS_AT_ONCE: usize = 16;
 
 #[derive(Debug, thiserror::Error)]
-enum Interrupted {
+pub(crate) enum Interrupted {
     #[error(transparent)]
     Call(#[from] CallError),
     #[error(transparent)]
@@ -44,6 +45,7 @@ pub(crate) async fn watch(node: Node, within: EraseWithin, stop: CancellationTok
             erase_accounts(&node),
             erase_groups(&node),
             expire_messages(&node),
+            holds::follow(&node),
             backlog::sweep(&node),
             retention::sweep(&node),
             advance_logs(&node, within.append_every())

@@ -4,6 +4,7 @@
 
 pub(crate) mod files;
 mod names;
+mod new_key;
 mod request;
 mod short_lived;
 
@@ -18,6 +19,7 @@ use std::time::SystemTime;
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use parking_lot::{Mutex, RwLock};
+use rove_core::directory::Digest;
 use rove_protocol::registry::ALPN;
 use rove_quic::{SessionStore, accept_early_data, spki_pin};
 use rustls::ServerConfig;
@@ -28,6 +30,7 @@ use rustls_pki_types::{CertificateDer, PrivateKeyDer};
 use x509_parser::extensions::GeneralName;
 
 pub use names::with_names;
+pub(crate) use new_key::NewKey;
 use short_lived::ShortLived;
 
 /// The ALPN name of HTTP/3.
@@ -107,6 +110,15 @@ impl Validity {
     }
 }
 
+/// Returns a pin as addresses and settings have it.
+pub(crate) fn pin_text(pin: Digest) -> String {
+    URL_SAFE_NO_PAD.encode(pin.0)
+}
+
+pub(crate) fn parse_pin(text: &str) -> Option<Digest> {
+    URL_SAFE_NO_PAD.decode(text).ok()?.try_into().ok().map(Digest)
+}
+
 /// Returns the current time in seconds of the Unix epoch.
 pub(crate) fn now() -> u64 {
     SystemTime::UNIX_EPOCH.elapsed().map_or(0, |time| time.as_secs())
@@ -161,6 +173,10 @@ impl Identity {
         URL_SAFE_NO_PAD.encode(self.pin)
     }
 
+    pub(crate) fn pin_digest(&self) -> Digest {
+        Digest(self.pin)
+    }
+
     /// Returns the certificate chain. The server's own certificate is the first.
     pub fn chain(&self) -> &[CertificateDer<'static>] {
         &self.key.cert
@@ -178,6 +194,8 @@ pub struct Served {
     configured: RwLock<Arc<Identity>>,
     /// From an ACME authority. It has precedence while it has the configured key.
     issued: RwLock<Option<Arc<Identity>>>,
+    /// The issued certificate of the last key. It is served until the new key has one.
+    outgoing: RwLock<Option<Arc<Identity>>>,
     /// Replaces the certificate on the QUIC port of a development server.
     short_lived: Mutex<Option<ShortLived>>,
 }
@@ -185,7 +203,12 @@ pub struct Served {
 impl Served {
     pub fn new(identity: Identity) -> Arc<Self> {
         let configured = RwLock::new(Arc::new(identity));
-        Arc::new(Self { configured, issued: RwLock::new(None), short_lived: Mutex::new(None) })
+        Arc::new(Self {
+            configured,
+            issued: RwLock::new(None),
+            outgoing: RwLock::new(None),
+            short_lived: Mutex::new(None),
+        })
     }
 
     /// Lets the QUIC port serve short-lived certificates in place of a development certificate.
@@ -208,7 +231,7 @@ impl Served {
 
     /// Returns the certificate that new connections get.
     pub fn current(&self) -> Arc<Identity> {
-        self.issued().unwrap_or_else(|| self.configured())
+        self.issued().or_else(|| self.outgoing.read().clone()).unwrap_or_else(|| self.configured())
     }
 
     pub(crate) fn configured(&self) -> Arc<Identity> {
@@ -225,7 +248,15 @@ impl Served {
     pub(crate) fn issue(&self, pem: &str) -> Result<Arc<Identity>, TlsError> {
         let issued = Arc::new(self.configured().with_chain(pem)?);
         *self.issued.write() = Some(issued.clone());
+        *self.outgoing.write() = None;
         Ok(issued)
+    }
+
+    /// Lets the issued certificate outlast the next change of the key, or ends that.
+    pub(crate) fn keep_issued(&self, keeps: bool) {
+        let issued = self.issued();
+        let mut outgoing = self.outgoing.write();
+        *outgoing = issued.or(outgoing.take()).filter(|_| keeps);
     }
 
     /// Replaces the configured certificate. Clients can still resume older TLS sessions.

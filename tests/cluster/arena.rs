@@ -109,6 +109,7 @@ impl Arena {
         if let Some(before) = before {
             before(&mut nodes)?;
         }
+        nodes.found();
         for node in NODES {
             nodes.start(node);
         }

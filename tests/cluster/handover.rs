@@ -89,6 +89,7 @@ async fn direct(one: &Client, other: &Client) -> (Conversation, Conversation) {
 async fn an_isolated_node_hands_over_its_clients() {
     let dir = tempfile::tempdir().expect("a directory");
     let (mut nodes, mesh) = Nodes::prepare(dir.path(), 1);
+    nodes.found();
     for node in NODES {
         nodes.start(node);
     }

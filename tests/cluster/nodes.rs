@@ -85,6 +85,12 @@ impl Nodes {
         (Self { homes, trust: trust.expect("init prints the pin"), mounted: false, partitions: PARTITIONS }, mesh)
     }
 
+    /// Makes node 1 found the cluster at its start. Its data directory must be mounted.
+    pub(crate) fn found(&self) {
+        let dir = self.home(1).dir.parent().expect("the directory of the cluster");
+        FixedCluster { program: this_release(), dir, name: "faults" }.found().expect("a new cluster");
+    }
+
     pub(crate) fn home(&self, node: u64) -> &Home {
         &self.homes[&node]
     }

@@ -8,7 +8,7 @@ from pathlib import Path
 
 from toml_blocks import explains, toml_blocks
 
-SECRETS = ("admin.token_file", "oidc.web_secret_file", "proxy.password_file")
+SECRETS = ("oidc.web_secret_file", "proxy.password_file")
 FILE_KEYS = ("ca", "ca_key", "certificate", "key", "tls_cert", "tls_key")
 
 

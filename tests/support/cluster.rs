@@ -82,6 +82,9 @@ impl Cluster {
             prepare(dir, address, node, nodes, keys);
             change(&home(node));
         }
+        if nodes > 1 {
+            FixedCluster { program: this_release(), dir, name: "test" }.found().expect("a new cluster");
+        }
         let nodes = start_all((1..=nodes).map(|node| describe(Server::builder(&home(node)))));
         Self { dir: dir.to_owned(), address, nodes }
     }

@@ -206,6 +206,8 @@ fn configure(binary: &Path, dir: &Path, nodes: u16, keys: &str) -> std::io::Resu
             cluster.prepare(node.into(), &peers, setup(node))?;
             homes.push(cluster.home(node.into()));
         }
+        // An older release lacks the command, and founds its cluster by itself.
+        _ = cluster.found();
     }
     // At the beginning, the keys are outside of any table with the `init` of every release.
     for home in &homes {

@@ -139,7 +139,7 @@ async fn hello(connection: Connection, credentials: &Credentials) -> Result<Sess
     let welcome = match control.next(ControlDown::decode, "the control stream").await? {
         ControlDown::Welcome(welcome) => welcome,
         ControlDown::Closed(closed) => return Err(LoadError::Refused { what: "Hello", code: closed.code }),
-        ControlDown::Response(_) | ControlDown::GoAway(_) | ControlDown::ProfilesChanged(_) => {
+        ControlDown::Response(_) | ControlDown::GoAway(_) | ControlDown::ProfilesChanged(_) | ControlDown::Pins(_) => {
             return Err(LoadError::Ended("the session"));
         }
     };
@@ -276,7 +276,10 @@ impl Session {
             match self.control.next(ControlDown::decode, "the control stream").await? {
                 ControlDown::Response(response) if response.code == ErrorCode::None => return Ok(response.body),
                 ControlDown::Response(response) => return Err(LoadError::Refused { what, code: response.code }),
-                ControlDown::Welcome(_) | ControlDown::GoAway(_) | ControlDown::ProfilesChanged(_) => {}
+                ControlDown::Welcome(_)
+                | ControlDown::GoAway(_)
+                | ControlDown::ProfilesChanged(_)
+                | ControlDown::Pins(_) => {}
                 ControlDown::Closed(closed) => {
                     return Err(LoadError::Refused { what: "the session", code: closed.code });
                 }

@@ -223,9 +223,11 @@ impl Client {
         if foreign == Foreign::SignUp {
             handover.check_emptying(emptying)?;
         }
-        let address = handover.address(&server.to_string()).parse()?;
+        let address = handover.address(&server.to_string());
         let in_memory = Options { store: StoreLocation::Memory, ..options.clone() };
-        let entered = Self::enter_empty(open_store(&in_memory).await?, &address, enter, in_memory).await?;
+        let (memory, empty) = open_store(&in_memory).await?;
+        let loaded = Loaded { decisions: handover.for_log_in(&address).decisions, ..empty };
+        let entered = Self::enter_empty((memory, loaded), &address.parse()?, enter, in_memory).await?;
         let account = entered.inner.client().account().clone();
         let kept = handover.keep(&account, WriterId(random_bytes()));
         if kept.is_none()

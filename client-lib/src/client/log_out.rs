@@ -18,7 +18,7 @@ const AGAIN: Duration = Duration::from_secs(60);
 pub(super) async fn complete(store: &Store, loaded: &Loaded) -> Result<(), Error> {
     let log_outs = LogOuts::beside(store.path());
     if let Some(account) = &loaded.account
-        && let Ok(server) = account.server.parse()
+        && let Ok(server) = loaded.trusted_address(&account.server).parse()
     {
         leave_for_later(&log_outs, &server, account).await;
     }

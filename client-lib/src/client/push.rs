@@ -38,9 +38,10 @@ impl Client {
         self.api().unregister_push().await
     }
 
-    /// Returns the server's address with all nodes that the client knows.
-    pub(super) fn cluster(&self) -> ServerAddress {
-        let mut server = self.inner.server.clone();
+    /// Returns the server's address with all nodes and keys that the client knows.
+    pub(crate) fn cluster(&self) -> ServerAddress {
+        let trusted = self.inner.client().trusted_address(&self.inner.server.to_string());
+        let mut server = trusted.parse().unwrap_or_else(|_| self.inner.server.clone());
         let given = server.nodes();
         let known = {
             let client = self.inner.client();

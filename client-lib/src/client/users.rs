@@ -146,7 +146,7 @@ impl<'a> UserLogIn<'a> {
         }
         let token = token.ok_or(Error::NotLoggedIn)?;
         if store == StoreLocation::Memory {
-            let client = Box::pin(self.log_in_without_store(self.server, token)).await?;
+            let client = Box::pin(self.log_in_without_store(None, token)).await?;
             // Without the user id in the answer, the check has started the client.
             if client.inner.client().account().user_id.is_some() {
                 client.inner.submit(Command::Start);
@@ -157,7 +157,7 @@ impl<'a> UserLogIn<'a> {
         Box::pin(self.log_in(store, token)).await
     }
 
-    async fn log_in_without_store(&self, address: &ServerAddress, id_token: String) -> Result<Client, Error> {
+    async fn log_in_without_store(&self, handover: Option<Handover<'_>>, id_token: String) -> Result<Client, Error> {
         let options = self.with_store(&StoreLocation::Memory);
         let log_in = IdTokenLogIn {
             server: self.server.to_string(),
@@ -165,9 +165,19 @@ impl<'a> UserLogIn<'a> {
             handle: None,
             device_name: device_name(&options),
         };
-        let store = open_store(&options).await?;
-        let client =
-            Client::enter_empty(store, address, Box::new(|api| api.log_in_with_id_token(log_in)), options).await?;
+        let (store, mut loaded) = open_store(&options).await?;
+        let mut address = self.server.to_string();
+        if let Some(handover) = handover {
+            address = handover.address(&address);
+            loaded.decisions = handover.for_log_in(&address).decisions;
+        }
+        let client = Client::enter_empty(
+            (store, loaded),
+            &address.parse()?,
+            Box::new(|api| api.log_in_with_id_token(log_in)),
+            options,
+        )
+        .await?;
         if let Err(error) = client.api().confirm_user(self.user_id).await {
             client.end().await;
             return Err(error);
@@ -179,9 +189,7 @@ impl<'a> UserLogIn<'a> {
     async fn log_in(&self, mut location: StoreLocation, token: String) -> Result<Client, Error> {
         let (mut store, mut loaded) = open_store(&self.with_store(&location)).await?;
         let handover = Handover::new(&loaded, true);
-        let server = self.server.to_string();
-        let address = handover.map_or_else(|| server.clone(), |handover| handover.address(&server)).parse()?;
-        let entered = self.log_in_without_store(&address, token).await?;
+        let entered = self.log_in_without_store(handover, token).await?;
         let account = entered.inner.client().account().clone();
         let kept = handover.and_then(|handover| handover.keep(&account, WriterId(random_bytes())));
         if kept.is_none() && location != self.own {

@@ -26,6 +26,7 @@ impl Inner {
                 let handle = ConnectionHandle::connect(self, connection, node, carrier, resume);
                 state.connections.insert(connection, handle);
             }
+            Action::Trust { address } => self.network.trust(&address),
             Action::Knock { id, node, carrier } => self.knock(id, node, carrier),
             Action::Disconnect { connection, code } => {
                 state.streams.retain(|_, stream| stream.connection != connection);

@@ -168,6 +168,7 @@ impl Inner {
             carriers: Carriers::Both,
             quic_retry_ms: u64::try_from(options.quic_retry.as_millis()).unwrap_or(u64::MAX),
         };
+        network.trust(&loaded.trusted_address(&server.to_string()));
         let (loading, has_loaded) = (Loading::of(&core, &loaded), CancellationToken::new());
         if loading.is_none() {
             has_loaded.cancel();

@@ -10,7 +10,8 @@ use tokio_rustls::rustls::client::danger::{HandshakeSignatureValid, ServerCertVe
 use tokio_rustls::rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use tokio_rustls::rustls::{self, CertificateError, DigitallySignedStruct, SignatureScheme};
 
-use crate::{Error, Trust};
+use super::keys::PinnedKeys;
+use crate::Error;
 
 /// Precedes each of the three parts in the text of an error.
 const SEPARATOR: char = '\t';
@@ -25,13 +26,17 @@ const VERSION: u8 = 0xa0;
 
 /// The verifier of [`rove_quic`], with more telling errors. It decides nothing itself.
 #[derive(Debug)]
-pub(super) struct PinVerifier(Arc<dyn ServerCertVerifier>);
+pub(super) struct PinVerifier {
+    keys: Arc<PinnedKeys>,
+    /// Checks signatures, which do not depend on the pins.
+    signatures: Arc<dyn ServerCertVerifier>,
+}
 
 impl PinVerifier {
-    pub(super) fn new(pins: &[[u8; 32]]) -> Result<Self, Error> {
-        rove_quic::tls::verifier(&Trust::Pins(pins.to_vec()))
-            .map(Self)
-            .map_err(|error| Error::Tls(Outage::tls_setup(error)))
+    pub(super) fn new(keys: Arc<PinnedKeys>) -> Result<Self, Error> {
+        let signatures =
+            rove_quic::tls::verifier(&keys.trust()).map_err(|error| Error::Tls(Outage::tls_setup(error)))?;
+        Ok(Self { keys, signatures })
     }
 }
 
@@ -121,7 +126,9 @@ impl ServerCertVerifier for PinVerifier {
         ocsp_response: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, rustls::Error> {
-        self.0.verify_server_cert(end_entity, intermediates, server_name, ocsp_response, now).map_err(|error| {
+        let pinned =
+            rove_quic::tls::verifier(&self.keys.trust()).map_err(|error| rustls::Error::General(error.to_string()))?;
+        pinned.verify_server_cert(end_entity, intermediates, server_name, ocsp_response, now).map_err(|error| {
             let (subject, issuer) = names(end_entity).unwrap_or_default();
             let (subject, issuer, why) = (quoted(subject), quoted(issuer), reason(&error));
             rustls::Error::General(format!("{SEPARATOR}{subject}{SEPARATOR}{issuer}{SEPARATOR}{why}"))
@@ -134,7 +141,7 @@ impl ServerCertVerifier for PinVerifier {
         cert: &CertificateDer<'_>,
         dss: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        self.0.verify_tls12_signature(message, cert, dss)
+        self.signatures.verify_tls12_signature(message, cert, dss)
     }
 
     fn verify_tls13_signature(
@@ -143,11 +150,11 @@ impl ServerCertVerifier for PinVerifier {
         cert: &CertificateDer<'_>,
         dss: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        self.0.verify_tls13_signature(message, cert, dss)
+        self.signatures.verify_tls13_signature(message, cert, dss)
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.0.supported_verify_schemes()
+        self.signatures.supported_verify_schemes()
     }
 }
 
@@ -169,7 +176,10 @@ mod tests {
         let issuer = Issuer::new(named(DnType::OrganizationName, "Hotel"), KeyPair::generate().unwrap());
         let lobby =
             named(DnType::CommonName, "lo\t\"bby\u{1b}").signed_by(&KeyPair::generate().unwrap(), &issuer).unwrap();
-        let verifier = PinVerifier::new(&[[0; 32]]).unwrap();
+        let super::super::keys::ServerKeys::Pinned(keys) = (&crate::Trust::Pins(vec![[0; 32]])).into() else {
+            unreachable!("the keys are pinned")
+        };
+        let verifier = PinVerifier::new(keys).unwrap();
         let told = |der: &[u8]| {
             let (name, now) = ("a".try_into().unwrap(), UnixTime::since_unix_epoch(std::time::Duration::ZERO));
             let error = verifier.verify_server_cert(&der.into(), &[], &name, &[], now).unwrap_err();

@@ -21,13 +21,22 @@ use tokio_rustls::rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use tokio_rustls::rustls::{self, CertificateError, ClientConfig, DigitallySignedStruct, SignatureScheme};
 
 use super::certificate::{self, PinVerifier};
+use super::keys::{PinnedKeys, ServerKeys};
+use crate::Error;
 use crate::trust::{Chain, ChainChecks};
-use crate::{Error, Trust};
 
 /// The source of the handshakes with one server for one protocol.
 pub(super) enum Tls {
-    Pinned(Arc<ClientConfig>),
-    System { alpn: &'static [u8], resumable: Resumable },
+    Pinned {
+        keys: Arc<PinnedKeys>,
+        alpn: &'static [u8],
+        /// With the [`PinnedKeys::removals`] at which it was made.
+        current: Mutex<(u64, Arc<ClientConfig>)>,
+    },
+    System {
+        alpn: &'static [u8],
+        resumable: Resumable,
+    },
 }
 
 /// The state of the last verified handshake, until the next handshake takes it.
@@ -53,17 +62,29 @@ fn config(verifier: Arc<dyn ServerCertVerifier>, alpn: &[u8]) -> Result<Arc<Clie
         .map_err(|error| Error::Tls(Outage::tls_setup(error)))
 }
 
+fn pinned_config(keys: &Arc<PinnedKeys>, alpn: &[u8]) -> Result<(u64, Arc<ClientConfig>), Error> {
+    Ok((keys.removals(), config(Arc::new(PinVerifier::new(keys.clone())?), alpn)?))
+}
+
 impl Tls {
-    pub(super) fn new(trust: &Trust, alpn: &'static [u8]) -> Result<Self, Error> {
-        Ok(match trust {
-            Trust::Pins(pins) => Self::Pinned(config(Arc::new(PinVerifier::new(pins)?), alpn)?),
-            Trust::System => Self::System { alpn, resumable: Arc::default() },
+    pub(super) fn new(keys: &ServerKeys, alpn: &'static [u8]) -> Result<Self, Error> {
+        Ok(match keys {
+            ServerKeys::Pinned(keys) => {
+                Self::Pinned { keys: keys.clone(), alpn, current: Mutex::new(pinned_config(keys, alpn)?) }
+            }
+            ServerKeys::System => Self::System { alpn, resumable: Arc::default() },
         })
     }
 
     pub(super) fn begin(&self) -> Result<Handshake, Error> {
         let (alpn, resumable) = match self {
-            Self::Pinned(config) => return Ok(Handshake::Pinned(config.clone())),
+            Self::Pinned { keys, alpn, current } => {
+                let mut current = current.lock();
+                if current.0 != keys.removals() {
+                    *current = pinned_config(keys, alpn)?;
+                }
+                return Ok(Handshake::Pinned(current.1.clone()));
+            }
             Self::System { alpn, resumable } => (alpn, resumable),
         };
         let checks = ChainChecks::current();
@@ -191,7 +212,8 @@ mod tests {
     use tokio::net::TcpListener;
     use tokio_rustls::TlsAcceptor;
 
-    use super::{Arc, Trust};
+    use super::Arc;
+    use crate::Trust;
     use crate::net::race::{Pace, Race};
     use crate::net::{Network, tunnel};
     use crate::tests::certificates::{Questions, others_chat};

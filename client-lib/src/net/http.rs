@@ -172,7 +172,7 @@ impl Http {
         let at = addresses.iter().min_by_key(|address| address.is_ipv6()).map(ToString::to_string).unwrap_or_default();
         let addresses = super::addresses::interleaved(addresses);
         let target = Target { addresses: std::future::ready(Ok(addresses)).boxed(), proxy, ..Target::new(&at) };
-        let (tcp, pace) = (Tcp::new(&site.trust)?, super::Pace::default());
+        let (tcp, pace) = (Tcp::new(&(&site.trust).into())?, super::Pace::default());
         Self::over_tcp(&tcp, site, target, &Race::new(&pace, None)).await
     }
 

@@ -16,12 +16,13 @@ use tokio_util::task::TaskTracker;
 
 use super::causes::refusal;
 use super::handshake::Tls;
+use super::keys::ServerKeys;
 use super::race::{Attempt, HANDSHAKE_MS, REACH_MS, Race, Report, Step};
 use super::tunnel::{self, HTTP1, Stream, Tune};
 use super::{Network, resolve};
 use crate::address::authority;
 use crate::proxy::{Proxy, proxy_for};
-use crate::{Error, ServerAddress, Trust};
+use crate::{Error, ServerAddress};
 
 pub(super) struct Tcp {
     tls: Tls,
@@ -72,11 +73,11 @@ impl Way {
 type Then<'a, T> = &'a (dyn Fn(Opened) -> Attempt<'a, T> + Sync);
 
 impl Tcp {
-    pub(super) fn new(trust: &Trust) -> Result<Self, Error> {
+    pub(super) fn new(keys: &ServerKeys) -> Result<Self, Error> {
         let websockets = TaskTracker::new();
         // A closed tracker still takes new futures, and can be awaited whenever it is empty.
         websockets.close();
-        Ok(Self { tls: Tls::new(trust, HTTP1)?, prefers_direct: Arc::default(), websockets })
+        Ok(Self { tls: Tls::new(keys, HTTP1)?, prefers_direct: Arc::default(), websockets })
     }
 
     /// Races all ways to `target`. Returns the first result of `then`.
@@ -212,7 +213,7 @@ mod tests {
     async fn the_proxy_gets_the_name_if_the_local_resolver_fails_or_hangs() {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let proxy = Some(Arc::new(listener.local_addr().unwrap().to_string().parse().unwrap()));
-        let (tcp, pace) = (Tcp::new(&Trust::Pins(vec![[0; 32]])).unwrap(), Pace::default());
+        let (tcp, pace) = (Tcp::new(&(&crate::Trust::Pins(vec![[0; 32]])).into()).unwrap(), Pace::default());
         tcp.prefers_direct.store(true, Ordering::Relaxed);
         for addresses in [ready(Err(Outage::name_not_resolved("chat:1", "").into())).boxed(), pending().boxed()] {
             let target = Target { addresses, proxy: proxy.clone(), ..Target::new("chat:1") };

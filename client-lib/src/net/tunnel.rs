@@ -17,10 +17,11 @@ use tokio_rustls::rustls::pki_types::ServerName;
 
 use super::causes::tcp_error;
 use super::handshake::Tls;
+use super::keys::ServerKeys;
 use super::race::{HANDSHAKE_MS, REACH_MS, Race};
 use super::{Payload, resolve};
+use crate::Error;
 use crate::proxy::Proxy;
-use crate::{Error, Trust};
 
 pub(super) const HTTP1: &[u8] = b"http/1.1";
 /// Limit for the header of an answer, far above what a server or a proxy sends.
@@ -70,7 +71,7 @@ pub(super) async fn through(
         let attempts = addresses.into_iter().map(|address| direct(at, address, tune).boxed()).collect();
         let (mut stream, address) = race.within(REACH_MS, at, race.first_of(attempts).boxed()).await?;
         if proxy.has_tls {
-            let tls = Tls::new(&Trust::System, HTTP1)?;
+            let tls = Tls::new(&ServerKeys::System, HTTP1)?;
             stream = race.within(HANDSHAKE_MS, at, secure(stream, at, &proxy.host, &tls).boxed()).await?.0;
         }
         Ok((race.within(HANDSHAKE_MS, at, ask(stream, proxy, to).boxed()).await?, address))

@@ -4,8 +4,11 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use http::{Request, Response, header};
+use rove_client_core::connection::pins::decode;
 use rove_client_core::requests::event_stream::{EventStream, ServerEvent};
 use rove_client_core::requests::http::{invalid_answer, parse};
+use rove_protocol::limits::KEY_PINS;
+use rove_protocol::message::{KeyPin, Pins};
 use serde::Deserialize;
 
 use crate::Error;
@@ -26,9 +29,30 @@ pub(super) struct Stream {
     began: Instant,
 }
 
-#[derive(Deserialize)]
-struct Discovery {
+/// The answer of `/v1/discovery`.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub(super) struct Discovery {
     nodes: Vec<Node>,
+    pins: Vec<String>,
+    spare_pin: Option<String>,
+    retired_pins: Vec<String>,
+}
+
+impl Discovery {
+    /// Returns the addresses of the cluster's nodes, best first.
+    pub(super) fn nodes(&self) -> Vec<String> {
+        self.nodes.iter().map(|node| node.address.clone()).collect()
+    }
+
+    pub(super) fn pins(&self) -> Option<Pins> {
+        let list = |texts: &[String]| {
+            texts.iter().filter_map(|text| decode(text)).take(KEY_PINS).map(|sha256| KeyPin { sha256 }).collect()
+        };
+        let (current, others) = self.pins.split_first()?;
+        let spare = self.spare_pin.as_deref().and_then(decode);
+        Some(Pins { current: decode(current)?, spare, others: list(others), retired: list(&self.retired_pins) })
+    }
 }
 
 #[derive(Deserialize)]
@@ -46,38 +70,37 @@ async fn get(
     answer.map_err(|_| http.silence("a request for notifications"))?
 }
 
-async fn nodes(http: &mut Http, limit: Duration) -> Result<Vec<String>, Error> {
+async fn discover(http: &mut Http, limit: Duration) -> Result<Discovery, Error> {
     let answer = get(http, Request::builder(), "/v1/discovery", limit).await?;
-    let discovery: Discovery = parse(&http.json(answer, None).await?)?;
-    Ok(discovery.nodes.into_iter().map(|node| node.address).collect())
+    parse(&http.json(answer, None).await?)
 }
 
 impl Stream {
-    /// Requests the notifications after `last_id`. Returns the stream and the addresses of the
-    /// cluster's nodes, best first. `limit` is the time-out for the start of each answer.
+    /// Requests the notifications after `last_id`. `limit` is the time-out
+    /// for the start of each answer.
     pub(super) async fn open(
         mut http: Http,
         access: &str,
         last_id: Option<&str>,
         limit: Duration,
-    ) -> Result<(Self, Vec<String>), Error> {
+    ) -> Result<(Self, Discovery), Error> {
         let mut request = Request::builder()
             .header(header::ACCEPT, EVENT_STREAM)
             .header(header::AUTHORIZATION, format!("Bearer {access}"));
         if let Some(id) = last_id {
             request = request.header("last-event-id", id);
         }
-        let nodes = match nodes(&mut http, limit).await {
+        let discovery = match discover(&mut http, limit).await {
             // The list is optional: without it, the client uses the nodes that it knows.
-            Err(Error::Server { .. }) => Vec::new(),
-            nodes => nodes?,
+            Err(Error::Server { .. }) => Discovery::default(),
+            discovery => discovery?,
         };
         let answer = get(&mut http, request, "/v1/notifications", limit).await?;
         if !answer.status().is_success() || !has_type(&answer, EVENT_STREAM) {
             return Err(http.refusal(answer).await);
         }
         let body = answer.into_body();
-        Ok((Self { http, body, events: EventStream::default(), began: now() }, nodes))
+        Ok((Self { http, body, events: EventStream::default(), began: now() }, discovery))
     }
 
     /// Waits for the next event. Returns `None` at the end of the stream. Cancel-safe.

@@ -19,6 +19,7 @@ mod hello;
 mod inbox;
 mod keys;
 mod people;
+mod pins;
 mod policy;
 mod post;
 mod profile;
@@ -64,6 +65,7 @@ pub use keys::{
     AccountKeys, ClaimKeys, ClaimedKey, ClaimedKeys, DeviceRef, GetKeys, KeyPackage, LeafInfo, PublicKey, PutKeys,
 };
 pub use people::{AnswerRequest, Block, EventCopy, EventRef, GetPrivacy, LineStanding, Report, ReportWith, SetPrivacy};
+pub use pins::{KeyPin, Pins};
 pub use policy::Policy;
 pub use post::{Post, Posted, Refused};
 pub use profile::{AvatarId, GetProfiles, Profile, ProfileExtras, Profiles, ProfilesChanged, SetProfile, Status};
@@ -96,7 +98,7 @@ macro_rules! for_each_message {
                 Hello Welcome Request Response GoAway Suspend Closed InboxOpen InboxSynced
                 Opened Confirm Confirmed Fence Unavailable Posted Refused Mark Receipt Fetch Page
                 Heartbeat HeartbeatAck Presence Typing ProfilesChanged FetchRelated Signal
-                WatchStreamed StopStreamed StreamedList StreamedText
+                WatchStreamed StopStreamed StreamedList StreamedText Pins
             }
             // Bodies of frames that keep unknown extensions.
             extended { Event Post InboxLine Open }
@@ -119,7 +121,7 @@ macro_rules! for_each_message {
             }
             // Items of lists.
             items {
-                Alternative PartitionCursor MemberChange MemberInfo AccountRef HandleRef
+                Alternative KeyPin PartitionCursor MemberChange MemberInfo AccountRef HandleRef
                 FoundPerson Delivered EventCopy JournalCursor JournalPage Erasure
                 AccountInfo PresenceItem UnreadMention Field EventRef Profile FileRef FileInfo ThreadInfo
                 SearchHit KeyPackage LeafInfo DeviceRef ClaimedKey StreamedInfo UserRef
@@ -241,7 +243,7 @@ carried! {
     ControlUp { Hello, Request, Suspend }
 }
 carried! {
-    ControlDown { Welcome, Response, GoAway, ProfilesChanged, Closed }
+    ControlDown { Welcome, Response, GoAway, ProfilesChanged, Pins, Closed }
 }
 carried! {
     InboxUp { InboxOpen }

@@ -75,8 +75,17 @@ impl DeviceTimes {
 impl Hello {
     /// Appends the frame, with the times of the device.
     pub fn put_frame_with(&self, times: DeviceTimes, out: &mut Vec<u8>) {
+        self.put_extended_frame(times, false, out);
+    }
+
+    /// Like [`Hello::put_frame_with`]. With `wants_pins`, it asks for [`Pins`](super::Pins).
+    pub fn put_extended_frame(&self, times: DeviceTimes, wants_pins: bool, out: &mut Vec<u8>) {
         let mut body = self.encode_body();
-        Extensions::default().with(HelloExtension::Times.0, times.encode_body().into()).put(&mut body);
+        let mut extensions = Extensions::default().with(HelloExtension::Times.0, times.encode_body().into());
+        if wants_pins {
+            extensions = extensions.with(HelloExtension::WantsPins.0, Bytes::new());
+        }
+        extensions.put(&mut body);
         put_frame(Self::TYPE, &body, out);
     }
 }

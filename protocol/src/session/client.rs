@@ -69,7 +69,7 @@ impl Control {
                 self.welcomed = true;
                 self.requests.set_limit(usize::from(welcome.limits.requests));
             }
-            ControlDown::Response(_) | ControlDown::ProfilesChanged(_) if !self.welcomed => {
+            ControlDown::Response(_) | ControlDown::ProfilesChanged(_) | ControlDown::Pins(_) if !self.welcomed => {
                 return out_of_state(frame.frame_type(), "before Welcome");
             }
             ControlDown::Response(response) => {
@@ -77,7 +77,7 @@ impl Control {
                     return Err(Violation::Unsolicited { frame: FrameType::Response, number: response.id.0 });
                 }
             }
-            ControlDown::GoAway(_) | ControlDown::ProfilesChanged(_) => {}
+            ControlDown::GoAway(_) | ControlDown::ProfilesChanged(_) | ControlDown::Pins(_) => {}
             ControlDown::Closed(_) => self.closed = true,
         }
         Ok(frame)

@@ -375,6 +375,8 @@ make_struct! {
         status = |e| e.option(),
     }
     Profiles { profiles = |e| e.list(limits::PROFILES_PER_REQUEST) }
+    Pins { current, spare = |e| e.option(), others = |e| e.list(limits::KEY_PINS), retired = |e| e.list(limits::KEY_PINS) }
+    KeyPin { sha256 }
     ProfilesChanged { accounts = |e| e.list(limits::WATCHED_ACCOUNTS) }
     LineStanding { standing, by }
     ChangeSettings { conversation, changes = |e| e.list(limits::SETTINGS) }

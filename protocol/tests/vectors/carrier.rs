@@ -77,7 +77,7 @@ macro_rules! carriers {
 
 carriers! {
     "control" "up" ControlUp { Hello, Request, Suspend }
-    "control" "down" ControlDown { Welcome, Response, GoAway, ProfilesChanged, Closed }
+    "control" "down" ControlDown { Welcome, Response, GoAway, ProfilesChanged, Pins, Closed }
     "inbox" "up" InboxUp { InboxOpen }
     "inbox" "down" InboxDown { InboxLine, InboxSynced, Closed }
     "conversation" "up" ConversationUp { Open, Confirm, Fence, Post, Mark, WatchStreamed, StopStreamed }

@@ -72,6 +72,7 @@ fn control() -> Vec<Sample> {
             Response { code: ErrorCode::Busy, retry_after_ms: 1_500, ..response(3) }.to_frame(),
         ),
         ("ProfilesChanged", "One account.", ProfilesChanged { accounts: vec![account(43)].into() }.to_frame()),
+        ("Pins", "A spare key, and the next key.", pins().to_frame()),
         ("GoAway", "No alternatives: the client keeps the session.", go_away().to_frame()),
         ("GoAway with alternatives", "Best first.", GoAway { alternatives: alternatives(), ..go_away() }.to_frame()),
         (
@@ -145,6 +146,11 @@ fn inbox() -> Vec<Sample> {
         ("InboxSynced", "All earlier changes have been sent.", InboxSynced { version: 12 }.to_frame()),
         ("Closed", "The server ends the stream.", closed(ErrorCode::GoingAway).to_frame()),
     ]
+}
+
+fn pins() -> Pins {
+    let others = vec![KeyPin { sha256: [0x33; 32] }].into();
+    Pins { current: [0x11; 32], spare: Some([0x22; 32]), others, retired: List::default() }
 }
 
 fn device_times() -> DeviceTimes {

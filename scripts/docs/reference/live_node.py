@@ -52,6 +52,7 @@ def ask(programs: Programs) -> NodeAnswers:
     webhook_port = free_port()
     node = Node(programs, 1, peers, webhook_port)
     other = Node(programs, 2, peers, webhook_port)
+    programs.run("rove-server", "cluster", "init", "--config", node.config)
     with node.running(), other.running():
         node.wait_until_ready()
         other.wait_until_ready()

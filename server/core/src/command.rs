@@ -11,6 +11,7 @@ mod check;
 mod consent;
 pub mod event_table;
 mod group;
+pub mod hold;
 pub mod import;
 mod outcome;
 mod parts;
@@ -308,6 +309,10 @@ pub enum ConversationCommand {
     /// Records calls that bots have not accepted, and removes those that need no further attempt.
     /// The outcome is [`ConversationOutcome::Done`].
     LateCalls { added: Vec<LateCall>, ended: Vec<LateCall> },
+    /// Changes the legal holds of a partition.
+    Hold { change: hold::HoldChange },
+    /// Deletes a message for an operator. The outcome is `Done`, also for a repeat, or `NotFound`.
+    RemoveMessage { conversation: ConversationId, seq: Seq },
 }
 
 /// A message whose call the webhook of a bot has not accepted yet.
@@ -427,6 +432,7 @@ impl ConversationCommand {
             | Self::Commit { conversation, .. }
             | Self::Group { conversation, .. }
             | Self::ReportWith { conversation, .. }
+            | Self::RemoveMessage { conversation, .. }
             | Self::Report { conversation, .. } => Some(*conversation),
             Self::Ask { command, .. }
             | Self::WithFiles { command, .. }
@@ -447,6 +453,7 @@ impl ConversationCommand {
             Self::Gate { .. }
             | Self::PushSettled { .. }
             | Self::LateCalls { .. }
+            | Self::Hold { .. }
             | Self::EventTable { .. }
             | Self::CloseReport { .. }
             | Self::Expire { .. }

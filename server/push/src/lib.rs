@@ -49,4 +49,4 @@ pub use net::{DocumentError, Documents, Hop, Proxy, ProxyError, alternate_famili
 pub use seal::{Seal, SealError};
 pub use sender::{Counters, Job, Limits, Sender, SubmitError, TIMES_MS, Verdict, Wanted};
 pub use target::{Environment, Service, Target, TargetError, Token};
-pub use webhook::SECRET_PREFIX;
+pub use webhook::{SECRET_PREFIX, decoded_secret};

@@ -10,6 +10,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use base64::engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig};
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
 use http::{HeaderMap, HeaderName, HeaderValue, header};
@@ -65,9 +66,16 @@ pub(crate) fn signed_headers(secret: &[u8], now: u64, body: &str) -> HeaderMap {
     headers
 }
 
+/// Returns the key in a secret of Standard Webhooks. Its base64 may lack the padding.
+pub fn decoded_secret(secret: &[u8]) -> Option<Vec<u8>> {
+    let config = GeneralPurposeConfig::new().with_decode_padding_mode(DecodePaddingMode::Indifferent);
+    let engine = GeneralPurpose::new(&base64::alphabet::STANDARD, config.with_decode_allow_trailing_bits(true));
+    engine.decode(secret.strip_prefix(SECRET_PREFIX.as_bytes())?).ok()
+}
+
 /// A secret of another form is the key itself.
 fn standard_signature(secret: &[u8], id: &str, now: u64, body: &str) -> String {
-    let decoded = secret.strip_prefix(SECRET_PREFIX.as_bytes()).and_then(|key| STANDARD.decode(key).ok());
+    let decoded = decoded_secret(secret);
     let key = hmac::Key::new(hmac::HMAC_SHA256, decoded.as_deref().unwrap_or(secret));
     format!("v1,{}", STANDARD.encode(hmac::sign(&key, format!("{id}.{now}.{body}").as_bytes())))
 }

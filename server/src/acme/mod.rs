@@ -282,7 +282,7 @@ impl Acme {
         Message {
             names: state.names.clone(),
             may_order: state.may_order,
-            pin: self.served.current().pin(),
+            pin: self.served.configured().pin(),
             stamp: self.in_use(state).map_or(0, |issued| issued.stamp),
             attempt: state.record.attempt.clone(),
             replace: state.record.replace,
@@ -406,7 +406,7 @@ impl Acme {
         self.exchange(peers).await;
         let (mut names, mut reasons) = (wanted.clone(), Vec::new());
         let chain = loop {
-            let failure = match authority.order(&names, &self.served.current()).await {
+            let failure = match authority.order(&names, &self.served.configured()).await {
                 Ok(chain) => break chain,
                 Err(failure) => failure,
             };

@@ -1,4 +1,4 @@
-//! Groups, as operators list, take over and delete them. No answer has the text of a message.
+//! Groups, as operators list, take over and delete them. No answer here has the text of a message.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -216,6 +216,15 @@ struct Found {
     id: ConversationId,
     row: ConversationRow,
     members: Vec<(AccountId, MemberRow)>,
+}
+
+/// Finds a conversation of any kind.
+pub(super) async fn conversation(node: &Node, id: &str) -> Result<(ConversationId, ConversationRow), Response> {
+    let id: ConversationId = rove_text::trim(id).parse().map_err(|_| invalid(&NO_ID))?;
+    let partition = node.partition_of(id);
+    node.catch_up(partition).await.map_err(|_| unavailable(&NO_LEADER))?;
+    let row = read_state(node, move |state| read::conversation(state, partition, id)).await?;
+    Ok((id, row.ok_or_else(|| failure(StatusCode::NOT_FOUND, format!("there is no conversation with the id {id}")))?))
 }
 
 async fn find(node: &Node, group: &str) -> Result<Found, Response> {

@@ -148,6 +148,12 @@ async fn set(
     if new_secret && secret.is_some() {
         return Err(invalid("give either secret or new_secret"));
     }
+    let is_damaged = |secret: &String| {
+        secret.starts_with(rove_push::SECRET_PREFIX) && rove_push::decoded_secret(secret.as_bytes()).is_none()
+    };
+    if secret.as_ref().is_some_and(is_damaged) {
+        return Err(invalid("secret: the text after whsec_ is not base64, so no library would accept the signatures"));
+    }
     let backend = find(&api, &handle).await?;
     let rows = all(&api).await?;
     let old = rows.iter().map(|(_, row)| row).find(|row| (row.backend, row.kind) == (backend, kind));

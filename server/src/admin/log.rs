@@ -4,12 +4,14 @@ use std::time::Duration;
 
 use axum::response::Response;
 use http::StatusCode;
-use rove_core::apply_version::TooEarly;
+use rove_core::apply_version::{TooEarly, WITH_SAFE_DEFAULTS};
 use rove_core::command::{ConversationCommand, ConversationOutcome};
+use rove_core::directory::policy::ClusterPolicy;
 use rove_core::directory::{DirectoryCommand, DirectoryOutcome};
 use rove_protocol::ids::PartitionId;
 
 use super::server::failure;
+use crate::cluster::Nodes;
 use crate::engine::{CallError, Node, ProposeError};
 
 /// How long a request waits for the newest apply version. A new cluster has it a moment after its
@@ -36,6 +38,34 @@ pub(super) async fn run_in(
     node.run_in(partition, command).await.map_err(failed)
 }
 
+/// Why a change of the policy has failed.
+enum PolicyRefused {
+    Call(CallError),
+    Edit(Box<Response>),
+}
+
+impl From<CallError> for PolicyRefused {
+    fn from(error: CallError) -> Self {
+        Self::Call(error)
+    }
+}
+
+/// Changes the policy, and returns when the connected nodes follow it. A refusal of `edit` is a
+/// conflict.
+pub(super) async fn edit_policy(
+    nodes: &Nodes,
+    edit: impl Fn(&mut ClusterPolicy) -> Result<(), String>,
+) -> Result<(), Response> {
+    needs(nodes.node(), WITH_SAFE_DEFAULTS).await?;
+    let refused = |why| PolicyRefused::Edit(Box::new(failure(StatusCode::CONFLICT, why)));
+    match nodes.node().edit_policy(|policy| edit(policy).map_err(refused)).await {
+        Ok(()) => _ = nodes.spread_policy().await,
+        Err(PolicyRefused::Call(error)) => return Err(failed(error)),
+        Err(PolicyRefused::Edit(response)) => return Err(*response),
+    }
+    Ok(())
+}
+
 /// Waits a moment for an apply version, and refuses the request if it does not come.
 async fn needs(node: &Node, version: u16) -> Result<(), Response> {
     let mut versions = node.apply_version_changes();
@@ -44,7 +74,7 @@ async fn needs(node: &Node, version: u16) -> Result<(), Response> {
     check(node.apply_version()).map_err(|early| failed(ProposeError::from(early).into()))
 }
 
-fn failed(error: CallError) -> Response {
+pub(super) fn failed(error: CallError) -> Response {
     match error {
         CallError::NotProposed(ProposeError::TooEarly(_)) => {
             failure(StatusCode::CONFLICT, "this needs the new release on every node; upgrade all nodes first")

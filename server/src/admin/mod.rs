@@ -5,14 +5,19 @@
 //! socket has no password: only the owner of the data directory can open it, and that user can read
 //! all data anyway.
 
+mod access;
 pub mod accounts;
 pub(crate) mod audit;
 mod backup;
 pub mod bots;
 pub mod client;
+mod exports;
 pub(crate) mod groups;
+pub(crate) mod holds;
 pub mod hooks;
 pub(crate) mod import;
+mod insight;
+mod invitations;
 pub(crate) mod keys;
 pub(crate) mod lag;
 pub mod links;
@@ -25,6 +30,7 @@ mod recorder;
 mod reload;
 mod remote;
 pub mod reports;
+pub(crate) mod rotation;
 mod server;
 pub mod size;
 mod starting;

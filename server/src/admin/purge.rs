@@ -1,7 +1,10 @@
 //! The node's side of `rove-server admin purge`.
 //!
 //! Each request works for a short time, and returns the place where the next one continues. The
-//! node keeps nothing between requests, so the purge ends with the command that drives it.
+//! node keeps nothing between requests, so a purge with `--now` ends with the command that drives it.
+//! Any other waits in the policy, and the directory's leader drives it ([`plans`]).
+
+pub(crate) mod plans;
 
 use std::time::Duration;
 
@@ -67,20 +70,25 @@ pub(super) fn router(node: Node) -> Router {
     Router::new().route(PURGE, get(handler(Mode::Count)).post(handler(Mode::Erase))).with_state(node)
 }
 
-async fn work(node: &Node, purge: Purge, mode: Mode) -> Result<Purged, Response> {
-    let Purge { before_ms, older_than_days, from } = purge;
-    let before_ms = older_than_days.map_or(before_ms, |days| node.now_ms().saturating_sub(days.saturating_mul(DAY_MS)));
+fn check_date(node: &Node, before_ms: u64, mode: Mode) -> Result<(), Box<Response>> {
     // A date such as "90 days ago" comes from the clock of this machine.
     let is_ahead = node.clock().wall_ms() > node.clock().earliest_ms() + AGREE_MS;
     if is_ahead && (mode == Mode::Erase || before_ms > node.now_ms()) {
         let text = "the clock of this machine is ahead of the last known time; nothing was erased. Set the \
                     clock, or run `rove-server cluster accept-time` if it is right";
-        return Err(failure(StatusCode::CONFLICT, text));
+        return Err(Box::new(failure(StatusCode::CONFLICT, text)));
     }
     if before_ms > node.now_ms() {
         let text = "the date is in the future by the clock of the node; nothing was erased";
-        return Err(failure(StatusCode::UNPROCESSABLE_ENTITY, text));
+        return Err(Box::new(failure(StatusCode::UNPROCESSABLE_ENTITY, text)));
     }
+    Ok(())
+}
+
+async fn work(node: &Node, purge: Purge, mode: Mode) -> Result<Purged, Response> {
+    let Purge { before_ms, older_than_days, from } = purge;
+    let before_ms = older_than_days.map_or(before_ms, |days| node.now_ms().saturating_sub(days.saturating_mul(DAY_MS)));
+    check_date(node, before_ms, mode).map_err(|refusal| *refusal)?;
     let first = from.unwrap_or(Position { partition: 1, after: None });
     if !(1..=node.partitions()).contains(&first.partition) {
         return Err(failure(StatusCode::UNPROCESSABLE_ENTITY, "`from` must be `next` of an earlier answer"));

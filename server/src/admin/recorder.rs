@@ -1,21 +1,21 @@
 //! Records the requests of operators in the audit log. A new route is recorded unless it is listed
 //! here, and a text in its body only if it is listed here.
 
-use std::net::SocketAddr;
 use std::sync::Arc;
 
 use axum::body::Bytes;
-use axum::extract::{ConnectInfo, FromRequest as _, MatchedPath, Request, State};
+use axum::extract::{FromRequest as _, MatchedPath, Request, State};
 use axum::middleware::Next;
 use axum::response::{IntoResponse as _, Response};
 use http::request::Parts;
 use serde_json::Value;
 
+use super::access::Operator;
 use super::import::PERSON;
 use crate::audit::{Audit, AuditKind, Trace};
 
 /// Reads that show nothing of any conversation. Monitoring and waiting commands repeat them.
-const PLAIN_READS: [&str; 20] = [
+const PLAIN_READS: [&str; 26] = [
     "/metrics",
     "/v1/accounts",
     "/v1/accounts/{handle}",
@@ -26,19 +26,25 @@ const PLAIN_READS: [&str; 20] = [
     "/v1/bots",
     "/v1/bots/{handle}/keys",
     "/v1/bots/{handle}/lag",
+    "/v1/cluster/invitations",
+    "/v1/cluster/keys",
     "/v1/drain",
+    "/v1/holds",
     "/v1/hooks",
     "/v1/import/files",
+    "/v1/keys",
     "/v1/media",
     "/v1/members",
     "/v1/purge",
+    "/v1/purge/plan",
     "/v1/push",
     "/v1/settings",
     "/v1/spread",
     "/v1/status",
+    "/v1/top",
 ];
 /// The fields of bodies whose texts are recorded. Numbers and switches always are.
-const TEXT_FIELDS: [&str; 5] = ["handle", "owner", "scopes", "what", "on_failure"];
+const TEXT_FIELDS: [&str; 8] = ["handle", "owner", "scopes", "what", "on_failure", "kind", "pin", "conversation"];
 /// The settings whose texts are recorded. Others can contain a secret, for example in a URL.
 const TEXT_SETTINGS: [&str; 2] = ["/v1/settings/accounts.", "/v1/settings/policy."];
 /// Parameters that differ between the many requests for the files of one report or conversation.
@@ -55,8 +61,9 @@ pub(super) async fn record(State(audit): State<Arc<Audit>>, request: Request, ne
         return next.run(request).await;
     };
     let ((mut head, body), route) = (request.into_parts(), route.as_str());
-    let actor = if head.extensions.get::<ConnectInfo<SocketAddr>>().is_some() { "remote" } else { "local" };
-    let mut trace = audit.trace(AuditKind::Operator, &head).by(Some(actor.to_owned()), None);
+    let operator = head.extensions.get::<Operator>();
+    let actor = operator.map_or("local", |operator| &operator.name).to_owned();
+    let mut trace = audit.trace(AuditKind::Operator, &head).by(Some(actor), operator.map(|it| it.id.clone()));
     trace.note_path(&mut head, if route.contains("/files/") { &PARTS_OF_FILES } else { &[] }).await;
     // An import makes thousands of requests, which would displace all other records.
     let response = if is_read || (route.starts_with("/v1/import/") && route != PERSON) {

@@ -1,18 +1,16 @@
 //! Reports of accounts, as operators read and close them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use axum::extract::{self, Path, Query};
 use axum::response::Response;
 use axum::{Json, Router};
 use bytes::Bytes;
-use futures::TryStreamExt as _;
 use http::StatusCode;
 use rove_core::command::{ConversationCommand, ConversationOutcome};
 use rove_core::conversation::{ReportRow, read};
-use rove_protocol::file::segments::{SEGMENT, TAG};
-use rove_protocol::ids::{AccountId, MessageId, PartitionId};
+use rove_protocol::ids::{AccountId, MessageId, PartitionId, Seq};
 use rove_protocol::message::{Body as _, Event};
 use rove_protocol::registry::{ErrorCode, EventKind};
 use serde::{Deserialize, Serialize};
@@ -22,7 +20,6 @@ use super::log;
 use super::pages::{invalid, page_size, read_state, unavailable};
 use super::server::failure;
 use crate::http::Api;
-use crate::media::Scope;
 use crate::readable::{self, DescribedFile};
 use crate::routing::{get, post};
 
@@ -45,6 +42,9 @@ pub struct Report {
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Message {
+    /// The number of the message in its conversation.
+    #[serde(default)]
+    pub seq: Option<u64>,
     pub from: String,
     pub time_ms: u64,
     /// The text or the caption. Empty if the message has neither.
@@ -64,6 +64,14 @@ pub struct Message {
     /// that the author has sent a message at this time.
     #[serde(default)]
     pub unproven: bool,
+}
+
+/// The body of `POST /v1/reports/{report}/remove-message`.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct RemoveMessage {
+    /// Needed if the report has several messages.
+    pub(crate) seq: Option<u64>,
 }
 
 /// The answer to `GET /v1/reports`.
@@ -108,6 +116,7 @@ impl fmt::Display for Reports {
                 };
                 let edit = if message.edit { " (an edit)" } else { "" };
                 write!(f, "\n  {}  {}{edit}{mark}: {:?}", time(message.time_ms), message.from, message.text)?;
+                message.seq.iter().filter(|_| messages.len() > 1).try_for_each(|seq| write!(f, "  (seq {seq})"))?;
                 message.other_texts.iter().try_for_each(|text| write!(f, "\n    also {text:?}"))?;
                 for DescribedFile { name, size, sha256, .. } in &message.files {
                     write!(f, "\n    file {sha256}  {size} bytes  {name:?}")?;
@@ -122,6 +131,7 @@ pub(super) fn router(api: Api) -> Router {
     Router::new()
         .route("/v1/reports", get(list))
         .route("/v1/reports/{report}/close", post(close))
+        .route("/v1/reports/{report}/remove-message", post(remove_message))
         .route("/v1/reports/{report}/files/{sha256}/{index}", get(segment))
         .with_state(api)
 }
@@ -151,6 +161,7 @@ async fn list(
         names.into_iter().filter(|row| !row.handle.is_empty()).map(|row| (row.id, row.handle)).collect();
     let name = |account: AccountId| names.get(&account).cloned().unwrap_or_else(|| account.to_string());
     let message = |event: &Event| Message {
+        seq: message_seq(event),
         from: name(event.author),
         time_ms: event.time_ms,
         // The reporter has seen the body, whatever its type claims.
@@ -194,19 +205,47 @@ async fn segment(
     extract::State(api): extract::State<Api>,
     Path((number, sha256, index)): Path<(u64, String, u32)>,
 ) -> Result<Vec<u8>, Response> {
-    const SEALED: u64 = (SEGMENT + TAG) as u64;
-    let (number, start) = (MessageId(number), u64::from(index) * SEALED);
-    let partition = api.node().shards().partition_of(number.shard());
-    let row = api.node().read(move |state| read::report(state, partition, number)).await;
-    let row = row.map_err(|error| unavailable(&error))?.map_err(|error| unavailable(&error))?;
-    let found = row.and_then(|row| {
-        let file = row.files().into_iter().find(|file| sha256.parse() == Ok(file.sha256) && start < file.size)?;
-        Some((Scope::Conversation(row.conversation), file))
+    let found = row_of(&api, number).await?.and_then(|row| {
+        Some((row.conversation, row.files().into_iter().find(|file| sha256.parse() == Ok(file.sha256))?))
     });
-    let (scope, file) = found.ok_or_else(|| failure(StatusCode::NOT_FOUND, "no open report has this file"))?;
-    let chunks = api.media().read(scope, file, start..file.size.min(start + SEALED)).await;
-    let bytes = chunks.map_err(|error| unavailable(&error))?.map_ok(Vec::from).try_concat().await;
-    bytes.map_err(|error| unavailable(&error))
+    let (id, file) = found.ok_or_else(|| failure(StatusCode::NOT_FOUND, "no open report has this file"))?;
+    super::exports::segment(&api, id, file, index).await
+}
+
+async fn row_of(api: &Api, number: u64) -> Result<Option<ReportRow>, Response> {
+    let number = MessageId(number);
+    let partition = api.node().shards().partition_of(number.shard());
+    read_state(api.node(), move |state| read::report(state, partition, number)).await
+}
+
+async fn remove_message(
+    extract::State(api): extract::State<Api>,
+    Path(number): Path<u64>,
+    Json(RemoveMessage { seq }): Json<RemoveMessage>,
+) -> Result<StatusCode, Response> {
+    let row = row_of(&api, number).await?.filter(|row| !row.closed);
+    let row =
+        row.ok_or_else(|| failure(StatusCode::NOT_FOUND, format!("there is no open report with the number {number}")))?;
+    let seqs: BTreeSet<_> = row.decoded_events().filter_map(|event| message_seq(&event)).collect();
+    let seq = seq.or(seqs.first().copied().filter(|_| seqs.len() == 1)).filter(|seq| seqs.contains(seq));
+    let Some(seq) = seq.map(Seq) else {
+        let all: Vec<_> = seqs.iter().map(ToString::to_string).collect();
+        return Err(invalid(&format!("name one of the report's messages by its seq: [{}]", all.join(", "))));
+    };
+    let command = ConversationCommand::RemoveMessage { conversation: row.conversation, seq };
+    match log::run_in(api.node(), api.node().partition_of(row.conversation), &command).await? {
+        ConversationOutcome::Done => Ok(StatusCode::NO_CONTENT),
+        _ => Err(unavailable(&"the message could not be removed now; try again")),
+    }
+}
+
+/// Returns the seq of a reported message, or that of the message of a reported edit.
+fn message_seq(event: &Event) -> Option<u64> {
+    match event.kind {
+        EventKind::Message => Some(event.seq.0),
+        EventKind::Edit => Some(event.refers_to.0),
+        _ => None,
+    }
 }
 
 /// Returns the first reports of all partitions after a number. Numbers rise with time.

@@ -8,12 +8,12 @@ introduction: |
   `reload` do. The backend of an app uses the [HTTP API](http-api.md) instead.
 
   A node serves this API on the Unix socket `admin.sock` in its data directory, without a token. With
-  [`[admin]`](../operating/install.md#manage-a-node-from-another-machine), it also serves it over HTTPS. **Anyone who
-  has the admin token can suspend or delete every account**, so let only your own network reach that address.
+  [`[admin]`](../operating/install.md#manage-a-node-from-another-machine), it also serves it over HTTPS, to
+  requests with an admin key. A route outside the key's scopes returns 403. Let only your own network reach that address.
 
   ```sh
   curl --unix-socket data/admin.sock http://localhost/v1/status
-  curl --cacert cert.pem -H "Authorization: Bearer $(cat admin-token)" https://chat.example:7685/v1/status
+  curl --cacert cert.pem -H "Authorization: Bearer $(cat admin-key)" https://chat.example:7685/v1/status
   ```
 
   - A request with a body needs the header `Content-Type: application/json`. Send `{}` to accept all defaults.
@@ -29,7 +29,7 @@ sections:
       query:
         fresh: With `true`, the node first asks all other nodes.
       response: The id of this `node`, with `nodes`, `links`, `partitions`, `drain`, `members`, `history`, `backup`,
-        `warnings`, and the cluster feature version in `apply_version`.
+        `backup_node`, `warnings`, and the cluster feature version in `apply_version`.
     GET /v1/alive:
       about: Returns 204 while the node is alive, and otherwise 503 with the reason.
     GET /metrics:
@@ -46,6 +46,27 @@ sections:
     POST /v1/reload:
       about: Reads the configuration and the certificates again, like `rove-server reload`.
       response: *reloaded
+    GET /v1/keys:
+      about: Lists the admin keys, without their secrets.
+      response: &keys A list of `keys`, each with `id`, `name`, `scopes`, `created_ms` and `expires_ms`.
+    POST /v1/keys:
+      about: Creates an admin key, like `rove-server admin key create`.
+      body:
+        name: Required. The person or program that gets the key.
+        scopes: Required. A list with some of `metrics`, `moderate`, `settings` and `cluster`.
+        expires_in_s: Seconds for which the key works. By default, it works until it is revoked.
+      example: '{"name": "prometheus", "scopes": ["metrics"]}'
+      response: The secret `key`, and its `id`.
+    DELETE /v1/keys/{id}:
+      about: Revokes an admin key.
+    GET /v1/top:
+      about: Names [who causes the load](../operating/monitoring.md#who-causes-the-load).
+      response: Lists of `accounts`, `conversations`, `keys` and `networks`, each entry with `name`, `count` and
+        `percent`. `unknown` has the nodes that have not answered.
+    GET /v1/groups/{group}/explain/{seq}:
+      about: Says [why a message was late](../operating/monitoring.md#why-was-a-message-late), in any conversation.
+      response: Its `time_ms`, and the `stages`, the longest first, each with `stage`, `ms` and `detail`. `unknown` has
+        the nodes without an answer or a memory of that time.
     POST /v1/acme/renew:
       about: Starts a renewal of the [certificate](../operating/certificates.md), and returns its state.
     GET /v1/acme/renew:
@@ -123,9 +144,39 @@ sections:
       example: '{"owner": "alice", "demote": false}'
       response: *group
     DELETE /v1/groups/{group}:
-      about: Deletes a group with its messages. **This cannot be undone.** The erasure is complete when
+      about: Deletes a group with its messages. **Only a backup can undo this.** The erasure is complete when
         `events_to_erase` is 0.
       response: *group
+
+  Exports and legal holds:
+    GET /v1/accounts/{handle}/export:
+      about: Returns a page of an account's [export](../operating/accounts.md#export-a-users-data-or-chat-history), as
+        JSON Lines.
+      query: &export
+        after: The `after` in the last line of the previous page. The last page has no such line.
+    GET /v1/groups/{group}/export:
+      about: Returns a page of all events of a group or a direct conversation, in the same format.
+      query: *export
+    GET /v1/groups/{group}/files/{sha256}/{size}/{index}:
+      about: Returns one encrypted segment of an exported file. The export commands decrypt them with `--files`.
+    GET /v1/holds:
+      about: Lists the [legal holds](../operating/retention.md#place-a-legal-hold).
+      response: &holds The handles in `accounts`, and the ids in `conversations`.
+    POST /v1/holds:
+      about: Places a legal hold.
+      body: &subject
+        handle: The handle of an account.
+        conversation: Or else the id of a conversation.
+      example: '{"handle": "alice"}'
+      response: *holds
+    POST /v1/holds/release:
+      about: Ends a legal hold, and **erases the copies** that no other one covers.
+      body: *subject
+      example: '{"handle": "alice"}'
+      response: *holds
+    GET /v1/holds/export:
+      about: Returns a page of the copies that legal holds have kept, in the format of the exports.
+      query: *export
 
   Reports, retention and audit log:
     GET /v1/reports:
@@ -136,7 +187,7 @@ sections:
         limit: The most reports in the page, up to 1,000. The default is 100.
       response: A list of `reports`, and `next` if more follow. Each report has its number in `report`, `time_ms`,
         `account`, `reporter`, `conversation`, `reason`, `comment`, `closed` and `messages`. A message has
-        `from`, `time_ms`, `text`, `files` and these fields.
+        `seq`, `from`, `time_ms`, `text`, `files` and these fields.
       fields:
         other_texts: Further texts that the recipients can read, such as the previews of web pages.
         edit: True if this is the new text of an earlier message.
@@ -144,12 +195,28 @@ sections:
         unproven: True if the text is the reporter's copy. The server knows only that the author sent a message then.
     POST /v1/reports/{report}/close:
       about: Closes the report with this number.
+    POST /v1/reports/{report}/remove-message:
+      about: Deletes a reported message for all members. The report keeps its copy.
+      body:
+        seq: The message, if the report has several.
+      example: '{}'
     GET /v1/reports/{report}/files/{sha256}/{index}:
       about: Returns the bytes of one encrypted segment of a file in an open report. To get the decrypted file, use
         `rove-server admin report save`.
+    POST /v1/purge/plan:
+      about: Plans a [purge](../operating/retention.md) for a day later, like `rove-server admin purge`.
+      body:
+        before_ms: Required. Messages before this time are erased.
+      example: '{"before_ms": 1735689600000}'
+      response: &plans A list of `purges`, each with `before_ms` and `due_ms`.
+    GET /v1/purge/plan:
+      about: Lists the purges that wait.
+      response: *plans
+    DELETE /v1/purge/plan:
+      about: Cancels all purges that wait.
+      response: *plans
     POST /v1/purge:
-      about: Runs one step of a [purge](../operating/retention.md), which erases old messages. **This cannot be
-        undone.** Send the request again with `from` set to `next` of the response, until that is `null`.
+      about: Runs one step of a purge at once. **Only a backup can undo this.** Send the request again with `from` set to `next` of the response, until that is `null`.
       body:
         before_ms: Required. Messages before this time are erased.
         older_than_days: Replaces `before_ms` by an age, which the node counts back from its own time.
@@ -163,7 +230,7 @@ sections:
       query:
         kind: One of `operator`, `key` and `failed-log-in`.
         since_ms: Only records from this time on.
-        actor: A handle, the id of an API key, an address, or `local` or `remote` for operators.
+        actor: A handle, the id of an API key, an address, the name of an admin key, or `local`.
         search: A part of the route or of a detail, such as the id of a user.
         after: *after
         limit: *limit
@@ -173,7 +240,8 @@ sections:
       fields:
         time_ms: When the request ended.
         node: The node that served it.
-        actor: The handle of the bot or the account, `local` for the socket, or `remote` for the admin token.
+        actor: The handle of the bot or the account, `local` for the socket, the name of an admin key, or `cluster` for
+          what the nodes do by themselves.
         key: The id of the API key, as in `rove-server admin bot key list`.
         address: The caller's IP address.
         action: The method and the route, such as `POST /v1/accounts/{handle}/suspend`.
@@ -210,7 +278,7 @@ sections:
       about: Removes the webhook of a bot.
     GET /v1/bots/{handle}/keys:
       about: Lists the API keys of a backend, without their secrets.
-      response: A list of `keys`, each with `id`, `name`, `scopes`, `created_ms` and `expires_ms`.
+      response: *keys
     POST /v1/bots/{handle}/keys:
       about: Creates an API key for a [backend](../backend/README.md), and its bot if that does not exist.
       body:
@@ -248,7 +316,40 @@ sections:
         count: The number of tokens, 1 by default.
         replace: The id of the node that the new one replaces.
         valid_s: Seconds for which the tokens are valid, 3,600 by default.
-      response: The `tokens`, and the `addresses` that a joining node tries.
+      response: The `tokens`, their `ids`, and the `addresses` that a joining node tries.
+    GET /v1/cluster/invitations:
+      about: Lists the join tokens that still work.
+      response: &open A list of `tokens`, each with `id`, `expires_ms`, `replaces` and `used_by`.
+    DELETE /v1/cluster/invitations/{id}:
+      about: Revokes a join token, or with the id `all`, every one.
+      response: *open
+    GET /v1/cluster/keys:
+      about: Returns the pins, and the progress of a [rotation](../operating/keys.md).
+      response: &rotation The `pin`, the `spare_pin`, the counts `pinned_devices`, `informed_devices` and
+        `other_devices`, and any `rotation` with `kind`, `phase`, `new`, `awaits_operator` and `waiting_for`.
+    POST /v1/cluster/rotation:
+      about: Begins to replace the CA or the TLS key, like `rove-server cluster rotate`.
+      body:
+        kind: Required. `ca` or `tls`.
+        key: The new key with its certificates, in PEM. By default, the node creates one.
+      example: '{"kind": "ca"}'
+      response: *rotation
+    POST /v1/cluster/rotation/continue:
+      about: Lets the nodes serve the announced TLS key. **Devices that do not know its pin are locked out.**
+      response: *rotation
+    POST /v1/cluster/rotation/cancel:
+      about: Ends a rotation that is in its first phase.
+      response: *rotation
+    PUT /v1/cluster/spare-key:
+      about: Announces the pin of a spare TLS key.
+      body:
+        pin: Required. The pin, as in an address.
+      example: '{"pin": "7cJbxKB9L3bOEaolSFVa5nEQhHRmw08wa4TMj5vPoH4"}'
+      response: *rotation
+    POST /v1/cluster/theft:
+      about: Revokes all join tokens, and notes that the CA and the TLS key are stolen. It is a step of
+        `rove-server cluster remove --stolen`.
+      response: *rotation
     GET /v1/members:
       about: Returns the members of the cluster, and the progress of a change.
       response: The membership's `version`, its `nodes`, those that are `lost` or `waiting`, and the Raft `groups`.
@@ -333,6 +434,8 @@ sections:
       about: Adds a part of a conversation's history.
     POST /v1/import/shared-history:
       about: Adds a part of a conversation's history. A group that it creates shows its history to new members.
+    POST /v1/recovery:
+      about: Tells `rove-server admin group recover`, which also uses these routes, what has changed after a backup.
     GET /v1/import/wanted:
       about: Tells whether a message would still be added.
     GET /v1/import/files:

@@ -16,6 +16,7 @@ use tokio::net::UnixListener;
 use tokio::task::{AbortHandle, JoinHandle};
 use tokio_util::sync::CancellationToken;
 
+use super::access::{KnownKeys, authorize};
 use super::accounts;
 use super::backup;
 use super::bots;
@@ -24,23 +25,23 @@ use super::import;
 use super::log::RISE;
 use super::purge;
 use super::push::{PushStatus, PushTested, TestPush};
-use super::remote::AuditSlot;
 use super::reports;
 use super::status::Status;
 use super::{Drain, Failure, Reload, Reloaded, Remote, SOCKET, SettingRefused, Settings, TransferLeader};
 use crate::acme::Acme;
 use crate::backup::Backups;
 use crate::cluster::MapKeeper;
-use crate::cluster::change::{Change, ChangeRefused};
+use crate::cluster::change::{Change, ChangeRefused, What};
 use crate::cluster::opening::why_closed;
 use crate::cluster::spread::Spread;
 use crate::cluster::{DrainProgress, Drainer};
 use crate::cluster::{Nodes, TransferError};
 use crate::engine::Node;
 use crate::http::{self, Api};
-use crate::invitations::{Invite, InviteRefused, Inviter};
+use crate::invitations::Inviter;
 use crate::media::{Media, MediaStatus};
 use crate::push::{Push, Tested};
+use crate::rotation::Rotator;
 use crate::routing::{get, post, put};
 
 /// The beginnings of the routes that work beside a hanging disk.
@@ -88,6 +89,7 @@ pub struct Admin {
     pub backups: Arc<Backups>,
     pub(crate) acme: Option<Arc<Acme>>,
     pub reload: Arc<dyn Reload>,
+    pub(crate) rotator: Arc<Rotator>,
     pub api: Api,
 }
 
@@ -114,12 +116,12 @@ pub(super) fn start(
     data_dir: &Path,
     router: Router,
     remote: Option<Remote>,
-    audit: AuditSlot,
+    keys: Arc<KnownKeys>,
 ) -> io::Result<AdminServer> {
     let stop = CancellationToken::new();
     let path = data_dir.join(SOCKET);
     let listener = bind(&path)?;
-    let remote = remote.map(|remote| remote.serve(router.clone(), audit, stop.clone()));
+    let remote = remote.map(|remote| remote.serve(router.clone(), keys, stop.clone()));
     let stopped = stop.clone().cancelled_owned();
     let local = tokio::spawn(async move {
         if let Err(error) = axum::serve(listener, router).with_graceful_shutdown(stopped).await {
@@ -177,7 +179,6 @@ pub(super) fn router(admin: Admin) -> Router {
         .route("/v1/drain", get(progress).merge(post(drain)))
         .route("/v1/members", get(members).merge(post(change_members)))
         .route("/v1/spread", get(spread_status).merge(post(spread)))
-        .route("/v1/cluster/invitations", post(invite))
         .route("/v1/reload", post(reload))
         .route("/v1/accept-time", post(accept_time))
         .route("/v1/acme/renew", get(renewal).merge(post(renewal)))
@@ -188,6 +189,10 @@ pub(super) fn router(admin: Admin) -> Router {
         .route("/v1/push", get(push))
         .route("/v1/push/test", post(test_push))
         .merge(backup::router())
+        .merge(super::invitations::router())
+        .merge(super::rotation::router())
+        .merge(super::holds::router())
+        .merge(purge::plans::router())
         .merge(bots::router())
         .merge(super::lag::router())
         .merge(hooks::router())
@@ -202,9 +207,12 @@ pub(super) fn router(admin: Admin) -> Router {
         .merge(import)
         .merge(purge)
         .merge(super::groups::router(api.clone()))
+        .merge(super::exports::router(api.clone()))
+        .merge(super::insight::router(api.clone()))
         .merge(super::audit::router(api.clone()))
         .layer(middleware::from_fn_with_state(api.node().clone(), unless_closed))
         .layer(middleware::from_fn_with_state(nodes, unless_hanging))
+        .layer(middleware::from_fn(authorize))
         .layer(middleware::from_fn_with_state(api.audit().clone(), super::recorder::record))
         .layer(middleware::from_fn(log_change))
 }
@@ -320,9 +328,11 @@ async fn status(State(admin): State<Admin>, extract::RawQuery(query): extract::R
         admin.cluster().and_then(MapKeeper::map).as_ref(),
     );
     status.warnings.extend(admin.backups.stopped());
+    status.warnings.extend(super::rotation::warnings(&admin.nodes.node().policy().keys));
     let is_up = |node| seen.iter().any(|seen| seen.node == node && seen.state() != "unreachable");
     status.warnings.extend(admin.backups.without_journal(is_up));
-    Json(Status { backup: admin.backups.status().ok(), ..status })
+    let backup_node = admin.backups.writer().filter(|node| is_up(*node)).map(|node| node.0);
+    Json(Status { backup: admin.backups.status().ok(), backup_node, ..status })
 }
 
 async fn alive(State(admin): State<Admin>) -> Response {
@@ -395,19 +405,10 @@ async fn members(State(admin): State<Admin>) -> Response {
     }
 }
 
-async fn invite(State(admin): State<Admin>, Json(invite): Json<Invite>) -> Response {
-    let invited = match &admin.inviter {
-        Some(inviter) => inviter.invite(invite).await,
-        None => Err(InviteRefused::NoKey),
-    };
-    match invited {
-        Ok(invited) => Json(invited).into_response(),
-        Err(error @ InviteRefused::Directory) => failure(StatusCode::SERVICE_UNAVAILABLE, error.to_string()),
-        Err(error) => failure(StatusCode::CONFLICT, error.to_string()),
-    }
-}
-
 async fn change_members(State(admin): State<Admin>, Json(change): Json<Change>) -> Response {
+    if change.what == What::Remove && !change.force && admin.backups.writer() == Some(NodeId(change.node)) {
+        return changed(Err::<(), _>(ChangeRefused::WritesBackups(NodeId(change.node))));
+    }
     changed(match admin.cluster() {
         Some(keeper) => keeper.change(&change, &admin.nodes).await,
         None => Err(ChangeRefused::Alone),

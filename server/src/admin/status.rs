@@ -48,6 +48,9 @@ pub struct Status {
     /// `None` unless the queried node writes backups.
     #[serde(default)]
     pub backup: Option<BackupStatus>,
+    /// The node that writes the backups, if it runs.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub backup_node: Option<u64>,
     /// Problems that need the operator's attention.
     pub warnings: Vec<String>,
 }
@@ -185,6 +188,7 @@ impl Status {
             history,
             apply_version,
             backup: None,
+            backup_node: None,
             warnings,
         }
     }

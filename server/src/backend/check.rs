@@ -80,7 +80,8 @@ impl Checks {
     /// Returns the verdict about a post. Every error is temporary.
     pub(crate) async fn ask(&self, question: Question) -> Result<Judgement, ErrorCode> {
         let (began, backend, author) = (Instant::now(), question.backend, question.actor.account);
-        let (node, partition) = (self.node_for(author), self.node.partition_of(question.conversation));
+        let Question { conversation, writer, post: Post { post_no, .. }, .. } = question;
+        let (node, partition) = (self.node_for(author), self.node.partition_of(conversation));
         let read = node.read_both(move |state, directory| {
             let rows = question.read(state, partition).map_err(drop)?;
             rows.map(|rows| Request::read(directory, question, &rows).map_err(drop)).transpose()
@@ -97,7 +98,10 @@ impl Checks {
             self.node.stats().check_duration_seconds.observe(began.elapsed());
             verdict
         };
-        match verdict.await {
+        let verdict = verdict.await;
+        let call = rove_core::delays::Slow::Moderation { conversation, writer, post_no, has_failed: verdict.is_err() };
+        self.node.stats().delays.note(call, began.elapsed());
+        match verdict {
             refused @ Ok(Judgement::Refused(_)) => refused,
             // The log has refused the post. Only its reason is missing, for which nobody waits.
             _ if is_repeat => Ok(Judgement::Unasked),

@@ -22,6 +22,7 @@ mod capture;
 mod client;
 mod cutters;
 mod error;
+mod extract;
 mod founding;
 mod journal;
 mod key;
@@ -48,6 +49,7 @@ mod verify;
 mod write;
 
 pub(crate) use error::BackupError;
+pub(crate) use extract::RECOVERING;
 pub(crate) use founding::{Founding, PREFIX as RESTORE_TOKEN};
 pub(crate) use journal::JournalUse;
 pub(crate) use key::Key;

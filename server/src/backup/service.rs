@@ -148,6 +148,13 @@ impl Backups {
         self.memory.stopped(self.node.now_ms()).into_iter().map(|(what, action)| format!("{what}: {action}")).collect()
     }
 
+    /// Returns the node that has last begun to write backups.
+    pub(crate) fn writer(&self) -> Option<rove_protocol::ids::NodeId> {
+        let known = self.memory.get();
+        let writers = known.writers.iter().filter(|(_, writer)| writer.standing == Standing::Writes);
+        writers.max_by_key(|(_, writer)| writer.since_ms).map(|(node, _)| *node)
+    }
+
     /// Returns a warning if every node that writes backups is down or removed.
     pub(crate) fn without_journal(&self, is_up: impl Fn(rove_protocol::ids::NodeId) -> bool) -> Option<String> {
         let known = self.memory.get();

@@ -1,6 +1,6 @@
 //! Makes the configuration of a restored node from that in the backup.
 
-use std::net::{IpAddr, Ipv6Addr, SocketAddr, UdpSocket};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
 use std::path::PathBuf;
 
 use super::founding::FIRST;
@@ -57,6 +57,7 @@ pub(super) fn restored(settings: &str, placement: &Placement) -> Result<(Config,
         (config.rehearsal, config.admin, config.next_pins, config.trusted_proxies) =
             (true, None, Vec::new(), Vec::new());
         config.forwarding_proxies.clear();
+        config.spare_pin.clear();
     } else if placement.listen.is_some() {
         notes.push(calls(&config));
     }
@@ -67,13 +68,22 @@ pub(super) fn restored(settings: &str, placement: &Placement) -> Result<(Config,
     }
 
     let advertised = config.advertise.rsplit_once(':').and_then(|(_, port)| port.parse().ok());
-    config.listen_quic = placement.listen.unwrap_or_else(|| on_this_machine(config.listen_quic));
-    config.listen_https = placement.listen.unwrap_or_else(|| on_this_machine(config.listen_https));
+    let mut on_this_machine = |key: &str, address: SocketAddr, otherwise: IpAddr| {
+        if address.ip().is_unspecified() || UdpSocket::bind((address.ip(), 0)).is_ok() {
+            return address;
+        }
+        let new = SocketAddr::new(otherwise, address.port());
+        notes.push(format!("{key} is {new}, because this machine cannot use {address}"));
+        new
+    };
+    let any = IpAddr::V6(Ipv6Addr::UNSPECIFIED);
+    config.listen_quic = placement.listen.unwrap_or_else(|| on_this_machine("listen_quic", config.listen_quic, any));
+    config.listen_https = placement.listen.unwrap_or_else(|| on_this_machine("listen_https", config.listen_https, any));
     if let Some(acme) = &mut config.acme {
-        acme.listen = on_this_machine(acme.listen);
+        acme.listen = on_this_machine("acme.listen", acme.listen, any);
     }
     if let Some(admin) = &mut config.admin {
-        admin.listen = on_this_machine(admin.listen);
+        admin.listen = on_this_machine("admin.listen", admin.listen, Ipv4Addr::LOCALHOST.into());
     }
     let listen = config.listen_quic;
     let host = placement.host.clone().unwrap_or_else(|| reachable(listen));
@@ -81,7 +91,8 @@ pub(super) fn restored(settings: &str, placement: &Placement) -> Result<(Config,
     config.advertise = if port == 0 { String::new() } else { authority(&host, port) };
 
     let old = config.cluster.take();
-    let old_listen = old.as_ref().filter(|_| placement.listen.is_none()).map(|old| on_this_machine(old.listen));
+    let old_listen = old.as_ref().filter(|_| placement.listen.is_none()).filter(|_| placement.cluster_listen.is_none());
+    let old_listen = old_listen.map(|old| on_this_machine("cluster.listen", old.listen, any));
     let next_port = if listen.port() == 0 { 0 } else { listen.port().checked_add(1).unwrap_or(DEFAULT_CLUSTER_PORT) };
     let mut peers = placement.cluster_listen.or(old_listen).unwrap_or(SocketAddr::new(listen.ip(), next_port));
     if peers.port() == 0 {
@@ -122,14 +133,6 @@ fn calls(config: &Config) -> String {
     format!("this is a real restore. The node {calls}. For a trial, restore with --rehearsal instead")
 }
 
-/// Keeps an address if this machine has it. Otherwise returns all addresses, with the same port.
-fn on_this_machine(address: SocketAddr) -> SocketAddr {
-    if address.ip().is_unspecified() || UdpSocket::bind((address.ip(), 0)).is_ok() {
-        return address;
-    }
-    SocketAddr::new(IpAddr::V6(Ipv6Addr::UNSPECIFIED), address.port())
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -153,7 +156,8 @@ mod tests {
         assert_eq!((new.node_id, new.advertise.as_str(), new.media.max_file_mib), (1, "new.example:443", 7));
         assert_eq!((new.listen_https.to_string(), &new.push), ("[::]:8443".to_owned(), &old.push));
         assert_eq!(new.cluster.unwrap().peers, [PeerEntry { node: 1, address: "new.example:7684".to_owned() }]);
-        assert_eq!((new.media.dir, new.media.bucket, notes.len()), (PathBuf::new(), None, 2));
+        assert_eq!((new.media.dir, new.media.bucket, notes.len()), (PathBuf::new(), None, 3));
+        assert!(notes.iter().any(|note| note.contains("192.0.2.1:8443")), "{notes:?}");
         let (taking, _) = restored(&settings, &Placement { take_bucket: true, ..placement() }).unwrap();
         assert_eq!(taking.media.bucket, old.media.bucket);
     }

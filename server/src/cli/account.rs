@@ -33,6 +33,13 @@ pub(super) enum AccountCommand {
         #[arg(long)]
         now: bool,
     },
+    /// Print everything that the server has about an account, as JSON Lines
+    Export {
+        /// The handle of the account
+        handle: String,
+        #[command(flatten)]
+        export: super::export::ExportArgs,
+    },
     /// Print a code with which the owner can set a new password
     ///
     /// The code is valid for a day. Give it to the owner, who runs `rove reset-password`, or enters
@@ -132,6 +139,7 @@ pub(super) fn manage(command: &AccountCommand) -> Result<(), AdminCliError> {
         Ok(())
     };
     match command {
+        AccountCommand::Export { handle, export } => export.run(&format!("/v1/accounts/{}/export", escaped(handle))),
         AccountCommand::List(args) => list(args),
         AccountCommand::Suspend(args) => change(args, "/suspend", "suspended", true),
         AccountCommand::Restore(args) => change(args, "/restore", "restored", false),

@@ -7,10 +7,13 @@ use serde::de::DeserializeOwned;
 
 use super::ConfigArgs;
 use super::account::{self, AccountCommand};
+use super::admin_key::{self, AdminKeyCommand};
 use super::audit::{self, AuditArgs};
 use super::bot::{self, BotCommand};
 use super::group::{self, GroupCommand};
+use super::hold::{self, HoldCommand};
 use super::import::{self, ImportCommand, ImportError};
+use super::insight;
 use super::purge::{self, PurgeArgs, PurgeError};
 use super::report::{self, ReportCommand};
 use super::set::{self, SetArgs};
@@ -32,6 +35,7 @@ use crate::config::ConfigError;
   rove-server admin report list --config rove.toml     what users report about others
   rove-server admin set accounts.sign_up closed --config rove.toml
   rove-server admin purge --before 2025-01-01 --config rove.toml
+  rove-server admin top --config rove.toml             who causes the load
   rove-server admin push --config rove.toml            what was sent, and what arrived
   rove-server admin push test 42 --config rove.toml    send a test notification to device 42
 
@@ -53,17 +57,27 @@ enum AdminCommand {
     /// List groups, show one, give it a new owner, or delete it
     #[command(subcommand)]
     Group(GroupCommand),
+    /// Create, list and revoke the keys of the admin API
+    #[command(subcommand)]
+    Key(AdminKeyCommand),
     /// Print what operators and API keys did, and failed logins
     Audit(AuditArgs),
     /// List reports that users have made about others, and close them
     #[command(subcommand)]
     Report(ReportCommand),
+    /// Place a legal hold on an account or a conversation
+    #[command(subcommand)]
+    Hold(HoldCommand),
+    /// Name the stage in which a message was late, on any node
+    Explain(insight::ExplainArgs),
+    /// Name the accounts, conversations, API keys and networks that cause the load
+    Top(insight::TopArgs),
     /// Create invitations. Each is a code with which one person can sign up
     Invite(InviteArgs),
     /// Import history from Slack, Mattermost, IRC, Telegram or WhatsApp
     #[command(subcommand)]
     Import(ImportCommand),
-    /// Erase all messages from before a date, with their files, on all nodes
+    /// Erase all messages from before a date, with their files, on all nodes, after a day
     Purge(PurgeArgs),
     /// Show counters of push notifications, or send a test notification
     Push(PushArgs),
@@ -142,6 +156,12 @@ pub(super) enum AdminCliError {
     Purge(#[from] PurgeError),
     #[error("the group was not deleted; add --yes to delete it without a question")]
     GroupNotDeleted,
+    #[error("the hold stays; add --yes to release it without a question")]
+    HoldNotReleased,
+    #[error(transparent)]
+    Backup(#[from] super::backup::BackupCliError),
+    #[error(transparent)]
+    Recovery(#[from] rove_core::conversation::recovery::RecoveryError),
     #[error("--since {0}: {1}")]
     Since(String, rove_input::DateError),
     #[error("the runtime cannot start: {0}")]
@@ -157,6 +177,7 @@ pub(super) fn command(args: &AdminArgs) -> Result<(), AdminCliError> {
         AdminCommand::Account(command) => account::manage(command),
         AdminCommand::Bot(command) => bot::manage(command),
         AdminCommand::Group(command) => group::manage(command),
+        AdminCommand::Key(command) => admin_key::manage(command),
         AdminCommand::Audit(args) => audit::run(args),
         AdminCommand::Report(command) => report::manage(command),
         AdminCommand::Invite(InviteArgs { count, days, config, json: as_json }) => {
@@ -165,6 +186,9 @@ pub(super) fn command(args: &AdminArgs) -> Result<(), AdminCliError> {
             super::print(&if *as_json { json(&codes) } else { codes.codes.join("\n") });
             Ok(())
         }
+        AdminCommand::Hold(command) => hold::manage(command),
+        AdminCommand::Explain(args) => insight::explain(args),
+        AdminCommand::Top(args) => insight::top(args),
         AdminCommand::Import(command) => import::run(command),
         AdminCommand::Purge(args) => purge::run(args),
         AdminCommand::Push(push) => show_push(push),

@@ -2,6 +2,8 @@
 
 mod key;
 
+pub(super) use key::key_id;
+
 use clap::{Args, Subcommand};
 use http::Method;
 

@@ -33,6 +33,7 @@ const QUERY_EVERY: Duration = Duration::from_millis(200);
   rove-server cluster add 4 --config rove.toml                  node 4 is new and runs
   rove-server cluster replace 3 --config rove.toml              node 3 runs with an empty disk
   rove-server cluster remove 3 --config rove.toml
+  rove-server cluster rotate ca --config rove.toml              replace a key
   rove-server cluster spread --config rove.toml                 more nodes hold more history
   rove-server cluster trust --config rove.toml                  this node waits for a lost one
 
@@ -45,6 +46,8 @@ pub(super) struct ClusterArgs {
 
 #[derive(Debug, Subcommand)]
 enum ClusterCommand {
+    /// Found a new cluster of nodes that list each other in cluster.peers
+    Init(super::found::FoundArgs),
     /// Show all nodes and partitions, as this node sees them
     Status(StatusArgs),
     /// Wait until all nodes are ready, also while this node starts
@@ -62,6 +65,8 @@ enum ClusterCommand {
     Replace(MemberArgs),
     /// Remove a node, and wait until it has left every partition
     Remove(RemoveArgs),
+    /// Replace the CA or the TLS key, while people chat
+    Rotate(super::rotate::RotateArgs),
     /// Shard the history: only the three voters of a partition keep it, so more nodes hold more
     Spread(SpreadArgs),
     /// Start this node although no other node can confirm its data directory
@@ -166,6 +171,7 @@ struct MemberArgs {
 #[command(after_help = "Examples:
   rove-server cluster drain --config node-3/rove.toml     on node 3, if it still runs
   rove-server cluster remove 3 --config node-1/rove.toml
+  rove-server cluster remove 3 --stolen --config node-1/rove.toml
   rove-server cluster remove 3 --json --config node-1/rove.toml
 
 Run this on any other node. The removed node first gives up its leaders, then leaves every
@@ -176,9 +182,12 @@ struct RemoveArgs {
     /// The id of the node
     node: u64,
     /// Continue even if another change is in progress or too few other nodes are ready; the node
-    /// then leaves as soon as enough are
+    /// then leaves as soon as enough are. Also if it writes the backups
     #[arg(long)]
     force: bool,
+    /// Somebody else has its disk: revoke all join tokens, and print a new CA and the next steps
+    #[arg(long, conflicts_with = "json")]
+    stolen: bool,
     #[command(flatten)]
     target: Target,
 }
@@ -236,6 +245,10 @@ pub(super) enum ClusterCliError {
     Config(#[from] ConfigError),
     #[error(transparent)]
     Admin(#[from] AdminError),
+    #[error(transparent)]
+    Found(#[from] super::found::FoundError),
+    #[error("{0}")]
+    Keys(String),
     #[error("the runtime cannot start: {0}")]
     Runtime(std::io::Error),
     #[error("the certificate cannot be ordered: {0}")]
@@ -263,9 +276,9 @@ pub(super) fn run(args: &ClusterArgs) -> Result<(), ClusterCliError> {
             ClusterCommand::Invite(args) => super::invite::run(args).await,
             ClusterCommand::Add(args) => args.run(What::Add).await,
             ClusterCommand::Replace(args) => args.run(What::Replace).await,
-            ClusterCommand::Remove(RemoveArgs { node, force, target }) => {
-                change(target, Change { what: What::Remove, node: *node, address: None, force: *force }).await
-            }
+            ClusterCommand::Remove(args) => remove(args).await,
+            ClusterCommand::Init(args) => Ok(super::found::run(args).await?),
+            ClusterCommand::Rotate(args) => super::rotate::run(args).await,
             ClusterCommand::Spread(args) => spread(args).await,
             ClusterCommand::Trust(TrustArgs { config }) => trust(config).await,
             ClusterCommand::AcceptTime(AcceptTimeArgs { config }) => {
@@ -364,6 +377,27 @@ async fn spread(SpreadArgs { undo, force, target }: &SpreadArgs) -> Result<(), C
     Ok(())
 }
 
+async fn remove(RemoveArgs { node, force, stolen, target }: &RemoveArgs) -> Result<(), ClusterCliError> {
+    let removal = Change { what: What::Remove, node: *node, address: None, force: *force || *stolen };
+    if !stolen {
+        return change(target, removal).await;
+    }
+    let status: Status = target.ask(Method::GET, "/v1/status", NOTHING).await?;
+    // The node may have been removed before, as a dead one.
+    if status.nodes.iter().any(|member| member.node == *node) {
+        settled(target, target.ask(Method::POST, "/v1/members", Some(&removal)).await?).await?;
+    } else if !force
+        && !crate::output::confirmed(&format!("Node {node} is no member. Was its disk stolen all the same?"))
+    {
+        return Err(ClusterCliError::Keys(format!(
+            "node {node} is no member, so check its number. If it was removed before and is stolen, add --force for a new token"
+        )));
+    }
+    super::say(&format!("node {node} is no longer a member of the cluster"));
+    let keys = super::stolen::report_theft(&target.config).await?;
+    super::stolen::print_steps(&target.config, &keys)
+}
+
 impl MemberArgs {
     async fn run(&self, what: What) -> Result<(), ClusterCliError> {
         let Self { node, address, force, target } = self;
@@ -373,7 +407,12 @@ impl MemberArgs {
 
 /// Sends a change to the node, and waits until every partition has applied it.
 async fn change(target: &Target, change: Change) -> Result<(), ClusterCliError> {
-    let mut now: MembersStatus = target.ask(Method::POST, "/v1/members", Some(&change)).await?;
+    let now = settled(target, target.ask(Method::POST, "/v1/members", Some(&change)).await?).await?;
+    target.print(&now, &done(&change, &now));
+    Ok(())
+}
+
+async fn settled(target: &Target, mut now: MembersStatus) -> Result<MembersStatus, ClusterCliError> {
     let mut shown = String::new();
     while !now.is_settled() {
         // This only adds to the progress, so its failure does not end the wait.
@@ -383,8 +422,7 @@ async fn change(target: &Target, change: Change) -> Result<(), ClusterCliError> 
         tokio::time::sleep(QUERY_EVERY).await;
         now = target.ask(Method::GET, "/v1/members", NOTHING).await?;
     }
-    target.print(&now, &done(&change, &now));
-    Ok(())
+    Ok(now)
 }
 
 /// Describes the result of a change. In a cluster of more than three nodes, a node has a replica of

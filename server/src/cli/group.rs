@@ -1,4 +1,4 @@
-//! `rove-server admin group`: lists, shows, takes over and deletes groups.
+//! `rove-server admin group`: lists, shows, exports, takes over, deletes and recovers groups.
 
 use std::num::NonZeroUsize;
 use std::time::Duration;
@@ -39,7 +39,16 @@ pub(super) enum GroupCommand {
         #[arg(long)]
         demote: bool,
     },
-    /// Delete a group with all its messages and files. This cannot be undone
+    /// Print all messages of a group or a direct conversation, as JSON Lines
+    Export {
+        /// The id of the conversation
+        group: String,
+        #[command(flatten)]
+        export: super::export::ExportArgs,
+    },
+    /// Copy a conversation from a backup into a new group
+    Recover(super::recover::RecoverArgs),
+    /// Delete a group with all its messages and files. Only a backup can undo this
     Delete {
         #[command(flatten)]
         target: Target,
@@ -91,6 +100,8 @@ impl Target {
 pub(super) fn manage(command: &GroupCommand) -> Result<(), AdminCliError> {
     let (target, details) = match command {
         GroupCommand::List(args) => return list(args),
+        GroupCommand::Export { group, export } => return export.run(&format!("/v1/groups/{}/export", escaped(group))),
+        GroupCommand::Recover(args) => return super::recover::run(args),
         GroupCommand::Delete { target, yes } => return delete(target, *yes),
         GroupCommand::Show(target) => (target, target.ask(Method::GET)?),
         GroupCommand::TakeOver { target, owner, demote } => {
@@ -121,11 +132,14 @@ fn list(args: &ListArgs) -> Result<(), AdminCliError> {
 }
 
 fn delete(target: &Target, yes: bool) -> Result<(), AdminCliError> {
-    if !yes && let Group { title, member_count, messages, deleted: false, .. } = target.ask(Method::GET)?.group {
-        say(&format!("The group {title:?} has {member_count} members; {messages} messages were posted."));
-        if !confirmed("Delete it for all members?") {
-            return Err(AdminCliError::GroupNotDeleted);
+    if let Group { title, member_count, messages, deleted: false, .. } = target.ask(Method::GET)?.group {
+        if !yes {
+            say(&format!("The group {title:?} has {member_count} members; {messages} messages were posted."));
+            if !confirmed("Delete it for all members?") {
+                return Err(AdminCliError::GroupNotDeleted);
+            }
         }
+        super::backup::before_erasure(&target.config)?;
     }
     let (mut details, mut progress) = (target.ask(Method::DELETE)?, Progress::new());
     if details.group.events_to_erase > 0 {

@@ -24,6 +24,13 @@ pub(super) struct HealthArgs {
     /// Be a liveness probe: fail only if the node is stuck, and not while it starts.
     #[arg(long)]
     live: bool,
+    /// Ask the client port of this node of a whole cluster instead, without a configuration. Repeat
+    /// it for each node. The check passes if all members are ready, as before an upgrade
+    #[arg(long, value_name = "HOST:PORT", conflicts_with = "live", requires = "nodes")]
+    at: Vec<String>,
+    /// With --at: fail if a member has a higher id, because its pod is about to be deleted
+    #[arg(long, value_name = "N", requires = "at")]
+    nodes: Option<u64>,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -32,9 +39,18 @@ pub(super) enum HealthError {
     Ask(#[from] AdminCliError),
     #[error("the node is {0}")]
     NotReady(String),
+    #[error("{0}")]
+    Cluster(String),
 }
 
 pub(super) fn command(args: &HealthArgs) -> Result<(), HealthError> {
+    if let Some(nodes) = args.nodes {
+        super::admin::runtime()?
+            .block_on(super::members_ready::check(&args.at, nodes))
+            .map_err(HealthError::Cluster)?;
+        print("all members are ready");
+        return Ok(());
+    }
     if args.live {
         return liveness(&args.config);
     }

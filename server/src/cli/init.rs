@@ -17,6 +17,8 @@ use crate::interconnect::pki::{self, PkiError};
 use crate::storage::private::write_atomically;
 use crate::tls::{self, Identity, TlsError};
 
+/// The file beside the configuration that the operator moves away.
+pub(super) const SPARE_KEY: &str = "spare.key";
 /// The first command after the start of a server for an app.
 pub(super) const CREATE_KEY: &str = "rove-server admin bot key create backend --scopes all";
 
@@ -96,6 +98,10 @@ pub(super) fn run(args: &InitArgs) -> Result<(), InitError> {
             first_admin.link(&site.web_origin())
         ),
     });
+    let spare = site.dir.join(SPARE_KEY);
+    if spare.exists() {
+        super::say(&format!("move {} to a safe place away from the server: it replaces a stolen key", spare.display()));
+    }
     site.announce(&identity);
     Ok(())
 }
@@ -116,6 +122,7 @@ pub(super) fn write(site: &Site, acme: &AcmeArgs, audience: Audience) -> Result<
         move |source| InitError::Write { path, source }
     };
     fs::create_dir_all(&site.dir).map_err(failed(&site.dir))?;
+    let spare_pin = spare_key(&site.dir)?;
     let identity = certificate(&site.dir, &site.hosts)?;
     let address =
         site.host().map(|_| site.cluster_address(cluster_listen)).filter(|_| cluster_listen.ip().is_unspecified());
@@ -134,6 +141,10 @@ pub(super) fn write(site: &Site, acme: &AcmeArgs, audience: Audience) -> Result<
     let text = text.map_err(|error| failed(&config)(std::io::Error::other(error.to_string())))?;
     let text =
         text.replacen("\ndata_dir = \"data\"", &format!("\ndata_dir = \"{}\"", installed::data_dir(&site.dir)), 1);
+    let text = match spare_pin {
+        Some(pin) => text.replacen("\n# spare_pin = \"\"", &format!("\nspare_pin = \"{pin}\""), 1),
+        None => text,
+    };
     let mut file = OpenOptions::new().write(true).create_new(true).open(&config).map_err(failed(&config))?;
     file.write_all(text.as_bytes()).and_then(|()| file.sync_all()).map_err(failed(&config))?;
     Ok(identity)
@@ -147,6 +158,17 @@ pub(super) fn check_no_restore(dir: &Path) -> Result<(), InitError> {
 /// Creates the key with which the node sends Web Push, unless `dir` has one.
 pub(super) fn push_key(dir: &Path) -> Result<(), InitError> {
     create_secret(dir.join(WEB_PUSH_KEY), || rove_push::PushKey::generate().map_err(std::io::Error::other))
+}
+
+/// Creates the spare TLS key together with the first one, and returns its pin. A node that is given
+/// the key of other nodes has their spare key too.
+fn spare_key(dir: &Path) -> Result<Option<String>, InitError> {
+    let path = dir.join(SPARE_KEY);
+    if !dir.join("key.pem").exists() {
+        create_secret(path.clone(), || Ok(tls::NewKey::generate().map_err(std::io::Error::other)?.to_pem()))?;
+    }
+    let key = fs::read_to_string(path).ok().and_then(|text| tls::NewKey::from_pem(&text).ok());
+    Ok(key.map(|key| tls::pin_text(key.pin())))
 }
 
 /// Creates the token for `/metrics`, unless `dir` has one.

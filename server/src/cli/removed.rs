@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 
 use rove_core::cluster::formation::FormationError;
 
+use super::init::SPARE_KEY;
 use super::say;
 use crate::config::settings::{self, ValueKind};
 use crate::config::{Config, Source, secret_keys};
@@ -44,11 +45,14 @@ pub(super) fn delete_keys(config: &Config, source: &Source) {
     // A reload may have added keys since the start.
     let mut files = key_files(config);
     files.extend(source.read().iter().flat_map(key_files));
+    files.extend(home.iter().map(|home| (SPARE_KEY, home.join(SPARE_KEY))));
     files.sort();
     files.dedup();
     for (setting, path) in files.into_iter().filter(|(_, path)| path.exists()) {
         let deleted = if setting == BACKUP_KEY {
             Err("it may be the only key of the backups".to_owned())
+        } else if setting == SPARE_KEY {
+            Err("it may be the only copy of the spare TLS key".to_owned())
         } else if is_own(&path, home.as_deref(), &config.data_dir) {
             fs::remove_file(&path).and_then(|()| sync_folder(&path)).map_err(|error| error.to_string())
         } else {
@@ -70,6 +74,7 @@ fn key_files(config: &Config) -> Vec<(&'static str, PathBuf)> {
         secret.filter_map(|setting| Some((setting.key, values.get(setting.key)?.as_str()?.into()))).collect();
     let is_unnamed = |cluster: &&crate::config::ClusterSection| cluster.key.is_none();
     files.extend(config.cluster.iter().filter(is_unnamed).map(|cluster| ("cluster.key", cluster.files().key)));
+    files.push(("rotation", crate::rotation::staged_path(config)));
     files.push(("acme", config.data_dir.join(crate::acme::ACCOUNT)));
     files
 }

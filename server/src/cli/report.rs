@@ -29,6 +29,13 @@ pub(super) enum ReportCommand {
     List(ListArgs),
     /// Decrypt the files of an open report into a directory. Each is named by its hash
     Save(SaveArgs),
+    /// Delete a reported message for all members. The report keeps its copy
+    RemoveMessage {
+        #[command(flatten)]
+        report: CloseArgs,
+        /// The seq of the message, if the report has several
+        seq: Option<u64>,
+    },
     /// Close a report. Its comment and its copies of messages and files are erased
     Close(CloseArgs),
 }
@@ -85,6 +92,11 @@ pub(super) fn manage(command: &ReportCommand) -> Result<(), AdminCliError> {
             super::print(&if *as_json { json(&all) } else { all.to_string() });
         }
         ReportCommand::Save(args) => save(args)?,
+        ReportCommand::RemoveMessage { report: CloseArgs { report, config }, seq } => {
+            let path = format!("/v1/reports/{report}/remove-message");
+            asked::<()>(config, Method::POST, &path, Some(&crate::admin::reports::RemoveMessage { seq: *seq }))?;
+            super::print(&format!("the message is deleted; report {report} stays open"));
+        }
         ReportCommand::Close(CloseArgs { report, config }) => {
             let path = format!("/v1/reports/{report}/close");
             asked::<()>(config, Method::POST, &path, None::<&()>)?;
@@ -118,7 +130,7 @@ fn save(SaveArgs { report, directory, config }: &SaveArgs) -> Result<(), AdminCl
 
 /// Writes the original of a file to `path`, and its preview beside it, because the two may show
 /// different things. Returns false if a segment cannot be decrypted.
-fn decrypt(
+pub(super) fn decrypt(
     file: &DescribedFile,
     segment: impl Fn(u64) -> Result<Vec<u8>, AdminCliError>,
     path: &Path,

@@ -55,6 +55,10 @@ pub(super) struct RestoreArgs {
     /// The number of the backup, as in `backup list` [default: the newest]
     #[arg(long, value_name = "NUMBER")]
     backup: Option<u64>,
+    /// Take the newest backup from before this time, such as "2027-01-31 18:00" (UTC) or "3 hours
+    /// ago"
+    #[arg(long, value_name = "TIME", conflicts_with_all = ["backup", "token"])]
+    at: Option<String>,
     /// The entries of the journal of revocations to apply
     #[arg(long, value_name = "ENTRIES", value_enum, default_value_t, conflicts_with = "token")]
     journal: JournalUse,
@@ -91,7 +95,8 @@ pub(super) fn command(args: &RestoreArgs) -> Result<(), BackupCliError> {
     if let Some(token) = &args.token {
         placement.founding = Founding::from_token(token, &key)?;
     }
-    let run = |placement: &Placement| restore(&repository, args.backup, (placement, &patience), &mut show_progress());
+    let number = super::backup::chosen(&repository, args.backup, args.at.as_deref())?;
+    let run = |placement: &Placement| restore(&repository, number, (placement, &patience), &mut show_progress());
     let restored = match run(&placement) {
         // The package's directory may still have the data of the old node.
         Err(BackupError::TargetNotEmpty(path))

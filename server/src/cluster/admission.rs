@@ -21,18 +21,23 @@ impl MapKeeper {
     }
 
     /// Adds one of the invited nodes that have connected, if the cluster is ready for a change.
-    /// Returns the last node that has to wait, and why.
-    pub async fn admit_invited(&self, invitations: Invitations, nodes: &Nodes) -> Result<(), (NodeId, ChangeRefused)> {
+    /// Returns that node with its address, or the last node that has to wait, and why.
+    pub async fn admit_invited(
+        &self,
+        invitations: Invitations,
+        nodes: &Nodes,
+    ) -> Result<Option<(NodeId, String)>, (NodeId, ChangeRefused)> {
         *self.invitations.lock() = (invitations, nodes.node().now_ms());
         let (map, invited) = {
             let formation = self.formation.lock();
             let invited = formation.strangers().iter().filter(|(node, _)| self.is_invited(&formation, **node));
             (formation.map().cloned(), invited.map(|(node, stranger)| (*node, stranger.clone())).collect::<Vec<_>>())
         };
-        let Some(map) = map else { return Ok(()) };
-        let mut result = Ok(());
+        let Some(map) = map else { return Ok(None) };
+        let mut result = Ok(None);
         for (node, stranger) in invited {
-            result = self.admit_one(node, &stranger, &map, nodes).await.map_err(|why| (node, why));
+            let admitted = self.admit_one(node, &stranger, &map, nodes).await;
+            result = admitted.map(|()| Some((node, stranger.address))).map_err(|why| (node, why));
             if result.is_ok() {
                 break;
             }

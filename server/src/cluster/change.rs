@@ -94,6 +94,11 @@ pub enum ChangeRefused {
     NoRoom { node: NodeId, needed: String, spare: String },
     #[error("{}", super::status::recovery(.0))]
     Lost(Vec<u64>),
+    #[error(
+        "node {0} writes the backups, and its disk may have the only backup.key: copy that file to another node, and \
+         run `rove-server backup init` there with the old URL. Or use --force"
+    )]
+    WritesBackups(NodeId),
     #[error("node {0} cannot remove itself: run this command on another node")]
     Itself(NodeId),
     #[error("another change came first; check `rove-server cluster status`, and try again")]

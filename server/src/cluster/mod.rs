@@ -23,16 +23,19 @@
 
 pub(crate) mod addresses;
 mod admission;
+pub(crate) mod calls;
 pub mod change;
 pub mod confirmation;
 mod drain;
 mod duties;
+pub(crate) mod founding;
 mod health;
 mod keeper;
 mod leaving;
 mod nodes;
 pub mod notes;
 pub(crate) mod opening;
+pub(crate) mod pins;
 mod raising;
 mod record_writer;
 mod removal;

@@ -33,6 +33,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::health::OwnHealth;
 use super::notes::{self, Notes};
+use super::pins::PinAnnouncer;
 use super::report::{self, HandOver, More, Question, ReplicaReport, Report};
 use crate::cluster::Leaving;
 use crate::engine::{MoveError, Node};
@@ -162,6 +163,7 @@ pub struct Nodes {
     pub(super) about_to_drain: AtomicBool,
     pub(super) health: Mutex<OwnHealth>,
     settings: Mutex<BTreeMap<String, String>>,
+    pub(crate) announcer: PinAnnouncer,
     other_notes: OnceLock<OtherNotes>,
     store_backups: OnceLock<StoreBackups>,
 }
@@ -192,6 +194,7 @@ impl Nodes {
             about_to_drain: AtomicBool::new(false),
             health: Mutex::default(),
             settings: Mutex::default(),
+            announcer: PinAnnouncer::default(),
             other_notes: OnceLock::new(),
             store_backups: OnceLock::new(),
         })
@@ -261,6 +264,10 @@ impl Nodes {
         (self.sessions)()
     }
 
+    pub(crate) fn transport(&self) -> Option<&Interconnect> {
+        self.cluster.as_ref()
+    }
+
     /// Returns whether this node has no peers.
     pub fn is_alone(&self) -> bool {
         self.cluster.as_ref().is_none_or(|cluster| cluster.peers().is_empty())
@@ -316,7 +323,9 @@ impl Nodes {
     /// Queries the status of a peer. Also returns whether it has answered.
     async fn ask(&self, cluster: &Interconnect, peer: NodeId) -> (NodeId, bool) {
         let asked = Instant::now();
-        match cluster.call(peer, Question::Report.encode()).await {
+        let answer = cluster.call(peer, Question::Report.encode()).await;
+        self.node.stats().delays.note(rove_core::delays::Slow::RoundTrip(peer), asked.elapsed());
+        match answer {
             Ok(answer) => {
                 if let Some((report, notes)) = Report::decode(&answer) {
                     self.record(peer, report, notes, asked);
@@ -359,12 +368,12 @@ impl Nodes {
         self.node.runs().heard(peer, run);
         let known_pins = before.is_some_and(|before| before.report.pins == pins);
         let about = self.about();
-        if !known_pins && !pins_agree(&about.pins, &pins) {
+        if !known_pins && self.node.policy().keys.rotation.is_none() && !pins_agree(&about.pins, &pins) {
             tracing::warn!(
                 %peer, here = ?about.pins, there = ?pins,
                 "the node has another certificate for clients: clients that pin a key cannot move \
                  between the two nodes. Give all nodes the same tls_cert and tls_key; to change the \
-                 key, first announce the new one in next_pins of every node"
+                 key, use `rove-server cluster rotate tls`"
             );
         }
     }

@@ -119,10 +119,11 @@ impl MapKeeper {
             Some(format!("to be admitted to the cluster: {why}"))
         } else if self.map().is_none() && !self.formation.lock().may_found() {
             let first = format!(
-                "to be added to its cluster, because its data directory is empty, and cluster.may_found is false or \
-                 the file rove.founded exists. The cluster adds a node from `rove-server join` by itself. If the disk \
-                 of data_dir is not mounted, mount it and restart. If this node has lost its data, run on another \
-                 node: rove-server cluster replace {}",
+                "to be added to its cluster, because its data directory is empty. For a new cluster, run \
+                 `rove-server cluster init` on one node. The cluster adds a node from `rove-server join` by itself. If \
+                 the disk of data_dir is not mounted, mount it and restart. If all nodes have lost their data, restore \
+                 a backup, or delete rove.founded to start over. If this node has lost its data, run on another node: \
+                 rove-server cluster replace {}",
                 self.me
             );
             Some(std::iter::once(first).chain(errors).collect::<Vec<_>>().join("\n  "))

@@ -18,7 +18,8 @@ pub const METRICS_TOKEN: &str = "metrics-token";
 #[serde(deny_unknown_fields)]
 pub struct AdminSection {
     pub listen: SocketAddr,
-    pub token_file: PathBuf,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub token_file: Option<PathBuf>,
     #[serde(default)]
     pub public_metrics: bool,
 }
@@ -28,16 +29,17 @@ impl AdminSection {
     pub(super) fn example() -> Self {
         Self {
             listen: SocketAddr::from(([127, 0, 0, 1], super::DEFAULT_ADMIN_PORT)),
-            token_file: "admin-token".into(),
+            token_file: Some("admin-token".into()),
             public_metrics: false,
         }
     }
 
     pub(super) fn check_files(&self) -> Result<(), ConfigError> {
-        read_token(&self.token_file).map(|_| ()).map_err(|problem| {
+        let Some(file) = &self.token_file else { return Ok(()) };
+        read_token(file).map(|_| ()).map_err(|problem| {
             let advice =
                 format!("{problem}; write one with `openssl rand -hex 32`, and let only the node's user read it");
-            wrong("admin.token_file", &self.token_file.display(), advice)
+            wrong("admin.token_file", &file.display(), advice)
         })
     }
 }
@@ -62,10 +64,11 @@ mod tests {
     #[test]
     fn a_missing_or_short_token_is_an_error() {
         let dir = tempfile::tempdir().unwrap();
-        let section = AdminSection { token_file: dir.path().join("token"), ..AdminSection::example() };
+        let file = dir.path().join("token");
+        let section = AdminSection { token_file: Some(file.clone()), ..AdminSection::example() };
         assert!(section.check_files().unwrap_err().to_string().contains("openssl rand"));
         for (text, is_good) in [("", false), ("short\n", false), ("0123456789abcdef0123456789abcdef\n", true)] {
-            std::fs::write(&section.token_file, text).unwrap();
+            std::fs::write(&file, text).unwrap();
             assert_eq!(section.check_files().is_ok(), is_good, "{text}");
         }
     }

@@ -110,10 +110,10 @@ impl BackupSection {
     }
 
     pub(crate) fn resolve(&mut self, dir: &Path) {
-        for path in [&mut self.key_file, &mut self.secrets_file].into_iter().filter(|path| !path.as_os_str().is_empty())
-        {
-            *path = dir.join(&path);
+        if !self.key_file.as_os_str().is_empty() {
+            self.key_file = dir.join(&self.key_file);
         }
+        super::media::resolve_bucket(&mut self.secrets_file, &mut self.options, dir);
         if let Some(path) = directory_of(&self.url) {
             self.url = dir.join(path).display().to_string();
         }

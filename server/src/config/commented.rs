@@ -97,7 +97,7 @@ mod tests {
         let all = uncommented(&text).replace("advertise = \"chat.example:7683\"", "advertise = \"\"");
         assert_eq!(load(&all).unwrap(), Config::default());
         let written: toml::Table = toml::from_str(&all).unwrap();
-        assert_eq!(written.len(), 38, "every key is written");
+        assert_eq!(written.len(), 39, "every key is written");
         assert_eq!(written["accounts"].as_table().unwrap().len(), 10);
         assert_eq!(written["policy"].as_table().unwrap().len(), 10);
         assert_eq!(written["media"].as_table().unwrap().len(), 13);

@@ -51,6 +51,21 @@ pub struct BucketSection {
     pub options: BTreeMap<String, String>,
 }
 
+/// Makes the files of a bucket's settings relative to `dir`.
+pub(super) fn resolve_bucket(secrets_file: &mut PathBuf, options: &mut BTreeMap<String, String>, dir: &Path) {
+    if !secrets_file.as_os_str().is_empty() {
+        *secrets_file = dir.join(&secrets_file);
+    }
+    let names_file = |key: &str| {
+        ["service_account", "service_account_path", "application_credentials", "token_file"]
+            .iter()
+            .any(|end| key.to_ascii_lowercase().ends_with(end))
+    };
+    for (_, path) in options.iter_mut().filter(|(key, _)| names_file(key)) {
+        *path = dir.join(&path).display().to_string();
+    }
+}
+
 impl BucketSection {
     /// Returns the options together with the secret ones. The error is advice for the operator.
     pub fn all_options(&self) -> Result<BTreeMap<String, String>, String> {
@@ -115,9 +130,11 @@ impl MediaSection {
     }
 
     pub(crate) fn resolve(&mut self, dir: &Path) {
-        let secrets = self.bucket.iter_mut().chain(&mut self.old_bucket).map(|bucket| &mut bucket.secrets_file);
-        for path in secrets.chain([&mut self.dir]).filter(|path| !path.as_os_str().is_empty()) {
-            *path = dir.join(&path);
+        for bucket in self.bucket.iter_mut().chain(&mut self.old_bucket) {
+            resolve_bucket(&mut bucket.secrets_file, &mut bucket.options, dir);
+        }
+        if !self.dir.as_os_str().is_empty() {
+            self.dir = dir.join(&self.dir);
         }
     }
 

@@ -172,6 +172,8 @@ pub struct Config {
     pub tls_cert: PathBuf,
     pub tls_key: PathBuf,
     pub next_pins: Vec<String>,
+    /// The pin of the spare key of `init`, or empty.
+    pub spare_pin: String,
     pub metrics_token_file: PathBuf,
     /// Load balancers for `listen_https` that send the address of the client first.
     pub trusted_proxies: Vec<IpNet>,
@@ -256,6 +258,7 @@ impl Default for Config {
             tls_cert: "cert.pem".into(),
             tls_key: "key.pem".into(),
             next_pins: Vec::new(),
+            spare_pin: String::new(),
             metrics_token_file: METRICS_TOKEN.into(),
             trusted_proxies: Vec::new(),
             forwarding_proxies: Vec::new(),
@@ -431,8 +434,8 @@ impl Config {
         if let Some(acme) = &mut self.acme {
             acme.resolve(dir);
         }
-        if let Some(admin) = &mut self.admin {
-            admin.token_file = dir.join(&admin.token_file);
+        if let Some(file) = self.admin.as_mut().and_then(|admin| admin.token_file.as_mut()) {
+            *file = dir.join(&file);
         }
         for file in self.oidc.iter_mut().flat_map(|oidc| [&mut oidc.ca, &mut oidc.web_secret_file]).flatten() {
             *file = dir.join(&file);
@@ -465,10 +468,11 @@ impl Config {
             }
         }
         check_advertise(&self.advertise)?;
-        for pin in &self.next_pins {
+        let spare = (!self.spare_pin.is_empty()).then_some(("spare_pin", &self.spare_pin));
+        for (key, pin) in self.next_pins.iter().map(|pin| ("next_pins", pin)).chain(spare) {
             if !is_pin(pin) {
                 return Err(wrong(
-                    "next_pins",
+                    key,
                     pin,
                     "use base64url of the SHA-256 of the key's SubjectPublicKeyInfo (43 characters)",
                 ));

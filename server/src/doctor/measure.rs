@@ -159,7 +159,7 @@ fn unless_hanging<T: Send + 'static, E: ToString>(
 }
 
 fn config_errors(config: &Config) -> Vec<String> {
-    let token = config.admin.as_ref().and_then(|admin| read_token(&admin.token_file).err());
+    let token = config.admin.as_ref().and_then(|admin| read_token(admin.token_file.as_ref()?).err());
     let push = config.push.as_ref().and_then(|push| push.check().err());
     let buckets = [("media.bucket", &config.media.bucket), ("media.old_bucket", &config.media.old_bucket)];
     let buckets = buckets.map(|(key, bucket)| Some(format!("{key}: {}", connect_to_bucket(bucket.as_ref()?).err()?)));

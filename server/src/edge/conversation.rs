@@ -35,6 +35,7 @@ use super::frames::{Duplex, Incoming, Outgoing};
 use super::hub::OpenLive;
 use super::session::Session;
 use super::stall;
+use super::stats::Via;
 use super::view::{self, View};
 use crate::engine::ProposeError;
 use crate::limits::Limit;
@@ -207,8 +208,9 @@ impl Shell<'_> {
 
     fn answer(&mut self, machine: &mut ConversationStream<Ticket>, outcome: &Outcome) {
         // Refusals of the edge take no time, and would hide slow posts.
-        if let (Some(received), Ok(_)) = (self.received.pop_front(), outcome) {
-            self.session.edge.stats().post_duration_seconds.observe(received.elapsed());
+        if let (Some(received), Ok(outcome)) = (self.received.pop_front(), outcome) {
+            let edge = &self.session.edge;
+            edge.stats().post_answered(Via::Session, &edge.node, self.id, outcome, received.elapsed());
         }
         machine.answer(outcome, self);
     }
@@ -309,7 +311,8 @@ impl Host for Shell<'_> {
     }
 
     fn post_arrived(&mut self) {
-        self.session.edge.stats().posts.inc();
+        self.session.edge.stats().posts[Via::Session as usize].inc();
+        self.session.count_load(Some(self.id));
         self.received.push_back(std::time::Instant::now());
     }
 

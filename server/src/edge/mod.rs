@@ -91,6 +91,7 @@ pub use hub::{Hub, HubConfig, PresencePeers};
 pub use identity::EndpointSecret;
 pub(crate) use notifications::{Cursors, Feed, FeedItem, Notice, Person};
 pub use stats::EdgeStats;
+pub(crate) use stats::Via;
 
 const H3: &[u8] = b"h3";
 /// An error code of HTTP/3 (RFC 9114, section 8.1).

@@ -25,7 +25,9 @@ use rove_protocol::error::Violation;
 use rove_protocol::frame::RawFrame;
 use rove_protocol::ids::AccountId;
 use rove_protocol::limits;
-use rove_protocol::message::{ControlUp, DeviceTimes, GoAway, Hello, Limits, Message as _, Response, Suspend, Welcome};
+use rove_protocol::message::{
+    ControlUp, DeviceTimes, GoAway, Hello, Limits, Message as _, Pins, Response, Suspend, Welcome,
+};
 use rove_protocol::registry::{ClientState, ErrorCode, MINOR, StreamType};
 use rove_protocol::session::server::{Admission, Control, Streams};
 use rove_protocol::transport::{self, Connection as _, ReadError, TransportError};
@@ -96,6 +98,13 @@ pub(super) struct Session {
 }
 
 impl Session {
+    /// Counts a post or a request for `admin top`.
+    pub(super) fn count_load(&self, conversation: Option<rove_protocol::ids::ConversationId>) {
+        let address = Some(self.connection.remote_address().ip());
+        let cause = crate::metrics::causes::Cause { account: Some(self.account()), conversation, key: None, address };
+        self.node.stats().load.count(cause);
+    }
+
     pub(super) fn account(&self) -> AccountId {
         self.subscriber.account
     }
@@ -167,6 +176,7 @@ struct Greeted {
     outgoing: Outgoing,
     state: ClientState,
     has_default_groups: bool,
+    wants_pins: bool,
 }
 
 /// Reads `Hello` and checks it. Registers the session, unless it started early. The control stream
@@ -196,7 +206,7 @@ async fn greet(
     if let Admission::Stop(code) = streams.accept(stream_type)? {
         return Err(Failed::Code(code, "the first stream is not the control stream"));
     }
-    let (hello, times) = hello(incoming, &mut control).await?;
+    let (hello, times, wants_pins) = hello(incoming, &mut control).await?;
     incoming.set_passage(confirmed.passage());
     if !edge.node.is_open() {
         return Err(Failed::Code(ErrorCode::Unavailable, "the node waits for the upgrade of its cluster"));
@@ -263,16 +273,29 @@ async fn greet(
         streams: Mutex::new(streams),
         confirmed,
     };
-    Ok(Greeted { session: Arc::new(session), entry, confirm, control, incoming, outgoing, state, has_default_groups })
+    Ok(Greeted {
+        session: Arc::new(session),
+        entry,
+        confirm,
+        control,
+        incoming,
+        outgoing,
+        state,
+        has_default_groups,
+        wants_pins,
+    })
 }
 
-async fn hello(incoming: &mut Incoming, control: &mut Control) -> Result<(Hello, DeviceTimes), Failed> {
+/// Returns `Hello` with its extensions: the times, and whether it asks for pins.
+async fn hello(incoming: &mut Incoming, control: &mut Control) -> Result<(Hello, DeviceTimes, bool), Failed> {
     loop {
         let Some(frame) = incoming.next().await? else { return Err(ended()) };
         let body = frame.body.clone();
         let Some(frame) = ControlUp::decode(frame).map_err(Violation::from)? else { continue };
         match control.on_frame(frame)? {
-            ControlUp::Hello(hello) => return Ok((hello, DeviceTimes::of_hello(body).unwrap_or_default())),
+            ControlUp::Hello(hello) => {
+                return Ok((hello, DeviceTimes::of_hello(body.clone()).unwrap_or_default(), Hello::wants_pins(body)));
+            }
             // The protocol machine rejects all other frames here.
             ControlUp::Request(_) | ControlUp::Suspend(_) => {
                 return Err(Failed::Code(ErrorCode::Internal, "unexpected frame"));
@@ -301,12 +324,14 @@ fn welcome(edge: &Shared, subscriber: &Subscriber, minor: u16, limits: &Limits) 
 
 async fn serve(greeted: Box<Greeted>) {
     // The braces free the box now, and not at the end of the session.
-    let Greeted { session, entry, confirm, control, mut incoming, mut outgoing, state, has_default_groups } =
+    let Greeted { session, entry, confirm, control, mut incoming, mut outgoing, state, has_default_groups, wants_pins } =
         *{ greeted };
     let edge = session.edge.clone();
     let _counted = edge.stats().count_session(session.account(), &session.connection);
     let mut main = Main::new(&session, control);
     let mut wave = edge.wave();
+    let announcer = edge.config.nodes.as_ref().map(|nodes| &nodes.announcer);
+    let mut pins = announcer.and_then(|announcer| announcer.welcome(session.subscriber.device, wants_pins));
     let (mut registered, mut entering) = match entry {
         Entry::Registered(registered) => {
             main.set_state(state);
@@ -361,15 +386,10 @@ async fn serve(greeted: Box<Greeted>) {
                 }
             }
             accepted = connection.accept() => match accepted {
-                Ok((send, recv)) => {
-                    tasks.spawn(Box::pin(stream(session.clone(), send, recv)));
-                }
+                Ok((send, recv)) => _ = tasks.spawn(Box::pin(stream(session.clone(), send, recv))),
                 Err(error) => break error,
             },
-            Some(joined) = tasks.join_next() => if joined.is_err_and(|error| error.is_panic()) {
-                tracing::error!(session = %session.subscriber.session, "a stream's task panicked");
-                session.subscriber.link.close(ErrorCode::Internal, "internal error");
-            },
+            Some(joined) = tasks.join_next() => close_after_panic(&session, joined),
             // Before the registration, QUIC buffers the datagrams and keeps the newest.
             datagram = connection.read_datagram(), if registered.is_some() => match datagram {
                 Ok(datagram) => match main.datagrams.received(datagram, main.state) {
@@ -381,6 +401,10 @@ async fn serve(greeted: Box<Greeted>) {
             },
             () = main.datagrams.work() => {}
             changed = session.subscriber.profiles.next(), if outgoing.is_empty() => outgoing.answer(changed.to_frame()),
+            Some(announced) = next_pins(&mut pins), if outgoing.is_empty() => {
+                outgoing.answer(announced.to_frame());
+                announcer.inspect(|announcer| announcer.sent_to(session.subscriber.device));
+            }
             () = session.subscriber.presence_wake.notified() => main.datagrams.presence(),
             () = session.subscriber.watch_again.notified(), if main.watch_again.is_none() => {
                 main.watch_again = Some(Instant::now() + WATCH_AGAIN);
@@ -397,12 +421,22 @@ async fn serve(greeted: Box<Greeted>) {
             }
         }
     };
-    // After a clean end, the account need not stay online until its lease expires.
-    let is_clean = matches!(ended, TransportError::Closed { code: ErrorCode::None, .. });
-    if registered.is_some() && (main.state == ClientState::Leaving || is_clean) {
+    if registered.is_some() && is_goodbye(main.state, &ended) {
         edge.hub.goodbye(session.account(), session.subscriber.session);
     }
     tasks.shutdown().await;
+}
+
+/// Whether a session ended so that its account need not stay online until its lease expires.
+fn is_goodbye(state: ClientState, ended: &TransportError) -> bool {
+    state == ClientState::Leaving || matches!(ended, TransportError::Closed { code: ErrorCode::None, .. })
+}
+
+fn close_after_panic(session: &Session, joined: Result<(), tokio::task::JoinError>) {
+    if joined.is_err_and(|error| error.is_panic()) {
+        tracing::error!(session = %session.subscriber.session, "a stream's task panicked");
+        session.subscriber.link.close(ErrorCode::Internal, "internal error");
+    }
 }
 
 /// Starts the work that takes a registered session as proof that its device is still logged in.
@@ -424,6 +458,13 @@ fn go_away(edge: &Shared, stay: Duration) -> GoAway {
         deadline_ms: u32::try_from(stay.as_millis()).unwrap_or(u32::MAX),
         alternatives: edge.alternatives(),
     }
+}
+
+/// Waits for the next announcement. `None` for a session that gets none.
+async fn next_pins(pins: &mut Option<tokio::sync::watch::Receiver<Option<Pins>>>) -> Option<Pins> {
+    let pins = pins.as_mut()?;
+    pins.changed().await.ok()?;
+    pins.borrow_and_update().clone()
 }
 
 /// Sleeps until `at`, or for ever if there is none. Boxed, because a timer is large and seldom set.

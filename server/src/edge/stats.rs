@@ -9,8 +9,22 @@ use rove_protocol::ids::AccountId;
 use rove_protocol::registry::ErrorCode;
 use rove_quic::{Carrier, Connection, SessionStore};
 
+use crate::engine::Node;
 use crate::limits::{Arrival, Crowding, Refusals};
-use crate::metrics::{Counted, Counter, Gauge, Gauges, Timings, metrics};
+use crate::metrics::{Counted, Counter, Gauge, Gauges, Labelled, Timings, metrics};
+use rove_core::command::ConversationOutcome;
+use rove_core::delays::{LATE_MS, Slow};
+use rove_protocol::ids::ConversationId;
+use std::time::Duration;
+
+const VIA: [&str; 2] = ["session", "http"];
+
+/// The way in of a post.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Via {
+    Session,
+    Http,
+}
 
 metrics! {
     /// The metrics of the sessions and streams of one node.
@@ -37,11 +51,11 @@ metrics! {
         unauthenticated: Counter,
         /// Open streams, by type.
         streams: Gauges<3> = Gauges::new("type", ["conversation", "inbox", "fetch"]),
-        /// Posts received from clients.
-        posts: Counter,
-        /// Latency from the frame of a post to its answer. It excludes posts over HTTP, and posts
-        /// that are refused before they reach the log.
-        post_duration_seconds: Timings,
+        /// Posts received from clients, bots and backends, by the way in.
+        posts: Labelled<Counter, 2> = Labelled::new("via", VIA),
+        /// Latency from the arrival of a post to its answer, by the way in. It excludes posts that
+        /// are refused before they reach the log.
+        post_duration_seconds: Labelled<Timings, 2> = Labelled::new("via", VIA),
         /// Requests received from clients over rove/1.
         requests: Counter,
         /// Commits of encrypted conversations that clients of this node have appended.
@@ -95,6 +109,24 @@ metrics! {
 }
 
 impl EdgeStats {
+    /// Counts a post that the log has answered, and notes it if it was late.
+    pub(crate) fn post_answered(
+        &self,
+        via: Via,
+        node: &Node,
+        conversation: ConversationId,
+        outcome: &ConversationOutcome,
+        took: Duration,
+    ) {
+        self.post_duration_seconds[via as usize].observe(took);
+        if let ConversationOutcome::Posted(posted) = outcome
+            && took >= Duration::from_millis(LATE_MS)
+        {
+            let leader = node.leader(node.partition_of(conversation));
+            node.stats().delays.note(Slow::Post { conversation, seq: posted.seq, leader }, took);
+        }
+    }
+
     pub(crate) fn new(refusals: Arc<Refusals>) -> Self {
         Self { refusals, ..Self::default() }
     }

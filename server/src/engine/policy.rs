@@ -3,10 +3,14 @@
 use std::sync::Arc;
 
 use rove_core::directory::policy::ClusterPolicy;
+use rove_core::directory::{DirectoryCommand, DirectoryOutcome};
 use tokio::sync::watch;
 
 use super::error::CallError;
 use super::handle::Node;
+
+/// How long a change waits for a majority: several elections, and less than a command waits.
+const CHANGE_WITHIN: std::time::Duration = std::time::Duration::from_secs(10);
 
 pub(super) struct SharedPolicy {
     /// As of the last directory entry applied here.
@@ -28,6 +32,36 @@ impl Node {
 
     pub(crate) fn policy_changes(&self) -> watch::Receiver<Arc<ClusterPolicy>> {
         self.0.shared.policy.stored.subscribe()
+    }
+
+    /// Replaces the policy by what `next` makes of the present one, unless that is `None`.
+    pub(crate) async fn change_policy<E: From<CallError>>(
+        &self,
+        next: impl Fn(&ClusterPolicy) -> Result<Option<ClusterPolicy>, E>,
+    ) -> Result<(), E> {
+        let attempts = async {
+            loop {
+                self.catch_up_directory().await?;
+                let Some(policy) = next(&self.policy())? else { return Ok(()) };
+                if self.run(&DirectoryCommand::ChangePolicy { policy }).await? == DirectoryOutcome::Done {
+                    return Ok(());
+                }
+            }
+        };
+        tokio::time::timeout(CHANGE_WITHIN, attempts).await.unwrap_or_else(|_| Err(CallError::Unknown.into()))
+    }
+
+    /// Like [`Node::change_policy`], for a change of anything but the settings. It may be repeated.
+    pub(crate) async fn edit_policy<E: From<CallError>>(
+        &self,
+        edit: impl Fn(&mut ClusterPolicy) -> Result<(), E>,
+    ) -> Result<(), E> {
+        self.change_policy(|policy| {
+            let mut next = policy.clone();
+            edit(&mut next)?;
+            Ok((next != *policy).then(|| next.with([])))
+        })
+        .await
     }
 
     /// Records that all parts of the server follow this version of the policy.

@@ -92,6 +92,11 @@ impl Opened {
         self.identity
     }
 
+    /// Returns the policy as of the last run.
+    pub fn policy(&self) -> Result<rove_core::directory::policy::ClusterPolicy, StartError> {
+        self.directory.rows().policy().map_err(|error| StartError::Directory(error.to_string()))
+    }
+
     /// Returns the apply version in force, as of the last directory entry applied here.
     pub fn apply_version(&self) -> u16 {
         self.directory.apply_version()

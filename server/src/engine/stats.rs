@@ -176,6 +176,8 @@ metrics! {
     }
     with {
         pub(super) threads: WatchedThreads,
+        pub(crate) delays: crate::metrics::causes::Delays,
+        pub(crate) load: crate::metrics::causes::Load,
     }
 }
 

@@ -22,12 +22,18 @@ use crate::backend::hooks::Hooks;
 use crate::cluster::Nodes;
 use crate::config::{HashLimits, Lifetimes, NotificationLimits, SignUps};
 use crate::edge::Hub;
+use crate::edge::Via;
+use crate::engine::CallError;
 use crate::engine::Node;
 use crate::limits::table::REQUESTS;
 use crate::limits::{Places, TooOften};
 use crate::media::Media;
+use crate::metrics::causes::Cause;
 use crate::oidc::Issuer;
 use crate::push::Push;
+use rove_core::command::{ConversationCommand, ConversationOutcome};
+use rove_protocol::ids::ConversationId;
+use std::time::Instant;
 
 #[derive(Debug, Clone)]
 pub struct ApiConfig {
@@ -186,6 +192,30 @@ impl Api {
     /// Returns the node, for the reads of an account.
     pub(super) fn node_for(&self, account: AccountId) -> Node {
         self.node().for_account(account, self.hub().stats().refusals.clone())
+    }
+
+    pub(crate) fn nodes(&self) -> &Arc<Nodes> {
+        &self.0.nodes
+    }
+
+    /// Counts a post over HTTP, and returns its time.
+    pub(super) fn post_arrived(&self, account: AccountId, conversation: ConversationId) -> Instant {
+        self.hub().stats().posts[Via::Http as usize].inc();
+        let cause = Cause { account: Some(account), conversation: Some(conversation), ..Cause::default() };
+        self.node().stats().load.count(cause);
+        Instant::now()
+    }
+
+    /// Runs the command of a post that has arrived at `began`.
+    pub(super) async fn run_post(
+        &self,
+        conversation: ConversationId,
+        command: &ConversationCommand,
+        began: Instant,
+    ) -> Result<ConversationOutcome, CallError> {
+        let outcome = self.node().run(command).await?;
+        self.hub().stats().post_answered(Via::Http, self.node(), conversation, &outcome, began.elapsed());
+        Ok(outcome)
     }
 
     pub(crate) fn hub(&self) -> &Arc<Hub> {

@@ -4,6 +4,7 @@
 //! one begins. The server keeps nothing between two pages, and any node can answer.
 
 mod line;
+pub(crate) mod operator;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -43,9 +44,16 @@ const MEMBERS: usize = 100;
 const CHANGED_MEMBERS: usize = limits::MEMBERS_PER_REQUEST + 1;
 
 #[derive(Deserialize)]
-pub(super) struct ExportQuery {
+pub(crate) struct ExportQuery {
     #[serde(default, deserialize_with = "page_cursor")]
     after: Option<String>,
+}
+
+impl ExportQuery {
+    fn position(&self) -> Result<Option<Position>, ApiError> {
+        let wrong = || ApiError::invalid("after: must be from the last line of a page, or missing");
+        self.after.as_deref().map(|after| Position::parse(after).ok_or_else(wrong)).transpose()
+    }
 }
 
 /// The last event that was exported. Conversations come in the order of their partitions and ids.
@@ -260,14 +268,13 @@ pub(super) async fn export(
 }
 
 /// Returns a page of an account's export. A backend gets only its own conversations.
-pub(super) async fn page(
+pub(crate) async fn page(
     api: &Api,
     actor: Actor,
     backend: Option<AccountId>,
     query: ExportQuery,
 ) -> Result<Response, ApiError> {
-    let wrong = || ApiError::invalid("after: must be from the last line of a page, or missing");
-    let mut position = query.after.as_deref().map(|after| Position::parse(after).ok_or_else(wrong)).transpose()?;
+    let mut position = query.position()?;
     let node = api.node_for(actor.account);
     let first = position.map_or(PartitionId(1), |position| node.partition_of(position.conversation));
     let partitions = (first.0..=node.partitions()).map(PartitionId);
@@ -285,7 +292,10 @@ pub(super) async fn page(
             break;
         }
     }
-    let lines = with_names(api, actor.account, page.lines).await?;
+    response(&with_names(api, Some(actor.account), page.lines).await?)
+}
+
+fn response(lines: &[ExportLine]) -> Result<Response, ApiError> {
     let lines = lines.iter().map(serde_json::to_string).collect::<Result<Vec<_>, _>>();
     let text = lines.map_err(|error| ApiError::internal(&error))?.join("\n") + "\n";
     Ok(([(header::CONTENT_TYPE, "application/x-ndjson")], text).into_response())
@@ -344,16 +354,20 @@ async fn about(api: &Api, actor: Actor) -> Result<Page, ApiError> {
     Ok(page)
 }
 
-/// Adds the handles of members and authors.
-async fn with_names(api: &Api, own: AccountId, mut lines: Vec<ExportLine>) -> Result<Vec<ExportLine>, ApiError> {
+/// Adds the handles of members and authors, as `own` may see them. `None` stands for an operator.
+async fn with_names(
+    api: &Api,
+    own: Option<AccountId>,
+    mut lines: Vec<ExportLine>,
+) -> Result<Vec<ExportLine>, ApiError> {
     let accounts: BTreeSet<_> = lines.iter_mut().flat_map(names).map(|(account, _)| AccountId(account)).collect();
     // A post can mention any number.
-    let accounts = super::policy::findable(api, own, accounts).await?;
+    let accounts = if let Some(own) = own { super::policy::findable(api, own, accounts).await? } else { accounts };
     let found = read_directory(api, move |directory| {
-        let backend = directory.app_user_of(own)?.map(|user| user.backend);
+        let backend = own.map(|own| directory.app_user_of(own)).transpose()?.flatten().map(|user| user.backend);
         let name = |account: AccountId| {
             let handle = directory.account(account)?.map(|row| row.handle);
-            let user = directory.app_user_of(account)?.filter(|user| Some(user.backend) == backend);
+            let user = directory.app_user_of(account)?.filter(|user| own.is_none() || Some(user.backend) == backend);
             Ok((account.0, [handle, user.map(|user| user.id)].map(Option::unwrap_or_default)))
         };
         accounts.into_iter().map(name).collect::<Result<BTreeMap<_, _>, DirectoryError>>()

@@ -121,6 +121,7 @@ pub(super) async fn post_message(
     let mentioned = mentions.len();
     let post = message.into_post(mentions)?.encode_body();
     let node = api.node();
+    let began = api.post_arrived(actor.account, conversation);
     api.hub().limits().post(actor.account, conversation, post.len(), node.now_ms())?;
     api.hub().limits().mentioned(actor.account, mentioned, node.now_ms());
     let writer = key.map_or_else(|| WriterId(rand::random()), |key| writer_of(actor.device, &key));
@@ -130,9 +131,11 @@ pub(super) async fn post_message(
         Some(judgement) => judgement.add_to(command),
         None => command,
     };
-    let posted = accepted(node.run(&command).await?, |code| match judgement.as_ref().and_then(Judgement::reason) {
-        Some(reason) if code == ErrorCode::Forbidden => moderated(reason),
-        _ => refused(code),
+    let posted = accepted(api.run_post(conversation, &command, began).await?, |code| {
+        match judgement.as_ref().and_then(Judgement::reason) {
+            Some(reason) if code == ErrorCode::Forbidden => moderated(reason),
+            _ => refused(code),
+        }
     })?;
     Ok((StatusCode::CREATED, Json(MessagePosted { seq: posted.seq.0, time_ms: posted.time_ms })))
 }

@@ -22,7 +22,7 @@ mod app;
 mod auth;
 pub(crate) mod codes;
 mod error;
-mod export;
+pub(crate) mod export;
 mod extract;
 mod files;
 mod flow;
@@ -59,6 +59,7 @@ use http::{HeaderValue, StatusCode, header};
 use rove_protocol::registry::ErrorCode;
 
 use crate::limits::Limit;
+use crate::metrics::causes::Cause;
 use crate::routing::{delete, get, post, put};
 use api::Peer;
 pub use api::{Api, ApiConfig};
@@ -154,7 +155,13 @@ async fn wrong_method(request: Request) -> Response {
 
 /// Counts requests, also those that are rejected before they reach a handler, and finishes their
 /// responses. A layer for each of these would add to the memory of every waiting request.
-async fn count_and_finish(State(api): State<Api>, request: Request, next: Next) -> Response {
+async fn count_and_finish(
+    State(api): State<Api>,
+    api::Peer(from): api::Peer,
+    request: Request,
+    next: Next,
+) -> Response {
+    api.node().stats().load.count(Cause { address: Some(from), ..Cause::default() });
     let began = Instant::now();
     let route = request.extensions().get::<MatchedPath>().map(|path| path.as_str().to_owned());
     let response = next.run(request).await;

@@ -28,8 +28,16 @@ pub(super) const STARTING: &str = "starting\n";
 pub(super) struct Discovery {
     /// The nodes, best first. Clients try them in this order.
     nodes: Vec<DiscoveredNode>,
+    /// The ids of all nodes, also of those that this node has not heard from since its start.
+    members: Vec<u64>,
     /// The keys that clients may pin: the SHA-256 of each SubjectPublicKeyInfo, in base64url.
     pins: Vec<String>,
+    /// The pin of the key that replaces a stolen one. No node has that key.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    spare_pin: Option<String>,
+    /// The pins of keys that the cluster has given up.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    retired_pins: Vec<String>,
     /// The SHA-256 of the certificate of this node's UDP port, in base64url. Present only if
     /// browsers accept the certificate by its hash.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -82,7 +90,12 @@ pub(super) async fn discovery(
     });
     let certificate_sha256 = api.0.web.certificate.as_ref().and_then(|served| served.hash_for_browsers());
     let (pins, files) = (known.about().pins.clone(), api.0.files.limits());
-    Json(Discovery { nodes: nodes.collect(), pins, certificate_sha256, files })
+    let announced = known.announcer.current();
+    let text = |pin| crate::tls::pin_text(rove_core::directory::Digest(pin));
+    let spare_pin = announced.as_ref().and_then(|pins| pins.spare).map(text);
+    let retired_pins = announced.iter().flat_map(|pins| pins.retired.iter()).map(|pin| text(pin.sha256)).collect();
+    let members = known.seen().iter().map(|seen| seen.node.0).collect();
+    Json(Discovery { nodes: nodes.collect(), members, pins, spare_pin, retired_pins, certificate_sha256, files })
 }
 
 /// Returns 200 while the process is alive, and 503 with the reason if a thread is stuck.

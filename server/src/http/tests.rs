@@ -456,7 +456,7 @@ async fn health_readiness_metrics_and_discovery_are_served() {
     let expected = json!({
         "node": 1, "address": "chat.example:7683", "region": "north", "load": 0, "healthy": true, "draining": false
     });
-    assert_eq!(found, json!({ "nodes": [expected], "pins": ["pin"], "files": found["files"] }));
+    assert_eq!(found, json!({ "nodes": [expected], "members": [1], "pins": ["pin"], "files": found["files"] }));
     assert_eq!(found["files"]["file_bytes"], 2_u64 << 30);
 
     server.leaving.set_draining(true);

@@ -73,7 +73,7 @@ pub(super) async fn serve(shared: Arc<Shared>, incoming: Incoming) {
             Ok::<_, Failure>((connection, send, request))
         };
         let (connection, mut send, request) = timeout(registry::HELLO_TIMEOUT, asked).await??;
-        let answer = shared.sink.join(request.into()).await;
+        let answer = shared.sink.join(remote, request.into()).await;
         let answered = async {
             send.write_chunk(answer).await?;
             send.finish()?;

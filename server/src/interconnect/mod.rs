@@ -32,6 +32,7 @@
 //! `spec/server/cluster-protocol.md` describes the bytes.
 
 mod acks;
+mod authority_change;
 mod files;
 mod frame;
 mod hello;
@@ -64,6 +65,7 @@ use parking_lot::RwLock;
 use rove_core::partition::forwarding::{Forward, ForwardAck};
 use rove_core::raft::PeerMessage;
 use rove_protocol::ids::{NodeId, PartitionId};
+use rustls_pki_types::CertificateDer;
 use tokio::runtime::Handle;
 use tokio::sync::{Semaphore, watch};
 use tokio_util::sync::CancellationToken;
@@ -74,6 +76,7 @@ use self::peer::{Peer, PeerTask};
 use self::refusal::FailureLog;
 use self::trust::Trust;
 
+pub use authority_change::NewAuthority;
 pub use files::FileLane;
 pub use hello::PeerHello;
 pub use joining::{DialError, JoinConnection};
@@ -375,6 +378,24 @@ impl Interconnect {
     /// A file cannot be used. The previous certificates then stay in use.
     pub fn reload(&self, files: Files) -> Result<Vec<&'static str>, TrustError> {
         self.0.trust.reload(files)
+    }
+
+    /// Returns the certificates in `cluster.ca` that are in force.
+    pub fn authorities(&self) -> Vec<CertificateDer<'static>> {
+        self.0.trust.authorities()
+    }
+
+    /// Ends the connections whose authority is no longer trusted. Both nodes then dial again.
+    pub fn close_untrusted_links(&self) {
+        let authorities = self.authorities();
+        let links: Vec<_> = self.0.peers.read().values().filter_map(|peer| peer.link()).collect();
+        for link in links {
+            let chain =
+                link.connection.peer_identity().and_then(|it| it.downcast::<Vec<CertificateDer<'static>>>().ok());
+            if !chain.is_some_and(|chain| trust::is_signed_by(&chain, &authorities)) {
+                io::close(&link.connection, registry::CloseCode::LEAVING, "the cluster has another CA");
+            }
+        }
     }
 
     /// Returns when this node's certificate expires, in seconds since the Unix epoch; 0 if unknown.

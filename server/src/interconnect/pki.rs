@@ -23,7 +23,7 @@ pub const CA_KEY: &str = "ca.key";
 /// The file with the name of the cluster.
 pub const CA_CLUSTER: &str = "ca.cluster";
 /// The lifetime of an authority. 10 years, longer than that of a machine: every node trusts this
-/// certificate, and replacing it takes two rolling restarts.
+/// certificate, and only `cluster rotate ca` replaces it.
 const CA_DAYS: u32 = 3_650;
 /// The default lifetime of a node's certificate: one renewal in two years.
 pub const NODE_DAYS: u32 = 730;
@@ -186,7 +186,7 @@ pub(super) fn authority_name(cluster: &str) -> String {
     format!("Rove cluster {cluster}")
 }
 
-fn authority(cluster: &str, from: SystemTime) -> Result<CertificateParams, rcgen::Error> {
+pub(super) fn authority(cluster: &str, from: SystemTime) -> Result<CertificateParams, rcgen::Error> {
     let mut params = CertificateParams::new(Vec::new())?;
     params.distinguished_name.push(DnType::CommonName, authority_name(cluster));
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));

@@ -42,7 +42,7 @@ pub struct Signer {
     pub ca_key: PathBuf,
 }
 
-fn wrong<E: ToString>(key: &'static str, path: &Path) -> impl Fn(E) -> TrustError {
+pub(super) fn wrong<E: ToString>(key: &'static str, path: &Path) -> impl Fn(E) -> TrustError {
     move |what| TrustError { key, path: path.to_owned(), what: what.to_string() }
 }
 
@@ -111,7 +111,7 @@ impl Signer {
     }
 
     /// Keeps an existing key, so that a renewal replaces one file and a crash breaks no pair.
-    fn sign(&self) -> Result<(), TrustError> {
+    pub(super) fn sign(&self) -> Result<(), TrustError> {
         let Files { certificate: path, key: key_path, .. } = &self.files;
         let failed = wrong("cluster.certificate", path);
         let ca_key = KeyPair::from_pem(&self.authority()?.key).map_err(&failed)?;

@@ -77,8 +77,8 @@ pub trait PeerSink: Send + Sync {
     }
 
     /// Answers a machine that wants to join. Anybody can send such a request.
-    fn join(&self, request: Bytes) -> BoxFuture<'static, Bytes> {
-        let _ = request;
+    fn join(&self, from: std::net::SocketAddr, request: Bytes) -> BoxFuture<'static, Bytes> {
+        let _ = (from, request);
         Box::pin(std::future::ready(Bytes::new()))
     }
 

@@ -60,6 +60,19 @@ pub(super) fn is_of_node(certificate: &CertificateDer<'_>, cluster: &str, node: 
         .is_ok()
 }
 
+/// Returns whether one of `authorities` has signed a chain, be it expired or not.
+pub(super) fn is_signed_by(chain: &[CertificateDer<'_>], authorities: &[CertificateDer<'static>]) -> bool {
+    let Some((certificate, issuers)) = chain.split_first() else { return false };
+    let mut roots = RootCertStore::empty();
+    roots.add_parsable_certificates(authorities.iter().cloned());
+    let Some((parsed, validity)) = ParsedCertificate::try_from(certificate).ok().zip(Validity::of(certificate)) else {
+        return false;
+    };
+    let at = UnixTime::since_unix_epoch(std::time::Duration::from_secs(validity.until));
+    let algorithms = rove_quic::provider().signature_verification_algorithms.all;
+    rustls::client::verify_server_cert_signed_by_trust_anchor(&parsed, &roots, issuers, at, algorithms).is_ok()
+}
+
 /// The QUIC configurations for new connections.
 #[derive(Clone)]
 pub(super) struct Configs {
@@ -117,6 +130,10 @@ impl Trust {
         ];
         *current = Current { files, read, stamp };
         Ok(changed.into_iter().filter(|(_, changed)| *changed).map(|(key, _)| key).collect())
+    }
+
+    pub(super) fn authorities(&self) -> Vec<CertificateDer<'static>> {
+        self.refreshed().read.authorities.clone()
     }
 
     pub(super) fn files(&self) -> Files {

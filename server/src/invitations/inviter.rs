@@ -16,6 +16,7 @@ use tokio::time::{Instant, sleep, timeout_at};
 use tokio_util::sync::CancellationToken;
 
 use super::{Answer, Request, Secret, Token, VERSION, Welcome};
+use crate::audit::Audit;
 use crate::cluster::change::ChangeRefused;
 use crate::cluster::{MapKeeper, Nodes};
 use crate::config::{Source, Written, portable};
@@ -24,11 +25,11 @@ use crate::interconnect::{self, Interconnect, Signer};
 
 /// How long a request waits for the directory. An election takes less than a second, and a new node
 /// raises the apply version within two.
-const DECIDED_WITHIN: Duration = Duration::from_secs(10);
+pub(super) const DECIDED_WITHIN: Duration = Duration::from_secs(10);
 /// How long a dead node may still seem connected: the idle time-out of a link, and a margin.
 const DEAD_WITHIN: Duration = Duration::from_secs(6);
 /// The pause between two attempts, and between two looks for invited nodes.
-const PAUSE: Duration = Duration::from_millis(200);
+pub(super) const PAUSE: Duration = Duration::from_millis(200);
 /// The longest life of a token: a week. Whoever has a token gets all keys of the cluster.
 const LONGEST_S: u64 = 7 * 86_400;
 
@@ -54,6 +55,9 @@ impl Default for Invite {
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Invited {
     pub tokens: Vec<String>,
+    /// The names of the tokens in the list and in the audit log. They are no secrets.
+    #[serde(default)]
+    pub ids: Vec<String>,
     /// `host:port` of the nodes that a joining machine tries.
     pub addresses: Vec<String>,
 }
@@ -101,6 +105,7 @@ pub struct Inviter {
     pub listen: SocketAddr,
     pub source: Source,
     pub data_dir: std::path::PathBuf,
+    pub(crate) audit: Arc<Audit>,
 }
 
 impl Inviter {
@@ -145,7 +150,11 @@ impl Inviter {
         let peers = self.keeper.peers().into_iter().filter(|peer| Some(peer.node) != replaces);
         let addresses: Vec<_> = peers.map(|peer| peer.address).filter(|address| !address.is_empty()).collect();
         let token = |secret| Token { authority, secret, expires_ms, addresses: addresses.clone() }.to_string();
-        Ok(Invited { tokens: secrets.into_iter().map(token).collect(), addresses })
+        Ok(Invited {
+            tokens: secrets.into_iter().map(token).collect(),
+            ids: digests.iter().map(Token::id_of).collect(),
+            addresses,
+        })
     }
 
     async fn wait_until_down(&self, node: NodeId) -> Result<(), InviteRefused> {
@@ -191,7 +200,7 @@ impl Inviter {
     }
 
     /// Returns the newest invitations and members. `None` if the directory has no leader.
-    async fn read(&self) -> Option<(Invitations, MemberMap)> {
+    pub(super) async fn read(&self) -> Option<(Invitations, MemberMap)> {
         let node = self.nodes.node();
         node.catch_up_directory().await.ok()?;
         let (invitations, map) = node.read_directory(|rows| (rows.invitations(), rows.members())).await.ok()?;
@@ -200,13 +209,13 @@ impl Inviter {
     }
 
     /// Returns whether the directory has accepted the list.
-    async fn propose(&self, invitations: Invitations) -> Result<bool, CallError> {
+    pub(super) async fn propose(&self, invitations: Invitations) -> Result<bool, CallError> {
         let command = DirectoryCommand::ChangeInvitations { invitations };
         Ok(self.nodes.node().run(&command).await? == DirectoryOutcome::Done)
     }
 
     /// Answers the request of a joining machine.
-    pub async fn answer(self: Arc<Self>, request: Bytes) -> Bytes {
+    pub async fn answer(self: Arc<Self>, from: SocketAddr, request: Bytes) -> Bytes {
         let Ok(request) = versioned::decode::<Request>(VERSION, &request) else { return Bytes::new() };
         let decided = async {
             loop {
@@ -221,6 +230,15 @@ impl Inviter {
         match &answer {
             Answer::Welcome(welcome) => {
                 tracing::info!(node = %welcome.node, address = ?request.address, "a machine has used a token");
+                let id = Token::id_of(&Digest::of(&request.secret));
+                self.audit.record(
+                    "use of a join token",
+                    "cluster",
+                    Some(from),
+                    &[("id", &id), ("node", &welcome.node)],
+                );
+                // The machine gets all keys, so a crash must not lose the record.
+                self.audit.settle(&[crate::audit::AuditKind::Operator]).await;
             }
             Answer::Refused(why) | Answer::Unavailable(why) => tracing::info!(why, "a machine cannot join"),
             // Anybody can send such requests, so they must not fill the log.
@@ -282,8 +300,12 @@ impl Inviter {
                 continue;
             };
             let waiting = match self.keeper.admit_invited(invitations, &self.nodes).await {
+                Ok(Some((node, address))) => {
+                    self.audit.record("new member", "cluster", None, &[("node", &node), ("address", &address)]);
+                    None
+                }
                 // Both pass by themselves.
-                Ok(()) | Err((_, ChangeRefused::UnderWay(_) | ChangeRefused::Overtaken)) => None,
+                Ok(None) | Err((_, ChangeRefused::UnderWay(_) | ChangeRefused::Overtaken)) => None,
                 Err((node, why)) => Some((node, why.to_string())),
             };
             if let Some((node, why)) = waiting.as_ref().filter(|_| waiting != logged) {

@@ -7,6 +7,7 @@
 
 mod client;
 mod inviter;
+mod revoking;
 mod token;
 
 use std::collections::BTreeMap;
@@ -17,6 +18,7 @@ use serde::{Deserialize, Serialize};
 
 pub use client::{AskError, ask};
 pub use inviter::{Invite, InviteRefused, Invited, Inviter};
+pub use revoking::{OpenToken, OpenTokens};
 pub use token::{Token, TokenError};
 
 /// The first byte of a request and of its answer.

@@ -43,7 +43,11 @@ impl Token {
 
     /// Returns a name for the token that is not secret.
     pub fn id(&self) -> String {
-        URL_SAFE_NO_PAD.encode(&Digest::of(&self.secret).0[..9])
+        Self::id_of(&Digest::of(&self.secret))
+    }
+
+    pub(super) fn id_of(secret: &Digest) -> String {
+        URL_SAFE_NO_PAD.encode(&secret.0[..9])
     }
 }
 

@@ -3,6 +3,7 @@
 //! All of them are atomics: counting takes no lock. `http/metrics` serves them, together with the
 //! values that it reads at each scrape.
 
+pub(crate) mod causes;
 mod process;
 mod timings;
 
@@ -80,35 +81,37 @@ pub(crate) fn register(registry: &mut Registry, name: &str, help: &str, metric: 
 
 /// A gauge for each value of a label, by position. The library's `Family` would take a lock.
 #[derive(Debug, Clone)]
-pub struct Gauges<const N: usize> {
+pub struct Labelled<M, const N: usize> {
     label: &'static str,
-    gauges: [(&'static str, Gauge); N],
+    metrics: [(&'static str, M); N],
 }
 
-impl<const N: usize> Gauges<N> {
+pub type Gauges<const N: usize> = Labelled<Gauge, N>;
+
+impl<M: Default, const N: usize> Labelled<M, N> {
     pub(crate) fn new(label: &'static str, values: [&'static str; N]) -> Self {
-        Self { label, gauges: values.map(|value| (value, Gauge::default())) }
+        Self { label, metrics: values.map(|value| (value, M::default())) }
     }
 }
 
-impl<const N: usize> Index<usize> for Gauges<N> {
-    type Output = Gauge;
+impl<M, const N: usize> Index<usize> for Labelled<M, N> {
+    type Output = M;
 
-    fn index(&self, position: usize) -> &Gauge {
-        &self.gauges[position].1
+    fn index(&self, position: usize) -> &M {
+        &self.metrics[position].1
     }
 }
 
-impl<const N: usize> EncodeMetric for Gauges<N> {
+impl<M: EncodeMetric, const N: usize> EncodeMetric for Labelled<M, N> {
     fn encode(&self, mut encoder: MetricEncoder<'_>) -> fmt::Result {
-        for (value, gauge) in &self.gauges {
-            gauge.encode(encoder.encode_family(&[(self.label, *value)])?)?;
+        for (value, metric) in &self.metrics {
+            metric.encode(encoder.encode_family(&[(self.label, *value)])?)?;
         }
         Ok(())
     }
 
     fn metric_type(&self) -> MetricType {
-        MetricType::Gauge
+        self.metrics.first().map_or(MetricType::Unknown, |(_, metric)| metric.metric_type())
     }
 }
 

@@ -432,7 +432,15 @@ fn submit(
         let service = job.service() as u16;
         let (sent, partition, epoch) = (looking.due.sent(service), looking.partition, looking.epoch);
         let (ended, news) = (ended.clone(), push.news.people.clone());
+        let (node, began, name) = (push.node.clone(), std::time::Instant::now(), job.service().name());
+        let Due { conversation, after, .. } = looking.due;
         let job = job.done(move |verdict| {
+            let outcome = match &verdict {
+                Verdict::Rejected(why) | Verdict::GivenUp(why) => format!("failed, {}", rove_text::cut(why, 100)),
+                other => format!("{other:?}").to_lowercase(),
+            };
+            let push = rove_core::delays::Slow::Push { conversation, after, service: name.to_owned(), outcome };
+            node.stats().delays.note(push, began.elapsed());
             let gone = (verdict == Verdict::Gone).then_some((device, digest));
             let left = left.load(Ordering::Relaxed);
             ended.lock().push(Ended { partition, epoch, sent, gone, left, late: None });

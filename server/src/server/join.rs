@@ -17,7 +17,9 @@ use super::RunError;
 use super::peers::{self, Members, Transport};
 use crate::address::{authority, reachable};
 use crate::admin;
+use crate::audit::Audit;
 use crate::backup::{HALF_DATA, Remembered};
+use crate::cluster::founding::FoundingOrder;
 use crate::cluster::{MapKeeper, Nodes, confirmation, time};
 use crate::config::{ClusterSection, Config, ConfigError, Source};
 use crate::edge::{Hub, HubConfig, Refusals};
@@ -73,13 +75,15 @@ pub(super) async fn join(
     }
     let (is_empty, mark) = (!has_data(&config.data_dir), source.founded());
     let founds_alone = config.cluster.as_ref().is_none_or(|section| section.may_found && section.peers.len() < 2);
-    if let Some(mark) = mark.clone().filter(|_| is_empty && founds_alone) {
+    if let Some(mark) = mark.filter(|_| is_empty && founds_alone) {
         return Err(RunError::DataGone { data_dir: config.data_dir.clone(), mark });
     }
     // Only this user may read the data. An existing directory keeps its mode, which is the
     // operator's choice.
     let made = std::fs::DirBuilder::new().recursive(true).mode(0o700).create(&config.data_dir);
     made.map_err(|source| StartError::data_dir(&config.data_dir, source))?;
+    // A killed `admin group recover` leaves texts that may have been erased since.
+    _ = std::fs::remove_dir_all(config.data_dir.join(crate::backup::RECOVERING));
     check_space(config)?;
     if is_empty {
         Remembered::read(&config.data_dir).save().map_err(|source| StartError::data_dir(&config.data_dir, source))?;
@@ -124,15 +128,14 @@ pub(super) async fn join(
         source.mark_founded();
         return Ok(Joined { hub, news, changes, node, runner, cluster: None });
     };
-    let (node, runner, cluster) =
-        join_cluster(config, (section, mark.is_some()), node_config, sinks, &hub, admin).await?;
+    let (node, runner, cluster) = join_cluster(config, section, node_config, sinks, &hub, admin).await?;
     source.mark_founded();
     Ok(Joined { hub, news, changes, node, runner, cluster: Some(cluster) })
 }
 
 async fn join_cluster(
     config: &Config,
-    (section, has_had_data): (&ClusterSection, bool),
+    section: &ClusterSection,
     node_config: NodeConfig,
     sinks: Sinks,
     hub: &Arc<Hub>,
@@ -159,7 +162,7 @@ async fn join_cluster(
     let identity = Identity { node: me, boot, address, partitions: config.partitions, applies: config.release.applies };
     let had_map = record.map.is_some();
     // A node that has run alone has data, but no map. Several founders mean an empty directory.
-    let mut formation = if section.may_found && !(has_had_data && nodes.len() > 1) {
+    let mut formation = if section.may_found && nodes.len() < 2 {
         Formation::new(identity, nodes, record)
     } else {
         Formation::joining(identity, nodes, record)
@@ -193,7 +196,7 @@ async fn join_cluster(
     };
     keeper.started(transport.clone());
     admin.waiting().with_keeper(keeper.clone());
-    admin.open();
+    admin.open_with(opened.policy()?);
     let map = admitted(config, &transport, &keeper, &runs.own(), had_map).await?;
     let peers = Arc::new(Transport(transport.clone()));
     hub.join_peers(peers.clone());
@@ -212,7 +215,13 @@ async fn admitted(
 ) -> Result<MemberMap, RunError> {
     let dir = &config.data_dir;
     let joining = async {
-        let map = keeper.formed().await;
+        let order = FoundingOrder::of(dir);
+        let map = tokio::select! {
+            biased;
+            map = keeper.formed() => map,
+            never = order.follow(keeper) => match never {},
+        };
+        order.withdraw();
         if !had_map {
             time::inherit(transport, dir).await.map_err(|source| StartError::data_dir(dir, source))?;
         }
@@ -247,12 +256,13 @@ pub(super) fn inviter(
     source: &Source,
     nodes: &Arc<Nodes>,
     keeper: Option<&Arc<MapKeeper>>,
+    audit: Arc<Audit>,
 ) -> Option<Arc<Inviter>> {
     let (section, keeper) = (config.cluster.as_ref()?, keeper?.clone());
     let (signer, transport) = (section.signer(config.node())?, keeper.transport()?.clone());
     let (nodes, source) = (nodes.clone(), source.clone());
     let data_dir = config.data_dir.clone();
-    Some(Arc::new(Inviter { nodes, keeper, transport, signer, listen: section.listen, source, data_dir }))
+    Some(Arc::new(Inviter { nodes, keeper, transport, signer, listen: section.listen, source, data_dir, audit }))
 }
 
 /// Checks that the member map in the data directory, if there is one, needs no `[cluster]`.

@@ -29,6 +29,7 @@ use std::time::Duration;
 
 use futures::future::OptionFuture;
 use rove_core::cluster::formation::FormationError;
+use rove_core::directory::Digest;
 use rove_quic::SessionStore;
 use rove_quic::config::TLS_SESSIONS;
 use tokio::runtime::{Builder, Runtime};
@@ -54,14 +55,14 @@ use crate::http::{
     self, Api, ApiConfig, ApiSlot, EmbeddedPage, Files, Languages, MetricsAccess, TcpTls, TrustedProxies, Web,
 };
 use crate::interconnect::Interconnect;
-use crate::invitations::Inviter;
 use crate::media::{Buckets, Media};
 use crate::oidc::Issuer;
 use crate::push::{News, Push};
 use crate::release::Release;
+use crate::rotation::Rotator;
 use crate::storage::refusal;
 use crate::storage::space::space_of;
-use crate::tls::{Identity, Served};
+use crate::tls::{Identity, Served, pin_text};
 
 pub(crate) use error::RunError;
 pub(crate) use listen::Announce;
@@ -153,27 +154,15 @@ pub(crate) fn run(config: &Config, start: Start) -> Result<(), RunError> {
         let keeper = connected.as_ref().map(|(members, ..)| members.keeper().clone());
         opening::close_until_raised(&node);
         let push = gateways.zip(news);
-        let clients = Clients { quic, sessions, udp, https, served, acme: acme.clone(), web };
+        let clients = Clients { quic, sessions, udp, https, served, acme, web };
         let disk_reserve = Arc::new(AtomicU64::new(config.disk_reserve << 20));
         let media = Media::new(node.clone(), transport.clone(), changes, config, disk_reserve.clone(), buckets);
-        let parts = Parts {
-            hub,
-            push,
-            node,
-            media: media.clone(),
-            disk_reserve,
-            transport,
-            keeper,
-            clients,
-            interface,
-            hangup,
-            shutdown,
-        };
+        let parts =
+            Parts { hub, push, node, media, disk_reserve, transport, keeper, clients, interface, hangup, shutdown };
         let running = Running::start(config, start, parts)?;
         watchdog.watch(&running.nodes);
         if let Some((members, ..)) = &connected {
-            let (inviter, backups) = running.for_peers.clone();
-            members.running(running.nodes.clone(), inviter, (media, backups), acme);
+            members.running(running.for_peers.clone());
         }
         let result = running.until_stopped(runner, signals).await;
         if let Some((_, cluster, _replicas)) = connected {
@@ -260,18 +249,18 @@ impl Https {
 fn remote(tcp: TcpListener, admin: &AdminSection, tls: Arc<rustls::ServerConfig>) -> Result<Remote, RunError> {
     let listener = tokio::net::TcpListener::from_std(tcp).map_err(system("the TCP socket cannot be used"))?;
     let address = listener.local_addr().map_err(system("the TCP socket has no address"))?;
-    tracing::info!(%address, "the admin interface accepts requests with the token");
+    tracing::info!(%address, "the admin interface accepts requests with a key");
     Ok(Remote { listener, tls, token_file: admin.token_file.clone() })
 }
 
 /// Returns the description of this node for clients and peers. It listens at `quic`.
-fn about(config: &Config, quic: SocketAddr, pin: &str) -> About {
+fn about(config: &Config, quic: SocketAddr, own: Digest, others: &[Digest]) -> About {
     let address =
         if config.advertise.is_empty() { authority(&reachable(quic), quic.port()) } else { config.advertise.clone() };
     About {
         address,
         region: config.region.clone(),
-        pins: std::iter::once(pin.to_owned()).chain(config.next_pins.iter().cloned()).collect(),
+        pins: std::iter::once(&own).chain(others).copied().map(pin_text).collect(),
         full_sessions: config.max_connections,
         version: config.release.version,
         commit: config.release.commit,
@@ -368,7 +357,22 @@ fn upkeep(
     let timing = time::watch(node.clone(), shutdown.clone());
     let auditing = api.audit().clone().start(&config.data_dir, shutdown.clone());
     let telling = (!config.rehearsal).then(|| webhook::watch(node.clone(), api.hooks().clone(), shutdown.clone()));
-    async { _ = tokio::join!(duties, raising, opening, erasing, timing, auditing, OptionFuture::from(telling)) }
+    let purging =
+        shutdown.clone().run_until_cancelled_owned(admin::purge::plans::run_due(node.clone(), api.audit().clone()));
+    let noting = shutdown.clone().run_until_cancelled_owned(crate::insight::note_elections(node.clone()));
+    async {
+        _ = tokio::join!(
+            duties,
+            raising,
+            opening,
+            erasing,
+            purging,
+            noting,
+            timing,
+            auditing,
+            OptionFuture::from(telling)
+        );
+    }
 }
 
 /// A server that accepts clients.
@@ -382,8 +386,8 @@ struct Running {
     watching: JoinHandle<()>,
     /// The cluster membership; `None` on a single node.
     keeper: Option<Arc<MapKeeper>>,
-    /// The parts that answer other nodes, and that only they need from here.
-    for_peers: (Option<Arc<Inviter>>, Arc<Backups>),
+    /// Has the parts that answer other nodes.
+    for_peers: Admin,
     api: Api,
     admin: Option<AdminServer>,
     listening: Arc<Listening>,
@@ -401,8 +405,7 @@ impl Running {
         hub.set_policy(config.policy.into());
         node.set_keep_days(config.keep_days);
         let quic_address = udp.local_addr().map_err(system("the UDP socket has no address"))?;
-        let about = about(config, quic_address, &served.current().pin());
-        let drain = Duration::from_secs(config.drain_s);
+        let about = about(config, quic_address, served.current().pin_digest(), &[]);
         let nodes = Nodes::new(node.clone(), about, hub.stats().counts_sessions(), Arc::default(), transport.clone());
         nodes.set_settings(&crate::config::keys(config));
         let backups = Backups::new(node.clone(), media.clone(), transport.clone(), config);
@@ -437,13 +440,13 @@ impl Running {
         let renewing =
             acme.clone().map(|it| it.watch(node.clone(), transport.clone(), expiry.clone(), shutdown.clone()));
         let expiring = futures::future::join(expiry.clone().watch(shutdown.clone()), OptionFuture::from(renewing));
-        let drainer = Arc::new(Drainer::new(nodes.clone(), drain));
+        let drainer = Arc::new(Drainer::new(nodes.clone(), Duration::from_secs(config.drain_s)));
         let backing_up = backups.clone().watch(nodes.clone(), shutdown.clone());
         let repairing = media.clone().watch(shutdown.clone());
         let members =
             keeper.clone().map(|keeper| keeper.watch(nodes.clone(), media.clone(), drainer.clone(), shutdown.clone()));
         let Start { ready_file, announce, log, read_config, written, source, .. } = start;
-        let inviter = join::inviter(config, &source, &nodes, keeper.as_ref());
+        let inviter = join::inviter(config, &source, &nodes, keeper.as_ref(), api.audit().clone());
         let inviting = OptionFuture::from(inviter.clone().map(|inviter| inviter.watch(shutdown.clone())));
         let listening = Arc::new(Listening {
             quic: quic_address,
@@ -455,7 +458,7 @@ impl Running {
             announced: AtomicBool::new(false),
         });
         let changeable = Changeable {
-            served,
+            served: served.clone(),
             acme: acme.clone(),
             cluster: transport,
             api: api.clone(),
@@ -471,9 +474,12 @@ impl Running {
         let reloader = Reloader::new(read_config, source, file.clone(), written, changeable);
         let following = reloader.clone().follow_policy(shutdown.clone());
         let reloading = futures::future::join(reloader.clone().watch(hangup, shutdown.clone()), following);
+        let rotator =
+            Rotator::new(api.clone(), nodes.clone(), served, reloader.clone(), inviter.clone(), backups.clone());
+        let rotating = rotator.clone().watch(shutdown.clone());
         let optional = futures::future::join3(inviting, OptionFuture::from(members), OptionFuture::from(pushing));
         let watching = tokio::spawn(async {
-            _ = tokio::join!(upkeep, expiring, reloading, repairing, backing_up, optional);
+            _ = tokio::join!(upkeep, expiring, reloading, repairing, backing_up, rotating, optional);
         });
         let admin = Admin {
             nodes: nodes.clone(),
@@ -485,9 +491,10 @@ impl Running {
             backups,
             acme,
             reload: reloader,
+            rotator,
             api,
         };
-        let (api, http, for_peers) = (admin.api.clone(), https.task, (inviter, admin.backups.clone()));
+        let (api, http, for_peers) = (admin.api.clone(), https.task, admin.clone());
         let admin = interface.serve(admin);
         Ok(Self { node, nodes, drainer, edge, http, watching, keeper, for_peers, api, admin, listening, shutdown })
     }

@@ -24,7 +24,8 @@ pub(super) fn notes(
     move || {
         let foreign = transport.as_ref().and_then(|transport| transport.foreign_node(FOREIGN_FOR)).map(|address| {
             format!(
-                "{FOREIGN_NODE}, at {address}. If that node is from before a restore, stop it: its messages are lost"
+                "{FOREIGN_NODE}, at {address}. After a theft, that is the stolen node, or one that lacks the token. \
+                 If it is from before a restore, stop it: its messages are lost"
             )
         });
         let mut problems = [media.problems(), backups.problems(), time::problems(&node)].concat();

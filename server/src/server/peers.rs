@@ -3,7 +3,7 @@
 use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
-use futures::future::BoxFuture;
+use futures::future::{BoxFuture, OptionFuture};
 use rove_core::cluster::formation::Boot;
 use rove_core::media::Question;
 use rove_core::node::Event;
@@ -14,17 +14,17 @@ use rove_protocol::ids::{NodeId, PartitionId};
 use tokio::runtime::Handle;
 use tokio_util::task::AbortOnDropHandle;
 
-use crate::acme::Acme;
-use crate::backup::Backups;
-use crate::cluster::{MapKeeper, Nodes, confirmation};
+use crate::admin::Admin;
+use crate::cluster::calls::PeerCall as _;
+use crate::cluster::{MapKeeper, confirmation};
 use crate::edge::{Hub, PresencePeers};
 use crate::engine::{PeerInbox, Peers};
+use crate::insight::{ExplainCall, TopCall};
 use crate::interconnect::{
     CallError, Interconnect, NotAllowed, PeerHello, PeerSink, Pipe, SnapshotError, SnapshotHeader, SnapshotReceiver,
     SnapshotSource,
 };
-use crate::invitations::Inviter;
-use crate::media::Media;
+use crate::rotation::KeyCall;
 use crate::storage::formation::FormationFile;
 use crate::storage::runs::RunRecord;
 
@@ -34,31 +34,14 @@ pub(super) struct Members {
     keeper: Arc<MapKeeper>,
     hub: Arc<Hub>,
     runs: Arc<RunRecord>,
-    /// Set when this node serves. Until then, queries about its health get an empty answer.
-    nodes: OnceLock<Arc<Nodes>>,
-    /// Set at the same time, with the runtime that serves clients.
-    media: OnceLock<(Media, Handle)>,
-    /// Set at the same time.
-    backups: OnceLock<Arc<Backups>>,
-    /// Set at the same time, with `cluster.ca_key`.
-    inviter: OnceLock<Arc<Inviter>>,
-    /// Set at the same time, with `[acme]`.
-    acme: OnceLock<Arc<Acme>>,
+    /// Set when this node serves, with the runtime that serves clients. Until then, most calls get
+    /// an empty answer.
+    running: OnceLock<(Admin, Handle)>,
 }
 
 impl Members {
     pub(super) fn new(inbox: PeerInbox, keeper: Arc<MapKeeper>, hub: Arc<Hub>, runs: Arc<RunRecord>) -> Arc<Self> {
-        Arc::new(Self {
-            inbox,
-            keeper,
-            hub,
-            runs,
-            nodes: OnceLock::new(),
-            media: OnceLock::new(),
-            backups: OnceLock::new(),
-            inviter: OnceLock::new(),
-            acme: OnceLock::new(),
-        })
+        Arc::new(Self { inbox, keeper, hub, runs, running: OnceLock::new() })
     }
 
     pub(super) fn keeper(&self) -> &Arc<MapKeeper> {
@@ -66,19 +49,19 @@ impl Members {
     }
 
     /// Starts answering queries of the peers.
-    pub(super) fn running(
+    pub(super) fn running(&self, parts: Admin) {
+        self.running.get_or_init(|| (parts, Handle::current()));
+    }
+
+    /// Answers on the runtime of the clients. The transport shares its thread with the replicas,
+    /// which must not wait for files.
+    fn aside<F: Future<Output = Bytes> + Send + 'static>(
         &self,
-        nodes: Arc<Nodes>,
-        inviter: Option<Arc<Inviter>>,
-        (media, backups): (Media, Arc<Backups>),
-        acme: Option<Arc<Acme>>,
-    ) {
-        // Cannot fail: it is called once.
-        let _ = acme.map(|acme| self.acme.set(acme));
-        let _ = inviter.map(|inviter| self.inviter.set(inviter));
-        let _ = self.media.set((media, Handle::current()));
-        let _ = self.backups.set(backups);
-        let _ = self.nodes.set(nodes);
+        answer: impl FnOnce(&Admin) -> Option<F>,
+    ) -> BoxFuture<'static, Bytes> {
+        let task = self.running.get().and_then(|(parts, runtime)| Some(runtime.spawn(answer(parts)?)));
+        let task = OptionFuture::from(task.map(AbortOnDropHandle::new));
+        Box::pin(async { task.await.and_then(Result::ok).unwrap_or_default() })
     }
 }
 
@@ -130,22 +113,24 @@ impl PeerSink for Members {
         if let Some(answer) = confirmation::answer(&self.keeper, &self.runs, from, &question) {
             return Box::pin(std::future::ready(answer));
         }
-        if let Some(answer) = self.acme.get().and_then(|acme| acme.answer(&question)) {
+        let Some((parts, _)) = self.running.get() else { return Box::pin(std::future::ready(Bytes::new())) };
+        if let Some(answer) = parts.acme.as_ref().and_then(|acme| acme.answer(&question)) {
             return Box::pin(std::future::ready(answer));
         }
-        match self.nodes.get() {
-            Some(nodes) => nodes.clone().answer(&question),
-            None => Box::pin(std::future::ready(Bytes::new())),
+        if let Some(call) = KeyCall::decode(&question) {
+            return self.aside(|parts| Some(parts.rotator.clone().answer(call)));
         }
+        if let Some(call) = ExplainCall::decode(&question) {
+            return Box::pin(std::future::ready(call.answer(parts.api.node())));
+        }
+        if TopCall::decode(&question).is_some() {
+            return Box::pin(std::future::ready(TopCall::answer(parts.api.node())));
+        }
+        parts.nodes.clone().answer(&question)
     }
 
     fn files(&self, question: Bytes) -> BoxFuture<'static, Bytes> {
-        let (Some((media, runtime)), Some(question)) = (self.media.get(), Question::decode(&question)) else {
-            return Box::pin(std::future::ready(Bytes::new()));
-        };
-        // The transport shares its thread with the replicas, which must not wait for files.
-        let answer = AbortOnDropHandle::new(runtime.spawn(media.clone().answer(question)));
-        Box::pin(async { answer.await.unwrap_or_default() })
+        self.aside(|parts| Some(parts.media.clone().answer(Question::decode(&question)?)))
     }
 
     fn thin(&self, from: NodeId, message: Bytes) {
@@ -160,17 +145,13 @@ impl PeerSink for Members {
     }
 
     fn backup(&self, pipe: Pipe) {
-        if let Some(backups) = self.backups.get() {
-            backups.cut_for(pipe);
+        if let Some((parts, _)) = self.running.get() {
+            parts.backups.cut_for(pipe);
         }
     }
 
-    fn join(&self, request: Bytes) -> BoxFuture<'static, Bytes> {
-        let (Some((_, runtime)), Some(inviter)) = (self.media.get(), self.inviter.get()) else {
-            return Box::pin(std::future::ready(Bytes::new()));
-        };
-        let answer = AbortOnDropHandle::new(runtime.spawn(inviter.clone().answer(request)));
-        Box::pin(async { answer.await.unwrap_or_default() })
+    fn join(&self, from: std::net::SocketAddr, request: Bytes) -> BoxFuture<'static, Bytes> {
+        self.aside(|parts| Some(parts.inviter.clone()?.answer(from, request)))
     }
 
     fn snapshot(

@@ -10,8 +10,8 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use rove_core::apply_version::WITH_SAFE_DEFAULTS;
 use rove_core::cluster::placement::DIRECTORY;
+use rove_core::directory::AccountFilter;
 use rove_core::directory::policy::{ClusterPolicy, KEEP_DAYS};
-use rove_core::directory::{AccountFilter, DirectoryCommand, DirectoryOutcome};
 use tokio_util::sync::CancellationToken;
 
 use super::reload::Reloader;
@@ -19,12 +19,10 @@ use crate::admin::{Reloaded, SettingRefused};
 use crate::cluster::notes::listed;
 use crate::config::keys;
 use crate::config::replicated::{erases_more, replicated_keys};
-use crate::engine::{CallError, Node};
+use crate::engine::CallError;
 
 /// The interval of attempts while an edit or a key waits for the cluster.
 const TRY_EVERY: Duration = Duration::from_secs(1);
-/// How long a change waits for a majority: several elections, and less than a command waits.
-const CHANGE_WITHIN: Duration = Duration::from_secs(10);
 /// More accounts than a new server gets in the second before its policy is seeded.
 const EARLY_ACCOUNTS: usize = 64;
 
@@ -32,23 +30,6 @@ impl From<CallError> for SettingRefused {
     fn from(error: CallError) -> Self {
         Self::Unavailable(format!("the cluster has not confirmed the change: {error}. Try again"))
     }
-}
-
-/// Replaces the policy by what `next` makes of the present one, unless that is `None`.
-async fn change(
-    node: &Node,
-    next: impl Fn(&ClusterPolicy) -> Result<Option<ClusterPolicy>, SettingRefused>,
-) -> Result<(), SettingRefused> {
-    let attempts = async {
-        loop {
-            node.catch_up_directory().await?;
-            let Some(policy) = next(&node.policy())? else { return Ok(()) };
-            if node.run(&DirectoryCommand::ChangePolicy { policy }).await? == DirectoryOutcome::Done {
-                return Ok(());
-            }
-        }
-    };
-    tokio::time::timeout(CHANGE_WITHIN, attempts).await.unwrap_or_else(|_| Err(CallError::Unknown.into()))
 }
 
 impl Reloader {
@@ -101,7 +82,7 @@ impl Reloader {
         let is_new_server = accounts.await?.is_ok_and(|accounts| {
             accounts.len() < EARLY_ACCOUNTS && accounts.iter().all(|account| account.created_ms >= started_ms)
         });
-        change(node, |policy| Ok(policy.seeded(&agreed, is_new_server))).await?;
+        node.change_policy(|policy| Ok::<_, CallError>(policy.seeded(&agreed, is_new_server))).await?;
         let keys = agreed.into_keys().collect::<Vec<_>>().join(", ");
         tracing::info!(keys, "the cluster has taken these settings from the configuration; `admin set` changes them");
         Ok(())
@@ -117,9 +98,9 @@ impl Reloader {
         let with_edits = |policy: &ClusterPolicy| {
             let edits = self.edits(policy);
             proposed.lock().clone_from(&edits);
-            Ok((!edits.is_empty()).then(|| policy.with(edits)))
+            Ok::<_, CallError>((!edits.is_empty()).then(|| policy.with(edits)))
         };
-        change(node, with_edits).await?;
+        node.change_policy(with_edits).await?;
         for (key, value) in proposed.into_inner() {
             tracing::warn!("the configuration of this node has changed the whole cluster to {key} = {value}");
             self.api().audit().record_edit(&key, value.trim_matches('"'));
@@ -162,7 +143,7 @@ impl Reloader {
             Ok(Some(next))
         };
         let covered = node.policy().covers_old_messages;
-        change(node, with_value).await?;
+        node.change_policy(with_value).await?;
         let is_changed = keys(&before).get(key) != Some(&value) || (key == KEEP_DAYS && !covered);
         let changed = is_changed.then(|| key.to_owned()).into_iter().collect();
         Ok(Reloaded { changed, warnings: self.spread().await, ..self.unchanged() })

@@ -29,6 +29,7 @@ use crate::edge::{EdgeLimits, Hub};
 use crate::expiry::Expiry;
 use crate::http::{Api, Files};
 use crate::interconnect::{Interconnect, TrustError};
+use crate::rotation::KeyFiles;
 use crate::storage::background::BackgroundWriter;
 use crate::tls::{self, Identity, Served, TlsError};
 
@@ -37,8 +38,8 @@ const REMEMBER_WITHIN: Duration = Duration::from_secs(3);
 
 /// The warning after a reload that serves a new key whose pin was not in `next_pins`.
 const UNANNOUNCED: &str = "the certificate has another key whose pin was not in next_pins: clients that \
-                           pin the old key cannot connect. Put the old certificate back, or give \
-                           these clients the new address";
+                           pin the old key cannot connect. Put the old certificate back, and use \
+                           `rove-server cluster rotate tls`";
 
 #[derive(Debug, thiserror::Error)]
 enum ReloadError {
@@ -161,6 +162,8 @@ impl Reloader {
         };
         if has_file {
             this.apply_policy();
+        } else {
+            this.apply(&this.started);
         }
         Arc::new(this)
     }
@@ -283,8 +286,8 @@ impl Reloader {
         }
         // Clients whose address contains only the old pin can no longer connect.
         let pin = identity.pin();
-        let unannounced = pin != self.parts.served.current().pin() && !current.next_pins.contains(&pin);
-        let has_new_pin = pin != self.parts.served.current().pin();
+        let has_new_pin = pin != self.parts.served.configured().pin();
+        let unannounced = has_new_pin && !self.nodes().about().pins.contains(&pin);
         self.parts.served.replace(identity);
         let mut warnings = self.follow(file, &mut written, &policy);
         if let Some(acme) = &self.parts.acme {
@@ -317,7 +320,11 @@ impl Reloader {
     /// Applies all keys that need no restart. Cannot fail.
     fn apply(&self, config: &Config) {
         let Changeable { served, api, edge, hub, drainer, disk_reserve, expiry, listening, .. } = &self.parts;
-        listening.nodes.set_about(super::about(config, listening.quic, &served.current().pin()));
+        let own = served.current().pin_digest();
+        let next: Vec<_> = config.next_pins.iter().filter_map(|pin| tls::parse_pin(pin)).collect();
+        let announced = api.node().policy().keys.announced(own, &next, tls::parse_pin(&config.spare_pin));
+        listening.nodes.set_about(super::about(config, listening.quic, own, &announced.others));
+        listening.nodes.announcer.announce(own, announced);
         listening.nodes.set_settings(&self.in_force(config));
         let drain = Duration::from_secs(config.drain_s);
         drainer.set_stay(drain);
@@ -367,6 +374,28 @@ impl Reloader {
                 Err(error.to_string())
             }
         }
+    }
+}
+
+impl KeyFiles for Reloader {
+    fn config(&self) -> Config {
+        self.config_in_force()
+    }
+
+    fn load_certificate(&self) -> Result<(), String> {
+        let _alone = self.written.lock();
+        let config = self.config_in_force();
+        let identity = Identity::load(&config.tls_cert, &config.tls_key).map_err(|error| error.to_string())?;
+        if identity.pin() != self.parts.served.configured().pin() {
+            self.parts.served.replace(identity);
+            self.parts.acme.iter().for_each(|acme| acme.configure(&config));
+        }
+        let announced = self.nodes().about();
+        self.apply(&config);
+        if announced.pins.first() != self.nodes().about().pins.first() {
+            self.parts.listening.pin_changed();
+        }
+        Ok(())
     }
 }
 

@@ -26,6 +26,18 @@ impl Identity {
     fn self_signed_names(&self) -> Option<Vec<String>> {
         let (_, parsed) = x509_parser::parse_x509_certificate(self.chain().first()?).ok()?;
         parsed.issuer().iter_common_name().find(|name| name.as_str() == Ok(DEVELOPMENT_NAME))?;
+        Some(self.all_names())
+    }
+
+    /// Returns whether no CA has issued the certificate, so that nobody trusts it without a pin.
+    pub(crate) fn is_self_signed(&self) -> bool {
+        let parsed = self.chain().first().and_then(|own| x509_parser::parse_x509_certificate(own).ok());
+        parsed.is_some_and(|(_, own)| own.issuer() == own.subject())
+    }
+
+    /// Returns the DNS names and IP addresses of the certificate.
+    pub(super) fn all_names(&self) -> Vec<String> {
+        let parsed = self.chain().first().and_then(|own| x509_parser::parse_x509_certificate(own).ok());
         let text = |name: &GeneralName<'_>| match *name {
             GeneralName::DNSName(name) => Some(name.to_owned()),
             GeneralName::IPAddress(bytes) => {
@@ -34,8 +46,19 @@ impl Identity {
             }
             _ => None,
         };
-        Some(parsed.subject_alternative_name().ok()??.value.general_names.iter().filter_map(text).collect())
+        let names = parsed.as_ref().and_then(|(_, own)| own.subject_alternative_name().ok()?);
+        names.iter().flat_map(|names| &names.value.general_names).filter_map(text).collect()
     }
+}
+
+/// Returns a certificate in PEM.
+pub(super) fn self_signed(names: Vec<String>, key: &rcgen::KeyPair) -> Result<String, rcgen::Error> {
+    let mut params = rcgen::CertificateParams::new(names)?;
+    params.distinguished_name.push(rcgen::DnType::CommonName, DEVELOPMENT_NAME);
+    // The default follows from the key. Firefox rejects two certificates with one issuer and one
+    // serial number.
+    params.serial_number = Some(rand::random::<u64>().max(1).into());
+    Ok(params.self_signed(key)?.pem())
 }
 
 /// Loads a certificate. If this program has made it, and it lacks some of `hosts`, replaces it by
@@ -45,16 +68,9 @@ pub fn with_names(cert: &Path, key: &Path, hosts: &[String]) -> Result<Identity,
     let lacking = identity.lacks(hosts);
     let Some(mut names) = identity.self_signed_names().filter(|_| !lacking.is_empty()) else { return Ok(identity) };
     names.extend(lacking.into_iter().map(str::to_owned));
-    let sign = || {
-        let mut params = rcgen::CertificateParams::new(names)?;
-        params.distinguished_name.push(rcgen::DnType::CommonName, DEVELOPMENT_NAME);
-        // The default follows from the key. Firefox rejects two certificates with one issuer and
-        // one serial number.
-        params.serial_number = Some(rand::random::<u64>().max(1).into());
-        params.self_signed(&rcgen::KeyPair::try_from(&identity.private_key)?)
-    };
-    let signed = sign().map_err(|error| TlsError::Make(error.to_string()))?;
-    let written = write_atomically(cert, signed.pem().as_bytes());
+    let signed = rcgen::KeyPair::try_from(&identity.private_key).and_then(|key| self_signed(names, &key));
+    let signed = signed.map_err(|error| TlsError::Make(error.to_string()))?;
+    let written = write_atomically(cert, signed.as_bytes());
     written.map_err(|error| TlsError::Make(format!("{}: {error}", cert.display())))?;
     Identity::load(cert, key)
 }

@@ -305,7 +305,7 @@ async fn a_replayed_early_flight_has_no_effect() {
     }
     let stats = world.hub.stats().clone();
     soon("the copy to start a session", async {
-        while early_sessions(&world) < 2 || stats.posts.get() < 2 {
+        while early_sessions(&world) < 2 || stats.posts[0].get() < 2 {
             let mut answer = [0; 2_048];
             thief.recv(&mut answer).await.unwrap();
         }

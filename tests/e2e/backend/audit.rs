@@ -64,7 +64,10 @@ async fn the_audit_log_names_actors_and_objects_but_no_secret_or_text() {
     block_in_place(|| server.restart());
 
     assert_eq!(lines(&server, "--search ci"), ["local 200 POST /v1/bots {handle:ci}"]);
-    assert_eq!(lines(&server, "--actor remote --since 1 hour ago"), ["remote 200 GET /v1/reports {}"]);
+    assert_eq!(
+        lines(&server, "--actor admin.token_file --since 1 hour ago"),
+        ["admin.token_file 200 GET /v1/reports {}"]
+    );
     assert_eq!(lines(&server, "--kind operator").len(), 6);
     let keys = [
         "rides 201 PUT /v1/app/users/{id} {id:ria}",

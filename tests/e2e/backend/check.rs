@@ -18,7 +18,7 @@ use super::receiver::{BANNED, Receiver};
 use crate::bots::admin;
 
 /// Returns whether a post was delivered. The only other outcome is `Forbidden`.
-pub(super) async fn is_delivered(post: Result<PostHandle, Error>) -> bool {
+pub(crate) async fn is_delivered(post: Result<PostHandle, Error>) -> bool {
     let outcome = within_patience("the outcome of a post", post.unwrap().outcome()).await.unwrap();
     assert!(matches!(outcome, Outcome::Posted { .. } | Outcome::Refused(ErrorCode::Forbidden)), "{outcome:?}");
     matches!(outcome, Outcome::Posted { .. })

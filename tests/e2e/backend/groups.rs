@@ -9,18 +9,18 @@ use tokio::task::block_in_place;
 use super::App;
 
 /// Runs `rove-server admin …`, and returns its output.
-pub(super) fn admin(server: &Server, line: &str) -> String {
+pub(crate) fn admin(server: &Server, line: &str) -> String {
     let (code, out, error) = block_in_place(|| server.admin(&line.split(' ').collect::<Vec<_>>()));
     assert_eq!(code, Some(0), "{line}: {error}");
     out
 }
 
-pub(super) fn admin_json(server: &Server, line: &str) -> Value {
+pub(crate) fn admin_json(server: &Server, line: &str) -> Value {
     serde_json::from_str(&admin(server, &format!("{line} --json"))).unwrap()
 }
 
 /// Runs a command that must fail with these words.
-pub(super) fn refused(server: &Server, line: &str, words: &str) {
+pub(crate) fn refused(server: &Server, line: &str, words: &str) {
     let (code, _, error) = block_in_place(|| server.admin(&line.split(' ').collect::<Vec<_>>()));
     assert!(code != Some(0) && error.contains(words), "{line}: {code:?} {error}");
 }

@@ -7,7 +7,7 @@
     reason = "a test fails if something that it needs is missing"
 )]
 
-mod check;
+pub(crate) mod check;
 mod client;
 mod events;
 mod faults;
@@ -17,7 +17,7 @@ mod refused;
 mod audit;
 mod data;
 mod dropped;
-mod groups;
+pub(crate) mod groups;
 mod removal;
 mod scopes;
 mod signals;

@@ -115,7 +115,7 @@ fn purge(server: &Server, arguments: &[&str]) -> (Option<i32>, String, String) {
 }
 
 fn counts(server: &Server, date: &str, flag: &str) -> [u64; 4] {
-    let (code, out, error) = purge(server, &[date, flag, "--json"]);
+    let (code, out, error) = purge(server, &[date, flag, "--now", "--json"]);
     assert_eq!(code, Some(0), "{error}");
     let summary: Value = serde_json::from_str(&out).unwrap();
     ["messages", "reactions", "file_bytes", "kept"].map(|name| summary[name].as_u64().unwrap())

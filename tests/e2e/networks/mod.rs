@@ -8,7 +8,7 @@ mod client_proxy;
 mod nginx;
 mod notices;
 mod outgoing;
-mod portals;
+pub(crate) mod portals;
 mod refusals;
 mod roaming;
 mod slow;

@@ -20,7 +20,7 @@ use tokio_rustls::rustls::pki_types::pem::PemObject as _;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use tokio_rustls::rustls::{ServerConfig, Side, quic};
 
-pub(super) fn acceptor(home: &Path) -> TlsAcceptor {
+pub(crate) fn acceptor(home: &Path) -> TlsAcceptor {
     let chain = vec![CertificateDer::from_pem_file(home.join("cert.pem")).unwrap()];
     let key = PrivateKeyDer::from_pem_file(home.join("key.pem")).unwrap();
     let config = ServerConfig::builder_with_provider(default_provider().into()).with_safe_default_protocol_versions();
@@ -34,7 +34,7 @@ async fn send_page(mut stream: impl AsyncRead + AsyncWrite + Unpin, status: u16)
 }
 
 /// Answers every request with a page.
-pub(super) async fn serve_pages(listener: &TcpListener, tls: Option<TlsAcceptor>, status: u16) {
+pub(crate) async fn serve_pages(listener: &TcpListener, tls: Option<TlsAcceptor>, status: u16) {
     let mut visitors = JoinSet::new();
     while let Ok((stream, _)) = listener.accept().await {
         let tls = tls.clone();

@@ -33,13 +33,13 @@ fn error(output: &Output) -> String {
 }
 
 /// Runs a command that must succeed. Returns its standard error.
-fn succeeds(command: &mut Command) -> String {
+pub(crate) fn succeeds(command: &mut Command) -> String {
     let output = block_in_place(|| command.output().unwrap());
     assert!(output.status.success(), "{}", error(&output));
     error(&output)
 }
 
-fn fails(command: &mut Command, words: &str) {
+pub(crate) fn fails(command: &mut Command, words: &str) {
     let output = block_in_place(|| command.output().unwrap());
     assert!(output.status.code() == Some(1) && error(&output).contains(words), "{words}: {output:?}");
     assert!(output.stdout.is_empty(), "{output:?}");
@@ -56,7 +56,7 @@ async fn settled(cluster: &Cluster, node: u64, nodes: usize) -> Value {
     cluster.status_until(node, "all nodes voting", is_settled).await
 }
 
-async fn talk(one: &Server, other: &Server) -> ([Client; 2], [Conversation; 2]) {
+pub(crate) async fn talk(one: &Server, other: &Server) -> ([Client; 2], [Conversation; 2]) {
     let (alice, bob) = tokio::join!(sign_up(one, "alice"), sign_up(other, "bob"));
     let id = within_patience("a conversation", alice.create_direct("bob")).await.unwrap();
     let (at_alice, at_bob) = tokio::join!(alice.open_conversation(id), bob.open_conversation(id));
@@ -64,7 +64,7 @@ async fn talk(one: &Server, other: &Server) -> ([Client; 2], [Conversation; 2]) 
 }
 
 /// Starts the prepared nodes 2 and 3 together.
-async fn start_both(cluster: &mut Cluster) {
+pub(crate) async fn start_both(cluster: &mut Cluster) {
     for starting in [2, 3].map(|node| cluster.start_in(cluster.home(node))) {
         block_in_place(|| cluster.joined(starting));
     }
@@ -97,7 +97,9 @@ async fn a_removed_node_keeps_no_key_of_the_cluster() {
     crate::backup::world::at(&home, &["backup", "init", "../backups"]).succeeded();
     let keys = || rove_tests::files::containing(&home, "PRIVATE KEY-----");
     assert!(keys().contains(&home.join("cluster-ca/ca.key")), "{:?}", keys());
-    assert_eq!(block_in_place(|| cluster.command(1, &["remove", "3"])).0, Some(0));
+    cluster.status_until(1, "news of the backups", |status| status["backup_node"] == 3).await;
+    crate::backup::world::at(&cluster.home(1), &["cluster", "remove", "3"]).failed_with(&["writes the backups"]);
+    assert_eq!(block_in_place(|| cluster.command(1, &["remove", "3", "--force"])).0, Some(0));
     assert_eq!(block_in_place(|| cluster.node_mut(3).ended()).code(), Some(3));
     assert!(keys().is_empty(), "{:?}", keys());
     assert!(home.join("backup.key").exists() && cluster.node(3).log().contains("backup.key stays"));

@@ -40,10 +40,16 @@ pub(crate) async fn is_closed(server: &Server) {
 }
 
 /// Makes a node a new one.
-pub(crate) fn erase(server: &mut Server) {
+pub(super) fn erase(server: &mut Server) {
     server.kill();
     std::fs::remove_dir_all(server.dir().join("data")).unwrap();
     std::fs::remove_file(server.dir().join("rove.founded")).unwrap();
+}
+
+/// Makes all nodes new ones. Node 1 founds their cluster when they have started.
+pub(crate) fn start_over(cluster: &mut Cluster) {
+    cluster.ids().for_each(|node| erase(cluster.node_mut(node)));
+    crate::backup::world::at(&cluster.home(1), &["cluster", "init"]).succeeded();
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -78,7 +84,7 @@ async fn a_single_server_has_the_newest_version_after_each_kind_of_start() {
 async fn a_sign_up_during_the_first_start_waits_for_the_raise() {
     let dir = tempfile::tempdir().unwrap();
     let mut cluster = Cluster::start(dir.path());
-    cluster.ids().for_each(|node| erase(cluster.node_mut(node)));
+    start_over(&mut cluster);
     let _two = [1, 2].map(|node| cluster.node(node).begin());
     waits(&cluster.home(1), "for node 3 to form the cluster").await;
     let _third = cluster.node(3).begin();
@@ -104,7 +110,7 @@ async fn upgraded_nodes_are_ready_while_an_absent_node_holds_back_the_raise() {
 async fn a_new_cluster_that_loses_a_founder_opens_after_its_removal() {
     let dir = tempfile::tempdir().unwrap();
     let mut cluster = Cluster::start(dir.path());
-    cluster.ids().for_each(|node| erase(cluster.node_mut(node)));
+    start_over(&mut cluster);
     // Node 3 meets only node 1. That one forgets its versions in a restart before the first commit.
     let (first, third) = (cluster.node(1).begin(), cluster.node(3).begin());
     waits(&cluster.home(1), "for node 2 to form the cluster").await;

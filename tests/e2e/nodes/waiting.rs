@@ -31,9 +31,7 @@ async fn a_waiting_node_names_the_nodes_that_it_waits_for() {
     drop(fourth);
 
     cluster.kill_all();
-    for node in cluster.ids() {
-        crate::nodes::opening::erase(cluster.node_mut(node));
-    }
+    crate::nodes::opening::start_over(&mut cluster);
     let (one, first) = (cluster.node(1), cluster.node(1).begin());
     waits(one.dir(), "waits for nodes 2, 3 to form the cluster").await;
     let second = cluster.node(2).begin();

@@ -19,6 +19,8 @@ use rove_tests::{Cluster, PATIENCE, Server, alice_and_bob, answered, sign_up, un
 use serde_json::{Value, json};
 use tokio::task::block_in_place;
 
+use crate::backend::App;
+
 /// A healthy cluster has only zeros in this panel.
 const QUIET_PANEL: &str = "Refusals";
 
@@ -119,17 +121,29 @@ async fn every_panel_and_every_alert_has_data_in_prometheus() {
     let (at_alice, at_bob) = (alice.open_conversation(id).await.unwrap(), bob.open_conversation(id).await.unwrap());
     let posting = Posting::start(&[&at_alice, &at_bob], 1);
 
+    let app = App::create(cluster.node(1), "shop");
+    app.conversation(cluster.node(1), "order", &[]).await;
+
     let dashboard: Value = serde_json::from_str(&fs::read_to_string(docs("dashboard.json")).unwrap()).unwrap();
     let panels = dashboard["panels"].as_array().unwrap();
     assert!(panels.len() >= 12);
     for panel in panels {
-        let queries: Vec<_> =
-            panel["targets"].as_array().unwrap().iter().map(|it| it["expr"].as_str().unwrap()).collect();
+        let queries: Vec<_> = panel["targets"]
+            .as_array()
+            .unwrap()
+            .iter()
+            .map(|it| it["expr"].as_str().unwrap().replace("$job", "rove"))
+            .collect();
         for query in &queries {
             prometheus.largest(query).await;
         }
         if panel["title"] != QUIET_PANEL {
-            until(&format!("load in {}", panel["title"]), async || prometheus.largest(queries[0]).await > 0.0).await;
+            until(&format!("load in {}", panel["title"]), async || {
+                app.must(cluster.node(1), "POST conversations/order/messages", serde_json::json!({ "text": "paid" }))
+                    .await;
+                prometheus.largest(&queries[0]).await > 0.0
+            })
+            .await;
         }
     }
 
@@ -173,15 +187,22 @@ async fn histograms_count_posts_and_live_events_and_the_process_is_described() {
     }
     let deliveries = async || metric(&server, "rove_delivery_duration_seconds_count").await;
     // A client repeats its posts after a reconnect.
-    let timed = metric(&server, "rove_post_duration_seconds_count").await;
-    assert!((3..=metric(&server, "rove_posts_total").await).contains(&timed), "{timed}");
+    let timed = metric(&server, r#"rove_post_duration_seconds_count{via="session"}"#).await;
+    assert!((3..=metric(&server, r#"rove_posts_total{via="session"}"#).await).contains(&timed), "{timed}");
     // Bob's stream begins after these events, so the time since then is not the node's delay.
     let at_bob = bob.open_conversation(id).await.unwrap();
     wait_for_events(&at_bob, rove_client::ids::Seq(3)).await;
     let seq = say(&at_alice, "four").await;
     tokio::join!(wait_for_events(&at_alice, seq), wait_for_events(&at_bob, seq));
     assert!((2..=seq.0 + 1).contains(&deliveries().await), "all events for Alice at most, and one for Bob");
-    for name in ["post", "delivery", "log_sync", "apply"] {
+    assert!(sample(&server, r#"rove_post_duration_seconds_sum{via="session"}"#).await > 0.0);
+    let app = App::create(&server, "shop");
+    app.conversation(&server, "order", &[]).await;
+    app.must(&server, "POST conversations/order/messages", serde_json::json!({ "text": "paid" })).await;
+    for name in ["rove_posts_total", "rove_post_duration_seconds_count"] {
+        assert!(metric(&server, &format!("{name}{{via=\"http\"}}")).await > 0, "{name}");
+    }
+    for name in ["delivery", "log_sync", "apply"] {
         assert!(sample(&server, &format!("rove_{name}_duration_seconds_sum")).await > 0.0, "{name}");
     }
 

@@ -33,6 +33,11 @@ const IN_TESTS: &[(&str, &str, &str)] = &[
     ("cluster wait --nodes", "nodes/wait.rs", "wait_for_more_nodes_ends_when_the_new_one_votes"),
     ("doctor", "operating/doctor.rs", "doctor_finds_faults_in_the_settings_and_files_of_a_new_node"),
     ("cluster invite --replace", "nodes/join.rs", "lost_nodes_are_replaced_and_the_first_founds_no_second_cluster"),
+    ("admin key --expires --scopes", "operating/keys.rs", "an_admin_key_opens_only_its_scopes_on_every_node"),
+    ("admin explain", "operating/insight.rs", "explain_names_a_slow_moderator"),
+    ("admin top", "operating/insight.rs", "top_finds_one_noisy_key_among_a_thousand_quiet_accounts"),
+    ("admin group --at", "operating/undo.rs", "a_wrong_purge_is_cancelled_or_undone_from_a_backup"),
+    ("admin group --files", "operating/undo.rs", "a_wrong_purge_is_cancelled_or_undone_from_a_backup"),
     ("cluster trust", "nodes/old_disk.rs", "an_operator_can_trust_a_disk_that_no_other_node_confirms"),
 ];
 /// Commands that backup/rehearsal.rs and nodes/spread/backup.rs read from the page, and run.
@@ -118,9 +123,9 @@ fn every_command_of_the_page_is_run_by_a_script_or_a_test() {
     assert!(page.contains("`--force`"));
     for (command, file, test) in IN_TESTS.iter().chain([&FORCED]) {
         let source = read(Path::new("tests/e2e").join(file));
-        let arguments = command.split(' ').skip(1).map(|argument| format!("\"{argument}\""));
-        let body = body(&source, test);
-        assert!(arguments.clone().all(|argument| body.contains(&argument)), "{test} does not run {command}");
+        let quoted: Vec<_> =
+            body(&source, test).split('"').skip(1).step_by(2).flat_map(|text| text.split(' ')).collect();
+        assert!(command.split(' ').skip(1).all(|word| quoted.contains(&word)), "{test} does not run {command}");
     }
     // The page calls no other programs than these.
     for line in on_page.iter().filter(|line| command(line).is_none()) {
@@ -128,7 +133,7 @@ fn every_command_of_the_page_is_run_by_a_script_or_a_test() {
             assert!(read("tests/e2e/backup/damage.rs").contains(sql.trim_matches('\'')), "no test runs {line}");
             continue;
         }
-        let for_admin = line.contains("openssl rand -hex 32 > admin-token") || line.contains("cat admin-token");
+        let for_admin = line.contains("cat admin-key");
         let program = line.split(' ').take(2).collect::<Vec<_>>().join(" ");
         let for_install = !line.starts_with("curl ") && installs.contains(&program) || program == "rustup target";
         assert!(for_admin || for_install || line.starts_with("curl ") && line.ends_with("/readyz"), "{line}");

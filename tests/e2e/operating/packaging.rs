@@ -136,10 +136,10 @@ fn a_node_that_waits_for_the_others_has_started_for_systemd() {
     };
     let node = Killed(program(&["serve", "--init", "--shared", "shared"]).spawn().unwrap());
     let notifications = systemd.until("READY=1");
-    assert!(notifications.contains("STATUS=waits for node 2"), "{notifications}");
+    assert!(notifications.contains("STATUS=waits to be added"), "{notifications}");
     let health = program(&["health"]).output().unwrap();
     let error = String::from_utf8_lossy(&health.stderr);
-    assert!(health.status.code() == Some(1) && error.contains("waits for node 2"), "{error}");
+    assert!(health.status.code() == Some(1) && error.contains("cluster init"), "{error}");
     let live = program(&["health", "--live"]).output().unwrap();
     assert!(live.status.success(), "{live:?}");
     // The watchdog is fed during the start too.

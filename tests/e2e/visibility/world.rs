@@ -259,7 +259,7 @@ impl World {
                     .report(Report { conversation, account, messages: vec![seq], reason, comment })
                     .await?;
             }
-            Step::Purge => _ = admin(&self.server, &["purge", "--before", &self.purge_before, "--yes"]),
+            Step::Purge => _ = admin(&self.server, &["purge", "--before", &self.purge_before, "--yes", "--now"]),
             Step::EraseAccount(who) => self.erase(who).await,
             Step::LaptopOnline(who, is_online) => self.person(who).set_laptop_online(is_online).await,
             Step::LaptopReads(who) => {

@@ -84,10 +84,7 @@ async fn a_node_that_waits_for_its_cluster_answers_health_checks() {
     let dir = tempfile::tempdir().unwrap();
     let mut cluster = Cluster::start(dir.path());
     cluster.kill_all();
-    // With empty data directories, the nodes form a new cluster.
-    for node in cluster.ids() {
-        crate::nodes::opening::erase(cluster.node_mut(node));
-    }
+    crate::nodes::opening::start_over(&mut cluster);
     let first = cluster.node(1).begin();
     let ask = |path: &str| tokio::task::block_in_place(|| curl_get(cluster.node(1), path));
     until("an answer of node 1", async || ask("/healthz").0 != 0).await;

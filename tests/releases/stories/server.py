@@ -61,6 +61,8 @@ def cluster(release: Path, folder: Path, size: int) -> Iterator[list[Server]]:
     programs.run("rove-server", "pki", "ca", "--cluster", "test", "--out", "ca")
     peers = {number: free_port() for number in range(1, size + 1)}
     nodes = [Server(programs, number, peers) for number in peers]
+    # An older release lacks the command, and founds its cluster by itself.
+    nodes[0].operate("cluster init", check=False)
     with ExitStack() as running:
         for node in nodes:
             running.enter_context(node.cleanup)

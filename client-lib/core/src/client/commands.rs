@@ -34,10 +34,8 @@ impl Client {
             Command::SetNetwork(name) => link.set_network(name),
             Command::NetworkChanged => link.network_reported(io),
             Command::NetworkNoticed => link.network_noticed(io),
-            Command::SetNodes(nodes) => {
-                io.write(Change::Nodes(nodes));
-                return io.done_when_stored(call, Answer::Done);
-            }
+            Command::HearPins(pins) => link.hear_pins(io, &account.row().server, &pins),
+            Command::SetNodes(nodes) => return store_nodes(io, call, nodes),
 
             Command::SignUp(credentials) => return account.enter(io, call, true, credentials),
             Command::LogIn(credentials) => return account.enter(io, call, false, credentials),
@@ -118,4 +116,9 @@ impl Client {
         }
         io.done(call, Ok(Answer::Done));
     }
+}
+
+fn store_nodes(io: &mut super::io::Io, call: CallId, nodes: Vec<String>) {
+    io.write(Change::Nodes(nodes));
+    io.done_when_stored(call, Answer::Done);
 }

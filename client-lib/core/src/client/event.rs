@@ -274,6 +274,8 @@ pub enum Command {
     Upload(ConversationId, FileRef),
     /// Store the nodes of the cluster, best first.
     SetNodes(Vec<String>),
+    /// Takes the keys that the server has announced over HTTP.
+    HearPins(Box<rove_protocol::message::Pins>),
     /// Change the keys of end-to-end encryption.
     Keys(KeysCommand),
     /// A step of linking or recovery.
@@ -342,6 +344,11 @@ pub enum Action {
         id: KnockId,
         node: String,
         carrier: Carrier,
+    },
+    /// From now on, accept only the pins of this address. A TLS session of another key must not be
+    /// resumed, and its HTTP connections not be used again.
+    Trust {
+        address: String,
     },
     /// End a connection, or an attempt to connect.
     Disconnect {

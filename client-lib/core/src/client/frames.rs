@@ -31,7 +31,7 @@ impl Client {
         let (mut read, mut moved) = (None, false);
         // A frame may end its stream.
         while let Some((connection, frame)) = self.io.next_frame(id)? {
-            let Self { io, link, conversations, outages, .. } = self;
+            let Self { io, link, account, conversations, outages, .. } = self;
             match frame {
                 Frame::Control(ControlDown::Welcome(welcome), _) if welcome.minor < OLDEST_MINOR => {
                     if let Some(outage) = link.refuse_old_node(io, connection, &welcome) {
@@ -51,6 +51,7 @@ impl Client {
                 Frame::Control(ControlDown::ProfilesChanged(changed), _) => {
                     conversations.base.table.profiles_mut().changed(&changed);
                 }
+                Frame::Control(ControlDown::Pins(pins), _) => link.hear_pins(io, &account.row().server, &pins),
                 Frame::Control(ControlDown::GoAway(going), _) => link.going_away(io, connection, &going),
                 Frame::Control(ControlDown::Closed(closed), _) => link.refused(io, connection, closed.code),
                 Frame::Inbox(InboxDown::Closed(closed)) => {

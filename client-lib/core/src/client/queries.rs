@@ -76,6 +76,11 @@ impl Client {
         self.link.nodes()
     }
 
+    /// Returns the server's `address` with the pins that count now.
+    pub fn trusted_address(&self, address: &str) -> String {
+        self.io.decisions.pins.applied_to(address)
+    }
+
     /// Returns the route of a call of the HTTP API. It begins at the nodes that the app names, in
     /// `own`, and has two more. `random` is any uniformly distributed number.
     pub fn route(&self, request: &HttpRequest, own: Vec<String>, random: u64) -> Route {

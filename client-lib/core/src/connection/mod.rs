@@ -8,3 +8,4 @@ pub mod knock;
 pub mod lifecycle;
 pub mod nodes;
 pub mod path;
+pub mod pins;

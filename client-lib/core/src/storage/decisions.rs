@@ -1,4 +1,5 @@
-//! The decisions of the user that the server may lack: after a restore, or during a logout.
+//! The decisions of the user that the server may lack: after a restore, or during a logout. The
+//! same record has the server's keys that the device has decided to trust.
 //!
 //! A removal of a device is final, so the client repeats it. Another device may have ended a block
 //! in the time that the server has lost, so the client only warns about a missing block.
@@ -7,6 +8,7 @@ use bytes::Bytes;
 use rove_protocol::ids::{AccountId, DeviceId};
 use rove_protocol::wire::{Reader, Wire};
 
+use crate::connection::pins::AnnouncedPins;
 use crate::encryption::{Many, PublicKey, RemovedLeaves, stored};
 use crate::types::DeviceDetails;
 
@@ -28,8 +30,9 @@ pub(crate) struct Decisions {
     pub(crate) undone_blocks: Many<AccountId>,
     /// True from the start of a logout until the store is empty.
     pub(crate) is_logging_out: bool,
+    pub(crate) pins: AnnouncedPins,
 }
-stored!(Decisions { removed, checked, doubted_blocks, undone_blocks } added { is_logging_out });
+stored!(Decisions { removed, checked, doubted_blocks, undone_blocks } added { is_logging_out, pins });
 
 /// When the account was last known to have no removed device.
 #[derive(Debug, Clone, Copy)]

@@ -213,7 +213,8 @@ pub struct Loaded {
     pub nodes: Vec<String>,
     /// The networks on which UDP did not work last time, newest first.
     pub networks_without_udp: Vec<String>,
-    /// The removed devices, the undone blocks and a logout, encoded; empty if there never were any.
+    /// The removed devices, the undone blocks, a logout and the announced pins, encoded; empty if
+    /// there never were any.
     pub decisions: Bytes,
     /// The highest local id that was ever assigned.
     pub last_local: u64,
@@ -227,6 +228,11 @@ impl Loaded {
     /// instead of starting a client with it.
     pub fn is_logging_out(&self) -> bool {
         super::decisions::Decisions::decode(self.decisions.clone()).is_logging_out
+    }
+
+    /// Returns the server's `address` with the pins that count for this store.
+    pub fn trusted_address(&self, address: &str) -> String {
+        super::decisions::Decisions::decode(self.decisions.clone()).pins.applied_to(address)
     }
 }
 

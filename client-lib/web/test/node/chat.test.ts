@@ -68,6 +68,21 @@ test("a server with another key or an unknown issuer is refused", { timeout }, a
   await closedAfter(t, Client.signUp(server.address, "alice", PASSWORD));
 });
 
+test("a closed store follows the change to the spare key", { timeout }, async (t) => {
+  const server = (await startCluster(t, { nodes: 1 }))[0]!;
+  await server.operate("cluster rotate spare --out spare.key");
+  const store = temporaryDirectory();
+  const before = await closedAfter(t, Client.signUp(server.address, "alice", PASSWORD, { store }));
+  await (await (await before.createGroup("Before", [])).send("old key")).posted();
+  await before.close();
+  await server.operate("cluster rotate tls --key spare.key");
+  await assert.rejects(Client.signUp(server.address, "bob", PASSWORD), /pin|certificate/);
+
+  const after = await closedAfter(t, Client.open({ store }));
+  await (await (await after.createGroup("After", [])).send("new key")).posted();
+  assert.equal((await after.devices()).length, 1);
+});
+
 test("a message that was queued offline is sent after reopening", { timeout }, async (t) => {
   const server = await startServer(t);
   const bob = await Terminal.signUp(server, "bob");

@@ -79,6 +79,11 @@ export class Server {
     return this;
   }
 
+  /** Runs `rove-server` in the directory of a node of a cluster, with its configuration. */
+  async operate(words: string): Promise<void> {
+    await run(program("rove-server"), [...words.split(" "), "--config", "rove.toml"], { cwd: this.dir });
+  }
+
   /** Sends SIGKILL, and waits for the end of the process. */
   async kill(): Promise<void> {
     if (this.#process?.kill("SIGKILL")) await once(this.#process, "exit");
@@ -158,5 +163,6 @@ export async function startCluster(scope: Scope, options: ClusterOptions = {}): 
     return new Server(scope, dir, () => ["serve", "--config", config], options);
   };
   const servers = await Promise.all(ids.map(prepare));
+  if (nodes > 1) await command(program("rove-server"), "cluster init --config 1/rove.toml");
   return Promise.all(servers.map((server) => server.start()));
 }

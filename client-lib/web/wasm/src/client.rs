@@ -233,7 +233,7 @@ impl Client {
                     "type": "connect",
                     "connection": connection,
                     "origin": origin,
-                    "server": &self.origin.server,
+                    "server": core.trusted_address(&self.origin.server),
                     "carrier": carrier,
                 });
             }
@@ -259,8 +259,7 @@ impl Client {
                 return Some(record! { "type": "listen", "stream": base + stream.0, "on": on });
             }
             Action::Transfer { id, request } => {
-                let target =
-                    |path, bearer| Show::<app::Target>::show(&self.target(core.nodes().home_first(), path, bearer));
+                let target = |path, bearer| Show::<app::Target>::show(&self.target(core, path, bearer));
                 return Some(transfers::transfer(base + id.0, request, target));
             }
             Action::AbortTransfer(id) => {
@@ -282,7 +281,8 @@ impl Client {
                 let (id, url) = (base + id.0, self.origin.of(&node));
                 return Some(record! { "type": "knock", "knock": id, "node": node, "origin": url, "waitMs": KNOCK_MS });
             }
-            Action::Note(_) => {}
+            // Each connection and request names its pins.
+            Action::Trust { .. } | Action::Note(_) => {}
         }
         None
     }
@@ -317,9 +317,8 @@ impl Client {
         nodes.iter().map(|node| self.origin.of(node)).collect()
     }
 
-    /// `nodes` are the other nodes to try.
-    pub(crate) fn target(&self, nodes: Vec<String>, path: String, bearer: String) -> Target {
-        (self.origins(nodes), path, self.origin.server.clone(), bearer)
+    pub(crate) fn target(&self, core: &Core, path: String, bearer: String) -> Target {
+        (self.origins(core.nodes().home_first()), path, core.trusted_address(&self.origin.server), bearer)
     }
 
     /// Asks the nodes in turn until one answers. The idempotency key makes a repeat harmless.
@@ -342,7 +341,7 @@ impl Client {
                 "type": "http",
                 "method": request.method,
                 "url": self.origin.of(&node) + &request.path,
-                "server": &self.origin.server,
+                "server": self.core().trusted_address(&self.origin.server),
                 "headers": headers,
                 "body": request.body.clone(),
                 "silenceMs": silence_ms,

@@ -214,7 +214,10 @@ impl Tabs {
     async fn load(&self) -> Result<Loaded> {
         let mut loaded = store::load(&self.io).await?;
         if loaded.is_logging_out() {
-            self.wipe_after_log_out(loaded.account.as_ref()).await?;
+            self.wipe_after_log_out(
+                loaded.account.as_ref().map(|account| (loaded.trusted_address(&account.server), account)),
+            )
+            .await?;
             loaded = Loaded::default();
         }
         let io = self.io.clone();
@@ -229,12 +232,13 @@ impl Tabs {
         Ok(loaded)
     }
 
-    /// Empties the store. `unrevoked` is the account of a device that the server still has.
-    async fn wipe_after_log_out(&self, unrevoked: Option<&AccountRow>) -> Result<()> {
+    /// Empties the store. `unrevoked` has the address and the account of a device that the server
+    /// still has.
+    async fn wipe_after_log_out(&self, unrevoked: Option<(String, &AccountRow)>) -> Result<()> {
         self.end_client().await;
-        if let Some(account) = unrevoked {
+        if let Some((server, account)) = unrevoked {
             // A full disk must not prevent the logout.
-            _ = store::log_outs::add(&self.io, account).await;
+            _ = store::log_outs::add(&self.io, server, account).await;
         }
         self.wipe(None).await
     }
@@ -292,7 +296,8 @@ impl Tabs {
             self.wipe(Some(writer)).await?;
         }
         let origin = Origin::parse(&handover.map_or_else(|| server.clone(), |handover| handover.address(&server)))?;
-        let entered = self.enter_without_store(origin, server, log_in, secret).await?;
+        let known = handover.map(|handover| handover.for_log_in(&origin.server)).unwrap_or_default();
+        let entered = self.enter_without_store(self.new_client(origin, known)?, server, log_in, secret).await?;
         let mut account = entered.core().account().clone();
         account.user_id = user_id.map(Into::into).or(account.user_id);
         let kept = handover.and_then(|handover| handover.keep(&account, writer));
@@ -315,16 +320,15 @@ impl Tabs {
         Ok(client)
     }
 
-    /// Logs in at `origin`. The account's row names `server`.
+    /// Logs in with a new client. The account's row names `server`.
     async fn enter_without_store(
         &self,
-        origin: Origin,
+        client: Rc<Client>,
         server: String,
         LogIn { device_name, invitation, display_name, .. }: LogIn<'_>,
         secret: Secret<'_>,
     ) -> Result<Rc<Client>> {
         let device_name = device_name.unwrap_or(&self.app).to_owned();
-        let client = self.new_client(origin, Loaded::default())?;
         client.has_store.set(false);
         let entered = match secret {
             Secret::NewAccount { handle, password } | Secret::Password { handle, password } => {
@@ -407,8 +411,9 @@ impl Entry<'_> {
         let Some(client) = self.client()?.ok().filter(|client| !client.has_ended()) else { return Ok(true) };
         client.api().begin_log_out(accept).await?;
         let is_revoked = client.api().log_out().await;
-        let unrevoked = if is_revoked { None } else { Some(client.core().account().clone()) };
-        self.tabs.wipe_after_log_out(unrevoked.as_ref()).await?;
+        let account = client.core().account().clone();
+        let server = client.core().trusted_address(&account.server);
+        self.tabs.wipe_after_log_out(if is_revoked { None } else { Some((server, &account)) }).await?;
         Ok(is_revoked)
     }
 

@@ -3,9 +3,9 @@
 //!
 //! Each data directory has a random id ([`StoreId`]) and counts its boots.
 //!
-//! 1. A cluster is formed once. When a node has heard from all configured nodes, and none of them
-//!    belongs to a cluster, it writes the first [`MemberMap`], which contains the data directory of
-//!    each member.
+//! 1. A cluster is founded once, by the node on which the operator runs `cluster init`. When that
+//!    node has heard from all configured nodes, and none of them belongs to a cluster, it writes
+//!    the first [`MemberMap`], which contains the data directory of each member.
 //! 2. Later maps come from the replicated directory (partition 0), or from a peer with a newer one.
 //!    A node accepts a peer's map only if the map contains the node's own data directory, because
 //!    no other cluster knows its id.
@@ -210,15 +210,14 @@ pub struct Formation {
 }
 
 impl Formation {
-    /// Continues from the stored record. `nodes` are the configured nodes.
+    /// Continues from the stored record, or founds a cluster of `nodes`, the configured nodes.
     pub fn new(me: Identity, nodes: Vec<NodeId>, record: Record) -> Self {
-        let mut formation = Self { may_found: true, ..Self::joining(me, nodes, record) };
-        // A node without peers forms a cluster at once.
-        formation.form_if_complete();
+        let mut formation = Self::joining(me, nodes, record);
+        formation.set_founding(true);
         formation
     }
 
-    /// Like [`Formation::new`], for a node whose cluster exists. With an empty data directory, the
+    /// Like [`Formation::new`], for a node that founds nothing. With an empty data directory, the
     /// node waits until a peer sends a map that contains it.
     pub fn joining(me: Identity, mut nodes: Vec<NodeId>, record: Record) -> Self {
         nodes.sort_unstable();
@@ -238,6 +237,12 @@ impl Formation {
 
     pub fn may_found(&self) -> bool {
         self.may_found
+    }
+
+    /// Sets whether this node writes the first map. A node without peers does so at once.
+    pub fn set_founding(&mut self, may_found: bool) {
+        self.may_found = may_found;
+        self.form_if_complete();
     }
 
     pub fn introduction(&self) -> Introduction {

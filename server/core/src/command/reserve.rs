@@ -23,6 +23,8 @@ impl ConversationCommand {
             Self::Gate { .. }
             | Self::PushSettled { .. }
             | Self::LateCalls { .. }
+            | Self::Hold { .. }
+            | Self::RemoveMessage { .. }
             | Self::EventTable { .. }
             | Self::Block { .. }
             | Self::CloseReport { .. }

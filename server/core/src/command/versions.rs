@@ -52,7 +52,9 @@ impl ConversationCommand {
             },
             Self::EventTable { .. } | Self::Group { .. } | Self::Audit { .. } => WITH_BACKENDS,
             Self::App { change, .. } => change.needs_version(),
-            Self::LateCalls { .. } | Self::EraseOld { .. } => WITH_SAFE_DEFAULTS,
+            Self::LateCalls { .. } | Self::EraseOld { .. } | Self::Hold { .. } | Self::RemoveMessage { .. } => {
+                WITH_SAFE_DEFAULTS
+            }
             Self::SweepBacklog { .. } => WITH_BACKLOG_SWEEP,
             Self::SkipOld { command, .. } => command.needs_version().max(WITH_SAFE_DEFAULTS),
             Self::Since { version, command } => command.needs_version().max(*version).max(WITH_TEAMS),

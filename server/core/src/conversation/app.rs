@@ -239,6 +239,18 @@ impl<'t, 'a, S: StateRead> AppGroups<'t, 'a, S> {
         Ok(ConversationOutcome::Done)
     }
 
+    pub(crate) fn remove_message(&mut self, id: ConversationId, seq: Seq) -> Result<ConversationOutcome, ReadError> {
+        let operator = Actor { account: AccountId(0), device: rove_protocol::ids::DeviceId(0) };
+        match self.tx.find_conversation(id)? {
+            None => Ok(failed(ErrorCode::NotFound)),
+            Some(row) if row.is_deleted() => Ok(ConversationOutcome::Done),
+            Some(row) => {
+                let end = End::of(row);
+                self.delete_for_app(operator, id, end, seq)
+            }
+        }
+    }
+
     fn delete_for_app(
         &mut self,
         actor: Actor,

@@ -53,6 +53,8 @@ pub(super) mod table {
     pub(super) const TAGGED: u8 = 41;
     pub(super) const OPEN_GROUP: u8 = 42;
     pub(super) const LATE_CALL: u8 = 43;
+    pub(super) const HOLDS: u8 = 44;
+    pub(super) const HELD: u8 = 45;
     /// Describes one replica, so apply never writes it.
     pub(super) const MARK: u8 = 250;
 }
@@ -339,6 +341,21 @@ pub(crate) fn report(partition: PartitionId, number: MessageId) -> Vec<u8> {
 /// Returns the range `[from, to)` of the reports after a number.
 pub(crate) fn reports(partition: PartitionId, after: MessageId) -> (Vec<u8>, Vec<u8>) {
     (report(partition, MessageId(after.0.saturating_add(1))), key(partition, table::REPORT + 1, &[]))
+}
+
+pub(crate) fn holds(partition: PartitionId) -> Vec<u8> {
+    key(partition, table::HOLDS, &[])
+}
+
+/// Returns the key of the copy that a legal hold has kept of an event. It ends like that of the event.
+pub(crate) fn held(partition: PartitionId, id: ConversationId, seq: Seq) -> Vec<u8> {
+    key(partition, table::HELD, &[&id.0, &seq.0.to_be_bytes()])
+}
+
+/// Returns the range `[from, to)` of the copies, or of those after one.
+pub(crate) fn held_after(partition: PartitionId, after: Option<(ConversationId, Seq)>) -> (Vec<u8>, Vec<u8>) {
+    let next = |(id, seq): (ConversationId, Seq)| held(partition, id, Seq(seq.0.saturating_add(1)));
+    (after.map_or_else(|| key(partition, table::HELD, &[]), next), key(partition, table::HELD + 1, &[]))
 }
 
 pub(crate) fn leaves(partition: PartitionId, account: AccountId) -> Vec<u8> {

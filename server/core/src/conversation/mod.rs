@@ -33,6 +33,7 @@ mod membership;
 mod posts;
 pub mod read;
 mod records;
+pub mod recovery;
 mod rows;
 pub mod search;
 mod services;
@@ -48,8 +49,8 @@ use crate::store::StoreError;
 use crate::versioned::VersionedError;
 
 pub use erasure::{
-    Backlog, ErasureStep, PurgeCount, PurgeStep, RetentionStep, backlog, backlog_step, blank, erasure_step, purge_step,
-    retention_step,
+    Backlog, ErasureStep, HoldsRow, PurgeCount, PurgeStep, RetentionStep, backlog, backlog_step, blank, erasure_step,
+    held_copies, holds, purge_step, retention_step,
 };
 pub(crate) use keys::is_member as is_member_key;
 pub use keys::{

@@ -27,9 +27,16 @@ pub enum Scope {
     Post,
     Act,
     Events,
+    Metrics,
+    Moderate,
+    Settings,
+    Cluster,
 }
 
 impl Scope {
+    /// The scopes of the admin API.
+    pub const ADMIN: [Self; 4] = [Self::Metrics, Self::Moderate, Self::Settings, Self::Cluster];
+    /// The scopes of backends.
     pub const ALL: [Self; 7] =
         [Self::Users, Self::Tokens, Self::Read, Self::Conversations, Self::Post, Self::Act, Self::Events];
 
@@ -42,6 +49,10 @@ impl Scope {
             Self::Post => "post",
             Self::Act => "act",
             Self::Events => "events",
+            Self::Metrics => "metrics",
+            Self::Moderate => "moderate",
+            Self::Settings => "settings",
+            Self::Cluster => "cluster",
         }
     }
 }
@@ -58,7 +69,25 @@ impl Scopes {
     }
 
     pub fn names(self) -> Vec<&'static str> {
-        Scope::ALL.into_iter().filter(|scope| self.has(*scope)).map(Scope::name).collect()
+        Scope::ALL.into_iter().chain(Scope::ADMIN).filter(|scope| self.has(*scope)).map(Scope::name).collect()
+    }
+
+    pub fn of(scopes: &[Scope]) -> Self {
+        Self(scopes.iter().fold(0, |bits, scope| bits | 1 << *scope as u32))
+    }
+
+    /// Reads names of `known` between commas or spaces.
+    pub fn parse(text: &str, known: &[Scope]) -> Result<Self, UnknownScope> {
+        let all = Self::of(known);
+        let mut bits = 0;
+        for name in text.split(|c: char| c == ',' || c.is_whitespace()).filter(|name| !name.is_empty()) {
+            bits |= match known.iter().find(|scope| scope.name().eq_ignore_ascii_case(name)) {
+                Some(scope) => 1 << *scope as u32,
+                None if name.eq_ignore_ascii_case("all") => all.0,
+                None => return Err(UnknownScope(name.to_owned(), all)),
+            };
+        }
+        if bits == 0 { Err(UnknownScope(text.to_owned(), all)) } else { Ok(Self(bits)) }
     }
 }
 
@@ -69,28 +98,18 @@ impl fmt::Display for Scopes {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("there is no scope {0:?}; give `all`, or some of {all}", all = Scopes::ALL)]
-pub struct UnknownScope(String);
+#[error("there is no scope {0:?}; give `all`, or some of {1}")]
+pub struct UnknownScope(String, Scopes);
 
 impl FromStr for Scopes {
     type Err = UnknownScope;
 
-    /// Reads names between commas or spaces.
     fn from_str(text: &str) -> Result<Self, UnknownScope> {
-        let mut bits = 0;
-        for name in text.split(|c: char| c == ',' || c.is_whitespace()).filter(|name| !name.is_empty()) {
-            let scope = Scope::ALL.into_iter().find(|scope| scope.name().eq_ignore_ascii_case(name));
-            bits |= match scope {
-                Some(scope) => 1 << scope as u32,
-                None if name.eq_ignore_ascii_case("all") => Self::ALL.0,
-                None => return Err(UnknownScope(name.to_owned())),
-            };
-        }
-        if bits == 0 { Err(UnknownScope(text.to_owned())) } else { Ok(Self(bits)) }
+        Self::parse(text, &Scope::ALL)
     }
 }
 
-/// A key for the routes under `/v1/app/`.
+/// A key for the routes under `/v1/app/`, or for the admin API.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AppKeyRow {
     pub key: Digest,
@@ -232,7 +251,8 @@ mod tests {
         let read = |text: &str| text.parse::<Scopes>().map(|scopes| (scopes.0, scopes.to_string()));
         assert_eq!(read(" Events, users,"), Ok((0b100_0001, "users,events".to_owned())));
         assert_eq!(read("all"), Ok((0b111_1111, "users,tokens,read,conversations,post,act,events".to_owned())));
-        assert_eq!(read("post user"), Err(UnknownScope("user".to_owned())));
+        assert_eq!(read("post user"), Err(UnknownScope("user".to_owned(), Scopes::ALL)));
+        assert!(read("cluster").is_err() && Scopes::parse("read", &Scope::ADMIN).is_err());
         assert!(read(",").is_err());
     }
 }

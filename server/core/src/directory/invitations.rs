@@ -27,6 +27,8 @@ pub const INVITATIONS: usize = 64;
 pub const CLAIM_MS: u64 = 7 * DAY_MS;
 
 const VERSION: u8 = 1;
+/// The expiry of a revoked invitation. So a node of 0.1.2 refuses it too.
+const REVOKED: u64 = 0;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Invitations {
@@ -44,6 +46,16 @@ struct Invitation {
     /// it cannot replace the replacement.
     replaces: Option<(NodeId, u32)>,
     claim: Option<(NodeId, StoreId)>,
+}
+
+/// An invitation that can still bring a node into the cluster.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct OpenInvitation {
+    pub secret: Digest,
+    pub expires_ms: u64,
+    pub replaces: Option<NodeId>,
+    /// The node that has the keys, but has not started yet.
+    pub used_by: Option<NodeId>,
 }
 
 /// The reason why invitations cannot be created.
@@ -73,6 +85,8 @@ pub enum ClaimError {
     Unknown,
     #[error("the token has expired")]
     Expired,
+    #[error("the token was revoked")]
+    Revoked,
     #[error("the token was already used, by node {0}")]
     Used(NodeId),
     #[error("the token was made to replace node {0}, which has been replaced or removed since")]
@@ -96,7 +110,7 @@ impl Invitation {
     /// Returns whether the invitation can still bring a node into the cluster.
     fn is_open(&self, map: &MemberMap, now_ms: u64) -> bool {
         let longer = if self.claim.is_some() { CLAIM_MS } else { 0 };
-        self.has_place(map) && now_ms < self.expires_ms.saturating_add(longer)
+        self.has_place(map) && self.expires_ms != REVOKED && now_ms < self.expires_ms.saturating_add(longer)
     }
 }
 
@@ -165,6 +179,7 @@ impl Invitations {
                 return Err(ClaimError::Used(node));
             }
             (None, Some((node, _))) if !invitation.has_place(map) => return Err(ClaimError::Obsolete(node)),
+            _ if invitation.expires_ms == REVOKED => return Err(ClaimError::Revoked),
             _ if !invitation.is_open(map, now_ms) => return Err(ClaimError::Expired),
             (Some((node, _)), _) => return Ok((node, None)),
             (None, Some((node, _))) => node,
@@ -173,6 +188,26 @@ impl Invitations {
         let mut next = Self { version: self.version + 1, list: self.list.clone() };
         next.list[position].claim = Some((node, store));
         Ok((node, Some(next)))
+    }
+
+    pub fn open(&self, map: &MemberMap, now_ms: u64) -> Vec<OpenInvitation> {
+        let describe = |invitation: &Invitation| OpenInvitation {
+            secret: invitation.secret,
+            expires_ms: invitation.expires_ms,
+            replaces: invitation.replaces.map(|(node, _)| node),
+            used_by: invitation.claim.map(|(node, _)| node),
+        };
+        self.list.iter().filter(|invitation| invitation.is_open(map, now_ms)).map(describe).collect()
+    }
+
+    /// Returns the list in which the invitations with these secrets admit no node.
+    #[must_use]
+    pub fn revoke(&self, secrets: &[Digest]) -> Self {
+        let mut list = self.list.clone();
+        for invitation in list.iter_mut().filter(|invitation| secrets.contains(&invitation.secret)) {
+            invitation.expires_ms = REVOKED;
+        }
+        Self { version: self.version + 1, list }
     }
 
     fn next_number(&self, map: &MemberMap) -> Result<NodeId, ChangeError> {

@@ -33,6 +33,7 @@ mod memory;
 pub mod names;
 pub mod policy;
 mod refresh;
+pub mod rotation;
 mod rows;
 mod store;
 pub mod team;

@@ -1,4 +1,5 @@
-//! The settings that the cluster shares, such as who may sign up.
+//! What operators decide for the whole cluster: settings such as who may sign up, keys, legal holds
+//! and planned purges.
 //!
 //! Apply reads none of them (D8). Each node reads its replica of the row when it answers a request.
 //! Each change makes a new version, and the directory accepts one of two changes of the same
@@ -8,6 +9,9 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+use super::backends::AppKeyRow;
+use super::rotation::ClusterKeys;
+use crate::command::hold::Holds;
 use crate::versioned::{self, VersionedError};
 
 const VERSION: u8 = 1;
@@ -23,6 +27,21 @@ pub struct ClusterPolicy {
     /// Whether [`KEEP_DAYS`] applies to all messages. Without it, each new message gets the period
     /// as its expiry. Only an operator can decide this for the messages of an earlier release.
     pub covers_old_messages: bool,
+    pub keys: ClusterKeys,
+    /// The keys of the admin API. They belong to no account.
+    pub admin_keys: Vec<AppKeyRow>,
+    /// Each partition gets a copy for its apply.
+    pub holds: Holds,
+    /// The oldest first.
+    pub purges: Vec<PlannedPurge>,
+}
+
+/// A purge that waits, so that an operator can cancel it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PlannedPurge {
+    /// The messages from before this time are erased.
+    pub before_ms: u64,
+    pub due_ms: u64,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -74,6 +93,14 @@ impl ClusterPolicy {
             next.covers_old_messages = self.covers_old_messages;
         }
         next
+    }
+
+    /// Returns the policy without the work in progress, for a restored cluster. It has none of the
+    /// new keys, and the restore may be meant to undo the purge. `None` if there is no such work.
+    pub fn without_plans(&self) -> Option<Self> {
+        let keys = ClusterKeys { rotation: None, stolen_ca: None, ..self.keys.clone() };
+        let next = Self { keys, purges: Vec::new(), ..self.clone() };
+        (next != *self).then_some(next)
     }
 
     /// Returns whether this policy may replace `before`, the current one of the directory.

@@ -3,6 +3,7 @@
 
 pub(crate) mod earlier;
 mod parts;
+pub(crate) mod recovery;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -71,6 +72,7 @@ pub(super) type Attempt<T> = Result<T, Box<dyn std::error::Error + Send + Sync>>
 pub(super) fn router(node: Node, media: Media, hub: Arc<Hub>) -> Router {
     let lookups = Router::new()
         .route(PERSON, get(find_person).merge(post(add_person)))
+        .route(recovery::LATER_CHANGES, post(recovery::later_changes))
         .merge(earlier::routes())
         .with_state(node.clone());
     Router::new()

@@ -185,7 +185,16 @@ fn write_keys(
     if config.rehearsal {
         tls::make_development_certificate(&cert, &key, host.as_deref()).map_err(BackupError::restore)?;
     } else {
-        let shared = portable::unpack(&manifest.settings_files).map_err(BackupError::Restore)?;
+        let mut shared = portable::unpack(&manifest.settings_files).map_err(BackupError::Restore)?;
+        // Devices forget a key that the cluster has replaced. A damaged newest backup has no key.
+        let newest = repository.settings_files().unwrap_or_default();
+        let key_of =
+            |files: &[(&str, Vec<u8>)]| files.iter().find(|(name, _)| *name == "key.pem").map(|key| key.1.clone());
+        if key_of(&newest).is_some_and(|key| Some(key) != key_of(&shared)) {
+            let is_for_clients = |name: &str| ["cert.pem", "key.pem"].contains(&name);
+            shared.retain(|(name, _)| !is_for_clients(name));
+            shared.extend(newest.into_iter().filter(|(name, _)| is_for_clients(name)));
+        }
         shared.iter().try_for_each(|(name, content)| target.write(name, content))?;
         repository.key.write(&dir.join("backup.key"))?;
     }
@@ -284,6 +293,9 @@ impl Restorer<'_, '_> {
         let adopt = || -> Result<(), Box<dyn std::error::Error>> {
             rows.forget_members()?;
             rows.forget_refresh_tokens()?;
+            if let Some(policy) = rows.policy()?.without_plans() {
+                rows.put_policy(&policy)?;
+            }
             let blocked = rows.blocked()?;
             reconcile(&mut rows, &blocked, state, manifest.partitions.len().try_into()?)?;
             rows.put_restore(&RestoreRow { restored_ms, backup_ms: entry.time_ms })?;

@@ -214,6 +214,24 @@ fn run(args: &RunArgs) -> Result<(), BackupCliError> {
     Ok(())
 }
 
+/// Writes a backup from which the operator can recover what a command is about to erase. The
+/// command continues without one, because it may be meant to free a full disk.
+pub(super) fn before_erasure(config: &ConfigArgs) -> Result<(), BackupCliError> {
+    let dir = config.data_dir()?;
+    let summary = match block_on(ask::<BackupStatus>(&dir, Method::POST, "/v1/backup/run", Some(&Request::default())))?
+    {
+        Ok(status) => block_on(wait(&dir, status.requested))?,
+        Err(error) => Err(error.into()),
+    };
+    say(&match summary {
+        Ok(Summary { number, .. }) => {
+            format!("wrote backup {number}; `admin group recover --backup {number}` reads it")
+        }
+        Err(why) => format!("note: no backup was written first: {why}"),
+    });
+    Ok(())
+}
+
 /// Waits until the node has answered request `number`.
 async fn wait(data_dir: &Path, number: u64) -> Result<Summary, BackupCliError> {
     let mut show = show_progress();
@@ -235,13 +253,24 @@ async fn wait(data_dir: &Path, number: u64) -> Result<Summary, BackupCliError> {
 }
 
 fn open(args: &ReadArgs, patience: Patience) -> Result<Repository, BackupCliError> {
-    if let (Some(url), Some(key)) = (&args.url, &args.key) {
-        args.config.source().use_proxy_for(url)?;
-        return Ok(Repository::open(&args.bucket.destination(url)?, Key::read(key)?, patience)?);
+    open_at(args.url.as_deref().zip(args.key.as_deref()), &args.bucket, &args.config, patience)
+}
+
+/// Opens the backups at a URL with a key file, or else those of the configuration.
+pub(super) fn open_at(
+    given: Option<(&str, &Path)>,
+    bucket: &BucketArgs,
+    config: &ConfigArgs,
+    patience: Patience,
+) -> Result<Repository, BackupCliError> {
+    if let Some((url, key)) = given {
+        config.source().use_proxy_for(url)?;
+        return Ok(Repository::open(&bucket.destination(url)?, Key::read(key)?, patience)?);
     }
-    let advice = "the configuration has no [backup]: give --config of the node that writes backups, or URL and --key";
-    let section = args.config.source().read()?.backup.ok_or_else(|| BackupCliError::Usage(advice.to_owned()))?;
-    args.config.source().use_proxy_for(&section.url)?;
+    let advice =
+        "the configuration has no [backup]: give --config of the node that writes backups, or their URL and --key";
+    let section = config.source().read()?.backup.ok_or_else(|| BackupCliError::Usage(advice.to_owned()))?;
+    config.source().use_proxy_for(&section.url)?;
     Ok(Repository::of(&section, patience)?)
 }
 
@@ -307,4 +336,19 @@ fn verify(args: &VerifyArgs) -> Result<(), BackupCliError> {
          the objects whose content the cluster still has",
         faults.join("; ")
     )))
+}
+
+/// Returns the backup that `--backup` or `--at` names. `None` means the newest.
+pub(super) fn chosen(
+    repository: &Repository,
+    number: Option<u64>,
+    at: Option<&str>,
+) -> Result<Option<u64>, BackupCliError> {
+    let Some(text) = at else { return Ok(number) };
+    let now = jiff::Timestamp::now().to_zoned_datetime(jiff::tz::TimeZone::UTC);
+    let at = rove_input::past(text, &now).map_err(|error| BackupCliError::Usage(format!("--at {text}: {error}")))?;
+    let at_ms = at.timestamp().as_millisecond().unsigned_abs();
+    let newest = repository.backups()?.into_iter().filter(|entry| entry.time_ms <= at_ms).max();
+    let none = || format!("no backup began before {}; see `rove-server backup list`", crate::backup::time(at_ms));
+    newest.map(|entry| Some(entry.number)).ok_or_else(|| BackupCliError::Failed(none()))
 }

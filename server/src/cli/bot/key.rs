@@ -49,18 +49,18 @@ pub(in crate::cli) enum KeyCommand {
         #[command(flatten)]
         bot: BotArgs,
         /// The id from the list, or the key itself
-        #[arg(value_parser = id)]
+        #[arg(value_parser = key_id)]
         key: String,
     },
 }
 
 /// Returns the id of a key, so that the key itself gets into no path and no log.
-fn id(typed: &str) -> Result<String, &'static str> {
+pub(in crate::cli) fn key_id(typed: &str) -> Result<String, &'static str> {
     let typed = rove_input::unquote(typed);
     match typed.strip_prefix(KEY_PREFIX).and_then(digest_of) {
         Some(digest) => Ok(AppKeyRow::id_of(&digest)),
         None if !typed.is_empty() && typed.bytes().all(|byte| byte.is_ascii_hexdigit()) => Ok(typed.to_owned()),
-        None => Err("give an id from `rove-server admin bot key list`, or the whole key"),
+        None => Err("give an id from the list of keys, or the whole key"),
     }
 }
 

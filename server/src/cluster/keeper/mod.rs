@@ -7,7 +7,7 @@
 //! ```
 //!
 //! 1. Before the cluster is formed, the nodes of the configuration introduce themselves to each
-//!    other. When all have done so, each creates the same first map.
+//!    other. When all have done so, the node of `cluster init` creates the first map.
 //! 2. Later maps come from the directory, or from a peer with a newer one.
 //! 3. The keeper saves a new map before anything else uses it. While the disk hangs, the old map
 //!    stays in effect.
@@ -137,6 +137,23 @@ impl MapKeeper {
         // Called once.
         let _ = self.node.set(node);
         self.act();
+    }
+
+    /// See [`Formation::set_founding`].
+    pub(super) fn set_founding(&self, may_found: bool) {
+        let mut formation = self.formation.lock();
+        if formation.may_found() == may_found {
+            return;
+        }
+        let mut next = formation.clone();
+        next.set_founding(may_found);
+        let kept = self.keep(&mut formation, next);
+        drop(formation);
+        match kept {
+            Ok(Kept::NewMap) => self.act(),
+            Ok(Kept::SameMap | Kept::Later) => {}
+            Err(error) => tracing::error!(%error, "the first member map could not be saved"),
+        }
     }
 
     pub(super) fn links(&self) -> Vec<PeerStatus> {

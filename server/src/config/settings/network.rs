@@ -78,11 +78,10 @@ pub(super) const ACME: SettingTable = SettingTable {
 };
 
 const ADMIN_EXAMPLE: &str = r#"
-The admin API for other machines, over HTTPS. Each request must name the token in
-token_file. /metrics is here too.
+The admin API for other machines, over HTTPS. Each request must name a key of
+`rove-server admin key create`. /metrics is here too.
   [admin]
   listen = "127.0.0.1:7685"
-  token_file = "admin-token"
 "#;
 
 pub(super) const ADMIN: SettingTable = SettingTable {
@@ -97,8 +96,8 @@ pub(super) const ADMIN: SettingTable = SettingTable {
             &[row("admin.listen", Plain, Copied, Restart, Harmless)],
         ),
         topic(
-            "The file with the token that each request must name. It is read for each request, so a new token
-             needs no restart.",
+            "A file with a token that opens every route, for tools that provision a node by its files. It is read for
+             each request. Prefer the keys of `admin key create`, which have scopes and work on all nodes.",
             &[row("admin.token_file", SecretFile, Packed("admin-token"), Restart, Harmless)],
         ),
         topic(
@@ -169,8 +168,8 @@ pub(super) const CLUSTER: SettingTable = SettingTable {
             &[row("cluster.key", SecretFile, Assigned, Reload, Harmless)],
         ),
         topic(
-            "Whether a node with an empty data directory forms a new cluster with `peers`, or alone. If false,
-             it waits until an existing cluster adds it.",
+            "Whether a node without other `peers` begins a new server in an empty data directory. `join`,
+             `restore` and the first invitation set it to false. With other peers, only `cluster init` does.",
             &[row("cluster.may_found", Plain, Assigned, Reload, Harmless)],
         ),
         topic(

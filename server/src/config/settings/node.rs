@@ -73,8 +73,13 @@ pub(super) const NODE: SettingTable = SettingTable {
             ],
         ),
         topic(
-            "Pins of the key of the next certificate. Clients learn them together with the current pin.",
+            "Pins of keys that you will put into tls_key yourself. Devices store up to four. `cluster rotate tls`
+             needs none.",
             &[row("next_pins", Pin, Copied, Reload, Harmless)],
+        ),
+        topic(
+            "The pin of spare.key, which replaces a stolen tls_key. `cluster rotate spare` overrides it.",
+            &[row("spare_pin", Pin, Copied, Reload, Harmless)],
         ),
         topic(
             "The file with the bearer token for /metrics, which opens nothing else. It is read for each request.

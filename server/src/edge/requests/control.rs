@@ -84,6 +84,7 @@ async fn dispatch(session: &Arc<Session>, request: Request) -> Reply {
     let is_bulk =
         [Method::PutKeys, Method::PutVault, Method::PutArchive, Method::PutVerifications].contains(&request.method);
     let calls = if is_bulk { 1 } else { 1 + (body.len() / CALL_BYTES) as u64 };
+    session.count_load(None);
     session.edge.hub.limits().call(session.account(), calls, session.node.now_ms())?;
     if let Some(draft) = CommandDraft::decode(session.actor(), request.method, &body)? {
         return changes::answer(session, draft).await;

@@ -62,6 +62,7 @@ pub(in crate::engine) fn run(
             }
             next = if bytes < MAX_WRITE_BYTES { rounds.try_recv().ok() } else { None };
         }
+        let began = std::time::Instant::now();
         synced.before_write(&written_to)?;
         let written = log.write(write)?;
         shared.stats.log_writes.inc();
@@ -71,6 +72,7 @@ pub(in crate::engine) fn run(
             shared.stats.log_syncs.inc();
             shared.stats.log_sync_time_seconds.inc_by(time.as_secs_f64());
             shared.stats.log_sync_duration_seconds.observe(time);
+            shared.stats.delays.note(rove_core::delays::Slow::LogWrite, began.elapsed());
             shared.crash_points.passed(Point::Persisted);
         }
         turns.report(Event::LogWritten { rounds: merged });

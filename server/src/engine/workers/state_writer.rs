@@ -173,6 +173,7 @@ impl StateWriter {
         if let Some(took) = since.as_ref().map(Instant::elapsed) {
             self.shared.stats.apply_time_seconds.inc_by(took.as_secs_f64());
             self.shared.stats.apply_duration_seconds.observe(took);
+            self.shared.stats.delays.note(rove_core::delays::Slow::Apply, took);
         }
         turns.report(Event::Applied { writer: self.number, partitions, rounds: finished_rounds });
         for partition in halted {

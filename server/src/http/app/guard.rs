@@ -22,6 +22,7 @@ use crate::http::extract::{active, bearer};
 use crate::http::files::plain;
 use crate::http::{admitted, admitted_within, request};
 use crate::limits::AccountLimits;
+use crate::metrics::causes::Cause;
 use crate::secrets::{KEY_PREFIX, digest_of};
 
 /// Limit of a body, in bytes. It holds an avatar, or a message with every character escaped.
@@ -71,6 +72,7 @@ pub(super) async fn guard(
             return request::refuse(head, body, error).await;
         }
     };
+    api.node().stats().load.count(Cause { key: Some((backend.key.key, backend.account())), ..Cause::default() });
     let limits = api.hub().limits();
     let count = if load == Load::Piece { AccountLimits::streamed_piece } else { AccountLimits::app_request };
     if let Err(error) = count(limits, backend.account(), api.node().now_ms()) {

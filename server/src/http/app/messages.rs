@@ -180,7 +180,8 @@ pub(super) async fn append(
     }
     let command = command.allowed();
     let is_user = account != backend.account();
-    accepted(backend.api.node().run(&command).await?, |code| match code {
+    let began = backend.api.post_arrived(account, conversation);
+    accepted(backend.api.run_post(conversation, &command, began).await?, |code| match code {
         ErrorCode::NotFound | ErrorCode::Forbidden if is_user => ApiError::new(
             ErrorCode::Forbidden,
             "as: the user may not post here; give it a role with that right, then use a new Idempotency-Key",

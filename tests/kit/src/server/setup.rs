@@ -114,6 +114,12 @@ impl FixedCluster<'_> {
         Ok(address)
     }
 
+    /// Makes node 1 found the cluster when all nodes have started.
+    pub fn found(&self) -> io::Result<()> {
+        let mut init = Command::new(&self.program.0);
+        output_of(init.args(["cluster", "init", "--config"]).arg(self.home(1).join(CONFIG))).map(drop)
+    }
+
     fn table(&self, node: u64, peers: &[SocketAddr]) -> io::Result<String> {
         let own = (1..).zip(peers).find(|(peer, _)| *peer == node);
         let (_, listen) = own.ok_or_else(|| io::Error::other(format!("node {node} is not among its peers")))?;

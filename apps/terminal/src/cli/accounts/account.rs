@@ -112,7 +112,7 @@ async fn earlier_device(at: Option<&Path>) -> Result<Earlier, Failure> {
         // The usual advice is a log-out, which would delete messages and not end the outage.
         (Err(Error::AlreadyLoggedIn), Some(outage)) => Err(Failure::failed(format!(
             "this profile already has an account, which continues when the server can be reached \
-             ({outage}); for another account, use --profile DIR"
+             ({outage}); for another account or address, use --profile DIR"
         ))),
         (earlier, _) => Ok(earlier?),
     }
@@ -120,6 +120,8 @@ async fn earlier_device(at: Option<&Path>) -> Result<Earlier, Failure> {
 
 async fn entered(what: &str, client: Client) {
     tell!("{what} as {} (account {}, device {})", crate::users::own_name(&client), client.account(), client.device());
+    // The first session brings the pins of the spare key and of the next one.
+    _ = target::synced(&client, target::PATIENCE).await;
     client.close().await;
 }
 

@@ -257,7 +257,8 @@ fn shown_text(
 fn event_text(author: &str, stored: &StoredEvent, zone: &TimeZone) -> String {
     let event = &stored.event;
     let time = local(event.time_ms, zone);
-    let author = clean_line(author);
+    let is_by_operator = event.kind == EventKind::Deletion && event.author.0 == 0;
+    let author = clean_line(if is_by_operator { "the operator" } else { author });
     match (event.kind, event.content_type, message(stored)) {
         (EventKind::Message, _, Some((text, attached))) => {
             // Other lines of the text are indented, so that they cannot look like a message from

@@ -203,10 +203,10 @@ impl Io {
         }
     }
 
-    pub(crate) fn put_hello(&mut self, id: StreamId, hello: &Hello) {
+    pub(crate) fn put_hello(&mut self, id: StreamId, hello: &Hello, wants_pins: bool) {
         let times = self.times();
         if let Some(stream) = self.stream(id) {
-            hello.put_frame_with(times, &mut stream.out);
+            hello.put_extended_frame(times, wants_pins, &mut stream.out);
             self.transmit(id);
         }
     }

@@ -5,7 +5,7 @@
 //! again on the same connection.
 
 use rove_protocol::limits;
-use rove_protocol::message::{GoAway, Hello, Welcome};
+use rove_protocol::message::{GoAway, Hello, Pins, Welcome};
 use rove_protocol::registry::{ErrorCode, MINOR};
 use rove_protocol::session::client as machines;
 
@@ -16,6 +16,7 @@ use super::{Link, begin_session, trace_lost};
 use crate::client::io::{Io, Kind, LinkEvent, Output, Session};
 use crate::client::{Action, Answer, CallId, ConnectionId, Early, TraceEvent};
 use crate::connection::nodes::Attempt;
+use crate::connection::pins::{PinChange, pins_of};
 use crate::error::Outage;
 use crate::storage::store::{AccountRow, Change};
 use crate::types::{Carrier, ConnectionState};
@@ -148,7 +149,7 @@ impl Link {
             client: name,
         };
         let stream = io.open_stream(id, Kind::Control(machines::Control::new()));
-        io.put_hello(stream, &hello);
+        io.put_hello(stream, &hello, pins_of(&account.server).next().is_some());
         let foreground = self.foreground;
         if let Some(connection) = self.connections.get_mut(id) {
             connection.control = Some(stream);
@@ -217,6 +218,20 @@ impl Link {
         self.disconnect_all(io);
         if !self.is_stopping() {
             self.connect(io, node, true);
+        }
+    }
+
+    /// Takes the keys that the server at `address` has announced.
+    pub(crate) fn hear_pins(&mut self, io: &mut Io, address: &str, pins: &Pins) {
+        let change = io.decisions.pins.hear(address, pins);
+        if change != PinChange::None {
+            io.write_decisions();
+            io.act(Action::Trust { address: io.decisions.pins.applied_to(address) });
+        }
+        if let Some(current) = &self.connections.current
+            && change == PinChange::ToSpare
+        {
+            self.start_again(io, current.id);
         }
     }
 

@@ -55,7 +55,7 @@ impl Call<'_> {
             self.api.renew(rejected.to_owned()).await?;
         }
         let core = self.client.core();
-        Ok(self.client.target(core.nodes().home_first(), path.to_owned(), core.account().access_token.clone()))
+        Ok(self.client.target(&core, path.to_owned(), core.account().access_token.clone()))
     }
 }
 

@@ -20,10 +20,10 @@ async fn rows(io: &Io) -> Result<Vec<Row>> {
     Scan::within(io, &Table::LogOut.key()).all().await
 }
 
-/// Notes that the device of `account` has logged out.
-pub(crate) async fn add(io: &Io, account: &AccountRow) -> Result<()> {
+/// Notes that the device of `account` has logged out of `server`.
+pub(crate) async fn add(io: &Io, server: String, account: &AccountRow) -> Result<()> {
     let sha256 = |bytes: &[u8]| Sha256::digest(bytes).to_vec();
-    let Some(log_out) = PendingLogOut::new(account.server.clone(), account, sha256) else { return Ok(()) };
+    let Some(log_out) = PendingLogOut::new(server, account, sha256) else { return Ok(()) };
     let mut transaction = Transaction::default();
     for oldest in rows(io).await?.iter().rev().skip(MAX_LOG_OUTS - 1) {
         transaction.delete(&oldest.key);

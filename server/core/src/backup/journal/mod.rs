@@ -41,7 +41,7 @@ impl Lineage {
 /// The order of variants and fields is the format in the backups.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum AccessRecord {
-    SignUp(SignUpAccess),
+    SignUp(Box<SignUpAccess>),
     Account(Box<AccountAccess>),
     Conversation(ConversationAccess),
 }

@@ -44,7 +44,7 @@ impl<S: StateRead> Eraser<'_, '_, S> {
             let event = decoded(&row)?;
             let stub = blank(&event);
             if stub != event {
-                self.tx.replace_event(id, &row, &stub);
+                self.replace(id, &row, &stub)?;
                 Files::new(self.tx).detach(id, &event)?;
             }
         }

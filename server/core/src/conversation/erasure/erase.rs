@@ -81,7 +81,7 @@ impl<S: StateRead> Eraser<'_, '_, S> {
         if rest == message {
             return Ok(());
         }
-        self.tx.replace_event(id, &row, &rest);
+        self.replace(id, &row, &rest)?;
         let (mut dropped, kept) = (files_of(&message), files_of(&rest));
         dropped.retain(|file| !kept.contains(file));
         Files::new(self.tx).detach(id, &Event { extensions: rest.extensions.with_files(&dropped), ..message })

@@ -30,7 +30,7 @@ impl<S: StateRead> Eraser<'_, '_, S> {
                     // A device that lacks the message does not know when the reaction expires.
                     let erased = event.without_text().map(|_| Erased::Deleted(seq));
                     self.record(conversation, None, erased.into_iter().collect())?;
-                    self.erase_reaction(conversation, &row, &event);
+                    self.erase_reaction(conversation, &row, &event)?;
                 }
                 EventRelation::Item if event.kind == EventKind::Commit => {
                     Commits::new(self.tx).prune_commit(conversation, seq)?;

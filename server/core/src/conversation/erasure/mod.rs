@@ -5,6 +5,7 @@ mod deleted_group;
 mod erase;
 mod erase_account;
 mod expiry;
+mod holds;
 mod journal;
 mod old_changes;
 mod purge;
@@ -17,9 +18,11 @@ use crate::store::StateRead;
 
 pub use self::backlog::{Backlog, backlog, backlog_step};
 pub use self::deleted_group::blank;
-pub use self::erase_account::{ErasureStep, erasure_step};
+pub(super) use self::erase_account::STEP_BYTES;
 #[cfg(test)]
-pub(super) use self::erase_account::{STEP_BYTES, STEP_EVENTS};
+pub(super) use self::erase_account::STEP_EVENTS;
+pub use self::erase_account::{ErasureStep, erasure_step};
+pub use self::holds::{HoldsRow, held_copies, holds};
 pub use self::purge::{PurgeCount, PurgeStep, purge_step};
 pub use self::retention::{RetentionStep, retention_step};
 

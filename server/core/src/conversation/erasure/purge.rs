@@ -147,7 +147,7 @@ impl<S: StateRead> Eraser<'_, '_, S> {
             match event.kind.relation() {
                 EventRelation::Item => self.purge_message(id, seq)?,
                 EventRelation::Replaces => self.erase_one(id, seq)?,
-                EventRelation::Annotates => self.erase_reaction(id, &row, &event),
+                EventRelation::Annotates => self.erase_reaction(id, &row, &event)?,
                 EventRelation::Erases => {}
             }
         }

@@ -23,17 +23,20 @@ impl<S: StateRead> Eraser<'_, '_, S> {
         let row = self.tx.event(id, seq)?;
         let event = decoded(&row)?;
         if let Some(stub) = self.stub(&event) {
-            self.tx.replace_event(id, &row, &stub);
+            self.replace(id, &row, &stub)?;
             Files::new(self.tx).detach(id, &event)?;
         }
         Ok(())
     }
 
     /// Erases a reaction, also an empty one.
-    pub(super) fn erase_reaction(&mut self, id: ConversationId, row: &EventRow, reaction: &Event) {
-        if let Some(stub) = reaction.stub() {
-            self.tx.replace_event(id, row, &stub);
-        }
+    pub(super) fn erase_reaction(
+        &mut self,
+        id: ConversationId,
+        row: &EventRow,
+        reaction: &Event,
+    ) -> Result<(), ReadError> {
+        reaction.stub().map_or(Ok(()), |stub| self.replace(id, row, &stub))
     }
 
     /// Removes the text of an event, and that of its last edit.

@@ -171,6 +171,8 @@ impl<'t, 'a, S: StateRead> Applier<'t, 'a, S> {
             Command::Expire { due } => Eraser::new(self.tx).expire(&due)?,
             Command::Purge { before_ms, events } => Eraser::new(self.tx).purge(before_ms, &events)?,
             Command::EraseOld { before_ms, ends } => Eraser::new(self.tx).erase_old(before_ms, &ends)?,
+            Command::Hold { change } => Eraser::new(self.tx).change_holds(change)?,
+            Command::RemoveMessage { conversation, seq } => self.app_groups().remove_message(conversation, seq)?,
             Command::SweepBacklog { step } => Eraser::new(self.tx).sweep_backlog(&step)?,
             Command::Import { import, readers } => self.importer().import(*import, &readers, check)?,
             Command::Vault { actor, change } => Records::new(self.tx).change_vault(actor, change)?,

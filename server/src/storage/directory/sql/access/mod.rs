@@ -106,11 +106,11 @@ impl<C: Deref<Target = Connection>> DirectoryRows<C> {
     /// Returns the present access, if the directory knows the subject.
     pub fn access(&self, subject: AccessSubject) -> Result<Option<AccessRecord>, DirectoryError> {
         Ok(match subject {
-            AccessSubject::SignUp => Some(AccessRecord::SignUp(SignUpAccess {
+            AccessSubject::SignUp => Some(AccessRecord::SignUp(Box::new(SignUpAccess {
                 team: self.team()?,
                 codes: self.codes_of(AccountId(0))?,
                 policy: self.policy()?,
-            })),
+            }))),
             AccessSubject::Account(account) => self.account_access(account)?.map(Box::new).map(AccessRecord::Account),
             AccessSubject::Conversation(_) => None,
         })
