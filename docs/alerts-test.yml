@@ -1,5 +1,5 @@
 # Tests for alerts.yml, for `promtool test rules` (`make verify` runs it). The first test has no
-# problem and no alert. The second one makes each alert fire.
+# problem and no alert. The second one makes the alerts fire, and the others cover outages.
 rule_files: [alerts.yml]
 evaluation_interval: 15s
 
@@ -9,6 +9,7 @@ tests:
     input_series:
       - {series: 'up{job="rove", instance="a"}', values: '1x20 0x2 1x300'}
       - {series: 'rove_node_ready{job="rove", instance="a"}', values: '1x20 _x2 0 1x300'}
+      - {series: 'rove_node_ready{job="rove", instance="b"}', values: '1x320'}
       - {series: 'rove_node_draining{job="rove", instance="a"}', values: '0x18 1x1 _x2 0x300'}
       - {series: 'rove_sessions_told_to_go_total{job="rove", instance="a"}', values: '0x17 0+500x2 _x2 0x300'}
       - {series: 'rove_refused_total{job="rove", instance="a", limit="tcp_connections"}', values: '0x20 3x300'}
@@ -63,11 +64,12 @@ tests:
         eval_time: 80m
         exp_samples: []
 
-  - name: each alert fires, only for the node that has the problem
+  - name: each alert names the cluster and the node that have the problem
     interval: 15s
     input_series:
       - {series: 'up{job="rove", instance="down"}', values: '0x320'}
       - {series: 'rove_node_ready{job="rove", instance="unready"}', values: '0x320'}
+      - {series: 'rove_node_ready{job="rove", instance="b"}', values: '1x320'}
       - {series: 'rove_node_draining{job="rove", instance="draining"}', values: '1x320'}
       - {series: 'rove_sessions_told_to_go_total{job="rove", instance="draining"}', values: '0+5x320'}
       - {series: 'rove_sessions_told_to_go_total{job="rove", instance="minority"}', values: '0+5x320'}
@@ -119,47 +121,119 @@ tests:
       - {series: 'rove_partition_applied_index{job="rove", instance="lags", partition="4"}', values: '0+900x320'}
       - {series: 'rove_snapshots_failed_total{job="rove", instance="sends"}', values: '0+1x320'}
     promql_expr_test:
-      - expr: count by (alertname, instance, partition, peer, node, part) (ALERTS{alertstate="firing"})
+      - expr: count by (alertname, job, instance, partition, peer, node, part) (ALERTS{alertstate="firing"})
         eval_time: 75m
         exp_samples:
-          - {labels: '{alertname="RoveNodeDown", instance="down"}', value: 1}
-          - {labels: '{alertname="RoveNodeNotReady", instance="unready"}', value: 1}
-          - {labels: '{alertname="RoveNodeDraining", instance="draining"}', value: 1}
-          - {labels: '{alertname="RoveSessionsToldToGo", instance="minority"}', value: 1}
-          - {labels: '{alertname="RoveNodeFull", instance="crowded"}', value: 1}
-          - {labels: '{alertname="RoveDiskFills", instance="filling"}', value: 1}
-          - {labels: '{alertname="RoveDiskLow", instance="full"}', value: 1}
-          - {labels: '{alertname="RoveLogLinesDropped", instance="unread"}', value: 1}
-          - {labels: '{alertname="RoveStateRestoring", instance="rotten"}', value: 1}
-          - {labels: '{alertname="RoveHistoryUnreachable", instance="thin"}', value: 1}
-          - {labels: '{alertname="RoveHistoryStillMoving", instance="thin"}', value: 1}
-          - {labels: '{alertname="RoveStateDamaged", instance="rotten-alone"}', value: 1}
-          - {labels: '{alertname="RoveUploadsRefused", instance="tight"}', value: 1}
-          - {labels: '{alertname="RoveFilesMissing", instance="lacks"}', value: 1}
-          - {labels: '{alertname="RoveFilesDamaged", instance="flips"}', value: 1}
-          - {labels: '{alertname="RoveBucketFailing", instance="unplugged"}', value: 1}
-          - {labels: '{alertname="RoveBackendEventsLate", instance="unheard"}', value: 1}
-          - {labels: '{alertname="RoveBackendEventsLost", instance="unheard"}', value: 1}
-          - {labels: '{alertname="RoveBackupOld", instance="unsaved"}', value: 1}
-          - {labels: '{alertname="RoveBackupStopped", instance="unsaved"}', value: 1}
-          - {labels: '{alertname="RoveClusterOutdated", instance="old"}', value: 1}
-          - {labels: '{alertname="RoveClockDoubted", instance="wrong"}', value: 1}
-          - {labels: '{alertname="RoveClockOff", instance="late"}', value: 1}
-          - {labels: '{alertname="RoveClockFar", instance="wrong"}', value: 1}
-          - {labels: '{alertname="RoveCertificateExpires", instance="old"}', value: 1}
-          - {labels: '{alertname="RoveCertificateExpires", instance="late"}', value: 1}
-          - {labels: '{alertname="RoveAcmeFails", instance="late"}', value: 1}
-          - {labels: '{alertname="RoveNodeCertificateExpires", instance="aged"}', value: 1}
-          - {labels: '{alertname="RovePeerAway", instance="cut", peer="2"}', value: 1}
-          - {labels: '{alertname="RovePeerNotReady", instance="told", peer="3"}', value: 1}
-          - {labels: '{alertname="RoveNodeStalls", node="1", part="log"}', value: 1}
-          - {labels: '{alertname="RoveSyncsSlow", node="2"}', value: 1}
-          - {labels: '{alertname="RoveLinkBad", node="1", peer="3"}', value: 1}
-          - {labels: '{alertname="RovePeerFlaps", instance="flaps", peer="4"}', value: 1}
-          - {labels: '{alertname="RoveNoLeader", partition="1"}', value: 1}
-          - {labels: '{alertname="RoveNoLeader", partition="2"}', value: 1}
-          - {labels: '{alertname="RovePartitionHalted", instance="halted", partition="5"}', value: 1}
-          - {labels: '{alertname="RoveElections", partition="3"}', value: 1}
-          - {labels: '{alertname="RoveCommandsRefused", instance="refuses"}', value: 1}
-          - {labels: '{alertname="RoveApplyBehind", instance="lags", partition="4"}', value: 1}
-          - {labels: '{alertname="RoveSnapshotsFail", instance="sends"}', value: 1}
+          - {labels: '{alertname="RoveNodeDown", job="rove", instance="down"}', value: 1}
+          - {labels: '{alertname="RoveNodeNotReady", job="rove", instance="unready"}', value: 1}
+          - {labels: '{alertname="RoveNodeDraining", job="rove", instance="draining"}', value: 1}
+          - {labels: '{alertname="RoveSessionsToldToGo", job="rove", instance="minority"}', value: 1}
+          - {labels: '{alertname="RoveNodeFull", job="rove", instance="crowded"}', value: 1}
+          - {labels: '{alertname="RoveDiskFills", job="rove", instance="filling"}', value: 1}
+          - {labels: '{alertname="RoveDiskLow", job="rove", instance="full"}', value: 1}
+          - {labels: '{alertname="RoveLogLinesDropped", job="rove", instance="unread"}', value: 1}
+          - {labels: '{alertname="RoveStateRestoring", job="rove", instance="rotten"}', value: 1}
+          - {labels: '{alertname="RoveHistoryUnreachable", job="rove", instance="thin"}', value: 1}
+          - {labels: '{alertname="RoveHistoryStillMoving", job="rove", instance="thin"}', value: 1}
+          - {labels: '{alertname="RoveStateDamaged", job="rove", instance="rotten-alone"}', value: 1}
+          - {labels: '{alertname="RoveUploadsRefused", job="rove", instance="tight"}', value: 1}
+          - {labels: '{alertname="RoveFilesMissing", job="rove", instance="lacks"}', value: 1}
+          - {labels: '{alertname="RoveFilesDamaged", job="rove", instance="flips"}', value: 1}
+          - {labels: '{alertname="RoveBucketFailing", job="rove", instance="unplugged"}', value: 1}
+          - {labels: '{alertname="RoveBackendEventsLate", job="rove", instance="unheard"}', value: 1}
+          - {labels: '{alertname="RoveBackendEventsLost", job="rove", instance="unheard"}', value: 1}
+          - {labels: '{alertname="RoveBackupOld", job="rove", instance="unsaved"}', value: 1}
+          - {labels: '{alertname="RoveBackupStopped", job="rove", instance="unsaved"}', value: 1}
+          - {labels: '{alertname="RoveClusterOutdated", job="rove", instance="old"}', value: 1}
+          - {labels: '{alertname="RoveClockDoubted", job="rove", instance="wrong"}', value: 1}
+          - {labels: '{alertname="RoveClockOff", job="rove", instance="late"}', value: 1}
+          - {labels: '{alertname="RoveClockFar", job="rove", instance="wrong"}', value: 1}
+          - {labels: '{alertname="RoveCertificateExpires", job="rove", instance="old"}', value: 1}
+          - {labels: '{alertname="RoveCertificateExpires", job="rove", instance="late"}', value: 1}
+          - {labels: '{alertname="RoveAcmeFails", job="rove", instance="late"}', value: 1}
+          - {labels: '{alertname="RoveNodeCertificateExpires", job="rove", instance="aged"}', value: 1}
+          - {labels: '{alertname="RovePeerAway", job="rove", instance="cut", peer="2"}', value: 1}
+          - {labels: '{alertname="RovePeerNotReady", job="rove", instance="told", peer="3"}', value: 1}
+          - {labels: '{alertname="RoveNodeStalls", job="rove", node="1", part="log"}', value: 1}
+          - {labels: '{alertname="RoveSyncsSlow", job="rove", node="2"}', value: 1}
+          - {labels: '{alertname="RoveLinkBad", job="rove", node="1", peer="3"}', value: 1}
+          - {labels: '{alertname="RovePeerFlaps", job="rove", instance="flaps", peer="4"}', value: 1}
+          - {labels: '{alertname="RoveNoLeader", job="rove", partition="1"}', value: 1}
+          - {labels: '{alertname="RoveNoLeader", job="rove", partition="2"}', value: 1}
+          - {labels: '{alertname="RovePartitionHalted", job="rove", instance="halted", partition="5"}', value: 1}
+          - {labels: '{alertname="RoveElections", job="rove", partition="3"}', value: 1}
+          - {labels: '{alertname="RoveCommandsRefused", job="rove", instance="refuses"}', value: 1}
+          - {labels: '{alertname="RoveApplyBehind", job="rove", instance="lags", partition="4"}', value: 1}
+          - {labels: '{alertname="RoveSnapshotsFail", job="rove", instance="sends"}', value: 1}
+
+  - name: one stopped node of three is only a warning
+    interval: 15s
+    input_series:
+      - {series: 'up{job="rove", instance="a"}', values: '1x4 0x36'}
+      - {series: 'rove_node_ready{job="rove", instance="a"}', values: '1x4 stale'}
+      - {series: 'rove_partition_leader{job="rove", instance="a", partition="1"}', values: '1x4 stale'}
+      - {series: 'rove_node_ready{job="rove", instance="b"}', values: '1x40'}
+      - {series: 'rove_partition_leader{job="rove", instance="b", partition="1"}', values: '0x4 1x36'}
+      - {series: 'rove_node_ready{job="rove", instance="c"}', values: '1x40'}
+      - {series: 'rove_partition_leader{job="rove", instance="c", partition="1"}', values: '0x40'}
+    promql_expr_test:
+      - expr: count by (alertname, job, severity) (ALERTS{alertstate="firing"})
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{alertname="RoveNodeDown", job="rove", severity="warning"}', value: 1}
+
+  - name: an outage is critical, whether the nodes are down, wait or disappear, and beside a healthy cluster
+    interval: 15s
+    input_series:
+      - {series: 'up{job="rove-down", instance="a"}', values: '0x40'}
+      - {series: 'up{job="rove-down", instance="b"}', values: '0x40'}
+      - {series: 'up{job="rove-waits", instance="a"}', values: '1x40'}
+      - {series: 'rove_node_ready{job="rove-waits", instance="a"}', values: '0x40'}
+      - {series: 'up{job="rove-waits", instance="b"}', values: '1x40'}
+      - {series: 'rove_node_ready{job="rove-waits", instance="b"}', values: '0x40'}
+      - {series: 'up{job="rove-mixed", instance="a"}', values: '0x40'}
+      - {series: 'up{job="rove-mixed", instance="b"}', values: '1x40'}
+      - {series: 'rove_node_ready{job="rove-mixed", instance="b"}', values: '0x40'}
+      - {series: 'up{job="rove-gone", instance="a"}', values: '1x4 stale'}
+      - {series: 'rove_node_ready{job="rove-gone", instance="a"}', values: '1x4 stale'}
+      - {series: 'up{job="rove", instance="a"}', values: '1x40'}
+      - {series: 'rove_node_ready{job="rove", instance="a"}', values: '1x40'}
+    promql_expr_test:
+      - expr: count by (alertname, job, severity) (ALERTS{alertstate="firing"})
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{alertname="RoveClusterDown", job="rove-down", severity="critical"}', value: 1}
+          - {labels: '{alertname="RoveClusterDown", job="rove-waits", severity="critical"}', value: 1}
+          - {labels: '{alertname="RoveClusterDown", job="rove-mixed", severity="critical"}', value: 1}
+          - {labels: '{alertname="RoveClusterDown", job="rove-gone", severity="critical"}', value: 1}
+          - {labels: '{alertname="RoveNodeDown", job="rove-down", severity="warning"}', value: 2}
+          - {labels: '{alertname="RoveNodeNotReady", job="rove-waits", severity="warning"}', value: 2}
+          - {labels: '{alertname="RoveNodeDown", job="rove-mixed", severity="warning"}', value: 1}
+          - {labels: '{alertname="RoveNodeNotReady", job="rove-mixed", severity="warning"}', value: 1}
+
+  - name: the restart of a single server is no outage
+    interval: 15s
+    input_series:
+      - {series: 'up{job="rove", instance="a"}', values: '1x4 0x1 1x34'}
+      - {series: 'rove_node_ready{job="rove", instance="a"}', values: '1x4 stale _ 0 1x33'}
+    promql_expr_test:
+      - expr: count by (alertname, job, severity) (ALERTS{alertstate="firing"})
+        eval_time: 1m45s
+        exp_samples: []
+      - expr: count by (alertname, job, severity) (ALERTS{alertstate="firing"})
+        eval_time: 2m
+        exp_samples: []
+
+  - name: the leaders of two clusters do not add up
+    interval: 15s
+    input_series:
+      - {series: 'rove_partition_leader{job="rove", instance="a", partition="1"}', values: '1x40'}
+      - {series: 'rove_partition_leader{job="rove-staging", instance="b", partition="1"}', values: '1x20 0x20'}
+    promql_expr_test:
+      - expr: count by (alertname, job, severity) (ALERTS{alertstate="firing"})
+        eval_time: 4m
+        exp_samples: []
+      - expr: count by (alertname, job, severity) (ALERTS{alertstate="firing"})
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{alertname="RoveNoLeader", job="rove-staging", severity="critical"}', value: 1}

@@ -2,15 +2,16 @@
 # file, with the comments of the rules. alerts-test.yml tests when each alert fires and when not
 # (`make verify` runs it).
 #
-# The rules expect one scrape job for all nodes, with a name that begins with "rove" and an interval
-# of 15 s.
+# The rules expect one scrape job for each cluster, with a name that begins with "rove" and an
+# interval of 15 s. Every aggregation keeps the label `job`, so that clusters do not mix.
 groups:
   - name: rove-node
     rules:
       - alert: RoveNodeDown
+        # The other nodes serve meanwhile. If they cannot, RoveClusterDown or RoveNoLeader fires.
         expr: up{job=~"rove.*"} == 0
         for: 1m
-        labels: {severity: critical}
+        labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} does not answer"
           action: Start the node, or replace it if its disk is lost. Do not stop another node before it is ready again.
@@ -41,7 +42,7 @@ groups:
 
       - alert: RoveNodeFull
         # These are the limits of the whole node. A single network or account cannot reach them.
-        expr: sum by (instance) (increase(rove_refused_total{limit=~"quic_connections|websockets|tcp_connections|http_requests|passwords"}[5m])) > 0
+        expr: sum by (job, instance) (increase(rove_refused_total{limit=~"quic_connections|websockets|tcp_connections|http_requests|passwords"}[5m])) > 0
         for: 10m
         labels: {severity: warning}
         annotations:
@@ -221,6 +222,17 @@ groups:
 
   - name: rove-cluster
     rules:
+      - alert: RoveClusterDown
+        # It also covers a single server. If the nodes disappear from service discovery, as pods do
+        # that cannot start, it fires for an hour.
+        expr: count by (job) (up{job=~"rove.*"} == 0 or last_over_time(rove_node_ready[1h]))
+          unless on (job) rove_node_ready == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "no node of {{ $labels.job }} is ready"
+          action: Start the nodes. If they run, request /readyz of each, which returns the reason. If they are ready, check that Prometheus can scrape them.
+
       - alert: RovePeerAway
         expr: rove_peer_connected == 0
         for: 1m
@@ -238,27 +250,27 @@ groups:
           action: Request /readyz of node {{ $labels.peer }}. It returns the reason.
 
       - alert: RoveNodeStalls
-        expr: max by (node, part) (rove_cluster_stall_milliseconds) > 0
+        expr: max by (job, node, part) (rove_cluster_stall_milliseconds) > 0
         for: 30s
         labels: {severity: critical}
         annotations:
-          summary: "node {{ $labels.node }} has a hanging disk or a stuck thread ({{ $labels.part }}: {{ $value }} ms)"
+          summary: "node {{ $labels.node }} of {{ $labels.job }} has a hanging disk or a stuck thread ({{ $labels.part }}: {{ $value }} ms)"
           action: Check the disk and the load of that node. The others serve meanwhile, unless they are slow too. See docs/operating/failover.md.
 
       - alert: RoveSyncsSlow
-        expr: max by (node) (avg_over_time(rove_cluster_sync_microseconds[2m])) > 250000
+        expr: max by (job, node) (avg_over_time(rove_cluster_sync_microseconds[2m])) > 250000
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "the disk of node {{ $labels.node }} is slow: its users wait for each message"
+          summary: "the disk of node {{ $labels.node }} of {{ $labels.job }} is slow: its users wait for each message"
           action: Run `rove-server doctor` on that node. Use a faster disk, or move other work away from it.
 
       - alert: RoveLinkBad
-        expr: max by (node, peer) (rove_cluster_link_bad) == 1
+        expr: max by (job, node, peer) (rove_cluster_link_bad) == 1
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "the link between nodes {{ $labels.node }} and {{ $labels.peer }} is broken, lossy or very slow"
+          summary: "the link between nodes {{ $labels.node }} and {{ $labels.peer }} of {{ $labels.job }} is broken, lossy or very slow"
           action: Repair the network between the two. Do not stop another node before that.
 
       - alert: RovePeerFlaps
@@ -271,11 +283,11 @@ groups:
       - alert: RoveNoLeader
         # While leaders change, there can be two or none for a moment. Also, nodes are not scraped
         # at the same instant.
-        expr: sum by (partition) (rove_partition_leader) != 1
+        expr: sum by (job, partition) (rove_partition_leader) != 1
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "partition {{ $labels.partition }} has {{ $value }} leaders"
+          summary: "partition {{ $labels.partition }} of {{ $labels.job }} has {{ $value }} leaders"
           action: Run `rove-server cluster status`. A partition has a leader only while a majority of its nodes is ready.
 
       - alert: RovePartitionHalted
@@ -286,10 +298,10 @@ groups:
           action: Install a newer release. It continues with this entry. If there is none, report a bug with the log of the node.
 
       - alert: RoveElections
-        expr: max by (partition) (delta(rove_partition_term[15m])) > 5
+        expr: max by (job, partition) (delta(rove_partition_term[15m])) > 5
         labels: {severity: warning}
         annotations:
-          summary: "partition {{ $labels.partition }} keeps electing new leaders"
+          summary: "partition {{ $labels.partition }} of {{ $labels.job }} keeps electing new leaders"
           action: Look for a slow disk, a slow network, or a node that keeps restarting.
 
       - alert: RoveCommandsRefused

@@ -8,7 +8,7 @@ from pages import fence, paragraph, plain, read, sentence
 
 INTRODUCTION = """\
 This page says what each Prometheus alert in [alerts.yml](../alerts.yml) means, and what to do when it fires. The rules
-expect one scrape job for all nodes, with a name that begins with `rove` and an interval of 15 s.
+expect one scrape job for each cluster, with a name that begins with `rove` and an interval of 15 s.
 [Monitoring](../operating/monitoring.md) has the setup, and [Metrics](metrics.md) describes the values."""
 
 GROUPS = {"rove-node": "Alerts about one node", "rove-cluster": "Alerts about the cluster"}
