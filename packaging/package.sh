@@ -4,6 +4,7 @@
 # glibc is not older than that of this machine.
 #
 #   --programs DIR   pack rove-server and rove from this directory, in place of scripts/tuned.sh
+#   --profile FILE   optimise the server with the .profdata of a release, in place of a new training
 #   --revision N     the revision of the deb (default: 1)
 #   --out DIR        where the packages go (default: package in cargo's target directory)
 #   --tag TAG        fail unless TAG is v and the version of the programs
@@ -13,19 +14,21 @@ umask 022
 
 fail() { printf 'package: %s\n' "$*" >&2 && exit 1; }
 
-programs="" revision=1 out="" tag="" level=9
+programs="" profile="" revision=1 out="" tag="" level=9
 while [ $# -gt 0 ]; do
     case $1 in
     --programs) programs=$(realpath -e "${2:?--programs needs a directory}") && shift ;;
+    --profile) profile=$(realpath -e "${2:?--profile needs a file}") && shift ;;
     --revision) revision=${2:?--revision needs a number} && shift ;;
     --out) out=$(realpath -m "${2:?--out needs a directory}") && shift ;;
     --tag) tag=${2:?--tag needs a tag} && shift ;;
     --fast) level=1 ;;
-    *) fail "unknown argument $1; use --programs DIR, --revision N, --out DIR, --tag TAG or --fast" ;;
+    *) fail "unknown argument $1; use --programs DIR, --profile FILE, --revision N, --out DIR, --tag TAG or --fast" ;;
     esac
     shift
 done
 [[ $revision =~ ^[0-9][A-Za-z0-9.+~]*$ ]] || fail "--revision $revision: use a number, such as 2"
+[ -z "$programs" ] || [ -z "$profile" ] || fail "--programs builds nothing, so it cannot use --profile"
 
 cd "$(dirname "$0")/.."
 . scripts/lib.sh
@@ -36,7 +39,7 @@ if [ -z "$programs" ]; then
     # Before the long build, which would only warn.
     if reason=$(web_tools_missing); then fail "the web chat cannot be built: $reason"; fi
     scripts/web.sh
-    scripts/tuned.sh
+    scripts/tuned.sh ${profile:+"$profile"}
     programs=$(target_dir)/tuned
 fi
 for program in rove-server rove; do
@@ -194,8 +197,10 @@ for part in strip_programs check_web_chat add_documents build_archive build_deb 
     "$part"
 done
 
+# Without its profile, nobody can repeat the build of the server.
+[ ! -e "$programs/rove-server.profdata" ] || install -m 644 "$programs/rove-server.profdata" "$made/$name.profdata"
 (cd "$made" && sha256sum -- rove* >SHA256SUMS)
-rm -f "$out"/rove_*.deb "$out"/rove-*-linux-*.tar{,.gz}
+rm -f "$out"/rove_*.deb "$out"/rove-*-linux-*.{tar,tar.gz,profdata}
 mv "$made"/* "$out"
 for file in "$out"/rove[-_]*; do
     printf '%8s  %s\n' "$(stat -c %s "$file" | numfmt --to=si --format=%.1f --suffix=B)" "$file"

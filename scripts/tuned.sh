@@ -5,9 +5,15 @@
 # 1. A first build counts its own branches and calls, while rove-bench puts loads on it.
 # 2. A second build optimises for these counts.
 #
+#   scripts/tuned.sh [PROFILE]
+#
+# The counts differ in each run. To repeat the build of a release, give its file of counts, which ends
+# in .profdata; the first step is then left out.
+#
 # The counts are kept until the server changes. LLVM_PROFDATA names the program that merges them, if
 # rustup cannot install it. It must be as new as the LLVM of `rustc -vV`.
 set -euo pipefail
+given=${1:+$(realpath -e "$1")}
 cd "$(dirname "$0")/.."
 . scripts/lib.sh
 
@@ -28,39 +34,45 @@ loads=(
 host=$(rustc -vV | sed -n 's/^host: //p')
 target=$(target_dir)
 out=$target/tuned
-built=$target/$host/tuned/rove-server
+# Cargo does not keep builds with different flags side by side if they remap paths.
+counting=$target/counting
 counts=$out/counts
 profile=$out/rove-server.profdata
 merge=${LLVM_PROFDATA:-$(rustc --print sysroot)/lib/rustlib/$host/bin/llvm-profdata}
 
-if ! command -v "$merge" >/dev/null && ! rustup component add llvm-tools; then
+if [ -z "$given" ] && ! command -v "$merge" >/dev/null && ! rustup component add llvm-tools; then
     echo "error: there is no llvm-profdata. Run \`rustup component add llvm-tools\`, or set LLVM_PROFDATA" >&2
     exit 1
 fi
 
-# Builds the server with one more flag. Because of --target, build scripts and macros do not get it.
-build_server() {
+# `build FLAG ARGUMENT…` runs cargo with one more flag for rustc, which may be empty, and keeps the
+# paths of this machine out of the Rust code. Because of --target, build scripts and macros get no flags.
+build() {
     local flags
     read -ra flags <<<"${RUSTFLAGS:-}"
-    flags+=("$1")
+    # The last prefix that matches counts.
+    flags+=(--remap-path-prefix={"$PWD=/rove","$target=/target","${CARGO_HOME:-$HOME/.cargo}=/cargo"}
+        "--remap-path-prefix=$(rustc --print sysroot)=/rust" ${1:+"$1"})
     CARGO_ENCODED_RUSTFLAGS=$(IFS=$'\x1f' && echo "${flags[*]}") \
-        cargo build --profile tuned --target "$host" --locked --workspace --bin rove-server
+        cargo build --target "$host" --locked --workspace "${@:2}"
 }
 
 train() {
-    local load
+    local load server=$counting/$host/tuned/rove-server
+    build "-Cprofile-generate=$counts" --profile tuned --bin rove-server --target-dir "$counting"
+    [ ! "$profile" -nt "$server" ] || return 0
     rm -rf "$counts"
     mkdir -p "$counts"
     for load in "${loads[@]}"; do
         # shellcheck disable=SC2086 # The words of a load are its arguments.
-        step "training: $load" "$target/release/rove-bench" --server-binary "$built" --dir "$out" $load >/dev/null
+        step "training: $load" "$target/$host/release/rove-bench" --server-binary "$server" --dir "$out" $load >/dev/null
     done
     "$merge" merge --output "$profile" "$counts"
 }
 
 scripts/bootstrap.sh
-cargo build --release --locked --workspace --bin rove-bench --bin rove
-build_server "-Cprofile-generate=$counts"
-[ "$profile" -nt "$built" ] || train
-build_server "-Cprofile-use=$profile"
-ln -f "$built" "$target/release/rove" "$out/"
+mkdir -p "$out"
+build "" --release --bin rove-bench --bin rove
+if [ -z "$given" ]; then train; else cmp -s "$given" "$profile" || cp "$given" "$profile"; fi
+build "-Cprofile-use=$profile" --profile tuned --bin rove-server
+ln -f "$target/$host"/{tuned/rove-server,release/rove} "$out/"
