@@ -1,4 +1,5 @@
-# Three nodes on one machine, to try a cluster. docs/operating/containers.md has the steps.
+# Three nodes on one machine, to try a cluster. After the first start, they wait for
+# `rove-server cluster init`. docs/operating/containers.md has the steps.
 name: rove-cluster
 
 x-container: &container

@@ -21,7 +21,7 @@ import sys
 import tempfile
 import time
 from dataclasses import dataclass, field, replace
-from functools import partial, reduce
+from functools import partial
 from pathlib import Path
 
 PACKAGING = Path(__file__).resolve().parent.parent
@@ -64,10 +64,19 @@ def until(what, attempt):
         time.sleep(0.1)
 
 
-def block(heading: str) -> list[str]:
-    """Returns the commands of the first block after a heading of the manual."""
-    text = MANUAL.split(f"# {heading}\n")[1].split("```sh\n")[1].split("```")[0]
-    return text.replace("\\\n", "").splitlines()
+def blocks(heading: str, language: str = "sh") -> list[str]:
+    """Returns the blocks of code in a section of the manual."""
+    section = MANUAL.split(f"# {heading}\n")[1].split("\n##")[0]
+    return re.findall(f"```{language}\n(.*?)```", section, re.DOTALL)
+
+
+def commands(*texts: str) -> list[str]:
+    """Returns the commands in blocks of code. A chain with && is one command."""
+    return "".join(texts).replace("\\\n", "").replace("&&\n", "&&").splitlines()
+
+
+def steps(heading: str) -> list[str]:
+    return commands(*blocks(heading))
 
 
 class Engine:
@@ -164,15 +173,24 @@ def compose_containers(model: dict) -> tuple[dict[str, Container], set[str]]:
 
 def sources(pod: dict) -> dict[str, str]:
     """Returns the name of the secret or the claim behind each volume."""
-    claims = {it["name"]: it["persistentVolumeClaim"]["claimName"] for it in pod["volumes"] if "secret" not in it}
-    return claims | {it["name"]: it["secret"]["secretName"] for it in pod["volumes"] if "secret" in it}
+    volumes = pod.get("volumes", [])
+    claims = {it["name"]: it["persistentVolumeClaim"]["claimName"] for it in volumes if "secret" not in it}
+    return claims | {it["name"]: it["secret"]["secretName"] for it in volumes if "secret" in it}
 
 
-def chart_job(job: dict) -> Container:
-    pod = job["spec"]["template"]["spec"]
+def pod_container(name: str, pod: dict) -> Container:
+    """Returns the container of a pod. A mount without a volume is a claim of the StatefulSet."""
     (spec,) = pod["containers"]
-    volumes = {it["mountPath"]: sources(pod)[it["name"]] for it in spec["volumeMounts"]}
-    return Container(job["metadata"]["name"], spec["args"], {}, volumes)
+    variables: dict[str, str] = {}
+    for it in spec.get("env") or []:
+        value = it.get("value") or {"metadata.name": name}[it["valueFrom"]["fieldRef"]["fieldPath"]]
+        for earlier, text in variables.items():
+            value = value.replace(f"$({earlier})", text)
+        variables[it["name"]] = value
+    mounts = spec.get("volumeMounts", [])
+    volumes = {it["mountPath"]: sources(pod).get(it["name"], f"{it['name']}-{name}") for it in mounts}
+    check = spec["readinessProbe"]["exec"]["command"] if "readinessProbe" in spec else []
+    return Container(name, spec["args"], variables, volumes, check=check, image=spec["image"])
 
 
 def chart_nodes(objects: list[dict]) -> list[Container]:
@@ -182,22 +200,13 @@ def chart_nodes(objects: list[dict]) -> list[Container]:
     # Without these two, the first start would wait for ever.
     assert pods["podManagementPolicy"] == "Parallel" and services[pods["serviceName"]]["publishNotReadyAddresses"]
     ports = {port["name"]: port["containerPort"] for port in spec["ports"]}
-    secrets = sources(pods["template"]["spec"])
     nodes = []
     for ordinal in range(pods["replicas"]):
         pod = f"{release}-{pods['ordinals']['start'] + ordinal}"
-        variables = {}
-        for it in spec["env"]:
-            value = it.get("value") or {"metadata.name": pod}[it["valueFrom"]["fieldRef"]["fieldPath"]]
-            for name, earlier in variables.items():
-                value = value.replace(f"$({name})", earlier)
-            variables[it["name"]] = value
         assert services[pod]["selector"] == {"statefulset.kubernetes.io/pod-name": pod}
         addresses = {f"{pod}.{DOMAIN}:{port['port']}": ports[port["targetPort"]] for port in services[pod]["ports"]}
-        addresses[f"{pod}.{pods['serviceName']}.team.svc:7684"] = ports["peers"]
-        volumes = {it["mountPath"]: secrets.get(it["name"], f"{it['name']}-{pod}") for it in spec["volumeMounts"]}
-        check = spec["readinessProbe"]["exec"]["command"]
-        nodes.append(Container(pod, spec["args"], variables, volumes, addresses, check, spec["image"]))
+        addresses |= {f"{pod}.{pods['serviceName']}.team.svc:{port}": port for port in ports.values()}
+        nodes.append(replace(pod_container(pod, pods["template"]["spec"]), addresses=addresses))
     return nodes
 
 
@@ -210,15 +219,14 @@ class Operator:
         self.home.mkdir()
         (self.home / "packaging").symlink_to(PACKAGING)
         self.variables: dict[str, str] = {}
-        # The flags with which the chart was installed, and its jobs that have ended.
-        self.installed: list[str] = []
-        self.completed: set[str] = set()
+        # The manual leaves the claim of the backups to the operator.
+        (self.home / "my-values.yaml").write_text(blocks("Kubernetes", "yaml")[0] + "backup: { claim: backups }\n")
 
     def follow(self, lines: list[str]) -> str:
         """Runs the lines in a new shell. Returns the output of the last one."""
         self.variables = {name: value for name, value in os.environ.items() if not re.match("ROVE_|COMPOSE_", name)}
         printed = ""
-        for line in lines:
+        for line in (part for chain in lines for part in chain.split("&&")):
             match shlex.split(line.replace("$PWD", str(self.home)), comments=True):
                 case [*words, ">", file]:
                     (self.home / file).write_text(self.type(words))
@@ -241,13 +249,8 @@ class Operator:
                 self.engine.remove(volumes)
             case ["docker", "compose", "--file", file, *arguments]:
                 return self.compose(file, arguments)
-            case ["helm", "get", "values", "rove", "--output", "yaml"]:
-                return self.installed_values()
-            case ["helm", "install", *arguments]:
-                self.installed = arguments
-                self.apply_chart(arguments)
-            case ["helm", "upgrade", "--install", *arguments] | ["helm", "upgrade", *arguments]:
-                self.apply_chart(arguments)
+            case ["helm", *arguments]:
+                return self.helm(arguments)
             case ["kubectl", *arguments]:
                 return self.kubectl(arguments)
             case _:
@@ -286,27 +289,26 @@ class Operator:
                 raise ValueError(words)
         return ""
 
-    def installed_values(self) -> str:
-        values: dict = {}
-        for key, value in (word.split("=") for word in self.installed if "=" in word):
-            *tables, name = key.split(".")
-            reduce(lambda outer, table: outer.setdefault(table, {}), tables, values)[name] = value
-        return json.dumps(values)
-
-    def apply_chart(self, arguments: list[str]) -> None:
+    def render(self, arguments: list[str]) -> list[dict]:
         import yaml
 
+        return list(yaml.safe_load_all(self.local("helm", "template", "--namespace=team", *arguments)))
+
+    def helm(self, words: list[str]) -> str:
+        """Installs the chart while no node runs. kubernetes.py tests the upgrades of running nodes."""
+        assert words[0] in ("install", "upgrade"), words
         engine = self.engine
-        objects = list(yaml.safe_load_all(self.local("helm", "template", "--namespace=team", *arguments)))
+        objects = self.render([word for word in words[1:] if word != "--install"])
         nodes = chart_nodes(objects)
         claims = [it["metadata"]["name"] for it in objects if it["kind"] == "PersistentVolumeClaim"]
         for claim in claims + [node.volumes["/var/lib/rove"] for node in nodes]:
             (engine.volumes / claim).mkdir(exist_ok=True)
-        for job in (chart_job(it) for it in objects if it["kind"] == "Job"):
+        for it in (it for it in objects if it["kind"] == "Job" and it["metadata"]["name"] == "rove-restore"):
+            job = pod_container("rove-restore", it["spec"]["template"]["spec"])
             assert not nodes and not engine.running, "a node runs during the restore"
             engine.run(job, *IMAGE["Entrypoint"], *job.arguments)
-            self.completed.add(f"job/{job.host}")
         engine.up(nodes)
+        return ""
 
     def kubectl(self, words: list[str]) -> str:
         engine = self.engine
@@ -316,32 +318,35 @@ class Operator:
                 path = self.home / source
                 for file in path.iterdir() if path.is_dir() else [path]:
                     shutil.copy(file, engine.volumes / name)
-            case ["delete", "statefulset", "rove"]:
+            case ["delete", "--ignore-not-found", "statefulset/rove", *_]:
                 engine.down()
-            case ["delete", "pvc" | "secret", *volumes]:
+            case ["delete", "--ignore-not-found", "pvc", *volumes]:
                 engine.remove(volumes)
-            case ["wait", "--for", "condition=complete", "--timeout", _, job]:
-                assert job in self.completed
+            case ["delete", "job/rove-restore", secret]:
+                engine.remove([secret.removeprefix("secret/")])
             case ["exec", pod, "--", *command]:
                 (node,) = [node for node, _ in engine.running if node.host == pod]
                 return engine.execute(node, command)
-            case ["get", "services"]:
+            case ["get", "services"] | ["logs", "job/rove-restore"]:
                 pass
             case _:
                 raise ValueError(words)
         return ""
 
 
+def compose_up(operator: Operator, name: str) -> None:
+    operator.follow([line for line in steps("Docker Compose") if "--file" not in line or name in line])
+
+
 def start(operator: Operator, name: str) -> None:
     if name == "chart":
-        # The manual leaves the claim of the backups to the operator.
         (operator.engine.volumes / "backups").mkdir()
-        claim = " --set backup.claim=backups"
-        operator.follow([line + claim * line.startswith("helm install") for line in block("Kubernetes")])
+        operator.follow(steps("Kubernetes"))
         # The restore must work with what the cluster has.
         shutil.rmtree(operator.home / "shared")
     else:
-        operator.follow([line for line in block("Docker Compose") if "--file" not in line or name in line])
+        compose_up(operator, name)
+        operator.follow([line for line in steps("How containers form a cluster") if name in line])
     operator.engine.wait_until_healthy()
 
 
@@ -352,22 +357,26 @@ def restore(operator: Operator, name: str) -> None:
         "chart": ("the chart", "Restore with the chart"),
     }[name]
     prefix = re.search(rf"^\| {row} \| `(.*)` \|$", MANUAL, re.MULTILINE)[1]
-    operator.follow([f"{prefix} {line}" for line in block("Back up and restore")])
-    operator.follow(block(heading))
+    operator.follow([f"{prefix} {line}" for line in steps("Back up and restore")])
+    operator.follow(steps(heading))
     engine = operator.engine
     engine.wait_until_healthy()
     assert operator.follow([f"{prefix} rove-server backup run"]).startswith("backup 2 ")
     until("a whole cluster", lambda: engine.run(engine.nodes[-1], "rove-server", "cluster", "status", "--check"))
 
 
-def chat(engine: Engine, name: str) -> None:
-    def rove(person: str, *words: str) -> str:
-        variables = {"ROVE_PASSWORD": "correct horse battery", "ROVE_PROFILE": engine.folder / person}
-        return output(engine.programs / "rove", *words, env=variables)
+def terminal(engine: Engine, person: str, *words: str) -> str:
+    variables = {"ROVE_PASSWORD": "correct horse battery", "ROVE_PROFILE": engine.folder / person}
+    return output(engine.programs / "rove", *words, env=variables)
 
-    def has(text: str, printed: str) -> str:
-        assert text in printed, printed
-        return printed
+
+def has(text: str, printed: str) -> str:
+    assert text in printed, printed
+    return printed
+
+
+def chat(engine: Engine, name: str) -> None:
+    rove = partial(terminal, engine)
 
     def check_status() -> None:
         status = json.loads(engine.run(nodes[-1], "rove-server", "cluster", "status", "--json"))
@@ -397,9 +406,9 @@ def chat(engine: Engine, name: str) -> None:
     engine.down()
     if name == "chart":
         engine.up(nodes)
-        engine.wait_until_healthy()
     else:
-        start(operator, name)
+        compose_up(operator, name)
+    engine.wait_until_healthy()
     restore(operator, name)
     check_status()
     rove("bob", "send", "alice", "Hello Alice")

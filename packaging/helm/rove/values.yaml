@@ -5,8 +5,13 @@ image:
   tag: ""
   pullSecrets: []
 
-# To change this later, also run `rove-server cluster add` or `cluster remove`.
+# After you raise this, run `rove-server cluster add` for each new node. Before you lower it, run
+# `rove-server cluster remove` for each of the highest nodes.
 nodes: 3
+
+# An upgrade fails unless all nodes are ready. This skips that check, and Kubernetes then updates a
+# pod only when you delete it. Switch it off again after the repair.
+repair: false
 
 # Clients reach node N at RELEASE-N.DOMAIN. Point each name to the address of the service RELEASE-N.
 domain: ""
@@ -20,6 +25,7 @@ service:
   annotations: {}
 
 storage:
+  # A change does not resize existing claims. docs/operating/containers.md has the steps.
   size: 20Gi
   # If empty: the default class of the cluster.
   className: ""
@@ -35,7 +41,7 @@ restore:
   keySecret: ""
   # The size of the volume of node 1, which gets the whole history. If empty: storage.size.
   size: ""
-  # Further arguments of `rove-server restore`, such as [--secrets-file, /etc/rove/s3.toml].
+  # Further arguments of `rove-server restore`, such as [--secrets-file, /etc/rove/s3.toml] or [--at, TIME].
   args: []
 
 # Whether each node needs its own machine. Switch this off only for trials.

@@ -3,7 +3,21 @@ app.kubernetes.io/name: rove
 app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- end }}
 
-{{/* The value of cluster.peers. It is fixed, so that a pod with an empty disk cannot found a second cluster. */}}
+{{/* The StatefulSet before this upgrade, as JSON. It is empty if there is none, and in `helm template`. */}}
+{{- define "rove.installed" -}}
+{{ lookup "apps/v1" "StatefulSet" .Release.Namespace .Release.Name | toJson }}
+{{- end }}
+
+{{/* The size of new claims. A StatefulSet keeps its first one, because Kubernetes refuses a change. */}}
+{{- define "rove.claimSize" -}}
+{{- with dig "spec" "volumeClaimTemplates" list (include "rove.installed" . | fromJson) -}}
+{{ (first .).spec.resources.requests.storage }}
+{{- else -}}
+{{ .Values.storage.size }}
+{{- end }}
+{{- end }}
+
+{{/* The value of cluster.peers. */}}
 {{- define "rove.peers" -}}
 {{- $peers := list }}
 {{- range $node := untilStep 1 (add1 .Values.nodes | int) 1 }}
@@ -13,7 +27,7 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
 [{{ join ", " $peers }}]
 {{- end }}
 
-{{/* What the pods of the nodes and of a restore share. It ends with the list of volumes. */}}
+{{/* The settings of every pod. */}}
 {{- define "rove.pod" -}}
 automountServiceAccountToken: false
 # The variables for services named rove would look like settings.
@@ -30,6 +44,10 @@ securityContext:
   fsGroupChangePolicy: OnRootMismatch
   seccompProfile:
     type: RuntimeDefault
+{{- end }}
+
+{{/* The volumes of the nodes and of a restore. The caller may continue the list. */}}
+{{- define "rove.volumes" -}}
 volumes:
   - name: shared
     secret:
@@ -42,15 +60,18 @@ volumes:
   {{- end }}
 {{- end }}
 
-{{/* The same for their containers. It ends with the list of mounts. */}}
+{{/* The settings of every container. */}}
 {{- define "rove.container" -}}
 image: {{ printf "%s:%s" .Values.image.repository (.Values.image.tag | default .Chart.AppVersion | toString) | quote }}
-resources: {{- toYaml .Values.resources | nindent 2 }}
 securityContext:
   allowPrivilegeEscalation: false
   readOnlyRootFilesystem: true
   capabilities:
     drop: [ALL]
+{{- end }}
+
+{{/* The mounts of these volumes. The caller may continue the list. */}}
+{{- define "rove.mounts" -}}
 volumeMounts:
   - { name: data, mountPath: /var/lib/rove }
   - { name: shared, mountPath: /etc/rove, readOnly: true }
@@ -59,15 +80,15 @@ volumeMounts:
   {{- end }}
 {{- end }}
 
-{{/* The claim for the data of a node. */}}
+{{/* The claim for the data of a node. It takes className and size. */}}
 {{- define "rove.storage" -}}
 accessModes: [ReadWriteOnce]
-{{- with .Values.storage.className }}
+{{- with .className }}
 storageClassName: {{ . }}
 {{- end }}
 resources:
   requests:
-    storage: {{ .Values.storage.size }}
+    storage: {{ .size }}
 {{- end }}
 
 {{/* The variables of `env`. */}}

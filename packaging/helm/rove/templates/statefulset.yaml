@@ -9,8 +9,18 @@ spec:
   # The number in the name of a pod is its node_id.
   ordinals:
     start: 1
-  # The first start of a cluster waits for all nodes.
+  # No node becomes ready without the others.
   podManagementPolicy: Parallel
+  updateStrategy:
+    {{- if .Values.repair }}
+    # A rolling update would stop a healthy node before it reaches the broken one.
+    type: OnDelete
+    rollingUpdate: null
+    {{- else }}
+    type: RollingUpdate
+    # This is the default. OnDelete forbids it, and a server-side apply removes only what the chart has set.
+    rollingUpdate: { partition: 0 }
+    {{- end }}
   selector:
     matchLabels: {{- include "rove.labels" . | nindent 6 }}
   template:
@@ -18,6 +28,7 @@ spec:
       labels: {{- include "rove.labels" . | nindent 8 }}
     spec:
       {{- include "rove.pod" . | nindent 6 }}
+      {{- include "rove.volumes" . | nindent 6 }}
       {{- if .Values.spread }}
       affinity:
         podAntiAffinity:
@@ -55,9 +66,11 @@ spec:
               command: [rove-server, health]
             periodSeconds: 5
             timeoutSeconds: 5
+          resources: {{- toYaml .Values.resources | nindent 12 }}
           {{- include "rove.container" . | nindent 10 }}
+          {{- include "rove.mounts" . | nindent 10 }}
   volumeClaimTemplates:
     - metadata:
         name: data
       spec:
-        {{- include "rove.storage" . | nindent 8 }}
+        {{- include "rove.storage" (dict "className" .Values.storage.className "size" (include "rove.claimSize" .)) | nindent 8 }}
