@@ -33,8 +33,8 @@ jobs:
     steps:
       - uses: actions/checkout@11bd71901bbe5b1630ceea73d27597364c9af683 # v4.2.2
         with:
-          # The job `releases` builds earlier commits.
-          fetch-depth: ${{ matrix.job == 'releases' && '0' || '1' }}
+          # These jobs use earlier commits.
+          fetch-depth: ${{ (matrix.job == 'releases' || matrix.job == 'kubernetes') && '0' || '1' }}
       - if: matrix.job == 'releases'
         uses: actions/cache@0057852bfaa89a56745cba8c7296529d2fc39830 # v4.3.0
         with:
