@@ -1,4 +1,4 @@
-//! Who may use the admin API over HTTPS, and for what. `admin.sock` needs no key.
+//! Checks the key and the scope of each admin request over HTTPS. `admin.sock` needs no key.
 
 use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};

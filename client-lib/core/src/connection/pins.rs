@@ -14,7 +14,7 @@ type Pin = [u8; 32];
 /// Limit of pins in an address: four of the app's, the server's, the next four, and two spare ones.
 pub const MAX_PINS: usize = 11;
 
-/// What the server has announced. Empty before the first announcement.
+/// The pins that a device trusts. Empty before the server first announces any.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct AnnouncedPins {
     trusted: Many<Pin>,

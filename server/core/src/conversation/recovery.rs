@@ -19,18 +19,18 @@ use crate::command::import::{self, Import, ImportedPost, MessageDetails, Step, T
 use crate::directory::Digest;
 use crate::store::StateRead;
 
-/// What has happened in a conversation after a backup.
+/// The changes of a conversation after a backup.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LaterChanges {
     /// The new text of a message. `None` if it was deleted, or that text is erased too.
     pub texts: BTreeMap<u64, Option<String>>,
     /// The messages whose reactions an account has changed.
     pub reactions: BTreeSet<(Seq, AccountId)>,
-    /// Whether an account is still a member after its last change.
+    /// The accounts whose role has changed. `true` for those that are still members.
     pub members: BTreeMap<u64, bool>,
     /// The accounts that must not see the history: erased ones, and those of a withdrawal.
     pub excluded: BTreeSet<AccountId>,
-    /// Whether a block or encryption has begun.
+    /// `true` if the conversation is now encrypted, or one member blocks the other.
     pub is_closed: bool,
     /// The seq after which further changes follow.
     pub next: Option<Seq>,

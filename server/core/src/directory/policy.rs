@@ -1,5 +1,4 @@
-//! What operators decide for the whole cluster: settings such as who may sign up, keys, legal holds
-//! and planned purges.
+//! The cluster's policy: shared settings, keys, legal holds and planned purges.
 //!
 //! Apply reads none of them (D8). Each node reads its replica of the row when it answers a request.
 //! Each change makes a new version, and the directory accepts one of two changes of the same

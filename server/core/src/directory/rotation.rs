@@ -35,9 +35,9 @@ pub struct Rotation {
     pub old: Digest,
     pub new: Digest,
     pub phase: RotationPhase,
-    /// Whether the first phase lasts until the operator ends it, because devices learn the new pin.
+    /// `true` until the operator ends the first phase, in which devices learn the new pin.
     pub awaits_operator: bool,
-    /// Whether the new key is the spare one. The old one then counts as stolen.
+    /// `true` for a rotation to the spare key. The old key then counts as stolen.
     pub is_spare: bool,
 }
 
@@ -51,7 +51,7 @@ pub enum SpareKey {
     Used,
 }
 
-/// What the cluster knows about its keys.
+/// The state of the cluster's CA and TLS key.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClusterKeys {
     pub rotation: Option<Rotation>,

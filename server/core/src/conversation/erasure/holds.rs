@@ -103,7 +103,7 @@ impl<S: StateRead> Eraser<'_, '_, S> {
         if self.holds()?.holds.cover(id, stub.author) {
             let event = decoded(row)?;
             let key = keys::held(self.tx.partition(), id, event.seq);
-            // Nobody could read a copy of a ciphertext.
+            // A hold skips encrypted events, because operators cannot decrypt them.
             let is_readable = event.content_type != ContentType::Erased && !content::is_ciphertext(&event);
             if is_readable && self.tx.appended_row(&key)?.is_none() {
                 Files::new(self.tx).hold(id, &held_files(&event))?;
