@@ -18,7 +18,7 @@ def numbers(file: str, registry: str) -> dict[int, str]:
 
 
 CLIENT_FRAMES = numbers("protocol/src/registry.rs", "FrameType")
-NODE_FRAMES = numbers("server/src/interconnect/registry.rs", "FrameType")
+NODE_FRAMES = numbers("server/node/src/interconnect/registry.rs", "FrameType")
 PRESENCE = dict(enumerate(["News", "Digest", "Want", "Page", "Typing", "Attention", "Delivered", "Signal"]))
 RAFT = {3: "Append", 4: "AppendResponse", 8: "RaftHeartbeat", 9: "RaftHeartbeatResponse"}
 # The frames of QUIC that consist of integers, and the number of these.

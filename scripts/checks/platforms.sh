@@ -43,9 +43,9 @@ lint() {
     fi
 }
 
-# server/Cargo.toml has the reason.
+# server/node/Cargo.toml has the reason.
 syncs_fully() {
-    cargo tree --locked --quiet --package rove-server --target aarch64-apple-darwin --depth 1 --format '{p} {f}' |
+    cargo tree --locked --quiet --package rove-server-node --target aarch64-apple-darwin --depth 1 --format '{p} {f}' |
         grep 'raft-engine .*std_fs' >/dev/null
 }
 

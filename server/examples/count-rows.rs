@@ -8,8 +8,8 @@ use std::path::PathBuf;
 use rove_core::conversation::{history, partition_range};
 use rove_core::store::StateRead as _;
 use rove_protocol::ids::PartitionId;
-use rove_server::engine::MAX_PARTITIONS;
-use rove_server::storage::state::StateDb;
+use rove_server_node::engine::MAX_PARTITIONS;
+use rove_server_node::storage::state::StateDb;
 
 fn main() -> Result<(), Box<dyn Error>> {
     let dir = PathBuf::from(std::env::args_os().nth(1).ok_or("name the data directory of a node")?);

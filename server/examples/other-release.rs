@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use rove_core::apply_version::ApplyVersions;
-use rove_server::release::Release;
+use rove_server_services::release::Release;
 
 fn main() -> Result<ExitCode, &'static str> {
     let this = Release::THIS;

@@ -5,7 +5,7 @@ from collections.abc import Iterator
 import yaml  # type: ignore[import-untyped, unused-ignore]
 from pages import IncompleteError, code, fence, paragraph, read, table
 
-SOURCE = "server/src/admin/routes.yml"
+SOURCE = "server/api/src/admin/routes.yml"
 
 
 def page(served: set[str]) -> Iterator[str]:

@@ -2,7 +2,7 @@
 """Writes the generated pages of docs/reference, from the sources and the built programs.
 
 ROVE_BIN names the folder of `rove` and `rove-server`; the default is cargo's debug folder.
-The page of the settings is written by server/src/config/reference.rs.
+The page of the settings is written by server/services/src/config/reference.rs.
 """
 
 import argparse

@@ -4,11 +4,13 @@ use std::str::FromStr;
 
 use clap::{Args, Subcommand};
 use http::Method;
+use rove_server_api::admin::accounts::{
+    AccountDetails, Accounts, Codes, Delete, Deleted, PAGE, SetAdmin, SetQuota, State, time,
+};
+use rove_server_api::admin::size::Size;
 
 use super::ConfigArgs;
 use super::admin::{AdminCliError, asked, json};
-use crate::admin::accounts::{AccountDetails, Accounts, Codes, Delete, Deleted, PAGE, SetAdmin, SetQuota, State, time};
-use crate::admin::size::Size;
 
 #[derive(Debug, Subcommand)]
 #[command(after_help = "Examples:

@@ -4,8 +4,7 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 
 use clap::Args;
-
-use crate::config::{AcmeSection, ConfigError, certifiable};
+use rove_server_services::config::{AcmeSection, ConfigError, certifiable};
 
 #[derive(Debug, Default, Args)]
 pub(super) struct AcmeArgs {
@@ -51,7 +50,7 @@ impl AcmeArgs {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::config::Config;
+    use rove_server_services::config::Config;
 
     #[test]
     fn the_table_has_the_host_unless_it_is_advertised() {

@@ -2,6 +2,11 @@
 
 use clap::{Args, Subcommand};
 use http::Method;
+use rove_server_api::admin::Settings;
+use rove_server_api::admin::accounts::{Codes, Invite};
+use rove_server_api::admin::client::{AdminError, ask, ask_for_bytes};
+use rove_server_api::admin::push::{PushStatus, PushTested, TestPush};
+use rove_server_services::config::ConfigError;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
@@ -17,11 +22,6 @@ use super::insight;
 use super::purge::{self, PurgeArgs, PurgeError};
 use super::report::{self, ReportCommand};
 use super::set::{self, SetArgs};
-use crate::admin::Settings;
-use crate::admin::accounts::{Codes, Invite};
-use crate::admin::client::{AdminError, ask, ask_for_bytes};
-use crate::admin::push::{PushStatus, PushTested, TestPush};
-use crate::config::ConfigError;
 
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:

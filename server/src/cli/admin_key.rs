@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use clap::Subcommand;
 use http::Method;
+use rove_server_api::admin::keys::{CreateKey, Keys, NewKey};
 
 use super::admin::{AdminCliError, asked, json};
 use super::{ConfigArgs, print};
-use crate::admin::keys::{CreateKey, Keys, NewKey};
 
 #[derive(Debug, Subcommand)]
 #[command(after_help = "Examples:

@@ -6,14 +6,14 @@ use clap::Args;
 use http::Method;
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
+use rove_server_api::admin::audit::AuditPage;
+use rove_server_api::admin::pages::LARGEST_PAGE;
+use rove_server_node::output::{Progress, print};
+use rove_server_services::audit::AuditKind;
 
 use super::ConfigArgs;
 use super::account::escaped;
 use super::admin::{AdminCliError, asked, json};
-use crate::admin::audit::AuditPage;
-use crate::admin::pages::LARGEST_PAGE;
-use crate::audit::AuditKind;
-use crate::output::{Progress, print};
 
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:
@@ -62,7 +62,7 @@ pub(super) fn run(args: &AuditArgs) -> Result<(), AdminCliError> {
         let limit = (args.limit.get() - found).min(LARGEST_PAGE);
         asked(&args.config, Method::GET, &format!("/v1/audit?since_ms={since_ms}&limit={limit}{texts}"), None::<&()>)
     };
-    let (mut all, mut progress) = (page(args.after.as_deref(), 0)?, Progress::new());
+    let (mut all, mut progress) = (page(args.after.as_deref(), 0)?, Progress::default());
     while all.next.is_some() && all.records.len() < args.limit.get() {
         progress.show(format_args!("searching; found {} records", all.records.len()));
         let more = page(all.next.as_deref(), all.records.len())?;

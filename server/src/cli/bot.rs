@@ -6,14 +6,14 @@ pub(super) use key::key_id;
 
 use clap::{Args, Subcommand};
 use http::Method;
+use rove_server_api::admin::accounts::{Deleted, time};
+use rove_server_api::admin::bots::{BotToken, Bots, CreateBot, SetWebhook, WebhookSecret};
+use rove_server_api::admin::lag::EventLag;
 
 use super::ConfigArgs;
 use super::account::escaped;
 use super::admin::{AdminCliError, asked, json};
 use super::hooks::{self, HookCommand};
-use crate::admin::accounts::{Deleted, time};
-use crate::admin::bots::{BotToken, Bots, CreateBot, SetWebhook, WebhookSecret};
-use crate::admin::lag::EventLag;
 
 #[derive(Debug, Subcommand)]
 #[command(after_help = "Examples:

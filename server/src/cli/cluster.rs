@@ -5,18 +5,18 @@ use std::time::Duration;
 
 use clap::{Args, Subcommand};
 use http::Method;
+use rove_server_api::admin::client::{AdminError, ask};
+use rove_server_api::admin::status::{Status, progress};
+use rove_server_api::admin::{Drain, TransferLeader};
+use rove_server_services::cluster::change::{Change, What};
+use rove_server_services::cluster::confirmation;
+use rove_server_services::cluster::spread::{Spread, SpreadStatus};
+use rove_server_services::cluster::status::MembersStatus;
+use rove_server_services::cluster::{DrainPhase, DrainProgress};
+use rove_server_services::config::ConfigError;
 use serde::Serialize;
 
 use super::ConfigArgs;
-use crate::admin::client::{AdminError, ask};
-use crate::admin::status::{Status, progress};
-use crate::admin::{Drain, TransferLeader};
-use crate::cluster::change::{Change, What};
-use crate::cluster::confirmation;
-use crate::cluster::spread::{Spread, SpreadStatus};
-use crate::cluster::status::MembersStatus;
-use crate::cluster::{DrainPhase, DrainProgress};
-use crate::config::ConfigError;
 
 /// The interval at which the progress of a drain or a change is queried.
 const QUERY_EVERY: Duration = Duration::from_millis(200);
@@ -387,7 +387,7 @@ async fn remove(RemoveArgs { node, force, stolen, target }: &RemoveArgs) -> Resu
     if status.nodes.iter().any(|member| member.node == *node) {
         settled(target, target.ask(Method::POST, "/v1/members", Some(&removal)).await?).await?;
     } else if !force
-        && !crate::output::confirmed(&format!("Node {node} is no member. Was its disk stolen all the same?"))
+        && !rove_server_node::output::confirmed(&format!("Node {node} is no member. Was its disk stolen all the same?"))
     {
         return Err(ClusterCliError::Keys(format!(
             "node {node} is no member, so check its number. If it was removed before and is stolen, add --force for a new token"
@@ -441,7 +441,7 @@ fn done(change: &Change, now: &MembersStatus) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cluster::status::GroupStatus;
+    use rove_server_services::cluster::status::GroupStatus;
 
     #[test]
     fn the_result_counts_the_partitions_in_which_the_node_votes() {

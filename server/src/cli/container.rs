@@ -8,18 +8,18 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use rove_server_node::interconnect::pki::{self, CA_CERTIFICATE, CA_CLUSTER, CA_KEY, PkiError};
+use rove_server_node::storage::formation::FormationFile;
+use rove_server_node::storage::private::write_atomically;
+use rove_server_node::tls::Identity;
+use rove_server_services::backup::{BackupError, Key, RESTORED_CA_KEY, Repository};
+use rove_server_services::config::{Config, ConfigError, METRICS_TOKEN, Source, WEB_PUSH_KEY, change_file};
 
 use super::acme::AcmeArgs;
 use super::backup::{BackupCliError, BucketArgs, patience};
 use super::init::{self, InitError};
 use super::say;
 use super::site::{self, CONFIG, Site};
-use crate::backup::{BackupError, Key, RESTORED_CA_KEY, Repository};
-use crate::config::{Config, ConfigError, METRICS_TOKEN, Source, WEB_PUSH_KEY, change_file};
-use crate::interconnect::pki::{self, CA_CERTIFICATE, CA_CLUSTER, CA_KEY, PkiError};
-use crate::storage::formation::FormationFile;
-use crate::storage::private::write_atomically;
-use crate::tls::Identity;
 
 const SHARED_FILES: [&str; 6] = [CA_CERTIFICATE, CA_KEY, CA_CLUSTER, "cert.pem", "key.pem", WEB_PUSH_KEY];
 
@@ -178,7 +178,7 @@ pub(super) fn prepare(args: &FirstStartArgs, source: &Source) -> Result<(), Cont
         return Err(ContainerError::Name(file.to_owned()));
     }
     let advertise = variable("ROVE_ADVERTISE").unwrap_or_default();
-    let advertise = crate::config::bare_authority(&advertise);
+    let advertise = rove_server_services::config::bare_authority(&advertise);
     let Some(shared) = &args.shared else { return init_alone(dir, advertise) };
     init::check_no_restore(dir)?;
     let text = member(shared, advertise)?;
@@ -224,7 +224,7 @@ fn member(shared: &Path, advertise: &str) -> Result<String, ContainerError> {
         SHARED_FILES.map(|name| toml::Value::from(shared.join(name).display().to_string()));
     let metrics_token = toml::Value::from(shared.join(METRICS_TOKEN).display().to_string());
     // Docker and Kubernetes set the variable.
-    let host = variable("HOSTNAME").or_else(crate::tls::host_name).unwrap_or_default();
+    let host = variable("HOSTNAME").or_else(rove_server_node::tls::host_name).unwrap_or_default();
     let node = variable("ROVE_NODE_ID").map(|id| id.parse().unwrap_or(0)).or_else(|| node_of(&host));
     let node = node.ok_or(ContainerError::HostName(host))?;
     let contact = toml::Value::from(rove_push::Web::default_contact(advertise));

@@ -7,15 +7,15 @@ use std::os::unix::fs::DirBuilderExt as _;
 use std::path::PathBuf;
 
 use clap::Args;
-
-use super::CliError;
-use super::init::{CREATE_KEY, InitError, certificate, push_key};
-use crate::config::{
+use rove_server_api::http::EmbeddedPage;
+use rove_server_services::config::{
     Accounts, Config, Consents, DEFAULT_PORT, Environment, LogFormat, PolicySection, SignUps, Source, WEB_PUSH_KEY,
     Written,
 };
-use crate::http::EmbeddedPage;
-use crate::release::Release;
+use rove_server_services::release::Release;
+
+use super::CliError;
+use super::init::{CREATE_KEY, InitError, certificate, push_key};
 use crate::server::{self, Announce, Start};
 
 #[derive(Debug, Args)]
@@ -153,7 +153,7 @@ fn prepare_app(config: &mut Config) -> Result<(), InitError> {
         webhook: Some(rove_push::Webhook { enabled: true, ports: vec![0], ca_file: Some(config.tls_cert.clone()) }),
     });
     let [dir, cert, key] =
-        [&config.data_dir, &config.tls_cert, &config.tls_key].map(|it| crate::output::word(it.display()));
+        [&config.data_dir, &config.tls_cert, &config.tls_key].map(|it| rove_server_node::output::word(it.display()));
     super::say(&format!("create an API key for your backend: ROVE_DATA_DIR={dir} {CREATE_KEY}"));
     super::say(&format!("a receiver of webhooks on this machine serves HTTPS with {cert} and {key}"));
     Ok(())

@@ -4,15 +4,15 @@ use std::path::PathBuf;
 
 use clap::Args;
 use http::Method;
+use rove_server_api::admin::client::{AdminError, ask_for_bytes};
+use rove_server_node::output::Progress;
+use rove_server_services::readable::DescribedFile;
 use serde::Deserialize;
 
 use super::account::escaped;
 use super::admin::{AdminCliError, runtime};
 use super::report::{SaveError, decrypt};
 use super::{ConfigArgs, print, say};
-use crate::admin::client::{AdminError, ask_for_bytes};
-use crate::output::Progress;
-use crate::readable::DescribedFile;
 
 #[derive(Debug, Args)]
 pub(super) struct ExportArgs {
@@ -37,7 +37,7 @@ impl ExportArgs {
         let data_dir = self.config.data_dir()?;
         let runtime = runtime()?;
         let get = |path: &str| runtime.block_on(ask_for_bytes(&data_dir, Method::GET, path, None::<&()>));
-        let mut progress = Progress::new();
+        let mut progress = Progress::default();
         let mut count = 0_u64;
         let mut next = Some(route.to_owned());
         while let Some(path) = next.take() {

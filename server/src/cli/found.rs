@@ -5,11 +5,11 @@ use std::time::{Duration, Instant};
 
 use clap::Args;
 use http::Method;
+use rove_server_api::admin::client::{AdminError, ask};
+use rove_server_services::cluster::founding::FoundingOrder;
+use rove_server_services::config::ConfigError;
 
 use super::{ConfigArgs, print, say};
-use crate::admin::client::{AdminError, ask};
-use crate::cluster::founding::FoundingOrder;
-use crate::config::ConfigError;
 use crate::user::{become_owner, owner};
 
 const ASK_EVERY: Duration = Duration::from_millis(100);

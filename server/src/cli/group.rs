@@ -5,13 +5,13 @@ use std::time::Duration;
 
 use clap::{Args, Subcommand};
 use http::Method;
+use rove_server_api::admin::groups::{Group, GroupDetails, Groups, TakeOver};
+use rove_server_api::admin::pages::LARGEST_PAGE;
+use rove_server_node::output::{Progress, confirmed, print, say};
 
 use super::ConfigArgs;
 use super::account::escaped;
 use super::admin::{AdminCliError, asked, json};
-use crate::admin::groups::{Group, GroupDetails, Groups, TakeOver};
-use crate::admin::pages::LARGEST_PAGE;
-use crate::output::{Progress, confirmed, print, say};
 
 /// The interval of requests while a large group is erased.
 const ASK_EVERY: Duration = Duration::from_millis(250);
@@ -114,7 +114,7 @@ pub(super) fn manage(command: &GroupCommand) -> Result<(), AdminCliError> {
 }
 
 fn list(args: &ListArgs) -> Result<(), AdminCliError> {
-    let (mut all, mut progress) = (Groups { groups: Vec::new(), next: args.after.clone() }, Progress::new());
+    let (mut all, mut progress) = (Groups { groups: Vec::new(), next: args.after.clone() }, Progress::default());
     let search = escaped(args.search.as_deref().unwrap_or_default());
     loop {
         let after = all.next.map(|after| format!("&after={}", escaped(&after))).unwrap_or_default();
@@ -141,7 +141,7 @@ fn delete(target: &Target, yes: bool) -> Result<(), AdminCliError> {
         }
         super::backup::before_erasure(&target.config)?;
     }
-    let (mut details, mut progress) = (target.ask(Method::DELETE)?, Progress::new());
+    let (mut details, mut progress) = (target.ask(Method::DELETE)?, Progress::default());
     if details.group.events_to_erase > 0 {
         say("The group is deleted. The cluster now erases it, also if this command ends early.");
     }

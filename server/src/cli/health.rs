@@ -4,11 +4,11 @@
 
 use clap::Args;
 use http::Method;
+use rove_server_api::admin::client::AdminError;
+use rove_server_api::admin::status::Status;
 
 use super::admin::{AdminCliError, asked};
 use super::{ConfigArgs, print};
-use crate::admin::client::AdminError;
-use crate::admin::status::Status;
 
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:

@@ -2,12 +2,12 @@
 
 use clap::{Args, Subcommand};
 use http::Method;
+use rove_server_api::admin::holds::{HoldList, HoldSubject};
+use rove_server_node::output::confirmed;
 
 use super::admin::{AdminCliError, asked, json};
 use super::export::ExportArgs;
 use super::{ConfigArgs, print};
-use crate::admin::holds::{HoldList, HoldSubject};
-use crate::output::confirmed;
 
 #[derive(Debug, Subcommand)]
 #[command(after_help = "Examples:

@@ -2,12 +2,12 @@
 
 use clap::{Args, Subcommand};
 use http::Method;
+use rove_server_api::admin::bots::WebhookSecret;
+use rove_server_api::admin::hooks::{HookList, OnFailure, SetHook};
 
 use super::ConfigArgs;
 use super::account::escaped;
 use super::admin::{AdminCliError, asked, json};
-use crate::admin::bots::WebhookSecret;
-use crate::admin::hooks::{HookList, OnFailure, SetHook};
 
 /// Limit of the file with a secret, which has at most 64 bytes.
 const SECRET_FILE: usize = 1_024;

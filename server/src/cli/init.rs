@@ -8,14 +8,14 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use rove_core::directory::team::link_digest;
 use rove_protocol::message::SignUpSecret;
+use rove_server_node::interconnect::pki::{self, PkiError};
+use rove_server_node::storage::private::write_atomically;
+use rove_server_node::tls::{self, Identity, TlsError};
+use rove_server_services::config::{METRICS_TOKEN, WEB_PUSH_KEY, commented, for_app, for_team, prepared};
 
 use super::acme::AcmeArgs;
 use super::installed;
 use super::site::{CONFIG, Site};
-use crate::config::{METRICS_TOKEN, WEB_PUSH_KEY, commented, for_app, for_team, prepared};
-use crate::interconnect::pki::{self, PkiError};
-use crate::storage::private::write_atomically;
-use crate::tls::{self, Identity, TlsError};
 
 /// The file beside the configuration that the operator moves away.
 pub(super) const SPARE_KEY: &str = "spare.key";
@@ -74,7 +74,7 @@ pub(super) enum InitError {
     #[error("--listen and --cluster-listen are the same; give each its own port")]
     SamePort,
     #[error(transparent)]
-    Acme(crate::config::ConfigError),
+    Acme(rove_server_services::config::ConfigError),
 }
 
 pub(super) fn run(args: &InitArgs) -> Result<(), InitError> {
@@ -87,7 +87,7 @@ pub(super) fn run(args: &InitArgs) -> Result<(), InitError> {
     let identity = write(site, &args.acme, audience)?;
     let config = site.dir.join(CONFIG);
     super::say(&format!("wrote {}; start it with: {}", config.display(), installed::start_command(&site.dir)));
-    let config = crate::output::word(config.display());
+    let config = rove_server_node::output::word(config.display());
     super::say(&match audience {
         Audience::Invited => {
             format!("then get a code for the first signup: rove-server admin invite --config {config}")
@@ -152,7 +152,11 @@ pub(super) fn write(site: &Site, acme: &AcmeArgs, audience: Audience) -> Result<
 
 /// Refuses a directory with half a restore, which a new node would take for its data.
 pub(super) fn check_no_restore(dir: &Path) -> Result<(), InitError> {
-    if dir.join(crate::backup::UNFINISHED).exists() { Err(InitError::Restoring(dir.to_owned())) } else { Ok(()) }
+    if dir.join(rove_server_services::backup::UNFINISHED).exists() {
+        Err(InitError::Restoring(dir.to_owned()))
+    } else {
+        Ok(())
+    }
 }
 
 /// Creates the key with which the node sends Web Push, unless `dir` has one.
@@ -222,7 +226,7 @@ pub(super) fn certificate(dir: &Path, hosts: &[String]) -> Result<Identity, TlsE
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::config::{PolicySection, SignUps, Source};
+    use rove_server_services::config::{PolicySection, SignUps, Source};
 
     fn args(dir: &Path) -> InitArgs {
         let listen = "127.0.0.1:0".parse().unwrap();

@@ -2,11 +2,11 @@
 
 use clap::Args;
 use http::Method;
+use rove_server_api::insight::{Explanation, Top};
 
 use super::account::escaped;
 use super::admin::{AdminCliError, asked, json};
 use super::{ConfigArgs, print};
-use crate::insight::{Explanation, Top};
 
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:

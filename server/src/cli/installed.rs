@@ -7,8 +7,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use nix::unistd::{Uid, User, setgid, setuid};
-
-use crate::config::Source;
+use rove_server_services::config::Source;
 
 const DIR: &str = "/etc/rove";
 const CONFIG: &str = "/etc/rove/rove.toml";
@@ -85,7 +84,7 @@ pub(super) fn start_command(dir: &Path) -> String {
     if user_of(dir).is_some() {
         return "systemctl enable --now rove".to_owned();
     }
-    format!("rove-server serve --config {}", crate::output::word(dir.join("rove.toml").display()))
+    format!("rove-server serve --config {}", rove_server_node::output::word(dir.join("rove.toml").display()))
 }
 
 /// Continues as the user `rove`, if root runs a command with the configuration of the package. The

@@ -4,11 +4,11 @@ use std::time::{Duration, Instant};
 
 use clap::Args;
 use http::Method;
+use rove_server_api::admin::client::{AdminError, ask};
+use rove_server_services::invitations::{Invite, Invited, OpenToken, OpenTokens, Token, TokenError};
 
 use super::cluster::ClusterCliError;
 use super::{ConfigArgs, print, say};
-use crate::admin::client::{AdminError, ask};
-use crate::invitations::{Invite, Invited, OpenToken, OpenTokens, Token, TokenError};
 
 /// How long the command waits for a node that is starting. A new node needs less than a second.
 const STARTS_WITHIN: Duration = Duration::from_secs(10);
@@ -55,7 +55,7 @@ fn describe(OpenToken { id, expires_ms, replaces, used_by }: &OpenToken) -> Stri
     let replaces = replaces.map(|node| format!(", replaces node {node}")).unwrap_or_default();
     match used_by {
         Some(node) => format!("{id}  used by node {node}, which has the keys but has not started{replaces}"),
-        None => format!("{id}  unused, valid until {}{replaces}", crate::backup::time(*expires_ms)),
+        None => format!("{id}  unused, valid until {}{replaces}", rove_server_services::backup::time(*expires_ms)),
     }
 }
 

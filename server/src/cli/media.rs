@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use clap::{Args, Subcommand};
 use http::Method;
+use rove_server_api::admin::client::{AdminError, ask};
+use rove_server_services::config::ConfigError;
+use rove_server_services::media::MediaStatus;
 
 use super::ConfigArgs;
-use crate::admin::client::{AdminError, ask};
-use crate::config::ConfigError;
-use crate::media::MediaStatus;
 
 /// How often the command asks whether the check has ended.
 const ASK_EVERY: Duration = Duration::from_millis(200);

@@ -3,9 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use rove_server_services::cluster::notes::listed;
 use serde::Deserialize;
-
-use crate::cluster::notes::listed;
 
 const ANSWERS_WITHIN: Duration = Duration::from_secs(5);
 

@@ -60,14 +60,14 @@ use std::process::ExitCode;
 use clap::{Args, CommandFactory as _, Parser, Subcommand};
 use nix::sys::stat::{Mode, umask};
 use rove_core::cluster::formation::FormationError;
+use rove_server_api::http::EmbeddedPage;
+use rove_server_node::engine::StartError;
+use rove_server_node::output::{print, say, say_last};
+use rove_server_node::streams;
+use rove_server_services::config::{Config, ConfigError, Environment, Source, Written};
+use rove_server_services::release::Release;
 
-use crate::config::{Config, ConfigError, Environment, Source, Written};
-use crate::engine::StartError;
-use crate::http::EmbeddedPage;
-use crate::output::{print, say, say_last};
-use crate::release::Release;
 use crate::server::{self, Announce, RunError, Start, logging};
-use crate::streams;
 
 /// The Rove chat server
 #[derive(Debug, Parser)]
@@ -141,7 +141,7 @@ impl ConfigArgs {
         static WARNED: std::sync::Once = std::sync::Once::new();
         let source = self.source();
         source.read().map(|config| config.data_dir).or_else(|error| {
-            let dir = source.data_dir_despite_errors().filter(|dir| dir.join(crate::admin::SOCKET).exists());
+            let dir = source.data_dir_despite_errors().filter(|dir| dir.join(rove_server_api::admin::SOCKET).exists());
             let Some(dir) = dir else { return Err(error) };
             WARNED.call_once(|| say(&format!("rove-server: warning: the node cannot restart or reload: {error}")));
             Ok(dir)
@@ -202,7 +202,7 @@ enum CliError {
     #[error(transparent)]
     Join(#[from] join::JoinError),
     #[error(transparent)]
-    Pki(#[from] crate::interconnect::pki::PkiError),
+    Pki(#[from] rove_server_node::interconnect::pki::PkiError),
     #[error(transparent)]
     Cluster(#[from] cluster::ClusterCliError),
     #[error(transparent)]
@@ -336,7 +336,7 @@ fn serve(args: ServeArgs, release: Release, page: EmbeddedPage) -> Result<(), Cl
     let read_config = Box::new(move |earlier: &Written| {
         same.read_after(earlier, &flags).map(|(config, written)| (with_arguments(config), written))
     });
-    let (earlier, closed) = crate::config::upgrade::recall(&source, &config);
+    let (earlier, closed) = rove_server_services::config::upgrade::recall(&source, &config);
     let (config, written) = read_config(&earlier)?;
     for effect in closed {
         tracing::warn!("unlike in releases up to 0.1.2, {effect}");

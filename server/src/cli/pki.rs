@@ -4,9 +4,9 @@ use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
 use rove_protocol::ids::NodeId;
+use rove_server_node::interconnect::pki::{self, NODE_DAYS};
 
 use super::{CliError, container};
-use crate::interconnect::pki::{self, NODE_DAYS};
 
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:

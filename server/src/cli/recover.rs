@@ -8,16 +8,16 @@ use rove_core::command::import::{Import, Imported};
 use rove_core::conversation::recovery::{LaterChanges, LeftOut, Original};
 use rove_core::directory::Digest;
 use rove_protocol::ids::{AccountId, ConversationId};
+use rove_server_api::admin::client::{AdminError, ask_with_bytes};
+use rove_server_api::admin::import::recovery::{AfterBackup, LATER_CHANGES};
+use rove_server_api::admin::import::{Added, FILES, HISTORY};
+use rove_server_node::output::Progress;
+use rove_server_services::backup::Repository;
 use serde::Serialize;
 
 use super::admin::{AdminCliError, asked, json, runtime};
 use super::backup::{self, BackupCliError, BucketArgs};
 use super::{ConfigArgs, print};
-use crate::admin::client::{AdminError, ask_with_bytes};
-use crate::admin::import::recovery::{AfterBackup, LATER_CHANGES};
-use crate::admin::import::{Added, FILES, HISTORY};
-use crate::backup::Repository;
-use crate::output::Progress;
 use crate::user::{become_owner, owner};
 
 /// The bytes of a file, or the steps of an import, in one request.
@@ -85,7 +85,7 @@ pub(super) fn run(args: &RecoverArgs) -> Result<(), AdminCliError> {
     let data_dir = args.config.data_dir()?;
     asked::<()>(&args.config, Method::GET, "/v1/alive", None::<&()>)?;
     become_owner(owner(&data_dir));
-    let scratch = Scratch(data_dir.join(crate::backup::RECOVERING));
+    let scratch = Scratch(data_dir.join(rove_server_services::backup::RECOVERING));
     // A killed command leaves its directory.
     drop(Scratch(scratch.0.clone()));
     let extract = repository.extract(number, args.group, &scratch.0, &mut backup::show_progress());
@@ -101,7 +101,7 @@ pub(super) fn run(args: &RecoverArgs) -> Result<(), AdminCliError> {
     let digest = Digest::of_parts(&[b"recovered", &args.group.0, &extract.entry.time_ms.to_be_bytes()]);
     let key = std::array::from_fn(|index| digest.0[index]);
     let mut posts = Imported::default();
-    let mut progress = Progress::new();
+    let mut progress = Progress::default();
     let left_out = original.copy(key, &later, |part, seq| {
         upload(&repository, &data_dir, part)?;
         let mut steps = part.steps.chunks(STEPS).map(<[_]>::to_vec);

@@ -2,11 +2,11 @@
 
 use clap::Args;
 use http::Method;
+use rove_server_api::admin::Reloaded;
+use rove_server_api::admin::client::{AdminError, ask};
+use rove_server_services::config::ConfigError;
 
 use super::ConfigArgs;
-use crate::admin::Reloaded;
-use crate::admin::client::{AdminError, ask};
-use crate::config::ConfigError;
 
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:

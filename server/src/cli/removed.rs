@@ -8,11 +8,11 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use rove_core::cluster::formation::FormationError;
+use rove_server_services::config::settings::{self, ValueKind};
+use rove_server_services::config::{Config, Source, secret_keys};
 
 use super::init::SPARE_KEY;
 use super::say;
-use crate::config::settings::{self, ValueKind};
-use crate::config::{Config, Source, secret_keys};
 use crate::server::RunError;
 
 /// The file in the data directory that records the removal. Without its keys, the node cannot ask
@@ -72,10 +72,10 @@ fn key_files(config: &Config) -> Vec<(&'static str, PathBuf)> {
     let secret = settings::all().filter(|setting| setting.kind == ValueKind::SecretFile);
     let mut files: Vec<_> =
         secret.filter_map(|setting| Some((setting.key, values.get(setting.key)?.as_str()?.into()))).collect();
-    let is_unnamed = |cluster: &&crate::config::ClusterSection| cluster.key.is_none();
+    let is_unnamed = |cluster: &&rove_server_services::config::ClusterSection| cluster.key.is_none();
     files.extend(config.cluster.iter().filter(is_unnamed).map(|cluster| ("cluster.key", cluster.files().key)));
-    files.push(("rotation", crate::rotation::staged_path(config)));
-    files.push(("acme", config.data_dir.join(crate::acme::ACCOUNT)));
+    files.push(("rotation", rove_server_api::rotation::staged_path(config)));
+    files.push(("acme", config.data_dir.join(rove_server_services::acme::ACCOUNT)));
     files
 }
 
@@ -83,8 +83,9 @@ fn key_files(config: &Config) -> Vec<(&'static str, PathBuf)> {
 /// `home` is the directory of the configuration.
 fn is_own(path: &Path, home: Option<&Path>, data_dir: &Path) -> bool {
     let Ok(folder) = folder_of(path) else { return false };
-    let beside =
-        home.into_iter().flat_map(|home| ["", crate::config::prepared::AUTHORITY, "ca"].map(|name| home.join(name)));
+    let beside = home
+        .into_iter()
+        .flat_map(|home| ["", rove_server_services::config::prepared::AUTHORITY, "ca"].map(|name| home.join(name)));
     let is_in_data = data_dir.canonicalize().is_ok_and(|data_dir| folder.starts_with(data_dir));
     !path.is_symlink() && (is_in_data || beside.into_iter().any(|own| own == folder))
 }

@@ -4,13 +4,13 @@ use std::time::Duration;
 
 use clap::Args;
 use http::Method;
+use rove_server_api::admin::client::ask;
+use rove_server_node::output::Progress;
+use rove_server_services::acme::Renewal;
+use rove_server_services::backup::time;
 
 use super::cluster::ClusterCliError;
 use super::{ConfigArgs, print};
-use crate::acme::Renewal;
-use crate::admin::client::ask;
-use crate::backup::time;
-use crate::output::Progress;
 
 const PATH: &str = "/v1/acme/renew";
 const ASK_EVERY: Duration = Duration::from_millis(250);
@@ -28,7 +28,7 @@ pub(super) struct RenewArgs {
 }
 
 pub(super) fn command(args: &RenewArgs) -> Result<(), ClusterCliError> {
-    let (dir, mut progress) = (args.config.data_dir()?, Progress::new());
+    let (dir, mut progress) = (args.config.data_dir()?, Progress::default());
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     runtime.map_err(ClusterCliError::Runtime)?.block_on(async {
         let mut method = Method::POST;

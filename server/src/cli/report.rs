@@ -11,12 +11,12 @@ use clap::{Args, Subcommand};
 use http::Method;
 use ring::aead::{AES_256_GCM, Aad, LessSafeKey, Nonce, UnboundKey};
 use rove_protocol::file::segments;
+use rove_server_api::admin::client::ask_for_bytes;
+use rove_server_api::admin::reports::Reports;
+use rove_server_services::readable::DescribedFile;
 
 use super::ConfigArgs;
 use super::admin::{AdminCliError, asked, json, runtime};
-use crate::admin::client::ask_for_bytes;
-use crate::admin::reports::Reports;
-use crate::readable::DescribedFile;
 
 #[derive(Debug, Subcommand)]
 #[command(after_help = "Examples:
@@ -94,7 +94,12 @@ pub(super) fn manage(command: &ReportCommand) -> Result<(), AdminCliError> {
         ReportCommand::Save(args) => save(args)?,
         ReportCommand::RemoveMessage { report: CloseArgs { report, config }, seq } => {
             let path = format!("/v1/reports/{report}/remove-message");
-            asked::<()>(config, Method::POST, &path, Some(&crate::admin::reports::RemoveMessage { seq: *seq }))?;
+            asked::<()>(
+                config,
+                Method::POST,
+                &path,
+                Some(&rove_server_api::admin::reports::RemoveMessage { seq: *seq }),
+            )?;
             super::print(&format!("the message is deleted; report {report} stays open"));
         }
         ReportCommand::Close(CloseArgs { report, config }) => {

@@ -5,13 +5,15 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use rove_core::cluster::membership::SPREAD_MEMBERS;
+use rove_server_node::output::word;
+use rove_server_services::backup::{
+    BackupError, Founding, JournalUse, Key, Placement, Repository, Restored, restore, time,
+};
+use rove_server_services::config::Environment;
 
 use super::backup::{BackupCliError, BucketArgs, patience, show_progress};
 use super::site::{free_port, host};
 use super::{installed, print, say};
-use crate::backup::{BackupError, Founding, JournalUse, Key, Placement, Repository, Restored, restore, time};
-use crate::config::Environment;
-use crate::output::word;
 
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:

@@ -8,14 +8,14 @@ use std::time::{Duration, Instant};
 use clap::{Args, Subcommand};
 use http::Method;
 use rove_core::directory::rotation::KeyKind;
+use rove_server_api::admin::client::{AdminError, ask};
+use rove_server_api::admin::rotation::{Rotate, SetSpareKey};
+use rove_server_api::rotation::KeysStatus;
+use rove_server_node::tls::{NewKey, pin_text};
 use serde::Serialize;
 
 use super::cluster::ClusterCliError;
 use super::{ConfigArgs, print, say, stolen};
-use crate::admin::client::{AdminError, ask};
-use crate::admin::rotation::{Rotate, SetSpareKey};
-use crate::rotation::KeysStatus;
-use crate::tls::{NewKey, pin_text};
 
 const ASK_EVERY: Duration = Duration::from_millis(200);
 /// How long the command outlasts a restart of its own node.

@@ -2,15 +2,15 @@
 
 use clap::Args;
 use http::Method;
+use rove_server_api::admin::client::AdminError;
+use rove_server_api::admin::purge::Purge;
+use rove_server_api::admin::{Reloaded, SettingRefused};
+use rove_server_node::output::{confirmed, print, say};
+use rove_server_services::config::Config;
 
 use super::admin::{AdminCliError, asked};
 use super::purge::{self, PurgeError};
 use super::{ConfigArgs, account};
-use crate::admin::client::AdminError;
-use crate::admin::purge::Purge;
-use crate::admin::{Reloaded, SettingRefused};
-use crate::config::Config;
-use crate::output::{confirmed, print, say};
 
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:

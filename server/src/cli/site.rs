@@ -5,12 +5,12 @@ use std::ops::Range;
 use std::path::PathBuf;
 
 use clap::Args;
+use rove_server_node::sockets::{bind_tcp, bind_udp};
+use rove_server_node::tls::Identity;
+use rove_server_services::address::{authority, reachable};
+use rove_server_services::config::{DEFAULT_CLUSTER_PORT, DEFAULT_PORT};
 
 use super::{print, say};
-use crate::address::{authority, reachable};
-use crate::config::{DEFAULT_CLUSTER_PORT, DEFAULT_PORT};
-use crate::sockets::{bind_tcp, bind_udp};
-use crate::tls::Identity;
 
 pub(super) const CONFIG: &str = "rove.toml";
 /// The distance of the cluster port from a client port that is not the default. Servers on one
@@ -44,14 +44,14 @@ fn address(text: &str) -> Result<SocketAddr, &'static str> {
 }
 
 pub(super) fn host(text: &str) -> Result<String, &'static str> {
-    let host = crate::config::bare_authority(text.trim()).trim_start_matches('[').trim_end_matches(']');
+    let host = rove_server_services::config::bare_authority(text.trim()).trim_start_matches('[').trim_end_matches(']');
     let name = host.strip_prefix("*.").unwrap_or(host);
     let is_name = !name.is_empty() && name.chars().all(|c| c.is_ascii_alphanumeric() || "-._".contains(c));
     if is_name || host.parse::<Ipv6Addr>().is_ok() {
         return Ok(host.to_owned());
     }
-    if crate::address::has_path(host) {
-        return Err(crate::address::NO_SUB_PATH);
+    if rove_server_services::address::has_path(host) {
+        return Err(rove_server_services::address::NO_SUB_PATH);
     }
     Err("give a name or an address without a port, such as chat1.example; --listen sets the port")
 }

@@ -9,13 +9,13 @@ use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use http::Method;
 use rove_core::directory::Digest;
+use rove_server_api::admin::client::ask;
+use rove_server_api::rotation::{KeysStatus, replace_authority};
+use rove_server_node::interconnect::NewAuthority;
+use rove_server_services::config::Config;
 
 use super::cluster::ClusterCliError;
 use super::{ConfigArgs, print, say};
-use crate::admin::client::ask;
-use crate::config::Config;
-use crate::interconnect::NewAuthority;
-use crate::rotation::{KeysStatus, replace_authority};
 use crate::user::{become_owner, owner};
 
 const PREFIX: &str = "rove-ca-";

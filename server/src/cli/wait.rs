@@ -5,13 +5,13 @@ use std::time::Duration;
 
 use clap::Args;
 use http::Method;
+use rove_server_api::admin::client::{AdminError, ask};
+use rove_server_api::admin::status::Status;
 use serde::Serialize;
 use tokio::time::{Instant, sleep_until, timeout_at};
 
 use super::cluster::ClusterCliError;
 use super::{ConfigArgs, print, say};
-use crate::admin::client::{AdminError, ask};
-use crate::admin::status::Status;
 
 /// The pause between two queries. Each makes the node ask all other nodes.
 const QUERY_EVERY: Duration = Duration::from_millis(200);

@@ -5,12 +5,11 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use rove_core::cluster::time_gap::Doubt;
-
-use crate::admin::status::Status;
-use crate::config::Config;
-use crate::oidc::ProviderReport;
-use crate::storage::space::Space;
-use crate::tls::Validity;
+use rove_server_api::admin::status::Status;
+use rove_server_node::storage::space::Space;
+use rove_server_node::tls::Validity;
+use rove_server_services::config::Config;
+use rove_server_services::oidc::ProviderReport;
 
 pub(super) struct Facts {
     pub(super) now: u64,

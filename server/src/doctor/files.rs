@@ -6,11 +6,11 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
 use nix::unistd::{self, AccessFlags, Uid};
+use rove_server_node::storage::private::NODE_FILES;
+use rove_server_services::config::settings::{self, ValueKind};
+use rove_server_services::config::{Config, METRICS_TOKEN, keys};
 
 use super::facts::{FileFacts, FileKind, User};
-use crate::config::settings::{self, ValueKind};
-use crate::config::{Config, METRICS_TOKEN, keys};
-use crate::storage::private::NODE_FILES;
 use crate::user::{become_owner, owner};
 
 /// Returns the node's user. If this process is root, it becomes that user, because root may open
@@ -96,13 +96,13 @@ mod tests {
     use std::os::unix::fs::PermissionsExt as _;
 
     use super::*;
-    use crate::config::tests::{every_key, with_paths};
+    use rove_server_services::config::samples::{every_key, with_paths};
 
     #[test]
     fn every_configured_file_is_examined_and_only_certificates_are_public() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("file");
-        let config = with_paths(&path);
+        let config = with_paths(&path).unwrap();
         let missing = all(&config, None);
         fs::write(&path, "secret").unwrap();
         fs::set_permissions(&path, fs::Permissions::from_mode(0o644)).unwrap();

@@ -8,15 +8,15 @@ use std::time::Duration;
 use rove_core::backup::MISSED;
 use rove_core::media::kept_from_uploads;
 use rove_quic::config::UDP_BUFFER;
+use rove_server_node::output::{span, word};
+use rove_server_node::storage::space::Space;
+use rove_server_node::tls::Validity;
+use rove_server_services::backup::{size, time};
+use rove_server_services::cluster::notes::FOREIGN_NODE;
+use rove_server_services::config::ClusterSection;
 
 use super::facts::{Backups, Certificate, Facts, FileFacts, FileKind, NodeState, Peer, User};
 use super::{Finding, Level};
-use crate::backup::{size, time};
-use crate::cluster::notes::FOREIGN_NODE;
-use crate::config::ClusterSection;
-use crate::output::{span, word};
-use crate::storage::space::Space;
-use crate::tls::Validity;
 
 const DAY: u64 = 86_400;
 /// The time before the expiry of a certificate at which advice begins, as in the alerts.

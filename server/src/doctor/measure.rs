@@ -14,6 +14,20 @@ use nix::sys::resource::{Resource, getrlimit};
 use nix::sys::statfs::statfs;
 use rove_core::cluster::time_gap::TimeGap;
 use rove_quic::config::UDP_BUFFER;
+use rove_server_api::admin::SOCKET;
+use rove_server_api::admin::client::{AdminError, ask, ask_for_bytes};
+use rove_server_api::http::Languages;
+use rove_server_node::output::say;
+use rove_server_node::storage::notes::{has_data, last_time};
+use rove_server_node::storage::quarantine::Quarantine;
+use rove_server_node::storage::refusal;
+use rove_server_node::storage::space::space_of;
+use rove_server_node::tls::{Identity, Validity};
+use rove_server_services::address::reachable;
+use rove_server_services::backup::{BackupError, Claimant, HALF_DATA, Patience, Remembered, Repository, now_ms};
+use rove_server_services::config::{BackupSection, Config, Source, read_token};
+use rove_server_services::media::connect_to_bucket;
+use rove_server_services::oidc::Issuer;
 use rustls::server::ParsedCertificate;
 use rustls_pki_types::ServerName;
 use socket2::{Domain, Socket, Type};
@@ -22,20 +36,6 @@ use x509_parser::extensions::GeneralName;
 
 use super::facts::{Backups, Certificate, Facts, NodeState};
 use super::{files, peers};
-use crate::address::reachable;
-use crate::admin::SOCKET;
-use crate::admin::client::{AdminError, ask, ask_for_bytes};
-use crate::backup::{BackupError, Claimant, HALF_DATA, Patience, Remembered, Repository, now_ms};
-use crate::config::{BackupSection, Config, Source, read_token};
-use crate::http::Languages;
-use crate::media::connect_to_bucket;
-use crate::oidc::Issuer;
-use crate::output::say;
-use crate::storage::notes::{has_data, last_time};
-use crate::storage::quarantine::Quarantine;
-use crate::storage::refusal;
-use crate::storage::space::space_of;
-use crate::tls::{Identity, Validity};
 
 /// The number of synced writes. Their median ignores a single slow one.
 const SYNCS: usize = 21;
@@ -184,7 +184,7 @@ fn last_write(data_dir: &Path) -> Option<u64> {
 
 fn clients_certificate(config: &Config) -> Result<Certificate, String> {
     let identity = Identity::load(&config.tls_cert, &config.tls_key).map_err(|error| error.to_string())?;
-    let ordered = config.acme.as_ref().and_then(|_| crate::acme::issued(&config.data_dir, &identity));
+    let ordered = config.acme.as_ref().and_then(|_| rove_server_services::acme::issued(&config.data_dir, &identity));
     let (is_ordered, identity) = (ordered.is_some(), ordered.unwrap_or(identity));
     let own = identity.chain().first().ok_or("tls_cert has no certificate")?;
     let (_, parsed) = x509_parser::parse_x509_certificate(own).map_err(|error| format!("tls_cert: {error}"))?;

@@ -11,9 +11,8 @@ mod proxy;
 
 use std::fmt::{self, Write as _};
 
+use rove_server_services::config::Source;
 use serde::Serialize;
-
-use crate::config::Source;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]

@@ -9,14 +9,14 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use rove_protocol::ids::NodeId;
+use rove_server_node::interconnect::PeerAddress;
+use rove_server_node::storage::formation::FormationFile;
+use rove_server_services::cluster::addresses::Addresses;
+use rove_server_services::config::Config;
 use tokio::net::{UdpSocket, lookup_host};
 use tokio::time::timeout;
 
 use super::facts::Peer;
-use crate::cluster::addresses::Addresses;
-use crate::config::Config;
-use crate::interconnect::PeerAddress;
-use crate::storage::formation::FormationFile;
 
 /// The time for the look-up of a name. Resolvers try a second server after 5 s.
 const LOOK_UP_WITHIN: Duration = Duration::from_secs(8);

@@ -4,8 +4,7 @@ use std::collections::BTreeSet;
 
 use http::Uri;
 use rove_push::Proxy;
-
-use crate::config::{BackupSection, Config};
+use rove_server_services::config::{BackupSection, Config};
 
 /// Installs the proxy, also for the later checks. Returns a text for each success and each fault,
 /// and nothing without `[proxy]`.

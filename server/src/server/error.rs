@@ -5,19 +5,18 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 
 use rove_core::cluster::formation::FormationError;
-
-use crate::engine::{FatalError, StartError};
-use crate::http;
-use crate::interconnect::InterconnectError;
-use crate::storage::formation::FormationFileError;
-use crate::storage::raft_log::RaftLogError;
-use crate::tls::TlsError;
+use rove_server_api::http;
+use rove_server_node::engine::{FatalError, StartError};
+use rove_server_node::interconnect::InterconnectError;
+use rove_server_node::storage::formation::FormationFileError;
+use rove_server_node::storage::raft_log::RaftLogError;
+use rove_server_node::tls::TlsError;
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum RunError {
     #[error(transparent)]
     Tls(#[from] TlsError),
-    #[error("{key} = {address}: {source}; {advice}", advice = crate::sockets::advice(.source))]
+    #[error("{key} = {address}: {source}; {advice}", advice = rove_server_node::sockets::advice(.source))]
     Listen { key: &'static str, address: SocketAddr, source: io::Error },
     #[error(
         "{key} = {address}: only a privileged process may use this port; give the node the capability \
@@ -51,9 +50,9 @@ pub(crate) enum RunError {
     #[error(transparent)]
     Push(#[from] rove_push::ConfigError),
     #[error(transparent)]
-    Config(#[from] crate::config::ConfigError),
+    Config(#[from] rove_server_services::config::ConfigError),
     #[error(transparent)]
-    Oidc(crate::oidc::SetupError),
+    Oidc(rove_server_services::oidc::SetupError),
     #[error("{what}: {source}")]
     System { what: &'static str, source: io::Error },
     #[error("{path}: {source}")]

@@ -11,29 +11,31 @@ use rove_core::cluster::formation::{Formation, FormationError, Identity};
 use rove_core::cluster::membership::MemberMap;
 use rove_core::cluster::runs::Runs;
 use rove_protocol::ids::NodeId;
+use rove_server_api::admin;
+use rove_server_api::edge::{Hub, HubConfig, Refusals};
+use rove_server_node::engine::layout::replica_threads;
+use rove_server_node::engine::{
+    EffectSink, Node, NodeConfig, NodeRunner, Opened, ReplicaRuntime, Sinks, StartError, inbox,
+};
+use rove_server_node::interconnect::{self, Interconnect, InterconnectConfig, InterconnectRunner};
+use rove_server_node::storage::formation::FormationFile;
+use rove_server_node::storage::notes::has_data;
+use rove_server_node::storage::private::make_private;
+use rove_server_node::storage::quarantine::Quarantine;
+use rove_server_node::storage::space::space_of;
+use rove_server_services::address::{authority, reachable};
+use rove_server_services::audit::Audit;
+use rove_server_services::backup::{HALF_DATA, Remembered};
+use rove_server_services::cluster::founding::FoundingOrder;
+use rove_server_services::cluster::{MapKeeper, Nodes, confirmation, time};
+use rove_server_services::config::{ClusterSection, Config, ConfigError, Source};
+use rove_server_services::invitations::Inviter;
+use rove_server_services::media::Changes;
+use rove_server_services::push::News;
 use tokio_util::sync::CancellationToken;
 
 use super::RunError;
 use super::peers::{self, Members, Transport};
-use crate::address::{authority, reachable};
-use crate::admin;
-use crate::audit::Audit;
-use crate::backup::{HALF_DATA, Remembered};
-use crate::cluster::founding::FoundingOrder;
-use crate::cluster::{MapKeeper, Nodes, confirmation, time};
-use crate::config::{ClusterSection, Config, ConfigError, Source};
-use crate::edge::{Hub, HubConfig, Refusals};
-use crate::engine::layout::replica_threads;
-use crate::engine::{EffectSink, Node, NodeConfig, NodeRunner, Opened, ReplicaRuntime, Sinks, StartError, inbox};
-use crate::interconnect::{self, Interconnect, InterconnectConfig, InterconnectRunner};
-use crate::invitations::Inviter;
-use crate::media::Changes;
-use crate::push::News;
-use crate::storage::formation::FormationFile;
-use crate::storage::notes::has_data;
-use crate::storage::private::make_private;
-use crate::storage::quarantine::Quarantine;
-use crate::storage::space::space_of;
 
 /// MiB of free disk that a start needs: the first files of the log and of the stores.
 const START_MIB: u64 = 16;
@@ -83,7 +85,7 @@ pub(super) async fn join(
     let made = std::fs::DirBuilder::new().recursive(true).mode(0o700).create(&config.data_dir);
     made.map_err(|source| StartError::data_dir(&config.data_dir, source))?;
     // A killed `admin group recover` leaves texts that may have been erased since.
-    _ = std::fs::remove_dir_all(config.data_dir.join(crate::backup::RECOVERING));
+    _ = std::fs::remove_dir_all(config.data_dir.join(rove_server_services::backup::RECOVERING));
     check_space(config)?;
     if is_empty {
         Remembered::read(&config.data_dir).save().map_err(|source| StartError::data_dir(&config.data_dir, source))?;
@@ -116,7 +118,7 @@ pub(super) async fn join(
         partitions: config.partitions,
         flush_every: Duration::from_secs(config.flush_s),
         cores: config.cores(),
-        cache_bytes: crate::storage::memory::cache_bytes(config.cache_mib),
+        cache_bytes: rove_server_node::storage::memory::cache_bytes(config.cache_mib),
         erase_within: config.erase_within(),
         applies: config.release.applies,
         trusts_clock: config.development,

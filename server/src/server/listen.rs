@@ -6,10 +6,11 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use rove_server_node::output::{print, say};
+use rove_server_node::sockets::{bind_tcp, bind_udp};
+use rove_server_services::cluster::Nodes;
+
 use super::{RunError, system};
-use crate::cluster::Nodes;
-use crate::output::{print, say};
-use crate::sockets::{bind_tcp, bind_udp};
 
 /// Free UDP ports to try until one is free for TCP too. Enough even if half of all ports are taken.
 const PORT_ATTEMPTS: u32 = 32;

@@ -3,14 +3,14 @@
 use std::io::{self, Write};
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use rove_server_node::{panics, streams};
+use rove_server_services::config::{ConfigError, LogFormat};
 use tracing_subscriber::filter::LevelFilter;
 use tracing_subscriber::fmt::format::Writer;
 use tracing_subscriber::fmt::time::{FormatTime as _, SystemTime};
 use tracing_subscriber::{EnvFilter, reload};
 
 use super::error::{RunError, system};
-use crate::config::{ConfigError, LogFormat};
-use crate::{panics, streams};
 
 /// Directives that apply unless `log_level` overrides them. The HTTP/2 library warns about clients
 /// that break the protocol, for example with a flood of resets. These are no faults of this server,

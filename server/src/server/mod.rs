@@ -32,37 +32,36 @@ use rove_core::cluster::formation::FormationError;
 use rove_core::directory::Digest;
 use rove_quic::SessionStore;
 use rove_quic::config::TLS_SESSIONS;
+use rove_server_api::admin::{self, Admin, AdminServer, Remote};
+use rove_server_api::edge::{Edge, EdgeConfig, EndpointSecret, Hub, Refusals};
+use rove_server_api::http::{
+    self, Api, ApiConfig, ApiSlot, EmbeddedPage, Files, Languages, MetricsAccess, TcpTls, TrustedProxies, Web,
+};
+use rove_server_api::rotation::Rotator;
+use rove_server_node::engine::{Node, NodeRunner};
+use rove_server_node::interconnect::Interconnect;
+use rove_server_node::storage::refusal;
+use rove_server_node::storage::space::space_of;
+use rove_server_node::tls::{Identity, Served, pin_text};
+use rove_server_services::acme::Acme;
+use rove_server_services::address::{authority, reachable};
+use rove_server_services::backend::webhook;
+use rove_server_services::backup::Backups;
+use rove_server_services::cluster::{About, Nodes, Waiting};
+use rove_server_services::cluster::{Drainer, carry_out_duties};
+use rove_server_services::cluster::{MapKeeper, opening, raise, time};
+use rove_server_services::config::NotificationLimits;
+use rove_server_services::config::{AdminSection, Config, Source, Written};
+use rove_server_services::erasure;
+use rove_server_services::expiry::Expiry;
+use rove_server_services::media::{Buckets, Media};
+use rove_server_services::oidc::Issuer;
+use rove_server_services::push::{News, Push};
+use rove_server_services::release::Release;
 use tokio::runtime::{Builder, Runtime};
 use tokio::signal::unix::Signal;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
-
-use crate::acme::Acme;
-use crate::address::{authority, reachable};
-use crate::admin::{self, Admin, AdminServer, Remote};
-use crate::backend::webhook;
-use crate::backup::Backups;
-use crate::cluster::{About, Nodes, Waiting};
-use crate::cluster::{Drainer, carry_out_duties};
-use crate::cluster::{MapKeeper, opening, raise, time};
-use crate::config::NotificationLimits;
-use crate::config::{AdminSection, Config, Source, Written};
-use crate::edge::{Edge, EdgeConfig, EndpointSecret, Hub, Refusals};
-use crate::engine::{Node, NodeRunner};
-use crate::erasure;
-use crate::expiry::Expiry;
-use crate::http::{
-    self, Api, ApiConfig, ApiSlot, EmbeddedPage, Files, Languages, MetricsAccess, TcpTls, TrustedProxies, Web,
-};
-use crate::interconnect::Interconnect;
-use crate::media::{Buckets, Media};
-use crate::oidc::Issuer;
-use crate::push::{News, Push};
-use crate::release::Release;
-use crate::rotation::Rotator;
-use crate::storage::refusal;
-use crate::storage::space::space_of;
-use crate::tls::{Identity, Served, pin_text};
 
 pub(crate) use error::RunError;
 pub(crate) use listen::Announce;
@@ -117,7 +116,7 @@ pub(crate) fn run(config: &Config, start: Start) -> Result<(), RunError> {
     let quic = rove_quic::server_config(quic).map_err(|error| RunError::Quic(error.to_string()))?;
     let tcp_tls = Arc::new(served.tcp()?);
     config.use_proxy()?;
-    let gateways = config.push.as_ref().map(crate::push::gateways).transpose()?;
+    let gateways = config.push.as_ref().map(rove_server_services::push::gateways).transpose()?;
     let buckets = Buckets::open(&config.media, &config.media.directory(&config.data_dir))?;
     let (udp, tcp) = bind(config.listen_quic, config.listen_https)?;
     let admin = config.admin.as_ref().map(|admin| listen::bind_admin(admin.listen)).transpose()?;
@@ -187,7 +186,7 @@ fn session_runtime(cores: usize) -> std::io::Result<Runtime> {
     let mut builder = Builder::new_multi_thread();
     // Tokio reads this variable only if the program sets no number.
     if std::env::var_os("TOKIO_WORKER_THREADS").is_none() {
-        builder.worker_threads(crate::engine::layout::session_threads(cores));
+        builder.worker_threads(rove_server_node::engine::layout::session_threads(cores));
     }
     builder.enable_all().build()
 }
@@ -359,7 +358,7 @@ fn upkeep(
     let telling = (!config.rehearsal).then(|| webhook::watch(node.clone(), api.hooks().clone(), shutdown.clone()));
     let purging =
         shutdown.clone().run_until_cancelled_owned(admin::purge::plans::run_due(node.clone(), api.audit().clone()));
-    let noting = shutdown.clone().run_until_cancelled_owned(crate::insight::note_elections(node.clone()));
+    let noting = shutdown.clone().run_until_cancelled_owned(rove_server_api::insight::note_elections(node.clone()));
     async {
         _ = tokio::join!(
             duties,
@@ -407,7 +406,7 @@ impl Running {
         let quic_address = udp.local_addr().map_err(system("the UDP socket has no address"))?;
         let about = about(config, quic_address, served.current().pin_digest(), &[]);
         let nodes = Nodes::new(node.clone(), about, hub.stats().counts_sessions(), Arc::default(), transport.clone());
-        nodes.set_settings(&crate::config::keys(config));
+        nodes.set_settings(&rove_server_services::config::keys(config));
         let backups = Backups::new(node.clone(), media.clone(), transport.clone(), config);
         nodes.set_notes(notes(node.clone(), media.clone(), backups.clone(), acme.clone(), transport.clone()));
         let (push, pushing) = push

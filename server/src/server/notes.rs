@@ -3,13 +3,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::acme::Acme;
-use crate::backup::Backups;
-use crate::cluster::notes::{FOREIGN_NODE, Notes};
-use crate::cluster::time;
-use crate::engine::Node;
-use crate::interconnect::Interconnect;
-use crate::media::Media;
+use rove_server_node::engine::Node;
+use rove_server_node::interconnect::Interconnect;
+use rove_server_services::acme::Acme;
+use rove_server_services::backup::Backups;
+use rove_server_services::cluster::notes::{FOREIGN_NODE, Notes};
+use rove_server_services::cluster::time;
+use rove_server_services::media::Media;
 
 /// How long a node of another cluster counts as running: longer than the pause between two dials.
 const FOREIGN_FOR: Duration = Duration::from_secs(15);

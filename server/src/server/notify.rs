@@ -9,10 +9,9 @@ use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 use std::{io, thread};
 
+use rove_server_services::cluster::{Nodes, Waiting};
 use sd_notify::NotifyState;
 use tokio::time::{Instant, sleep};
-
-use crate::cluster::{Nodes, Waiting};
 
 /// The time between two looks at the state. People read it.
 const LOOK_EVERY: Duration = Duration::from_millis(500);

@@ -1,8 +1,7 @@
 //! Raises the limit of open files. Each TCP connection and each file of the stores needs one.
 
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
-
-use crate::limits::table::WEBSOCKET_FILES;
+use rove_server_node::limits::table::WEBSOCKET_FILES;
 
 /// Raises the limit as far as the system allows. The default on Linux is 1,024, which suits
 /// programs that use `select`. Warns if there is no room for `streams` notification streams.

@@ -11,22 +11,21 @@ use rove_core::partition::forwarding::{Forward, ForwardAck};
 use rove_core::raft::PeerMessage;
 use rove_core::thin;
 use rove_protocol::ids::{NodeId, PartitionId};
-use tokio::runtime::Handle;
-use tokio_util::task::AbortOnDropHandle;
-
-use crate::admin::Admin;
-use crate::cluster::calls::PeerCall as _;
-use crate::cluster::{MapKeeper, confirmation};
-use crate::edge::{Hub, PresencePeers};
-use crate::engine::{PeerInbox, Peers};
-use crate::insight::{ExplainCall, TopCall};
-use crate::interconnect::{
+use rove_server_api::admin::Admin;
+use rove_server_api::edge::{Hub, PresencePeers};
+use rove_server_api::insight::{ExplainCall, TopCall};
+use rove_server_api::rotation::KeyCall;
+use rove_server_node::engine::{PeerInbox, Peers};
+use rove_server_node::interconnect::{
     CallError, Interconnect, NotAllowed, PeerHello, PeerSink, Pipe, SnapshotError, SnapshotHeader, SnapshotReceiver,
     SnapshotSource,
 };
-use crate::rotation::KeyCall;
-use crate::storage::formation::FormationFile;
-use crate::storage::runs::RunRecord;
+use rove_server_node::storage::formation::FormationFile;
+use rove_server_node::storage::runs::RunRecord;
+use rove_server_services::cluster::calls::PeerCall as _;
+use rove_server_services::cluster::{MapKeeper, confirmation};
+use tokio::runtime::Handle;
+use tokio_util::task::AbortOnDropHandle;
 
 /// Receives the messages of the peers, and passes each to the part that handles it.
 pub(super) struct Members {

@@ -12,25 +12,19 @@ use rove_core::apply_version::WITH_SAFE_DEFAULTS;
 use rove_core::cluster::placement::DIRECTORY;
 use rove_core::directory::AccountFilter;
 use rove_core::directory::policy::{ClusterPolicy, KEEP_DAYS};
+use rove_server_api::admin::{Reloaded, SettingRefused};
+use rove_server_node::engine::CallError;
+use rove_server_services::cluster::notes::listed;
+use rove_server_services::config::keys;
+use rove_server_services::config::replicated::{erases_more, replicated_keys};
 use tokio_util::sync::CancellationToken;
 
 use super::reload::Reloader;
-use crate::admin::{Reloaded, SettingRefused};
-use crate::cluster::notes::listed;
-use crate::config::keys;
-use crate::config::replicated::{erases_more, replicated_keys};
-use crate::engine::CallError;
 
 /// The interval of attempts while an edit or a key waits for the cluster.
 const TRY_EVERY: Duration = Duration::from_secs(1);
 /// More accounts than a new server gets in the second before its policy is seeded.
 const EARLY_ACCOUNTS: usize = 64;
-
-impl From<CallError> for SettingRefused {
-    fn from(error: CallError) -> Self {
-        Self::Unavailable(format!("the cluster has not confirmed the change: {error}. Try again"))
-    }
-}
 
 impl Reloader {
     /// Runs until `stop` is cancelled.

@@ -13,25 +13,27 @@ use std::time::Duration;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use rove_core::directory::policy::ClusterPolicy;
+use rove_server_api::admin::{Reload, Reloaded, SettingRefused, Settings};
+use rove_server_api::edge::{EdgeLimits, Hub};
+use rove_server_api::http::{Api, Files};
+use rove_server_api::rotation::KeyFiles;
+use rove_server_node::interconnect::{Interconnect, TrustError};
+use rove_server_node::storage::background::BackgroundWriter;
+use rove_server_node::tls::{self, Identity, Served, TlsError};
+use rove_server_services::acme::Acme;
+use rove_server_services::backup::Backups;
+use rove_server_services::cluster::{Drainer, Nodes};
+use rove_server_services::config::replicated::PolicyLines;
+use rove_server_services::config::settings::{self, Setting, TakesEffect, is_at_once, is_within};
+use rove_server_services::config::{
+    ClusterSection, Config, ConfigError, Source, Written, keys, secret_keys, set_value,
+};
+use rove_server_services::expiry::Expiry;
 use tokio::signal::unix::Signal;
 use tokio_util::sync::CancellationToken;
 
 use super::listen::Listening;
 use super::logging::{self, LogLevel};
-use crate::acme::Acme;
-use crate::admin::{Reload, Reloaded, SettingRefused, Settings};
-use crate::backup::Backups;
-use crate::cluster::{Drainer, Nodes};
-use crate::config::replicated::PolicyLines;
-use crate::config::settings::{self, Setting, TakesEffect, is_at_once, is_within};
-use crate::config::{ClusterSection, Config, ConfigError, Source, Written, keys, secret_keys, set_value};
-use crate::edge::{EdgeLimits, Hub};
-use crate::expiry::Expiry;
-use crate::http::{Api, Files};
-use crate::interconnect::{Interconnect, TrustError};
-use crate::rotation::KeyFiles;
-use crate::storage::background::BackgroundWriter;
-use crate::tls::{self, Identity, Served, TlsError};
 
 /// How long a reload waits for the data directory. A slower disk makes the node sick.
 const REMEMBER_WITHIN: Duration = Duration::from_secs(3);
@@ -444,7 +446,7 @@ mod tests {
         let mut other = Config { drain_s: 9, ..Config::default() };
         other.accounts.rate_limits = false;
         assert_eq!(Vec::from_iter(differences(&one, &other)), ["accounts.rate_limits", "drain_s"]);
-        let complete = crate::config::tests::complete();
+        let complete = rove_server_services::config::samples::complete();
         let tables =
             ["acme", "admin", "backup", "cluster", "media.bucket", "media.old_bucket", "oidc", "proxy", "push"];
         assert_eq!(Vec::from_iter(differences(&one, &complete)), tables);

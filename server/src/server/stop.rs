@@ -5,15 +5,15 @@ use std::io;
 use std::pin::pin;
 use std::time::Duration;
 
+use rove_server_node::engine::NodeRunner;
+use rove_server_services::audit::AuditKind;
+use rove_server_services::cluster::leads_nothing;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::{RunError, Running, notify};
-use crate::audit::AuditKind;
-use crate::cluster::leads_nothing;
-use crate::engine::NodeRunner;
 
 /// The time that leaders have to move to other nodes when this node stops. The operator or
 /// supervisor that sent the signal will not wait long.
@@ -132,7 +132,7 @@ async fn end_stuck_start(mut signals: Signals) {
 /// Ends the process without a flush. Acknowledged data is in the log, and the next start replays
 /// it.
 fn exit_at_once(code: i32) -> ! {
-    crate::streams::flush();
+    rove_server_node::streams::flush();
     // RocksDB's exit handlers wait for its threads, which may hang in the disk.
     _ = std::thread::Builder::new().spawn(|| {
         std::thread::sleep(EXIT_WITHIN);

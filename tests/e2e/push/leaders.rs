@@ -206,7 +206,7 @@ async fn a_push_service_that_is_down_does_not_delay_the_others() {
     let dir = tempfile::tempdir().unwrap();
     let (web, hook) = (WebPush::start(Http::Any).await, Webhook::start(Http::Any).await);
     let sections = [web.section(dir.path()), hook.section(dir.path())];
-    let keys = format!("log_level = \"info,rove_server::push=debug\"\n{}", config(dir.path(), "", &sections));
+    let keys = format!("log_level = \"info,rove_server_services::push=debug\"\n{}", config(dir.path(), "", &sections));
     let mut cluster = Cluster::start_with(dir.path(), 3, &keys);
     spread(&cluster).await;
     let browser = web.subscribe();

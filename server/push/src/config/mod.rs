@@ -1,6 +1,6 @@
 //! The section `[push]` of the server's configuration.
 //!
-//! `server/src/config/settings/push.rs` describes each key.
+//! `server/services/src/config/settings/push.rs` describes each key.
 
 mod check;
 

@@ -3,10 +3,10 @@
 use std::path::PathBuf;
 
 use clap::Args;
+use rove_server_node::output::word;
+use rove_server_services::config::{BucketSection, directory_of, without_passwords};
 
 use super::BackupCliError;
-use crate::config::{BucketSection, directory_of, without_passwords};
-use crate::output::word;
 
 #[derive(Debug, Default, Args)]
 pub(in crate::cli) struct BucketArgs {

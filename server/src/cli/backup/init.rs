@@ -8,14 +8,14 @@ use std::path::Path;
 
 use clap::Args;
 use http::Method;
+use rove_server_api::admin::client::{AdminError, ask};
+use rove_server_api::admin::{Reloaded, Settings};
+use rove_server_node::output::{span, word};
+use rove_server_services::backup::{BackupError, Claimant, Key, Remembered, Repository, now_ms};
+use rove_server_services::config::{BackupEdit, BackupSection, directory_of};
 
 use super::{BackupCliError, BucketArgs, block_on, little_patience};
-use crate::admin::client::{AdminError, ask};
-use crate::admin::{Reloaded, Settings};
-use crate::backup::{BackupError, Claimant, Key, Remembered, Repository, now_ms};
 use crate::cli::{ConfigArgs, installed, say};
-use crate::config::{BackupEdit, BackupSection, directory_of};
-use crate::output::{span, word};
 use crate::user;
 
 /// The file for the access key from the environment of the command.

@@ -9,16 +9,16 @@ use std::time::{Duration, Instant};
 
 use clap::{Args, Subcommand};
 use http::Method;
+use rove_server_api::admin::client::{AdminError, ask};
+use rove_server_services::backup::{
+    self, BackupError, BackupStatus, Key, Patience, Progress, Repository, Request, Summary, size, time,
+};
+use rove_server_services::config::ConfigError;
 use serde_json::json;
 use tokio_util::sync::CancellationToken;
 
 pub(super) use self::destination::BucketArgs;
 use super::{ConfigArgs, print, say};
-use crate::admin::client::{AdminError, ask};
-use crate::backup::{
-    self, BackupError, BackupStatus, Key, Patience, Progress, Repository, Request, Summary, size, time,
-};
-use crate::config::ConfigError;
 use crate::user;
 
 /// How often the command asks whether the backup has ended.
@@ -167,7 +167,7 @@ pub(super) fn show_progress() -> impl FnMut(&Progress) {
 
 /// Returns the patience for long work. It shows on standard error why the work waits.
 pub(super) fn patience() -> Patience {
-    let progress = parking_lot::Mutex::new(crate::output::Progress::new());
+    let progress = parking_lot::Mutex::new(rove_server_node::output::Progress::default());
     Patience::long(CancellationToken::new(), move |why| {
         progress.lock().show(format_args!("waiting for the store: {why}"));
     })
@@ -349,6 +349,8 @@ pub(super) fn chosen(
     let at = rove_input::past(text, &now).map_err(|error| BackupCliError::Usage(format!("--at {text}: {error}")))?;
     let at_ms = at.timestamp().as_millisecond().unsigned_abs();
     let newest = repository.backups()?.into_iter().filter(|entry| entry.time_ms <= at_ms).max();
-    let none = || format!("no backup began before {}; see `rove-server backup list`", crate::backup::time(at_ms));
+    let none = || {
+        format!("no backup began before {}; see `rove-server backup list`", rove_server_services::backup::time(at_ms))
+    };
     newest.map(|entry| Some(entry.number)).ok_or_else(|| BackupCliError::Failed(none()))
 }

@@ -5,11 +5,11 @@ use std::time::Duration;
 use clap::Subcommand;
 use http::Method;
 use rove_core::directory::backends::AppKeyRow;
+use rove_server_api::admin::keys::{CreateKey, Keys, NewKey};
+use rove_server_services::secrets::{KEY_PREFIX, digest_of};
 
 use super::BotArgs;
-use crate::admin::keys::{CreateKey, Keys, NewKey};
 use crate::cli::admin::{AdminCliError, asked, json};
-use crate::secrets::{KEY_PREFIX, digest_of};
 
 #[derive(Debug, Subcommand)]
 #[command(after_help = "Examples:

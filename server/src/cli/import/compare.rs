@@ -7,8 +7,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
 use rove_import::PersonId;
 use rove_protocol::ids::{AccountId, WriterId};
-
-use crate::admin::import::earlier::Stored;
+use rove_server_api::admin::import::earlier::Stored;
 
 /// Android states no seconds, so times are compared in minutes.
 const MINUTE_MS: u64 = 60_000;

@@ -5,13 +5,13 @@ use std::collections::BTreeMap;
 use rove_import::model::{Archive, Channel, ChannelNo};
 use rove_import::{ChannelKind, Doubts};
 use rove_protocol::ids::ConversationId;
+use rove_server_node::output::{Progress, confirmed, say};
 
 use super::ImportError;
 use super::earlier::Earlier;
 use super::files::Files;
 use super::homes::{Home, OUTSIDERS};
 use super::planner::{group_with, writer_of};
-use crate::output::{Progress, confirmed, say};
 
 /// Names the accounts that would get the private messages of other people.
 pub(super) fn name_outsiders(archive: &Archive, homes: &BTreeMap<ChannelNo, Home>, harms: &mut Doubts) {
@@ -46,7 +46,7 @@ pub(super) fn name_lost_files(
     files: &Files<'_>,
     harms: &mut Doubts,
 ) -> Result<(), ImportError> {
-    let mut progress = Progress::new();
+    let mut progress = Progress::default();
     for (number, channel) in &archive.channels {
         let home = &homes[number];
         let conversations = conversations_of(earlier, channel, home)?;

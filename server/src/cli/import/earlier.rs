@@ -2,12 +2,12 @@
 
 use http::Method;
 use rove_protocol::ids::{AccountId, ConversationId, Seq};
+use rove_server_api::admin::client::AdminError;
+use rove_server_api::admin::import::earlier::{CONVERSATION, Existing, KEYS, Key, MESSAGES, Stored};
+use rove_server_api::admin::import::{Account, Found, PERSON, Person};
 
 use super::Admin;
 use super::planner::{group_with, key_of};
-use crate::admin::client::AdminError;
-use crate::admin::import::earlier::{CONVERSATION, Existing, KEYS, Key, MESSAGES, Stored};
-use crate::admin::import::{Account, Found, PERSON, Person};
 
 #[derive(Clone, Copy)]
 pub(super) struct Earlier<'a> {

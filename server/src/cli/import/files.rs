@@ -20,12 +20,12 @@ use rove_import::{Doubts, Skipped};
 use rove_protocol::file::segments::{self, SEGMENT};
 use rove_protocol::file::{Attachments, FileHash, FileInfo, FileKey, FileKind, FileRef};
 use rove_protocol::message::Body as _;
+use rove_server_api::admin::client::ask_with_bytes;
+use rove_server_api::admin::import::{FILES, FileLimit};
+use rove_server_services::media::cipher::FileCipher;
 
 use super::planner::Piece;
 use super::{Admin, ImportError, Progress};
-use crate::admin::client::ask_with_bytes;
-use crate::admin::import::{FILES, FileLimit};
-use crate::media::cipher::FileCipher;
 
 /// Segments of one request. They stay below the 2 MB that the node accepts.
 const CHUNK_SEGMENTS: u64 = 30;

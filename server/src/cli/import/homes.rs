@@ -6,12 +6,12 @@ use rove_import::model::{Archive, Channel, ChannelNo, Recognition, Upgrade};
 use rove_import::private::masked_name;
 use rove_import::{ChannelKind, Doubts, PersonId};
 use rove_protocol::ids::{AccountId, WriterId};
+use rove_server_api::admin::import::earlier::{Existing, Key, Member};
 
 use super::ImportError;
 use super::earlier::Earlier;
 use super::people::{Accounts, Namesake};
 use super::planner::{group_with, writer_of};
-use crate::admin::import::earlier::{Existing, Key, Member};
 
 const JOINED: &str = "These groups became supergroups. Both parts are one group";
 const SPLIT: &str = "These groups became supergroups, but their parts stay two groups: the supergroup was imported \

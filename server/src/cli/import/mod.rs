@@ -28,6 +28,10 @@ use rove_import::{ChannelKind, DateOrder, Doubts, ReadError, irc, mattermost, sl
 use rove_protocol::ids::{ConversationId, WriterId};
 use rove_protocol::limits;
 use rove_protocol::registry::Role;
+use rove_server_api::admin::accounts::AccountDetails;
+use rove_server_api::admin::client::{AdminError, ask};
+use rove_server_api::admin::import::{Account, Added, HISTORY, SHARED_HISTORY, WANTED, Wanted};
+use rove_server_node::output::{Progress, print, say};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
@@ -39,10 +43,6 @@ use self::send::Sender;
 use self::summary::Summary;
 use super::ConfigArgs;
 use super::admin::{AdminCliError, json};
-use crate::admin::accounts::AccountDetails;
-use crate::admin::client::{AdminError, ask};
-use crate::admin::import::{Account, Added, HISTORY, SHARED_HISTORY, WANTED, Wanted};
-use crate::output::{Progress, print, say};
 
 #[derive(Debug, Subcommand)]
 #[command(after_help = "Examples:
@@ -300,7 +300,7 @@ pub(super) fn run(command: &ImportCommand) -> Result<(), AdminCliError> {
 }
 
 fn import(admin: &Admin, command: &ImportCommand, options: &Options) -> Result<Summary, ImportError> {
-    let mut reading = Progress::new();
+    let mut reading = Progress::default();
     let mut collector = Collector::new(move |messages| reading.show(format_args!("reading: {messages} messages")));
     // A nick on IRC proves nothing about the user with the same name in another system.
     let source = format!("{} {}", command.read(&mut collector)?, options.source);
@@ -336,7 +336,7 @@ fn import(admin: &Admin, command: &ImportCommand, options: &Options) -> Result<S
         .as_ref()
         .filter(|_| found.files > 0)
         .map(|export| Files::new(admin, export, options.accept_locations));
-    let (files, mut progress) = (files.transpose()?, Progress::new());
+    let (files, mut progress) = (files.transpose()?, Progress::default());
     let mut inherited = people::inherited(earlier, &archive)?;
     inherited.add(earlier, &archive, namesakes, &mut doubts)?;
     let people =

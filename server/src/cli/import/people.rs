@@ -10,13 +10,13 @@ use http::Method;
 use rove_import::model::Archive;
 use rove_import::{ChannelKind, Doubts, PersonId, Skipped};
 use rove_protocol::ids::AccountId;
+use rove_server_api::admin::import::{Account, Found, PERSON, Person};
 use serde::Serialize;
 
 use super::earlier::Earlier;
 use super::handles::{Handles, seed};
 use super::planner::{group_with, writer_of};
 use super::{Admin, ImportError, Options, Progress, title_of};
-use crate::admin::import::{Account, Found, PERSON, Person};
 
 pub(super) type Accounts = BTreeMap<PersonId, Account>;
 

@@ -12,10 +12,10 @@ use rove_import::{ChannelKind, PersonId, Skipped};
 use rove_protocol::ids::{AccountId, ConversationId, WriterId};
 use rove_protocol::limits;
 use rove_protocol::registry::{EventKind, Role};
+use rove_server_api::admin::import::Account;
 
 use super::homes::Home;
 use super::{NewMembersSee, public_title, title_of};
-use crate::admin::import::Account;
 
 /// The longest text that is the caption of its files. Their names need the other half of a body.
 const CAPTION: usize = limits::BODY / 2;

@@ -7,10 +7,10 @@ use rove_import::Skipped;
 use rove_import::limits::UNKNOWN_NOTICES;
 use rove_import::model::Counts;
 use rove_import::unknown::UnknownNotice;
+use rove_server_api::admin::import::Added;
 use serde::Serialize;
 
 use super::people::Planned;
-use crate::admin::import::Added;
 
 /// A conversation, with the handles of its people.
 #[derive(Serialize)]

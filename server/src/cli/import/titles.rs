@@ -9,13 +9,13 @@ use rove_import::model::{Archive, Channel, ChannelNo, Naming};
 use rove_import::{ChannelKind, PersonId};
 use rove_protocol::ids::{AccountId, ConversationId, WriterId};
 use rove_protocol::limits;
+use rove_server_api::admin::import::earlier::{Existing, digest_of};
 
 use super::compare::{Comparison, Conflict, Exported, Verdict, compare};
 use super::homes::{Finder, Home, Omission};
 use super::people::Namesake;
 use super::planner::{group_with, writer_of};
 use super::{ImportError, public_title, title_of};
-use crate::admin::import::earlier::{Existing, digest_of};
 
 const APART: &str = "An earlier import has a chat with such a title, but other messages or people. These chats get \
     their own conversations";

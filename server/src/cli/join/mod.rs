@@ -12,17 +12,17 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use rove_core::cluster::formation::StoreId;
+use rove_server_node::interconnect::pki;
+use rove_server_node::storage::formation::{self, FormationFile, FormationFileError};
+use rove_server_node::storage::private::write_atomically;
+use rove_server_node::tls::{self, Identity, TlsError};
+use rove_server_services::address::reachable;
+use rove_server_services::config::prepared::AUTHORITY;
+use rove_server_services::config::{Config, ConfigError, Source, portable};
+use rove_server_services::invitations::{self, AskError, Token, TokenError, Welcome};
 
 use super::site::{CONFIG, Site};
 use super::{installed, say};
-use crate::address::reachable;
-use crate::config::prepared::AUTHORITY;
-use crate::config::{Config, ConfigError, Source, portable};
-use crate::interconnect::pki;
-use crate::invitations::{self, AskError, Token, TokenError, Welcome};
-use crate::storage::formation::{self, FormationFile, FormationFileError};
-use crate::storage::private::write_atomically;
-use crate::tls::{self, Identity, TlsError};
 
 /// Limit of a file with a token. Nine long addresses need 3 kB.
 const TOKEN_BYTES: usize = 64 * 1_024;
@@ -91,7 +91,7 @@ fn failed(path: &Path) -> impl Fn(io::Error) -> JoinError {
 }
 
 fn step() {
-    crate::kill::step("ROVE_KILL_JOIN_AT");
+    rove_server_services::kill::step("ROVE_KILL_JOIN_AT");
 }
 
 pub(super) fn run(args: &JoinArgs) -> Result<(), JoinError> {
@@ -159,7 +159,7 @@ fn read_token(argument: &str) -> Result<Token, JoinError> {
         io::stdin().lines().next().unwrap_or_else(|| Ok(String::new()))
     } else if argument == "-" {
         rove_input::read_all(io::stdin(), TOKEN_BYTES)
-    } else if argument.contains(crate::backup::RESTORE_TOKEN) && !Path::new(argument).is_file() {
+    } else if argument.contains(rove_server_services::backup::RESTORE_TOKEN) && !Path::new(argument).is_file() {
         return Err(JoinError::RestoreToken);
     } else if argument.contains(Token::PREFIX) && !argument.contains('/') && !Path::new(argument).is_file() {
         return Ok(argument.parse()?);

@@ -2,15 +2,15 @@
 
 use std::net::{Ipv4Addr, SocketAddr};
 
+use rove_server_node::interconnect::pki;
+use rove_server_node::sockets::bind_tcp;
+use rove_server_services::config::prepared::AUTHORITY;
+use rove_server_services::config::settings::{self, SettingScope, TABLES};
+use rove_server_services::config::{ClusterSection, Config, PeerEntry, remove_key};
+use rove_server_services::invitations::Welcome;
 use toml::Table;
 
 use super::super::site::Site;
-use crate::config::prepared::AUTHORITY;
-use crate::config::settings::{self, SettingScope, TABLES};
-use crate::config::{ClusterSection, Config, PeerEntry, remove_key};
-use crate::interconnect::pki;
-use crate::invitations::Welcome;
-use crate::sockets::bind_tcp;
 
 /// The values that only the new node knows.
 pub(super) struct Own<'a> {
@@ -80,7 +80,7 @@ pub(super) fn joined(welcome: &Welcome, own: Own<'_>) -> Result<(Config, Vec<Str
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::config::tests::complete;
+    use rove_server_services::config::samples::complete;
 
     #[test]
     fn the_settings_of_the_other_node_alone_are_not_copied() {

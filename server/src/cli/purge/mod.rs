@@ -5,16 +5,16 @@ use http::Method;
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 use rove_core::conversation::PurgeCount;
+use rove_server_api::admin::client::{AdminError, ask};
+use rove_server_api::admin::purge::plans::{PLANS, PlanPurge, Plans};
+use rove_server_api::admin::purge::{PURGE, Purge, Purged};
+use rove_server_api::admin::size::Size;
+use rove_server_api::admin::status::Status;
+use rove_server_node::output::{Progress, confirmed, print, say};
 use serde::Serialize;
 
 use super::ConfigArgs;
 use super::admin::{AdminCliError, asked, json, runtime};
-use crate::admin::client::{AdminError, ask};
-use crate::admin::purge::plans::{PLANS, PlanPurge, Plans};
-use crate::admin::purge::{PURGE, Purge, Purged};
-use crate::admin::size::Size;
-use crate::admin::status::Status;
-use crate::output::{Progress, confirmed, print, say};
 
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:
@@ -153,7 +153,7 @@ fn pass(
     let data_dir = config.data_dir()?;
     let runtime = runtime()?;
     let mut sum = PurgeCount::default();
-    let mut progress = Progress::new();
+    let mut progress = Progress::default();
     loop {
         let Purged { found, next } = runtime.block_on(ask(&data_dir, method.clone(), PURGE, Some(&request)))?;
         sum += found;

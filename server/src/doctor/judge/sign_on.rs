@@ -1,9 +1,12 @@
 //! Judges the OpenID provider, and the settings that decide who a person is.
 
+use rove_server_services::oidc::{
+    ALGORITHM_NAMES, CodeError, GOOGLE_ISSUER, HandleSource, OidcSection, ProviderReport, SUB,
+};
+
 use super::Findings;
 use crate::doctor::Level;
 use crate::doctor::facts::Facts;
-use crate::oidc::{ALGORITHM_NAMES, CodeError, GOOGLE_ISSUER, HandleSource, OidcSection, ProviderReport, SUB};
 
 /// Claims that users can change at many providers, or that pass to another person.
 const CHANGEABLE_CLAIMS: [&str; 5] = ["email", "phone_number", "preferred_username", "unique_name", "upn"];
