@@ -13,7 +13,8 @@ VECTORS = FUZZ.parent / "spec" / "vectors"
 STREAMS = ["control", "inbox", "conversation", "fetch", "datagram"]
 # They number the bodies in the order of `for_each_message!`.
 MESSAGES = (FUZZ.parent / "protocol" / "src" / "message" / "mod.rs").read_text()
-BODIES = re.search(r"\bbodies \{([^}]*)\}", MESSAGES).group(1).split()
+METHODS = (FUZZ.parent / "protocol" / "src" / "registry" / "methods.rs").read_text()
+BODIES = re.findall(r"= 0x\w+ \((\w+)\)", METHODS) + re.search(r"\bbodies \{\n.*([^}]*)\}", MESSAGES).group(1).split()
 # The session targets number their state machines in this order.
 MACHINES = {"up": ["control", "conversation", "inbox", "fetch"], "down": ["control", "conversation", "inbox", "fetch"]}
 EXIF = b"MM\0*\0\0\0\x08\0\x01\x01\x12\0\x03\0\0\0\x01\0\x06\0\0\0\0\0\0"

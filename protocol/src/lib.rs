@@ -5,7 +5,7 @@
 //! postcard's encoding, followed by optional extensions. `spec/` specifies the protocol, and this
 //! crate implements it:
 //!
-//! - [`registry`]: all numbers on the wire. [`limits`]: all limits. [`ids`]: the types of all ids.
+//! - [`registry`]: all numbers, and the methods. [`limits`]: all limits. [`ids`]: the types of all ids.
 //! - [`wire`], [`extension`] and [`frame`]: strict encoding and decoding.
 //! - [`message`]: the messages, and the streams that carry them.
 //! - [`file`](mod@file): how messages describe files, and how files are encrypted.

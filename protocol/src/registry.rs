@@ -64,6 +64,11 @@ macro_rules! registry {
     };
 }
 
+// Below the macro, which it uses.
+mod methods;
+
+pub use methods::Method;
+
 registry! {
     /// The purpose of a bidirectional stream: the first varint that the client writes on it. The
     /// server stops a stream of an unknown type with [`ErrorCode::UnknownStreamType`]; the
@@ -159,119 +164,6 @@ registry! {
         Typing = 0x43,
         /// Both, datagram: data of the app for the members who are online. It is never stored.
         Signal = 0x44,
-    }
-}
-
-registry! {
-    /// The method of a request. The server answers an unknown method with
-    /// [`ErrorCode::Unsupported`].
-    Method(u32) {
-        /// Returns the direct conversation with an account. Creates it if there is none.
-        CreateDirect = 0x01,
-        /// Creates a group. A repeated request returns the same group.
-        CreateGroup = 0x02,
-        /// Adds members to a group, removes them, and changes their roles.
-        ChangeMembers = 0x03,
-        /// Returns a conversation and a page of its members.
-        GetConversation = 0x04,
-        /// Finds accounts by handle.
-        FindAccounts = 0x05,
-        /// Finds accounts by id.
-        GetAccounts = 0x06,
-        /// Replaces the set of accounts whose presence the session receives.
-        Watch = 0x07,
-        /// Changes settings of a conversation, such as its title, its rights or its pins.
-        ChangeSettings = 0x08,
-        /// Sets the account's preferences for a conversation, such as muting it.
-        SetPreferences = 0x09,
-        /// Sets the display name or the status of the account.
-        SetProfile = 0x0a,
-        /// Joins a group with the secret of its link, or asks to join.
-        Join = 0x0b,
-        /// Registers the push service and the address of the device.
-        RegisterPush = 0x0c,
-        /// Accepts or declines a request for a direct conversation, or an invitation to a group.
-        AnswerRequest = 0x0d,
-        /// Blocks an account, or ends the block.
-        Block = 0x0e,
-        /// Reports an account to the operators of the server.
-        Report = 0x0f,
-        /// Sets what the account shows of itself.
-        SetPrivacy = 0x10,
-        /// Returns what the account shows of itself.
-        GetPrivacy = 0x11,
-        /// Returns the names and the status of accounts.
-        GetProfiles = 0x12,
-        /// Marks a thread as read, and starts or stops following it.
-        MarkThread = 0x13,
-        /// Replaces the tokens of the device for the HTTP API.
-        NewTokens = 0x14,
-        /// Searches the messages of the account, newest first.
-        Search = 0x15,
-        /// Finds accounts by name, among the members of the account's conversations.
-        FindPeople = 0x1a,
-        /// Reports how far the device has stored conversations that it has not opened.
-        MarkDelivered = 0x1b,
-        /// Like `CreateGroup`, with the rule for the history of new members, or encrypted.
-        CreateGroupWith = 0x1c,
-        /// Returns the title, the size and the picture of the group of a join link.
-        PreviewLink = 0x1d,
-        /// Returns the threads that the account follows.
-        GetThreads = 0x1e,
-        /// Returns the invitations to a group that the account may withdraw.
-        GetInvitations = 0x1f,
-        /// Registers the leaf of the device for encryption, and replaces its key packages.
-        PutKeys = 0x20,
-        /// Returns the identity key of an account, and the state of the own leaf.
-        GetKeys = 0x21,
-        /// Takes one key package of each of some devices.
-        ClaimKeys = 0x22,
-        /// Returns the epoch of an encrypted conversation, and a page of its members' leaves.
-        GetRoster = 0x23,
-        /// Appends a commit to an encrypted conversation.
-        Commit = 0x24,
-        /// Returns a commit, or the Welcome for the device.
-        FetchCommit = 0x25,
-        /// Finds the first commit that welcomes the device.
-        FindWelcome = 0x26,
-        /// Stores a vault of the account, in place of the one of its kind.
-        PutVault = 0x27,
-        /// Returns a vault of the account.
-        GetVault = 0x28,
-        /// Moves a vault to a later stage, or ends it.
-        MarkVault = 0x29,
-        /// Stores the next part of an archive.
-        PutArchive = 0x2a,
-        /// Returns a part of an archive of the account.
-        GetArchive = 0x2b,
-        /// Like `Report`, with the reporter's copies of encrypted events.
-        ReportWith = 0x2c,
-        /// Returns the record in which the account's devices share their verifications.
-        GetVerifications = 0x2d,
-        /// Replaces that record, if it still has the given version.
-        PutVerifications = 0x2e,
-        /// Like `FetchCommit`, but returns the Welcome also if it is for another device.
-        FetchWelcome = 0x2f,
-        /// Returns which texts were erased in some conversations.
-        GetErasures = 0x30,
-        /// Returns the conversation to which the account's backend has given a key.
-        FindByKey = 0x31,
-        /// Finds users of the account's backend by their ids.
-        FindUsers = 0x32,
-        /// Lists or searches all people of the server.
-        BrowsePeople = 0x33,
-        /// Lists or searches the open groups.
-        BrowseGroups = 0x34,
-        /// Returns the admins of the server, the default groups and the signup links.
-        GetTeam = 0x35,
-        /// Creates a link with which people sign up.
-        CreateSignUpLink = 0x36,
-        /// Revokes a signup link.
-        RevokeSignUpLink = 0x37,
-        /// Makes an account an admin of the server, or ends that.
-        SetAdmin = 0x38,
-        /// Lets new accounts join an open group, or ends that.
-        SetDefaultGroup = 0x39,
     }
 }
 

@@ -29,6 +29,14 @@ pub(crate) fn document(name: &str) -> String {
     std::fs::read_to_string(root().join("spec").join(name)).unwrap_or_else(|error| panic!("{name}: {error}"))
 }
 
+/// Compares a document with what the code derives for it, or writes it.
+pub(crate) fn keep_document(name: &str, expected: &str) {
+    if std::env::var_os("ROVE_WRITE_EXAMPLES").is_some() {
+        std::fs::write(root().join("spec").join(name), expected).unwrap();
+    }
+    assert!(document(name) == expected, "{name} is outdated; run this test with ROVE_WRITE_EXAMPLES=1");
+}
+
 /// Name and type of each field.
 pub(crate) type Table = Vec<(String, String)>;
 
@@ -75,9 +83,8 @@ fn field_tables_match_the_code() {
         .map(|(heading, table)| (heading.split(' ').next().unwrap().to_owned(), table))
         .collect();
     let mut of_code = tables_of_code();
-    // These methods have the bodies `GetConversation`, `FetchCommit` and `Browse`.
-    for method in ["GetInvitations", "FetchWelcome", "BrowsePeople", "BrowseGroups"] {
-        of_code.insert(method.to_owned(), Table::new());
+    for row in crate::methods::ROWS.iter().filter(|row| row.body.starts_with('[')) {
+        of_code.insert(row.name.to_owned(), Table::new());
     }
     assert_eq!(of_document, of_code);
 }
@@ -121,10 +128,7 @@ fn byte_examples_match_the_vectors() {
             let (_, rest) = part.split_once("\n```").unwrap();
             expected.extend(["```text\n", &example(vector), "```", rest]);
         }
-        if std::env::var_os("ROVE_WRITE_EXAMPLES").is_some() {
-            std::fs::write(root().join("spec").join(name), &expected).unwrap();
-        }
-        assert!(document(name) == expected, "{name}: write the examples again, as this file's header says");
+        keep_document(name, &expected);
     }
 }
 

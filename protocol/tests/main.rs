@@ -7,6 +7,7 @@ mod data;
 mod documents;
 mod examples;
 mod messages;
+mod methods;
 mod properties;
 mod purity;
 mod registry;

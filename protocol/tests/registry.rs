@@ -89,7 +89,8 @@ fn registries_match_the_specification() {
 #[test]
 fn every_registry_of_the_code_is_compared() {
     let declared = REGISTRY_SOURCE.matches("\nregistry! {").count();
-    assert_eq!(registries_of_code().len(), declared);
+    // `Method` has a file of its own.
+    assert_eq!(registries_of_code().len(), declared + 1);
 }
 
 #[test]

@@ -4,6 +4,7 @@
 //! server on the control stream, `ControlDown` those from server to client.
 
 mod browse;
+mod call;
 mod commit;
 mod conversation;
 mod data;
@@ -42,56 +43,50 @@ use crate::frame::RawFrame;
 use crate::registry::FrameType;
 use crate::wire::{FIELD_BYTES, Reader, Wire, prefix_length};
 
-pub use browse::{Browse, GroupsPage, OpenGroup, PeoplePage};
-pub use commit::{
-    Commit, CommitInfo, CommitPart, CommitRecord, FetchCommit, FindWelcome, FoundCommit, FoundWelcome, GetRoster,
-    Plaintext, Roster,
-};
-pub use conversation::{Closed, Confirm, Confirmed, Fence, KnownEvent, Mark, Open, Opened, Receipt, Unavailable};
-pub use data::{CustomData, DataError, Signal};
-pub use datagram::{Heartbeat, HeartbeatAck, Presence, PresenceItem, Typing};
-pub use delivery::{Delivered, MarkDelivered};
-pub use erasures::{Erasure, Erasures, GetErasures, JournalCursor, JournalHead, JournalPage};
-pub use event::{Created, Event, MemberChange, MembersChanged, SettingsChanged};
-pub use external_ids::{FindByKey, FindUsers, UserRef};
-pub use fetch::{Fetch, FetchRelated, Page};
-pub use file_limits::FileLimits;
-pub use find_people::{FindPeople, FoundPeople, FoundPerson};
-pub use hello::{Alternative, GoAway, Hello, Limits, Suspend, Welcome};
-pub use inbox::{
-    InboxLine, InboxOpen, InboxSynced, LastMessage, LineDetails, PartitionCursor, Preferences, Unread, UnreadMention,
-};
-pub use keys::{
-    AccountKeys, ClaimKeys, ClaimedKey, ClaimedKeys, DeviceRef, GetKeys, KeyPackage, LeafInfo, PublicKey, PutKeys,
-};
-pub use people::{AnswerRequest, Block, EventCopy, EventRef, GetPrivacy, LineStanding, Report, ReportWith, SetPrivacy};
-pub use pins::{KeyPin, Pins};
-pub use policy::Policy;
-pub use post::{Post, Posted, Refused};
-pub use profile::{AvatarId, GetProfiles, Profile, ProfileExtras, Profiles, ProfilesChanged, SetProfile, Status};
-pub use push::{PushRegistered, QuietHours, RegisterPush};
-pub use request::{
-    AccountInfo, AccountRef, Accounts, ChangeMembers, ConversationInfo, CreateDirect, CreateGroup, CreateGroupWith,
-    Field, FindAccounts, GetAccounts, GetConversation, HandleRef, MemberInfo, Notify, Request, Response,
-    SetPreferences, Watch,
-};
-pub use restore::{DeviceTimes, NewTokens, Restore, Tokens};
-pub use search::{Search, SearchHit, SearchPage};
-pub use settings::{Asking, ChangeSettings, Join, JoinLink, Joined, LinkPreview, PreviewLink, Right, Settings};
-pub use streamed::{StopStreamed, StreamedInfo, StreamedList, StreamedText, WatchStreamed};
-pub use team::{
-    CreateSignUpLink, DefaultGroup, GetTeam, RevokeSignUpLink, SetAdmin, SetDefaultGroup, SignUpLinkInfo, SignUpSecret,
-    Team,
-};
-pub use thread::{GetThreads, MarkThread, ThreadInfo, ThreadState, Threads};
-pub use vault::{ArchivePart, GetArchive, GetVault, MarkVault, PutArchive, PutVault, Vault, VaultId};
-pub use verifications::{GetVerifications, PutVerifications, Verifications};
+pub use browse::*;
+pub use call::*;
+pub use commit::*;
+pub use conversation::*;
+pub use data::*;
+pub use datagram::*;
+pub use delivery::*;
+pub use erasures::*;
+pub use event::*;
+pub use external_ids::*;
+pub use fetch::*;
+pub use file_limits::*;
+pub use find_people::*;
+pub use hello::*;
+pub use inbox::*;
+pub use keys::*;
+pub use people::*;
+pub use pins::*;
+pub use policy::*;
+pub use post::*;
+pub use profile::*;
+pub use push::*;
+pub use request::*;
+pub use restore::*;
+pub use search::*;
+pub use settings::*;
+pub use streamed::*;
+pub use team::*;
+pub use thread::*;
+pub use vault::*;
+pub use verifications::*;
 
 /// Calls a macro with the names of all messages and their parts, for tests, fuzzing and benchmarks.
-/// Add new messages here; a test compares the list with the specification.
+/// The bodies of requests come from the rows of their methods. Add other new messages here; a test
+/// compares the list with the specification.
 #[macro_export]
 macro_rules! for_each_message {
     ($call:ident) => {
+        $crate::for_each_method! { $crate::for_each_message, $call }
+    };
+    ($call:ident $(
+        $(#[doc = $doc:literal])+
+        $name:ident = $number:literal $(($request:ident))? $([$shared:ident])? -> $result:tt $details:tt
+    )+) => {
         $call! {
             // Bodies of frames.
             frames {
@@ -104,20 +99,13 @@ macro_rules! for_each_message {
             extended { Event Post InboxLine Open }
             // Bodies of requests, responses, events and extensions.
             bodies {
-                CreateDirect CreateGroup ChangeMembers GetConversation FindAccounts GetAccounts
-                Watch SetPreferences RegisterPush ConversationInfo Accounts PushRegistered Created
-                MembersChanged SettingsChanged Unread LastMessage Preferences Notify KnownEvent
-                AnswerRequest Block Report SetPrivacy GetPrivacy LineStanding SetProfile GetProfiles
-                Profiles ChangeSettings Settings JoinLink Join Joined Asking MarkThread ThreadState
-                CreateGroupWith PreviewLink LinkPreview GetThreads Threads
-                FindPeople FoundPeople MarkDelivered JournalHead GetErasures Erasures
-                PostFiles Attachments GroupPicture Restore DeviceTimes NewTokens Tokens
-                Search SearchPage ReportWith CustomData
-                PutKeys GetKeys AccountKeys ClaimKeys ClaimedKeys GetRoster Roster Commit CommitInfo
-                CommitRecord CommitPart FetchCommit FoundCommit FindWelcome FoundWelcome Plaintext
-                PutVault GetVault Vault MarkVault PutArchive GetArchive ArchivePart
-                GetVerifications Verifications PutVerifications FindByKey FindUsers
-                Browse PeoplePage GroupsPage GetTeam Team CreateSignUpLink RevokeSignUpLink SetAdmin SetDefaultGroup
+                $($($request)?)*
+                ConversationInfo Accounts PushRegistered Created MembersChanged SettingsChanged Unread
+                LastMessage Preferences Notify KnownEvent LineStanding Profiles Settings JoinLink Joined Asking
+                ThreadState LinkPreview Threads FoundPeople JournalHead Erasures PostFiles Attachments
+                GroupPicture Restore DeviceTimes Tokens SearchPage CustomData AccountKeys ClaimedKeys Roster
+                Commit CommitInfo CommitRecord FoundCommit FoundWelcome Plaintext Vault ArchivePart
+                Verifications Browse PeoplePage GroupsPage Team
             }
             // Items of lists.
             items {

@@ -1,17 +1,16 @@
 //! Turns the requests of a session into commands, for the server and the simulator.
 //!
-//! 1. [`CommandDraft::decode`] reads a request that changes a conversation.
+//! 1. [`CommandDraft::new`] reads a request that changes a conversation.
 //! 2. The node checks its policy and its limits, and looks up the [`DraftFacts`].
 //! 3. [`CommandDraft::finish`] returns the command for the log.
 
 #[cfg(test)]
 mod tests;
 
-use bytes::Bytes;
 use rove_protocol::file::{FileRef, GroupPicture};
 use rove_protocol::ids::AccountId;
-use rove_protocol::message::{self as wire, Body, MemberChange};
-use rove_protocol::registry::{ErrorCode, Method, RequestAnswer, Role, Setting};
+use rove_protocol::message::{self as wire, Body as _, MemberChange, MethodCall};
+use rove_protocol::registry::{ErrorCode, RequestAnswer, Role, Setting};
 use rove_protocol::wire::List;
 
 use crate::apply_version::WITH_TEAMS;
@@ -39,30 +38,20 @@ pub struct DraftFacts {
 }
 
 impl CommandDraft {
-    /// Reads a request. Returns `None` if its method does not become one command of a conversation.
-    pub fn decode(actor: Actor, method: Method, body: &Bytes) -> Result<Option<Self>, ErrorCode> {
-        let mut sets_history = false;
-        let mut encrypts = false;
-        let command = match method {
-            Method::CreateGroupWith => {
-                let wire::CreateGroupWith { nonce, title, members, shares_history, is_encrypted, .. } = decode(body)?;
-                if shares_history && is_encrypted {
-                    return Err(ErrorCode::InvalidArgument);
-                }
-                sets_history = shares_history;
-                encrypts = is_encrypted;
-                Some(Command::CreateGroup { actor, nonce, title, members: roles(&members) })
+    /// Reads a request. Fails with `Unsupported` unless it becomes one command of a conversation.
+    pub fn new(actor: Actor, call: MethodCall) -> Result<Self, ErrorCode> {
+        let (sets_history, encrypts) = match &call {
+            MethodCall::CreateGroupWith(create) if create.shares_history && create.is_encrypted => {
+                return Err(ErrorCode::InvalidArgument);
             }
-            Method::ChangeSettings => {
-                let wire::ChangeSettings { conversation, changes } = decode(body)?;
-                sets_history = changes.iter().any(|field| field.id == Setting::History.0);
-                encrypts = changes.iter().any(|field| field.id == Setting::Encrypted.0);
-                let changes = changes.iter().map(RowField::from).collect();
-                Some(Command::ChangeSettings { actor, conversation, changes })
+            MethodCall::CreateGroupWith(create) => (create.shares_history, create.is_encrypted),
+            MethodCall::ChangeSettings(change) => {
+                let sets = |setting: Setting| change.changes.iter().any(|field| field.id == setting.0);
+                (sets(Setting::History), sets(Setting::Encrypted))
             }
-            _ => plain_command(actor, method, body)?,
+            _ => (false, false),
         };
-        Ok(command.map(|command| Self { command, sets_history, encrypts }))
+        Ok(Self { command: command_of(actor, call)?, sets_history, encrypts })
     }
 
     /// Returns the innermost command.
@@ -124,36 +113,31 @@ impl CommandDraft {
     }
 }
 
-/// Returns the command of a request that can neither share history nor encrypt.
-fn plain_command(actor: Actor, method: Method, body: &Bytes) -> Result<Option<Command>, ErrorCode> {
-    Ok(Some(match method {
-        Method::CreateDirect => {
-            let wire::CreateDirect { peer } = decode(body)?;
-            Command::CreateDirect { actor, peer }
-        }
-        Method::CreateGroup => {
-            let wire::CreateGroup { nonce, title, members } = decode(body)?;
+/// Returns the command of a request, if it is one command of a conversation.
+fn command_of(actor: Actor, call: MethodCall) -> Result<Command, ErrorCode> {
+    let account = actor.account;
+    let vault = |change| Command::Vault { actor, change };
+    Ok(match call {
+        MethodCall::CreateDirect(wire::CreateDirect { peer }) => Command::CreateDirect { actor, peer },
+        MethodCall::CreateGroup(wire::CreateGroup { nonce, title, members })
+        | MethodCall::CreateGroupWith(wire::CreateGroupWith { nonce, title, members, .. }) => {
             Command::CreateGroup { actor, nonce, title, members: roles(&members) }
         }
-        Method::ChangeMembers => {
-            let wire::ChangeMembers { conversation, changes } = decode(body)?;
+        MethodCall::ChangeMembers(wire::ChangeMembers { conversation, changes }) => {
             Command::ChangeMembers { actor, conversation, changes: roles(&changes) }
         }
-        Method::Join => {
-            let wire::Join { conversation, secret } = decode(body)?;
-            Command::Join { actor, conversation, secret }
+        MethodCall::ChangeSettings(wire::ChangeSettings { conversation, changes }) => {
+            Command::ChangeSettings { actor, conversation, changes: changes.iter().map(RowField::from).collect() }
         }
-        Method::SetPreferences => {
-            let set: wire::SetPreferences = decode(body)?;
+        MethodCall::Join(wire::Join { conversation, secret }) => Command::Join { actor, conversation, secret },
+        MethodCall::SetPreferences(set) => {
             let preferences = set.preferences.iter().map(RowField::from).collect();
-            Command::SetPreferences { conversation: set.conversation, account: actor.account, preferences }
+            Command::SetPreferences { conversation: set.conversation, account, preferences }
         }
-        Method::MarkThread => {
-            let wire::MarkThread { conversation, thread, read, follow } = decode(body)?;
-            Command::MarkThread { conversation, account: actor.account, thread, read, follow }
+        MethodCall::MarkThread(wire::MarkThread { conversation, thread, read, follow }) => {
+            Command::MarkThread { conversation, account, thread, read, follow }
         }
-        Method::AnswerRequest => {
-            let wire::AnswerRequest { conversation, answer } = decode(body)?;
+        MethodCall::AnswerRequest(wire::AnswerRequest { conversation, answer }) => {
             let accept = match answer {
                 RequestAnswer::Accept => true,
                 RequestAnswer::Decline => false,
@@ -161,53 +145,31 @@ fn plain_command(actor: Actor, method: Method, body: &Bytes) -> Result<Option<Co
             };
             Command::Answer { actor, conversation, accept }
         }
-        Method::Block => {
-            let wire::Block { account, blocked } = decode(body)?;
-            Command::Block { actor, peer: account, blocked }
-        }
-        Method::Report => {
-            let wire::Report { conversation, account, events, reason, comment } = decode(body)?;
+        MethodCall::Block(wire::Block { account, blocked }) => Command::Block { actor, peer: account, blocked },
+        MethodCall::Report(wire::Report { conversation, account, events, reason, comment }) => {
             let seqs = events.iter().map(|event| event.seq).collect();
             Command::Report { actor, conversation, account, seqs, reason, comment }
         }
-        Method::ReportWith => {
-            let wire::ReportWith { conversation, account, events, reason, comment, copies, .. } = decode(body)?;
+        MethodCall::ReportWith(wire::ReportWith { conversation, account, events, reason, comment, copies, .. }) => {
             let seqs = events.iter().map(|event| event.seq).collect();
             let copies = copies.iter().map(|copy| (copy.seq, copy.content_type, copy.body.clone())).collect();
             Command::ReportWith { actor, conversation, account, seqs, reason, comment, copies }
         }
-        Method::SetPrivacy => {
-            let wire::SetPrivacy { presence, activity } = decode(body)?;
+        MethodCall::SetPrivacy(wire::SetPrivacy { presence, activity }) => {
             Command::SetPrivacy { actor, presence, activity }
         }
-        _ => return Ok(vault_change(method, body)?.map(|change| Command::Vault { actor, change })),
-    }))
-}
-
-fn vault_change(method: Method, body: &Bytes) -> Result<Option<VaultChange>, ErrorCode> {
-    Ok(Some(match method {
-        Method::PutVault => {
-            let wire::PutVault { id, is_lasting, renews, archive, parts, sealed, .. } = decode(body)?;
-            VaultChange::Put { id, is_lasting, renews, archive, parts, sealed }
+        MethodCall::PutVault(wire::PutVault { id, is_lasting, renews, archive, parts, sealed, .. }) => {
+            vault(VaultChange::Put { id, is_lasting, renews, archive, parts, sealed })
         }
-        Method::MarkVault => {
-            let wire::MarkVault { id, stage, .. } = decode(body)?;
-            VaultChange::Mark { id, stage }
+        MethodCall::MarkVault(wire::MarkVault { id, stage, .. }) => vault(VaultChange::Mark { id, stage }),
+        MethodCall::PutArchive(wire::PutArchive { is_lasting, archive, index, bytes, .. }) => {
+            vault(VaultChange::Part { is_lasting, archive, index, bytes })
         }
-        Method::PutArchive => {
-            let wire::PutArchive { is_lasting, archive, index, bytes, .. } = decode(body)?;
-            VaultChange::Part { is_lasting, archive, index, bytes }
+        MethodCall::PutVerifications(wire::PutVerifications { replaces, sealed, .. }) => {
+            vault(VaultChange::Verifications { replaces, sealed })
         }
-        Method::PutVerifications => {
-            let wire::PutVerifications { replaces, sealed, .. } = decode(body)?;
-            VaultChange::Verifications { replaces, sealed }
-        }
-        _ => return Ok(None),
-    }))
-}
-
-fn decode<B: Body>(body: &Bytes) -> Result<B, ErrorCode> {
-    B::decode_body(body.clone()).map_err(|error| error.code())
+        _ => return Err(ErrorCode::Unsupported),
+    })
 }
 
 fn roles(members: &List<MemberChange>) -> Vec<(AccountId, Role)> {

@@ -115,11 +115,11 @@ impl<S: Shell> Api<S> {
 
     /// Replaces the push registration of this device. Returns the token that reads notifications.
     pub fn register_push(&self, registration: PushRegistration) -> Reply<S::Pending, String> {
-        let register = registration.into_request().map(|register| request(Method::RegisterPush, &register));
+        let register = registration.into_request().map(|register| request(&register));
         self.ask(register, |answer| Ok(response::<PushRegistered>(answer)?.reader))
     }
 
     pub fn unregister_push(&self) -> Reply<S::Pending, ()> {
-        self.change(Ok(request(Method::RegisterPush, &no_push())))
+        self.change(Ok(request(&no_push())))
     }
 }

@@ -5,7 +5,7 @@ use rove_protocol::ids::{AccountId, ConversationId, Seq};
 use rove_protocol::limits;
 use rove_protocol::message::{
     self, AnswerRequest, ChangeMembers, ChangeSettings, ConversationInfo, CreateDirect, CreateGroup, CreateGroupWith,
-    GetConversation, Join, JoinLink, MemberChange, Notify,
+    GetConversation, GetInvitations, Join, JoinLink, MemberChange, Notify,
 };
 use rove_protocol::registry::{ConversationKind, Method, NotifyLevel, RequestAnswer, Role};
 use rove_protocol::wire::List;
@@ -54,22 +54,22 @@ fn create_group(nonce: [u8; 16], title: &str, members: &[AccountId], history: Hi
     let CreateGroupWith { title, members, .. } = group_request(nonce, title, members)?;
     Ok(match history {
         // Every server has this method.
-        History::Joined => request(Method::CreateGroup, &CreateGroup { nonce, title, members }),
-        History::All => request(Method::CreateGroupWith, &CreateGroupWith::new(nonce, title, members, true, false)),
+        History::Joined => request(&CreateGroup { nonce, title, members }),
+        History::All => request(&CreateGroupWith::new(nonce, title, members, true, false)),
     })
 }
 
 fn change_members(core: &Client, id: ConversationId, changes: &[(AccountId, Role)]) -> Result<Command, Error> {
     refuse_notes(core, id)?;
     let changes = member_changes(changes.iter().map(|&(account, role)| MemberChange { account, role }).collect())?;
-    Ok(request(Method::ChangeMembers, &ChangeMembers { conversation: id, changes }))
+    Ok(request(&ChangeMembers { conversation: id, changes }))
 }
 
 fn change_settings(core: &Client, id: ConversationId, changes: &[SettingChange]) -> Result<Command, Error> {
     if changes.iter().any(|change| matches!(change, SettingChange::Link(Some(_)))) {
         refuse_notes(core, id)?;
     }
-    Ok(request(Method::ChangeSettings, &settings::request(id, changes)?))
+    Ok(request(&settings::request(id, changes)?))
 }
 
 /// Returns an error for the notes. An account that left them could never return.
@@ -129,7 +129,7 @@ impl<S: Shell> Api<S> {
 
     /// Returns the direct conversation with an account. Creates it if there is none.
     pub fn create_direct_with(&self, peer: AccountId) -> Reply<S::Pending, ConversationId> {
-        self.ask(Ok(request(Method::CreateDirect, &CreateDirect { peer })), created)
+        self.ask(Ok(request(&CreateDirect { peer })), created)
     }
 
     /// Creates a group, with this account as its owner.
@@ -162,7 +162,7 @@ impl<S: Shell> Api<S> {
     pub async fn notes(&self) -> Result<ConversationId, Error> {
         let id = self.0.look(|core| notes_id(core.account().account));
         if !self.has(id) {
-            self.change(Ok(request(Method::CreateGroup, &settings::create_notes()))).await?;
+            self.change(Ok(request(&settings::create_notes()))).await?;
         }
         Ok(id)
     }
@@ -187,7 +187,7 @@ impl<S: Shell> Api<S> {
     /// about a link to another one.
     pub async fn join(&self, link: &GroupLink, nodes: &[String]) -> Result<Joined, Error> {
         let GroupLink { conversation, secret, .. } = *link;
-        let answer = self.ask(Ok(request(Method::Join, &Join { conversation, secret })), response).await;
+        let answer = self.request(&Join { conversation, secret }).await;
         let message::Joined { title, asked } = answer.map_err(|error| link.explain(error, nodes))?;
         Ok(Joined { conversation, title, asked })
     }
@@ -203,12 +203,12 @@ impl<S: Shell> Api<S> {
     }
 
     fn answer_request(&self, conversation: ConversationId, answer: RequestAnswer) -> Reply<S::Pending, ()> {
-        self.change(Ok(request(Method::AnswerRequest, &AnswerRequest { conversation, answer })))
+        self.request(&AnswerRequest { conversation, answer })
     }
 
     /// Describes a conversation, with a page of its members: those after the account `after`.
     pub fn details(&self, conversation: ConversationId, after: AccountId) -> Reply<S::Pending, ConversationDetails> {
-        self.ask(Ok(request(Method::GetConversation, &GetConversation { conversation, after })), details)
+        self.ask(Ok(request(&GetConversation { conversation, after })), details)
     }
 
     /// Returns all members with their names, ascending by account.
@@ -254,7 +254,7 @@ impl<S: Shell> Api<S> {
     }
 
     fn invitations_after(&self, conversation: ConversationId, after: AccountId) -> Reply<S::Pending, Vec<AccountInfo>> {
-        self.ask(Ok(request(Method::GetInvitations, &GetConversation { conversation, after })), super::people::accounts)
+        self.ask(Ok(request(&GetInvitations(GetConversation { conversation, after }))), super::people::accounts)
     }
 
     /// Withdraws an invitation. Fails if there is none that this account may withdraw.
@@ -295,7 +295,7 @@ impl<S: Shell> Api<S> {
     /// Sets what new members of a group see of its history.
     pub fn set_history(&self, conversation: ConversationId, history: History) -> Reply<S::Pending, ()> {
         let change = ChangeSettings { conversation, changes: vec![history.field()].into() };
-        self.change(Ok(request(Method::ChangeSettings, &change)))
+        self.request(&change)
     }
 
     /// Pins a posted message for all members.

@@ -17,7 +17,7 @@ fn set_data(core: &Client, conversation: ConversationId, json: Option<&str>) -> 
         return Err(Error::InvalidArgument("only groups have data".to_owned()));
     }
     let field = Field::of_data(json.filter(|json| json.trim_ascii() != "null"))?;
-    Ok(request(Method::ChangeSettings, &ChangeSettings { conversation, changes: vec![field].into() }))
+    Ok(request(&ChangeSettings { conversation, changes: vec![field].into() }))
 }
 
 /// Returns whether there is a session, or why the server would drop a signal without an answer.

@@ -36,7 +36,7 @@ impl<S: Shell> Api<S> {
     /// Encrypts a direct conversation from now on, for ever. Both accounts need keys.
     pub fn encrypt(&self, id: ConversationId) -> Reply<S::Pending, ()> {
         let change = ChangeSettings { conversation: id, changes: vec![Setting::Encrypted.to(&true)].into() };
-        self.change(self.needs_keys().map(|()| request(Method::ChangeSettings, &change)))
+        self.change(self.needs_keys().map(|()| request(&change)))
     }
 
     /// Creates an encrypted group, with this account as its owner. All accounts need keys.
@@ -54,7 +54,7 @@ impl<S: Shell> Api<S> {
     ) -> Reply<S::Pending, ConversationId> {
         let command = self.needs_keys().and_then(|()| group_request(nonce, title, members)).map(|mut create| {
             create.is_encrypted = true;
-            request(Method::CreateGroupWith, &create)
+            request(&create)
         });
         self.ask(command, created)
     }
@@ -98,7 +98,7 @@ impl<S: Shell> Api<S> {
     }
 
     fn identity_of(&self, account: AccountId) -> Reply<S::Pending, Option<PublicKey>> {
-        let get = request(Method::GetKeys, &GetKeys::new(account));
+        let get = request(&GetKeys::new(account));
         self.ask(Ok(get), |answer| Ok(response::<AccountKeys>(answer)?.identity))
     }
 

@@ -19,7 +19,7 @@ impl<S: Shell> Api<S> {
         let (mut jpeg, mut picture_id) = (Vec::new(), None);
         loop {
             let ask = PreviewLink::new(conversation, secret, u32::try_from(jpeg.len()).unwrap_or(u32::MAX));
-            let answer = self.ask(Ok(request(Method::PreviewLink, &ask)), response::<LinkPreview>).await;
+            let answer = self.request(&ask).await;
             let part = answer.map_err(|error| link.explain(error, nodes))?;
             let is_same = *picture_id.get_or_insert(part.picture_id) == part.picture_id;
             jpeg.extend_from_slice(&part.picture);

@@ -47,8 +47,8 @@ pub(super) fn note<S: Shell>(api: &Api<S>, news: RecoveryNews) -> Reply<S::Pendi
 
 /// Fails if another device has reset the keys. The status and the warning then say so.
 pub(super) async fn check_identity<S: Shell>(api: &Api<S>) -> Result<(), Error> {
-    let get = request(Method::GetKeys, &GetKeys::new(api.0.look(|core| core.account().account)));
-    let listed = api.ask(Ok(get), response::<AccountKeys>).await?.identity;
+    let get = GetKeys::new(api.0.look(|core| core.account().account));
+    let listed = api.request(&get).await?.identity;
     let own = api.0.look(|core| Some(core.mls()?.public_key(&core.shared_keys()?.identity)));
     // With keys, this command only compares them with the directory.
     if own.is_some() && own != listed { api.run(Command::Keys(KeysCommand::Enable)).await } else { Ok(()) }

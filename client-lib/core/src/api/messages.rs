@@ -24,7 +24,7 @@ const SESSION_CHECK_MS: u64 = 1_000;
 pub type FileLocation = (ConversationId, Seq);
 
 fn mark_thread(conversation: ConversationId, thread: Seq, read: Seq, follow: Option<bool>) -> Command {
-    request(Method::MarkThread, &MarkThread { conversation, thread, read, follow })
+    request(&MarkThread { conversation, thread, read, follow })
 }
 
 impl<S: Shell> Api<S> {

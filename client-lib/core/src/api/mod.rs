@@ -57,8 +57,7 @@ mod user_log_in;
 mod users;
 mod waits;
 
-use rove_protocol::message::Body;
-use rove_protocol::registry::Method;
+use rove_protocol::message::RequestBody;
 
 pub use self::messages::FileLocation;
 pub use self::reply::Reply;
@@ -99,6 +98,11 @@ impl<S: Shell> Api<S> {
         self.ask(Ok(command), reply::done)
     }
 
+    /// Makes a request, and returns the result of its method.
+    fn request<R: RequestBody>(&self, body: &R) -> Reply<S::Pending, R::Result> {
+        self.ask(Ok(request(body)), reply::response)
+    }
+
     /// Makes a request whose response does not matter to the caller.
     fn change(&self, request: Result<Command, Error>) -> Reply<S::Pending, ()> {
         self.ask(request, |answer| reply::body(answer).map(drop))
@@ -107,6 +111,6 @@ impl<S: Shell> Api<S> {
 
 /// Returns the command for a request to the server. The client repeats a request whose session is
 /// lost, because every method is idempotent.
-fn request(method: Method, body: &impl Body) -> Command {
-    Command::Request(method, body.encode_body().into())
+fn request<R: RequestBody>(body: &R) -> Command {
+    Command::Request(R::METHOD, body.encode_body().into())
 }

@@ -33,7 +33,7 @@ fn find_accounts(handles: &[&str]) -> Option<Command> {
         .map(|handle| rove_text::nfc(bare_handle(handle)))
         .filter(|handle| handle.len() <= limits::HANDLE);
     let handles: Vec<_> = possible.map(|handle| HandleRef { handle }).collect();
-    (!handles.is_empty()).then(|| request(Method::FindAccounts, &FindAccounts { handles: handles.into() }))
+    (!handles.is_empty()).then(|| request(&FindAccounts { handles: handles.into() }))
 }
 
 /// Returns the account that the device has pinned for a handle, if it has its names.
@@ -68,7 +68,7 @@ fn named(answer: &[(String, AccountInfo)], handle: &str) -> Result<Option<Accoun
 fn set_profile(set: &SetProfile) -> Result<Command, Error> {
     let what = if set.name.is_some() { "the name" } else { "the status" };
     set.check().map_err(|_| Error::TooLong { what, limit: limits::TITLE })?;
-    Ok(request(Method::SetProfile, set))
+    Ok(request(set))
 }
 
 impl<S: Shell> Api<S> {
@@ -113,8 +113,7 @@ impl<S: Shell> Api<S> {
     }
 
     async fn ask_for_people(&self, text: &str, options: PeopleOptions) -> Result<FoundPeople, Error> {
-        let find = request(Method::FindPeople, &options.request(text));
-        let mut found = self.ask(Ok(find), |answer| response(answer).map(FoundPeople::of)).await?;
+        let mut found = FoundPeople::of(self.request(&options.request(text)).await?);
         self.add_user_ids(found.people.iter_mut().map(|person| &mut person.info).collect()).await;
         Ok(found)
     }
@@ -139,14 +138,13 @@ impl<S: Shell> Api<S> {
     /// Asks the server for names. The client keeps them.
     pub(super) fn load_accounts(&self, wanted: &[AccountId]) -> Reply<S::Pending, Vec<AccountInfo>> {
         let get = GetAccounts { accounts: wanted.iter().map(|&account| AccountRef { account }).collect() };
-        self.ask(Ok(request(Method::GetAccounts, &get)), accounts)
+        self.ask(Ok(request(&get)), accounts)
     }
 
     /// Loads the names and the status of an account from the server. The client keeps them.
     pub async fn profile(&self, account: AccountId) -> Result<Profile, Error> {
-        let get = request(Method::GetProfiles, &GetProfiles { accounts: vec![AccountRef { account }].into() });
-        let profile = self.ask(Ok(get), |answer| Ok(Profile::all(response(answer)?).next()));
-        profile.await?.ok_or_else(|| no_account(account))
+        let profiles = self.request(&GetProfiles { accounts: vec![AccountRef { account }].into() }).await?;
+        Profile::all(profiles).next().ok_or_else(|| no_account(account))
     }
 
     /// Sets the display name. An empty name removes it.
@@ -183,18 +181,18 @@ impl<S: Shell> Api<S> {
     }
 
     pub fn block(&self, account: AccountId) -> Reply<S::Pending, ()> {
-        self.change(Ok(request(Method::Block, &Block { account, blocked: true })))
+        self.request(&Block { account, blocked: true })
     }
 
     pub fn unblock(&self, account: AccountId) -> Reply<S::Pending, ()> {
-        self.change(Ok(request(Method::Block, &Block { account, blocked: false })))
+        self.request(&Block { account, blocked: false })
     }
 
     pub fn privacy(&self) -> Reply<S::Pending, SetPrivacy> {
-        self.ask(Ok(request(Method::GetPrivacy, &GetPrivacy {})), response)
+        self.request(&GetPrivacy {})
     }
 
     pub fn set_privacy(&self, privacy: SetPrivacy) -> Reply<S::Pending, ()> {
-        self.change(Ok(request(Method::SetPrivacy, &privacy)))
+        self.request(&privacy)
     }
 }

@@ -60,7 +60,7 @@ impl<S: Shell> Api<S> {
         if self.is_encrypted(report.conversation) && if_built(|| self.report_copies(&report, accept)).await? {
             return Ok(());
         }
-        self.change(Ok(request(Method::Report, &report))).await
+        self.request(&report).await
     }
 
     /// Returns the messages of a report whose text the operators would not get as the user saw it.
@@ -100,7 +100,7 @@ impl<S: Shell> Api<S> {
             Risk::Disclosure.check(accept, DISCLOSED)?;
         }
         for with in &requests {
-            self.change(Ok(request(Method::ReportWith, with))).await?;
+            self.request(with).await?;
         }
         Ok(!requests.is_empty())
     }

@@ -209,7 +209,7 @@ impl<S: Shell> Api<S> {
                 offline = Wait::new(CONNECT_MS);
                 // The client repeats the request by itself if the session is lost.
                 if reply.is_none() {
-                    reply = Some(self.ask(Ok(request(Method::Search, search)), response::<SearchPage>));
+                    reply = Some(self.request(search));
                 }
             } else if !self.goes_on(&mut offline, POLL_MS) {
                 return Ok(Err(Partial::Offline));

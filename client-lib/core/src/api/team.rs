@@ -2,7 +2,8 @@
 
 use rove_protocol::ids::{AccountId, ConversationId};
 use rove_protocol::message::{
-    self, ChangeSettings, GetTeam, Join, RevokeSignUpLink, SetAdmin, SetDefaultGroup, Settings, SignUpSecret,
+    self, BrowseGroups, BrowsePeople, ChangeSettings, GetTeam, Join, RevokeSignUpLink, SetAdmin, SetDefaultGroup,
+    Settings, SignUpSecret,
 };
 use rove_protocol::registry::{ErrorCode, Method};
 
@@ -17,20 +18,20 @@ use crate::error::Error;
 impl<S: Shell> Api<S> {
     /// Lists the other people of the server, or searches them. The client keeps the names.
     pub fn browse_people(&self, text: &str, options: BrowseOptions) -> Reply<S::Pending, PeoplePage> {
-        let browse = options.request(text).map(|browse| request(Method::BrowsePeople, &browse));
+        let browse = options.request(text).map(|browse| request(&BrowsePeople(browse)));
         self.ask(browse, |answer| response(answer).map(PeoplePage::of))
     }
 
     /// Lists the open groups of the server, or searches their titles.
     pub fn browse_groups(&self, text: &str, options: BrowseOptions) -> Reply<S::Pending, GroupsPage> {
-        let browse = options.request(text).map(|browse| request(Method::BrowseGroups, &browse));
+        let browse = options.request(text).map(|browse| request(&BrowseGroups(browse)));
         self.ask(browse, |answer| response(answer).map(GroupsPage::of))
     }
 
     /// Joins an open group. An account that was removed from it asks its admins.
     pub async fn join_open_group(&self, conversation: ConversationId) -> Result<Joined, Error> {
-        let join = request(Method::Join, &Join { conversation, secret: Join::OPEN });
-        let message::Joined { title, asked } = self.ask(Ok(join), response).await.map_err(|mut error| {
+        let join = Join { conversation, secret: Join::OPEN };
+        let message::Joined { title, asked } = self.request(&join).await.map_err(|mut error| {
             if let Error::Server { code: ErrorCode::NotFound, message, .. } = &mut error {
                 "joining the group failed: it is not open; ask a member to add you".clone_into(message);
             }
@@ -46,11 +47,11 @@ impl<S: Shell> Api<S> {
         } else {
             self.0.look(|core| refuse_notes(core, conversation))
         };
-        self.change(checked.map(|()| request(Method::ChangeSettings, &change)))
+        self.change(checked.map(|()| request(&change)))
     }
 
     pub async fn team(&self) -> Result<Team, Error> {
-        let team: message::Team = self.ask(Ok(request(Method::GetTeam, &GetTeam::new())), response).await?;
+        let team = self.request(&GetTeam::new()).await?;
         let ids: Vec<AccountId> = team.admins.iter().map(|admin| admin.account).collect();
         Ok(Team {
             is_admin: ids.contains(&self.0.look(|core| core.account().account)),
@@ -63,19 +64,19 @@ impl<S: Shell> Api<S> {
     /// Creates a signup link, and returns its secret.
     pub async fn create_sign_up_link(&self, options: SignUpLinkOptions) -> Result<SignUpSecret, Error> {
         let create = options.request(self.0.random(), self.0.look(Client::server_time_ms))?;
-        self.change(Ok(request(Method::CreateSignUpLink, &create))).await?;
+        self.request(&create).await?;
         Ok(SignUpSecret::new(create.secret))
     }
 
     pub fn revoke_sign_up_link(&self, id: &str) -> Reply<S::Pending, ()> {
-        self.change(SignUpLink::parse_id(id).map(|id| request(Method::RevokeSignUpLink, &RevokeSignUpLink::new(id))))
+        self.change(SignUpLink::parse_id(id).map(|id| request(&RevokeSignUpLink::new(id))))
     }
 
     pub fn set_admin(&self, account: AccountId, is_admin: bool) -> Reply<S::Pending, ()> {
-        self.change(Ok(request(Method::SetAdmin, &SetAdmin::new(account, is_admin))))
+        self.request(&SetAdmin::new(account, is_admin))
     }
 
     pub fn set_default_group(&self, conversation: ConversationId, is_default: bool) -> Reply<S::Pending, ()> {
-        self.change(Ok(request(Method::SetDefaultGroup, &SetDefaultGroup::new(conversation, is_default))))
+        self.request(&SetDefaultGroup::new(conversation, is_default))
     }
 }

@@ -55,8 +55,7 @@ impl<S: Shell> Api<S> {
         let (mut newest, mut cursor) = (Vec::<ThreadInfo>::new(), Bytes::new());
         let limit = u32::try_from(most.max(1)).unwrap_or(1);
         loop {
-            let get = request(Method::GetThreads, &GetThreads::new(limit, cursor));
-            let part = self.ask(Ok(get), response::<Threads>).await?;
+            let part = self.request(&GetThreads::new(limit, cursor)).await?;
             for thread in part.threads.iter() {
                 newest.insert(newest.partition_point(|other| other.last_ms >= thread.last_ms), *thread);
             }

@@ -38,7 +38,7 @@ impl<S: Shell> Api<S> {
             return Err(Error::TooLong { what: "the key", limit: limits::CONVERSATION_KEY });
         }
         let find = || {
-            self.ask(Ok(request(Method::FindByKey, &FindByKey::new(key.to_owned()))), |answer| {
+            self.ask(Ok(request(&FindByKey::new(key.to_owned()))), |answer| {
                 Ok(response::<ConversationInfo>(answer)?.conversation)
             })
         };
@@ -61,7 +61,7 @@ impl<S: Shell> Api<S> {
             let unknown = chunk.iter().filter(|id| is_unknown(id)).map(|id| UserRef::new((*id).to_owned()));
             let find = FindUsers::new(unknown.collect());
             if !find.users.is_empty() {
-                self.change(Ok(request(Method::FindUsers, &find))).await?;
+                self.change(Ok(request(&find))).await?;
             }
         }
         Ok(self.0.look(|core| user_ids.iter().filter_map(|id| BackendView::of(core).user(id).cloned()).collect()))
@@ -75,7 +75,7 @@ impl<S: Shell> Api<S> {
             all.filter(|one| core.session_id().is_some() && BackendView::of(core).lacks_user_id(one.account)).collect()
         });
         for chunk in lacking.chunks(limits::PROFILES_WITH_IDS) {
-            let get = request(Method::GetProfiles, &GetProfiles { accounts: chunk.to_vec().into() });
+            let get = request(&GetProfiles { accounts: chunk.to_vec().into() });
             if self.change(Ok(get)).await.is_err() {
                 break;
             }

@@ -46,7 +46,7 @@ use super::entry::{Entry, Failed, authenticate, check_restore, control_stream_er
 use super::frames::{Duplex, Incoming, Outgoing};
 use super::hub::{Link, Subscriber};
 use super::inflow::{Inflow, may_be_slow};
-use super::requests::control;
+use super::requests::{control, dispatch};
 use super::stall::Writes;
 use super::stats::StreamKind;
 use super::{Shared, conversation, default_groups, fetch, inbox};
@@ -525,7 +525,7 @@ impl Main {
         match self.control.on_frame(frame)? {
             ControlUp::Request(request) => {
                 self.session.edge.stats().requests.inc();
-                self.requests.push(Box::pin(control::answer(self.session.clone(), request)));
+                self.requests.push(Box::pin(dispatch::answer(self.session.clone(), request)));
             }
             ControlUp::Suspend(Suspend { state }) => self.set_state(state),
             // The protocol machine rejects a second `Hello`.

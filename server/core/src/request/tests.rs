@@ -1,4 +1,5 @@
 use rove_protocol::ids::{ConversationId, DeviceId};
+use rove_protocol::message::RequestBody;
 
 use super::*;
 use crate::apply_version::{WITH_ENCRYPTION, WITH_SHARED_HISTORY};
@@ -7,21 +8,18 @@ const ALICE: Actor = Actor { account: AccountId(1), device: DeviceId(1) };
 const BOB: AccountId = AccountId(2);
 const GROUP: ConversationId = ConversationId([1; 16]);
 
-fn draft(method: Method, body: &impl Body) -> Result<CommandDraft, ErrorCode> {
-    CommandDraft::decode(ALICE, method, &body.encode_body().into()).map(Option::unwrap)
+fn draft<R: RequestBody>(body: &R) -> Result<CommandDraft, ErrorCode> {
+    CommandDraft::new(ALICE, MethodCall::decode(R::METHOD, body.encode_body().into()).unwrap().unwrap())
 }
 
 fn group(shares_history: bool, is_encrypted: bool) -> Result<CommandDraft, ErrorCode> {
     let members = vec![MemberChange { account: BOB, role: Role::Member }].into();
     let create = wire::CreateGroupWith::new([1; 16], "Team".to_owned(), members, shares_history, is_encrypted);
-    draft(Method::CreateGroupWith, &create)
+    draft(&create)
 }
 
 fn switch_on(setting: Setting) -> Result<CommandDraft, ErrorCode> {
-    draft(
-        Method::ChangeSettings,
-        &wire::ChangeSettings { conversation: GROUP, changes: vec![setting.to(&true)].into() },
-    )
+    draft(&wire::ChangeSettings { conversation: GROUP, changes: vec![setting.to(&true)].into() })
 }
 
 #[test]
@@ -53,6 +51,6 @@ fn a_command_names_the_apply_version_of_its_settings() {
 fn an_invalid_request_becomes_no_command() {
     assert_eq!(group(true, true).unwrap_err(), ErrorCode::InvalidArgument);
     let answer = wire::AnswerRequest { conversation: GROUP, answer: RequestAnswer(99) };
-    assert_eq!(draft(Method::AnswerRequest, &answer).unwrap_err(), ErrorCode::InvalidArgument);
-    assert_eq!(CommandDraft::decode(ALICE, Method::Join, &Bytes::new()).unwrap_err(), ErrorCode::Malformed);
+    assert_eq!(draft(&answer).unwrap_err(), ErrorCode::InvalidArgument);
+    assert_eq!(draft(&wire::GetTeam::new()).unwrap_err(), ErrorCode::Unsupported);
 }

@@ -66,7 +66,7 @@ impl<S: Shell> Api<S> {
                 return Ok(());
             }
             for (id, before_block) in new {
-                let found = self.patiently(Method::FindWelcome, &FindWelcome::new(id), response::<FoundWelcome>).await;
+                let found = self.request_with_retries(&FindWelcome::new(id)).await;
                 let is_outside = [ErrorCode::NotFound, ErrorCode::Forbidden, ErrorCode::InvalidArgument];
                 let head = match found {
                     Ok(found) => before_block.unwrap_or(found.head),
@@ -166,7 +166,7 @@ impl<S: Shell> Api<S> {
     ) -> Result<bool, Error> {
         let Some(part) = sealer.part() else { return Ok(false) };
         let put = PutArchive::new(is_lasting, id, *index, part);
-        self.patiently(Method::PutArchive, &put, |answer| body(answer).map(drop)).await?;
+        self.request_with_retries(&put).await?;
         *index += 1;
         Ok(true)
     }

@@ -13,6 +13,7 @@ use crate::archive::{ArchiveKey, Code, Envelope, EnvelopeKey, HistoryStep, Known
 use crate::client::{Answer, Client, Command};
 use crate::encryption::{Mls, Shared};
 use crate::error::{Error, ErrorKind};
+use rove_protocol::message::RequestBody;
 
 /// The time between two looks at the state of the client.
 pub(super) const LOOK_EVERY_MS: u64 = 50;
@@ -21,14 +22,14 @@ pub(super) const TRIES: u32 = 3;
 
 impl<S: Shell> Api<S> {
     /// Makes a request of a transfer. It outlasts a short outage.
-    pub(super) async fn patiently<T>(&self, method: Method, body: &impl Body, read: Read<T>) -> Result<T, Error> {
+    pub(super) async fn request_with_retries<R: RequestBody>(&self, body: &R) -> Result<R::Result, Error> {
         for _ in 1..TRIES {
-            match self.ask(Ok(request(method, body)), read).await {
+            match self.request(body).await {
                 Err(error) if error.kind() == ErrorKind::Offline => {}
                 result => return result,
             }
         }
-        self.ask(Ok(request(method, body)), read).await
+        self.request(body).await
     }
 
     /// Waits before the next look at the client. Fails if it is closed.
@@ -75,11 +76,11 @@ impl<S: Shell> Api<S> {
     ) -> Result<(), Error> {
         let (number, parts) = archive.map_or((0, 0), |one| (one.id, one.length.div_ceil(limits::ARCHIVE_PART as u64)));
         let put = PutVault::new(id, is_lasting, renews, number, u32::try_from(parts).unwrap_or(u32::MAX), sealed);
-        self.patiently(Method::PutVault, &put, |answer| body(answer).map(drop)).await
+        self.request_with_retries(&put).await
     }
 
     pub(super) async fn archive_part(&self, archive: u64, index: u32) -> Result<Bytes, Error> {
-        Ok(self.patiently(Method::GetArchive, &GetArchive::new(archive, index), response::<ArchivePart>).await?.bytes)
+        Ok(self.request_with_retries(&GetArchive::new(archive, index)).await?.bytes)
     }
 
     /// Returns a vault, or the reason why its code no longer works.
@@ -92,14 +93,14 @@ impl<S: Shell> Api<S> {
         let get = GetVault::new(id);
         // Only a transfer is worth a long wait.
         let found = match id {
-            Some(_) => self.patiently(Method::GetVault, &get, response).await,
-            None => self.ask(Ok(request(Method::GetVault, &get)), response).await,
+            Some(_) => self.request_with_retries(&get).await,
+            None => self.request(&get).await,
         };
         found.map(Some).or_else(|error| if error.code() == ErrorCode::NotFound { Ok(None) } else { Err(error) })
     }
 
     pub(super) async fn mark(&self, id: Option<VaultId>, stage: VaultStage) -> Result<(), Error> {
-        self.change(Ok(request(Method::MarkVault, &MarkVault::new(id, stage)))).await
+        self.request(&MarkVault::new(id, stage)).await
     }
 
     /// Waits for the end of another transfer.

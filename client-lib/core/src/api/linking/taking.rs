@@ -141,11 +141,11 @@ impl<S: Shell> Api<S> {
         let offer = Envelope::Offer(self.with_mls(|mls| Ok(mls.hpke_key(&seed)?))?);
         let sealed = self.seal_envelope(&self.envelope_key(&key)?, &offer)?;
         let part = PutArchive::new(false, key.offer(), 0, sealed.clone());
-        if let Err(error) = self.patiently(Method::PutArchive, &part, |answer| body(answer).map(drop)).await {
+        if let Err(error) = self.request_with_retries(&part).await {
             return self.valid_vault(key.id).await.and(Err(error));
         }
         let put = PutVault::new(key.id, false, true, key.offer(), 1, sealed);
-        let offered = self.patiently(Method::PutVault, &put, |answer| body(answer).map(drop)).await;
+        let offered = self.request_with_retries(&put).await;
         // The end of the vault explains a failure best. A repeat after the answer finds a gap.
         self.valid_vault(key.id).await.and(unless(ErrorCode::Gap, offered))
     }

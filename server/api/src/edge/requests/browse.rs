@@ -10,7 +10,9 @@ use rove_core::policy::Action;
 use rove_core::push::look::People as _;
 use rove_protocol::ids::{AccountId, ConversationId, PartitionId};
 use rove_protocol::limits;
-use rove_protocol::message::{AvatarId, Body as _, Browse, FoundPerson, GroupsPage, OpenGroup, PeoplePage};
+use rove_protocol::message::{
+    AvatarId, Browse, BrowseGroups, BrowsePeople, FoundPerson, GroupsPage, OpenGroup, PeoplePage,
+};
 use rove_protocol::registry::{ErrorCode, Role};
 
 use super::control::{self, Refusal, Reply};
@@ -45,7 +47,10 @@ async fn begin(session: &Session) -> Result<(), Refusal> {
     Ok(())
 }
 
-pub(super) async fn people(session: &Session, Browse { text, cursor, limit, .. }: Browse) -> Reply {
+pub(super) async fn people(
+    session: &Session,
+    BrowsePeople(Browse { text, cursor, limit, .. }): BrowsePeople,
+) -> Reply<PeoplePage> {
     begin(session).await?;
     let limit = limit as usize;
     let mut search = PeopleSearch::new(&text, &cursor).ok_or(ErrorCode::InvalidArgument)?;
@@ -68,10 +73,13 @@ pub(super) async fn people(session: &Session, Browse { text, cursor, limit, .. }
         };
         search.found.into_iter().map(person).collect::<Result<_, DirectoryError>>()
     });
-    Ok(PeoplePage::new(control::directory(people.await)?, cursor.into()).encode_body())
+    Ok(PeoplePage::new(control::directory(people.await)?, cursor.into()))
 }
 
-pub(super) async fn groups(session: &Session, Browse { text, cursor, limit, .. }: Browse) -> Reply {
+pub(super) async fn groups(
+    session: &Session,
+    BrowseGroups(Browse { text, cursor, limit, .. }): BrowseGroups,
+) -> Reply<GroupsPage> {
     begin(session).await?;
     let search = OpenGroupSearch::new(&text, &cursor, (limit as usize).min(limits::LISTED_GROUPS));
     let search = in_all_partitions(session, search).await?;
@@ -94,7 +102,7 @@ pub(super) async fn groups(session: &Session, Browse { text, cursor, limit, .. }
         }
         Ok(groups)
     });
-    Ok(GroupsPage::new(control::state(groups.await)?.into(), cursor.into()).encode_body())
+    Ok(GroupsPage::new(control::state(groups.await)?.into(), cursor.into()))
 }
 
 async fn in_all_partitions(session: &Session, mut search: OpenGroupSearch) -> Result<OpenGroupSearch, ErrorCode> {

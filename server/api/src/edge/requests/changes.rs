@@ -7,7 +7,7 @@ use rove_core::conversation::{ReadError, read};
 use rove_core::policy::Action;
 use rove_core::request::{CommandDraft, DraftFacts};
 use rove_protocol::ids::{AccountId, ConversationId, Seq};
-use rove_protocol::message::{Body as _, Event, Field, Join, MembersChanged};
+use rove_protocol::message::{Body as _, ConversationInfo, Event, Field, Join, MembersChanged};
 use rove_protocol::registry::{ErrorCode, Role};
 
 use super::control::{self, Refusal, Reply, describe, must_exist, state};
@@ -15,32 +15,30 @@ use super::{browse, groups, people, policy, vaults};
 use crate::edge::files;
 use crate::edge::session::Session;
 
-pub(super) async fn answer(session: &Arc<Session>, draft: CommandDraft) -> Reply {
+pub(super) async fn answer(session: &Arc<Session>, draft: CommandDraft) -> Reply<Vec<u8>> {
     let asked = draft.command().clone();
     let id = asked.conversation().ok_or(ErrorCode::Internal)?;
     if let Command::MarkThread { thread, read: Seq(0), follow: None, .. } = asked {
-        return groups::thread_state(session, id, thread).await;
+        return Ok(groups::thread_state(session, id, thread).await?.encode_body());
     }
     let facts = check(session, id, &draft).await?;
     let reply = propose(session, &draft.finish(facts)).await;
     let is_forbidden = reply == Err(ErrorCode::Forbidden.into());
-    match asked {
+    let is_repeat = match asked {
+        Command::Join { .. } if reply.is_ok() => return Ok(groups::joined(session, id).await?.encode_body()),
+        Command::MarkThread { thread, .. } if reply.is_ok() => {
+            return Ok(groups::thread_state(session, id, thread).await?.encode_body());
+        }
         // The group exists, and its creator has left. Return the part that the creator may still
         // see.
-        Command::CreateGroup { .. } if is_forbidden => describe(session, id, AccountId(0)).await,
+        Command::CreateGroup { .. } => is_forbidden,
         // The log rejects every command of an account that has left, even a repeat of its
         // departure.
-        Command::ChangeMembers { changes, .. } if is_forbidden => {
-            if left_by(session, id, changes).await? {
-                describe(session, id, AccountId(0)).await
-            } else {
-                reply
-            }
-        }
-        Command::Join { .. } if reply.is_ok() => groups::joined(session, id).await,
-        Command::MarkThread { thread, .. } if reply.is_ok() => groups::thread_state(session, id, thread).await,
-        _ => reply,
-    }
+        Command::ChangeMembers { changes, .. } => is_forbidden && left_by(session, id, changes).await?,
+        _ => false,
+    };
+    let conversation = if is_repeat { Some(describe(session, id, AccountId(0)).await?) } else { reply? };
+    Ok(conversation.map(|info| info.encode_body()).unwrap_or_default())
 }
 
 /// Applies the policy and the limits to a request, and looks up the facts for its command.
@@ -109,10 +107,10 @@ async fn check(session: &Arc<Session>, id: ConversationId, draft: &CommandDraft)
 }
 
 /// Proposes a command, and returns the conversation if the outcome has one.
-pub(super) async fn propose(session: &Session, command: &Command) -> Reply {
+pub(super) async fn propose(session: &Session, command: &Command) -> Reply<Option<ConversationInfo>> {
     match control::run(session, command).await? {
-        ConversationOutcome::Conversation(id) => describe(session, id, AccountId(0)).await,
-        ConversationOutcome::Done => Ok(Vec::new()),
+        ConversationOutcome::Conversation(id) => describe(session, id, AccountId(0)).await.map(Some),
+        ConversationOutcome::Done => Ok(None),
         ConversationOutcome::Failed(code) => Err(code.into()),
         // These commands never have such an outcome.
         ConversationOutcome::Posted(_)

@@ -1,138 +1,35 @@
-//! Answers the requests of a session. Each request gets exactly one response.
+//! The commands and reads that many requests share, and the requests that need no more than these.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::Bytes;
 use rove_core::conversation::{ReadError, View};
 use rove_core::directory::{AccountRow, AccountState, DirectoryError, DirectoryRead, HandleLookup};
-use rove_core::request::CommandDraft;
 pub(in crate::edge) use rove_core::streams::Refusal;
-use rove_protocol::error::DecodeError;
-use rove_protocol::ids::{AccountId, ConversationId, RequestId};
-use rove_protocol::limits;
+use rove_protocol::ids::{AccountId, ConversationId};
 use rove_protocol::message::{
-    AccountInfo, Accounts, Body, ConversationInfo, FindAccounts, GetAccounts, GetConversation, GetPrivacy, GetProfiles,
-    NewTokens, PushRegistered, RegisterPush, Request, Response, SetProfile, Watch,
+    AccountInfo, Accounts, ConversationInfo, FindAccounts, GetAccounts, GetConversation, PushRegistered, RegisterPush,
+    Watch,
 };
-use rove_protocol::registry::{ErrorCode, Method};
+use rove_protocol::registry::ErrorCode;
 use rove_server_node::engine::{CallError, LogCommand, ProposeError};
-use rove_server_node::limits::table::CALL_BYTES;
 
-use super::browse;
-use super::changes;
-use super::deliveries;
-use super::external_ids;
-use super::find_people;
-use super::groups;
-use super::keys;
-use super::people;
 use super::policy;
-use super::profiles;
-use super::team;
-use super::tokens;
-use super::vaults;
 use crate::edge::entitlement;
 use crate::edge::fellows::findable;
 use crate::edge::session::Session;
 
 /// Time limit for a command. Normally the node answers or fails much sooner.
 pub(in crate::edge) const ANSWER_WITHIN: Duration = Duration::from_secs(10);
-/// Size limit of a response body: a frame without the fields around the body.
-const ANSWER_BYTES: usize = limits::FRAME - 64;
 
-/// The body of a response.
-pub(super) type Reply = Result<Vec<u8>, Refusal>;
+/// The result of a request.
+pub(super) type Reply<T> = Result<T, Refusal>;
 
-/// Returns the future of the response. The parts of a commit are joined at once, so in the order of
-/// their requests.
-pub(in crate::edge) fn answer(session: Arc<Session>, request: Request) -> impl Future<Output = Response> + Send {
-    let part = (request.method == Method::Commit).then(|| Box::new(keys::take_part(&session, request.body.clone())));
-    async move {
-        let id = request.id;
-        let reply = match part {
-            Some(part) => keys::commit(&session, *part).await,
-            None => dispatch(&session, request).await,
-        };
-        response(id, reply)
-    }
-}
-
-fn response(id: RequestId, reply: Reply) -> Response {
-    let Refusal { code, retry_after_ms } = match reply {
-        Ok(body) if body.len() <= ANSWER_BYTES => {
-            return Response { id, code: ErrorCode::None, retry_after_ms: 0, body: body.into() };
-        }
-        // Names can be so long that not all accounts fit. The client must request fewer.
-        Ok(_) => ErrorCode::LimitExceeded.into(),
-        Err(refusal) => refusal,
-    };
-    Response { id, code, retry_after_ms, body: Bytes::new() }
-}
-
-async fn dispatch(session: &Arc<Session>, request: Request) -> Reply {
-    let body = request.body;
-    // These opaque bodies name no accounts, and have limits of their own.
-    let is_bulk =
-        [Method::PutKeys, Method::PutVault, Method::PutArchive, Method::PutVerifications].contains(&request.method);
-    let calls = if is_bulk { 1 } else { 1 + (body.len() / CALL_BYTES) as u64 };
-    session.count_load(None);
-    session.edge.hub.limits().call(session.account(), calls, session.node.now_ms())?;
-    if let Some(draft) = CommandDraft::decode(session.actor(), request.method, &body)? {
-        return changes::answer(session, draft).await;
-    }
-    let code = |error: DecodeError| error.code();
-    match request.method {
-        Method::GetConversation => get_conversation(session, GetConversation::decode_body(body).map_err(code)?).await,
-        Method::GetInvitations => people::invitations(session, Body::decode_body(body).map_err(code)?).await,
-        Method::FindAccounts => find_accounts(session, FindAccounts::decode_body(body).map_err(code)?).await,
-        Method::GetAccounts => get_accounts(session, GetAccounts::decode_body(body).map_err(code)?).await,
-        Method::Watch => watch(session, Watch::decode_body(body).map_err(code)?).await,
-        Method::GetPrivacy => {
-            GetPrivacy::decode_body(body).map_err(code)?;
-            people::get_privacy(session).await
-        }
-        Method::PreviewLink => groups::preview_link(session, Body::decode_body(body).map_err(code)?).await,
-        Method::GetThreads => groups::get_threads(session, Body::decode_body(body).map_err(code)?).await,
-        Method::GetErasures => groups::get_erasures(session, Body::decode_body(body).map_err(code)?).await,
-        Method::FindPeople => find_people::find(session, Body::decode_body(body).map_err(code)?).await,
-        Method::FindByKey => external_ids::find_by_key(session, Body::decode_body(body).map_err(code)?).await,
-        Method::FindUsers => external_ids::find_users(session, Body::decode_body(body).map_err(code)?).await,
-        Method::BrowsePeople => browse::people(session, Body::decode_body(body).map_err(code)?).await,
-        Method::BrowseGroups => browse::groups(session, Body::decode_body(body).map_err(code)?).await,
-        Method::GetTeam => team::get(session, Body::decode_body(body).map_err(code)?).await,
-        Method::CreateSignUpLink => team::create_link(session, Body::decode_body(body).map_err(code)?).await,
-        Method::RevokeSignUpLink => team::revoke_link(session, Body::decode_body(body).map_err(code)?).await,
-        Method::SetAdmin => team::set_admin(session, Body::decode_body(body).map_err(code)?).await,
-        Method::SetDefaultGroup => team::set_default_group(session, Body::decode_body(body).map_err(code)?).await,
-        Method::MarkDelivered => deliveries::mark(session, Body::decode_body(body).map_err(code)?).await,
-        Method::SetProfile => profiles::set(session, SetProfile::decode_body(body).map_err(code)?).await,
-        Method::GetProfiles => profiles::get(session, GetProfiles::decode_body(body).map_err(code)?).await,
-        Method::RegisterPush => register_push(session, RegisterPush::decode_body(body).map_err(code)?).await,
-        Method::Search => super::search::answer(session, Body::decode_body(body).map_err(code)?).await,
-        Method::PutKeys => keys::put_keys(session, Body::decode_body(body).map_err(code)?).await,
-        Method::GetKeys => keys::get_keys(session, Body::decode_body(body).map_err(code)?).await,
-        Method::ClaimKeys => keys::claim_keys(session, Body::decode_body(body).map_err(code)?).await,
-        Method::GetRoster => keys::get_roster(session, Body::decode_body(body).map_err(code)?).await,
-        Method::FetchCommit => keys::fetch_commit(session, Body::decode_body(body).map_err(code)?).await,
-        Method::FetchWelcome => keys::fetch_welcome(session, Body::decode_body(body).map_err(code)?).await,
-        Method::FindWelcome => keys::find_welcome(session, Body::decode_body(body).map_err(code)?).await,
-        Method::GetVault => vaults::get_vault(session, Body::decode_body(body).map_err(code)?).await,
-        Method::GetArchive => vaults::get_part(session, Body::decode_body(body).map_err(code)?).await,
-        Method::GetVerifications => vaults::get_verifications(session, Body::decode_body(body).map_err(code)?).await,
-        Method::NewTokens => {
-            NewTokens::decode_body(body).map_err(code)?;
-            tokens::issue(session).await
-        }
-        _ => Err(ErrorCode::Unsupported.into()),
-    }
-}
-
-async fn register_push(session: &Session, register: RegisterPush) -> Reply {
+pub(super) async fn register_push(session: &Session, register: RegisterPush) -> Reply<PushRegistered> {
     let push = session.edge.config.push.as_ref().ok_or(ErrorCode::Unsupported)?;
     let reader = push.handle_request(session.actor(), &register).await.map_err(|error| error.code)?;
-    Ok(PushRegistered { reader }.encode_body())
+    Ok(PushRegistered { reader })
 }
 
 /// Runs the command of a request, and returns its outcome.
@@ -148,12 +45,12 @@ fn code_of(error: CallError) -> ErrorCode {
     }
 }
 
-async fn get_conversation(session: &Session, get: GetConversation) -> Reply {
+pub(super) async fn get_conversation(session: &Session, get: GetConversation) -> Reply<ConversationInfo> {
     describe(session, get.conversation, get.after).await
 }
 
 /// Returns a conversation with a page of its members.
-pub(super) async fn describe(session: &Session, id: ConversationId, after: AccountId) -> Reply {
+pub(super) async fn describe(session: &Session, id: ConversationId, after: AccountId) -> Reply<ConversationInfo> {
     let partition = session.node.partition_of(id);
     let account = session.account();
     let absent = |found: &Result<Option<ConversationInfo>, ReadError>| matches!(found, Ok(None));
@@ -162,10 +59,10 @@ pub(super) async fn describe(session: &Session, id: ConversationId, after: Accou
             .map(|view| view.describe(state, (partition, id), account, after))
             .transpose()
     });
-    state(described.await)?.map(|info| info.encode_body()).ok_or(ErrorCode::NotFound.into())
+    state(described.await)?.ok_or(ErrorCode::NotFound.into())
 }
 
-async fn find_accounts(session: &Session, find: FindAccounts) -> Reply {
+pub(super) async fn find_accounts(session: &Session, find: FindAccounts) -> Reply<Accounts> {
     // An invalid handle belongs to no account.
     let handles: Vec<HandleLookup> =
         find.handles.iter().filter_map(|one| HandleLookup::parse(&one.handle).ok()).collect();
@@ -175,7 +72,7 @@ async fn find_accounts(session: &Session, find: FindAccounts) -> Reply {
     Ok(accounts(found.await?))
 }
 
-async fn get_accounts(session: &Session, get: GetAccounts) -> Reply {
+pub(super) async fn get_accounts(session: &Session, get: GetAccounts) -> Reply<Accounts> {
     let ids: Vec<AccountId> = get.accounts.iter().map(|one| one.account).collect();
     Ok(accounts(search(session, ids.len(), move |directory| directory.accounts(&ids)).await?))
 }
@@ -201,12 +98,12 @@ pub(super) async fn search(
     Ok(found)
 }
 
-pub(super) fn accounts(found: Vec<AccountRow>) -> Vec<u8> {
+pub(super) fn accounts(found: Vec<AccountRow>) -> Accounts {
     let info = |row: AccountRow| AccountInfo { account: row.id, handle: row.handle, name: row.name };
-    Accounts { accounts: found.into_iter().map(info).collect() }.encode_body()
+    Accounts { accounts: found.into_iter().map(info).collect() }
 }
 
-async fn watch(session: &Arc<Session>, watch: Watch) -> Reply {
+pub(super) async fn watch(session: &Arc<Session>, watch: Watch) -> Reply<()> {
     let mut wanted: BTreeSet<AccountId> = watch.accounts.iter().map(|one| one.account).collect();
     let mut watched = session.subscriber.watched.lock().await;
     // A back end joins every new conversation, and each would make all its watchers check again.
@@ -216,7 +113,7 @@ async fn watch(session: &Arc<Session>, watch: Watch) -> Reply {
     let shown = entitlement::shown(session, wanted.clone()).await?;
     session.edge.hub.watch(&session.subscriber, &wanted, &wanted - &shown);
     *watched = wanted;
-    Ok(Vec::new())
+    Ok(())
 }
 
 /// Finds out whether the accounts in doubt show their presence to the session now. While this

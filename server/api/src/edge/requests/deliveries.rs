@@ -12,10 +12,10 @@ use rove_protocol::message::{Delivered, MarkDelivered};
 use super::control::{self, Reply};
 use crate::edge::session::Session;
 
-pub(super) async fn mark(session: &Session, mark: MarkDelivered) -> Reply {
+pub(super) async fn mark(session: &Session, mark: MarkDelivered) -> Reply<()> {
     let (hub, account) = (&session.edge.hub, session.account());
     if !hub.privacy(account).activity {
-        return Ok(Vec::new());
+        return Ok(());
     }
     let mut unknown = Vec::new();
     for one in mark.conversations.into_vec() {
@@ -34,7 +34,7 @@ pub(super) async fn mark(session: &Session, mark: MarkDelivered) -> Reply {
         }
     }
     if unknown.is_empty() {
-        return Ok(Vec::new());
+        return Ok(());
     }
     let read = session.node.read(move |state| -> Result<Vec<Delivered>, ReadError> {
         let counts = |View { row, member }: View| {
@@ -51,5 +51,5 @@ pub(super) async fn mark(session: &Session, mark: MarkDelivered) -> Reply {
     for one in control::state(read.await)? {
         hub.delivered(one.conversation, account, one.delivered);
     }
-    Ok(Vec::new())
+    Ok(())
 }

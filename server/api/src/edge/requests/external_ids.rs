@@ -4,7 +4,7 @@ use rove_core::command::app::conversation_of;
 use rove_core::conversation::{ReadError, read};
 use rove_core::directory::DirectoryError;
 use rove_protocol::ids::AccountId;
-use rove_protocol::message::{FindByKey, FindUsers};
+use rove_protocol::message::{ConversationInfo, FindByKey, FindUsers, Profiles};
 use rove_protocol::registry::ErrorCode;
 use rove_server_node::engine::CallError;
 
@@ -12,7 +12,7 @@ use super::control::{self, Reply};
 use super::{policy, profiles};
 use crate::edge::session::Session;
 
-pub(super) async fn find_by_key(session: &Session, FindByKey { key, .. }: FindByKey) -> Reply {
+pub(super) async fn find_by_key(session: &Session, FindByKey { key, .. }: FindByKey) -> Reply<ConversationInfo> {
     let backend = policy::backend_of(session, session.account()).await?.ok_or(ErrorCode::NotFound)?;
     let first = conversation_of(backend, &key);
     let partition = session.node.partition_of(first);
@@ -28,7 +28,7 @@ pub(super) async fn find_by_key(session: &Session, FindByKey { key, .. }: FindBy
     control::describe(session, id, AccountId(0)).await
 }
 
-pub(super) async fn find_users(session: &Session, FindUsers { users, .. }: FindUsers) -> Reply {
+pub(super) async fn find_users(session: &Session, FindUsers { users, .. }: FindUsers) -> Reply<Profiles> {
     let backend = policy::backend_of(session, session.account()).await?;
     let wanted = if backend.is_some() { users.len() } else { 0 };
     let backend = backend.unwrap_or_default();

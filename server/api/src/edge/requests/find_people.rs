@@ -14,7 +14,7 @@ use rove_core::directory::{AccountRow, AccountState, DirectoryError};
 use rove_core::push::look::People as _;
 use rove_core::store::StateRead;
 use rove_protocol::ids::{AccountId, ConversationId, PartitionId, Seq};
-use rove_protocol::message::{AvatarId, Body as _, FindPeople, FoundPeople, FoundPerson};
+use rove_protocol::message::{AvatarId, FindPeople, FoundPeople, FoundPerson};
 use rove_protocol::registry::{ConversationKind, ErrorCode, EventKind, Role};
 use rove_text::Query;
 
@@ -48,7 +48,7 @@ struct Candidates {
     is_partial: bool,
 }
 
-pub(super) async fn find(session: &Arc<Session>, find: FindPeople) -> Reply {
+pub(super) async fn find(session: &Arc<Session>, find: FindPeople) -> Reply<FoundPeople> {
     session.edge.hub.limits().find_people(session.account(), session.node.now_ms())?;
     let candidates = match find.conversation {
         Some(id) => of_conversation(session, id).await?,
@@ -75,7 +75,7 @@ pub(super) async fn find(session: &Arc<Session>, find: FindPeople) -> Reply {
         }
         Ok(FoundPeople::new(people.into(), total, !candidates.is_partial))
     });
-    Ok(control::directory(read.await)?.encode_body())
+    Ok(control::directory(read.await)?)
 }
 
 /// Returns the members of a conversation. Its recent authors are the closest.

@@ -6,7 +6,9 @@ use rove_core::conversation::read::{self, ThreadCursor, ThreadSearch};
 use rove_core::push::look::People as _;
 use rove_protocol::ids::{ConversationId, PartitionId, Seq};
 use rove_protocol::limits;
-use rove_protocol::message::{Body as _, GetErasures, GetThreads, Joined, PreviewLink, ThreadState, Threads};
+use rove_protocol::message::{
+    Erasures, GetErasures, GetThreads, Joined, LinkPreview, PreviewLink, ThreadState, Threads,
+};
 use rove_protocol::registry::ErrorCode;
 use rove_server_node::engine::CallError;
 
@@ -22,15 +24,15 @@ const THREAD_ROWS: usize = 8_192;
 const ROWS_PER_CALL: usize = 1_024;
 
 /// Returns the response to `Join`, after its command was applied.
-pub(super) async fn joined(session: &Session, conversation: ConversationId) -> Reply {
+pub(super) async fn joined(session: &Session, conversation: ConversationId) -> Reply<Joined> {
     let (View { row, member }, ()) = view_at(session, conversation, Seq(0), |_, _, _| Ok(())).await?;
-    Ok(Joined { title: row.title_for(&member), asked: !member.is_member() }.encode_body())
+    Ok(Joined { title: row.title_for(&member), asked: !member.is_member() })
 }
 
 pub(super) async fn preview_link(
     session: &Session,
     PreviewLink { conversation, secret, offset, .. }: PreviewLink,
-) -> Reply {
+) -> Reply<LinkPreview> {
     policy::check_link(session, conversation).await?;
     let (node, account) = (&session.node, session.account());
     let (partition, now_ms) = (node.partition_of(conversation), node.now_ms());
@@ -48,10 +50,10 @@ pub(super) async fn preview_link(
         let rest = jpeg.get(offset as usize..).unwrap_or_default();
         preview.picture = Bytes::copy_from_slice(&rest[..rest.len().min(limits::PICTURE_PART)]);
     }
-    Ok(preview.encode_body())
+    Ok(preview)
 }
 
-pub(super) async fn get_threads(session: &Session, GetThreads { limit, cursor, .. }: GetThreads) -> Reply {
+pub(super) async fn get_threads(session: &Session, GetThreads { limit, cursor, .. }: GetThreads) -> Reply<Threads> {
     let (node, hub, account) = (&session.node, &session.edge.hub, session.account());
     let decoded = (!cursor.is_empty()).then(|| ThreadCursor::decode(&cursor).ok_or(ErrorCode::InvalidArgument));
     let mut from = decoded.transpose()?;
@@ -68,22 +70,22 @@ pub(super) async fn get_threads(session: &Session, GetThreads { limit, cursor, .
     let (search, cursor) = control::state(read.await)?;
     // The work is done, so only later requests wait.
     _ = hub.limits().call(account, ((THREAD_ROWS - search.budget()) / ROWS_PER_CALL) as u64, node.now_ms());
-    Ok(Threads::new(search.newest(limit as usize).into(), cursor.into()).encode_body())
+    Ok(Threads::new(search.newest(limit as usize).into(), cursor.into()))
 }
 
-pub(super) async fn get_erasures(session: &Session, GetErasures { cursors, .. }: GetErasures) -> Reply {
+pub(super) async fn get_erasures(session: &Session, GetErasures { cursors, .. }: GetErasures) -> Reply<Erasures> {
     let (node, account) = (session.node.clone(), session.account());
     let read =
         session.node.read(move |state| read::erasures(state, |id| node.partition_of(id), account, &cursors.into_vec()));
-    Ok(control::state(read.await)?.encode_body())
+    Ok(control::state(read.await)?)
 }
 
 /// Returns the response to `MarkThread`.
-pub(super) async fn thread_state(session: &Session, conversation: ConversationId, thread: Seq) -> Reply {
+pub(super) async fn thread_state(session: &Session, conversation: ConversationId, thread: Seq) -> Reply<ThreadState> {
     let account = session.account();
     let state = view_at(session, conversation, Seq(0), move |state, partition, _| {
         read::follows(state, (partition, conversation), thread, account)
     });
     let (view, following) = state.await?;
-    if view.member.is_member() { Ok(ThreadState { following }.encode_body()) } else { Err(ErrorCode::Forbidden.into()) }
+    if view.member.is_member() { Ok(ThreadState { following }) } else { Err(ErrorCode::Forbidden.into()) }
 }

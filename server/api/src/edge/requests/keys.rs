@@ -6,7 +6,8 @@ use rove_core::conversation::{ReadError, read};
 use rove_core::directory::{self, DirectoryCommand, DirectoryError, DirectoryOutcome};
 use rove_protocol::ids::{AccountId, ConversationId, PartitionId};
 use rove_protocol::message::{
-    Body as _, ClaimKeys, CommitPart, FetchCommit, FindWelcome, GetKeys, GetRoster, PutKeys, Roster,
+    AccountKeys, Body as _, ClaimKeys, ClaimedKeys, CommitPart, FetchCommit, FetchWelcome, FindWelcome, FoundCommit,
+    FoundWelcome, GetKeys, GetRoster, PutKeys, Roster,
 };
 use rove_protocol::registry::ErrorCode;
 use rove_server_node::engine::CallError;
@@ -17,7 +18,7 @@ use super::control::{self, Refusal, Reply};
 use crate::edge::session::Session;
 use crate::ownership;
 
-pub(super) async fn put_keys(session: &Session, mut put: PutKeys) -> Reply {
+pub(super) async fn put_keys(session: &Session, mut put: PutKeys) -> Reply<()> {
     if session.edge.key_reset_needs_proof() {
         check_proof(session, &mut put).await?;
     }
@@ -27,7 +28,7 @@ pub(super) async fn put_keys(session: &Session, mut put: PutKeys) -> Reply {
     // The node returns the outcome only after every partition has applied the gate.
     match control::run(session, &DirectoryCommand::put_keys(session.actor(), &put)).await? {
         DirectoryOutcome::Failed(code) => Err(code.into()),
-        _ => Ok(Vec::new()),
+        _ => Ok(()),
     }
 }
 
@@ -61,46 +62,49 @@ pub(super) async fn must_have_keys(session: &Session) -> Result<(), ErrorCode> {
     if control::directory(has_keys.await)? { Ok(()) } else { Err(ErrorCode::NoKeys) }
 }
 
-pub(super) async fn get_keys(session: &Session, GetKeys { account, .. }: GetKeys) -> Reply {
+pub(super) async fn get_keys(session: &Session, GetKeys { account, .. }: GetKeys) -> Reply<AccountKeys> {
     let (node, actor) = (&session.node, session.actor());
     if account != actor.account {
         control::must_exist(session, vec![account]).await?;
     }
     node.catch_up_directory().await.map_err(CallError::code)?;
     let keys = node.read_directory(move |rows| directory::account_keys(rows, actor, account));
-    Ok(control::directory(keys.await)??.encode_body())
+    Ok(control::directory(keys.await)??)
 }
 
-pub(super) async fn claim_keys(session: &Session, claim: ClaimKeys) -> Reply {
+pub(super) async fn claim_keys(session: &Session, claim: ClaimKeys) -> Reply<ClaimedKeys> {
     session.edge.hub.limits().claim_keys(session.account(), claim.devices.len(), session.node.now_ms())?;
     let (_, members) = roster(session, claim.conversation).await?;
     let outcome = control::run(session, &DirectoryCommand::claim_keys(session.actor(), members, &claim)).await?;
-    Ok(directory::claimed_keys(outcome)?.encode_body())
+    Ok(directory::claimed_keys(outcome)?)
 }
 
-pub(super) async fn get_roster(session: &Session, GetRoster { conversation, after, .. }: GetRoster) -> Reply {
+pub(super) async fn get_roster(session: &Session, GetRoster { conversation, after, .. }: GetRoster) -> Reply<Roster> {
     let (numbers, members) = roster(session, conversation).await?;
     session.node.catch_up_directory().await.map_err(CallError::code)?;
     let page = session.node.read_directory(move |rows| directory::roster_page(rows, numbers, &members, after));
-    Ok(control::directory(page.await)?.encode_body())
+    Ok(control::directory(page.await)?)
 }
 
-pub(super) async fn fetch_commit(session: &Session, fetch: FetchCommit) -> Reply {
+pub(super) async fn fetch_commit(session: &Session, fetch: FetchCommit) -> Reply<FoundCommit> {
     let (id, actor) = (fetch.conversation, session.actor());
     let found = newest(session, id, move |state, partition| read::fetch_commit(state, partition, actor, &fetch));
-    Ok(found.await?.encode_body())
+    Ok(found.await?)
 }
 
-pub(super) async fn fetch_welcome(session: &Session, fetch: FetchCommit) -> Reply {
+pub(super) async fn fetch_welcome(session: &Session, FetchWelcome(fetch): FetchWelcome) -> Reply<FoundCommit> {
     let (id, actor) = (fetch.conversation, session.actor());
     let found = newest(session, id, move |state, partition| read::fetch_welcome(state, partition, actor, &fetch));
-    Ok(found.await?.encode_body())
+    Ok(found.await?)
 }
 
-pub(super) async fn find_welcome(session: &Session, FindWelcome { conversation: id, .. }: FindWelcome) -> Reply {
+pub(super) async fn find_welcome(
+    session: &Session,
+    FindWelcome { conversation: id, .. }: FindWelcome,
+) -> Reply<FoundWelcome> {
     let actor = session.actor();
     let found = newest(session, id, move |state, partition| read::find_welcome(state, (partition, id), actor));
-    Ok(found.await?.encode_body())
+    Ok(found.await?)
 }
 
 /// Adds a part to the commit of the session. Returns the command after the last one.
@@ -120,8 +124,8 @@ pub(super) fn take_part(session: &Session, body: Bytes) -> Result<Option<Convers
 }
 
 /// Answers a part of a commit. `taken` is the result of [`take_part`].
-pub(super) async fn commit(session: &Session, taken: Result<Option<ConversationCommand>, Refusal>) -> Reply {
-    let Some(command) = taken? else { return Ok(Vec::new()) };
+pub(super) async fn commit(session: &Session, taken: Result<Option<ConversationCommand>, Refusal>) -> Reply<()> {
+    let Some(command) = taken? else { return Ok(()) };
     let reply = changes::propose(session, &command).await;
     let stats = session.edge.stats();
     match &reply {
@@ -129,7 +133,7 @@ pub(super) async fn commit(session: &Session, taken: Result<Option<ConversationC
         Err(refusal) if refusal.code == ErrorCode::WrongEpoch => _ = stats.encryption_commits_outdated.inc(),
         Err(_) => {}
     }
-    reply
+    reply.map(drop)
 }
 
 async fn roster(session: &Session, id: ConversationId) -> Result<(Roster, Vec<AccountId>), ErrorCode> {

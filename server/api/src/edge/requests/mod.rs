@@ -1,9 +1,10 @@
-//! The requests on the control stream of a session. [`control`] passes each one to its subject.
+//! The requests on the control stream of a session. [`dispatch`] passes each one to its subject.
 
 mod browse;
 mod changes;
 pub(super) mod control;
 mod deliveries;
+pub(super) mod dispatch;
 mod external_ids;
 mod find_people;
 mod groups;

@@ -5,7 +5,7 @@ use rove_core::conversation::{ReadError, Standing, read};
 use rove_core::policy::Action;
 use rove_core::request::CommandDraft;
 use rove_protocol::ids::{AccountId, ConversationId};
-use rove_protocol::message::{Body as _, GetConversation, SetPrivacy};
+use rove_protocol::message::{Accounts, GetConversation, GetInvitations, GetPrivacy, SetPrivacy};
 use rove_protocol::registry::{Audience, ErrorCode};
 use rove_server_services::config::Consents;
 
@@ -61,7 +61,7 @@ pub(super) async fn strangers(
     Ok(Some(strangers))
 }
 
-pub(super) async fn invitations(session: &Session, get: GetConversation) -> Reply {
+pub(super) async fn invitations(session: &Session, GetInvitations(get): GetInvitations) -> Reply<Accounts> {
     let (id, after, account) = (get.conversation, get.after, session.account());
     let partition = session.node.partition_of(id);
     // An old list would make a client report a wrong result.
@@ -86,11 +86,11 @@ pub(super) async fn check_block(session: &Session, account: AccountId, blocked: 
 }
 
 /// Reads the settings. The replica catches up first: another device may just have changed them.
-pub(super) async fn get_privacy(session: &Session) -> Reply {
+pub(super) async fn get_privacy(session: &Session, _: GetPrivacy) -> Reply<SetPrivacy> {
     let (account, node) = (session.account(), &session.node);
     let partition = node.partition_of(privacy_home(account));
     let stale = |_: &Result<_, ReadError>| true;
     let read = node.read_linearizable(partition, stale, move |state| read::privacy(state, partition, account));
     let row = control::state(read.await)?;
-    Ok(SetPrivacy { presence: row.presence, activity: row.activity }.encode_body())
+    Ok(SetPrivacy { presence: row.presence, activity: row.activity })
 }

@@ -8,7 +8,7 @@ use rove_core::policy::Action;
 use rove_protocol::ids::AccountId;
 use rove_protocol::limits;
 use rove_protocol::message::{
-    AccountRef, AvatarId, Body as _, GetProfiles, Profile, ProfileExtras, Profiles, ProfilesChanged, SetProfile, Status,
+    AccountRef, AvatarId, GetProfiles, Profile, ProfileExtras, Profiles, ProfilesChanged, SetProfile, Status,
 };
 use rove_protocol::registry::ErrorCode;
 use tokio::sync::Notify;
@@ -49,7 +49,7 @@ impl ChangedProfiles {
     }
 }
 
-pub(super) async fn set(session: &Session, set: SetProfile) -> Reply {
+pub(super) async fn set(session: &Session, set: SetProfile) -> Reply<()> {
     if let Some(action) = Action::of_profile(&set) {
         session.check(action)?;
     }
@@ -61,11 +61,11 @@ pub(super) async fn set(session: &Session, set: SetProfile) -> Reply {
     session.edge.hub.limits().profile(session.account(), session.node.now_ms())?;
     match control::run(session, &command).await? {
         DirectoryOutcome::Failed(code) => Err(code.into()),
-        _ => Ok(Vec::new()),
+        _ => Ok(()),
     }
 }
 
-pub(super) async fn get(session: &Session, get: GetProfiles) -> Reply {
+pub(super) async fn get(session: &Session, get: GetProfiles) -> Reply<Profiles> {
     let ids: Vec<AccountId> = get.accounts.iter().map(|one| one.account).collect();
     describe(session, ids.len(), move |directory| directory.accounts(&ids)).await
 }
@@ -75,7 +75,7 @@ pub(super) async fn describe(
     session: &Session,
     wanted: usize,
     find: impl FnOnce(&dyn DirectoryRead) -> Result<Vec<AccountRow>, DirectoryError> + Clone + Send + 'static,
-) -> Reply {
+) -> Reply<Profiles> {
     // Before the reads, so that the client misses no change.
     session.subscriber.profiles.accounts.lock().get_or_insert_default();
     let rows = control::search(session, wanted, find).await?;
@@ -98,5 +98,5 @@ pub(super) async fn describe(
         };
         rows.into_iter().map(profile).collect()
     });
-    Ok(Profiles::with_user_ids(control::directory(read.await)?).encode_body())
+    Ok(Profiles::with_user_ids(control::directory(read.await)?))
 }

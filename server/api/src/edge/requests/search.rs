@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use rove_core::conversation::search::{Budget, Searcher, search};
 use rove_protocol::ids::{AccountId, MessageId, PartitionId};
-use rove_protocol::message::{Body as _, Search};
+use rove_protocol::message::{Search, SearchPage};
 use rove_protocol::registry::ErrorCode;
 use rove_server_node::limits::Limit;
 use rove_server_node::limits::table::{SEARCHES_PER_ACCOUNT, SEARCHING_ACCOUNTS};
@@ -76,7 +76,7 @@ impl Scans {
     }
 }
 
-pub(super) async fn answer(session: &Session, request: Search) -> Reply {
+pub(super) async fn answer(session: &Session, request: Search) -> Reply<SearchPage> {
     let (edge, node, account) = (&session.edge, session.node.clone(), session.account());
     edge.hub.limits().scan(account, node.now_ms())?;
     if request.before_id == MessageId(0) {
@@ -100,7 +100,7 @@ pub(super) async fn answer(session: &Session, request: Search) -> Reply {
         edge.stats().refusals.count(Limit::Searches);
         Refusal::from(ErrorCode::Busy)
     })?;
-    Ok(control::state(Ok(page.ok_or(ErrorCode::Unavailable)?))?.encode_body())
+    Ok(control::state(Ok(page.ok_or(ErrorCode::Unavailable)?))?)
 }
 
 #[cfg(test)]

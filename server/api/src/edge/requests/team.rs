@@ -6,8 +6,8 @@ use rove_core::directory::{DirectoryCommand, DirectoryOutcome};
 use rove_protocol::ids::ConversationId;
 use rove_protocol::limits;
 use rove_protocol::message::{
-    self as wire, AccountRef, Body as _, CreateSignUpLink, DefaultGroup, GetTeam, RevokeSignUpLink, SetAdmin,
-    SetDefaultGroup, SignUpLinkInfo, SignUpSecret,
+    self as wire, AccountRef, CreateSignUpLink, DefaultGroup, GetTeam, RevokeSignUpLink, SetAdmin, SetDefaultGroup,
+    SignUpLinkInfo, SignUpSecret,
 };
 use rove_protocol::registry::ErrorCode;
 use rove_server_node::engine::CallError;
@@ -42,7 +42,7 @@ async fn is_open(session: &Session, id: ConversationId) -> Result<bool, ErrorCod
     Ok(!open_among(session, vec![id]).await?.is_empty())
 }
 
-pub(super) async fn get(session: &Session, _: GetTeam) -> Reply {
+pub(super) async fn get(session: &Session, _: GetTeam) -> Reply<wire::Team> {
     let team = read_team(session).await?;
     let mut links = Vec::new();
     if team.admins.contains(&session.account()) {
@@ -55,10 +55,10 @@ pub(super) async fn get(session: &Session, _: GetTeam) -> Reply {
     }
     let default_groups = open_among(session, team.row.default_groups().collect()).await?;
     let admins = team.admins.into_iter().map(|account| AccountRef { account }).collect();
-    Ok(wire::Team::new(admins, default_groups.into_iter().map(DefaultGroup::new).collect(), links.into()).encode_body())
+    Ok(wire::Team::new(admins, default_groups.into_iter().map(DefaultGroup::new).collect(), links.into()))
 }
 
-pub(super) async fn create_link(session: &Session, create: CreateSignUpLink) -> Reply {
+pub(super) async fn create_link(session: &Session, create: CreateSignUpLink) -> Reply<()> {
     let CreateSignUpLink { secret, until_ms, max_uses, .. } = create;
     as_admin(session).await?;
     if session.edge.sign_ups() == SignUps::Closed {
@@ -67,21 +67,21 @@ pub(super) async fn create_link(session: &Session, create: CreateSignUpLink) -> 
     change(session, TeamChange::AddLink { secret: link_digest(SignUpSecret::new(secret)), until_ms, max_uses }).await
 }
 
-pub(super) async fn revoke_link(session: &Session, RevokeSignUpLink { id, .. }: RevokeSignUpLink) -> Reply {
+pub(super) async fn revoke_link(session: &Session, RevokeSignUpLink { id, .. }: RevokeSignUpLink) -> Reply<()> {
     as_admin(session).await?;
     change(session, TeamChange::RevokeLink { id }).await
 }
 
-pub(super) async fn set_admin(session: &Session, SetAdmin { account, is_admin, .. }: SetAdmin) -> Reply {
+pub(super) async fn set_admin(session: &Session, SetAdmin { account, is_admin, .. }: SetAdmin) -> Reply<()> {
     match as_admin(session).await {
         // The repeat of a resignation.
-        Err(ErrorCode::Forbidden) if account == session.account() && !is_admin => Ok(Vec::new()),
+        Err(ErrorCode::Forbidden) if account == session.account() && !is_admin => Ok(()),
         Err(code) => Err(code.into()),
         Ok(_) => change(session, TeamChange::SetAdmin { account, is_admin }).await,
     }
 }
 
-pub(super) async fn set_default_group(session: &Session, set: SetDefaultGroup) -> Reply {
+pub(super) async fn set_default_group(session: &Session, set: SetDefaultGroup) -> Reply<()> {
     let SetDefaultGroup { conversation, is_default, .. } = set;
     let team = as_admin(session).await?;
     if is_default && !is_open(session, conversation).await? {
@@ -104,10 +104,10 @@ async fn as_admin(session: &Session) -> Result<Team, ErrorCode> {
     if team.admins.contains(&session.account()) { Ok(team) } else { Err(ErrorCode::Forbidden) }
 }
 
-async fn change(session: &Session, change: TeamChange) -> Reply {
+async fn change(session: &Session, change: TeamChange) -> Reply<()> {
     session.edge.hub.limits().change(session.account(), 1, session.node.now_ms())?;
     match control::run(session, &DirectoryCommand::ChangeTeam { actor: Some(session.actor()), change }).await? {
         DirectoryOutcome::Failed(code) => Err(code.into()),
-        _ => Ok(Vec::new()),
+        _ => Ok(()),
     }
 }

@@ -1,7 +1,7 @@
 //! Gives the device of a session new tokens for the HTTP API.
 
 use rove_core::directory::{Credentials, DirectoryCommand, DirectoryOutcome};
-use rove_protocol::message::{Body as _, Tokens as TokensBody};
+use rove_protocol::message::{NewTokens, Tokens as TokensBody};
 use rove_protocol::registry::ErrorCode;
 use rove_server_services::secrets::Tokens;
 
@@ -9,7 +9,7 @@ use super::control::{self, Reply};
 use crate::edge::session::Session;
 
 /// Replaces all tokens of the device. Its secret stays.
-pub(super) async fn issue(session: &Session) -> Reply {
+pub(super) async fn issue(session: &Session, _: NewTokens) -> Reply<TokensBody> {
     let (account, device) = (session.account(), session.subscriber.device);
     let read = session.node.read_directory(move |rows| Ok(rows.account(account)?.zip(rows.device(device)?)));
     let (owner, row) = control::directory(read.await)?.ok_or(ErrorCode::Unauthenticated)?;
@@ -23,7 +23,7 @@ pub(super) async fn issue(session: &Session) -> Reply {
     let command = DirectoryCommand::Reissue { account, device, verified: owner.password_hash, credentials };
     match control::run(session, &command).await? {
         DirectoryOutcome::SignedIn { .. } => {
-            Ok(TokensBody::new(tokens.access.text(), lifetimes.access_ms / 1_000, tokens.refresh.text()).encode_body())
+            Ok(TokensBody::new(tokens.access.text(), lifetimes.access_ms / 1_000, tokens.refresh.text()))
         }
         // The password has changed since the read. A retry reads the new one.
         DirectoryOutcome::Failed(ErrorCode::Unauthenticated) => Err(ErrorCode::Unavailable.into()),

@@ -2,19 +2,19 @@
 
 use rove_core::command::{VaultChange, privacy_home};
 use rove_core::conversation::{ReadError, archive_part, vault, verifications};
-use rove_protocol::message::{ArchivePart, Body as _, GetArchive, GetVault, GetVerifications};
+use rove_protocol::message::{ArchivePart, GetArchive, GetVault, GetVerifications, Vault, Verifications};
 use rove_protocol::registry::ErrorCode;
 
 use super::control::{self, Refusal, Reply};
 use super::keys;
 use crate::edge::session::Session;
 
-pub(super) async fn get_verifications(session: &Session, _: GetVerifications) -> Reply {
+pub(super) async fn get_verifications(session: &Session, _: GetVerifications) -> Reply<Verifications> {
     let (account, node) = (session.account(), &session.node);
     let partition = node.partition_of(privacy_home(account));
     let stale = |_: &Result<_, ReadError>| true;
     let read = node.read_linearizable(partition, stale, move |state| verifications(state, partition, account));
-    Ok(control::state(read.await)?.encode_body())
+    Ok(control::state(read.await)?)
 }
 
 /// Checks that the device may make a change, and counts it.
@@ -35,19 +35,19 @@ pub(super) async fn check(session: &Session, change: &VaultChange) -> Result<(),
     Ok(())
 }
 
-pub(super) async fn get_vault(session: &Session, get: GetVault) -> Reply {
+pub(super) async fn get_vault(session: &Session, get: GetVault) -> Reply<Vault> {
     let (actor, node) = (session.actor(), &session.node);
     let (partition, now_ms) = (node.partition_of(privacy_home(actor.account)), node.now_ms());
     let stale = |_: &Result<_, ReadError>| true;
     let read = node.read_linearizable(partition, stale, move |state| vault(state, partition, actor, get.id, now_ms));
     let found = control::state(read.await)?.ok_or(ErrorCode::NotFound)?;
-    Ok(found.encode_body())
+    Ok(found)
 }
 
-pub(super) async fn get_part(session: &Session, get: GetArchive) -> Reply {
+pub(super) async fn get_part(session: &Session, get: GetArchive) -> Reply<ArchivePart> {
     let (account, node) = (session.account(), &session.node);
     let partition = node.partition_of(privacy_home(account));
     let absent = |found: &Result<Option<ArchivePart>, ReadError>| matches!(found, Ok(None));
     let read = node.read_linearizable(partition, absent, move |state| archive_part(state, partition, account, &get));
-    Ok(control::state(read.await)?.ok_or(ErrorCode::NotFound)?.encode_body())
+    Ok(control::state(read.await)?.ok_or(ErrorCode::NotFound)?)
 }

@@ -1,7 +1,6 @@
 //! A model of the control stream. It uses the server's commands and reads, without its checks of
 //! limits and accounts.
 
-use bytes::Bytes;
 use rove_core::cluster::placement::DIRECTORY;
 use rove_core::command::{Actor, ConversationCommand as Command, ConversationOutcome, privacy_home};
 use rove_core::conversation::{read, verifications};
@@ -11,7 +10,7 @@ use rove_core::directory::{
 use rove_core::request::{CommandDraft, DraftFacts};
 use rove_core::streams::{Lookup, Refusal};
 use rove_protocol::ids::{AccountId, ConversationId, PartitionId, RequestId, Seq, SessionId};
-use rove_protocol::message::{self as wire, Body, ControlUp, Message as _};
+use rove_protocol::message::{self as wire, Body, ControlUp, Message as _, MethodCall};
 use rove_protocol::registry::{ErrorCode, MINOR, Method};
 use rove_protocol::wire::List;
 
@@ -52,13 +51,16 @@ impl Running {
                 Some(ControlUp::Hello(_)) => send(key, self.welcome(key, sent.actor, context)?, context),
                 Some(ControlUp::Request(wire::Request { id, method, body })) => {
                     let call = Call { key, id, actor: sent.actor, method };
-                    match CommandDraft::decode(sent.actor, method, &body) {
-                        Ok(Some(draft)) => {
+                    let invalid = |code| format!("a client has sent an invalid {method}: {code}");
+                    let decoded = MethodCall::decode(method, body).map_err(|error| invalid(error.code()))?;
+                    let decoded = decoded.ok_or_else(|| invalid(ErrorCode::Unsupported))?;
+                    match CommandDraft::new(sent.actor, decoded.clone()) {
+                        Ok(draft) => {
                             let facts = facts_for(&draft, sent.adds_strangers, context);
                             self.change(call, &draft.finish(facts), context)?;
                         }
-                        Ok(None) => self.request(call, body, context)?,
-                        Err(code) => return Err(format!("a client has sent an invalid {method}: {code}").into()),
+                        Err(ErrorCode::Unsupported) => self.request(call, decoded, context)?,
+                        Err(code) => return Err(invalid(code).into()),
                     }
                 }
                 _ => {}
@@ -82,13 +84,10 @@ impl Running {
         Ok(welcome.to_frame_with(restore))
     }
 
-    fn request(&mut self, call: Call, body: Bytes, context: &mut Context<'_>) -> Served {
-        match call.method {
-            Method::GetConversation => {
-                self.describe(call, wire::GetConversation::decode_body(body)?.conversation, context);
-            }
-            Method::FindAccounts => {
-                let handles = wire::FindAccounts::decode_body(body)?.handles;
+    fn request(&mut self, call: Call, request: MethodCall, context: &mut Context<'_>) -> Served {
+        match request {
+            MethodCall::GetConversation(get) => self.describe(call, get.conversation, context),
+            MethodCall::FindAccounts(wire::FindAccounts { handles }) => {
                 let found =
                     wire::Accounts { accounts: handles.iter().filter_map(|one| account_of(&one.handle)).collect() };
                 // Half of the answers come after the client has stopped waiting for them.
@@ -96,31 +95,29 @@ impl Running {
                     call.answer(Ok(found), context)
                 });
             }
-            Method::GetProfiles => call.answer(Ok(wire::Profiles { profiles: List::default() }), context)?,
-            Method::MarkDelivered | Method::Watch => call.respond(Ok(Vec::new()), context)?,
-            _ => self.request_about_keys(call, body, context)?,
+            MethodCall::GetProfiles(_) => call.answer(Ok(wire::Profiles { profiles: List::default() }), context)?,
+            MethodCall::MarkDelivered(_) | MethodCall::Watch(_) => call.respond(Ok(Vec::new()), context)?,
+            _ => self.request_about_keys(call, request, context)?,
         }
         Ok(())
     }
 
-    fn request_about_keys(&mut self, call: Call, body: Bytes, context: &mut Context<'_>) -> Served {
+    fn request_about_keys(&mut self, call: Call, request: MethodCall, context: &mut Context<'_>) -> Served {
         let actor = call.actor;
-        match call.method {
-            Method::GetKeys => self.newest(call, DIRECTORY, move |node, _, context| {
-                call.answer(account_keys(&node.directory, actor, wire::GetKeys::decode_body(body)?.account)?, context)
+        match request {
+            MethodCall::GetKeys(get) => self.newest(call, DIRECTORY, move |node, _, context| {
+                call.answer(account_keys(&node.directory, actor, get.account)?, context)
             }),
-            Method::PutKeys => {
-                let command = DirectoryCommand::put_keys(actor, &Body::decode_body(body)?);
+            MethodCall::PutKeys(put) => {
+                let command = DirectoryCommand::put_keys(actor, &put);
                 self.decide(call, DIRECTORY, command.encode(), context)?;
             }
-            Method::ClaimKeys => {
-                let claim = wire::ClaimKeys::decode_body(body)?;
+            MethodCall::ClaimKeys(claim) => {
                 self.roster(call, claim.conversation, move |node, (_, members), context| {
                     node.decide(call, DIRECTORY, DirectoryCommand::claim_keys(actor, members, &claim).encode(), context)
                 });
             }
-            Method::GetRoster => {
-                let get = wire::GetRoster::decode_body(body)?;
+            MethodCall::GetRoster(get) => {
                 self.roster(call, get.conversation, move |node, (numbers, members), _| {
                     node.newest(call, DIRECTORY, move |node, _, context| {
                         call.answer(Ok(roster_page(&node.directory, numbers, &members, get.after)?), context)
@@ -128,32 +125,27 @@ impl Running {
                     Ok(())
                 });
             }
-            Method::Commit => {
-                match self.edge.commits.entry(call.key.0).or_default().push(actor, &Body::decode_body(body)?) {
-                    Ok(Some(command)) => self.change(call, &command, context)?,
-                    other => call.respond(other.map(|_| Vec::new()), context)?,
-                }
-            }
-            Method::FetchCommit => {
-                let fetch = wire::FetchCommit::decode_body(body)?;
+            MethodCall::Commit(part) => match self.edge.commits.entry(call.key.0).or_default().push(actor, &part) {
+                Ok(Some(command)) => self.change(call, &command, context)?,
+                other => call.respond(other.map(|_| Vec::new()), context)?,
+            },
+            MethodCall::FetchCommit(fetch) => {
                 self.newest(call, self.shards.of_conversation(fetch.conversation), move |node, partition, context| {
                     call.answer(read::fetch_commit(&node.store, partition, actor, &fetch)?, context)
                 });
             }
-            Method::FindWelcome => {
-                let id = wire::FindWelcome::decode_body(body)?.conversation;
+            MethodCall::FindWelcome(wire::FindWelcome { conversation: id, .. }) => {
                 self.newest(call, self.shards.of_conversation(id), move |node, partition, context| {
                     call.answer(read::find_welcome(&node.store, (partition, id), actor)?, context)
                 });
             }
-            Method::GetErasures => {
-                let wire::GetErasures { cursors, .. } = Body::decode_body(body)?;
+            MethodCall::GetErasures(wire::GetErasures { cursors, .. }) => {
                 let found = self.read_state(context, |state| {
                     read::erasures(state, |id| self.shards.of_conversation(id), actor.account, &cursors.into_vec())
                 })?;
                 call.answer(found, context)?;
             }
-            Method::GetVerifications => {
+            MethodCall::GetVerifications(_) => {
                 let home = self.shards.of_conversation(privacy_home(actor.account));
                 self.newest(call, home, move |node, partition, context| {
                     call.answer(Ok(verifications(&node.store, partition, actor.account)?), context)
