@@ -2,7 +2,6 @@
 
 use rove_protocol::ids::DeviceId;
 use rove_protocol::message::PushRegistered;
-use rove_protocol::registry::Method;
 
 use super::reply::{only, response};
 use super::{Api, Reply, Shell, request};

@@ -7,7 +7,7 @@ use rove_protocol::message::{
     self, AnswerRequest, ChangeMembers, ChangeSettings, ConversationInfo, CreateDirect, CreateGroup, CreateGroupWith,
     GetConversation, GetInvitations, Join, JoinLink, MemberChange, Notify,
 };
-use rove_protocol::registry::{ConversationKind, Method, NotifyLevel, RequestAnswer, Role};
+use rove_protocol::registry::{ConversationKind, NotifyLevel, RequestAnswer, Role};
 use rove_protocol::wire::List;
 
 use super::reply::response;
@@ -334,7 +334,7 @@ impl<S: Shell> Api<S> {
 
     /// Sets which messages notify the account, until a time in milliseconds of the Unix epoch.
     pub fn set_notify(&self, id: ConversationId, level: NotifyLevel, until_ms: Option<u64>) -> Reply<S::Pending, ()> {
-        let until_ms = until_ms.filter(|_| level != NotifyLevel::Default).unwrap_or(0);
+        let until_ms = if level == NotifyLevel::Default { 0 } else { until_ms.unwrap_or(0) };
         self.run(Command::SetNotify(id, Notify { level, until_ms }))
     }
 

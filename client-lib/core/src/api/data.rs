@@ -3,7 +3,7 @@
 use rove_protocol::ids::{AccountId, ConversationId};
 use rove_protocol::limits;
 use rove_protocol::message::{ChangeSettings, Field, Policy, Right, Signal};
-use rove_protocol::registry::{ConversationKind, ErrorCode, Method};
+use rove_protocol::registry::{ConversationKind, ErrorCode};
 
 use super::{Api, Reply, Shell, request};
 use crate::client::{Client, Command, Conversation};

@@ -2,7 +2,7 @@
 
 use rove_protocol::ids::{AccountId, ConversationId};
 use rove_protocol::message::{AccountKeys, ChangeSettings, GetKeys};
-use rove_protocol::registry::{ErrorCode, Method, Setting};
+use rove_protocol::registry::{ErrorCode, Setting};
 
 use super::conversations::{created, group_request};
 use super::opened::if_built;

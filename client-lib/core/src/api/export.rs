@@ -163,7 +163,7 @@ impl From<Attachment> for File {
 
 fn sealed(line: &str) -> Option<(ConversationId, Seq)> {
     let Sealed { conversation, seq, encrypted } = serde_json::from_str(line).ok()?;
-    Some((conversation.parse().ok()?, Seq(seq))).filter(|_| encrypted && seq > 0)
+    if encrypted && seq > 0 { Some((conversation.parse().ok()?, Seq(seq))) } else { None }
 }
 
 /// Returns a line with further members. The first ones keep their order.
@@ -174,7 +174,7 @@ fn extended(line: &str, more: &impl Serialize) -> Option<String> {
 fn with_content(line: &str, content_type: ContentType, bytes: &Bytes, extensions: &Extensions) -> Option<String> {
     let text = text_of(content_type, bytes);
     let body = text.is_none().then(|| URL_SAFE_NO_PAD.encode(bytes));
-    let files = attachments(bytes, extensions).filter(|_| content_type == ContentType::Files);
+    let files = if content_type == ContentType::Files { attachments(bytes, extensions) } else { None };
     let files = files.into_iter().flat_map(|(_caption, files)| files).map(File::from).collect();
     let (data_type, json) = extensions.data().map(|data| (data.data_type, data.json)).unzip();
     let content = Opened {
@@ -217,7 +217,9 @@ fn draft_lines(conv: &Conversation, conversation: &str, title: &str) -> String {
         for (text, subject, edit) in [(&draft.text, draft.reply, false), (&edited, draft.edit, true)] {
             let refers_to = subject.and_then(|subject| subject.seq).unwrap_or_default().0;
             let line = DraftLine { r#type: "draft", conversation, title, text, thread, refers_to, edit };
-            lines.extend(serde_json::to_string(&line).ok().filter(|_| !text.is_empty()));
+            if !text.is_empty() {
+                lines.extend(serde_json::to_string(&line).ok());
+            }
         }
     }
     lines.join("\n")

@@ -1,11 +1,9 @@
 //! What a join link shows before the account joins.
 
 use bytes::Bytes;
-use rove_protocol::message::{LinkPreview, PreviewLink};
-use rove_protocol::registry::Method;
+use rove_protocol::message::PreviewLink;
 
-use super::reply::response;
-use super::{Api, Shell, request};
+use super::{Api, Shell};
 use crate::conversation::join::{GroupLink, GroupPreview};
 use crate::conversation::settings::History;
 use crate::error::Error;

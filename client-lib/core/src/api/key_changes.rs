@@ -1,11 +1,9 @@
 //! A reset of the account's keys, and the warnings about changes by other devices.
 
-use rove_protocol::message::{AccountKeys, GetKeys};
-use rove_protocol::registry::Method;
+use rove_protocol::message::GetKeys;
 
 use super::opened::if_built;
-use super::reply::response;
-use super::{Api, Reply, Shell, request};
+use super::{Api, Reply, Shell};
 use crate::archive::LinkingCommand;
 use crate::client::{Client, Command, Proof};
 use crate::encryption::{KeyWarning, KeysCommand, RecoveryNews};

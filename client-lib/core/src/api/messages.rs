@@ -2,7 +2,6 @@
 
 use rove_protocol::ids::{AccountId, ConversationId, Seq};
 use rove_protocol::message::{MarkThread, ThreadState};
-use rove_protocol::registry::Method;
 
 use super::reply::{only, response};
 use super::{Api, Reply, Shell, request};

@@ -77,7 +77,9 @@ impl<S: Shell> Api<S> {
             (is_reading(core) && cursor < seq).then_some(cursor)
         };
         let (mut before, mut wait) = (None, Wait::new(STALLED_MS));
-        while let Some(cursor) = self.0.look(look).filter(|_| self.goes_on(&mut wait, LOOK_MS)) {
+        while let Some(cursor) = self.0.look(look)
+            && self.goes_on(&mut wait, LOOK_MS)
+        {
             if before.replace(cursor) != Some(cursor) {
                 wait = Wait::new(STALLED_MS);
             }

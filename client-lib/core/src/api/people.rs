@@ -7,7 +7,6 @@ use rove_protocol::message::{
     AccountRef, Accounts, Block, Body as _, FindAccounts, GetAccounts, GetPrivacy, GetProfiles, HandleRef, SetPrivacy,
     SetProfile, Status,
 };
-use rove_protocol::registry::Method;
 use rove_text::{bare_handle, handle_key};
 
 use super::reply::response;

@@ -5,11 +5,11 @@ use std::collections::BTreeMap;
 use rove_protocol::ids::{ConversationId, Seq};
 use rove_protocol::limits;
 use rove_protocol::message::{self, Event, EventCopy, EventRef, ReportWith};
-use rove_protocol::registry::{ContentType, EventKind, Method, PostExtension};
+use rove_protocol::registry::{ContentType, EventKind, PostExtension};
 use rove_protocol::wire::List;
 
 use super::opened::{if_built, is_opened};
-use super::{Api, Shell, request};
+use super::{Api, Shell};
 use crate::conversation::consent::Report;
 use crate::error::Error;
 use crate::risk::Risk;
@@ -28,7 +28,9 @@ fn requests(report: &message::Report, copies: Vec<EventCopy>) -> Vec<ReportWith>
     let (mut parts, mut room) = (Vec::<Vec<EventCopy>>::new(), 0);
     for copy in copies {
         let bytes = copy.body.len();
-        if let Some(part) = parts.last_mut().filter(|_| bytes <= room) {
+        if let Some(part) = parts.last_mut()
+            && bytes <= room
+        {
             part.push(copy);
         } else {
             parts.push(vec![copy]);

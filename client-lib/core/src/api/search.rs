@@ -13,13 +13,12 @@ use std::cmp::Reverse;
 use rove_protocol::ids::{AccountId, ConversationId, MessageId};
 use rove_protocol::limits;
 use rove_protocol::message::{Body as _, Search, SearchPage};
-use rove_protocol::registry::{ErrorCode, Method};
+use rove_protocol::registry::ErrorCode;
 use rove_text::{bare_handle, fold, handle_key};
 
 use super::opened::if_built;
-use super::reply::response;
 use super::waits::Wait;
-use super::{Api, Shell, request};
+use super::{Api, Shell};
 use crate::accounts::people::PeopleOptions;
 use crate::client::{BackendView, Client, Conversation};
 use crate::encryption::IS_BUILT;
@@ -49,7 +48,8 @@ struct Part {
 fn only_one_named<'a>(word: &str, accounts: impl Iterator<Item = &'a AccountInfo>) -> Option<AccountId> {
     let word = fold(word);
     let mut named = accounts.filter(|info| fold(&info.name).split_whitespace().any(|part| part == word));
-    named.next().filter(|_| named.next().is_none()).map(|info| info.account)
+    let first = named.next()?;
+    named.next().is_none().then_some(first.account)
 }
 
 impl<S: Shell> Api<S> {
@@ -113,7 +113,7 @@ impl<S: Shell> Api<S> {
         }
         let needs_store = cursor.source != Source::Server { has_local: false };
         let mut local = if needs_store { stored(wanted, Filters::of(&search)).await? } else { Vec::new() };
-        let lowest = local.last().filter(|_| local.len() == limit).map(|last| last.item.message_id);
+        let lowest = if local.len() == limit { local.last().map(|last| last.item.message_id) } else { None };
         local.sort_by_key(|found| Reverse(position(found)));
         let source = if let Source::Device(partial, _) = cursor.source {
             (results.messages, results.partial) = (local, Some(partial));

@@ -5,7 +5,7 @@ use rove_protocol::message::{
     self, BrowseGroups, BrowsePeople, ChangeSettings, GetTeam, Join, RevokeSignUpLink, SetAdmin, SetDefaultGroup,
     Settings, SignUpSecret,
 };
-use rove_protocol::registry::{ErrorCode, Method};
+use rove_protocol::registry::ErrorCode;
 
 use super::conversations::refuse_notes;
 use super::reply::response;

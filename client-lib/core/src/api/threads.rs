@@ -2,11 +2,9 @@
 
 use bytes::Bytes;
 use rove_protocol::limits;
-use rove_protocol::message::{GetThreads, ThreadInfo, Threads};
-use rove_protocol::registry::Method;
+use rove_protocol::message::{GetThreads, ThreadInfo};
 
-use super::reply::response;
-use super::{Api, Shell, request};
+use super::{Api, Shell};
 use crate::error::Error;
 use crate::messages::threads::FollowedThread;
 use crate::messages::timeline::TimelineItem;

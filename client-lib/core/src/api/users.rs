@@ -3,7 +3,7 @@
 use rove_protocol::ids::ConversationId;
 use rove_protocol::limits;
 use rove_protocol::message::{AccountRef, ConversationInfo, FindByKey, FindUsers, GetProfiles, UserRef};
-use rove_protocol::registry::{ErrorCode, Method, Role};
+use rove_protocol::registry::{ErrorCode, Role};
 
 use super::reply::response;
 use super::{Api, Shell, request};

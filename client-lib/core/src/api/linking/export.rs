@@ -4,12 +4,12 @@ use std::collections::{BTreeMap, VecDeque};
 
 use rove_protocol::ids::{ConversationId, Seq};
 use rove_protocol::limits;
-use rove_protocol::message::{FindWelcome, FoundWelcome, PutArchive};
-use rove_protocol::registry::{ErrorCode, Method};
+use rove_protocol::message::{FindWelcome, PutArchive};
+use rove_protocol::registry::ErrorCode;
 
 use super::steps::LOOK_EVERY_MS;
 use super::{Turn, lasting};
-use crate::api::reply::{body, only, response};
+use crate::api::reply::only;
 use crate::api::{Api, Shell};
 use crate::archive::{ArchiveKey, Chunk, HistoryStep, HistorySummary, LinkingCommand, Sealer, Tally, is_readable};
 use crate::client::{Answer, Client, Command, Conversation};

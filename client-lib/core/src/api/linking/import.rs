@@ -74,7 +74,10 @@ impl<S: Shell> Api<S> {
                 let rescue = rescues.entry(chunk.conversation).or_default();
                 rescue.take_kept(std::mem::take(&mut chunk.kept));
                 self.0.look(|core| rescue.take_events(core, &chunk, &|event| event.seq > end));
-                let Some(held) = held.filter(|_| chunk.from <= end) else { continue };
+                let Some(held) = held else { continue };
+                if chunk.from > end {
+                    continue;
+                }
                 chunk.end_at(end);
                 let target = match targets.entry(chunk.conversation) {
                     Entry::Occupied(known) => known.into_mut(),

@@ -251,9 +251,10 @@ impl<S: Shell> Api<S> {
             return Ok(true);
         }
         let has_all = (!tally.has_gaps || known.imported == vault.archive) && self.cursors() >= known.renewed_at.max(1);
-        let Some(last) = vault.parts.checked_sub(1).filter(|_| !has_all && new.summary.is_complete) else {
+        if has_all || !new.summary.is_complete {
             return Ok(false);
-        };
+        }
+        let Some(last) = vault.parts.checked_sub(1) else { return Ok(false) };
         let rest = self.archive_part(vault.archive, last).await?.len() as u64;
         Ok(new.length < u64::from(last) * limits::ARCHIVE_PART as u64 + rest)
     }

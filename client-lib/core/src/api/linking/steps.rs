@@ -3,12 +3,12 @@
 use bytes::Bytes;
 use rove_protocol::ids::AccountId;
 use rove_protocol::limits;
-use rove_protocol::message::{ArchivePart, Body, GetArchive, GetVault, MarkVault, PutVault, Vault, VaultId};
-use rove_protocol::registry::{ErrorCode, Method, VaultStage};
+use rove_protocol::message::{GetArchive, GetVault, MarkVault, PutVault, Vault, VaultId};
+use rove_protocol::registry::{ErrorCode, VaultStage};
 
 use super::{Turn, WRONG, check_stage, not_found};
-use crate::api::reply::{Read, body, only, response};
-use crate::api::{Api, Shell, request};
+use crate::api::reply::only;
+use crate::api::{Api, Shell};
 use crate::archive::{ArchiveKey, Code, Envelope, EnvelopeKey, HistoryStep, KnownVaults, LinkingCommand, VaultKey};
 use crate::client::{Answer, Client, Command};
 use crate::encryption::{Mls, Shared};

@@ -1,11 +1,10 @@
 //! The device on which a code is entered: it opens the vault, takes the identity, and imports.
 
 use rove_protocol::message::{PutArchive, PutVault, Vault};
-use rove_protocol::registry::{ErrorCode, Method, VaultStage};
+use rove_protocol::registry::{ErrorCode, VaultStage};
 
 use super::steps::TRIES;
 use super::{ASK_EVERY_MS, Turn, USED, not_found};
-use crate::api::reply::body;
 use crate::api::{Api, Shell};
 use crate::archive::{ArchiveKey, Contents, Envelope, HistoryStep, HistorySummary, Importing, Taking, damaged};
 use crate::client::{Client, Command};
@@ -59,7 +58,8 @@ impl<S: Shell> Api<S> {
                 // The contents tell the kind: the server could call a lasting vault a link.
                 let is_link = renewal.is_none_or(|key| key.envelope.id != id);
                 // A code from before a reset must not get the new identity.
-                let renewal = renewal.filter(|_| self.shared().is_ok_and(|own| own.identity == identity));
+                let has_same_identity = self.shared().is_ok_and(|own| own.identity == identity);
+                let renewal = if has_same_identity { renewal } else { None };
                 let importing = archive.map(|archive| Importing { archive, renewal });
                 self.keep(|vaults| {
                     vaults.taking = is_link.then_some(taking);

@@ -68,15 +68,18 @@ impl<S: Shell> Api<S> {
         if ids.is_empty() {
             return Ok(Part::default());
         }
+        let part_of = |found: Vec<_>| {
+            let end = if found.len() == wanted.limit { found.last().map(position) } else { None };
+            Part { found, end }
+        };
         if search.text.is_empty() {
             let found = self.0.look(|core| core.search_lost(wanted, &Filters::of(search), Vec::new()));
-            let lost = Part { end: found.last().filter(|_| found.len() == wanted.limit).map(position), found };
+            let lost = part_of(found);
             return Ok(self.scan(&ids, search, wanted, end).await?.merge(lost, wanted.limit));
         }
         // The store orders by id. Encrypted messages are never imported, so that is their time.
         let found = stored(wanted.clone(), Filters::of(search).within(ids)).await?;
-        let end = found.last().filter(|_| found.len() == wanted.limit).map(position);
-        Ok(Part { found, end })
+        Ok(part_of(found))
     }
 
     /// Finds messages by the filters alone. The index of a store has only words.

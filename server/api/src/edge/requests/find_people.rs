@@ -103,7 +103,10 @@ fn authors(
 ) -> Result<BTreeMap<AccountId, Seq>, ReadError> {
     let (mut authors, mut bytes, end) = (BTreeMap::new(), 0, view.end().0);
     for seq in (end.saturating_sub(RECENT_EVENTS) + 1..=end).rev().map(Seq).filter(|seq| view.member.may_see(*seq)) {
-        let Some(event) = read::event(store, partition, id, seq)?.filter(|_| bytes < RECENT_BYTES) else { break };
+        if bytes >= RECENT_BYTES {
+            break;
+        }
+        let Some(event) = read::event(store, partition, id, seq)? else { break };
         bytes += event.body.len();
         let prefix = read::EventPrefix::of(&event.body)?;
         if prefix.kind == EventKind::Message {

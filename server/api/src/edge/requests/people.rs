@@ -5,7 +5,7 @@ use rove_core::conversation::{ReadError, Standing, read};
 use rove_core::policy::Action;
 use rove_core::request::CommandDraft;
 use rove_protocol::ids::{AccountId, ConversationId};
-use rove_protocol::message::{Accounts, GetConversation, GetInvitations, GetPrivacy, SetPrivacy};
+use rove_protocol::message::{Accounts, GetInvitations, GetPrivacy, SetPrivacy};
 use rove_protocol::registry::{Audience, ErrorCode};
 use rove_server_services::config::Consents;
 
