@@ -43,7 +43,10 @@ impl Event {
             ContentType::Text if std::str::from_utf8(&self.body).is_ok() => Attachments::default(),
             _ => self.attachments()?,
         };
-        let link = |file| link_of(file, &all.caption).filter(|_| file.kind == FileKind::Link);
+        let link = |file| match link_of(file, &all.caption) {
+            Some(link) if file.kind == FileKind::Link => Some(link),
+            _ => None,
+        };
         let stays: Vec<bool> = all.files.iter().map(|file| link(file).is_none_or(keeps)).collect();
         let mut caption = all.files.iter().filter_map(link).filter(|link| keeps(link)).collect::<Vec<_>>().join(" ");
         if caption.len() > all.caption.len() {
@@ -68,7 +71,7 @@ impl Event {
     }
 
     fn attachments(&self) -> Option<Attachments> {
-        Attachments::decode_body(self.body.clone()).ok().filter(|_| self.content_type == ContentType::Files)
+        if self.content_type == ContentType::Files { Attachments::decode_body(self.body.clone()).ok() } else { None }
     }
 
     /// Returns the event with this text, and with those of its files that stay.

@@ -157,7 +157,10 @@ pub trait Wire: Sized {
     /// Decodes the value of an extension or a field. `None` unless the bytes are exactly one value.
     fn from_bytes(bytes: &Bytes) -> Option<Self> {
         let mut reader = Reader::new(bytes.clone());
-        Self::take(&mut reader).ok().filter(|_| reader.remaining() == 0)
+        match Self::take(&mut reader) {
+            Ok(value) if reader.remaining() == 0 => Some(value),
+            _ => None,
+        }
     }
 }
 

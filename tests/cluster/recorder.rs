@@ -211,7 +211,9 @@ impl Inner {
 
     fn acknowledged(&mut self, partition: PartitionId, sent: Option<Instant>, at: Instant) {
         self.counts.acknowledged += 1;
-        if let Some(before) = self.last_acknowledged.insert(partition, at).filter(|_| !self.quiet) {
+        if let Some(before) = self.last_acknowledged.insert(partition, at)
+            && !self.quiet
+        {
             self.counts.longest_silence = self.counts.longest_silence.max(at - before);
         }
         let recovered = &mut self.recovered;

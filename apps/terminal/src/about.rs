@@ -21,7 +21,7 @@ impl About {
             (_, []) => Err("/status TEXT, /status 2h TEXT, or /status off".to_owned()),
             (_, [first, rest @ ..]) => {
                 let is_time = !rest.is_empty() && rove_input::exact_duration(first).is_some();
-                let for_ms = parse_time(first).ok().filter(|_| is_time);
+                let for_ms = if is_time { parse_time(first).ok() } else { None };
                 Ok(Self::Status { text: if for_ms.is_some() { rest.join(" ") } else { text(words) }, for_ms })
             }
         }

@@ -55,10 +55,12 @@ pub(crate) async fn round(plan: &Plan, results: &mut Results) -> Result<()> {
     let without = [(TURNS, None), (MARKERS, None), (AT_RATE, Some(work::PAIRS_RATE))];
     take_turns(plan, results, WITHOUT, &without, &tls).await?;
     take_turns(plan, results, MNESIA, &[(ARCHIVED, None)], &tls).await?;
-    for row in [WITHOUT, MNESIA, SQLITE].into_iter().filter(|_| !plan.only_aims) {
-        let dir = work::fresh_dir(&plan.dir, row.id)?;
-        let outcome = measure(plan, results, row, dir.path(), &tls).await;
-        outcome.with_context(|| row.name)?;
+    if !plan.only_aims {
+        for row in [WITHOUT, MNESIA, SQLITE] {
+            let dir = work::fresh_dir(&plan.dir, row.id)?;
+            let outcome = measure(plan, results, row, dir.path(), &tls).await;
+            outcome.with_context(|| row.name)?;
+        }
     }
     Ok(())
 }

@@ -76,8 +76,10 @@ impl Backend {
         let body = json!({ "title": format!("Ride {number}"), "data": { "ride": number }, "members": members });
         let answer = self.call(number, Method::PUT, &format!("conversations/ride-{number}"), &body).await?;
         let id = answer["id"].as_str().and_then(|id| id.parse().ok());
-        id.filter(|_| answer["member_count"] == users.len() && answer["data"] == body["data"])
-            .ok_or_else(|| LoadError::Server(format!("the new conversation differs from {body}: {answer}")))
+        match id {
+            Some(id) if answer["member_count"] == users.len() && answer["data"] == body["data"] => Ok(id),
+            _ => Err(LoadError::Server(format!("the new conversation differs from {body}: {answer}"))),
+        }
     }
 
     fn sender(&self, number: usize) -> Sender {
@@ -94,9 +96,10 @@ impl Backend {
                 tokio::time::sleep(RETRY_AFTER).await;
                 continue;
             }
-            return serde_json::from_slice(&answer).ok().filter(|_| status.is_success()).ok_or_else(|| {
-                LoadError::Server(format!("{method} {path}: {status}: {}", String::from_utf8_lossy(&answer)))
-            });
+            return match serde_json::from_slice(&answer) {
+                Ok(value) if status.is_success() => Ok(value),
+                _ => Err(LoadError::Server(format!("{method} {path}: {status}: {}", String::from_utf8_lossy(&answer)))),
+            };
         }
     }
 }

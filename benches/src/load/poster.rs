@@ -150,7 +150,7 @@ impl Poster {
             let is_idle = self.waiting.is_empty();
             let gives_up = if is_idle { None } else { self.patience.map(|patience| quiet_since + patience) };
             let has_space = self.retry.is_none() && self.waiting.len() < self.window;
-            let retry_at = self.retry.filter(|_| self.waiting.is_empty()).map(|(_, at)| at);
+            let retry_at = if self.waiting.is_empty() { self.retry.map(|(_, at)| at) } else { None };
             tokio::select! {
                 // Answers come first, so that several answers make room for several posts in one
                 // write.

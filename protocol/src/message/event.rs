@@ -42,7 +42,10 @@ wire_struct! {
 impl Event {
     /// Returns when a message or an edit disappears, in milliseconds of the Unix epoch.
     pub fn expires_ms(&self) -> Option<u64> {
-        let seconds = self.extensions.expires_s().filter(|_| self.kind.expires())?;
+        if !self.kind.expires() {
+            return None;
+        }
+        let seconds = self.extensions.expires_s()?;
         Some(self.time_ms.saturating_add(seconds.saturating_mul(1_000)))
     }
 

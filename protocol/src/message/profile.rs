@@ -97,9 +97,9 @@ impl Profiles {
     /// out all ids if there are more than [`limits::PROFILES_WITH_IDS`] profiles.
     pub fn with_user_ids(profiles: Vec<(Profile, ProfileExtras, Option<String>)>) -> Self {
         let fits = profiles.len() <= limits::PROFILES_WITH_IDS;
-        let items = profiles.into_iter().map(|(profile, extras, id)| match id.filter(|_| fits) {
-            Some(id) => (profile, extras.extensions().with(ProfileExtension::UserId.0, id.into())),
-            None => (profile, extras.extensions()),
+        let items = profiles.into_iter().map(|(profile, extras, id)| match id {
+            Some(id) if fits => (profile, extras.extensions().with(ProfileExtension::UserId.0, id.into())),
+            _ => (profile, extras.extensions()),
         });
         Self { profiles: List::extended(items.collect()) }
     }

@@ -23,7 +23,7 @@ impl SignUpSecret {
 
     /// Returns the link for the web chat at `origin`, such as `https://chat.example`.
     pub fn link(self, origin: &str) -> String {
-        let origin = origin.strip_suffix(":443").filter(|_| origin.starts_with("https:")).unwrap_or(origin);
+        let origin = if origin.starts_with("https:") { origin.strip_suffix(":443").unwrap_or(origin) } else { origin };
         format!("{origin}/#{}{:032x}", Self::MARK, u128::from_be_bytes(self.0))
     }
 

@@ -339,7 +339,9 @@ impl Fetch {
                 if asked.conversation != page.conversation {
                     return Err(unasked_page(page));
                 }
-                if let Some(after) = asked.related_after.filter(|_| page.last > self.page.last) {
+                if page.last > self.page.last
+                    && let Some(after) = asked.related_after
+                {
                     self.skip(after, page.last)?;
                 }
                 let seen = std::mem::take(&mut self.page);

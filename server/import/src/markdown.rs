@@ -109,7 +109,7 @@ impl Converter<'_> {
             TagEnd::Emphasis => 1,
             _ => return None,
         };
-        self.source.get(start..start + length).filter(|_| is_within(&self.addresses, start)).map(str::to_owned)
+        if is_within(&self.addresses, start) { self.source.get(start..start + length).map(str::to_owned) } else { None }
     }
 
     /// Begins the line of a block, after an empty line if the source has one.

@@ -287,8 +287,10 @@ impl Collector {
         for alias in self.aliases.values() {
             self.people.remove(&alias.poster);
         }
-        for idle in self.people.values().filter(|_| self.counts_idle) {
-            self.skipped.add("users who are in no conversation", 1, &idle.username);
+        if self.counts_idle {
+            for idle in self.people.values() {
+                self.skipped.add("users who are in no conversation", 1, &idle.username);
+            }
         }
         self.notes.extend(self.doubts.notes());
         Ok(Archive {

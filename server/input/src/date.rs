@@ -45,9 +45,9 @@ pub fn since(text: &str, now: &ZonedDateTime) -> Result<ZonedDateTime, DateError
     let text = unquote(text);
     // `09:30:00` is a time of day, although it has the form of a duration too.
     let has_unit = text.contains(char::is_alphabetic);
-    let age = match exact_duration(text).filter(|_| has_unit) {
-        Some(age) => age,
-        None => match moment(text, now, true) {
+    let age = match exact_duration(text) {
+        Some(age) if has_unit => age,
+        _ => match moment(text, now, true) {
             Err(DateError::Unknown) if has_unit => duration(without_ago(text)).map_err(|_| DateError::Unknown)?,
             moment => return moment,
         },

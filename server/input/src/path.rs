@@ -20,7 +20,10 @@ pub fn path_from(folder: &Path, written: &Path) -> Result<PathBuf, Invalid> {
 fn resolve(folder: &Path, written: &Path, home: Option<PathBuf>) -> Result<PathBuf, Invalid> {
     // Earlier releases took every path literally, and may have stored data there.
     let is_literal = folder.join(written).symlink_metadata().is_ok();
-    let Some(text) = written.to_str().filter(|_| !is_literal).map(unquote) else { return Ok(written.to_owned()) };
+    if is_literal {
+        return Ok(written.to_owned());
+    }
+    let Some(text) = written.to_str().map(unquote) else { return Ok(written.to_owned()) };
     let (first, rest) = text.split_once('/').unwrap_or((text, ""));
     let has_drive = matches!(text.as_bytes(), [b'A'..=b'Z' | b'a'..=b'z', b':', b'\\', ..]);
     let cause = if text.is_empty() {

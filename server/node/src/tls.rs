@@ -256,7 +256,7 @@ impl Served {
     pub fn keep_issued(&self, keeps: bool) {
         let issued = self.issued();
         let mut outgoing = self.outgoing.write();
-        *outgoing = issued.or(outgoing.take()).filter(|_| keeps);
+        *outgoing = if keeps { issued.or(outgoing.take()) } else { None };
     }
 
     /// Replaces the configured certificate. Clients can still resume older TLS sessions.

@@ -131,10 +131,10 @@ impl Apns {
     }
 
     fn payload(&self, message: &Message, with_excerpt: bool) -> Value {
-        let alert = match message.excerpt.as_ref().filter(|_| with_excerpt) {
-            Some(excerpt) => json!({ "title": excerpt.title(), "body": excerpt.body() }),
+        let alert = match message.excerpt.as_ref() {
+            Some(excerpt) if with_excerpt => json!({ "title": excerpt.title(), "body": excerpt.body() }),
             // iOS calls the extension only if there is a text.
-            None => json!({ "body": self.placeholder }),
+            _ => json!({ "body": self.placeholder }),
         };
         let mut aps = json!({ "alert": alert, "mutable-content": 1 });
         if message.sound {

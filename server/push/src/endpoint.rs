@@ -36,7 +36,10 @@ impl Endpoint {
             return Err(UrlError::Long(text.len()));
         }
         // `Uri` accepts non-ASCII paths, HTTP does not.
-        let url: Uri = text.parse().ok().filter(|_| text.is_ascii()).ok_or(UrlError::Syntax)?;
+        if !text.is_ascii() {
+            return Err(UrlError::Syntax);
+        }
+        let url: Uri = text.parse().map_err(|_| UrlError::Syntax)?;
         if url.scheme_str() != Some("https") {
             return Err(if url.scheme().is_some() { UrlError::Scheme } else { UrlError::Syntax });
         }

@@ -111,7 +111,7 @@ impl Message {
         if let Some(badge) = self.badge {
             json["badge"] = badge.into();
         }
-        if let Some(excerpt) = self.excerpt.as_ref().filter(|_| with_excerpt) {
+        if with_excerpt && let Some(excerpt) = self.excerpt.as_ref() {
             json["title"] = excerpt.title.as_str().into();
             json["body"] = excerpt.body.as_str().into();
         }

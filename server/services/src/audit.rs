@@ -121,7 +121,10 @@ impl Audit {
         let this = self.clone();
         let write = tokio::task::spawn_blocking(move || {
             let mut saved = this.saved.lock();
-            let Some(file) = this.file.get().filter(|_| !is_flushed || saved.1 > 0) else { return Ok(()) };
+            if is_flushed && saved.1 == 0 {
+                return Ok(());
+            }
+            let Some(file) = this.file.get() else { return Ok(()) };
             let queue = this.queue.lock().clone();
             let state = (queue.pushed(), queue.all_waiting());
             if state == *saved { Ok(()) } else { file.write(&queue).map(|()| *saved = state) }

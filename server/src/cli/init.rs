@@ -124,8 +124,11 @@ pub(super) fn write(site: &Site, acme: &AcmeArgs, audience: Audience) -> Result<
     fs::create_dir_all(&site.dir).map_err(failed(&site.dir))?;
     let spare_pin = spare_key(&site.dir)?;
     let identity = certificate(&site.dir, &site.hosts)?;
-    let address =
-        site.host().map(|_| site.cluster_address(cluster_listen)).filter(|_| cluster_listen.ip().is_unspecified());
+    let address = if cluster_listen.ip().is_unspecified() {
+        site.host().map(|_| site.cluster_address(cluster_listen))
+    } else {
+        None
+    };
     let cluster = prepared::text(&authority(&site.dir.join(prepared::AUTHORITY))?, cluster_listen, address.as_deref());
     let path = prepared::path(&config);
     write_atomically(&path, cluster.as_bytes()).map_err(failed(&path))?;

@@ -79,7 +79,7 @@ impl Site {
 
     /// Returns the value of `advertise`.
     pub(super) fn advertise(&self) -> Option<String> {
-        self.host().filter(|_| self.listen.port() != 0).map(|host| authority(host, self.listen.port()))
+        if self.listen.port() == 0 { None } else { self.host().map(|host| authority(host, self.listen.port())) }
     }
 
     /// Returns the value of `cluster.listen`. Port 0 becomes a free port, because the other nodes
@@ -96,7 +96,7 @@ impl Site {
 
     /// Returns `host:port` at which other nodes reach the cluster port `listen`.
     pub(super) fn cluster_address(&self, listen: SocketAddr) -> String {
-        let host = self.host().filter(|_| listen.ip().is_unspecified());
+        let host = if listen.ip().is_unspecified() { self.host() } else { None };
         authority(&host.map_or_else(|| reachable(listen), str::to_owned), listen.port())
     }
 

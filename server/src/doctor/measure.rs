@@ -61,8 +61,10 @@ pub(super) fn all(source: &Source) -> io::Result<Result<Facts, String>> {
     let peers = if is_joined { Vec::new() } else { runtime.block_on(peers::probe(&config)) };
     let proxy = runtime.block_on(super::proxy::probe(&config));
     // The client secret must not go around a proxy that cannot be installed.
-    let oidc = config.oidc.clone().filter(|_| config.use_proxy().is_ok());
-    let issuer = oidc.and_then(|oidc| Issuer::new(oidc).ok());
+    let issuer = match &config.oidc {
+        Some(oidc) if config.use_proxy().is_ok() => Issuer::new(oidc.clone()).ok(),
+        _ => None,
+    };
     let provider = issuer.map(|issuer| runtime.block_on(issuer.report()));
     // A look-up of a name may still run.
     runtime.shutdown_background();
@@ -82,7 +84,7 @@ pub(super) fn all(source: &Source) -> io::Result<Result<Facts, String>> {
         is_half_restored: config.data_dir.join(HALF_DATA).exists(),
         last_write: last_write(&config.data_dir),
         gap: TimeGap::new(last_time(&config.data_dir), now_ms()).doubt(0),
-        lost_data: source.founded().filter(|_| !has_data(&config.data_dir)),
+        lost_data: if has_data(&config.data_dir) { None } else { source.founded() },
         // A stopped node does not hear of the backups of the others.
         stopped_backups: if is_joined || peers.is_empty() {
             Remembered::read(&config.data_dir).stopped(now_ms())

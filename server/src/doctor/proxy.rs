@@ -36,7 +36,10 @@ fn services(config: &Config) -> BTreeSet<String> {
     let backup = config.own_backup().ok().map(BackupSection::destination);
     for bucket in [&config.media.bucket, &config.media.old_bucket, &backup].into_iter().flatten() {
         let mut options = bucket.all_options().unwrap_or_default();
-        urls.extend(options.remove("endpoint").filter(|_| !options.contains_key("proxy_url")));
+        let endpoint = options.remove("endpoint");
+        if !options.contains_key("proxy_url") {
+            urls.extend(endpoint);
+        }
     }
     urls
 }

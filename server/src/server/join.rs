@@ -77,7 +77,10 @@ pub(super) async fn join(
     }
     let (is_empty, mark) = (!has_data(&config.data_dir), source.founded());
     let founds_alone = config.cluster.as_ref().is_none_or(|section| section.may_found && section.peers.len() < 2);
-    if let Some(mark) = mark.filter(|_| is_empty && founds_alone) {
+    if let Some(mark) = mark
+        && is_empty
+        && founds_alone
+    {
         return Err(RunError::DataGone { data_dir: config.data_dir.clone(), mark });
     }
     // Only this user may read the data. An existing directory keeps its mode, which is the
@@ -244,7 +247,7 @@ async fn admitted(
 fn configured(config: &Config, section: &ClusterSection) -> BTreeMap<NodeId, String> {
     let mut nodes: BTreeMap<_, _> =
         section.peers.iter().map(|peer| (NodeId(peer.node), peer.address.clone())).collect();
-    let advertised = config.advertise.rsplit_once(':').filter(|_| section.listen.ip().is_unspecified());
+    let advertised = if section.listen.ip().is_unspecified() { config.advertise.rsplit_once(':') } else { None };
     let host =
         advertised.map_or_else(|| reachable(section.listen), |(host, _)| host.trim_matches(['[', ']']).to_owned());
     let own = section.address.clone().unwrap_or_else(|| authority(&host, section.listen.port()));

@@ -115,7 +115,9 @@ async fn once(arena: &mut Arena, node: u64) -> Result<u64, String> {
             break;
         }
         let step = now.iter().zip(&before).position(|(now, before)| now != before);
-        if let Some(partition) = step.filter(|_| killed < KILLS) {
+        if let Some(partition) = step
+            && killed < KILLS
+        {
             kill_leader(arena, partition, &others).await?;
             killed += 1;
         }

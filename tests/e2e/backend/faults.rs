@@ -152,7 +152,8 @@ impl World {
             assert_eq!(texts(&chat).await, if key == "lobby" { self.allowed.clone() } else { vec![key.clone()] });
             let events = chat.events_after(Seq(0), 1_000).await.unwrap();
             let rows = events.iter().map(|one| {
-                json!([one.seq.0, one.event.message_id.to_string(), one.text().filter(|_| one.event.kind.is_posted())])
+                let text = if one.event.kind.is_posted() { one.text() } else { None };
+                json!([one.seq.0, one.event.message_id.to_string(), text])
             });
             log.insert(key, rows.collect::<Vec<_>>());
         }

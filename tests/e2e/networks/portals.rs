@@ -51,7 +51,10 @@ pub(crate) async fn serve_pages(listener: &TcpListener, tls: Option<TlsAcceptor>
 /// keys of such packets are public (RFC 9001, section 5.2).
 fn closing_packet(initial: &[u8]) -> Option<Vec<u8>> {
     let [first, 0, 0, 0, 1, length, rest @ ..] = initial else { return None };
-    let (destination, rest) = rest.split_at_checked(usize::from(*length)).filter(|_| first & 0xb0 == 0x80)?;
+    if first & 0xb0 != 0x80 {
+        return None;
+    }
+    let (destination, rest) = rest.split_at_checked(usize::from(*length))?;
     let source = &rest[..=usize::from(rest[0])];
     let suite = cipher_suite::TLS13_AES_128_GCM_SHA256.tls13()?.quic_suite()?;
     let keys = suite.keys(destination, Side::Server, quic::Version::V1).local;

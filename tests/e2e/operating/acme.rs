@@ -32,7 +32,7 @@ async fn certified(pebble: &Pebble, server: &Server, names: &[&str]) -> Certific
             served.push(pebble.verify(server.https, name).await?);
         }
         served.dedup();
-        served.pop().filter(|_| served.is_empty())
+        if served.len() == 1 { served.pop() } else { None }
     })
     .await
 }

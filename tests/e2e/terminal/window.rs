@@ -67,7 +67,9 @@ impl Window {
         let (mut cells, mut at) = (vec![' '; COLUMNS * ROWS], 0);
         for part in without_links(&String::from_utf8_lossy(&self.output)).split("\x1b[") {
             let Some((numbers, text)) = part.split_once(|letter: char| letter.is_ascii_alphabetic()) else { continue };
-            if let Some((row, column)) = numbers.split_once(';').filter(|_| part[numbers.len()..].starts_with('H')) {
+            if let Some((row, column)) = numbers.split_once(';')
+                && part[numbers.len()..].starts_with('H')
+            {
                 at = (row.parse::<usize>().unwrap() - 1) * COLUMNS + column.parse::<usize>().unwrap() - 1;
             }
             for letter in text.chars() {

@@ -101,7 +101,10 @@ impl Author {
             72..90 if room.is_group() => self.manage(who, room),
             90..95 => {
                 let blocks = self.model.blocks.iter().copied().collect::<Vec<_>>();
-                let ending = self.rng.pick(&blocks).filter(|_| self.rng.chance(500));
+                let ending = match self.rng.pick(&blocks) {
+                    Some(block) if self.rng.chance(500) => Some(block),
+                    _ => None,
+                };
                 let (who, other) = ending.unwrap_or((who, self.person()?));
                 // Ann could not add an account that blocks her.
                 let fits = other != who && other != Who::Ann && self.model.erased.is_disjoint(&[who, other].into());

@@ -50,7 +50,10 @@ fn source(dependencies: &Path) -> Option<String> {
 /// workspace reject the option.
 fn list(program: &Path) -> Option<BTreeSet<String>> {
     let output = Command::new(program).args(["--list", "--format", "terse"]).stderr(Stdio::null()).output().ok()?;
-    let text = String::from_utf8(output.stdout).ok().filter(|_| output.status.success())?;
+    if !output.status.success() {
+        return None;
+    }
+    let text = String::from_utf8(output.stdout).ok()?;
     let names = text.lines().filter_map(|line| line.strip_suffix(": test")?.rsplit("::").next());
     Some(names.map(str::to_owned).collect())
 }

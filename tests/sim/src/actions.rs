@@ -118,9 +118,9 @@ fn hide_long_bytes(mut text: &str) -> String {
             };
             length += 1;
         }
-        let _ = match before.strip_suffix('b').filter(|_| length >= RANDOM_BYTES) {
-            Some(before) => write!(shown, "{before}<{length} bytes>"),
-            None => write!(shown, "{before}\"{}\"", &rest[..end]),
+        let _ = match before.strip_suffix('b') {
+            Some(before) if length >= RANDOM_BYTES => write!(shown, "{before}<{length} bytes>"),
+            _ => write!(shown, "{before}\"{}\"", &rest[..end]),
         };
         text = rest.get(end + 1..).unwrap_or_default();
     }

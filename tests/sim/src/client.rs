@@ -194,7 +194,10 @@ impl Client {
         if context.rng.chance(30) {
             self.device.begin_in(self.group.conversation, |app| app.reply(text), context);
         } else {
-            let named = context.rng.pick(&self.group.members).filter(|_| context.rng.chance(30));
+            let named = match context.rng.pick(&self.group.members) {
+                Some(member) if context.rng.chance(30) => Some(member),
+                _ => None,
+            };
             self.device.begin_in(self.group.conversation, |app| app.post(text, named), context);
         }
     }

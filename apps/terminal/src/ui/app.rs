@@ -89,7 +89,7 @@ impl Look {
 
     /// Returns the colours for pictures, or `None` if no pictures are drawn.
     pub fn palette(&self) -> Option<Palette> {
-        self.palette.filter(|_| self.colour && self.glyphs == Glyphs::Unicode)
+        if self.colour && self.glyphs == Glyphs::Unicode { self.palette } else { None }
     }
 }
 

@@ -304,8 +304,11 @@ fn item_rows(state: &State, item: &Item, is_pinned: bool, nick: usize, columns: 
         (item.mark == Mark::Sending, " (sending)"),
     ]);
     // Without a caption, the first file takes its place beside the author.
-    let first =
-        item.files.first().filter(|_| item.spans.is_empty()).map(|file| rich::plain(files::describe(&file.info)));
+    let first = if item.spans.is_empty() {
+        item.files.first().map(|file| rich::plain(files::describe(&file.info)))
+    } else {
+        None
+    };
     let is_hidden = item.edited && item.body == Body::Text(String::new());
     let first = first.or_else(|| is_hidden.then(|| rich::plain(super::view::NO_TEXT)));
     let spans = [&before].into_iter().chain(&first).chain(&item.spans).chain([&after]);

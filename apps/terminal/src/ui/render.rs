@@ -81,7 +81,8 @@ fn status_line(state: &State, columns: u16) -> Line<'static> {
         Connection::Blocked(outage) => format!("offline ({}) ", crate::explain::outage_briefly(outage)),
         Connection::Closed { why } => format!("closed: {why} "),
     };
-    let stuck = state.upload_outage.as_ref().filter(|_| matches!(state.connection, Connection::Connected { .. }));
+    let stuck =
+        if matches!(state.connection, Connection::Connected { .. }) { state.upload_outage.as_ref() } else { None };
     let right = stuck.map_or(right, |outage| format!("files wait ({}) ", crate::explain::outage_briefly(outage)));
     let columns = usize::from(columns);
     let right = cut(&clean_line(&right), columns, layout::dots(state));

@@ -147,7 +147,10 @@ pub fn row(summary: &ConversationSummary, has_refused: bool, names: &mut Names, 
 
 /// Returns the last message for the list. A stranger's text stays hidden until it is opened.
 fn last_message(summary: &ConversationSummary, names: &mut Names) -> String {
-    let Some(last) = summary.last.as_ref().filter(|_| summary.standing == Standing::Normal) else {
+    if summary.standing != Standing::Normal {
+        return String::new();
+    }
+    let Some(last) = summary.last.as_ref() else {
         return String::new();
     };
     match last.author_name.as_str() {
@@ -250,7 +253,10 @@ pub fn words(item: &TimelineItem) -> String {
     if item.edited && item.text() == Some("") && item.files.is_empty() {
         return NO_TEXT.to_owned();
     }
-    item.summary().filter(|_| !item.files.is_empty()).unwrap_or_else(|| rich::text(&item.spans))
+    match item.summary() {
+        Some(summary) if !item.files.is_empty() => summary,
+        _ => rich::text(&item.spans),
+    }
 }
 
 /// Returns the words of a message, or the notice for another item.

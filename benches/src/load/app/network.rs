@@ -206,7 +206,10 @@ impl Stream {
             }
         }
         if let Some(end) = self.end {
-            let Some(send) = self.send.as_mut().filter(|_| self.queued.is_none()) else { return true };
+            if self.queued.is_some() {
+                return true;
+            }
+            let Some(send) = self.send.as_mut() else { return true };
             match end {
                 End::Finish => send.finish(),
                 End::Reset => send.reset(ErrorCode::None),

@@ -229,7 +229,7 @@ pub(crate) struct SendStream {
 impl SendStream {
     /// Returns quinn's stream while the session lasts.
     pub(crate) fn quinn(&mut self) -> Option<&mut quinn::SendStream> {
-        self.stream.as_mut().filter(|_| !self.session.has_ended())
+        if self.session.has_ended() { None } else { self.stream.as_mut() }
     }
 
     pub(crate) async fn write_chunks(&mut self, chunks: &mut [Bytes]) -> Result<usize, TransportError> {
@@ -289,7 +289,9 @@ impl RecvStream {
     }
 
     pub(crate) fn stop(&mut self, code: ErrorCode) {
-        if let Some(stream) = self.stream.as_mut().filter(|_| !self.session.has_ended()) {
+        if !self.session.has_ended()
+            && let Some(stream) = self.stream.as_mut()
+        {
             let _ = stream.stop(to_http3(code));
         }
     }

@@ -306,7 +306,7 @@ async fn list(
     let mut rows = read(&api, move |directory| directory.list_accounts(&filter, limit + 1)).await?;
     let has_more = rows.len() > limit;
     rows.truncate(limit);
-    let next = rows.last().filter(|_| has_more).map(|row| row.handle.clone());
+    let next = if has_more { rows.last().map(|row| row.handle.clone()) } else { None };
     let rows = read(&api, |directory| {
         let whole = |row: AccountRow| Ok((directory.erasure(row.id)?, AppUser::read(directory, row.id)?, row));
         rows.into_iter().map(whole).collect::<Result<Vec<_>, _>>()

@@ -161,7 +161,7 @@ async fn set(
         return Err(failure(StatusCode::CONFLICT, format!("a cluster has at most {HOOKS} hooks; switch one off")));
     }
     let conflict = |error: CallError| failure(StatusCode::CONFLICT, error.to_string());
-    let kept = old.filter(|_| secret.is_none() && !new_secret).map(|row| api.hooks().open(row));
+    let kept = if secret.is_none() && !new_secret { old.map(|row| api.hooks().open(row)) } else { None };
     let secret = match (secret, kept.transpose().map_err(conflict)?) {
         (Some(given), _) => given,
         (None, Some(Target::Webhook { secret, .. })) => String::clone(&secret),

@@ -95,7 +95,9 @@ async fn work(node: &Node, purge: Purge, mode: Mode) -> Result<Purged, Response>
     }
     let mut purged = Purged { found: PurgeCount::default(), next: Some(first) };
     let until = Instant::now() + WORK_FOR;
-    while let Some(position) = purged.next.filter(|_| Instant::now() < until) {
+    while let Some(position) = purged.next
+        && Instant::now() < until
+    {
         let (partition, after) = (PartitionId(position.partition), position.after);
         let search = || async move {
             // A replica that lags would miss old messages, for example those of an import.
@@ -105,7 +107,9 @@ async fn work(node: &Node, purge: Purge, mode: Mode) -> Result<Purged, Response>
             Ok(node.read(move |state| purge_step(state, partition, before_ms, after)).await??)
         };
         let step = retried(search).await?;
-        if let Some(command) = step.command.as_ref().filter(|_| mode == Mode::Erase) {
+        if mode == Mode::Erase
+            && let Some(command) = step.command.as_ref()
+        {
             retried(|| erase(node, partition, command)).await?;
         }
         purged.found += step.found;

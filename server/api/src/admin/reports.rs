@@ -116,7 +116,9 @@ impl fmt::Display for Reports {
                 };
                 let edit = if message.edit { " (an edit)" } else { "" };
                 write!(f, "\n  {}  {}{edit}{mark}: {:?}", time(message.time_ms), message.from, message.text)?;
-                message.seq.iter().filter(|_| messages.len() > 1).try_for_each(|seq| write!(f, "  (seq {seq})"))?;
+                if messages.len() > 1 {
+                    message.seq.iter().try_for_each(|seq| write!(f, "  (seq {seq})"))?;
+                }
                 message.other_texts.iter().try_for_each(|text| write!(f, "\n    also {text:?}"))?;
                 for DescribedFile { name, size, sha256, .. } in &message.files {
                     write!(f, "\n    file {sha256}  {size} bytes  {name:?}")?;
@@ -227,7 +229,8 @@ async fn remove_message(
     let row =
         row.ok_or_else(|| failure(StatusCode::NOT_FOUND, format!("there is no open report with the number {number}")))?;
     let seqs: BTreeSet<_> = row.decoded_events().filter_map(|event| message_seq(&event)).collect();
-    let seq = seq.or(seqs.first().copied().filter(|_| seqs.len() == 1)).filter(|seq| seqs.contains(seq));
+    let only = if seqs.len() == 1 { seqs.first().copied() } else { None };
+    let seq = seq.or(only).filter(|seq| seqs.contains(seq));
     let Some(seq) = seq.map(Seq) else {
         let all: Vec<_> = seqs.iter().map(ToString::to_string).collect();
         return Err(invalid(&format!("name one of the report's messages by its seq: [{}]", all.join(", "))));

@@ -85,7 +85,7 @@ async fn begin(
         // The thief could fetch the new key.
         return Err(conflict(STOLEN_CA.to_owned()));
     }
-    if let Some(inviter) = admin.inviter.as_ref().filter(|_| !is_spare) {
+    if !is_spare && let Some(inviter) = admin.inviter.as_ref() {
         let open = inviter.list().await.map_err(super::invitations::refused)?;
         if let Some(node) = open.tokens.iter().find_map(|token| token.used_by) {
             return Err(conflict(format!(

@@ -208,7 +208,8 @@ fn without_wrong_advice(seen: &[Seen], lost: &[u64]) -> Vec<Seen> {
 fn reason(seen: &Seen, notes: &BTreeMap<NodeId, Notes>) -> Option<String> {
     match seen.link.as_ref().filter(|link| !link.connected) {
         Some(link) => link.last_error.clone(),
-        None => notes.get(&seen.node).filter(|_| !seen.healthy)?.not_ready.clone(),
+        None if seen.healthy => None,
+        None => notes.get(&seen.node)?.not_ready.clone(),
     }
 }
 
@@ -242,8 +243,10 @@ fn partitions(seen: &[Seen]) -> Vec<PartitionStatus> {
     let mut by_partition: BTreeMap<u16, Vec<(u64, ReplicaReport)>> = BTreeMap::new();
     for seen in seen {
         // The last report of a node that is no longer connected is stale.
-        let current = seen.link.as_ref().is_none_or(|link| link.connected);
-        for replica in seen.report.iter().filter(|_| current).flat_map(|report| &report.partitions) {
+        if seen.link.as_ref().is_some_and(|link| !link.connected) {
+            continue;
+        }
+        for replica in seen.report.iter().flat_map(|report| &report.partitions) {
             by_partition.entry(replica.partition.0).or_default().push((seen.node.0, *replica));
         }
     }

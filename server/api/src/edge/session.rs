@@ -163,7 +163,9 @@ async fn begin(edge: Arc<Shared>, mut begun: Begun, closer: Closer) -> Option<Bo
     };
     let (code, reason) = failed.verdict()?;
     debug!(%code, reason, "no session");
-    if let Some(mut handshake) = begun.handshake.filter(|_| code != ErrorCode::Timeout) {
+    if code != ErrorCode::Timeout
+        && let Some(mut handshake) = begun.handshake
+    {
         // QUIC does not send the code before the handshake is complete (RFC 9000, section 10.2.3).
         overtime::within(limit, from, handshake.complete()).await;
     }

@@ -89,7 +89,7 @@ impl Page {
     /// Returns the end of a full page. The caller asks only before a further line, because clients
     /// reject an empty page.
     fn full_at(&self) -> Option<Position> {
-        self.end.filter(|_| self.bytes >= PAGE)
+        if self.bytes >= PAGE { self.end } else { None }
     }
 
     fn add(&mut self, mut line: ExportLine) {

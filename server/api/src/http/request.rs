@@ -77,7 +77,9 @@ pub(super) fn answer_early(version: Version, mut response: Response, body: Body)
 fn respond_then_drain(response: Response, mut rest: Body) -> Response {
     let (mut head, body) = response.into_parts();
     // This tells the client that it has the whole response.
-    if let Some(length) = body.size_hint().exact().filter(|_| head.status != StatusCode::NO_CONTENT) {
+    if head.status != StatusCode::NO_CONTENT
+        && let Some(length) = body.size_hint().exact()
+    {
         head.headers.insert(header::CONTENT_LENGTH, length.into());
     }
     let drained = async move {

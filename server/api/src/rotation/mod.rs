@@ -203,7 +203,9 @@ impl Rotator {
         let mut next = keys.clone();
         let is_last = finished.is_some_and(|finished| next.advance(finished)) && next.rotation.is_none();
         // A token is for the old CA, and a machine that has used one has the old keys.
-        if let Some(inviter) = self.inviter.as_ref().filter(|_| is_last || replaced.is_some()) {
+        if (is_last || replaced.is_some())
+            && let Some(inviter) = self.inviter.as_ref()
+        {
             inviter.revoke(None).await.map_err(|_| CallError::Unknown)?;
         }
         if finished.is_none() && replaced.is_none() {

@@ -19,7 +19,7 @@ async fn relay(socket: UdpSocket, server: SocketAddr, is_mute: Arc<AtomicBool>) 
             client
         } else {
             client = Some(from);
-            Some(server).filter(|_| !is_mute.load(Ordering::Relaxed))
+            if is_mute.load(Ordering::Relaxed) { None } else { Some(server) }
         };
         if let Some(to) = to {
             socket.send_to(&packet[..length], to).await.unwrap();

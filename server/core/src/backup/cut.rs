@@ -65,7 +65,7 @@ pub(super) fn cut_in(
 ) -> Result<Option<(Cut, Option<ChunkMap>)>, ReadError> {
     let newest = MessageId::last(read::partition(store, partition)?.map_or(0, |row| row.last_hi));
     let is_recent = |basis: &&Basis| now_ms.checked_sub(basis.map.read_ms).is_some_and(|age| age < FULL_READ_MS);
-    let basis = basis.filter(is_recent).filter(|_| !previous.chunks.is_empty());
+    let basis = if previous.chunks.is_empty() { None } else { basis.filter(is_recent) };
     let (is_full, empty) = (basis.is_none(), Basis::default());
     let basis = basis.unwrap_or(&empty);
     let (old, stored) = (&basis.map, previous.chunks.iter().collect::<BTreeSet<_>>());

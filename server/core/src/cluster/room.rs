@@ -59,7 +59,7 @@ impl Disks {
     pub fn filled_percent(&self, node: NodeId, partition: PartitionId) -> Option<u8> {
         let (holding, bytes) = self.0.get(&node)?.history(partition);
         let percent = bytes.saturating_mul(100).checked_div(self.size(partition)).unwrap_or(0).min(99);
-        u8::try_from(percent).ok().filter(|_| holding == Holding::Filling)
+        if holding == Holding::Filling { u8::try_from(percent).ok() } else { None }
     }
 
     /// Returns the replicas that are not as `map` demands, each with the holding that it should

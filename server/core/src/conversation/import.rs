@@ -147,13 +147,15 @@ impl<'t, 'a, S: StateRead> Importer<'t, 'a, S> {
             self.import_post(id, (post, details), check, import.append_late, &mut imported)?;
         }
         let end = End::of(self.tx.conversation(id)?);
-        for Reader { account, has_read_all, mentions } in readers.into_iter().filter(|_| end.head > before.head) {
-            self.tx.own_change(id, account, |member| {
-                member.mentions = mentions;
-                if has_read_all {
-                    (member.read, member.seen) = (member.left.unwrap_or(end.head), end.messages);
-                }
-            })?;
+        if end.head > before.head {
+            for Reader { account, has_read_all, mentions } in readers {
+                self.tx.own_change(id, account, |member| {
+                    member.mentions = mentions;
+                    if has_read_all {
+                        (member.read, member.seen) = (member.left.unwrap_or(end.head), end.messages);
+                    }
+                })?;
+            }
         }
         Ok(ConversationOutcome::Imported(imported))
     }
@@ -364,7 +366,7 @@ fn post_of(post: ImportedPost, details: MessageDetails, parent: Option<Seq>, rep
         mentions: post.mentions.into_iter().map(|account| AccountRef { account }).collect(),
         body: body.into(),
         extensions: Extensions::default()
-            .with_thread(parent.filter(|_| post.kind == EventKind::Message))
+            .with_thread(if post.kind == EventKind::Message { parent } else { None })
             .with_format(post.is_formatted)
             .with_flag(PostExtension::Automatic, post.is_automatic)
             .with_data(data.as_ref())

@@ -221,7 +221,7 @@ pub fn conversation_of_head_rows(from: &[u8], to: &[u8]) -> Option<ConversationI
 
 fn first_conversation(key: &[u8], table: u8) -> Option<ConversationId> {
     let ([_, _, found], rest) = key.split_first_chunk()?;
-    rest.first_chunk().filter(|_| *found == table).map(|bytes| ConversationId(*bytes))
+    if *found == table { rest.first_chunk().map(|bytes| ConversationId(*bytes)) } else { None }
 }
 
 /// Returns the key which records that the event at `seq` belongs to the event at `target`.

@@ -255,7 +255,9 @@ pub fn blocks(
     visit: &mut dyn FnMut(AccountId, AccountId),
 ) -> Result<(), ReadError> {
     all::<BlockRow>(store, keys::blocks(partition), &mut |key, row| {
-        if let Some((blocker, blocked)) = keys::accounts_of_block(key).filter(|_| row.blocked) {
+        if row.blocked
+            && let Some((blocker, blocked)) = keys::accounts_of_block(key)
+        {
             visit(blocker, blocked);
         }
         true
@@ -299,8 +301,11 @@ pub fn reports(
 ) -> Result<Vec<(MessageId, ReportRow)>, ReadError> {
     let mut found = Vec::new();
     all::<ReportRow>(store, keys::reports(partition, after), &mut |key, row| {
-        let number = key.last_chunk::<8>().filter(|_| wanted(&row));
-        found.extend(number.map(|number| (MessageId(u64::from_be_bytes(*number)), row)));
+        if let Some(number) = key.last_chunk::<8>()
+            && wanted(&row)
+        {
+            found.push((MessageId(u64::from_be_bytes(*number)), row));
+        }
         found.len() < limit
     })?;
     Ok(found)

@@ -47,9 +47,11 @@ impl LaterChanges {
         let mut changes = Self::default();
         let Some(row) = read::conversation(store, partition, id)? else { return Ok(changes) };
         changes.is_closed = is_closed(&row);
-        for account in accounts.iter().copied().filter(|_| !row.is_deleted()) {
-            if read::member(store, partition, id, account)?.is_some_and(|member| member.is_withdrawn()) {
-                changes.excluded.insert(account);
+        if !row.is_deleted() {
+            for account in accounts.iter().copied() {
+                if read::member(store, partition, id, account)?.is_some_and(|member| member.is_withdrawn()) {
+                    changes.excluded.insert(account);
+                }
             }
         }
         for stored in read::events(store, partition, id, after.min(row.head).next(), row.head, STEP_BYTES / 4)? {
@@ -277,7 +279,7 @@ impl<'a, S: StateRead> Original<'a, S> {
         let Ok(text) = text.map_err(|count| *count += 1) else { return Ok(None) };
         let files = files_of(event);
         let data = event.extensions.data().map(|data| (data.data_type, data.json));
-        let attachments = Attachments::decode_body(event.body.clone()).ok().filter(|_| !files.is_empty());
+        let attachments = if files.is_empty() { None } else { Attachments::decode_body(event.body.clone()).ok() };
         let step = match attachments {
             Some(attachments) => {
                 let body = Attachments { caption: text, ..attachments }.encode_body();

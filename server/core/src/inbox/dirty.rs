@@ -59,7 +59,9 @@ impl Dirty {
         if conversations.insert(located) && conversations.len() > CONVERSATIONS {
             partitions.extend(std::mem::take(conversations).into_iter().map(|(partition, _)| partition));
         }
-        let due_ms = if let Some(wait_ms) = gather_ms(change, held).filter(|_| now_ms >= self.gathers_from_ms) {
+        let due_ms = if now_ms >= self.gathers_from_ms
+            && let Some(wait_ms) = gather_ms(change, held)
+        {
             (now_ms + wait_ms).next_multiple_of(GRID_MS)
         } else if change == Change::Own {
             now_ms

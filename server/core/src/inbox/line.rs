@@ -47,9 +47,10 @@ pub(super) fn line(
         let preferences = preferences(&view.member);
         LineDetails { changed, standing, unread, preferences, settings, ..LineDetails::default() }
     } else {
-        LineDetails { changed: changed.filter(|_| standing.is_some()), standing, ..LineDetails::default() }
+        LineDetails { changed: if standing.is_some() { changed } else { None }, standing, ..LineDetails::default() }
     };
-    if let Some(last) = details.last_message.as_ref().filter(|_| held == Held::Closed)
+    if held == Held::Closed
+        && let Some(last) = details.last_message.as_ref()
         && let Some(edit) = read::last_edit(store, (partition, id), last.seq)?
         && edit.seq != head
         && view.member.may_see(edit.seq)
@@ -74,7 +75,7 @@ pub(super) fn line(
         head,
         last_message_id,
         read: view.read_position(),
-        event: event.filter(|_| view.member.may_see(head)).and_then(|event| inlined(event, held)),
+        event: if view.member.may_see(head) { event.and_then(|event| inlined(event, held)) } else { None },
         extensions: details.extensions(),
     })
 }

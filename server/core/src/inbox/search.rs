@@ -58,7 +58,9 @@ impl Search {
     /// account.
     pub fn page(&mut self, store: &impl StateRead, published: &Published) -> Result<Vec<Located>, ReadError> {
         let (mut found, mut budget) = (Vec::new(), published.limits.page);
-        while let Some((partition, wanted)) = self.partitions.front().copied().filter(|_| budget > 0) {
+        while budget > 0
+            && let Some((partition, wanted)) = self.partitions.front().copied()
+        {
             let (ids, is_last) = self.candidates(store, published, (partition, wanted), budget)?;
             budget = budget.saturating_sub(ids.len().max(1));
             let mut matches = Vec::new();

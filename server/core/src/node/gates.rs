@@ -103,7 +103,9 @@ impl Gates {
             self.partitions.insert(partition, progress);
         }
         let done = pending.iter().take_while(|row| row.number <= done_by_all);
-        if let Some(last) = done.clone().last().filter(|_| self.ending.is_none()) {
+        if self.ending.is_none()
+            && let Some(last) = done.clone().last()
+        {
             let envelope = self.envelope(DirectoryCommand::GateDone { number: last.number }.encode().into());
             self.ending = Some((envelope.origin.ticket, done.count() as u64));
             commands.push((DIRECTORY, envelope));

@@ -232,7 +232,8 @@ impl Node {
         let mut partitions = BTreeMap::new();
         for (partition, Found { log, durable, state_hash, holding }) in found {
             let is_founder = config.rebuild == 0 && first.has(partition, config.node);
-            let founders = first.of(partition).filter(|_| is_founder).map(|node| member_of(node, 0)).collect();
+            let founders =
+                if is_founder { first.of(partition).map(|node| member_of(node, 0)).collect() } else { Vec::new() };
             let mut replica = ReplicaConfig::new(partition, member_of(config.node, config.rebuild), founders);
             replica.keeps_for_absent = config.keep_log_bytes > 0;
             tune(&mut replica);
@@ -529,7 +530,9 @@ impl Node {
         for ticket in &applied.answered {
             let size = one.partition.answered(*ticket);
             let is_gate = self.gates.answered(*ticket);
-            if let Some(size) = size.filter(|_| !is_gate) {
+            if let Some(size) = size
+                && !is_gate
+            {
                 (commands, bytes) = (commands + 1, bytes + size);
             }
         }

@@ -143,7 +143,10 @@ impl Node {
     }
 
     pub(super) fn hear_thin(&mut self, from: NodeId, Message { partition, body }: Message) {
-        let Some(one) = self.partitions.get_mut(&partition).filter(|_| partition != DIRECTORY) else { return };
+        if partition == DIRECTORY {
+            return;
+        }
+        let Some(one) = self.partitions.get_mut(&partition) else { return };
         let (history, status) = (&mut one.history, one.partition.status());
         // A staged snapshot may lack the history.
         let is_whole = history.holding == Holding::Whole
@@ -323,7 +326,8 @@ impl Node {
     fn may_thin(&mut self, partition: PartitionId, sent: &mut Sent) -> bool {
         let Spread { map, numbers, .. } = &mut self.spread;
         let Some(one) = self.partitions.get_mut(&partition) else { return false };
-        let handed = one.partition.replica().applies_to().filter(|_| follows(map, partition, &one.partition.group()));
+        let handed =
+            if follows(map, partition, &one.partition.group()) { one.partition.replica().applies_to() } else { None };
         let Some(handed) = handed else {
             one.history.witnesses = None;
             return false;

@@ -50,14 +50,19 @@ impl FellowSearch {
     /// Continues for about `budget` rows. Returns how many it has read.
     pub fn step(&mut self, store: &impl StateRead, budget: usize) -> Result<usize, ReadError> {
         let mut rows = 0;
-        while let Some(other) = self.open.last().copied().filter(|_| rows < budget) {
+        while rows < budget
+            && let Some(other) = self.open.last().copied()
+        {
             (self.partition, self.after) = match self.compare(store, other, &mut rows)? {
                 Compared::NoneUpTo(id) => (self.partition, Some(id)),
                 Compared::NoneInPartition if self.partition.0 < self.partitions => {
                     (PartitionId(self.partition.0 + 1), None)
                 }
                 last => {
-                    self.found.extend(self.open.pop().filter(|_| matches!(last, Compared::Fellow)));
+                    let other = self.open.pop();
+                    if matches!(last, Compared::Fellow) {
+                        self.found.extend(other);
+                    }
                     (PartitionId(1), None)
                 }
             };

@@ -120,7 +120,10 @@ impl Own {
     fn page(&self, from: AccountId) -> PresenceMessage {
         let online: Vec<_> = self.online.accounts.range(from..).take(PAGE_ACCOUNTS).copied().collect();
         let full = online.len() == PAGE_ACCOUNTS;
-        let to = online.last().filter(|_| full).copied().unwrap_or(LAST_ACCOUNT);
+        let to = match online.last() {
+            Some(last) if full => *last,
+            _ => LAST_ACCOUNT,
+        };
         PresenceMessage::Page { stamp: self.stamp, from, to, online }
     }
 }
@@ -200,7 +203,7 @@ impl Peers {
         let starts = self.claims.range((from, 0)..=(from, u64::MAX)).map(|(key, _)| *key);
         let starts: Vec<_> = starts.collect();
         let news = starts.last().is_some_and(|(_, newest)| *newest < stamp.incarnation);
-        let oldest = starts.first().filter(|_| news && starts.len() >= STARTS);
+        let oldest = if news && starts.len() >= STARTS { starts.first() } else { None };
         let ended = oldest.and_then(|key| self.claims.remove(key));
         ended.into_iter().flat_map(Claims::end).collect()
     }

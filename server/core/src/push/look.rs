@@ -104,7 +104,7 @@ impl News {
         let (look, rows) = match members {
             Members::After(from) => {
                 let page = read::members(store, partition, id, from, PAGE)?;
-                looked.next = page.last().filter(|_| page.len() == PAGE).map(|(account, _)| *account);
+                looked.next = if page.len() == PAGE { page.last().map(|(account, _)| *account) } else { None };
                 (Look::First, page)
             }
             Members::These(accounts) => {
@@ -165,7 +165,10 @@ impl News {
         let mention = mentions.rfind(|mention| mention.seq > self.after && is_heard(mention.author));
         let (mention, mut unread) = (mention.map(|mention| mention.seq), unread.map(|(seq, ..)| *seq));
         let seq = unread.next_back().or(mention)?;
-        let earlier = unread.next().filter(|_| wants_all).or(mention).unwrap_or(seq);
+        let earlier = match unread.next() {
+            Some(first) if wants_all => first,
+            _ => mention.unwrap_or(seq),
+        };
         Some(Recipient { account, seq, earlier, mentioned: reply.is_some() || mention.is_some() })
     }
 }

@@ -291,7 +291,9 @@ impl<T> ConversationStream<T> {
     }
 
     fn show_delivered(&self, delivered: Option<Seq>, host: &mut impl Host) {
-        if let Some(delivered) = delivered.filter(|_| self.member.is_member()) {
+        if let Some(delivered) = delivered
+            && self.member.is_member()
+        {
             host.show_delivered(delivered);
         }
     }

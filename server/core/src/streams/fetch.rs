@@ -162,7 +162,10 @@ impl PageQuery {
             FetchUp::FetchRelated(fetch) => {
                 let seqs = related(store, partition, view, fetch)?;
                 let runs = seqs.chunk_by(|one, next| one.next() == *next);
-                let last = seqs.last().copied().filter(|_| seqs.len() == fetch.limit as usize).unwrap_or(head);
+                let last = match seqs.last() {
+                    Some(last) if seqs.len() == fetch.limit as usize => *last,
+                    _ => head,
+                };
                 (runs.map(|run| (before(run[0]), run[run.len() - 1])).collect(), fetch.after.next(), last)
             }
         };

@@ -112,7 +112,9 @@ impl Model {
 
     fn copy(&mut self, source: usize) {
         let result = self.sources[source].results.iter().find(|result| result.continues(self.copier.applied()));
-        if let Some(result) = result.cloned().filter(|_| self.copier.holding() != Holding::Whole) {
+        if self.copier.holding() != Holding::Whole
+            && let Some(result) = result.cloned()
+        {
             self.work(&Work::Result { result, term: 1 });
         }
     }
@@ -144,19 +146,24 @@ impl Model {
         };
         assert_eq!(rows(&self.store), rows(&expected));
         let thin = ThinRead { local: &self.store, history: self };
-        for id in self.conversations.into_iter().filter(|_| !is_whole) {
-            let Some(row) = read::conversation(&thin, PARTITION, id).unwrap() else { continue };
-            let events = |store: &dyn crate::store::StateRead| {
-                read::events(&store, PARTITION, id, Seq(1), row.head, usize::MAX).unwrap()
-            };
-            let (found, then) = (events(&thin), events(&expected));
-            let later = self.sources.each_ref().map(|source| events(&source.store));
-            assert_eq!(found.len(), then.len());
-            for (at, event) in found.iter().enumerate() {
-                let is_newer = |(source, events): (&Whole, &Vec<_>)| {
-                    source.machine.applied() > self.copier.applied() && events.get(at) == Some(event)
+        if !is_whole {
+            for id in self.conversations {
+                let Some(row) = read::conversation(&thin, PARTITION, id).unwrap() else { continue };
+                let events = |store: &dyn crate::store::StateRead| {
+                    read::events(&store, PARTITION, id, Seq(1), row.head, usize::MAX).unwrap()
                 };
-                assert!(*event == then[at] || self.sources.iter().zip(&later).any(is_newer), "an old version of {at}");
+                let (found, then) = (events(&thin), events(&expected));
+                let later = self.sources.each_ref().map(|source| events(&source.store));
+                assert_eq!(found.len(), then.len());
+                for (at, event) in found.iter().enumerate() {
+                    let is_newer = |(source, events): (&Whole, &Vec<_>)| {
+                        source.machine.applied() > self.copier.applied() && events.get(at) == Some(event)
+                    };
+                    assert!(
+                        *event == then[at] || self.sources.iter().zip(&later).any(is_newer),
+                        "an old version of {at}"
+                    );
+                }
             }
         }
     }

@@ -128,8 +128,10 @@ impl Evidence {
 
     /// Refuses an order of the operator that dates of the file contradict, if another fits all.
     pub(crate) fn check(&self, given: DateOrder) -> Result<DateOrder, String> {
-        let invalid =
-            ORDERS.iter().zip(self.readings).find_map(|(order, reading)| reading.invalid.filter(|_| *order == given));
+        let invalid = ORDERS
+            .iter()
+            .zip(self.readings)
+            .find_map(|(order, reading)| if *order == given { reading.invalid } else { None });
         match (invalid, self.orders().first()) {
             (Some(line), Some(other)) => {
                 Err(format!("the date in line {line} is not in the order {given}; {other} fits"))

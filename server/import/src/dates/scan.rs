@@ -160,7 +160,7 @@ impl<'a> Cursor<'a> {
             return None;
         }
         self.sign("日일");
-        let full = date_of(first, second, third).filter(|_| first > 99 || !sign.is_ascii());
+        let full = if first > 99 || !sign.is_ascii() { date_of(first, second, third) } else { None };
         Some(full.map_or(Day::Numbers { numbers: [first, second, third], has_dots: sign == '.' }, Day::Full))
     }
 
@@ -196,7 +196,10 @@ impl<'a> Cursor<'a> {
     }
 
     fn month(&mut self) -> Option<u32> {
-        let numbered = self.attempt(|cursor| cursor.number(&[1, 2]).filter(|_| cursor.sign("月월").is_some()));
+        let numbered = self.attempt(|cursor| {
+            let number = cursor.number(&[1, 2])?;
+            cursor.sign("月월").is_some().then_some(number)
+        });
         numbered.or_else(|| month(self.word()?))
     }
 
@@ -252,7 +255,10 @@ impl<'a> Cursor<'a> {
                 (self.number(&[1, 2])?, self.attempt(|cursor| cursor.sign(":").and(cursor.number(&[2]))).unwrap_or(0))
             }
         };
-        let seconds = i32::try_from((hours * 60 + minutes) * 60).ok().filter(|_| hours <= 14 && minutes < 60)?;
+        if hours > 14 || minutes >= 60 {
+            return None;
+        }
+        let seconds = i32::try_from((hours * 60 + minutes) * 60).ok()?;
         Offset::from_seconds(if sign == '-' { -seconds } else { seconds }).ok()
     }
 }

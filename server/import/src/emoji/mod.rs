@@ -58,7 +58,10 @@ fn toned(emoji: &str, mut tones: Vec<char>) -> Option<&'static str> {
         own.dedup();
         own == tones
     };
-    emojis::get(emoji).filter(|_| !tones.is_empty())?.skin_tones()?.find(has_them).map(emojis::Emoji::as_str)
+    if tones.is_empty() {
+        return None;
+    }
+    emojis::get(emoji)?.skin_tones()?.find(has_them).map(emojis::Emoji::as_str)
 }
 
 /// Looks up a name as the first release did. The ids of reactions depend on it.
@@ -105,7 +108,10 @@ pub(crate) fn at(before: &str, rest: &str) -> Option<(&'static str, usize)> {
     let is_in_path =
         before.ends_with(':') && rest[length..].strip_prefix(':').is_some_and(|it| it.starts_with(is_word));
     let is_emoji = !is_in_word && (!is_in_path || name_at(length).is_some());
-    Some((named(&rest[1..length - 1]).filter(|_| is_emoji)?, length))
+    if !is_emoji {
+        return None;
+    }
+    Some((named(&rest[1..length - 1])?, length))
 }
 
 /// Replaces the names in a text by their emoji.

@@ -75,7 +75,10 @@ impl Export {
         let (Some(folder), Some(name)) = (real.parent(), real.file_name().and_then(|name| name.to_str())) else {
             return Err(io::Error::other("the file's name is not Unicode; rename it"));
         };
-        let shown = path.parent().filter(|_| !path.is_symlink()).unwrap_or(folder);
+        let shown = match path.parent() {
+            Some(parent) if !path.is_symlink() => parent,
+            _ => folder,
+        };
         Ok(export(shown, Source::Folder(folder.to_owned()), Some(name.to_owned())))
     }
 

@@ -172,7 +172,9 @@ impl Reader<'_> {
             return Err(log.error("there is no date in the path or in the log; name the file like 2024-05-31.log"));
         }
         self.logs += usize::from(understood + dated > 0 || faults == 0);
-        if let Some(name) = log.name().filter(|_| dated > 0) {
+        if let Some(name) = log.name()
+            && dated > 0
+        {
             // Clients name the log of a private conversation after the other nick.
             let named = words(name);
             let is_peer =

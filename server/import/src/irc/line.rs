@@ -106,7 +106,10 @@ fn header(line: &str) -> Option<Body<'_>> {
         // The date of a topic or of a channel's creation is not the date of the log.
         let is_about_other = ["opic", "et by", "reated", "uit", "("].iter().any(|word| line.contains(word))
             || (line.starts_with("***") && line.contains('#'));
-        Some(date_in(line).filter(|_| !is_about_other).map_or(Body::Notice, |stamp| Body::Date(Some(stamp))))
+        Some(match date_in(line) {
+            Some(stamp) if !is_about_other => Body::Date(Some(stamp)),
+            _ => Body::Notice,
+        })
     } else {
         None
     }

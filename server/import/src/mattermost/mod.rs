@@ -207,7 +207,8 @@ impl Reader<'_> {
     ) -> Result<Option<String>, ReadError> {
         let (props, reactions) = (&post["props"], post.list("reactions"));
         let is_notice = post.text("type").is_some_and(|kind| kind.starts_with("system_"));
-        let Some((user, time_ms)) = post.text("user").zip(post.number("create_at")).filter(|_| !is_notice) else {
+        let origin = if is_notice { None } else { post.text("user").zip(post.number("create_at")) };
+        let Some((user, time_ms)) = origin else {
             self.skip(if is_notice { NOTICES } else { MALFORMED });
             self.count(ORPHANED, reactions.len() as u64);
             return Ok(None);
@@ -276,7 +277,10 @@ impl Reader<'_> {
         const PUNCTUATION: [char; 3] = ['.', '-', '_'];
         let is_part = |letter: &char| letter.is_ascii_alphanumeric() || PUNCTUATION.contains(letter);
         let word = rest[1..].chars().take(NAME + 1).take_while(is_part).collect::<String>().to_ascii_lowercase();
-        let mut name = Some(word.as_str()).filter(|_| rove_text::may_begin_mention(before))?;
+        if !rove_text::may_begin_mention(before) {
+            return None;
+        }
+        let mut name = word.as_str();
         loop {
             let mut text = Text::default();
             if rest.starts_with('~') {

@@ -165,12 +165,12 @@ impl<'a> History<'a> {
         // Exports from before 2018 have one file in a message, and repeat it in each comment.
         let single = Some(&entry["file"]).filter(|file| file.is_object() && entry["comment"].is_null());
         for file in entry.list("files").iter().chain(single) {
-            match file.first(&["external_url", "url_private"]).filter(|_| file.flag("is_external")) {
-                Some(address) => {
+            match file.first(&["external_url", "url_private"]) {
+                Some(address) if file.flag("is_external") => {
                     text.line();
                     text.link(file.first(&["title", "name"]).unwrap_or_default(), address, Style::PLAIN);
                 }
-                None => files.push(self.file(file)),
+                _ => files.push(self.file(file)),
             }
         }
         let (mut reactions, mut unnamed) = (Vec::new(), 0);
@@ -204,7 +204,7 @@ impl<'a> History<'a> {
         let bot_name = entry["bot_profile"].text("name").or(bot.and_then(|bot| Some(&**self.names.bots.get(bot)?)));
         if !self.into.people.contains_key(&poster) {
             // Only the message has the name of a guest from another workspace.
-            let guest = entry["user_profile"].text("name").or(shown.filter(|_| !is_bot));
+            let guest = entry["user_profile"].text("name").or(if is_bot { None } else { shown });
             let own = bot_name.or((poster == "USLACKBOT").then_some("Slackbot"));
             let own = own.map(|name| Person { username: name.to_owned(), name: name.to_owned() });
             let known = guest.map(|name| person(name, &entry["user_profile"])).or(own);

@@ -156,7 +156,7 @@ fn person(username: &str, profile: &Value) -> Person {
 fn read_people(export: &Export, is_grid: bool, names: &mut Names, into: &mut Collector) -> Result<(), ReadError> {
     for list in USERS {
         each_listed(export, list, into, |id, user, into| {
-            if let Some(global) = user["enterprise_user"].text("id").filter(|_| is_grid) {
+            if is_grid && let Some(global) = user["enterprise_user"].text("id") {
                 names.global.insert(id.to_owned(), global.to_owned());
             }
             let mut person = person(user.text("name").unwrap_or(id), &user["profile"]);
@@ -193,7 +193,9 @@ fn read_lists(
             let kind = if is_private && kind == ChannelKind::Public { ChannelKind::Private } else { kind };
             if names.channels.insert(id.to_owned(), name.clone()).is_none() {
                 let topics = ["topic", "purpose"].iter().filter(|field| listed[**field].text("value").is_some());
-                into.skipped.add(TOPICS, topics.filter(|_| kind != ChannelKind::Direct).count() as u64, &name);
+                if kind != ChannelKind::Direct {
+                    into.skipped.add(TOPICS, topics.count() as u64, &name);
+                }
                 into.skipped.add(PINS, listed.list("pins").len() as u64, &name);
                 let channel = into.channel_mut(number);
                 channel.kind = kind;

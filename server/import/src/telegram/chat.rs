@@ -170,7 +170,9 @@ impl Chat {
         // The messages of a forum's topic are replies to its creation, so it becomes a thread.
         let is_topic = value["type"] == "service";
         let author = self.person(value, if is_topic { ["actor", "actor_id"] } else { ["from", "from_id"] }, context)?;
-        let key = if let Some(id) = id.filter(|_| self.has_shared_ids) {
+        let key = if let Some(id) = id
+            && self.has_shared_ids
+        {
             if id < 0 {
                 self.early.entry(second).or_default().push(id.to_string());
             }
@@ -181,8 +183,11 @@ impl Chat {
             Key::Time(second, *position)
         };
         let parent = integer(&value["reply_to_message_id"]).and_then(|parent| i32::try_from(parent).ok());
-        let root =
-            parent.filter(|_| value["reply_to_peer_id"].is_null()).and_then(|parent| self.roots.get(&parent)).copied();
+        let root = if value["reply_to_peer_id"].is_null() {
+            parent.and_then(|parent| self.roots.get(&parent)).copied()
+        } else {
+            None
+        };
         let (text, files) = if is_topic {
             let title = value["title"].as_str().unwrap_or_default();
             (Text::from(&*format!("[topic: {}]", masked_title(title).as_deref().unwrap_or(title))), Vec::new())
@@ -266,7 +271,7 @@ impl Chat {
             "invite_members" => listed.for_each(|name| self.members.invite(name, line)),
             "remove_members" => {
                 for name in listed {
-                    self.members.remove(name, actor.as_deref().filter(|_| name == actor_name), line);
+                    self.members.remove(name, if name == actor_name { actor.as_deref() } else { None }, line);
                 }
             }
             "migrate_to_supergroup" | "migrate_from_group" => {
@@ -299,8 +304,9 @@ impl Chat {
             ("personal_chat" | "bot_chat" | "saved_messages", _) => {
                 let is_named =
                     header.kind == "saved_messages" || self.members.present.iter().any(|id| id.starts_with("name "));
-                if let Some(peer) =
-                    id.filter(|_| !is_named && self.members.present.len() < 2).map(|id| format!("user{id}"))
+                if !is_named
+                    && self.members.present.len() < 2
+                    && let Some(peer) = id.map(|id| format!("user{id}"))
                 {
                     context.know(&peer, header.name.as_deref());
                     self.members.present.insert(peer);
@@ -327,11 +333,15 @@ impl Chat {
         if header.id.is_none() && kind != ChannelKind::Direct {
             channel.recognition = Recognition::Title(Naming::Export);
         }
-        let Some((second, title)) = self.upgrade.filter(|_| kind != ChannelKind::Direct) else {
+        let upgrade = if kind == ChannelKind::Direct { None } else { self.upgrade };
+        let Some((second, title)) = upgrade else {
             return self.members.finish(channel);
         };
-        for (second, count) in self.seconds.into_iter().filter(|_| !self.has_shared_ids) {
-            self.early.insert(second, (1..=count).map(|position| Key::Time(second, position).to_string()).collect());
+        if !self.has_shared_ids {
+            for (second, count) in self.seconds {
+                self.early
+                    .insert(second, (1..=count).map(|position| Key::Time(second, position).to_string()).collect());
+            }
         }
         let upgrade = Upgrade { second, title: title.unwrap_or_else(|| channel.title.clone()) };
         let Self { number, has_shared_ids: is_supergroup, members, early, .. } = self;

@@ -29,7 +29,8 @@ pub(super) fn of(
     writer.media(message);
     writer.list(message);
     writer.card(message);
-    if let Some(signature) = message["author"].as_str().filter(|_| !writer.text.is_blank() || !writer.files.is_empty())
+    if (!writer.text.is_blank() || !writer.files.is_empty())
+        && let Some(signature) = message["author"].as_str()
     {
         writer.line("— ");
         writer.text.name(signature, Style::PLAIN);

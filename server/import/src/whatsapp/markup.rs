@@ -25,7 +25,7 @@ pub(super) fn text(mut rest: &str, lookup: Lookup<'_>) -> Text {
 
 fn lines(source: &str, is_line_start: bool, text: &mut Text, lookup: Lookup<'_>) {
     for (index, line) in source.split_inclusive('\n').enumerate() {
-        let quoted = line.strip_prefix("> ").filter(|_| index > 0 || is_line_start);
+        let quoted = if index > 0 || is_line_start { line.strip_prefix("> ") } else { None };
         let mut style = Style { quote: quoted.is_some(), ..Style::PLAIN };
         for token in tokens(quoted.unwrap_or(line), lookup) {
             match token {
@@ -73,9 +73,9 @@ fn tokens<'a>(line: &'a str, lookup: Lookup<'_>) -> Vec<Token<'a>> {
                 found = (Token::Code(code), code.len() + 2);
             }
         } else if letter == '@' {
-            found = mention(after, lookup)
-                .filter(|_| !before.ends_with(|last: char| last.is_ascii_alphanumeric()))
-                .unwrap_or(found);
+            if !before.ends_with(|last: char| last.is_ascii_alphanumeric()) {
+                found = mention(after, lookup).unwrap_or(found);
+            }
         } else {
             let is_link = is_word_start && ["https://", "http://", "www."].iter().any(|start| rest.starts_with(start));
             let word = if is_link {

@@ -108,24 +108,26 @@ impl Members {
             self.end(list.sure, notice.is_sure, notice);
             self.end(list.possible, false, notice);
             // `Ada removed Ben as admin` is no departure.
-            for other in list.rest.into_iter().filter(|_| !phrases::is_harmless(notice.text)) {
-                // `Ben Lind` is not Ben, but `Ben from the group` is.
-                let is_whole = |before: &str, after: &str| {
-                    let beside = [before.split_whitespace().next_back(), after.split_whitespace().next()];
-                    !beside.iter().flatten().any(|word| word.starts_with(char::is_uppercase))
-                };
-                let named = self.names.within(other, is_whole);
-                if phrases::ends_in_group(other) {
-                    self.end(named, false, notice);
-                } else {
-                    // `Ada removed Ben's message` has the words of a departure too.
-                    is_clear &= named.is_empty();
-                }
-                if phrases::is_owner(other) {
-                    self.owner_left = Some(notice.line);
-                } else if notice.is_sure {
-                    // An earlier export may have made this person a member.
-                    self.end(vec![self.names.id(other.trim_end_matches('.'))], true, notice);
+            if !phrases::is_harmless(notice.text) {
+                for other in list.rest {
+                    // `Ben Lind` is not Ben, but `Ben from the group` is.
+                    let is_whole = |before: &str, after: &str| {
+                        let beside = [before.split_whitespace().next_back(), after.split_whitespace().next()];
+                        !beside.iter().flatten().any(|word| word.starts_with(char::is_uppercase))
+                    };
+                    let named = self.names.within(other, is_whole);
+                    if phrases::ends_in_group(other) {
+                        self.end(named, false, notice);
+                    } else {
+                        // `Ada removed Ben's message` has the words of a departure too.
+                        is_clear &= named.is_empty();
+                    }
+                    if phrases::is_owner(other) {
+                        self.owner_left = Some(notice.line);
+                    } else if notice.is_sure {
+                        // An earlier export may have made this person a member.
+                        self.end(vec![self.names.id(other.trim_end_matches('.'))], true, notice);
+                    }
                 }
             }
             has_clear_reading = has_clear_reading.max(Some(is_clear));
@@ -158,7 +160,10 @@ impl Members {
 
     fn new_number(&mut self, notice: &Notice<'_>) -> bool {
         let [(old, new)] = readings(notice.text, RENUMBERED)[..] else { return false };
-        let Some(old) = self.names.find(old).filter(|_| new.starts_with('+')) else { return false };
+        if !new.starts_with('+') {
+            return false;
+        }
+        let Some(old) = self.names.find(old) else { return false };
         let new = self.names.add(new.trim_end_matches('.'));
         let replaced = self.old_numbers.insert(new, old.clone()).filter(|other| *other != old);
         self.end(replaced.into_iter().collect(), false, notice);

@@ -46,7 +46,8 @@ impl Clock {
     /// Starts the clocks of a node in a cluster of `nodes` nodes.
     pub(super) fn start(config: &NodeConfig, nodes: usize) -> Result<Self, StartError> {
         let file = time_file(&config.data_dir);
-        let last = file.read().filter(|_| !config.trusts_clock);
+        let stored = file.read();
+        let last = if config.trusts_clock { None } else { stored };
         let clock = Self {
             started: Instant::now(),
             times: Mutex::new(Times::new(None, 0)),
@@ -59,7 +60,7 @@ impl Clock {
             return Err(StartError::Config(format!("{VARIABLE} is not a number of milliseconds")));
         }
         #[cfg(debug_assertions)]
-        let last = last.filter(|_| clock.ahead.as_ref().is_none_or(|ahead| ahead.starts_with('@')));
+        let last = if clock.ahead.as_ref().is_none_or(|ahead| ahead.starts_with('@')) { last } else { None };
         let wall_ms = clock.wall_ms();
         *clock.times.lock() = Times::new(last, wall_ms);
         clock.look(wall_ms, &Others { nodes, ..Others::default() }, &[]);

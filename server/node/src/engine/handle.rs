@@ -117,7 +117,10 @@ impl Shared {
 
     /// Returns the error if files of the state are damaged, and other nodes have copies of it.
     pub(super) fn damaged_state(&self) -> Option<FatalError> {
-        let (store, reason) = self.damage().filter(|_| self.members.have_copies())?;
+        if !self.members.have_copies() {
+            return None;
+        }
+        let (store, reason) = self.damage()?;
         Some(FatalError::StateDamaged(store, reason.to_owned()))
     }
 

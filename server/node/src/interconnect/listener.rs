@@ -80,8 +80,8 @@ async fn greet(shared: Arc<Shared>, incoming: Incoming) {
 fn refused(shared: &Shared, claimed: NodeId, source: FailureSource, error: &GreetError) {
     let GreetError::Refused(_, refusal) = error else { return };
     let is_it = matches!(refusal, Refusal::NotAllowed(_) | Refusal::Versions { .. } | Refusal::Resting);
-    match shared.peer(claimed).filter(|_| is_it) {
-        Some(peer) => peer.refused(shared, error),
-        None => shared.failures.log(source, &refusal.into()),
+    match shared.peer(claimed) {
+        Some(peer) if is_it => peer.refused(shared, error),
+        _ => shared.failures.log(source, &refusal.into()),
     }
 }

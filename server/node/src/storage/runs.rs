@@ -41,7 +41,9 @@ impl RunRecord {
         let mut shared = self.0.lock();
         shared.contact = true;
         let peers = &mut shared.recorded.peers;
-        if let Some(run) = run.filter(|_| peers.len() < NODES || peers.contains_key(&peer)) {
+        if let Some(run) = run
+            && (peers.len() < NODES || peers.contains_key(&peer))
+        {
             peers.insert(peer, run);
         }
     }

@@ -66,7 +66,10 @@ pub(super) fn self_signed(names: Vec<String>, key: &rcgen::KeyPair) -> Result<St
 pub fn with_names(cert: &Path, key: &Path, hosts: &[String]) -> Result<Identity, TlsError> {
     let identity = Identity::load(cert, key)?;
     let lacking = identity.lacks(hosts);
-    let Some(mut names) = identity.self_signed_names().filter(|_| !lacking.is_empty()) else { return Ok(identity) };
+    if lacking.is_empty() {
+        return Ok(identity);
+    }
+    let Some(mut names) = identity.self_signed_names() else { return Ok(identity) };
     names.extend(lacking.into_iter().map(str::to_owned));
     let signed = rcgen::KeyPair::try_from(&identity.private_key).and_then(|key| self_signed(names, &key));
     let signed = signed.map_err(|error| TlsError::Make(error.to_string()))?;

@@ -110,7 +110,12 @@ impl Client {
         // APNs allows one stream on a new connection, until it has seen a valid token. If the pool
         // reconnects by itself, it repeats the streams that are refused.
         let is_new = || self.only_http2 && !host.is_open.load(Ordering::Relaxed);
-        let _alone = if is_new() { Some(host.first.lock().await).filter(|_| is_new()) } else { None };
+        let _alone = if is_new() {
+            let guard = host.first.lock().await;
+            is_new().then_some(guard)
+        } else {
+            None
+        };
         let response = host.http.send(request).await?;
         host.is_open.store(response.version() == Version::HTTP_2, Ordering::Relaxed);
         Ok(response)

@@ -40,7 +40,7 @@ impl Advice {
 
     /// Takes the answer about a certificate, or `None` after a failure.
     pub(super) fn answered(&mut self, stamp: u64, window: Option<Window>, now: u64) {
-        let known = self.renew_at.filter(|_| stamp == self.stamp);
+        let known = if stamp == self.stamp { self.renew_at } else { None };
         let window = window.filter(|window| !window.times.is_empty());
         let pause = window.as_ref().map_or(RETRY_AFTER, |window| window.ask_after.clamp(PAUSES.0, PAUSES.1));
         // The stamp is the time of the last order, so it spreads the renewals over the window.

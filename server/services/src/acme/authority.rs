@@ -245,7 +245,7 @@ impl Client {
 impl HttpClient for Client {
     fn request(&self, request: http::Request<BodyWrapper<Bytes>>) -> BoxFuture<'static, Result<BytesResponse, Error>> {
         let (client, url) = (self.http.clone(), request.uri().clone());
-        let hop = Proxy::hop_to(&url).filter(|_| !self.is_direct);
+        let hop = if self.is_direct { None } else { Proxy::hop_to(&url) };
         Box::pin(async move {
             let (head, body) = request.into_parts();
             let Ok(body) = body.collect().await;

@@ -97,7 +97,11 @@ pub(super) fn decide(
     if wanted.is_empty() {
         return Step::NoNames;
     }
-    wanted.extend(held.filter(|_| !is_complete).into_iter().flat_map(|held| held.names.iter().cloned()));
+    if let Some(held) = held
+        && !is_complete
+    {
+        wanted.extend(held.names.iter().cloned());
+    }
     let Some(last) = last else { return Step::Order(wanted) };
     let is_running = last.running && last.node != me && matches!(members.get(&last.node), Some(Member::Present { .. }));
     // A long pause for one name does not delay other names.

@@ -249,7 +249,10 @@ impl Acme {
             tokio::time::sleep(EVERY).await;
             let (stamp, section, asks) = {
                 let state = self.state.lock();
-                let Some(issued) = self.in_use(&state).filter(|_| state.step != Step::Follow) else { continue };
+                if state.step == Step::Follow {
+                    continue;
+                }
+                let Some(issued) = self.in_use(&state) else { continue };
                 (
                     issued.stamp,
                     state.section.clone(),
@@ -288,7 +291,7 @@ impl Acme {
 
     /// Returns the recorded certificate, unless the key has changed since.
     fn in_use<'a>(&self, state: &'a State) -> Option<&'a Issued> {
-        state.record.issued.as_ref().filter(|_| self.served.issued().is_some())
+        if self.served.issued().is_some() { state.record.issued.as_ref() } else { None }
     }
 
     /// Returns the certificate in use, if it is from the configured authority.

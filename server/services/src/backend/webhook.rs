@@ -318,7 +318,9 @@ impl Task {
     }
 
     async fn store(&mut self) -> Result<(), EventsError> {
-        if let Some(command) = self.webhook.unstored().filter(|_| self.store_at <= Instant::now()) {
+        if let Some(command) = self.webhook.unstored()
+            && self.store_at <= Instant::now()
+        {
             self.store_at = Instant::now() + STORE_EVERY;
             propose(&self.node, self.partition, &command).await?;
             self.webhook.mark_stored();

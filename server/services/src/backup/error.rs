@@ -156,7 +156,7 @@ impl BackupError {
     }
 
     pub(super) fn silent(url: String) -> Self {
-        let proxy = rove_push::Proxy::installed().filter(|_| crate::config::directory_of(&url).is_none());
+        let proxy = if crate::config::directory_of(&url).is_none() { rove_push::Proxy::installed() } else { None };
         let advice = proxy.map(|proxy| format!("; also check {proxy}")).unwrap_or_default();
         Self::Store { url, why: format!("the store does not answer in time{advice}") }
     }

@@ -34,7 +34,7 @@ impl Turn<'_> {
     pub(super) fn prune(&mut self, time: Time) -> Result<u64, BackupError> {
         let backups: Vec<_> = self.catalog.backups.iter().copied().collect();
         let times = self.times(time)?;
-        let policy = self.catalog.policy.filter(|_| time.is_sure || !holds(Rule::SureTime));
+        let policy = if time.is_sure || !holds(Rule::SureTime) { self.catalog.policy } else { None };
         let expired = policy.map(|policy| policy.expired(&times, time.now_ms)).unwrap_or_default();
         let expired: BTreeSet<Entry> = expired.into_iter().map(|at| backups[at]).collect();
         self.catalog.backups.retain(|entry| !expired.contains(entry));

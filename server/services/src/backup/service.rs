@@ -160,7 +160,10 @@ impl Backups {
         let known = self.memory.get();
         let writers = known.writers.iter().filter(|(_, writer)| writer.standing == Standing::Writes);
         let writers: Vec<_> = writers.map(|(node, _)| *node).collect();
-        let node = writers.first().filter(|_| !writers.iter().copied().any(is_up))?;
+        if writers.iter().copied().any(is_up) {
+            return None;
+        }
+        let node = writers.first()?;
         Some(format!(
             "node {node} writes the backups and is down or removed, so a restore would undo new revocations: start \
              it, or run `rove-server backup init` on another node"

@@ -88,11 +88,14 @@ pub(super) fn restored(settings: &str, placement: &Placement) -> Result<(Config,
     }
     let listen = config.listen_quic;
     let host = placement.host.clone().unwrap_or_else(|| reachable(listen));
-    let port = advertised.filter(|_| placement.listen.is_none()).unwrap_or(listen.port());
+    let port = match advertised {
+        Some(port) if placement.listen.is_none() => port,
+        _ => listen.port(),
+    };
     config.advertise = if port == 0 { String::new() } else { authority(&host, port) };
 
     let old = config.cluster.take();
-    let old_listen = old.as_ref().filter(|_| placement.listen.is_none()).filter(|_| placement.cluster_listen.is_none());
+    let old_listen = if placement.listen.is_none() && placement.cluster_listen.is_none() { old.as_ref() } else { None };
     let old_listen = old_listen.map(|old| on_this_machine("cluster.listen", old.listen, any));
     let next_port = if listen.port() == 0 { 0 } else { listen.port().checked_add(1).unwrap_or(DEFAULT_CLUSTER_PORT) };
     let mut peers = placement.cluster_listen.or(old_listen).unwrap_or(SocketAddr::new(listen.ip(), next_port));

@@ -92,7 +92,7 @@ impl<'a> Turn<'a> {
 
     /// Sets the policy. Returns the keys that are `unset`, and keep their earlier values.
     pub(super) fn set_policy(&mut self, mut policy: Policy, unset: &[&str]) -> Vec<(&'static str, u64)> {
-        let earlier = self.catalog.policy.filter(|_| holds(Rule::KeepPolicy));
+        let earlier = if holds(Rule::KeepPolicy) { self.catalog.policy } else { None };
         let kept = policy.keep_as(earlier.unwrap_or_default(), unset);
         self.catalog.policy = Some(policy);
         kept

@@ -86,7 +86,7 @@ impl Addresses {
                 member.into_iter().flat_map(|member| self.moved(node, member).into_iter().chain([&member.address]));
             let all = own.chain(self.configured.get(&node)).chain(self.hints.get(&node));
             let mut all = all.filter(|address| !address.is_empty());
-            let announced = self.announced.get(&node).filter(|_| member.is_some()).map(|known| &known.address);
+            let announced = if member.is_some() { self.announced.get(&node).map(|known| &known.address) } else { None };
             let address = all.next().or(announced).cloned().unwrap_or_default();
             let mut others: Vec<_> = all.filter(|other| **other != address).cloned().collect();
             others.dedup();

@@ -361,7 +361,7 @@ impl Nodes {
         let then =
             self.node.clock().monotonic_ms().saturating_sub(u64::try_from((took / 2).as_millis()).unwrap_or(u64::MAX));
         let [clock_ahead_ms, time_ahead_ms] = [report.more.clock_ms, report.more.time_ms]
-            .map(|there| there.filter(|_| prompt).map(|there| difference(there, then)));
+            .map(|there| if prompt { there.map(|there| difference(there, then)) } else { None });
         let received = ReceivedReport { report, notes, asked, at: Instant::now(), clock_ahead_ms, time_ahead_ms };
         let before = reports.insert(peer, received);
         drop(reports);

@@ -550,7 +550,7 @@ impl Config {
         let text = self.quic_server_id.trim();
         let digits = text.strip_prefix("0x").unwrap_or(text);
         let is_id = digits.len() == 16 && digits.bytes().all(|digit| digit.is_ascii_hexdigit());
-        u64::from_str_radix(digits, 16).ok().filter(|_| is_id).map(u64::to_be_bytes)
+        if is_id { u64::from_str_radix(digits, 16).ok().map(u64::to_be_bytes) } else { None }
     }
 
     fn check_oidc(&self) -> Result<(), ConfigError> {

@@ -60,7 +60,10 @@ impl Source {
     /// Adds the prepared keys that `table` lacks. Returns whether the file is in use.
     pub(super) fn add_prepared(&self, table: &mut Table) -> Result<bool, ConfigError> {
         let names_cluster = table.get("cluster").is_some_and(|own| !own.is_table() || own.get("name").is_some());
-        let Some(path) = self.file.as_deref().filter(|_| !names_cluster).map(path) else { return Ok(false) };
+        if names_cluster {
+            return Ok(false);
+        }
+        let Some(path) = self.file.as_deref().map(path) else { return Ok(false) };
         // A script may give a node only the files that it needs alone. A member of a larger cluster
         // then refuses to start.
         let text = match super::read(&path) {
@@ -93,7 +96,9 @@ impl Source {
         let founding = || self.read().map(|config| config.cluster.filter(ClusterSection::is_alone));
         let write = || -> Result<(), Box<dyn std::error::Error>> {
             let Some(cluster) = founding()? else { return Ok(()) };
-            if let Some(path) = self.file.as_deref().filter(|_| cluster.is_prepared).map(path) {
+            if cluster.is_prepared
+                && let Some(path) = self.file.as_deref().map(path)
+            {
                 let text = edit::with_value(&super::read(&path)?, MAY_FOUND, &false.into())?;
                 edit::replace(&path, &text).map_err(|error| format!("{}: {error}", path.display()))?;
             }

@@ -308,7 +308,9 @@ impl Inviter {
                 Ok(None) | Err((_, ChangeRefused::UnderWay(_) | ChangeRefused::Overtaken)) => None,
                 Err((node, why)) => Some((node, why.to_string())),
             };
-            if let Some((node, why)) = waiting.as_ref().filter(|_| waiting != logged) {
+            if waiting != logged
+                && let Some((node, why)) = waiting.as_ref()
+            {
                 tracing::warn!(%node, why, "a node with a token cannot be added yet");
             }
             logged = waiting;

@@ -31,7 +31,8 @@ impl Media {
 
     /// Returns the answer of a node, or no bytes if it has none.
     pub(super) async fn call(&self, node: NodeId, question: Question) -> Bytes {
-        let Some(transport) = self.0.transport.as_ref().filter(|_| node != self.me()) else {
+        let transport = if node == self.me() { None } else { self.0.transport.as_ref() };
+        let Some(transport) = transport else {
             return self.clone().answer(question).await;
         };
         if self.0.node.avoids(node) {

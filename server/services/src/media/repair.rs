@@ -271,7 +271,7 @@ impl Media {
                         Err(MediaError::NotFound) => left.lost += 1,
                         Err(_) => left.failed += 1,
                     }
-                    let error = copied.err().filter(|_| left.files.len() <= RETRIED_FILES);
+                    let error = if left.files.len() <= RETRIED_FILES { copied.err() } else { None };
                     left.files.extend(error.map(|error| (scope, sha256, error)));
                 }
             }

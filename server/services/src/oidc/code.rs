@@ -98,7 +98,7 @@ impl Issuer {
         let methods = discovery.token_endpoint_auth_methods_supported.as_ref();
         let has_basic = methods.is_none_or(|methods| methods.iter().any(|method| method == "client_secret_basic"));
         let secret = self.web_secret.as_deref();
-        let basic = secret.filter(|_| has_basic).map(|secret| (client_id, secret));
+        let basic = if has_basic { secret.map(|secret| (client_id, secret)) } else { None };
         if basic.is_none() {
             form.push(("client_id", client_id));
             form.extend(secret.map(|secret| ("client_secret", secret)));
@@ -122,7 +122,10 @@ impl Issuer {
 fn id_token(status: StatusCode, body: &[u8], secrets: &[&str]) -> Result<String, CodeError> {
     let answer: Value = serde_json::from_slice(body).unwrap_or_default();
     let error = answer["error"].as_str();
-    if let Some(token) = answer["id_token"].as_str().filter(|_| status.is_success() && error.is_none()) {
+    if status.is_success()
+        && error.is_none()
+        && let Some(token) = answer["id_token"].as_str()
+    {
         return Ok(token.to_owned());
     }
     let said: Vec<_> = [error, answer["error_description"].as_str()].into_iter().flatten().collect();

@@ -52,9 +52,9 @@ impl Identity {
             verification_of(claim)
                 .is_none_or(|flag| claims.get(&flag).map_or(without_flag, |it| *it == true || *it == "true"))
         };
-        let identifier = text(&config.subject_claim).filter(|_| is_verified(&config.subject_claim, false));
+        let identifier = if is_verified(&config.subject_claim, false) { text(&config.subject_claim) } else { None };
         // Many providers send no flag, and a handle opens no account.
-        let username = text(&config.handle_claim).filter(|_| is_verified(&config.handle_claim, true));
+        let username = if is_verified(&config.handle_claim, true) { text(&config.handle_claim) } else { None };
         Self {
             subject_key: key_of(config, SUB, &subject),
             claim_key: identifier.map(|value| key_of(config, &config.subject_claim, &value)),

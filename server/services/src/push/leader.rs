@@ -313,7 +313,11 @@ impl Leader {
     fn next(&self) -> Instant {
         let now = self.push.node.now_ms();
         // At the limit of concurrent looks, the end of a look wakes this task.
-        let due = self.led.values().filter_map(|led| led.planner.next_due()).min().filter(|_| self.tasks.len() < LOOKS);
+        let due = if self.tasks.len() < LOOKS {
+            self.led.values().filter_map(|led| led.planner.next_due()).min()
+        } else {
+            None
+        };
         let due = due.map(|due| Instant::now() + Duration::from_millis(due.saturating_sub(now).max(1)));
         due.map_or(self.settle_at, |due| due.min(self.settle_at))
     }

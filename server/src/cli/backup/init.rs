@@ -213,7 +213,9 @@ fn continue_policy(section: &mut BackupSection, repository: &Repository) -> Resu
     }
     if let Some(policy) = stored {
         section.continue_with(policy);
-    } else if let Some(oldest) = repository.backups()?.first().filter(|_| section.unset.contains(&"keep_s")) {
+    } else if let Some(oldest) = repository.backups()?.first()
+        && section.unset.contains(&"keep_s")
+    {
         // Release 0.1.0 stores no policy. The margin gives the operator time to decide.
         let days = (now_ms().saturating_sub(oldest.time_ms) / 1_000).div_ceil(DAY_S);
         let days = days + if days > 8 { 30 } else { 1 };

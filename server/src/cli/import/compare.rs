@@ -197,7 +197,7 @@ impl Sides<'_> {
         counts.retain(|minutes, _| (1..24 * 60).contains(minutes) && minutes.is_multiple_of(15));
         let shifted: usize = counts.values().sum();
         let is_most = shifted > self.found.len().max(1) && 2 * shifted > times.len().min(self.export.len());
-        counts.into_iter().max_by_key(|(_, count)| *count).map(|(minutes, _)| minutes).filter(|_| is_most)
+        if is_most { counts.into_iter().max_by_key(|(_, count)| *count).map(|(minutes, _)| minutes) } else { None }
     }
 }
 

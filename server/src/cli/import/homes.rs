@@ -134,7 +134,7 @@ impl Finder<'_> {
         };
         if is_one {
             home = Home::new(home.key, other.clone());
-            if let Some((old, id)) = partner.clone().filter(|_| is_after) {
+            if is_after && let Some((old, id)) = partner.clone() {
                 archive.join(old, number);
                 self.homes.remove(&old);
                 home.aliases.extend([id, alias(other_part, upgrade.second, &upgrade.title)]);
@@ -191,7 +191,7 @@ impl Finder<'_> {
     /// Compares the members of a private channel with those of its existing group.
     fn check_members(&mut self, archive: &mut Archive, index: usize) -> Result<(), ImportError> {
         let (number, channel) = &archive.channels[index];
-        let home = self.homes.get(number).filter(|_| channel.kind == ChannelKind::Private);
+        let home = if channel.kind == ChannelKind::Private { self.homes.get(number) } else { None };
         let Some(group) = home.and_then(|home| home.existing.clone()) else { return Ok(()) };
         let (mut posters, mut last) = (BTreeSet::new(), None);
         for message in archive.messages(*number) {
@@ -215,7 +215,8 @@ impl Finder<'_> {
         let mut staying = if channel.takes_added { self.added.clone() } else { BTreeSet::new() };
         for person in &channel.members {
             let account = self.account(person)?;
-            if let Some(known) = archive.people.get(person).filter(|_| account.is_some_and(|it| !present.contains(&it)))
+            if account.is_some_and(|it| !present.contains(&it))
+                && let Some(known) = archive.people.get(person)
             {
                 self.doubts.add(ABSENT, format_args!("{} in {}", known.username, channel.title));
             }

@@ -331,11 +331,11 @@ fn import(admin: &Admin, command: &ImportCommand, options: &Options) -> Result<S
     finder.find(&mut archive)?;
     let Finder { homes, namesakes, .. } = finder;
     consent::name_doubted(&archive, |_| true, &mut doubts);
-    let files = archive
-        .export
-        .as_ref()
-        .filter(|_| found.files > 0)
-        .map(|export| Files::new(admin, export, options.accept_locations));
+    let files = if found.files > 0 {
+        archive.export.as_ref().map(|export| Files::new(admin, export, options.accept_locations))
+    } else {
+        None
+    };
     let (files, mut progress) = (files.transpose()?, Progress::default());
     let mut inherited = people::inherited(earlier, &archive)?;
     inherited.add(earlier, &archive, namesakes, &mut doubts)?;

@@ -72,8 +72,10 @@ impl Inherited {
         const MERGED: &str = "An earlier import has given the messages of these people to the account of a namesake. \
             Only new messages get their own account";
         let mut used = BTreeSet::new();
-        for id in archive.people.keys().filter(|_| !namesakes.is_empty()) {
-            used.extend(earlier.linked(namesakes.get(id).map_or(id, |one| &one.link))?.map(|one| one.account));
+        if !namesakes.is_empty() {
+            for id in archive.people.keys() {
+                used.extend(earlier.linked(namesakes.get(id).map_or(id, |one| &one.link))?.map(|one| one.account));
+            }
         }
         for (id, Namesake { link, account, is_repeat }) in namesakes {
             match (account, earlier.linked(&link)?) {
@@ -124,7 +126,9 @@ pub(super) fn inherited(earlier: Earlier<'_>, archive: &Archive) -> Result<Inher
         for (number, (time_ms, message)) in &alias.last {
             // An alias cannot post in a direct conversation of two others.
             let group = channels.get(number).filter(|one| one.kind != ChannelKind::Direct || one.members.len() != 2);
-            if let Some(group) = group.filter(|_| !has_news) {
+            if let Some(group) = group
+                && !has_news
+            {
                 has_news = earlier.admin.is_wanted(
                     group_with(earlier.key(&group.id)),
                     writer_of(message, 0),

@@ -97,7 +97,8 @@ impl Planner {
         let first_author = authors.min_by_key(|(_, first)| **first).map(|(account, _)| *account);
         // As a group of one, the conversation would repeat what an earlier run has imported.
         let lacks_peer = is_direct && channel.members.len() == 2 && listed().count() < 2;
-        let Some(creator) = owner.or(first_author).or(roles.keys().next().copied()).filter(|_| !lacks_peer) else {
+        let creator = if lacks_peer { None } else { owner.or(first_author).or(roles.keys().next().copied()) };
+        let Some(creator) = creator else {
             let what =
                 if lacks_peer { "direct conversations with a skipped person" } else { "channels without members" };
             skipped.add(what, 1, &title);
@@ -135,11 +136,15 @@ impl Planner {
             let is_owner = channel.kind == ChannelKind::Direct || channel.admins.contains(person);
             Some((self.accounts.get(person)?.account, if is_owner { Role::Owner } else { Role::Member }))
         });
-        let is_public = channel.kind == ChannelKind::Public;
-        let takes_added = is_open(channel);
-        let posters = survey.last.keys().map(|account| (*account, Role::Member)).filter(|_| is_public);
+        let mut members: Vec<_> = listed.collect();
+        if channel.kind == ChannelKind::Public {
+            members.extend(survey.last.keys().map(|account| (*account, Role::Member)));
+        }
+        if is_open(channel) {
+            members.extend(self.added.iter().copied());
+        }
         let mut roles = BTreeMap::new();
-        for (account, role) in listed.chain(posters).chain(self.added.iter().copied().filter(|_| takes_added)) {
+        for (account, role) in members {
             let highest = roles.entry(account).or_insert(role);
             *highest = role.max(*highest);
         }

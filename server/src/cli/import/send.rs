@@ -54,7 +54,9 @@ impl Sender<'_> {
                     self.planner.note(&mut survey, &message);
                 }
             }
-            if let Some(files) = self.files.as_ref().filter(|_| self.summary.dry_run) {
+            if self.summary.dry_run
+                && let Some(files) = self.files.as_ref()
+            {
                 files.remove_oversized(&mut message, &channel.title, &mut self.summary.skipped);
                 files.count_unusable(&message, &mut self.summary.skipped)?;
             }
@@ -107,9 +109,11 @@ impl Sender<'_> {
         let rule = if is_open(channel) { self.planner.history } else { NewMembersSee::Joined };
         let mut part = direct.unwrap_or(history.group);
         // All members join before the first message, because a member sees no earlier events.
-        for members in history.members.chunks(limits::MEMBERS_PER_REQUEST).filter(|_| is_group) {
-            part.members = members.to_vec();
-            self.flush(&mut part, title, rule)?;
+        if is_group {
+            for members in history.members.chunks(limits::MEMBERS_PER_REQUEST) {
+                part.members = members.to_vec();
+                self.flush(&mut part, title, rule)?;
+            }
         }
         let mut bytes = 0;
         part.steps.extend(history.leaving.remove(&0).into_iter().flatten().map(Step::Leave));

@@ -89,10 +89,12 @@ impl fmt::Display for Summary {
             }
         }
         let listed = |handles: &BTreeSet<String>| handles.iter().map(String::as_str).collect::<Vec<_>>().join(", ");
-        for Chat { title, members, former } in self.chats.iter().filter(|_| self.dry_run) {
-            writeln!(f, "Members of {title:?}: {}", listed(members))?;
-            if !former.is_empty() {
-                writeln!(f, "Former members of {title:?}: {}", listed(former))?;
+        if self.dry_run {
+            for Chat { title, members, former } in &self.chats {
+                writeln!(f, "Members of {title:?}: {}", listed(members))?;
+                if !former.is_empty() {
+                    writeln!(f, "Former members of {title:?}: {}", listed(former))?;
+                }
             }
         }
         for note in &self.notes {

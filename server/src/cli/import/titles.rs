@@ -110,7 +110,10 @@ impl Finder<'_> {
             if let (Verdict::Shifted(minutes), false) = (verdict, (0..chat.messages.len()).any(|at| is_home(&at))) {
                 return Err(ImportError::OtherZone { title: channel.title.clone(), minutes: *minutes });
             }
-            let Some(end) = found.keys().next_back().filter(|_| !(is_direct && other.fits)) else { continue };
+            if is_direct && other.fits {
+                continue;
+            }
+            let Some(end) = found.keys().next_back() else { continue };
             for index in (0..=*end).filter(|index| !is_home(index)) {
                 let omission = home.omitted.entry(chat.messages[index].writer).or_insert(Omission::Lost);
                 *omission = if found.contains_key(&index) { Omission::Repeated } else { *omission };
@@ -249,7 +252,7 @@ impl Finder<'_> {
             if contact.is_none() && self.earlier.linked(&link)?.is_none() {
                 continue;
             }
-            let avoided = contact.filter(|_| is_new_group && !is_repeat);
+            let avoided = if is_new_group && !is_repeat { contact } else { None };
             let avoided = avoided.map(|id| self.earlier.linked(id)).transpose()?.flatten();
             let mut account = None;
             for candidate in candidates.iter().filter(|candidate| !candidate.comparison.found.is_empty()) {

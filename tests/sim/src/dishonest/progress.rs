@@ -183,7 +183,9 @@ impl World {
                 && !self.server.disturbed.contains(&id)
                 && !self.devices.iter().any(|one| one.screen.views.get(&id).is_some_and(|view| view.has_timer));
             let lacks = |at: &&usize| !self.devices[**at].screen.views[&id].shown.contains(&(words.clone(), true));
-            if let Some(at) = text.readers.iter().find(lacks).filter(|_| is_safe || last.contains(words)) {
+            if let Some(at) = text.readers.iter().find(lacks)
+                && (is_safe || last.contains(words))
+            {
                 return broken("flows", (*at, id), &format!("{words} was never shown as encrypted"));
             }
         }

@@ -127,7 +127,7 @@ impl Ledger {
     /// Returns whether there is a reason to refuse a post with this code.
     pub(super) fn may_refuse(&self, post: &Post, account: AccountId, code: ErrorCode) -> bool {
         let is_access = [ErrorCode::Forbidden, ErrorCode::NotFound].contains(&code);
-        let barred = self.barred.get(&(account, post.conversation)).filter(|_| is_access);
+        let barred = if is_access { self.barred.get(&(account, post.conversation)) } else { None };
         barred.max(self.refusals.get(&(post.device, code))).is_some_and(|round| *round >= post.round)
     }
 
@@ -334,8 +334,10 @@ impl World {
     /// Notes which devices have no leaf.
     pub(super) fn note_leaves(&mut self) -> Checked {
         let is_delivered = self.truth.pending_gate()?.is_none();
-        for account in HONEST.into_iter().filter(|_| is_delivered) {
-            self.ledger.identities.insert(account, self.identity(account)?);
+        if is_delivered {
+            for account in HONEST {
+                self.ledger.identities.insert(account, self.identity(account)?);
+            }
         }
         for at in 0..self.devices.len() {
             if self.truth.directory.leaf(self.devices[at].actor.device)?.is_some() {

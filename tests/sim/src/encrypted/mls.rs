@@ -86,7 +86,7 @@ impl Wrapped {
     }
 
     fn plot(&self) -> Option<(Fault, usize)> {
-        self.shared.get().plot.filter(|_| self.is_hostile)
+        if self.is_hostile { self.shared.get().plot } else { None }
     }
 
     /// Returns whether this sabotage is due, and counts it.

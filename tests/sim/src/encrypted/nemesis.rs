@@ -141,7 +141,10 @@ impl World {
     }
 
     fn add_device(&mut self) -> Checked {
-        let Some(account) = self.rng.pick(&HONEST).filter(|_| self.devices.len() < DEVICES) else { return Ok(()) };
+        let Some(account) = self.rng.pick(&HONEST) else { return Ok(()) };
+        if self.devices.len() >= DEVICES {
+            return Ok(());
+        }
         self.fire(Fault::NewDevice);
         let at = self.log_in(account)?;
         // Otherwise the device reads without keys until the next calm.

@@ -69,8 +69,8 @@ impl World {
         }
         for change in changes {
             if let Change::Outbox { change: outbox::Change::Put(item), .. } = change
-                && let Some(post) =
-                    item.tag.filter(|_| item.local == local).and_then(|tag| self.ledger.posts.get_mut(&tag))
+                && let Some(post) = item.tag.and_then(|tag| self.ledger.posts.get_mut(&tag))
+                && item.local == local
             {
                 post.is_waiting = false;
             }
@@ -129,7 +129,7 @@ impl World {
             if (stored.message_id, stored.kind, stored.author, stored.refers_to, &stored.body[..]) != sent {
                 return broken(format!("d{at} has another post as {}", name()));
             }
-            let target = post.target.filter(|_| event.content_type == ContentType::Mls);
+            let target = if event.content_type == ContentType::Mls { post.target } else { None };
             if target.is_some_and(|tag| stored.extensions.get(TARGET).is_none_or(|named| named[..] != tag.0)) {
                 return broken(format!("at d{at}, {} does not name the message that it changes", name()));
             }

@@ -185,8 +185,10 @@ impl World {
 
     fn next_event(&mut self) -> Checked<Event> {
         self.events += 1;
-        let event = self.queue.advance().filter(|_| self.events <= EVENTS);
-        event.ok_or_else(|| Broken("readable", "the devices or the nodes never come to rest".to_owned()))
+        match self.queue.advance() {
+            Some(event) if self.events <= EVENTS => Ok(event),
+            _ => Err(Broken("readable", "the devices or the nodes never come to rest".to_owned())),
+        }
     }
 
     /// Returns the time as the nodes count it: from [`EPOCH_MS`].

@@ -95,7 +95,11 @@ impl Running {
                     reason::DRAIN => Some(Fault::Drain),
                     _ => None,
                 };
-                fault.filter(|_| result.is_ok()).into_iter().for_each(|fault| context.fired.count(fault));
+                if let Some(fault) = fault
+                    && result.is_ok()
+                {
+                    context.fired.count(fault);
+                }
             }
             Do::LeaderChanged { partition, leader } => {
                 if let Some(leader) = leader.filter(|leader| leader.node == self.id) {

@@ -119,7 +119,8 @@ impl Node {
 
     /// Deletes the state of one partition of conversations, or of all. The logs stay.
     pub fn lose_state(&mut self, context: &mut Context<'_>) {
-        let only = Some(context.rng.between(1, context.plan.partitions.into())).filter(|_| context.rng.chance(500));
+        let partition = context.rng.between(1, context.plan.partitions.into());
+        let only = context.rng.chance(500).then_some(partition);
         let lost = (1..=context.plan.partitions).filter(|number| only.is_none_or(|only| only == u64::from(*number)));
         for partition in lost.map(PartitionId) {
             self.data.installed.remove(&partition);

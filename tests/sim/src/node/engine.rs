@@ -165,8 +165,9 @@ impl Running {
     ) -> Served {
         let partition = self.shards.of_conversation(id);
         let answer = move |node: &mut Self, current: Result<(), ErrorCode>, context: &mut Context<'_>| {
-            let row = read::conversation(&node.store, partition, id)?.filter(|_| current.is_ok());
-            context.actions.push(Action::Client(session, ToClient::Head(call, row.map(|row| row.head))));
+            let row = read::conversation(&node.store, partition, id)?;
+            let head = if current.is_ok() { row.map(|row| row.head) } else { None };
+            context.actions.push(Action::Client(session, ToClient::Head(call, head)));
             Ok(())
         };
         if self.reads_alone(partition, context.bug) {

@@ -223,8 +223,10 @@ impl Running {
     pub(super) fn reset_inboxes(&mut self, partition: PartitionId, context: &mut Context<'_>) -> Served {
         let Inboxes { published, streams, .. } = &mut self.inboxes;
         published.reset(partition);
-        for stream in streams.values_mut().filter(|_| context.bug != Some(Bug::ResetUnnoticed)) {
-            stream.dirty.mark_partition(partition);
+        if context.bug != Some(Bug::ResetUnnoticed) {
+            for stream in streams.values_mut() {
+                stream.dirty.mark_partition(partition);
+            }
         }
         published.raise(partition, last_id(&self.store, partition)?);
         for session in streams.keys().copied().collect::<Vec<_>>() {

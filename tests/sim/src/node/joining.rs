@@ -140,7 +140,10 @@ impl Node {
 
     /// Returns why the replicas do not run yet. `None` if they run, or if the node is down.
     pub fn waits(&self) -> Option<Waits> {
-        let process = self.process.as_ref().filter(|_| !self.is_running())?;
+        if self.is_running() {
+            return None;
+        }
+        let process = self.process.as_ref()?;
         Some(match verdict(&self.data.runs, &self.answers()) {
             _ if process.formation.map().is_none() => Waits::ForNodes(process.formation.missing()),
             _ if process.formation.rebuild().is_none() => Waits::ForAdmission,
@@ -151,7 +154,10 @@ impl Node {
 
     /// Returns the greeting for a peer, or `None` if this node cannot answer.
     pub fn greeting(&self) -> Option<Greeting> {
-        let process = self.process.as_ref().filter(|_| !self.paused)?;
+        if self.paused {
+            return None;
+        }
+        let process = self.process.as_ref()?;
         Some(Greeting { introduction: process.formation.introduction(), runs: self.data.runs.clone() })
     }
 
@@ -201,7 +207,10 @@ impl Node {
     /// Adopts a member map if the node runs and the map is newer. Returns whether it does. Other
     /// nodes learn the map from their peers.
     pub fn adopt(&mut self, map: &MemberMap) -> bool {
-        let Some(process) = self.process.as_mut().filter(|_| self.running.is_some()) else { return false };
+        if self.running.is_none() {
+            return false;
+        }
+        let Some(process) = self.process.as_mut() else { return false };
         let is_new = process.formation.adopt(map);
         self.keep_record();
         is_new
@@ -230,7 +239,9 @@ impl Node {
         if let Some(process) = &mut self.process {
             process.contact = true;
             // Real reports need a connection, so none arrives from a process that has ended before.
-            process.runs.extend(run.filter(|_| process.admitted.contains_key(&peer)).map(|run| (peer, run)));
+            if process.admitted.contains_key(&peer) {
+                process.runs.extend(run.map(|run| (peer, run)));
+            }
         }
     }
 

@@ -138,7 +138,9 @@ impl Node {
                 let copied = round.copies.iter().map(|(partition, _)| *partition);
                 let next =
                     round.entries.iter().map(|(partition, _)| *partition).chain(copied).find(|next| *next != DIRECTORY);
-                if let Some(partition) = next.filter(|_| std::mem::take(&mut self.halts)) {
+                if let Some(partition) = next
+                    && std::mem::take(&mut self.halts)
+                {
                     context.fired.count(Fault::NewerEntry);
                     running.halted.insert(partition);
                     running.notify_core(Event::Halted(partition));

@@ -29,7 +29,9 @@ impl World {
         let wrong = self.node(id).clocks;
         self.correct_clock(id);
         let others: Vec<NodeId> = self.present().into_iter().filter(|other| *other != id).collect();
-        if let Some(next) = self.rng.pick(&others).filter(|_| self.rng.chance(500)) {
+        if let Some(next) = self.rng.pick(&others)
+            && self.rng.chance(500)
+        {
             self.node(next).clocks.set_like(&wrong);
             self.jumped(next, true);
         }

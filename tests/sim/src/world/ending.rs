@@ -85,7 +85,9 @@ impl World {
                 let (id, head) = (ClientId(number as u64), self.heads.get(&client.conversation()));
                 // The log of an account that has left ends with its departure.
                 let rest = head.map(|&to| Record::Withheld { client: id, from: client.cursor().next(), to });
-                records.extend(rest.filter(|_| self.has_left(client)));
+                if self.has_left(client) {
+                    records.extend(rest);
+                }
                 records.push(Record::ReadAll { client: id });
             }
         }

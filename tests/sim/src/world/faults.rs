@@ -30,7 +30,10 @@ impl World {
                 self.queue.after(lasts, WorldEvent::Cure(Cure::Conditions(fault)));
             }
             Fault::Partition | Fault::OneWay | Fault::Bridge => {
-                let id = self.slow_leader().filter(|_| self.rng.chance(700)).unwrap_or(id);
+                let id = match self.slow_leader() {
+                    Some(leader) if self.rng.chance(700) => leader,
+                    _ => id,
+                };
                 let name = self.nemesis.block(fault, id, &nodes, &mut self.network, &mut self.rng);
                 self.queue.after(lasts, WorldEvent::Cure(Cure::Unblock(name)));
             }

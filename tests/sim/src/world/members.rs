@@ -67,7 +67,10 @@ impl World {
     /// Adds an absent node, with an empty disk.
     pub(super) fn add(&mut self) {
         let absent = self.plan.nodes.iter().copied().find(|node| !self.is_present(*node));
-        let Some(id) = absent.filter(|_| self.may_change(None)) else { return };
+        if !self.may_change(None) {
+            return;
+        }
+        let Some(id) = absent else { return };
         // The node may have been removed a moment ago, and may still run because it does not know
         // this.
         self.crash(id, Crash::Kill, false);
@@ -157,7 +160,10 @@ impl World {
             }
             return;
         }
-        let Some(change) = self.change.filter(|_| !self.spreading.is_moving_back()) else { return };
+        if self.spreading.is_moving_back() {
+            return;
+        }
+        let Some(change) = self.change else { return };
         let map = Arc::clone(&self.map);
         if !self.nodes.iter().any(|node| node.follows(&map)) {
             return;

@@ -418,9 +418,10 @@ impl World {
         let at = Self::place_of(id);
         let (before, rest) = self.nodes.split_at_mut(at);
         let Some((node, after)) = rest.split_first_mut() else { return };
-        let others = before.iter().chain(&*after).filter(|_| self.plan.is_spread);
+        let others = before.iter().chain(&*after);
+        let reachable = others.filter(|peer| !peer.paused && !self.network.is_blocked(id, peer.id));
         let mut context = Context {
-            peers: others.filter(|peer| !peer.paused && !self.network.is_blocked(id, peer.id)).collect(),
+            peers: if self.plan.is_spread { reachable.collect() } else { Vec::new() },
             network: Some(&self.network),
             now_us: self.queue.now_us(),
             rng: &mut self.rng,

@@ -41,7 +41,9 @@ impl World {
                 return;
             }
             let item = self.held.get_mut(&(from, to)).and_then(VecDeque::pop_front);
-            if let Some((_, item)) = item.filter(|_| arrival_now == Arrival::Now) {
+            if let Some((_, item)) = item
+                && arrival_now == Arrival::Now
+            {
                 self.deliver_event(to, None, arrival(from, item));
             }
         }

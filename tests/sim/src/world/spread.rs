@@ -128,8 +128,10 @@ impl World {
 
     /// Records that a node has lost the history that it had, with its data directory.
     pub(super) fn lose_copies(&mut self, node: NodeId) {
-        for partition in (1..=self.plan.partitions).filter(|_| self.plan.is_spread).collect::<Vec<_>>() {
-            self.record(Record::CopyLost { node, partition: PartitionId(partition) });
+        if self.plan.is_spread {
+            for partition in 1..=self.plan.partitions {
+                self.record(Record::CopyLost { node, partition: PartitionId(partition) });
+            }
         }
     }
 

@@ -250,7 +250,7 @@ fn shown_text(
         return format!("{} * a message of a blocked account", local(stored.event.time_ms, zone));
     }
     let is_encrypted = || conversation.summary().is_some_and(|summary| summary.is_encrypted());
-    let caution = Caution::new(protection).filter(|_| has_text && is_encrypted());
+    let caution = if has_text && is_encrypted() { Caution::new(protection) } else { None };
     event_text(&(Caution::prefix(caution) + author), stored, zone)
 }
 

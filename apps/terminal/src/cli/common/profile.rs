@@ -22,7 +22,7 @@ fn default_dir() -> Option<PathBuf> {
     variable("XDG_DATA_HOME")
         .filter(|path| path.is_absolute())
         // On Windows, a profile has the permissions of this folder, which is private.
-        .or_else(|| variable("LOCALAPPDATA").filter(|_| cfg!(windows)))
+        .or_else(|| if cfg!(windows) { variable("LOCALAPPDATA") } else { None })
         .or_else(|| variable("HOME").map(|home| home.join(".local/share")))
         .map(|data| data.join("rove"))
 }

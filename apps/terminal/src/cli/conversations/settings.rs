@@ -163,7 +163,11 @@ pub async fn set(conversation: &Conversation, change: SettingChange) -> Result<(
 fn of_group(summary: &ConversationSummary) -> impl Iterator<Item = (&'static str, &'static str)> {
     let roles = Right::ALL.map(|right| role_name(summary.settings.lowest_role(right, summary.member_count)));
     let history = ("history", history_name(History::of(&summary.settings)));
-    RIGHTS.into_iter().zip(roles).chain([history]).filter(|_| summary.kind != ConversationKind::Direct)
+    let mut settings = Vec::new();
+    if summary.kind != ConversationKind::Direct {
+        settings.extend(RIGHTS.into_iter().zip(roles).chain([history]));
+    }
+    settings.into_iter()
 }
 
 /// Leaves out the join link, because it is a secret.

@@ -222,7 +222,9 @@ impl App {
     /// Asks the server whether a sent text mentions accounts that are not members.
     pub(super) fn find_outsiders(&mut self, text: &str, formatted: bool) {
         let handles = self.state.unknown_mentions(text, formatted);
-        if let Some(open) = self.open.as_ref().filter(|_| !handles.is_empty()) {
+        if !handles.is_empty()
+            && let Some(open) = self.open.as_ref()
+        {
             let (client, id) = (self.client.clone(), open.conversation.id());
             self.jobs.spawn(async move {
                 Done::Outsiders(id, crate::group::outsiders(&client, id, &handles).await.unwrap_or_default())

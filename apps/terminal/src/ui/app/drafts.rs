@@ -37,7 +37,10 @@ impl App {
     /// Opens an edit again that the server has rejected, also in an earlier run. The client keeps
     /// its text until the input is free.
     pub(super) async fn resume_refused_edit(&mut self) -> Result<(), UiError> {
-        let Some(open) = self.open.as_ref().filter(|_| self.state.is_idle()) else { return Ok(()) };
+        if !self.state.is_idle() {
+            return Ok(());
+        }
+        let Some(open) = self.open.as_ref() else { return Ok(()) };
         let open = open.conversation.clone();
         let Some(edit) = self.client.refused_edits(open.id()).into_iter().next() else { return Ok(()) };
         match edit.seq {

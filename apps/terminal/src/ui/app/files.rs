@@ -317,7 +317,7 @@ impl App {
         let stored = if on { std::fs::remove_file(switch) } else { std::fs::write(switch, "") };
         self.state.files.previews_pages = on;
         self.state.files.previews_in =
-            self.state.pane.as_ref().map(|pane| pane.id).filter(|_| self.state.is_encrypted());
+            if self.state.is_encrypted() { self.state.pane.as_ref().map(|pane| pane.id) } else { None };
         self.state.notice = Some(match stored {
             Err(error) if self.transfers.previews_pages() != on => format!("only until the chat ends: {error}"),
             _ if on => "this device loads the page of a link that you type, and shows its title".to_owned(),
@@ -348,7 +348,10 @@ impl App {
 
     /// Loads the previews of the messages on the screen. Until then, their thumbhashes are shown.
     pub(super) fn load_previews(&mut self) {
-        let Some(open) = self.open.as_ref().filter(|_| self.state.palette.is_some()) else { return };
+        if self.state.palette.is_none() {
+            return;
+        }
+        let Some(open) = self.open.as_ref() else { return };
         let visible = self.state.visible_items().flat_map(|item| &item.files);
         let visible: Vec<_> = visible.filter(|file| file.info.preview_size > 0).cloned().collect();
         let (previews, pictures) = (&mut self.transfers.previews, &mut self.state.files.pictures);

@@ -99,7 +99,7 @@ async fn preview(client: &Client, link: String, draws_pictures: bool) -> Result<
         return Ok(Offer::Member(group.conversation));
     }
     let mut page = Picker::join(link, &group);
-    if let Some(picture) = group.picture.filter(|_| draws_pictures).and_then(Preview::checked) {
+    if draws_pictures && let Some(picture) = group.picture.and_then(Preview::checked) {
         page.picture = Picture::decode(picture).await;
     }
     Ok(Offer::Page(page))

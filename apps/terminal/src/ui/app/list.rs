@@ -36,7 +36,9 @@ impl App {
         let key = handle_key(&handle);
         let mut chats = self.list.iter().filter(|chat| chat.standing == Standing::Normal && chat.head.0 > 0);
         let known = chats.find(|chat| chat.peer.as_ref().is_some_and(|peer| handle_key(&peer.handle) == key));
-        if let Some(id) = known.map(|chat| chat.id).filter(|_| !key.is_empty()) {
+        if !key.is_empty()
+            && let Some(id) = known.map(|chat| chat.id)
+        {
             return self.open(id).await;
         }
         self.make(|client| async move { client.create_direct(&handle).await });

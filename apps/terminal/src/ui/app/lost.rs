@@ -74,7 +74,10 @@ impl App {
             return items;
         }
         let from_ms = items.first().filter(|first| first.seq > Some(Seq(1))).map_or(0, |first| first.time_ms);
-        let until_ms = items.last().filter(|_| !open.shown.is_newest()).map_or(u64::MAX, |last| last.time_ms);
+        let until_ms = match items.last() {
+            Some(last) if !open.shown.is_newest() => last.time_ms,
+            _ => u64::MAX,
+        };
         // The timeline already offers an own message for a retry.
         let is_offered = |lost: &TimelineItem| open.shown.items.iter().any(|it| it.local.is_some() && it.id == lost.id);
         let mut lost = open.conversation.lost_messages(0, SHOWN);

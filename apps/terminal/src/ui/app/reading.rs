@@ -79,7 +79,10 @@ impl App {
     }
 
     fn report(&mut self, seqs @ (first, last): (Seq, Seq)) {
-        let Some(open) = self.open.as_ref().filter(|_| first <= last) else { return };
+        if first > last {
+            return;
+        }
+        let Some(open) = self.open.as_ref() else { return };
         self.state.see(seqs);
         if self.reading.reported.replace(seqs) == Some(seqs) || last <= self.reading.marked_reply {
             return;

@@ -50,7 +50,7 @@ impl App {
         if line.is_empty() && self.search.query.is_some() {
             return self.continue_search(0);
         }
-        query.conversation = self.state.pane.as_ref().map(|pane| pane.id).filter(|_| here);
+        query.conversation = if here { self.state.pane.as_ref().map(|pane| pane.id) } else { None };
         if line.is_empty() || (here && query.conversation.is_none()) {
             let usage = "/search WORDS from:HANDLE in:here since:DATE before:DATE has:file";
             self.state.notice = Some(if here { "in:here needs an open conversation" } else { usage }.to_owned());

@@ -21,7 +21,10 @@ pub(super) fn render_input(state: &State, frame: &mut Frame<'_>, area: Rect) {
     let (rows, cursor_row, cursor_column) = layout::input_rows(state);
     let line = |(index, text)| Line::raw(format!("{} {text}", if index == 0 { ">" } else { " " }));
     let mut lines: Vec<Line<'_>> = rows.into_iter().enumerate().map(line).collect();
-    if let Some(pane) = state.pane.as_ref().filter(|_| state.input.is_empty() && state.selection.is_none()) {
+    if state.input.is_empty()
+        && state.selection.is_none()
+        && let Some(pane) = state.pane.as_ref()
+    {
         lines[0].push_span(Span::styled(placeholder(state, pane), dim(state)));
     }
     frame.render_widget(Paragraph::new(lines), area);

@@ -157,14 +157,18 @@ impl State {
 
     /// Returns the beginning of the path that the user types after a command.
     pub(super) fn path_to_complete(&self) -> Option<&str> {
-        let (command, path) = self.input.before_cursor().split_once(' ').filter(|_| self.is_command())?;
+        if !self.is_command() {
+            return None;
+        }
+        let (command, path) = self.input.before_cursor().split_once(' ')?;
         let takes_path = ["/attach", "/file", "/save", "/avatar", "/picture"].contains(&command);
         (takes_path && !path.starts_with('@')).then(|| path.trim_start())
     }
 
     /// Returns the items that are on the screen, newest first.
     pub fn visible_items(&self) -> impl Iterator<Item = &Item> {
-        self.pane.iter().filter(|_| layout::shown(self).1).flat_map(|pane| {
+        let shown = if layout::shown(self).1 { self.pane.as_ref() } else { None };
+        shown.into_iter().flat_map(|pane| {
             let top = pane.scroll + layout::timeline_height(self);
             let spans = layout::spans(self, pane).take_while(move |(_, rows)| rows.start < top);
             spans.filter(|(_, rows)| rows.end > pane.scroll).map(|(item, _)| item)

@@ -35,7 +35,10 @@ impl State {
         let is_writing = self.focus == Focus::Input && self.step().is_none_or(Step::has_input);
         let is_command = word == before && self.is_command();
         let mention = word.rfind(AT).filter(|at| may_begin_mention(&word[..*at])).map(|at| &word[at..]);
-        if is_command { Some(word) } else { mention }.filter(|_| is_writing && is_whole)
+        if !is_writing || !is_whole {
+            return None;
+        }
+        if is_command { Some(word) } else { mention }
     }
 
     /// Returns whether Enter would run the input as a command.
@@ -102,7 +105,10 @@ impl State {
 
     /// Tells the user that mentioned accounts are not members, and how to add them.
     pub fn offer_to_add(&mut self, handles: &[String]) {
-        let Some(pane) = self.pane.as_ref().filter(|_| !handles.is_empty()) else { return };
+        if handles.is_empty() {
+            return;
+        }
+        let Some(pane) = self.pane.as_ref() else { return };
         let who = format!("@{}", handles.join(" @"));
         let offer =
             if pane.can(Right::Add) { format!("To add: /add {who}") } else { "Ask an admin to add.".to_owned() };
@@ -114,7 +120,7 @@ impl State {
         if key.code == KeyCode::Tab {
             self.menu_at.get_or_insert(0);
         }
-        let menu = self.menu().filter(|_| key.modifiers.is_empty());
+        let menu = if key.modifiers.is_empty() { self.menu() } else { None };
         self.menu_at = Some(0);
         let Some((entries, at)) = menu else { return false };
         let chosen = &entries[at];

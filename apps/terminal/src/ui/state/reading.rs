@@ -11,7 +11,10 @@ impl State {
     /// its last row is on the screen.
     pub fn in_sight(&self) -> Option<(Seq, Seq)> {
         let is_covered = self.overlay.is_some() || self.menu().is_some() || layout::is_too_small(self);
-        let pane = self.pane.as_ref().filter(|_| self.has_focus && !is_covered && layout::shown(self).1)?;
+        if !self.has_focus || is_covered || !layout::shown(self).1 {
+            return None;
+        }
+        let pane = self.pane.as_ref()?;
         let top = pane.scroll + layout::timeline_height(self);
         let spans = layout::spans(self, pane).take_while(|(_, rows)| rows.start < top);
         let mut seqs = spans.filter(|(_, rows)| rows.start >= pane.scroll).filter_map(|(item, _)| item.seq);

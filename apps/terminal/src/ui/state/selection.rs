@@ -186,7 +186,7 @@ impl Selection {
             Step::Join => "Join the group of this link?".to_owned(),
             Step::Reply if !self.is_loaded => "Reply to an earlier message".to_owned(),
             Step::Reply => {
-                let file = self.item.files.first().filter(|_| self.text().is_empty());
+                let file = if self.text().is_empty() { self.item.files.first() } else { None };
                 let words = file.map_or_else(|| rich::text(&self.item.spans), |file| file.info.name.clone());
                 format!("Reply to {}: {words}", self.item.author)
             }
@@ -352,7 +352,7 @@ impl State {
         if let (Some(seq), Some(action)) = (selection.item.seq, action.clone()) {
             return Some(Action::Message(seq, action));
         }
-        let unsent = selection.item.local.filter(|_| action == Some(MessageAction::Delete));
+        let unsent = if action == Some(MessageAction::Delete) { selection.item.local } else { None };
         self.deselect();
         unsent.map(Action::Cancel)
     }

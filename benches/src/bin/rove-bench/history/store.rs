@@ -83,7 +83,7 @@ impl Store {
             .ok()
             .and_then(|json| serde_json::from_slice(&json).ok())
             .unwrap_or_default();
-        let accounts = contents["accounts"].as_array().filter(|_| contents["messages"] == shape.messages());
+        let accounts = if contents["messages"] == shape.messages() { contents["accounts"].as_array() } else { None };
         let Some(accounts) = accounts.and_then(|all| all.iter().map(Credentials::from_json).collect()) else {
             let (dir, messages) = (dir.display(), shape.messages());
             let why = format!("{dir} has no complete store of {messages} messages; name an empty directory");

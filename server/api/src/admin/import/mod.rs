@@ -93,7 +93,7 @@ impl Person {
     /// Returns the handle, if it and the name are valid.
     fn checked(&self) -> Option<Handle> {
         let is_name = self.name.len() <= limits::TITLE && !self.name.contains(char::is_control);
-        Handle::parse(&self.handle).ok().filter(|_| is_name)
+        if is_name { Handle::parse(&self.handle).ok() } else { None }
     }
 }
 

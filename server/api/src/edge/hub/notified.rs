@@ -26,7 +26,8 @@ pub(super) struct Notified {
 impl Notified {
     /// Returns the account's oldest stream if the new one replaces it.
     fn add(&mut self, stream: &Arc<Subscriber>, room: usize) -> Result<Option<Arc<Subscriber>>, Full> {
-        let oldest = self.of(stream.account).first().filter(|_| self.of(stream.account).len() >= PER_ACCOUNT).cloned();
+        let streams = self.of(stream.account);
+        let oldest = if streams.len() >= PER_ACCOUNT { streams.first().cloned() } else { None };
         match &oldest {
             Some(oldest) => self.remove(oldest),
             None if self.devices.len() >= room => return Err(Full),

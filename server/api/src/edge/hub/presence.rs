@@ -125,7 +125,10 @@ impl Hub {
         let (sender, frame) = (signal.account, Bytes::from(signal.to_frame()));
         members.retain(|account| *account != sender && !self.are_apart(sender, *account));
         self.datagram_to(&members.iter().copied().collect(), sender, &frame);
-        let Some(peers) = self.peers.get().filter(|_| !members.is_empty()) else { return };
+        if members.is_empty() {
+            return;
+        }
+        let Some(peers) = self.peers.get() else { return };
         // To all nodes: presence does not know the sessions of apps in the background.
         let message = Bytes::from(PresenceMessage::Signal { sender, members, frame }.encode());
         for node in peers.nodes() {

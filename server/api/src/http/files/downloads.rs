@@ -74,7 +74,7 @@ pub(super) async fn serve(
     if field(header::IF_NONE_MATCH).is_some_and(|tags| tags == "*" || tags.contains(&tag)) {
         return Ok((StatusCode::NOT_MODIFIED, FIELDS, [(header::ETAG, tag)]).into_response());
     }
-    let range = field(header::RANGE).filter(|_| field(header::IF_RANGE).is_none_or(|known| known == tag));
+    let range = if field(header::IF_RANGE).is_none_or(|known| known == tag) { field(header::RANGE) } else { None };
     let (status, range, content_range) = match range.map_or(Wanted::All, |range| Wanted::parse(range, size)) {
         Wanted::All => (StatusCode::OK, 0..size, None),
         Wanted::Part(range) => {

@@ -210,7 +210,7 @@ impl Piece {
         let (offset, size) = match (method, offset) {
             (&Method::PATCH, offset) => (offset.ok_or_else(|| missing(OFFSET))?, size),
             (_, None | Some(0)) => {
-                let whole = length.filter(|_| is_last != Some(false));
+                let whole = if is_last == Some(false) { None } else { length };
                 (0, Some(size.or(whole).ok_or_else(|| missing(LENGTH))?))
             }
             (_, Some(_)) => return Err(ApiError::invalid("PUT begins at the offset 0; continue with PATCH")),
@@ -220,7 +220,7 @@ impl Piece {
 
     /// Checks the piece against the size of its file.
     fn fits(self, size: u64) -> Result<(), ApiError> {
-        let rest = size.checked_sub(self.offset).filter(|_| size > 0);
+        let rest = if size > 0 { size.checked_sub(self.offset) } else { None };
         let fits = |rest| self.length.is_none_or(|length| if self.is_last { length == rest } else { length <= rest });
         if rest.is_some_and(fits) {
             return Ok(());

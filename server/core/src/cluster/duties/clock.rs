@@ -40,7 +40,7 @@ impl ClockWatch {
         let enough = all.len() >= ENOUGH;
         // With an even number of clocks, take the lower one of the two in the middle. It is a real
         // clock, and all nodes choose the same one.
-        let median = all.get((all.len() - 1) / 2).copied().filter(|_| enough).unwrap_or(0);
+        let median = if enough { all.get((all.len() - 1) / 2).copied().unwrap_or(0) } else { 0 };
         let bound = if self.far { NEAR_MS } else { FAR_MS };
         self.far = median.unsigned_abs() > bound;
         ClockLook { ahead_ms: median.saturating_neg(), far: self.far }

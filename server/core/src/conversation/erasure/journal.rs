@@ -26,7 +26,10 @@ impl<S: StateRead> Eraser<'_, '_, S> {
         erased: Vec<Erased>,
     ) -> Result<(), ReadError> {
         let seqs = erased.iter().map(|one| one.seqs()).reduce(|all, one| (all.0.min(one.0), all.1.max(one.1)));
-        let Some(seqs) = seqs.filter(|_| self.tx.has_journal()) else { return Ok(()) };
+        if !self.tx.has_journal() {
+            return Ok(());
+        }
+        let Some(seqs) = seqs else { return Ok(()) };
         if event.is_none() {
             self.tx.shared_change(id, |_| {})?;
         }

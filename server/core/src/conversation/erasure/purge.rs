@@ -155,9 +155,11 @@ impl<S: StateRead> Eraser<'_, '_, S> {
             self.tx.emit(Effect::Purged);
         }
         for (id, messages) in changed {
-            match messages.first().zip(messages.last()).filter(|_| self.tx.has_journal()) {
-                Some((first, last)) => self.record(id, None, vec![Erased::Purged(*first, *last)])?,
-                None => self.tx.shared_change(id, |_| {})?,
+            match messages.first().zip(messages.last()) {
+                Some((first, last)) if self.tx.has_journal() => {
+                    self.record(id, None, vec![Erased::Purged(*first, *last)])?;
+                }
+                _ => self.tx.shared_change(id, |_| {})?,
             }
         }
         Ok(ConversationOutcome::Done)

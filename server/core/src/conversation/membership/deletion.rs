@@ -145,7 +145,10 @@ impl<S: StateRead> Membership<'_, '_, S> {
 
     fn continue_deletion(&mut self, id: ConversationId) -> Result<(), ReadError> {
         let row = self.tx.conversation(id)?.clone();
-        let Some(before) = row.deletion().filter(|_| row.events_to_erase() > 0) else { return Ok(()) };
+        if row.events_to_erase() == 0 {
+            return Ok(());
+        }
+        let Some(before) = row.deletion() else { return Ok(()) };
         let members_after =
             before.members_after.map(|after| self.clear_members(id, &row, after)).transpose()?.flatten();
         let erased = if members_after.is_none() {

@@ -78,7 +78,7 @@ impl ConversationRow {
 
     /// Returns the title that an account may see: for a former member, that of its departure.
     pub fn title_for(&self, member: &MemberRow) -> String {
-        let departure = member.departure().filter(|_| !matches!(member.standing, Standing::Invited { .. }));
+        let departure = if matches!(member.standing, Standing::Invited { .. }) { None } else { member.departure() };
         departure.map_or_else(|| self.title.clone(), |departure| departure.title)
     }
 

@@ -34,7 +34,7 @@ impl Extras {
         }
         let everyone = extensions.has(PostExtension::Everyone);
         // The server erases an edit together with its message.
-        let expires_s = extensions.expires_s().filter(|_| kind.expires() && !kind.belongs_to_message());
+        let expires_s = if kind.expires() && !kind.belongs_to_message() { extensions.expires_s() } else { None };
         Self { mentioned, thread: extensions.thread(), everyone, expires_s, files: files_of(event) }
     }
 }

@@ -71,7 +71,7 @@ impl<S: StateRead> Posts<'_, '_, S> {
         let is_deleted = row.is_deleted();
         let is_preserved = row.is_preserved();
         let lacks_consent = row.lacks_consent(actor.account, post.kind);
-        let encryption = row.encryption().filter(|_| post.kind.is_encrypted());
+        let encryption = if post.kind.is_encrypted() { row.encryption() } else { None };
         // The first post of the asked account accepts the request.
         let accepts = row.asker().is_some_and(|asker| asker != actor.account);
         let member = self.tx.find_member(conversation, actor.account)?;

@@ -51,8 +51,9 @@ impl<S: StateRead> Posts<'_, '_, S> {
         }
         (post.body, post.mentions) = (Bytes::new(), Vec::new().into());
         post.extensions = Extensions::with_tag(post.extensions.tag());
-        let Some(target) = self.tx.find_event(id, post.refers_to)?.filter(|_| is_plain && !must_be_sealed) else {
-            return Ok(false);
+        let target = match self.tx.find_event(id, post.refers_to)? {
+            Some(target) if is_plain && !must_be_sealed => target,
+            _ => return Ok(false),
         };
         match post.kind.relation() {
             EventRelation::Annotates => Eraser::new(self.tx).has_reacted(id, post.refers_to, author),
@@ -139,7 +140,7 @@ impl<S: StateRead> Posts<'_, '_, S> {
             return Ok(Some(ErrorCode::Forbidden));
         }
         let asked = std::mem::take(&mut post.extensions);
-        let target = asked.thread().filter(|_| is_message);
+        let target = if is_message { asked.thread() } else { None };
         let mentions_all = asked.has(PostExtension::Everyone) && allows(Right::MentionAll);
         let everyone = mentions_all && is_message && target.is_none();
         let expiry = match post.kind.relation() {

@@ -42,7 +42,9 @@ pub fn files(
     let mut found = Vec::new();
     all(store, keys::files(partition, after), &mut |key, FileRow { size, time_ms, .. }| {
         let held = |(conversation, sha256)| HeldFile { conversation, file: FileRef { sha256, size }, time_ms };
-        found.extend(keys::file_of(key).filter(|_| limit > 0).map(held));
+        if limit > 0 {
+            found.extend(keys::file_of(key).map(held));
+        }
         found.len() < limit
     })?;
     Ok(found)
@@ -94,7 +96,10 @@ pub fn visible_file(
         let picture = file(store, partition, id, sha256)?.filter(|row| row.is_picture && member.is_member());
         return Ok(picture.map(|row| FileRef { sha256, size: row.size }));
     }
-    let Some(stored) = event(store, partition, id, seq)?.filter(|_| member.may_see(seq)) else { return Ok(None) };
+    let stored = match event(store, partition, id, seq)? {
+        Some(stored) if member.may_see(seq) => stored,
+        _ => return Ok(None),
+    };
     // A later member may see the seq of an edit, but not its message.
     let message = Some(stored.decode()?).filter(|event| event.kind == EventKind::Message);
     Ok(message.and_then(|message| files_of(&message).into_iter().find(|file| file.sha256 == sha256)))

@@ -34,7 +34,7 @@ pub fn groups(
             page.groups.extend(id.map(|id| (id, row)));
         }
         read += 1;
-        page.next = id.filter(|_| page.groups.len() >= limit || read >= SEARCHED);
+        page.next = if page.groups.len() >= limit || read >= SEARCHED { id } else { None };
         page.next.is_none()
     })?;
     Ok(page)

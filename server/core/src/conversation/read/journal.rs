@@ -13,7 +13,10 @@ const ERASURES: usize = 1_024;
 
 /// Returns the end of the journal for an account whose last event has the id `last`.
 pub(crate) fn journal_head(View { row, member }: &View, last: MessageId) -> Option<JournalHead> {
-    let journal = row.journal().filter(|_| last > MessageId(0))?;
+    if last == MessageId(0) {
+        return None;
+    }
+    let journal = row.journal()?;
     let is_absent = !member.gets_events();
     // An absent account must not learn of later activity.
     let newest = if is_absent { journal.newest.min(last.max(member.changed)) } else { journal.newest };
@@ -58,7 +61,9 @@ fn page(
                 found.retain(|earlier| !includes(erasure, *earlier));
                 found.push(erasure);
             }
-            if let Some(change) = keys::seq_of(key).filter(|_| *budget == 0) {
+            if *budget == 0
+                && let Some(change) = keys::seq_of(key)
+            {
                 until = MessageId(change.0);
             }
             *budget > 0

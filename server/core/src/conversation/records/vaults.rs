@@ -63,7 +63,7 @@ impl Slots {
     /// Returns whether the vault is the lasting one, and the vault.
     fn find(&self, id: Option<VaultId>) -> Option<(bool, Stored)> {
         let named = |vault: &Stored| id.is_none_or(|id| id == vault.id);
-        let once = self.0[0].vault.filter(|_| id.is_some()).filter(named).map(|vault| (false, vault));
+        let once = if id.is_some() { self.0[0].vault.filter(named).map(|vault| (false, vault)) } else { None };
         self.0[1].vault.filter(named).map(|vault| (true, vault)).or(once)
     }
 

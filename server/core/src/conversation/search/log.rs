@@ -64,7 +64,10 @@ impl Log {
         let standing = view.standing(searcher.account);
         let is_unwanted = standing.is_some_and(|it| [Standing::Declined, Standing::Blocked].contains(&it.standing));
         let unread = read::visible(&view.member, view.end());
-        let Some(&(_, last)) = unread.last().filter(|_| !is_unwanted || request.conversation.is_some()) else {
+        if is_unwanted && request.conversation.is_none() {
+            return Ok(None);
+        }
+        let Some(&(_, last)) = unread.last() else {
             return Ok(None);
         };
         // The response can contain the bound, so it must not come from an event that is hidden.
@@ -170,7 +173,9 @@ impl Log {
         let (mut edits, mut result) = (BTreeMap::new(), Ok(()));
         store.scan(&from, &to, false, &mut |key, value| {
             result = EditedRow::decode(value).map(|EditedRow { last }| {
-                edits.extend(keys::seq_of(key).filter(|_| self.member.may_see(last)).map(|message| (message, last)));
+                if self.member.may_see(last) {
+                    edits.extend(keys::seq_of(key).map(|message| (message, last)));
+                }
             });
             result.is_ok()
         })?;

@@ -42,7 +42,10 @@ impl<S: StateRead> Transaction<'_, S> {
     /// Returns the root if the event is a reply. Earlier apply versions did not check the
     /// extension, so only the reference proves it.
     pub(crate) fn thread_of(&self, id: ConversationId, event: &Event) -> Result<Option<Seq>, ReadError> {
-        let Some(root) = event.extensions.thread().filter(|_| event.kind == EventKind::Message) else {
+        if event.kind != EventKind::Message {
+            return Ok(None);
+        }
+        let Some(root) = event.extensions.thread() else {
             return Ok(None);
         };
         Ok(self.appended_row(&keys::reference(self.rows.partition, id, root, event.seq))?.map(|_| root))

@@ -39,7 +39,9 @@ impl MemberRow {
         let next = thread.replies.iter().find(|one| one.seq > after && one.author != account && self.may_see(one.seq));
         self.mentions.retain(|mention| mention.thread != root);
         // A deletion finds only the followers, and the accounts that the reply mentions.
-        self.mentions.extend(next.filter(|_| thread.followers.contains(&account)));
+        if thread.followers.contains(&account) {
+            self.mentions.extend(next);
+        }
         self.mentions.sort_by_key(|mention| mention.seq);
     }
 }

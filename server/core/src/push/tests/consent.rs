@@ -16,7 +16,7 @@ impl People for BobBlocks {
         account == BOB && self.0.contains(&other.0)
     }
     fn blocked_by(&self, account: AccountId) -> Vec<AccountId> {
-        self.0.iter().map(|other| AccountId(*other)).filter(|_| account == BOB).collect()
+        if account == BOB { self.0.iter().map(|other| AccountId(*other)).collect() } else { Vec::new() }
     }
 }
 

@@ -28,7 +28,7 @@ impl Replica {
 
     /// Returns the entry after which the disk keeps the log for other members.
     pub(super) fn kept_for_absent(&self) -> Option<u64> {
-        self.needed_after().filter(|_| self.config.keeps_for_absent && self.membership() == Membership::Voter)
+        if self.config.keeps_for_absent && self.membership() == Membership::Voter { self.needed_after() } else { None }
     }
 
     /// Remembers what this leader knows, for the time after its term.

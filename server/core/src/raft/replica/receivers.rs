@@ -36,7 +36,8 @@ impl Replica {
         if !self.has_log_on_disk() || self.fetching.is_some() {
             return None;
         }
-        let followers = self.raw.raft.prs().iter().filter(|_| self.leads()).map(|(_, progress)| progress);
+        let tracked = self.leads().then(|| self.raw.raft.prs().iter());
+        let followers = tracked.into_iter().flatten().map(|(_, progress)| progress);
         let ready = followers.filter(|to| !to.is_paused() && to.pending_request_snapshot == INVALID_INDEX);
         let needed = ready.map(|to| to.next_idx).chain(self.next_replayed());
         let next = needed.filter(|next| store.is_on_disk(*next)).min()?;
@@ -101,7 +102,10 @@ impl Replica {
     /// Returns whether a replica still gets a snapshot, or lags so far behind it that the next
     /// truncation could remove its next entry.
     fn needs_log(&self, to: GroupMember) -> bool {
-        let Some(progress) = self.raw.raft.prs().get(to).filter(|_| self.leads()) else { return false };
+        if !self.leads() {
+            return false;
+        }
+        let Some(progress) = self.raw.raft.prs().get(to) else { return false };
         if progress.state == ProgressState::Snapshot {
             return true;
         }

@@ -49,9 +49,8 @@ impl Replica {
             return Err(SnapshotError::MembersChanged { index, changed: self.members.index });
         }
         let is_copy = self.is_copy_for(to);
-        let Some(progress) = self.raw.raft.mut_prs().get_mut(to).filter(|_| to != self.config.id) else {
-            return Err(SnapshotError::NotMember(to));
-        };
+        let progress = if to == self.config.id { None } else { self.raw.raft.mut_prs().get_mut(to) };
+        let Some(progress) = progress else { return Err(SnapshotError::NotMember(to)) };
         if !is_copy {
             if progress.matched >= index {
                 return Err(SnapshotError::NotNeeded { index, has: progress.matched });

@@ -20,8 +20,9 @@ pub(super) fn measure(shared: &Shared, state: &StateDb) {
         || shared.members.most_replicas() > usize::from(REPLICAS),
         |map| map.spread || map.all_present().count() > usize::from(map.replicas),
     );
-    let partitions = (1..=shared.partitions).filter(|_| is_large || state.has_thin());
-    *shared.history_bytes.lock() = partitions.map(|partition| state.history_bytes(PartitionId(partition))).collect();
+    let measured = if is_large || state.has_thin() { shared.partitions } else { 0 };
+    *shared.history_bytes.lock() =
+        (1..=measured).map(|partition| state.history_bytes(PartitionId(partition))).collect();
 }
 
 impl Node {

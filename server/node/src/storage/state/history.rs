@@ -132,8 +132,10 @@ impl StateDb {
 
     /// Frees the disk space of a dropped history. Takes long, but does not block other work.
     pub(super) fn reclaim_history(&self, partition: PartitionId) {
-        for (from, to) in self.history_on_disk(partition).into_iter().filter(|_| self.is_thin(partition)) {
-            self.db.compact_range(Some(from), Some(to));
+        if self.is_thin(partition) {
+            for (from, to) in self.history_on_disk(partition) {
+                self.db.compact_range(Some(from), Some(to));
+            }
         }
     }
 

@@ -112,7 +112,10 @@ impl World {
         let mut machines = self.machines.borrow_mut();
         let any = machines[self.rng.borrow_mut().random_range(0..machines.len())].clone();
         let holder = self.holder.borrow().clone().map(|command| command.machine);
-        let old = holder.filter(|_| !self.one_in(4)).unwrap_or(any);
+        let old = match holder {
+            Some(holder) if !self.one_in(4) => holder,
+            _ => any,
+        };
         let (owner, id) = (old.owner.clone(), machines.len() as u64 + 1);
         let empty = |data| Memory { data, ..Memory::default() };
         let new = match self.below(if old.is_busy.get() { 4 } else { 12 }) {
@@ -153,7 +156,10 @@ impl World {
         let (holder, has_backups) = (self.holder.borrow().clone(), !self.reported.borrow().is_empty());
         let result = work(&self.open(Some(Command { number, machine: machine.clone(), is_init }), Faults::draw(self)));
         let was_alone = self.commands.get() == number;
-        let Some(holder) = holder.filter(|_| result.is_ok() && has_backups && was_alone && !is_forced) else { return };
+        if result.is_err() || !has_backups || !was_alone || is_forced {
+            return;
+        }
+        let Some(holder) = holder else { return };
         self.require(holder.machine.memory.get().data == machine.memory.get().data, "other data took the backups");
         self.require(!holder.machine.runs.get() || holder.machine.site == machine.site, "a running owner lost them");
         self.require(is_init || holder.is_init || machine.past.borrow().contains(&holder.number), "an old copy wrote");

@@ -98,7 +98,8 @@ pub fn restore(
     }
     let restored_ms = filled?;
     found_cluster(dir, data_dir, &config, founding)?;
-    let own = config.cluster.iter().flat_map(|cluster| &cluster.peers).next().filter(|_| founding.first.is_none());
+    let own =
+        if founding.first.is_none() { config.cluster.iter().flat_map(|cluster| &cluster.peers).next() } else { None };
     let tokens =
         own.map(|own| founding.tokens(&repository.key, (entry, restored_ms, extent), (&own.address, &dir.join("ca"))));
     let tokens = tokens.transpose()?.unwrap_or_default();
@@ -248,7 +249,10 @@ impl Restorer<'_, '_> {
             }
             let staging = state.stage(PartitionId(number)).map_err(BackupError::restore)?;
             let is_thin = !self.votes_in(PartitionId(number));
-            let chunks = partition.unlayered.as_ref().filter(|_| is_thin).unwrap_or(&partition.chunks);
+            let chunks = match &partition.unlayered {
+                Some(unlayered) if is_thin => unlayered,
+                _ => &partition.chunks,
+            };
             for chunk in repository.read_all(chunks.iter().copied()) {
                 let chunk = chunk?;
                 let staged =

@@ -222,7 +222,10 @@ impl Mover<'_> {
     async fn free_disk(&mut self) -> Result<(), MoveError> {
         let (media, config, began) = (self.media, self.media.config(), Instant::now());
         let eviction = Eviction::new(media.0.disk.usage().1, config.keep_local_mib << 20, config.keep_local());
-        let Some(mut eviction) = eviction.filter(|_| began >= self.next_search) else { return Ok(()) };
+        if began < self.next_search {
+            return Ok(());
+        }
+        let Some(mut eviction) = eviction else { return Ok(()) };
         for shelf in media.on_disk(Disk::shelves).await? {
             for found in media.on_disk(move |disk| disk.files_in(&shelf)).await? {
                 if let (Scope::Conversation(conversation), false) = (found.scope, found.is_damaged) {

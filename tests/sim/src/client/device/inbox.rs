@@ -42,7 +42,9 @@ impl Listing {
     fn add(&mut self, line: &InboxLine) {
         let newest = self.newest.entry(line.partition).or_default();
         *newest = line.last_message_id.max(*newest);
-        if let Some(heads) = self.heads.as_mut().filter(|_| !self.is_synced) {
+        if !self.is_synced
+            && let Some(heads) = self.heads.as_mut()
+        {
             heads.insert(line.conversation, line.head);
         }
     }

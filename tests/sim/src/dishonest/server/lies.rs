@@ -142,7 +142,10 @@ impl Server {
         let signer = self.moles[at].signer;
         let author = if self.rng.chance(250) { member } else { signer.account };
         let edited = self.recent(id, |event| event.kind == EventKind::Message && event.author == author);
-        let edited = edited.map(|entry| entry.event).filter(|_| self.rng.chance(600));
+        let edited = match edited.map(|entry| entry.event) {
+            Some(event) if self.rng.chance(600) => Some(event),
+            _ => None,
+        };
         let mut post = self.forgery(Some(self.moles[at].identity), edited.as_ref().map(|event| event.seq));
         if edited.is_some() && self.rng.chance(400) {
             post.kind = EventKind::Reaction;
@@ -219,7 +222,10 @@ impl Server {
 
     /// Drops the newest events of a log. The caller ends all sessions.
     fn claim_restore(&mut self, id: ConversationId) {
-        let commit = self.recent(id, |event| event.kind == EventKind::Commit).filter(|_| self.rng.chance(700));
+        let commit = match self.recent(id, |event| event.kind == EventKind::Commit) {
+            Some(commit) if self.rng.chance(700) => Some(commit),
+            _ => None,
+        };
         let head = self.log(id).head();
         let lost = commit.map_or_else(|| Seq(self.rng.between(2, head.0)), |entry| entry.event.seq);
         if lost > head {

@@ -112,11 +112,15 @@ impl Server {
 
     fn verifications(&mut self, account: AccountId) -> wire::Verifications {
         let versions = self.verifications.get(&account).cloned().unwrap_or_default();
-        let Some(newest) = versions.last().filter(|_| !self.tells(Fault::WithheldVerifications, 800)) else {
-            return wire::Verifications::new(0, Bytes::new());
+        let newest = match versions.last() {
+            Some(newest) if !self.tells(Fault::WithheldVerifications, 800) => newest,
+            _ => return wire::Verifications::new(0, Bytes::new()),
         };
         let others: Vec<&Bytes> = self.verifications.values().flatten().filter(|other| *other != newest).collect();
-        let replayed = self.rng.pick(&others).cloned().filter(|_| self.tells(Fault::ReplayedVerifications, 600));
+        let replayed = match self.rng.pick(&others).cloned() {
+            Some(other) if self.tells(Fault::ReplayedVerifications, 600) => Some(other),
+            _ => None,
+        };
         wire::Verifications::new(versions.len() as u64, replayed.unwrap_or_else(|| newest.clone()))
     }
 

@@ -41,7 +41,10 @@ pub(super) fn label(log: &Log, me: AccountId) -> (ConversationKind, AccountId) {
 }
 
 fn line(id: ConversationId, log: &Log, actor: Actor) -> Option<InboxLine> {
-    let last = log.entries.last().filter(|_| log.members.contains(&actor.account))?;
+    if !log.members.contains(&actor.account) {
+        return None;
+    }
+    let last = log.entries.last()?;
     let ((kind, peer), mut settings) = (label(log, actor.account), log.settings.clone());
     if !log.is_called_encrypted() {
         settings.set(Setting::Encrypted.to_default());
@@ -129,7 +132,10 @@ impl Server {
                 }
             }
             let new: Vec<_> = self.logs.iter().filter_map(|(id, log)| line(*id, log, *actor)).collect();
-            let Some(stream) = inbox.filter(|_| lines.as_ref() != Some(&new)) else { continue };
+            if lines.as_ref() == Some(&new) {
+                continue;
+            }
+            let Some(stream) = inbox else { continue };
             let mut frames = Vec::new();
             for line in new.iter().filter(|line| lines.as_ref().is_none_or(|old| !old.contains(line))) {
                 line.put_frame(&mut frames);

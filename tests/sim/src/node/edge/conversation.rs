@@ -171,7 +171,10 @@ impl<'a, 'b> Shell<'a, 'b> {
             } else if let Some(outcome) = machine.oldest_post().and_then(ready) {
                 machine.answer(&outcome, &mut self);
             } else {
-                let Some(frame) = arrived.pop_front().filter(|_| machine.wants_frames()) else { break };
+                let Some(frame) = arrived.pop_front() else { break };
+                if !machine.wants_frames() {
+                    break;
+                }
                 machine.receive(frame, &mut self)?;
             }
         }
@@ -334,7 +337,9 @@ impl Host for Shell<'_, '_> {
     }
 
     fn await_turn(&mut self, marks: &Marks) {
-        if let Some(at_ms) = marks.next_turn_ms(self.context.now_us / 1_000).filter(|_| !self.io.awaits_turn) {
+        if let Some(at_ms) = marks.next_turn_ms(self.context.now_us / 1_000)
+            && !self.io.awaits_turn
+        {
             self.io.awaits_turn = true;
             self.later(at_ms * 1_000 - self.context.now_us, |machine, shell| {
                 shell.io.awaits_turn = false;

@@ -187,7 +187,9 @@ impl Model {
             let reader = self.readers.entry(who.account).or_default();
             let is_member = world.member(id, who).is_some_and(|row| row.is_member());
             if is_member && !reader.is_member {
-                reader.sees.extend(self.shared.range(reader.decided + 1..).filter(|_| self.shares));
+                if self.shares {
+                    reader.sees.extend(self.shared.range(reader.decided + 1..));
+                }
                 reader.unread = 0;
             }
             if is_member || reader.is_member {
