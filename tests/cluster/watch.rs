@@ -133,7 +133,8 @@ fn parse(text: &str, partitions: u16) -> Vec<ReplicaView> {
         let Some((number, value)) = rest.strip_prefix("partition=\"").and_then(|rest| rest.split_once("\"} ")) else {
             continue;
         };
-        let (Ok(number), Ok(value)) = (number.parse::<usize>(), value.parse::<u64>()) else { continue };
+        let Ok(number) = number.parse::<usize>() else { continue };
+        let Ok(value) = value.parse::<u64>() else { continue };
         let Some(view) = views.get_mut(number) else { continue };
         match name {
             "leader" => view.leads = value == 1,

@@ -110,9 +110,8 @@ fn copy_from_backup(url: &str, key: &Path, SharedArgs { out, bucket, .. }: &Shar
     fs::create_dir_all(out).map_err(BackupError::file(out))?;
     let same_names = ["key.pem", "cert.pem", METRICS_TOKEN].map(|name| (name, name));
     for (packed, name) in same_names.into_iter().chain([("push.pem", WEB_PUSH_KEY)]) {
-        let (Some((_, content)), path) = (files.iter().find(|(file, _)| *file == packed), out.join(name)) else {
-            continue;
-        };
+        let Some((_, content)) = files.iter().find(|(file, _)| *file == packed) else { continue };
+        let path = out.join(name);
         match fs::read(&path) {
             Ok(found) if found != *content && name != "cert.pem" => {
                 return Err(BackupCliError::Failed(format!(

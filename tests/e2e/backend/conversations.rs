@@ -36,7 +36,8 @@ async fn a_conversation_is_created_changed_deleted_and_created_anew() {
     let dir = tempfile::tempdir().unwrap();
     let server = Server::builder(dir.path()).variable("ROVE_ACCOUNTS_CONSENT", "ask").start();
     let app = App::create(&server, "rides");
-    let (ria, _) = (app.client(&server, "ria").await, app.token(&server, "dan").await);
+    let ria = app.client(&server, "ria").await;
+    _ = app.token(&server, "dan").await;
     let call = async |line: &str, body| app.call(&server, line, body).await;
     let members = async || listed(&app, &server, "conversations/r/members?limit=1", ("members", "user")).await;
     let wanted = json!({ "title": "Ride", "data": { "ride": 81 }, "members": { "ria": "member", "dan": "member" } });

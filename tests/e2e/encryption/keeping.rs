@@ -110,7 +110,8 @@ async fn a_log_in_after_a_suspension_or_a_restore_keeps_the_messages() {
     restore(&mut world.server, world.dir.path());
     rejected(world.reopen("bob").await).await;
     let (alice, bob) = (world.reopen("alice").await, world.log_in("bob", "bob").await);
-    let (a, b) = (open(&alice, a.id()).await, open(&bob, a.id()).await);
+    let a = open(&alice, a.id()).await;
+    let b = open(&bob, a.id()).await;
     say(&a, "two").await;
     say(&b, "three").await;
     tokio::join!(shows(&a, &["one", "two", "three"]), shows(&b, &["one", "two", "three"]));

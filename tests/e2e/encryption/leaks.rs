@@ -213,7 +213,8 @@ async fn check_nodes(mut cluster: Cluster, groups: &[Group; 2]) {
 #[tokio::test(flavor = "multi_thread")]
 async fn no_node_backup_log_or_push_has_an_encrypted_text_or_key() {
     let (dir, services) = (tempfile::tempdir().unwrap(), Services::start().await);
-    let (dir, push) = (dir.path(), services.config(dir.path()));
+    let dir = dir.path();
+    let push = services.config(dir);
     // Without a flush, the Raft log keeps all entries.
     let keys = format!("log_level = \"trace\"\npartitions = 2\nflush_s = 600\n{push}");
     let mut cluster = block_in_place(|| Cluster::start_with(&dir.join("cluster"), 3, &keys));

@@ -323,7 +323,8 @@ async fn storm(rules: &Rules, random: &mut Random, mut pair: Pair) {
 #[test]
 #[ignore = "the next test starts it"]
 fn run() {
-    let (Some(path), Ok(server)) = (std::env::var_os(RULES), std::env::var(ADDRESS)) else { return };
+    let Some(path) = std::env::var_os(RULES) else { return };
+    let Ok(server) = std::env::var(ADDRESS) else { return };
     let rules = Rules(File::options().read(true).write(true).open(path).unwrap());
     let server: ServerAddress = server.parse().unwrap();
     let seed = rules.read(Rules::SEED);

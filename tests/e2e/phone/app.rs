@@ -22,7 +22,8 @@ const ANSWER: &str = "answer: ";
 #[ignore = "the other tests of this module start it"]
 #[allow(clippy::print_stdout, reason = "the test reads the answers")]
 async fn run() {
-    let (Some(dir), Ok(id)) = (std::env::var_os(DIR).map(PathBuf::from), std::env::var(CONVERSATION)) else { return };
+    let Some(dir) = std::env::var_os(DIR).map(PathBuf::from) else { return };
+    let Ok(id) = std::env::var(CONVERSATION) else { return };
     let phone = phone(&dir, None);
     let mut lines = BufReader::new(tokio::io::stdin()).lines();
     println!("\n{ANSWER}ready");

@@ -38,10 +38,8 @@ fn table(document: &str) -> Vec<(String, String, Vec<u16>)> {
     let mut rows = Vec::new();
     for line in document.lines() {
         let Some((method, rest)) = line.strip_prefix("| `").and_then(|rest| rest.split_once(' ')) else { continue };
-        let (Some((path, _)), Some(cell)) = (rest.split_once("` |"), line.trim_end_matches(" |").rsplit("| ").next())
-        else {
-            continue;
-        };
+        let Some((path, _)) = rest.split_once("` |") else { continue };
+        let Some(cell) = line.trim_end_matches(" |").rsplit("| ").next() else { continue };
         let statuses: Vec<u16> = cell.split(", ").filter_map(|status| status.parse().ok()).collect();
         if matches!(method, "GET" | "POST" | "PUT" | "PATCH" | "DELETE") && !statuses.is_empty() {
             rows.push((method.to_owned(), path.to_owned(), statuses));

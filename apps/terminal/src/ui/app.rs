@@ -204,9 +204,13 @@ impl App {
     async fn run(&mut self, screen: &mut Screen) -> Result<(), UiError> {
         let mut keys = EventStream::new();
         #[cfg(unix)]
-        let (mut terminate, mut hang_up) = (signal(SignalKind::terminate())?, signal(SignalKind::hangup())?);
+        let mut terminate = signal(SignalKind::terminate())?;
+        #[cfg(unix)]
+        let mut hang_up = signal(SignalKind::hangup())?;
         #[cfg(windows)]
-        let (mut terminate, mut hang_up) = (ctrl_break()?, ctrl_close()?);
+        let mut terminate = ctrl_break()?;
+        #[cfg(windows)]
+        let mut hang_up = ctrl_close()?;
         let mut tick = tokio::time::interval(TICK);
         let size = screen.terminal().size()?;
         self.state.resize(size.width, size.height);

@@ -180,7 +180,8 @@ pub fn parse(line: &str, zone: &TimeZone, now_ms: u64) -> Result<Command, String
     let words: Vec<&str> = line.split_whitespace().collect();
     let account = |handle: &&str| handle.trim_start_matches('@').to_owned();
     let (name, rest) = words.split_first().unwrap_or((&"", &[]));
-    let (name, arguments) = (&name.to_ascii_lowercase(), &line.trim_start()[name.len()..]);
+    let arguments = &line.trim_start()[name.len()..];
+    let name = &name.to_ascii_lowercase();
     let is_off = arguments.trim().eq_ignore_ascii_case("off");
     let accounts = || rest.iter().map(account);
     if let Some(command) = files(name, arguments) {

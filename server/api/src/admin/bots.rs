@@ -125,7 +125,9 @@ async fn create(
 
 pub(super) async fn create_bot(api: &Api, handle: &str, name: String) -> Result<BotToken, Response> {
     let handle = rove_text::bare_handle(handle);
-    let (handle, lookup) = (Handle::parse(handle).map_err(invalid)?, HandleLookup::parse(handle).map_err(invalid)?);
+    let parsed = Handle::parse(handle).map_err(invalid)?;
+    let lookup = HandleLookup::parse(handle).map_err(invalid)?;
+    let handle = parsed;
     let profile = SetProfile { name: Some(name.clone()), status: None };
     if profile.check().is_err() || !profile.is_printable() {
         return Err(invalid(format!("the name may have {} bytes, and no control characters", limits::TITLE)));

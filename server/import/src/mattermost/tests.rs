@@ -59,7 +59,8 @@ fn posts_and_replies_are_sorted_by_time() {
     let expected =
         ["ada: Ask @bob. Not ada@bob or @bobby", "bob: [file: tides.pdf]", "bob: **Here**", "ada: one", "ada: two"];
     assert_eq!(lines(&archive), expected);
-    let ([(_, square), (_, direct)], all) = (&archive.channels[..], messages(&archive)) else { panic!("{archive:?}") };
+    let [(_, square), (_, direct)] = &archive.channels[..] else { panic!("{archive:?}") };
+    let all = messages(&archive);
     assert_eq!(all[2].thread.as_deref(), Some("1600000001000 ada 1"));
     assert_eq!(square.admins, ["bob".to_owned()].into());
     assert_eq!((square.kind, direct.kind), (ChannelKind::Public, ChannelKind::Direct));

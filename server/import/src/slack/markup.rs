@@ -148,7 +148,8 @@ impl<'a> Writer<'a> {
     }
 
     pub(super) fn user(&self, id: &str, label: &str, style: Style, text: &mut Text) {
-        let (id, other) = (self.names.person(id), if label.is_empty() { id } else { label });
+        let other = if label.is_empty() { id } else { label };
+        let id = self.names.person(id);
         text.mention(id, self.into.people.get(id).map_or(other, |known| &known.username), style);
     }
 

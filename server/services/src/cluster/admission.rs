@@ -15,7 +15,8 @@ use super::keeper::MapKeeper;
 impl MapKeeper {
     /// Returns whether `node` has connected with the data directory of an invitation.
     pub(super) fn is_invited(&self, formation: &Formation, node: NodeId) -> bool {
-        let (Some(map), Some(stranger)) = (formation.map(), formation.strangers().get(&node)) else { return false };
+        let Some(map) = formation.map() else { return false };
+        let Some(stranger) = formation.strangers().get(&node) else { return false };
         let (invitations, now_ms) = &*self.invitations.lock();
         stranger.empty && invitations.admits(node, stranger.store, map, *now_ms)
     }

@@ -65,7 +65,8 @@ impl PushStats {
     pub(super) fn arrived(&self, stamp: &str, now_ms: u64) {
         let Ok(Stamp { service, sent_ms }) = stamp.parse() else { return };
         let service = u8::try_from(service).ok().and_then(Service::from_number);
-        let (Some(service), Some(took)) = (service, now_ms.checked_sub(sent_ms)) else { return };
+        let Some(service) = service else { return };
+        let Some(took) = now_ms.checked_sub(sent_ms) else { return };
         let arrivals = self.of(service);
         arrivals.count.fetch_add(1, Ordering::Relaxed);
         arrivals.time_ms.fetch_add(took, Ordering::Relaxed);

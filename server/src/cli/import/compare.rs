@@ -135,9 +135,8 @@ struct Sides<'a> {
 impl Sides<'_> {
     fn verdict(&self) -> Verdict {
         let Self { export, stored, accounts, found, equal, .. } = *self;
-        let (Some(first), Some(last)) = (export.first().zip(stored.first()), export.last().zip(stored.last())) else {
-            return Verdict::Disjoint;
-        };
+        let Some(first) = export.first().zip(stored.first()) else { return Verdict::Disjoint };
+        let Some(last) = export.last().zip(stored.last()) else { return Verdict::Disjoint };
         // Without its last minute, in which one export may have been made.
         let shared = first.0.time_ms.max(first.1.time_ms) / MINUTE_MS..last.0.time_ms.min(last.1.time_ms) / MINUTE_MS;
         let is_witness =

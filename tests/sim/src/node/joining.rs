@@ -172,7 +172,8 @@ impl Node {
     /// # Errors
     /// If one of them refuses the other.
     pub fn meet(&mut self, other: &mut Self) -> Result<(), FormationError> {
-        let (Some(first), Some(second)) = (self.greeting(), other.greeting()) else { return Ok(()) };
+        let Some(first) = self.greeting() else { return Ok(()) };
+        let Some(second) = other.greeting() else { return Ok(()) };
         let (about_first, about_second) = (other.greet(self.id, &first), self.greet(other.id, &second));
         let (about_first, about_second) = (about_first?, about_second?);
         self.admitted_by(other.id, &second, about_first);

@@ -36,7 +36,8 @@ impl World {
 
     /// Lets two processes greet each other, if they can and have news.
     fn meet(&mut self, one: NodeId, other: NodeId) {
-        let (Some(first), Some(second)) = (self.node(one).greeting(), self.node(other).greeting()) else { return };
+        let Some(first) = self.node(one).greeting() else { return };
+        let Some(second) = self.node(other).greeting() else { return };
         let has_news = self.node(one).has_news_from(other, &second) || self.node(other).has_news_from(one, &first);
         if !has_news || self.network.is_blocked(one, other) || !self.rng.chance(MEET) {
             return;

@@ -140,7 +140,8 @@ impl App {
 
     /// Asks whether the user follows the open thread. It waits for `reply`, which may change that.
     pub(super) fn ask_following(&mut self, reply: Option<PostHandle>) {
-        let (Some(open), Some(thread)) = (&self.open, self.state.thread()) else { return };
+        let Some(open) = &self.open else { return };
+        let Some(thread) = self.state.thread() else { return };
         if thread.following != Some(true) {
             let (open, visit) = (open.conversation.clone(), self.visit);
             self.jobs.spawn(async move {

@@ -97,7 +97,8 @@ impl App {
     }
 
     pub(super) fn seen(&mut self, last: Seq, is_read: Option<bool>) {
-        let (Some(open), Some(pane)) = (&mut self.open, &mut self.state.pane) else { return };
+        let Some(open) = &mut self.open else { return };
+        let Some(pane) = &mut self.state.pane else { return };
         (pane.has_skipped, self.reading.should_repeat) = (is_read == Some(false), is_read != Some(true));
         if is_read == Some(true) && pane.thread.is_some() {
             self.reading.marked_reply = self.reading.marked_reply.max(last);

@@ -107,7 +107,8 @@ impl App {
 
     /// Updates everything in the pane except its items.
     pub(super) fn refresh_details(&mut self) {
-        let (Some(Open { conversation, .. }), Some(pane)) = (&self.open, &mut self.state.pane) else { return };
+        let Some(Open { conversation, .. }) = &self.open else { return };
+        let Some(pane) = &mut self.state.pane else { return };
         let Some(summary) = conversation.summary() else { return };
         let summary = users::summary_by_ids(&self.client, summary);
         let online = self.presence.borrow().clone();

@@ -383,7 +383,10 @@ impl State {
     fn begin(&mut self, step: Step) -> Option<Action> {
         let obstacle = self.obstacle(&self.selection.as_ref()?.item, step);
         self.notice = obstacle.map(str::to_owned);
-        let (Some(selection), None) = (&mut self.selection, obstacle) else { return None };
+        if obstacle.is_some() {
+            return None;
+        }
+        let selection = self.selection.as_mut()?;
         if matches!(step, Step::Edit | Step::React) {
             selection.draft = Some(std::mem::take(&mut self.input));
         }

@@ -69,7 +69,8 @@ pub(super) async fn add_chunk(
     Path((conversation, account, sha256, size, offset)): Path<(String, u64, String, u64, u64)>,
     chunk: Bytes,
 ) -> Result<Json<()>, Response> {
-    let (Ok(conversation), Ok(sha256)) = (conversation.parse(), sha256.parse()) else { return Err(invalid()) };
+    let Ok(conversation) = conversation.parse() else { return Err(invalid()) };
+    let Ok(sha256) = sha256.parse() else { return Err(invalid()) };
     let (scope, file) = (Scope::Conversation(conversation), FileRef { sha256, size });
     let upload = Upload { scope, file, account: AccountId(account) };
     let stored = retried(|| this.add_chunk(upload, offset, &chunk)).await?;

@@ -99,7 +99,8 @@ impl Server {
     }
 
     async fn direct(&self, by: &Answer, peer: &Answer) -> ConversationId {
-        let (actor, peer) = (actor(by), actor(peer).account);
+        let peer = actor(peer).account;
+        let actor = actor(by);
         let id = ConversationId::direct(actor.account, peer);
         let made = self.act(id, &ConversationCommand::CreateDirect { actor, peer }).await;
         assert!(matches!(made, ConversationOutcome::Conversation(_)), "{made:?}");

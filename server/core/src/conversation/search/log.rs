@@ -145,10 +145,11 @@ impl Log {
 
     /// Skips the events after the bound with a binary search, up to one chunk. Returns the cost.
     fn locate(&mut self, store: &impl StateRead) -> Result<u64, ReadError> {
-        let (Some(&(first, _)), Some(&(_, last)), false) = (self.unread.first(), self.unread.last(), self.is_placed)
-        else {
+        if self.is_placed {
             return Ok(0);
-        };
+        }
+        let Some(&(first, _)) = self.unread.first() else { return Ok(0) };
+        let Some(&(_, last)) = self.unread.last() else { return Ok(0) };
         self.is_placed = true;
         let (mut low, mut high, mut cost) = (first.0, last.0 + 1, 0);
         while high - low > self.chunk {

@@ -33,7 +33,8 @@ pub(super) struct Place<'a>(&'a OpenCalls, [Holder; 2]);
 impl OpenCalls {
     /// Takes a place, or names the limit that is reached.
     pub(super) fn enter(&self, backend: AccountId, author: AccountId) -> Result<Place<'_>, &'static str> {
-        let (counts, holders) = (&mut *self.0.lock(), [(backend, None), (backend, Some(author))]);
+        let counts = &mut *self.0.lock();
+        let holders = [(backend, None), (backend, Some(author))];
         let [of_backend, of_author] = holders.map(|holder| counts.open.get(&holder).copied().unwrap_or(0));
         if of_author >= OF_ACCOUNT {
             return Err("one account has too many open calls");

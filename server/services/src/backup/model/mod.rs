@@ -153,7 +153,8 @@ impl World {
         let number = self.commands.get() + 1;
         self.commands.set(number);
         machine.past.borrow_mut().insert(number);
-        let (holder, has_backups) = (self.holder.borrow().clone(), !self.reported.borrow().is_empty());
+        let holder = self.holder.borrow().clone();
+        let has_backups = !self.reported.borrow().is_empty();
         let result = work(&self.open(Some(Command { number, machine: machine.clone(), is_init }), Faults::draw(self)));
         let was_alone = self.commands.get() == number;
         if result.is_err() || !has_backups || !was_alone || is_forced {

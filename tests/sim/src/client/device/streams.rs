@@ -111,10 +111,8 @@ impl Device {
     }
 
     pub(crate) fn receive(&mut self, id: SessionId, message: ToClient, context: &mut ClientContext<'_>) {
-        let (Some(session), Some(connection)) = (self.sessions.get_mut(&id), self.handset.links().connection_of(id))
-        else {
-            return;
-        };
+        let Some(session) = self.sessions.get_mut(&id) else { return };
+        let Some(connection) = self.handset.links().connection_of(id) else { return };
         match message {
             ToClient::Head(call, head) => {
                 self.heard_us = context.now_us;
