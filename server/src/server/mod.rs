@@ -324,6 +324,26 @@ fn api_config(config: &Config) -> ApiConfig {
     }
 }
 
+fn edge_config(
+    config: &Config,
+    api: &Api,
+    nodes: Arc<Nodes>,
+    sessions: Arc<SessionStore>,
+    push: Option<Arc<Push>>,
+    media: Media,
+) -> Result<EdgeConfig, RunError> {
+    Ok(EdgeConfig {
+        max_websockets: open_files::max_websockets(),
+        secret: Some(endpoint_secret(config)?),
+        nodes: Some(nodes),
+        sessions: Some(sessions),
+        push,
+        checks: Some(api.checks().clone()),
+        uploads: Some(Arc::new(media)),
+        ..edge_limits(config)
+    })
+}
+
 /// Returns the settings of the edge that a reload changes.
 fn edge_limits(config: &Config) -> EdgeConfig {
     EdgeConfig {
@@ -421,16 +441,7 @@ impl Running {
         let api = api.map_err(|_| RunError::Randomness)?;
         let upkeep = upkeep(config, &api, &nodes, keeper.as_ref(), disk_reserve.clone(), &shutdown);
         let router = http::router(api.clone());
-        let edge_config = EdgeConfig {
-            max_websockets: open_files::max_websockets(),
-            secret: Some(endpoint_secret(config)?),
-            nodes: Some(nodes.clone()),
-            sessions: Some(sessions),
-            push: push.clone(),
-            checks: Some(api.checks().clone()),
-            uploads: Some(Arc::new(media.clone())),
-            ..edge_limits(config)
-        };
+        let edge_config = edge_config(config, &api, nodes.clone(), sessions, push.clone(), media.clone())?;
         let h3 = http::h3_server(router.clone());
         let edge = Edge::start(edge_config, hub.clone(), node.clone(), quic, udp, h3, shutdown.clone())
             .map_err(system("the UDP socket cannot be used"))?;

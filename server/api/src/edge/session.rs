@@ -362,9 +362,7 @@ async fn serve(greeted: Box<Greeted>) {
                         confirm.confirm();
                         start_tasks(&session, has_default_groups, &mut tasks);
                     }
-                    Err(failed) => if let Some((code, reason)) = failed.verdict() {
-                        session.subscriber.link.close(code, &reason);
-                    },
+                    Err(failed) => close_after_refusal(&session, failed),
                 }
             }
             frame = incoming.next() => match frame {
@@ -437,6 +435,12 @@ async fn serve(greeted: Box<Greeted>) {
 /// Whether a session ended so that its account need not stay online until its lease expires.
 fn is_goodbye(state: ClientState, ended: &TransportError) -> bool {
     state == ClientState::Leaving || matches!(ended, TransportError::Closed { code: ErrorCode::None, .. })
+}
+
+fn close_after_refusal(session: &Session, failed: Failed) {
+    if let Some((code, reason)) = failed.verdict() {
+        session.subscriber.link.close(code, &reason);
+    }
 }
 
 fn close_after_panic(session: &Session, joined: Result<(), tokio::task::JoinError>) {

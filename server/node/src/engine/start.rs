@@ -19,7 +19,7 @@ use rove_core::cluster::life::Life;
 use rove_core::cluster::membership::MemberMap;
 use rove_core::cluster::placement::DIRECTORY;
 use rove_core::directory::{DirectoryError, DirectoryRead as _, OutboxRow};
-use rove_core::node::{self as core, Found, GATES_AT_ONCE, Now, ROUNDS};
+use rove_core::node::{self as core, Found, GATES_AT_ONCE, LogRound, Now, ROUNDS};
 use rove_core::raft::{ReplicaConfig, member_of};
 use rove_core::thin::Holding;
 use rove_protocol::ids::{NodeId, PartitionId};
@@ -251,7 +251,7 @@ fn run(
     let (reports, reported) = mpsc::channel(room_for_reports(appliers));
     let turns = Arc::new(Turns::new(reports));
     let fetcher = reads.fetcher(&turns, &stats);
-    let (log_rounds, mut to_log) = mpsc::channel(ROUNDS);
+    let (log_rounds, to_log) = mpsc::channel(ROUNDS);
     let (state_rounds, to_state): (Vec<_>, Vec<_>) = (0..appliers).map(|_| mpsc::channel(ROUNDS)).unzip();
     let (directory_work, to_directory) = mpsc::channel(ROUNDS);
     let (flushes, to_flush) = bounded(1);
@@ -269,11 +269,7 @@ fn run(
         Writers { log: log_rounds, log_reader, state: state_rounds, directory: directory_work, flusher: flushes };
     let supervisor = &mut runner.supervisor;
 
-    let (of, log_of, synced_of, out) = (Arc::clone(&shared), Arc::clone(&log), Arc::clone(&synced), Arc::clone(&turns));
-    let on = runtime.clone();
-    supervisor.spawn(Stage::Pipeline, "log-writer", move || {
-        log_writer::run(&of, &log_of, &synced_of, &mut to_log, &out, &on)
-    })?;
+    start_log_writer(supervisor, &shared, &log, &synced, to_log, &turns, runtime)?;
 
     directory_checker::start(supervisor, files.clone())?;
     let snapshots = Snapshots {
@@ -312,8 +308,7 @@ fn run(
     let out = Arc::clone(&turns);
     supervisor.spawn(Stage::Pipeline, "flusher", move || flusher.run(&to_flush, &out))?;
 
-    let (of, end) = (Arc::clone(&shared), supervisor.end());
-    supervisor.spawn(Stage::Helper, "watermark", move || watermark_writer::run(&of, &synced, &end))?;
+    start_watermark_writer(supervisor, Arc::clone(&shared), synced)?;
 
     let driver = Driver {
         shared,
@@ -334,6 +329,34 @@ fn run(
     let inputs = Inputs { peers: mail.events, reads: to_read, handovers: to_hand_over, snapshots: snapshots.events };
     supervisor.spawn_on(runtime, Stage::Pipeline, "replicas", ReplicaTask::new(turns, driver, inputs).run(config.tick));
     Ok((node, runner))
+}
+
+fn start_log_writer(
+    supervisor: &mut Supervisor,
+    shared: &Arc<Shared>,
+    log: &Arc<RaftLog>,
+    synced: &Arc<SyncedLogs>,
+    mut rounds: mpsc::Receiver<LogRound>,
+    turns: &Arc<Turns>,
+    runtime: &Handle,
+) -> Result<(), StartError> {
+    let shared = Arc::clone(shared);
+    let log = Arc::clone(log);
+    let synced = Arc::clone(synced);
+    let turns = Arc::clone(turns);
+    let runtime = runtime.clone();
+    supervisor.spawn(Stage::Pipeline, "log-writer", move || {
+        log_writer::run(&shared, &log, &synced, &mut rounds, &turns, &runtime)
+    })
+}
+
+fn start_watermark_writer(
+    supervisor: &mut Supervisor,
+    shared: Arc<Shared>,
+    synced: Arc<SyncedLogs>,
+) -> Result<(), StartError> {
+    let end = supervisor.end();
+    supervisor.spawn(Stage::Helper, "watermark", move || watermark_writer::run(&shared, &synced, &end))
 }
 
 fn start_appliers(

@@ -198,6 +198,20 @@ fn fresh() -> [u8; 16] {
     bytes
 }
 
+/// Returns the registration of a device that wants no pushes.
+fn no_push() -> RegisterPush {
+    RegisterPush {
+        service: PushService::None,
+        address: String::new(),
+        key: bytes::Bytes::new(),
+        auth: bytes::Bytes::new(),
+        app: String::new(),
+        sandbox: false,
+        preview: false,
+        quiet: None,
+    }
+}
+
 /// Returns the only part of a first commit.
 fn whole_commit(conversation: ConversationId) -> CommitPart {
     let info = CommitInfo::new(0, fresh(), true, Vec::new().into(), bytes::Bytes::new());
@@ -293,17 +307,7 @@ impl Cast {
             Method::NewTokens => NewTokens::default().encode_body(),
             Method::SetProfile => SetProfile::default().encode_body(),
             Method::GetProfiles => GetProfiles { accounts: vec![AccountRef { account }].into() }.encode_body(),
-            Method::RegisterPush => RegisterPush {
-                service: PushService::None,
-                address: String::new(),
-                key: bytes::Bytes::new(),
-                auth: bytes::Bytes::new(),
-                app: String::new(),
-                sandbox: false,
-                preview: false,
-                quiet: None,
-            }
-            .encode_body(),
+            Method::RegisterPush => no_push().encode_body(),
             new => panic!("{new} has no entry: add its body here, and what it needs in `Call::needs`"),
         }
     }

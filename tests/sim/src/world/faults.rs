@@ -29,14 +29,7 @@ impl World {
                 self.nemesis.worsen(fault, &mut self.network.conditions, &mut self.rng);
                 self.queue.after(lasts, WorldEvent::Cure(Cure::Conditions(fault)));
             }
-            Fault::Partition | Fault::OneWay | Fault::Bridge => {
-                let id = match self.slow_leader() {
-                    Some(leader) if self.rng.chance(700) => leader,
-                    _ => id,
-                };
-                let name = self.nemesis.block(fault, id, &nodes, &mut self.network, &mut self.rng);
-                self.queue.after(lasts, WorldEvent::Cure(Cure::Unblock(name)));
-            }
+            Fault::Partition | Fault::OneWay | Fault::Bridge => self.block_links(fault, id, &nodes, lasts),
             Fault::LinkCut => {
                 let other = self.rng.pick(&nodes).unwrap_or(id);
                 if self.network.cut(id, other) {
@@ -140,6 +133,16 @@ impl World {
             self.fired.count(fault);
         }
         self.restart_later(id);
+    }
+
+    /// Blocks links around `id`, or often around a slow leader if there is one.
+    fn block_links(&mut self, fault: Fault, id: NodeId, nodes: &[NodeId], lasts: u64) {
+        let id = match self.slow_leader() {
+            Some(leader) if self.rng.chance(700) => leader,
+            _ => id,
+        };
+        let name = self.nemesis.block(fault, id, nodes, &mut self.network, &mut self.rng);
+        self.queue.after(lasts, WorldEvent::Cure(Cure::Unblock(name)));
     }
 
     fn cut_all_power(&mut self, nodes: Vec<NodeId>) {
