@@ -55,7 +55,7 @@ verify_sources() {
         check "test of the check of circles" "$(python)" -B scripts/checks/circles_test.py
         check "layers of the cores" "$(python)" -B scripts/checks/layers.py
         check "test of the check of layers" "$(python)" -B scripts/checks/layers_test.py
-        check "layers of the web chat" "$(python)" -B scripts/checks/web_layers.py
+        check "layers of the web chat, and imports between npm packages" "$(python)" -B scripts/checks/web_layers.py
         check "test of the check of its layers" "$(python)" -B scripts/checks/web_layers_test.py
         check "test of the roaming benchmark" "$(python)" -B benches/roaming/model_test.py
         check "test of the failover benchmark" "$(python)" -B benches/failover/gaps_test.py

@@ -10,6 +10,21 @@ process.chdir(fileURLToPath(new URL(".", import.meta.url)));
 const { build } = createRequire(new URL("../web/package.json", import.meta.url))("esbuild");
 const types = "dist/types";
 
+/** Returns the names and the paths of the entry points that a package offers as source. */
+function sourcesOf(folder) {
+  const { name, exports } = JSON.parse(readFileSync(`${folder}/package.json`, "utf8"));
+  return Object.entries(exports)
+    .filter(([, targets]) => targets["rove-source"])
+    .map(([entry, targets]) => [name + entry.slice(1), `${folder}/${targets["rove-source"]}`]);
+}
+
+/** An app has neither `rove-client` nor `rove-react`, so this package contains their parts. */
+const bundled = Object.fromEntries([
+  ["rove-client", "./src/client.ts"],
+  ...sourcesOf("../web"),
+  ...sourcesOf("../react"),
+]);
+
 rmSync("dist", { recursive: true, force: true });
 await build({
   entryPoints: ["src/index.ts"],
@@ -17,7 +32,7 @@ await build({
   bundle: true,
   format: "esm",
   target: "es2022",
-  alias: { "#files": "./src/files.ts", "#platform": "./src/platform.ts", "rove-client": "./src/client.ts" },
+  alias: { "#files": "./src/files.ts", "#platform": "./src/platform.ts", ...bundled },
   external: ["react", "react-native"],
   tsconfigRaw: {},
 });
@@ -25,11 +40,12 @@ cpSync("../c/include", "dist/include", { recursive: true });
 
 execFileSync("../web/node_modules/.bin/tsc", ["--project", "tsconfig.types.json"], { stdio: "inherit" });
 cpSync("../c/calls.d.ts", `${types}/c/calls.d.ts`);
-// The declarations of the hooks name `rove-client`, which an app does not have.
 for (const name of readdirSync(types, { recursive: true }).filter((name) => name.endsWith(".d.ts"))) {
   const file = join(types, name);
-  const client = relative(dirname(file), `${types}/react-native/src/client.ts`).replaceAll("\\", "/");
-  writeFileSync(file, readFileSync(file, "utf8").replaceAll('"rove-client"', `"./${client}"`));
+  // The declarations lie in `types` as their sources do in client-lib/.
+  const pathOf = (entry) => relative(dirname(file), join(types, "react-native", bundled[entry])).replaceAll("\\", "/");
+  const withPaths = (quoted, entry) => (entry in bundled ? `"./${pathOf(entry)}"` : quoted);
+  writeFileSync(file, readFileSync(file, "utf8").replace(/"(rove-[\w/-]+)"/g, withPaths));
 }
 // The classes take one more form of files here. test/jsi/ uses it, and tsc checks that.
 for (const file of [`${types}/web/src/client.d.ts`, `${types}/web/src/conversation.d.ts`]) {

@@ -28,6 +28,7 @@ const banner = { js: "/*! Contains @moq/qmux and @moq/web-socket-stream (MIT OR 
 const thumbhash = { js: "/*! Contains thumbhash (MIT, Copyright (c) 2023 Evan Wallace). */" };
 await Promise.all([
   build({ ...common, entryPoints: ["src/index.ts"], outfile: "dist/browser.js", banner: thumbhash }),
+  build({ ...common, entryPoints: ["src/models/index.ts"], outfile: "dist/models.js" }),
   build({ ...common, entryPoints: ["src/browser/service-worker.ts"], outfile: "dist/service-worker.js" }),
   build({ ...common, entryPoints: ["src/browser/worker.ts"], outfile: "dist/worker.js", banner, minify: true }),
   build({

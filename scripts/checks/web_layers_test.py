@@ -3,7 +3,7 @@
 
 import unittest
 
-from web_layers import faults
+from web_layers import faults, private_imports
 
 
 class WebLayers(unittest.TestCase):
@@ -20,6 +20,18 @@ class WebLayers(unittest.TestCase):
 
     def test_a_new_folder_needs_a_layer(self) -> None:
         self.assertIn("is in no layer", next(faults({"polls/a.ts": ""})))
+
+    def test_another_package_is_imported_only_through_its_exports(self) -> None:
+        packages = {"lib/kit": ("kit", [".", "./models"]), "lib/kit-native": ("kit-native", ["."])}
+        allowed = {
+            **dict.fromkeys(("kit", "kit/models", "./own.ts", "../../c/calls.d.ts", "react/jsx-runtime"), True),
+            **dict.fromkeys(("kit/src/a.ts", "../../kit/src/a.ts", "../node_modules/kit/dist/a.js"), False),
+        }
+        for path, is_allowed in allowed.items():
+            for code in ('import type { A } from "%s";', 'export * from "%s";', 'import("%s")', 'require("%s")'):
+                with self.subTest(code % path):
+                    found = list(private_imports({"lib/kit-native/src/a.ts": code % path}, packages))
+                    self.assertEqual(len(found), 0 if is_allowed else 1)
 
 
 if __name__ == "__main__":

@@ -5,7 +5,7 @@
 
 import { signal } from "@preact/signals";
 import type { ComponentChild, FunctionComponent } from "preact";
-import type { Conversation, ConversationSummary, DraftSubject, EncryptionNotice, FileInfo } from "rove-client";
+import type { ConversationSummary, EncryptionNotice, FileInfo } from "rove-client";
 import type { HistoryNote, KeyWarning, Loss, OpenGroup, TimelineItem } from "rove-client";
 import { t } from "./base/language.ts";
 import type { Copy } from "./state/copies.ts";
@@ -50,7 +50,6 @@ export interface Extras {
   keepDrafts: () => void;
   loadMethods: () => Promise<void>;
   renewPush: () => Promise<void>;
-  sendEdit: (to: Conversation, edit: DraftSubject, known: TimelineItem | undefined, text: string) => Promise<void>;
   showCamera: (use: (photo: File) => void) => void;
   showJoin: (link: string) => void;
   showOpenGroup: (group: OpenGroup) => void;

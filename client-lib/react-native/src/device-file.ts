@@ -1,4 +1,4 @@
-import type { OutgoingFile } from "../../web/src/file-types.ts";
+import type { OutgoingFile } from "rove-client/portable";
 
 /** A file on the device, as the pickers of pictures and documents return it. */
 export interface DeviceFile extends Omit<OutgoingFile, "data" | "name"> {

@@ -1,12 +1,9 @@
 // The calls about files in React Native. The native library reads, encrypts and saves them by their
 // paths, so their contents pass through JavaScript only if the app asks for that.
 
+import type { Consent, FileInfo, FileUrl, OutgoingFile, Progress } from "rove-client/portable";
+import { type ArgsOf, type Caller, RoveError, bars, damaged, unreadable } from "rove-client/porting";
 import type { Calls, NewFile, NewPicture } from "../../c/calls.d.ts";
-import type { Caller } from "../../web/src/caller.ts";
-import { RoveError, damaged, unreadable } from "../../web/src/error.ts";
-import { bars } from "../../web/src/files/waveform.ts";
-import type { ArgsOf } from "../../web/src/port.ts";
-import type { Consent, FileInfo, FileUrl, OutgoingFile, Progress } from "../../web/src/types.ts";
 import type { DeviceFile } from "./device-file.ts";
 import { type Base64, toBase64 } from "./json.ts";
 import { nameIn, pathOf, uriOf } from "./uri.ts";

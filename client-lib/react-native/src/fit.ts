@@ -1,8 +1,8 @@
 // Lets the compiler check that the C API serves the classes of client-lib/web, which are typed for
 // the wasm. It has no code.
 
+import type * as Wasm from "rove-client/porting";
 import type * as C from "../../c/calls.d.ts";
-import type * as Wasm from "../../web/src/calls.ts";
 
 /** The calls behind `#files`, those for tabs, and Web Push. */
 type OnlyWasm =

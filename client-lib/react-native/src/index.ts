@@ -1,3 +1,3 @@
 export * from "./client.ts";
-export * from "../../react/src/hooks/index.ts";
+export * from "rove-react/hooks";
 export * from "./notifications.ts";

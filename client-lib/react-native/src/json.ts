@@ -1,6 +1,6 @@
 // The JSON of the C API; `client-lib/c/src/json.rs` is the other half.
 
-import { RoveError } from "../../web/src/error.ts";
+import { RoveError } from "rove-client/porting";
 
 /** Bytes in JSON. */
 export interface Base64 {

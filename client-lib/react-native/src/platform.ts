@@ -1,10 +1,7 @@
 // The library in React Native. Each port is a client of the C API.
 
-import type { LogInOptions } from "../../web/src/client.ts";
-import { RoveError } from "../../web/src/error.ts";
-import type { Files, Options } from "../../web/src/open.ts";
-import type { Port } from "../../web/src/port.ts";
-import { Turns } from "../../web/src/turns.ts";
+import type { LogInOptions, Options } from "rove-client/portable";
+import { type Files, type Port, RoveError, Turns } from "rove-client/porting";
 import { decode, encode } from "./json.ts";
 import NativeRove, { type Spec } from "./NativeRove.ts";
 import { pathOf } from "./uri.ts";

@@ -3,7 +3,7 @@
 import type { TimelineItem } from "rove-client";
 import { report } from "../actions/blocking.tsx";
 import { t } from "../base/language.ts";
-import { draftOf } from "../composer/draft.ts";
+import { editorOf } from "../composer/editor.ts";
 import type { Chat, Pane } from "../content/model.ts";
 import { useNewest } from "../content/newest.ts";
 import { isLink } from "../files/attachments.tsx";
@@ -35,7 +35,7 @@ export function showMessageMenu(event: Event, chat: Chat, pane: Pane, item: Time
   );
   const canPost = chat.canPost.value;
   const choice = (icon: "reply" | "edit", label: string) =>
-    canPost && { icon, label, run: () => draftOf(chat, pane).choose(item, icon) };
+    canPost && { icon, label, run: () => editorOf(chat, pane).model.actions[icon](item) };
   const reply = choice("reply", t("Reply"));
   const mayChange = !position || !summary.value.settings.isPreserved;
   const edit = isMine && mayChange && choice("edit", files.length > 0 ? t("Edit caption") : t("Edit"));

@@ -3,7 +3,7 @@ import { useId, useMemo } from "preact/hooks";
 import type { Replies, TimelineItem } from "rove-client";
 import { formatPercent, formatFull, formatMoment, formatTime } from "../base/format.ts";
 import { plural, t } from "../base/language.ts";
-import { draftOf } from "../composer/draft.ts";
+import { editorOf } from "../composer/editor.ts";
 import { Caution } from "../content/caution.tsx";
 import { type Pane, useChat } from "../content/model.ts";
 import { RichText, isForMe, summarize } from "../content/text.tsx";
@@ -150,7 +150,7 @@ function Tools({ item, pane, openMenu }: { item: TimelineItem; pane: Pane; openM
             icon="reply"
             label={t("Reply")}
             tabIndex={-1}
-            onClick={() => draftOf(chat, pane).choose(item, "reply")}
+            onClick={() => editorOf(chat, pane).model.actions.reply(item)}
           />
           {!pane.root && (
             <IconButton

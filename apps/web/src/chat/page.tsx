@@ -18,7 +18,7 @@ import { Timeline } from "./timeline.tsx";
 
 declare module "../later.tsx" {
   interface Extras {
-    Unfinished: typeof import("../composer/subject.tsx").Unfinished;
+    Unfinished: typeof import("../composer/edits.tsx").Unfinished;
   }
 }
 
@@ -62,7 +62,7 @@ export function ChatPage({ id }: { id: string }) {
 
 function Conversation() {
   const chat = useChat();
-  const pane = useMemo(() => new Pane(), []);
+  const pane = useMemo(() => new Pane(chat), []);
   const summary = chat.summary.value;
   const { standing, asking } = summary;
   useTitle("page", titleOf(summary));

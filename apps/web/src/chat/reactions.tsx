@@ -1,4 +1,5 @@
 import type { TimelineItem } from "rove-client";
+import { toggledReactions } from "rove-client/models";
 import { listOf } from "../base/format.ts";
 import { formatNumber, t } from "../base/language.ts";
 import { type Chat, useChat } from "../content/model.ts";
@@ -11,19 +12,17 @@ export function pickReaction(event: Event, chat: Chat, item: TimelineItem): void
   showPicker(event, t("React"), (emoji) => toggleReaction(chat, item, emoji));
 }
 
-export function toggleReaction(
-  { conversation, canPost }: Chat,
-  { id, reactions }: TimelineItem,
-  text: string,
-): Promise<boolean> {
-  const mine = reactions.filter(({ account }) => account === client.account).map((reaction) => reaction.text);
-  // The client can only remove all reactions of the account, so the others are sent again.
-  const others = canPost.value ? mine.filter((other) => other !== text) : [];
-  const posts = mine.includes(text) ? ["", ...others] : [text];
-  return attempt(Promise.all(posts.map(async (post) => (await conversation.react(id, post)).posted())), undefined, {
-    forbidden: t("You may not react here now."),
-    bodyTooLarge: t("The reaction is too long."),
-  });
+export function toggleReaction({ conversation, canPost }: Chat, item: TimelineItem, text: string): Promise<boolean> {
+  // A user who may not post can only remove reactions.
+  const posts = toggledReactions(item, client.account, text).slice(0, canPost.value ? undefined : 1);
+  return attempt(
+    Promise.all(posts.map(async (post) => (await conversation.react(item.id, post)).posted())),
+    undefined,
+    {
+      forbidden: t("You may not react here now."),
+      bodyTooLarge: t("The reaction is too long."),
+    },
+  );
 }
 
 export function Reactions({ item }: { item: TimelineItem }) {

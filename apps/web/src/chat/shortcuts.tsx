@@ -2,7 +2,6 @@
 
 import { useEffect, useLayoutEffect, useMemo } from "preact/hooks";
 import { t } from "../base/language.ts";
-import { attempt } from "../state/errors.ts";
 import { route } from "../state/route.ts";
 import { IconButton } from "../ui/basics.tsx";
 import { followEnds } from "./ends.ts";
@@ -18,7 +17,7 @@ export function Shortcuts({ viewport }: { viewport: Viewport }) {
   useEffect(() => followEnds(viewport), []);
   const { chat, pane } = viewport;
   const isAway = viewport.isAway.value;
-  const hasSkipped = reader.hasSkipped.value && !!viewport.unread.value;
+  const hasSkipped = pane.hasUnseen.value && !!viewport.unread.value;
   const unread = pane.root ? 0 : chat.summary.value.unread;
   const mentions = pane.root ? [] : reader.mentions.value;
   const mention = mentions.find(({ thread }) => (thread ? thread !== route.value.thread : isAway || hasSkipped));
@@ -56,7 +55,7 @@ export function Shortcuts({ viewport }: { viewport: Viewport }) {
             icon="checks"
             class="mark-all"
             label={t("Mark as read")}
-            onClick={() => void attempt(reader.markAll())}
+            onClick={pane.timeline.actions.markRead}
           />
         )}
       </div>

@@ -1,7 +1,7 @@
 // Keeps the timeline of a lively chat short. The browser's work for a new message grows with the
 // number of rows: 1,000 rows cost several times as much as 50.
 
-import { effect } from "@preact/signals";
+import { effect, untracked } from "@preact/signals";
 import type { Viewport } from "./viewport.ts";
 
 /** 150 rows: more than two screens of the tallest window, which would load them again at once. */
@@ -13,7 +13,8 @@ const STAY_MS = 5_000;
  * Opens the feed again with its newest items while the user stays at the end of a long timeline.
  * Scrolling loads the others from the store. Returns a function that stops.
  */
-export function keepShort({ pane, isAway, unread, origin }: Viewport): () => void {
+export function keepShort(viewport: Viewport): () => void {
+  const { pane, isAway, unread } = viewport;
   let sinceMs: number | undefined;
   return effect(() => {
     if (pane.root || isAway.value || pane.items.value.length <= MOST_ROWS) return void (sinceMs = undefined);
@@ -21,7 +22,7 @@ export function keepShort({ pane, isAway, unread, origin }: Viewport): () => voi
     if (unread.value || performance.now() - sinceMs < STAY_MS || isInUse()) return;
     sinceMs = undefined;
     // This is the end, unless unread messages arrive meanwhile.
-    origin.value = { target: "new" };
+    untracked(() => viewport.open("new"));
   });
 }
 

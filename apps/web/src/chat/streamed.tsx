@@ -6,27 +6,22 @@ import { t } from "../base/language.ts";
 import { announce } from "../base/notices.tsx";
 import { type Pane, useChat } from "../content/model.ts";
 import { RichText } from "../content/text.tsx";
-import { attempt } from "../state/errors.ts";
-import { useFeed } from "../state/hooks.ts";
 import { Avatar, hueOf } from "../ui/basics.tsx";
 
 export function Streamed({ pane }: { pane: Pane }) {
-  const { conversation } = useChat();
-  const { items = [] } = useFeed(() => conversation.streamedMessages(), []);
-  const here = items.filter(({ thread }) => thread === pane.root);
   return (
     <>
-      {here.map((message) => (
-        <Unfinished key={message.id} message={message} />
+      {pane.streamed.value.map((message) => (
+        <Unfinished key={message.id} message={message} onStop={() => pane.timeline.actions.stop(message)} />
       ))}
     </>
   );
 }
 
 /** A screen reader tells of the beginning, and reads the text when the timeline has all of it. */
-function Unfinished({ message }: { message: StreamedMessage }) {
-  const { conversation, isGroup } = useChat();
-  const { id, author, authorName, isStopping } = message;
+function Unfinished({ message, onStop }: { message: StreamedMessage; onStop: () => void }) {
+  const { isGroup } = useChat();
+  const { author, authorName, isStopping } = message;
   useLayoutEffect(() => {
     if (authorName) announce(t("{name} is writing…", { name: authorName }));
   }, [!authorName]);
@@ -48,7 +43,7 @@ function Unfinished({ message }: { message: StreamedMessage }) {
             </div>
           </div>
         </div>
-        <button class="link" aria-disabled={isStopping} onClick={() => void attempt(conversation.stopStreamed(id))}>
+        <button class="link" aria-disabled={isStopping} onClick={onStop}>
           {isStopping ? t("Stopping…") : t("Stop the answer")}
         </button>
       </div>

@@ -5,9 +5,9 @@ import { useLayoutEffect, useMemo, useRef } from "preact/hooks";
 import type { TimelineItem } from "rove-client";
 import { daysAgo, formatDay } from "../base/format.ts";
 import { t } from "../base/language.ts";
+import { editorOf } from "../composer/editor.ts";
 import { type Pane, useChat } from "../content/model.ts";
 import { Later } from "../later.tsx";
-import { useFeed } from "../state/hooks.ts";
 import { route } from "../state/route.ts";
 import { storeRecoveries } from "../state/session.ts";
 import { moveFocus } from "../ui/menu.tsx";
@@ -22,38 +22,26 @@ declare module "../later.tsx" {
   }
 }
 
-/** The number of messages around the target of a jump: a few screens on each side. */
-const AROUND = 100;
-
 /** 5 minutes: after a longer pause, a message shows its author again. */
 const RUN_MS = 300_000;
 
 export function Timeline({ pane }: { pane: Pane }) {
   const chat = useChat();
-  const { conversation } = chat;
   const { root } = pane;
   const place = route.value;
   const at = place.thread === root ? place.at : undefined;
   const viewport = useMemo(() => new Viewport(chat, pane, at), []);
-  const origin = viewport.origin.value;
-  const { items = [], feed } = useFeed(() => {
-    const { target } = origin;
-    if (target === "new" || target === viewport.unread.peek()) return conversation.unreadTimeline(root);
-    if (root) return conversation.thread(root);
-    return typeof target === "number" ? conversation.timelineAt(target, AROUND) : conversation.timeline();
-  }, [origin, storeRecoveries.value]);
-  pane.items.value = items;
+  const items = pane.items.value;
+  const list = pane.timeline.store.get();
+  const isNewest = list.isLoaded && !list.hasNewer;
 
   const element = useRef<HTMLDivElement>(null);
   const line = viewport.line.value;
+  useLayoutEffect(() => viewport.start(), [storeRecoveries.value]);
   useLayoutEffect(() => viewport.attach(element.current!), []);
   useLayoutEffect(() => void (at && viewport.jump(at)), [place]);
-  useLayoutEffect(() => {
-    if (!pane.sent.value) return;
-    viewport.line.value = undefined;
-    viewport.jump("end");
-  }, [pane.sent.value]);
-  useLayoutEffect(() => viewport.update(feed), [items, line]);
+  useLayoutEffect(() => editorOf(chat, pane).model.onNewMessage(() => viewport.showSent()), []);
+  useLayoutEffect(() => viewport.update(list), [items, line]);
 
   const byPosition = new Map(items.map((item) => [item.position, item]));
   const firstNew = firstFrom(items, line);
@@ -86,11 +74,11 @@ export function Timeline({ pane }: { pane: Pane }) {
               </Fragment>
             );
           })}
-          {feed?.isNewest && <Later isOptional show={({ Streamed }) => <Streamed pane={pane} />} />}
+          {isNewest && <Later isOptional show={({ Streamed }) => <Streamed pane={pane} />} />}
         </div>
       </div>
       <Later isOptional show={({ Shortcuts }) => <Shortcuts viewport={viewport} />} />
-      <Later isOptional show={({ Arrivals }) => <Arrivals pane={pane} items={items} isNewest={!!feed?.isNewest} />} />
+      <Later isOptional show={({ Arrivals }) => <Arrivals pane={pane} items={items} isNewest={isNewest} />} />
     </div>
   );
 }

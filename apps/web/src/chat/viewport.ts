@@ -1,7 +1,8 @@
 // Loads messages and jumps by the scroll position of a timeline, and notes what the user has seen.
 
 import { computed, signal } from "@preact/signals";
-import type { Feed, TimelineItem } from "rove-client";
+import type { TimelineItem } from "rove-client";
+import type { Sight, TimelineStart, TimelineState } from "rove-client/models";
 import type { Chat, Pane } from "../content/model.ts";
 import { isInFront } from "../state/attention.ts";
 import { hasOverlay } from "../ui/dialog.tsx";
@@ -23,13 +24,6 @@ interface Bookmark {
  * end too, and counts like scrolling there.
  */
 export type Target = number | "new" | "end" | "skip";
-
-/** The positions on the screen, and whether the user has scrolled there from the last ones. */
-export interface Sight {
-  first: number;
-  last: number;
-  isScrolled?: boolean;
-}
 
 /** The places of the timelines that the user has left before their end, while the page is open. */
 const bookmarks = new Map<string, Bookmark>();
@@ -59,17 +53,16 @@ export class Viewport {
   });
   /** The position of the line "New". It stays while the messages below it are read. */
   readonly line = signal<number>();
-  /** Where the feed is opened. Each new object opens another feed. */
-  readonly origin = signal<{ target: Target }>({ target: "new" });
   /** True once the user has scrolled or jumped. */
   hasMoved = false;
   #target?: Target | Bookmark;
+  /** Where the list was opened last. */
+  #origin: Target;
   #scroller!: Scroller;
-  #feed?: Feed<TimelineItem>;
-  /** The feed that a jump replaces. */
-  #stale?: Feed<TimelineItem>;
-  /** The edge of the feed at the last request for more. An edge is requested once. */
-  #requested: { older?: string; newer?: string } = {};
+  /** The list that was drawn last. */
+  #list: TimelineState;
+  /** The `jumps` of the list that a jump replaces. */
+  #stale: number;
   /** The position up to which newer messages may push others off the screen. */
   #passed = 0;
   /** The scroll position after the last change. Any other one comes from the user. */
@@ -88,7 +81,9 @@ export class Viewport {
     // The read position of a long thread moves only near its end.
     if (bookmark && unread && bookmark.position > unread && !pane.root) bookmark = undefined;
     this.#target = at ?? bookmark ?? (unread ? "new" : pane.root ? "end" : undefined);
-    this.origin.value = { target: at ?? bookmark?.position ?? "new" };
+    this.#origin = at ?? bookmark?.position ?? "new";
+    this.#list = pane.timeline.store.get();
+    this.#stale = this.#list.jumps;
     if (unread) this.#pass(unread - 1);
   }
 
@@ -100,10 +95,26 @@ export class Viewport {
     return this.#scroller.element;
   }
 
+  /** Loads the list. Returns a function that stops. */
+  start(): () => void {
+    return this.pane.timeline.start(this.#startAt(this.#origin));
+  }
+
+  /** Loads the list again at another place, and does not scroll. */
+  open(origin: Target): void {
+    this.#origin = origin;
+    this.pane.timeline.jump(this.#startAt(origin));
+  }
+
+  #startAt(origin: Target): TimelineStart {
+    if (origin === "new" || origin === this.unread.peek()) return "unread";
+    return typeof origin === "number" ? origin : "newest";
+  }
+
   /** Starts to watch the scrolling element. Returns a function that stops. */
   attach(element: HTMLElement): () => void {
     this.#scroller = new Scroller(element);
-    const update = () => this.update(this.#feed);
+    const update = () => this.update(this.#list);
     const observer = new ResizeObserver(update);
     observer.observe(element);
     observer.observe(element.firstElementChild!);
@@ -113,28 +124,33 @@ export class Viewport {
   }
 
   jump(target: Target): void {
-    const feed = this.#feed;
+    const { isLoaded, hasNewer, jumps } = this.#list;
     this.#target = target;
     this.hasMoved = true;
-    if (feed && !(typeof target === "number" ? this.#covers(target) : target !== "new" && feed.isNewest)) {
-      this.#stale = feed;
-      this.origin.value = { target };
+    if (isLoaded && !(typeof target === "number" ? this.#covers(target) : target !== "new" && !hasNewer)) {
+      this.#stale = jumps;
+      this.open(target);
     }
-    this.update(feed);
+    this.update(this.#list);
+  }
+
+  /** Shows the end, where the message that the user has sent will be. */
+  showSent(): void {
+    this.line.value = undefined;
+    this.jump("end");
   }
 
   /** Call it after each drawing. */
-  update(feed?: Feed<TimelineItem>): void {
-    if (feed !== this.#feed) this.#requested = {};
-    this.#feed = feed;
-    if (!feed) return;
+  update(list: TimelineState): void {
+    this.#list = list;
+    if (!list.isLoaded) return;
     const target = this.#target;
     const follows = this.#scroller.isAtEnd;
     // A drawing can come between the scrolling and its event.
     const isScrolled = this.element.scrollTop > this.#top;
-    this.#scroller.restore(feed.isNewest);
+    this.#scroller.restore(!list.hasNewer);
     if (follows && !target) this.#holdUnseen();
-    const isReached = !!target && feed !== this.#stale && this.#reach(target, feed);
+    const isReached = !!target && list.jumps !== this.#stale && this.#reach(target);
     if (isReached) this.#target = undefined;
     this.#react(isReached ? target !== "new" : isScrolled, isReached ? target === "skip" : isScrolled);
   }
@@ -142,7 +158,7 @@ export class Viewport {
   #onScroll(): void {
     if (this.element.scrollTop === this.#top) return;
     this.#scroller.onScroll();
-    if (this.#feed !== this.#stale) this.#target = undefined;
+    if (this.#list.jumps !== this.#stale) this.#target = undefined;
     this.hasMoved = true;
     this.#react(true, true);
   }
@@ -152,7 +168,7 @@ export class Viewport {
     const { read } = this.chat.summary.peek();
     // Another window or device has read this far.
     if (read > this.#seen && !this.pane.root) this.#pass(read);
-    const position = firstFrom(this.pane.items.peek(), this.#passed + 1)?.position;
+    const position = firstFrom(this.#list.items, this.#passed + 1)?.position;
     const row = position && this.#rowAt(position);
     if (!row || row.offsetTop >= this.element.scrollTop) return;
     this.#scroller.show(row, LINE_PX);
@@ -163,43 +179,44 @@ export class Viewport {
     this.#passed = Math.max(this.#passed, position);
   }
 
-  /** Returns whether the feed has the place of a position, even if no item is there. */
+  /** Returns whether the list has the place of a position, even if no item is there. */
   #covers(position: number): boolean {
-    const positions = this.pane.items.peek().flatMap((item) => item.position ?? []);
+    const positions = this.#list.items.flatMap((item) => item.position ?? []);
     return positions[0]! <= position && position <= positions.at(-1)!;
   }
 
-  #reach(target: Target | Bookmark, feed: Feed<TimelineItem>): boolean {
+  #reach(target: Target | Bookmark): boolean {
+    const { items, hasNewer } = this.#list;
     if (typeof target === "string") {
       const line = target === "new" && this.element.querySelector<HTMLElement>(".divider.new");
       if (line) this.#scroller.show(line);
       else this.#scroller.showEnd();
       // The key End gives the focus to the timeline until its last message is there.
-      if (target === "skip" && feed.isNewest && this.element === document.activeElement) {
+      if (target === "skip" && !hasNewer && this.element === document.activeElement) {
         this.#scroller.visibleRows().at(-1)?.focus({ preventScroll: true });
       }
-      return target === "new" && this.line.peek() ? !!line : feed.isNewest;
+      return target === "new" && this.line.peek() ? !!line : !hasNewer;
     }
     const isBookmark = typeof target === "object";
     const position = isBookmark ? target.position : target;
     // A thread begins with its newest replies.
-    if (this.pane.root && position < (feed.items[0]?.position ?? 0)) return (this.#load(feed, "older", 500), false);
+    if (this.pane.root && position < (items[0]?.position ?? 0)) return (this.pane.timeline.load("older", 500), false);
     const row = (isBookmark || this.#covers(position)) && this.#rowAt(position);
     if (row) this.#scroller.show(row, isBookmark ? target.offset : undefined);
     if (row && !isBookmark) row.focus({ preventScroll: true });
     // The message of a bookmark may have disappeared since.
-    return isBookmark ? feed.items.length > 0 : !!row;
+    return isBookmark ? items.length > 0 : !!row;
   }
 
   /** Returns the first row at or after a position. */
   #rowAt(least: number): HTMLElement | null | undefined {
-    const item = this.pane.items.peek().find(({ position = 0 }) => position >= least);
+    const item = this.#list.items.find(({ position = 0 }) => position >= least);
     return item && this.element.querySelector<HTMLElement>(`[data-item="${CSS.escape(item.id)}"]`);
   }
 
   /** Notes the first visible message, for the floating date and for the user's return. */
   #notePlace(row?: HTMLElement): void {
-    const item = row && this.pane.items.peek().find(({ id }) => id === row.dataset.item);
+    const item = row && this.#list.items.find(({ id }) => id === row.dataset.item);
     if (!item) return;
     const isAway = this.isAway.peek();
     const offset = row.offsetTop - this.element.scrollTop;
@@ -211,22 +228,21 @@ export class Viewport {
 
   /** `isChosen` is true if the user has asked for this place. */
   #react(isChosen: boolean, isScrolled: boolean): void {
-    const feed = this.#feed;
-    if (!feed) return;
+    const { items, isLoaded, hasNewer } = this.#list;
+    if (!isLoaded) return;
     const { scrollTop, clientHeight } = this.element;
     const rows = this.#scroller.visibleRows();
     this.#top = scrollTop;
-    this.isAway.value = !this.#scroller.isAtEnd || !feed.isNewest;
+    this.isAway.value = !this.#scroller.isAtEnd || hasNewer;
     this.#notePlace(rows[0]);
-    if (this.#scroller.isNear("older")) this.#load(feed, "older");
-    if (this.#scroller.isNear("newer") && !feed.isNewest) this.#load(feed, "newer");
+    for (const end of ["older", "newer"] as const) if (this.#scroller.isNear(end)) this.pane.timeline.load(end);
 
     // The mere top of a row shows no text.
     const ids = rows.map(
       (row) =>
         row.offsetTop + Math.min(row.offsetHeight, clientHeight / 2) <= scrollTop + clientHeight && row.dataset.item,
     );
-    const shown = this.pane.items.peek().filter(({ id, position }) => position && ids.includes(id));
+    const shown = items.filter(({ id, position }) => position && ids.includes(id));
     const last = shown.at(-1)?.position;
     if (last && isChosen) this.#pass(last);
     if (!last || !this.isWatched.peek()) return void (this.sight.value = undefined);
@@ -235,13 +251,5 @@ export class Viewport {
       setTimeout(() => this.#pass(last), GLANCE_MS);
     }
     this.sight.value = { first: shown[0]!.position!, last, isScrolled };
-  }
-
-  #load(feed: Feed<TimelineItem>, edge: "older" | "newer", count?: number): void {
-    const item = feed.items.at(edge === "older" ? 0 : -1);
-    if (!item || (edge === "older" && !feed.hasOlder) || this.#requested[edge] === item.id) return;
-    this.#requested[edge] = item.id;
-    // Without a connection it fails, and the next scrolling tries again.
-    feed[edge](count).catch(() => (this.#requested[edge] = undefined));
   }
 }

@@ -12,7 +12,7 @@ import { ignore } from "../state/errors.ts";
 import { route } from "../state/route.ts";
 import { IconButton } from "../ui/basics.tsx";
 import { touch } from "../ui/files.ts";
-import { EMOJI_NAME, Editor } from "./editor.ts";
+import { EMOJI_NAME, type Editor, editorOf } from "./editor.ts";
 import { replace } from "./field.ts";
 import type { Style } from "./styles.ts";
 
@@ -22,7 +22,7 @@ declare module "../later.tsx" {
     Context: typeof import("./context.tsx").Context;
     Recorder: typeof import("../files/recorder.tsx").Recorder;
     TrayView: typeof import("../files/tray-view.tsx").TrayView;
-    editLast: typeof import("./subject.tsx").editLast;
+    editLast: typeof import("./edits.tsx").editLast;
     offerMentions: typeof import("../content/completion.tsx").offerMentions;
     showStyles: typeof import("./styles.ts").showStyles;
     toggleStyle: typeof import("./styles.ts").toggleStyle;
@@ -33,32 +33,31 @@ const SHORTCUTS: Record<string, Style> = { b: "bold", i: "italic" };
 
 export function Composer({ pane }: { pane: Pane }) {
   const chat = useChat();
-  const editor = useMemo(() => new Editor(chat, pane), []);
-  const { draft, isEdit } = editor;
-  const { tray } = draft;
-  useLayoutEffect(() => chat.summary.subscribe(({ drafts }) => draft.follow(drafts)), []);
+  const editor = editorOf(chat, pane);
+  const { model, tray } = editor;
+  // The first drawing has the draft already.
+  useMemo(() => model.draft.follow(chat.summary.peek().drafts), []);
+  useLayoutEffect(() => pane.items.subscribe((items) => model.setTimeline(items)), []);
+  useLayoutEffect(() => model.start(chat), []);
+  const isEdit = editor.state.value.mode === "edit";
   const field = useRef<HTMLTextAreaElement>(null!);
+  const refocus = () => touch.matches || field.current?.focus();
   const [recorder, setRecorder] = useState<Pick<Extras, "Recorder">>();
   function endRecording(file: Attached | undefined, sends: boolean) {
     setRecorder(undefined);
     if (file) tray.add([file]);
-    if (file && sends) editor.sendMessage();
+    if (file && sends) model.sendMessage();
   }
   return (
     <>
       {!isEdit && <DropZone tray={tray} />}
       <div class="composer">
-        <Later isOptional show={({ Context }) => <Context editor={editor} />} />
-        {!isEdit && (
-          <Later
-            isOptional
-            show={({ TrayView }) => <TrayView tray={tray} onChange={() => touch.matches || field.current?.focus()} />}
-          />
-        )}
+        <Later isOptional show={({ Context }) => <Context pane={pane} onCancel={refocus} />} />
+        {!isEdit && <Later isOptional show={({ TrayView }) => <TrayView tray={tray} onChange={refocus} />} />}
         {recorder ? (
           <recorder.Recorder onEnd={endRecording} />
         ) : (
-          <Input editor={editor} field={field} onRecord={() => withExtras(setRecorder)} />
+          <Input editor={editor} pane={pane} field={field} onRecord={() => withExtras(setRecorder)} />
         )}
       </div>
     </>
@@ -67,14 +66,18 @@ export function Composer({ pane }: { pane: Pane }) {
 
 interface InputProps {
   editor: Editor;
+  pane: Pane;
   field: RefObject<HTMLTextAreaElement>;
   onRecord(): void;
 }
 
-function Input({ editor, field, onRecord }: InputProps) {
-  const { chat, pane, draft, text, isEdit } = editor;
-  const { tray } = draft;
-  const isEmpty = !text && !editor.isCaption;
+function Input({ editor, pane, field, onRecord }: InputProps) {
+  const chat = useChat();
+  const { model, state, tray } = editor;
+  const { setText, send, cancel } = model.actions;
+  const { text, isCaption, isFormatted, canSend } = state.value;
+  const isEdit = state.value.mode === "edit";
+  const isEmpty = !text && !isCaption;
   useField(field, editor);
 
   const insert = (piece: string, from?: number, to?: number) => replace(field.current, piece, from, to);
@@ -84,8 +87,7 @@ function Input({ editor, field, onRecord }: InputProps) {
   const late = extras.value;
   const before = text.slice(0, list.caret);
   const offer =
-    late?.offerMentions(chat, pane, before) ??
-    (editor.isFormatted ? emoji.loaded.value?.offerEmoji(before) : undefined);
+    late?.offerMentions(chat, pane, before) ?? (isFormatted ? emoji.loaded.value?.offerEmoji(before) : undefined);
   const closeList = () => setList({ caret: 0, selected: 0 });
   const choose = (choice: Choice) => (insert(choice.insert, offer!.start, list.caret), choice.onPick?.(), closeList());
 
@@ -109,11 +111,12 @@ function Input({ editor, field, onRecord }: InputProps) {
         Escape: closeList,
       }[key];
     }
-    if (key === "Enter" && !shiftKey && !touch.matches) return () => editor.submit();
-    if (key === "Escape" && (isEdit || draft.content.value.reply)) return () => editor.cancel();
+    if (key === "Enter" && !shiftKey && !touch.matches) return send;
     // The last key may not be drawn yet.
-    const editsLast = key === "ArrowUp" && !event.altKey && !editor.text && !editor.isCaption && !editor.isEdit;
-    return editsLast ? () => withExtras((it) => it.editLast(editor)) : undefined;
+    const now = state.peek();
+    if (key === "Escape" && now.mode !== "new") return cancel;
+    const editsLast = key === "ArrowUp" && !event.altKey && !now.text && !now.isCaption && now.mode !== "edit";
+    return editsLast ? () => withExtras((it) => it.editLast(chat, pane)) : undefined;
   }
   function onKeyDown(event: KeyboardEvent) {
     const action = actionOf(event);
@@ -121,19 +124,19 @@ function Input({ editor, field, onRecord }: InputProps) {
   }
   function onInput({ data }: InputEvent) {
     const { value, selectionStart: caret } = field.current;
-    editor.type(value);
+    setText(value);
     setList({ caret, selected: 0 });
-    if (editor.isFormatted) expandName(field.current, data);
+    if (state.peek().isFormatted) expandName(field.current, data);
   }
   function onPaste(event: ClipboardEvent) {
     const files = isEdit ? [] : pastedFiles(event.clipboardData);
     if (files.length > 0) (event.preventDefault(), tray.add(files));
-    else editor.paste(event.clipboardData?.getData("text") ?? "");
+    else model.paste(event.clipboardData?.getData("text") ?? "");
   }
 
   // The second half of a double click on "Send" must not switch on the microphone.
   const record = ({ detail }: MouseEvent) => detail < 2 && onRecord();
-  const label = editor.isCaption ? t("Caption") : pane.root ? t("Reply in thread") : t("Message");
+  const label = isCaption ? t("Caption") : pane.root ? t("Reply in thread") : t("Message");
   return (
     <div class="input">
       {late && offer && <late.Completions id={listId} offer={offer} {...list} onPick={choose} />}
@@ -167,8 +170,8 @@ function Input({ editor, field, onRecord }: InputProps) {
         <IconButton
           icon={isEdit ? "check" : "send"}
           label={t("Send")}
-          class={text.trim() || editor.isCaption ? "primary" : ""}
-          onClick={() => (field.current.focus(), editor.submit())}
+          class={canSend ? "primary" : ""}
+          onClick={() => (field.current.focus(), send())}
         />
       )}
     </div>
@@ -188,17 +191,18 @@ function expandName(field: HTMLTextAreaElement, typed: string | null): void {
 }
 
 /** Handles the focus, the height and the input method of the field. */
-function useField(field: RefObject<HTMLTextAreaElement>, { chat, pane, draft, text }: Editor): void {
+function useField(field: RefObject<HTMLTextAreaElement>, { model, state, thread }: Editor): void {
+  const { text, subject, choices } = state.value;
   const isNew = useRef(true);
   useLayoutEffect(() => {
     // A field that is drawn late takes no keys from a search or from the thread of the address.
     const { activeElement } = document;
     const isTyping =
       activeElement instanceof HTMLInputElement && activeElement.type === "search" && activeElement.value;
-    const yields = isNew.current && (isTyping || route.peek().thread !== pane.root);
+    const yields = isNew.current && (isTyping || route.peek().thread !== thread);
     isNew.current = false;
-    if (!yields && (draft.item || !touch.matches)) field.current.focus();
-  }, [draft.choices.value]);
+    if (!yields && (subject || !touch.matches)) field.current.focus();
+  }, [choices]);
 
   useLayoutEffect(() => {
     const { style } = field.current;
@@ -207,11 +211,11 @@ function useField(field: RefObject<HTMLTextAreaElement>, { chat, pane, draft, te
   }, [text]);
 
   useLayoutEffect(() => {
-    field.current.addEventListener("compositionstart", () => (draft.isComposing = true));
-    field.current.addEventListener("compositionend", () => ((draft.isComposing = false), draft.change({})));
-    return () => {
-      draft.isComposing = false;
-      chat.conversation.setTyping(false);
-    };
+    // A new text in the field would break off the word that an input method composes.
+    let release: (() => void) | undefined;
+    const end = () => (release = void release?.());
+    field.current.addEventListener("compositionstart", () => (release ??= model.draft.hold()));
+    field.current.addEventListener("compositionend", end);
+    return end;
   }, []);
 }

@@ -1,18 +1,15 @@
-// Saves the drafts of this tab in the client's store, which merges them with those of other tabs.
+// Keeps the writing of a page that closes.
 //
-// A page that closes cannot wait for that store. So it leaves its unsaved writing in
+// Such a page cannot wait for the client's store. So it leaves its unsaved writing in
 // `localStorage`, and another tab or the next visit saves it.
 
-import { effect } from "@preact/signals";
 import type { Conversation, RoveError, SavedDraft, TimelineItem } from "rove-client";
+import type { Outgoing } from "rove-client/models";
 import { use } from "../actions/actions.tsx";
-import { attempt, ignore } from "../state/errors.ts";
+import { ignore } from "../state/errors.ts";
 import { LOGGED_IN, UNSAVED, client } from "../state/session.ts";
-import { Draft, type Sending, drafts } from "./draft.ts";
+import { Editor, editors, followStore } from "./editor.ts";
 import { keepTrays } from "./tray-store.ts";
-
-/** 400 ms: a few keys, so that not every key writes to the store. */
-const SAVE_MS = 400;
 
 /** 200: several screens of messages. */
 const RECENT_ITEMS = 200;
@@ -24,46 +21,15 @@ interface Unsaved {
   readonly conversation: string;
   /** The last stored version, and the later ones. The store may have any of them. */
   readonly versions: readonly SavedDraft[];
-  readonly sending: readonly Sending[];
+  readonly sending: readonly Outgoing[];
 }
 
-const saves = new Map<Draft, Promise<void>>();
-/** The drafts whose last save has failed. The user is told once, and each change tries again. */
-const failed = new Set<Draft>();
 /** The entries that this page has left. */
 let left: Unsaved[] = [];
 let isKeeping = false;
-let timer: ReturnType<typeof setTimeout> | undefined;
-
-const isUnsaved = (draft: Draft) => draft.content.value !== draft.base;
-
-async function saveNow(draft: Draft): Promise<void> {
-  const version = (draft.saving = draft.content.peek());
-  const updating = client.updateDraft(draft.conversation, version, draft.base);
-  if (!failed.has(draft)) void attempt(updating);
-  const merged = await updating.catch(ignore);
-  draft.saving = undefined;
-  if (!merged) return void failed.add(draft);
-  failed.delete(draft);
-  draft.base = version;
-  draft.follow([merged]);
-  if (isUnsaved(draft)) timer ??= setTimeout(saveAll, SAVE_MS);
-}
-
-/** Saves the changes of a draft, unless a save of it is under way. */
-export function save(draft: Draft): Promise<void> {
-  if (isUnsaved(draft) && !saves.has(draft))
-    saves.set(
-      draft,
-      saveNow(draft).finally(() => saves.delete(draft)),
-    );
-  return saves.get(draft) ?? Promise.resolve();
-}
 
 function saveAll(): void {
-  clearTimeout(timer);
-  timer = undefined;
-  for (const draft of drafts.peek().filter(isUnsaved)) void save(draft);
+  for (const { model } of editors.peek()) void model.draft.save();
 }
 
 function readUnsaved(): Unsaved[] {
@@ -81,15 +47,15 @@ function removeUnsaved(entries: readonly Unsaved[]): void {
 }
 
 function leaveUnsaved(): void {
-  left = drafts
+  left = editors
     .peek()
-    .filter((draft) => isUnsaved(draft) || draft.sending.size > 0)
-    .map(({ conversation, base, saving = base, content, sending }) => ({
+    .filter(({ model, state }) => !model.draft.isSaved || state.peek().isSending)
+    .map(({ conversation, model, state }) => ({
       id: crypto.randomUUID(),
       account: client.account,
       conversation,
-      versions: [...new Set([base, saving, content.peek()])],
-      sending: [...sending],
+      versions: model.draft.versions,
+      sending: state.peek().outgoing.map(({ content, after, text }) => ({ content, after, text })),
     }));
   if (left.length > 0 && localStorage[LOGGED_IN]) localStorage[UNSAVED] = JSON.stringify([...readUnsaved(), ...left]);
 }
@@ -107,7 +73,7 @@ export async function recentItems(conversation: Conversation, thread?: number): 
 }
 
 /** Returns whether the client has stored a message or an edit, although its page got no answer. */
-function wasStored(conversation: string, { content: { edit, thread }, text, after = 0 }: Sending): Promise<boolean> {
+function wasStored(conversation: string, { content: { edit, thread }, text, after = 0 }: Outgoing): Promise<boolean> {
   return use(client.conversation(conversation), async (open) => {
     const own = (await recentItems(open, thread)).filter((item) => item.isMine && item.text === text);
     return own.some(({ id, position = Infinity }) => (edit ? id === edit.id : position > after));
@@ -115,7 +81,7 @@ function wasStored(conversation: string, { content: { edit, thread }, text, afte
 }
 
 async function recover({ conversation, versions, sending }: Unsaved): Promise<void> {
-  const draft = Draft.of(conversation, versions[0]!.thread);
+  const { draft } = Editor.of(conversation, versions[0]!.thread).model;
   try {
     for (const [at, version] of versions.slice(1).entries())
       draft.follow([await client.updateDraft(conversation, version, versions[at])]);
@@ -140,26 +106,10 @@ async function recoverAll(): Promise<void> {
   await recovering.catch(console.error);
 }
 
-/** Lets the drafts follow the store, once it has the writing of the last page. */
-function followStore(): void {
-  if (!Draft.isStoreBehind) return;
-  Draft.isStoreBehind = false;
-  for (const draft of drafts.peek())
-    use(client.conversation(draft.conversation), async (open) => draft.follow((await open.summary()).drafts)).catch(
-      ignore,
-    );
-}
-
 /** Keeps the drafts and their files from now on. */
 export function keepDrafts(): void {
   if (isKeeping) return;
   isKeeping = true;
-  effect(() => {
-    const unsaved = drafts.value.filter(isUnsaved);
-    // Other tabs must not keep a text that was sent. The timer lets the message be stored first.
-    if (unsaved.some(({ sending }) => sending.size > 0)) setTimeout(saveAll);
-    else if (unsaved.length > 0) timer ??= setTimeout(saveAll, SAVE_MS);
-  });
   for (const type of ["focusout", "blur", "visibilitychange"]) addEventListener(type, saveAll);
   addEventListener("pagehide", leaveUnsaved);
   // A page that returns from the browser's cache still has its drafts.

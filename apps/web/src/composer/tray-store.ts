@@ -6,7 +6,7 @@ import { batch, effect } from "@preact/signals";
 import type { Attached } from "../files/tray.ts";
 import { ignore } from "../state/errors.ts";
 import { LOGGED_IN, TRAYS, client } from "../state/session.ts";
-import { Draft, drafts } from "./draft.ts";
+import { Editor, editors } from "./editor.ts";
 
 /** Limit of the stored files of all trays. 256 MiB must not fill the quota of the messages. */
 const STORED_BYTES = 256 << 20;
@@ -64,7 +64,7 @@ function watch(sender: string): void {
 
 /** Returns the files of all trays, also those that are being prepared. */
 function attached() {
-  return drafts.value.flatMap(({ conversation, empty: { thread }, tray }) =>
+  return editors.value.flatMap(({ conversation, thread, tray }) =>
     [{ files: tray.files.value, asFiles: tray.asFiles.value }, ...tray.preparations.value].flatMap(
       ({ files, asFiles }, index) => files.map((file) => ({ conversation, thread, file, asFiles, isSent: index > 0 })),
     ),
@@ -107,7 +107,7 @@ async function read(): Promise<void> {
   const isTaken = ({ sender }: Stored) => sender !== own && held.some(({ name }) => name === sender);
   for (const { sender } of all.filter(isTaken)) watch(sender!);
   const records = all.filter((record) => !foreign.includes(record) && !isTaken(record));
-  const trayOf = ({ conversation, thread }: Stored) => Draft.of(conversation, thread).tray;
+  const trayOf = ({ conversation, thread }: Stored) => Editor.of(conversation, thread).tray;
   batch(() => {
     for (const old of known.values()) {
       if (records.some(({ id }) => id === old.id)) continue;
@@ -116,9 +116,10 @@ async function read(): Promise<void> {
     }
     for (const record of records) {
       const old = [...known.values()].find(({ id }) => id === record.id);
-      const [{ files, asFiles }, { file }] = [trayOf(record), old ?? record];
+      const { model, asFiles } = trayOf(record);
+      const { file } = old ?? record;
       known.set(file, { ...record, file });
-      if (!old) files.value = [...files.value, file];
+      if (!old) model.actions.attach([file]);
       if (old?.asFiles !== record.asFiles) asFiles.value = record.asFiles;
     }
   });

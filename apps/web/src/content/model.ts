@@ -1,14 +1,16 @@
 // The state of the open conversation, for all its components.
 
-import { type Signal, computed, signal } from "@preact/signals";
+import { type ReadonlySignal, type Signal, computed, signal } from "@preact/signals";
 import { createContext } from "preact";
 import { useContext } from "preact/hooks";
-import type { Conversation, ConversationSummary, Member, Person, TimelineItem } from "rove-client";
+import type { Conversation, ConversationSummary, Member, Person } from "rove-client";
+import { TimelineModel, type TimelineState } from "rove-client/models";
 import { hasKeys } from "../state/encryption.ts";
 import { ignore } from "../state/errors.ts";
 import { follow } from "../state/hooks.ts";
+import { bind } from "../state/models.ts";
 import { type Focus, addressOf, go } from "../state/route.ts";
-import { connection } from "../state/session.ts";
+import { client, connection } from "../state/session.ts";
 
 /** Messages read the computed signals, so that a saved draft or a key of a member draws none. */
 export class Chat {
@@ -20,8 +22,6 @@ export class Chat {
   /** True while the first page of members is on its way. */
   readonly awaitsMembers = signal(false);
   readonly isGroup: boolean;
-  /** Resolves when the client has all that the composers have sent. */
-  sent = Promise.resolve();
 
   readonly isEncrypted = computed(() => this.summary.value.isEncrypted);
   readonly canPost = computed(() => {
@@ -70,18 +70,27 @@ export class Chat {
 
   close(): void {
     this.#stop();
-    void this.sent.then(() => this.conversation.close());
+    this.conversation.close();
   }
 }
 
 /** What a timeline and its composer share. A conversation has one pane, and each thread another. */
 export class Pane {
-  /** Counts the messages that the composer has sent. The timeline then shows its end. */
-  readonly sent = signal(0);
-  readonly items = signal<readonly TimelineItem[]>([]);
+  readonly timeline: TimelineModel;
+  readonly #state: ReadonlySignal<TimelineState>;
+  // Each part has its own signal, so that a piece of a streamed message draws no item.
+  readonly items = computed(() => this.#state.value.items);
+  readonly streamed = computed(() => this.#state.value.streamed);
+  readonly hasUnseen = computed(() => this.#state.value.hasUnseen);
 
   /** `root` is the position of the thread's first message. */
-  constructor(readonly root?: number) {}
+  constructor(
+    { conversation }: Chat,
+    readonly root?: number,
+  ) {
+    this.timeline = new TimelineModel({ client, conversation, thread: root });
+    this.#state = bind(this.timeline.store);
+  }
 }
 
 export const ChatContext = createContext<Chat>(null!);

@@ -3,7 +3,7 @@
 import { useMemo, useState } from "preact/hooks";
 import type { Consent, Loss, LossReason, UnsentKind } from "rove-client";
 import { plural, t } from "../base/language.ts";
-import { drafts } from "../composer/draft.ts";
+import { editors } from "../composer/editor.ts";
 import { hasKeys } from "../state/encryption.ts";
 import type { Explanations } from "../state/errors.ts";
 import { useLoad } from "../state/hooks.ts";
@@ -76,7 +76,7 @@ export function useSaving() {
   const first = useLoad(() => saving, []).value;
   const [later, setLater] = useState<Loss>();
   const loss = later ?? first;
-  const files = drafts.value.flatMap(({ tray }) => tray.files.value.map(({ name }) => name)).join(", ");
+  const files = editors.value.flatMap(({ tray }) => tray.files.value.map(({ name }) => name)).join(", ");
   const isSaved = loss && !loss.reason && hasKeys.value;
   return {
     view: (

@@ -1,7 +1,6 @@
 // Prepares the files of a tray, asks about their locations, and sends them.
 
-import type { OutgoingFile, Post, RoveError, SendFilesOptions } from "rove-client";
-import { use } from "../actions/actions.tsx";
+import type { Conversation, OutgoingFile, Post, RoveError, SendFilesOptions } from "rove-client";
 import { t } from "../base/language.ts";
 import { client } from "../state/session.ts";
 import { confirm } from "../ui/dialog.tsx";
@@ -47,7 +46,7 @@ function askAboutLocation(files: OutgoingFile[], controller: AbortController, se
 /** Prepares and sends files. If the user has to be asked first, it fails with an `AbortError`. */
 export async function sendPrepared(
   { files, asFiles, share, controller }: Preparation,
-  conversation: string,
+  conversation: Conversation,
   options: SendFilesOptions,
   sendAgain: () => void,
 ): Promise<Post> {
@@ -55,10 +54,9 @@ export async function sendPrepared(
   const outgoing = askAboutLocation(await Promise.all(all), controller, sendAgain);
   const onProgress = (done: number, total: number) => void (share.value = done / (total || 1));
   const accept = outgoing.some((file) => accepted.has(file)) ? "location" : undefined;
-  // A recording can end after the user has left the conversation, which closes the page's handle.
-  return use(client.conversation(conversation), (target) =>
-    target.sendFiles(outgoing, { ...options, accept, signal: controller.signal, onProgress }),
-  ).catch(explainChange);
+  return conversation
+    .sendFiles(outgoing, { ...options, accept, signal: controller.signal, onProgress })
+    .catch(explainChange);
 }
 
 function explainChange(error: RoveError): never {

@@ -61,4 +61,4 @@ export { sendPrepared } from "../files/preparing.ts";
 export { watch } from "../state/copies.ts";
 export { keepDrafts } from "../composer/draft-store.ts";
 export { Context } from "../composer/context.tsx";
-export { Unfinished, editLast, sendEdit } from "../composer/subject.tsx";
+export { Unfinished, editLast } from "../composer/edits.tsx";

@@ -72,10 +72,11 @@ function Frame({ title, extra, children }: Parent & { title: string; extra?: Com
 }
 
 function Thread({ root }: { root: number }) {
-  const { conversation, canPost, isEncrypted } = useChat();
-  const pane = useMemo(() => new Pane(root), []);
+  const chat = useChat();
+  const { conversation, canPost, isEncrypted } = chat;
+  const pane = useMemo(() => new Pane(chat, root), []);
   // A reply makes its author a follower, so the state is loaded again after the server has it.
-  const isSent = useChat().summary.value.queued === 0;
+  const isSent = chat.summary.value.queued === 0;
   const { value: follows, reload } = useLoad(() => conversation.followsThread(root), [isSent]);
   const toggle = () => attempt(conversation.followThread(root, !follows).then(reload));
   const button = follows !== undefined && (

@@ -82,11 +82,16 @@ export async function attempt(action: Promise<unknown>, success?: string, specia
     if (success) toast(success);
     return true;
   } catch (error) {
-    const { kind, name } = error as Omit<RoveError, "name"> & Error;
-    // An `AbortError` means that the user has cancelled the action.
-    if (!["closed", "loggedOut"].includes(kind) && name !== "AbortError") toast(describe(error, special));
+    showError(error, special);
     return false;
   }
+}
+
+/** Shows the error of an action of the user. */
+export function showError(error: unknown, special?: Explanations): void {
+  const { kind, name } = error as Omit<RoveError, "name"> & Error;
+  // An `AbortError` means that the user has cancelled the action.
+  if (!["closed", "loggedOut"].includes(kind) && name !== "AbortError") toast(describe(error, special));
 }
 
 /** Drops the error of a call that the user has not asked for, and that a later one replaces. */

@@ -2,8 +2,8 @@
 
 import { type ReactElement, useCallback, useState } from "react";
 import type { FileInfo } from "rove-client";
+import { toError } from "rove-client/models";
 import { useClient } from "../hooks/provider.ts";
-import { toError } from "../hooks/scope.ts";
 import { ErrorBar, Icon, usePictureUrl } from "./basics.tsx";
 import { WebLink } from "./rich-text.tsx";
 import { useTexts } from "./texts.tsx";

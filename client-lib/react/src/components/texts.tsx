@@ -2,7 +2,7 @@
 
 import { type ReactElement, type ReactNode, createContext, useContext, useMemo } from "react";
 import type { ErrorCode, TimelineItem } from "rove-client";
-import { hasKind } from "../hooks/scope.ts";
+import { hasKind } from "rove-client/models";
 
 const BYTE_UNITS = ["byte", "kilobyte", "megabyte", "gigabyte"];
 

@@ -2,8 +2,7 @@
 
 import { useEffect, useMemo } from "react";
 import type { Conversation } from "rove-client";
-import { type ComposerActions, ComposerModel, type ComposerState } from "./composer-model.ts";
-import { composerOf } from "./composers.ts";
+import { type ComposerActions, ComposerModel, type ComposerState, composerOf } from "rove-client/models";
 import { useClient } from "./provider.ts";
 import { useStore } from "./store.ts";
 

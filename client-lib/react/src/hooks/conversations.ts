@@ -2,9 +2,9 @@
 
 import { useCallback, useMemo, useState } from "react";
 import type { Client, Conversation, ConversationSummary, Filter, TotalUnread } from "rove-client";
+import { NONE, RETRY_MS, type Scope, hasKind, toError } from "rove-client/models";
 import { useClient } from "./provider.ts";
-import { RETRY_MS, type Scope, hasKind, toError } from "./scope.ts";
-import { type Follower, NONE, useFollower } from "./store.ts";
+import { type Follower, useFollower } from "./store.ts";
 
 /** 50: the conversations with which a list begins and by which it grows, several screens. */
 const PAGE = 50;

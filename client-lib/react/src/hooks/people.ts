@@ -2,9 +2,9 @@
 
 import { useCallback } from "react";
 import type { Account, Client, Conversation, Person, TimelineItem } from "rove-client";
+import { NONE, type Scope } from "rove-client/models";
 import { useClient } from "./provider.ts";
-import type { Scope } from "./scope.ts";
-import { type Follower, NONE, useFollower } from "./store.ts";
+import { type Follower, useFollower } from "./store.ts";
 
 /** Returns the members who are typing. */
 export function useTyping(conversation: Conversation | undefined): readonly Account[] {

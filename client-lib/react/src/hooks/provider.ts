@@ -2,8 +2,8 @@
 
 import { type ReactElement, type ReactNode, createContext, createElement } from "react";
 import { useCallback, useContext, useEffect, useMemo } from "react";
-import type { Client, ConnectionState, FetchToken, LogInOptions } from "rove-client";
-import { LOGGED_OUT, OPENING, SessionModel, type SessionState } from "./session-model.ts";
+import { Client, type ConnectionState, type FetchToken, type LogInOptions } from "rove-client";
+import { LOGGED_OUT, OPENING, SessionModel, type SessionState } from "rove-client/models";
 import { type Follower, useFollower, useStore } from "./store.ts";
 
 /** Lets the provider log in one of your backend's users, and close the client afterwards. */
@@ -59,7 +59,9 @@ function useLogin({ server, userId, fetchToken, options }: RoveProviderProps): {
   const optionsJson = JSON.stringify(options ?? {});
   const model = useMemo(() => {
     if (server === undefined || !userId) return new SessionModel(undefined);
-    return new SessionModel({ server, userId, options: JSON.parse(optionsJson) as LogInOptions });
+    return new SessionModel((token) =>
+      Client.logInAsUser(server, userId, token, JSON.parse(optionsJson) as LogInOptions),
+    );
   }, [server, userId, optionsJson]);
   useEffect(() => {
     model.fetchToken = fetchToken;

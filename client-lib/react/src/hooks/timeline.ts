@@ -2,10 +2,10 @@
 
 import { useEffect, useMemo } from "react";
 import type { Conversation } from "rove-client";
+import { type TimelineActions, TimelineModel, type TimelineStart, type TimelineState } from "rove-client/models";
 import { useComposerModel } from "./composer.ts";
 import { useClient } from "./provider.ts";
 import { useStore } from "./store.ts";
-import { type TimelineActions, TimelineModel, type TimelineStart, type TimelineState } from "./timeline-model.ts";
 
 export interface TimelineOptions {
   /** `unread` by default. Then scroll to `firstUnread`, and call `setVisible` and `loadNewer`. */

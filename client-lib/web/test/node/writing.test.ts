@@ -1,10 +1,10 @@
-// The composers of the web chat and of React follow the same rules as that of the client core.
+// The composer of the screen models follows the same rules as that of the client core.
 
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import type { SavedDraft } from "rove-client";
-import * as writing from "../../../client-lib/react/src/hooks/writing.ts";
+import * as writing from "../../src/models/writing.ts";
 
 interface ComposerCase {
   name: string;
@@ -13,7 +13,7 @@ interface ComposerCase {
   sent: unknown[];
 }
 
-const CASES = "../../client-lib/core/src/messages/composer/cases.json";
+const CASES = "../core/src/messages/composer/cases.json";
 
 /** Returns a draft as the cases write it: without empty fields. */
 function brief({ text, isVerbatim, reply, edit, editText }: SavedDraft): unknown {

@@ -1,6 +1,8 @@
 // The login of one user: opens the client, retries, and logs in again after a remote logout.
 
-import { Client, type FetchToken, type LogInOptions, type RoveError } from "rove-client";
+import type { Client } from "../client.ts";
+import type { RoveError } from "../error.ts";
+import type { FetchToken } from "../user-store.ts";
 import { handOverFiles } from "./composers.ts";
 import { finishPending } from "./pending.ts";
 import { Scope, hasKind, toError } from "./scope.ts";
@@ -21,24 +23,21 @@ export interface SessionState {
    * - `opening`: The login is under way. A server renders this state.
    * - `ready`: `client` is present. It may be offline: see `useConnection`.
    * - `failed`: `error` is the reason. Offer `retry`.
-   * - `loggedOut`: The provider has no user, or the app has logged the user out.
+   * - `loggedOut`: There is no user, or the app has logged the user out.
    */
   readonly status: "opening" | "ready" | "failed" | "loggedOut";
   readonly client: Client | undefined;
   /** A `RoveError`, or the error of `fetchToken`. */
   readonly error: Error | undefined;
-  /** True if the provider repeats the failed login by itself. */
+  /** True if the session repeats the failed login by itself. */
   readonly willRetry: boolean;
 }
 
 export const OPENING: SessionState = { status: "opening", client: undefined, error: undefined, willRetry: false };
 export const LOGGED_OUT: SessionState = { ...OPENING, status: "loggedOut" };
 
-export interface Login {
-  readonly server: string;
-  readonly userId: string;
-  readonly options: LogInOptions;
-}
+/** Calls `Client.logInAsUser` for one user. */
+export type LogIn = (fetchToken: FetchToken) => Promise<Client>;
 
 function isTemporary(error: Error): boolean {
   // The error of `fetchToken` has no kind. Most often, the app's backend was not reached.
@@ -67,18 +66,19 @@ export class SessionModel {
   readonly store: Store<SessionState>;
   /** The newest function of this user. A login that is under way never asks for another user. */
   fetchToken: FetchToken | undefined;
-  readonly #login: Login | undefined;
+  readonly #logIn: LogIn | undefined;
   #scope: Scope | undefined;
 
-  constructor(login: Login | undefined) {
-    this.#login = login;
-    this.store = new Store(login ? OPENING : LOGGED_OUT);
+  /** Without `logIn`, the session stays `loggedOut`. */
+  constructor(logIn: LogIn | undefined) {
+    this.#logIn = logIn;
+    this.store = new Store(logIn ? OPENING : LOGGED_OUT);
   }
 
   start(): void {
     this.#scope?.close();
     this.#scope = new Scope();
-    if (this.#login) void this.#run(this.#scope, this.#login);
+    if (this.#logIn) void this.#run(this.#scope, this.#logIn);
   }
 
   stop(): void {
@@ -94,15 +94,15 @@ export class SessionModel {
     this.start();
   };
 
-  async #run(scope: Scope, { server, userId, options }: Login): Promise<void> {
-    // StrictMode ends its first run of an effect at once. That run must not fetch a token.
+  async #run(scope: Scope, logIn: LogIn): Promise<void> {
+    // React's StrictMode ends its first run of an effect at once. That run must not fetch a token.
     await Promise.all(finishing);
     let pauseMs = 0;
     let earlier: Client | undefined;
     while (scope.isOpen) {
       let askedMs = 0;
       try {
-        const client = await Client.logInAsUser(server, userId, () => tokenInTime(scope, this.fetchToken!()), options);
+        const client = await logIn(() => tokenInTime(scope, this.fetchToken!()));
         if (earlier) handOverFiles(earlier, client);
         earlier = client;
         const logsInAgain = await this.#use(scope, client, () => (pauseMs = 0));

@@ -1,7 +1,8 @@
 // The composers of each client.
 
-import type { Client } from "rove-client";
-import { ComposerModel, type ComposerTarget } from "./composer-model.ts";
+import type { Client } from "../client.ts";
+import { ComposerModel } from "./composer.ts";
+import type { Target } from "./target.ts";
 
 /** Above 100 composers of a client, unused ones are evicted. A screen shows only a few. */
 const MAX_COMPOSERS = 100;
@@ -9,7 +10,8 @@ const MAX_COMPOSERS = 100;
 /** A composer outlives its components, so that attached files and failed posts are not lost. */
 const composers = new WeakMap<Client, Map<string, ComposerModel>>();
 
-export function composerOf(target: ComposerTarget): ComposerModel {
+/** Returns the model that all components of one conversation or thread share. */
+export function composerOf(target: Target): ComposerModel {
   const models = composers.get(target.client) ?? new Map<string, ComposerModel>();
   const key = `${target.conversation}/${target.thread ?? ""}`;
   const model = models.get(key) ?? new ComposerModel(target);

@@ -1,10 +1,11 @@
 // Actions of the user that must complete although their component is gone.
 
-import type { Client, Conversation } from "rove-client";
+import type { Client } from "../client.ts";
+import type { Conversation } from "../conversation.ts";
 
 const pending = new WeakMap<Client, Set<Promise<unknown>>>();
 
-/** Keeps the provider from closing the client until `work` has ended. */
+/** Keeps the session from closing the client until `work` has ended. */
 export function keepOpenFor<T>(client: Client, work: Promise<T>): Promise<T> {
   const works = pending.get(client) ?? new Set();
   const forget = (): void => void works.delete(work);

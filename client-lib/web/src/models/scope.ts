@@ -1,6 +1,7 @@
 // The lifetime of an effect, and the work that ends with it.
 
-import type { Feed, RoveError } from "rove-client";
+import type { RoveError } from "../error.ts";
+import type { Feed } from "../feed.ts";
 
 /** 1 s before the next attempt. The failed call has waited up to 20 s for a connection itself. */
 export const RETRY_MS = 1_000;

@@ -1,18 +1,29 @@
 // The state and the actions of a timeline.
 
-import type { Client, Conversation, Feed, Post, RoveError, StreamedMessage, TimelineItem } from "rove-client";
+import type { Client } from "../client.ts";
+import type { Conversation, Post } from "../conversation.ts";
+import type { RoveError } from "../error.ts";
+import type { Feed } from "../feed.ts";
+import type { StreamedMessage, TimelineItem } from "../types.ts";
 import { withConversation } from "./pending.ts";
+import { Reading, type Sight } from "./reading.ts";
 import { Scope, hasKind, toError } from "./scope.ts";
 import { NONE, Store } from "./store.ts";
 
 /** 50: the items with which a timeline begins and by which it grows, several screens. */
 const PAGE = 50;
 
+/** 100: the items around a position at which a timeline opens, a few screens on each side. */
+const AROUND = 100;
+
 /** 200 ms: the item of an ended answer comes a few milliseconds later, unless it was withdrawn. */
 const ITEM_WAIT_MS = 200;
 
-/** The place at which a timeline opens. Without an unread message, `unread` means `newest`. */
-export type TimelineStart = "unread" | "newest";
+/**
+ * The place at which a timeline opens. Without an unread message, `unread` means `newest`. A number
+ * is a position, which a thread ignores.
+ */
+export type TimelineStart = "unread" | "newest" | number;
 
 export interface TimelineState {
   /** Oldest first, with unsent messages at the end. Unchanged items stay the same objects. */
@@ -67,16 +78,10 @@ export interface TimelineActions {
   readonly clearError: () => void;
 }
 
-export interface TimelineSource {
+interface TimelineSource {
   readonly client: Client;
   readonly conversation: Conversation;
-  readonly thread: number | undefined;
-}
-
-/** The first and the last of some positions. */
-interface SeenRange {
-  readonly first: number;
-  readonly last: number;
+  readonly thread?: number;
 }
 
 const NOT_LOADED: TimelineState = {
@@ -92,24 +97,41 @@ const NOT_LOADED: TimelineState = {
   error: undefined,
 };
 
+function sightOf(items: readonly TimelineItem[]): Sight | undefined {
+  const positions = items.flatMap((item) => item.position ?? []);
+  return positions.length > 0 ? { first: Math.min(...positions), last: Math.max(...positions) } : undefined;
+}
+
+/**
+ * Returns the texts for `Conversation.react` that add a reaction of an account, or remove it. The
+ * client can only remove all reactions of the account, so the others are sent again.
+ */
+export function toggledReactions({ reactions }: TimelineItem, account: string, text: string): string[] {
+  const own = reactions.filter((reaction) => reaction.account === account).map((reaction) => reaction.text);
+  return own.includes(text) ? ["", ...own.filter((other) => other !== text)] : [text];
+}
+
 export class TimelineModel {
   readonly store: Store<TimelineState> = new Store(NOT_LOADED);
   readonly #source: TimelineSource | undefined;
   /** The scope of the feed, which each jump replaces. Absent while no component is mounted. */
   #feedScope: Scope | undefined;
   #feed: Feed<TimelineItem> | undefined;
-  readonly #loading = new Set<"older" | "newer">();
-  /** The positions through which the user has scrolled without a jump. */
-  #seen: SeenRange | undefined;
+  /** The id of the item beyond which each end is loading. */
+  #loading: { older?: string; newer?: string } = {};
+  readonly #reading = new Reading(
+    async (first, last) => !!(await this.#source?.conversation.markSeen(first, last, this.#source.thread)),
+    (hasUnseen) => this.store.update({ hasUnseen }),
+  );
   /** The newest streamed messages. The state may still have one that has ended. */
   #streamed: readonly StreamedMessage[] = NONE;
 
   readonly actions: TimelineActions = {
-    loadOlder: () => this.#load("older"),
-    loadNewer: () => this.#load("newer"),
-    showUnread: () => this.#jump("unread"),
-    showNewest: () => this.#jump("newest"),
-    setVisible: (items, hasFocus) => this.#setVisible(hasFocus ? items : NONE),
+    loadOlder: () => this.load("older"),
+    loadNewer: () => this.load("newer"),
+    showUnread: () => this.jump("unread"),
+    showNewest: () => this.jump("newest"),
+    setVisible: (items, hasFocus) => this.see(hasFocus ? sightOf(items) : undefined),
     markRead: () => this.#markRead(),
     react: (item, text) => this.#act((chat) => chat.react(item.id, text).then(this.#reportRefusal)),
     toggleReaction: (item, text) => this.#toggleReaction(item, text),
@@ -142,8 +164,46 @@ export class TimelineModel {
     scope.onClose(() => {
       this.#feedScope?.close();
       this.#feedScope = undefined;
+      this.#reading.see(undefined);
     });
     return scope.close;
+  }
+
+  /** Opens the list at another place. The old items stay until the new ones arrive. */
+  jump(start: TimelineStart): void {
+    if (!this.#source || !this.#feedScope) return;
+    this.actions.clearError();
+    this.#open(this.#source, start);
+  }
+
+  /** Adds items at one end, unless they are on their way. */
+  load(end: "older" | "newer", count: number = PAGE): void {
+    const feed = this.#feed;
+    const scope = this.#feedScope;
+    if (!feed || !scope || (end === "older" ? !feed.hasOlder : feed.isNewest)) return;
+    const loading = this.#loading;
+    const edge = feed.items[end === "older" ? 0 : feed.items.length - 1]?.id ?? "";
+    if (loading[end] === edge) return;
+    const setLoading = (id: string | undefined): void => {
+      loading[end] = id;
+      if (scope.isOpen) this.store.update({ isLoadingOlder: loading.older !== undefined });
+    };
+    const finish = (): void => {
+      if (loading[end] === edge) setLoading(undefined);
+    };
+    setLoading(edge);
+    scope.follow(
+      () => feed[end](count).then(finish),
+      (error) => {
+        this.#fail(error);
+        finish();
+      },
+    );
+  }
+
+  /** Like `setVisible`, for a view that knows how the user has moved. */
+  see(sight: Sight | undefined): void {
+    if (this.#feedScope) this.#reading.see(sight);
   }
 
   readonly #fail = (thrown: unknown): void => {
@@ -157,24 +217,18 @@ export class TimelineModel {
     });
   };
 
-  #jump(start: TimelineStart): void {
-    if (!this.#source || !this.#feedScope) return;
-    this.actions.clearError();
-    this.#open(this.#source, start);
-  }
-
   #open({ conversation, thread }: TimelineSource, start: TimelineStart): void {
     const scope = new Scope();
     const jumps = this.store.get().jumps + 1;
     const openFeed = (): Feed<TimelineItem> => {
       if (start === "unread") return conversation.unreadTimeline(thread, PAGE);
-      return thread === undefined ? conversation.timeline(PAGE) : conversation.thread(thread);
+      if (thread !== undefined) return conversation.thread(thread);
+      return start === "newest" ? conversation.timeline(PAGE) : conversation.timelineAt(start, AROUND);
     };
     this.#feedScope?.close();
     this.#feedScope = scope;
     this.#feed = undefined;
-    this.#seen = undefined;
-    this.#loading.clear();
+    this.#loading = {};
     this.store.update({ isLoadingOlder: false });
     scope.follow(() => {
       const feed = openFeed();
@@ -184,55 +238,8 @@ export class TimelineModel {
         const streamed = this.#streamed;
         this.store.update({ items, streamed, isLoaded: true, jumps, hasOlder, hasNewer: !isNewest, firstUnread });
         // A message on the screen may have been decrypted now.
-        if (this.store.get().hasUnseen) this.#markSeen();
+        if (this.store.get().hasUnseen) this.#reading.repeat();
       });
-    }, this.#fail);
-  }
-
-  #load(end: "older" | "newer"): void {
-    const feed = this.#feed;
-    const scope = this.#feedScope;
-    if (!feed || !scope || this.#loading.has(end) || (end === "older" ? !feed.hasOlder : feed.isNewest)) return;
-    const setLoading = (isLoading: boolean): void => {
-      if (!scope.isOpen) return;
-      if (isLoading) this.#loading.add(end);
-      else this.#loading.delete(end);
-      this.store.update({ isLoadingOlder: this.#loading.has("older") });
-    };
-    const loadPage = async (): Promise<void> => {
-      await feed[end](PAGE);
-      setLoading(false);
-    };
-    setLoading(true);
-    scope.follow(loadPage, (error) => {
-      this.#fail(error);
-      setLoading(false);
-    });
-  }
-
-  #setVisible(items: readonly TimelineItem[]): void {
-    const positions = items.flatMap((item) => item.position ?? []);
-    const before = this.#seen;
-    if (positions.length === 0) {
-      this.#seen = undefined;
-      return;
-    }
-    const top = Math.min(...positions);
-    const last = Math.max(...positions);
-    const first = before && before.first <= top && top <= before.last + 1 ? before.first : top;
-    if (first === before?.first && last === before.last) return;
-    this.#seen = { first, last };
-    this.#markSeen();
-  }
-
-  #markSeen(): void {
-    const range = this.#seen;
-    const source = this.#source;
-    if (!range || !source) return;
-    this.#feedScope?.follow(async () => {
-      if (range !== this.#seen) return;
-      const isRead = await source.conversation.markSeen(range.first, range.last, source.thread);
-      if (range === this.#seen) this.store.update({ hasUnseen: !isRead });
     }, this.#fail);
   }
 
@@ -247,12 +254,10 @@ export class TimelineModel {
     });
   }
 
-  #toggleReaction({ id, reactions }: TimelineItem, text: string): void {
-    const own = reactions.filter(({ account }) => account === this.#source?.client.account).map((it) => it.text);
-    // The client can only remove all reactions of the account, so the others are sent again.
-    const texts = own.includes(text) ? ["", ...own.filter((other) => other !== text)] : [text];
+  #toggleReaction(item: TimelineItem, text: string): void {
+    const texts = toggledReactions(item, this.#source?.client.account ?? "", text);
     this.#act(async (chat) => {
-      for (const each of texts) this.#reportRefusal(await chat.react(id, each));
+      for (const each of texts) this.#reportRefusal(await chat.react(item.id, each));
     });
   }
 

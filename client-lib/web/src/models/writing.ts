@@ -1,9 +1,9 @@
 // The changes of a draft, as `Composer` of the client core makes them.
 //
-// The core runs in a worker or on another thread, and a text field cannot wait for it. The web chat
-// imports this file too, and its `test/writing.test.ts` holds it to the cases of the core.
+// The core runs in a worker or on another thread, and a text field cannot wait for it.
+// `test/node/writing.test.ts` holds this file to the cases of the core.
 
-import type { DraftSubject, SavedDraft } from "rove-client";
+import type { DraftSubject, SavedDraft } from "../types.ts";
 
 export const NO_MESSAGE = { text: "", isVerbatim: false, reply: undefined };
 const NO_EDIT = { edit: undefined, editText: undefined };
