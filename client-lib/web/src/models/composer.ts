@@ -1,6 +1,7 @@
 // The state and the actions of the field in which a user writes. `writing.ts` has the rules for its
 // text, `draft.ts` saves that, and `sender.ts` stores what the user has sent.
 
+import type { Client } from "../client.ts";
 import type { Conversation } from "../conversation.ts";
 import type { RoveError } from "../error.ts";
 import type { ConversationSummary, RefusedEdit, Risk, SavedDraft, TimelineItem } from "../types.ts";
@@ -233,27 +234,27 @@ export class ComposerModel {
     const files = this.#files;
     const submission = writing.submitMessage(this.draft.value, files.length > 0);
     if (!this.target || !submission || this.#sender.outgoing.length >= MAX_OUTGOING) return;
-    const target = this.target;
+    const { client, conversation } = this.target;
     const content = submission.sent;
     const preparation = files.length > 0 ? (this.#setup.prepare ?? plainly)(files) : undefined;
-    // The indentation of a first line may belong to pasted code.
-    const typed = content.text.replace(/^\s*\n/, "");
-    const isFormatted = Promise.resolve(this.#pasted).then((hasMarks) => !hasMarks && !content.isVerbatim);
+    const outgoing: Outgoing = { content, preparation, after: this.#summary?.last?.position };
+    const finishing = Promise.resolve(this.#pasted).then((hasMarks) => {
+      if (hasMarks) outgoing.content = { ...content, isVerbatim: true };
+      // The indentation of a first line may belong to pasted code.
+      return this.#finish(content.text.replace(/^\s*\n/, ""), !outgoing.content.isVerbatim);
+    });
     this.#pasted = undefined;
     this.#files = NONE;
-    this.actions.clearError();
     this.#chat?.setTyping(false);
-    this.#queue(target, { content, preparation }, submission.rest, {
-      text: isFormatted.then((formatted) => this.#finish(typed, formatted)),
-      store: async (text) => {
-        const options = { replyTo: content.reply?.id, thread: content.thread, formatted: await isFormatted };
-        const send = (chat: Conversation) =>
-          preparation ? preparation.send(chat, { ...options, caption: text, accept }) : chat.send(text, options);
-        // A text needs the handle only for a moment, and saves the time to open another one.
-        const open = preparation ? undefined : this.#chat;
-        this.lastSent = (await (open ? send(open) : withConversation(target.client, target.conversation, send))).item;
-      },
+    this.#queue(client, outgoing, finishing, async (text) => {
+      const options = { replyTo: content.reply?.id, thread: content.thread, formatted: !outgoing.content.isVerbatim };
+      const send = (chat: Conversation) =>
+        preparation ? preparation.send(chat, { ...options, caption: text, accept }) : chat.send(text, options);
+      // A text needs the handle only for a moment, and saves the time to open another one.
+      const open = preparation ? undefined : this.#chat;
+      this.lastSent = (await (open ? send(open) : withConversation(client, conversation, send))).item;
     });
+    this.#leave(submission.rest);
     for (const listener of this.#messageListeners) listener();
   }
 
@@ -313,18 +314,16 @@ export class ComposerModel {
     if (!edit) return this.sendMessage(accept);
     const submission = writing.submitEdit(this.draft.value, isCaption, subject?.text);
     if (!this.target || !canSend || !submission) return;
-    this.actions.clearError();
-    if (!submission.sent) return this.draft.change(submission.rest);
     const { client, conversation } = this.target;
-    this.#queue(this.target, { content: submission.sent }, submission.rest, {
-      text: this.#finish(submission.sent.editText ?? "", isFormatted),
-      store: (text) =>
-        withConversation(client, conversation, async (chat) => {
-          const message = subject ?? (edit.position ? await chat.message(edit.position) : undefined);
-          await chat.edit(edit.id, text);
-          if (message?.delivery === "refused") await chat.retry(edit.id).catch(this.#fail);
-        }),
-    });
+    const { sent, rest } = submission;
+    const store = (text: string): Promise<void> =>
+      withConversation(client, conversation, async (chat) => {
+        const message = subject ?? (edit.position ? await chat.message(edit.position) : undefined);
+        await chat.edit(edit.id, text);
+        if (message?.delivery === "refused") await chat.retry(edit.id).catch(this.#fail);
+      });
+    if (sent) this.#queue(client, { content: sent }, this.#finish(sent.editText ?? "", isFormatted), store);
+    this.#leave(rest);
   }
 
   /** Returns the text that the client gets. */
@@ -333,18 +332,18 @@ export class ComposerModel {
     return isFormatted && this.#setup.shorthands ? this.#setup.shorthands.expand(text) : text;
   }
 
-  /** Gives a post to the sender, and leaves `rest` in the field. */
-  #queue(
-    { client }: Target,
-    post: Outgoing,
-    rest: SavedDraft,
-    { text, store }: { text: Promise<string>; store: (text: string) => Promise<void> },
-  ): void {
-    const outgoing: Outgoing = { ...post, after: this.#summary?.last?.position };
-    void keepOpenFor(
-      client,
-      this.#sender.add(outgoing, async () => store((outgoing.text = await text))),
-    );
+  /** Calls `store` when the text of a post is finished, and its turn has come. */
+  #queue(client: Client, post: Outgoing, finishing: Promise<string>, store: (text: string) => Promise<void>): void {
+    const stored = this.#sender.add(post, async () => {
+      post.text = await finishing;
+      await store(post.text);
+    });
+    void keepOpenFor(client, stored);
+  }
+
+  /** Shows what stays in the field after a post. */
+  #leave(rest: SavedDraft): void {
+    this.actions.clearError();
     this.draft.change(rest);
     // Other windows must not keep a text that was sent. The timer lets its message go first.
     if (this.#setup.saveDelayMs) setTimeout(() => void this.draft.save());

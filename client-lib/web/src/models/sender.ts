@@ -17,7 +17,7 @@ export interface Preparation {
 
 /** A message or an edit that has left the field, and is not stored yet. */
 export interface Outgoing {
-  readonly content: SavedDraft;
+  content: SavedDraft;
   readonly preparation?: Preparation;
   /** The newest position of the conversation before it was sent. */
   readonly after?: number;

@@ -10,7 +10,7 @@ import { promisify } from "node:util";
 import { Client, type Conversation } from "rove-client";
 import { ComposerModel, type ComposerSetup, type ComposerState, TimelineModel } from "rove-client/models";
 import type { TimelineState } from "rove-client/models";
-import { textsUntil } from "../support/feeds.ts";
+import { first, textsUntil } from "../support/feeds.ts";
 import { PASSWORD, startServer, until } from "../support/index.ts";
 
 const cleanUps: (() => unknown)[] = [];
@@ -98,6 +98,10 @@ test("texts that fail return in their order, before the newer text", async () =>
   await composer.sent();
   assert.equal(composer.store.get().text.replaceAll(long, ""), "1\n2\nnewer");
   assert.deepEqual(await textsUntil(chat, "fits"), ["fits"]);
+
+  send(composer, `**${long}**`, true);
+  await composer.sent();
+  assert.equal(composer.store.get().isFormatted, false);
 });
 
 test("files wait for earlier files, unless the user stops them", async () => {
@@ -153,8 +157,9 @@ test("a reply stays when its message is deleted, and an edit becomes the draft",
 
 test("scrolling reads the messages on its way, up to one that must stay unread", async () => {
   const theirs = await bob.createGroup("Log", [alice.account]);
-  const conversation = await until("the invitation", () => alice.conversation(theirs.id).catch(() => undefined));
-  await conversation.accept();
+  await first(alice.conversations("requests"), (list) => list.length > 0);
+  await alice.accept(theirs.id);
+  const conversation = await alice.conversation(theirs.id);
   const positions: number[] = [];
   for (let line = 0; line < 9; line++) positions.push(await (await theirs.send(`line ${line}`)).posted());
   const timeline = new TimelineModel({ client: alice, conversation });
