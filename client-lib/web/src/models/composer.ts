@@ -217,7 +217,7 @@ export class ComposerModel {
   /** Switches formatting off if it could change this pasted piece of the text. */
   paste(piece: string): void {
     if (!this.target || this.draft.value.edit) return;
-    const checks = [this.#pasted, this.target.client.hasMarks(piece).catch(() => true)];
+    const checks = [Promise.resolve(this.#pasted), this.target.client.hasMarks(piece).catch(() => true)];
     const pasted = Promise.all(checks).then(
       (found) => found.includes(true) || !!this.#setup.shorthands?.occurIn(piece),
     );

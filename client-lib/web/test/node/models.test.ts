@@ -10,7 +10,7 @@ import { promisify } from "node:util";
 import { Client, type Conversation } from "rove-client";
 import { ComposerModel, type ComposerSetup, type ComposerState, TimelineModel } from "rove-client/models";
 import type { TimelineState } from "rove-client/models";
-import { first, textsUntil } from "../support/feeds.ts";
+import { textsUntil } from "../support/feeds.ts";
 import { PASSWORD, startServer, until } from "../support/index.ts";
 
 const cleanUps: (() => unknown)[] = [];
@@ -157,9 +157,7 @@ test("a reply stays when its message is deleted, and an edit becomes the draft",
 
 test("scrolling reads the messages on its way, up to one that must stay unread", async () => {
   const theirs = await bob.createGroup("Log", [alice.account]);
-  await first(alice.conversations("requests"), (list) => list.length > 0);
-  await alice.accept(theirs.id);
-  const conversation = await alice.conversation(theirs.id);
+  const conversation = await until("the group", () => alice.conversation(theirs.id).catch(() => undefined));
   const positions: number[] = [];
   for (let line = 0; line < 9; line++) positions.push(await (await theirs.send(`line ${line}`)).posted());
   const timeline = new TimelineModel({ client: alice, conversation });
