@@ -107,6 +107,6 @@ def page(programs: Programs, program: str) -> Iterator[str]:
     yield f"# `{program}` commands"
     yield paragraph(
         f"This page lists every command and flag of `{program}`, as `--help` prints them. "
-        "[Files and values](input.md) explains how to write paths, sizes and durations."
+        "[Input formats](input.md) explains how to write paths, sizes and durations."
     )
     yield from sections(programs, [program], [])

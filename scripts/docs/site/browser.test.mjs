@@ -129,7 +129,7 @@ await test("the search works from a disk, with the keyboard alone", async () => 
   await tab.waitForSelector("#mdbook-searchresults a");
   await tab.keyboard.press("ArrowDown");
   await Promise.all([tab.waitForNavigation(), tab.keyboard.press("Enter")]);
-  assert.match(tab.url(), /operating\/nginx\.html/);
+  assert.match(tab.url(), /operating\/reverse-proxy\.html/);
 });
 
 await browser.close();
