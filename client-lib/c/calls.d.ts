@@ -7,71 +7,113 @@ import type * as T from "../web/src/types.ts";
 
 export interface Calls {
   /**
-   * Returns the latest events of the connection with numbers above `after`, oldest first. They help
-   * in a report to support, or on a page that explains a slow connection.
+   * Returns the latest events of the connection, oldest first. They help in a report to support, or
+   * on a page that explains a slow connection. They are not stored, so they begin when the client
+   * starts. The result has only those with numbers above `after`.
    */
   "trace": { args: { after?: number }; result: T.TraceEntry[] };
   /**
-   * Joins a group with its link, or asks its admins for approval. It fails with the code `notFound`
-   * if the link is wrong or revoked, and with the code `forbidden` if it has ended or is used up.
+   * Joins a group with its link, or asks its admins for approval. A repeated call counts as one
+   * use. The client always asks its own server, because a server can have several names. So that
+   * server also learns the secret of a link to another server.
+   *
+   * Fails with the code `notFound` if the link is wrong, revoked or for another server, and with
+   * the code `forbidden` if it has ended or is used up.
    */
   "join": { args: { link: string }; result: T.Joined };
   /**
-   * Returns the title, the picture and the size of a link's group, without joining it. It fails
-   * like `join`.
+   * Returns the title, the picture and the size of a link's group, without joining it.
+   *
+   * Fails like `Client.join`.
    */
   "previewLink": { args: { link: string }; result: T.GroupPreview };
   /**
    * Asks the server for the threads that this account follows in all its conversations, the one
-   * with the newest reply first. It returns at most 500.
+   * with the newest reply first. It returns at most `limit` threads, and never more than 500.
+   *
+   * Fails with the kind `offline` if there is no connection.
    */
   "followedThreads": { args: { limit?: number }; result: T.FollowedThread[] };
   /**
    * Sets which messages of a conversation notify this account, on all its devices. The setting ends
-   * at `untilMs`, in milliseconds of the Unix epoch. Works without a connection.
+   * at `untilMs`, in milliseconds of the Unix epoch.
+   *
+   * Works without a connection: when this returns, the setting is in the store and takes effect on
+   * this device. The client sends it as soon as it can, unless another device has changed it first.
+   *
+   * Fails with the kind `notFound` if the conversation is not in the list.
    */
   "setNotify": { args: { conversation: string; level: T.NotifyLevel; untilMs?: number }; result: void };
-  /** Sets or removes a flag of a conversation, on all devices. Works without a connection. */
+  /**
+   * Sets or removes a flag of a conversation, on all devices of the account. Works without a
+   * connection, like `Client.setNotify`.
+   *
+   * Fails with the kind `notFound` if the conversation is not in the list.
+   */
   "setFlag": { args: { conversation: string; flag: T.Flag; isSet: boolean }; result: void };
   /**
    * Returns the number of own messages in a conversation that the server has refused, or has lost
-   * in a restore from a backup. They stay in the timeline until `retry` or `cancel`.
+   * in a restore from a backup. They stay in the timeline until `Conversation.retry` or
+   * `Conversation.cancel`.
    */
   "refusedMessages": { args: { conversation: string }; result: number };
   /**
    * Returns false if the server has rejected this device. Show the login screen then, and nothing
-   * of the store. It returns at once, unless the device was rejected in an earlier run. Then it
-   * waits up to 5 s for the server, which accepts it again after a suspension.
+   * of the store. Call it after `Client.open`.
+   *
+   * It returns at once, also without a connection, unless the device was rejected in an earlier
+   * run. Then it waits up to 5 s for the server, which accepts it again after a suspension.
    */
   "isLoggedIn": { args: Record<never, never>; result: boolean };
   /**
-   * Sends the queued posts, saves the encrypted messages if the account has a history code, and
-   * returns what `logOut` would still lose. Ask the user unless that is nothing. `historyProgress`
-   * has the progress.
+   * Sends the queued posts for up to 30 s, saves the encrypted messages if the account has a
+   * history code, and returns what `Client.logOut` would still lose. Ask the user unless that is
+   * nothing.
+   *
+   * `Client.historyProgress` has the progress. The call gives up after 5 s without a connection,
+   * after 30 s without progress, and after 10 minutes.
    */
   "prepareLogOut": { args: Record<never, never>; result: T.Loss };
   /** Returns how many posts and files wait to be sent, in all conversations. */
   "unsent": { args: Record<never, never>; result: T.Unsent };
   /**
-   * Waits until all queued posts and their files are sent, at most for `timeoutMs` milliseconds,
-   * and returns what is left. Call it before a program ends or pauses.
+   * Waits until all queued posts and their files are sent, or until the timeout, and returns what
+   * is left. Call it before a program ends or pauses. `timeoutMs` is in milliseconds.
+   *
+   * Fails with the kind `closed` if the client is closed.
    */
   "sendQueued": { args: { timeoutMs: number }; result: T.Unsent };
   /**
-   * Returns the messages on this device that contain all given words, newest first. The beginning
-   * of a word is enough.
+   * Returns the messages on this device that contain all given words, newest first. Case and
+   * accents are ignored, and the beginning of a word is enough. Emoji count as words, and words of
+   * Chinese, Japanese, Korean or Thai are found anywhere in a sentence.
+   *
+   * Messages of blocked accounts in groups are left out. Declined and blocked conversations are
+   * searched only if `conversation` names them. Those of `Conversation.lostMessages` are found too,
+   * and have no position.
    */
   "search": { args: T.SearchOptions & { text: string }; result: T.FoundMessage[] };
   /**
-   * Takes one step of a search in all messages of the account, newest first. The first step returns
-   * at once, with the matches on this device as a preview. Repeat the call with `after` set to
-   * `next` of the result, until there is none or the list is long enough. If the text is empty, the
-   * filters alone decide.  If `searchDiscloses` is true, words need `local` or `accept`.
+   * Takes one step of a search in all messages of the account, newest first. Repeat the call with
+   * `after` set to `SearchResults.next`, until there is none or the list is long enough. Words
+   * match and messages are left out as in `Client.search`. If the text is empty, the filters alone
+   * decide. `Conversation.timelineAt` shows a match at its place.
+   *
+   * The first step returns at once, with the matches on this device as a preview. In each later
+   * step, the server searches a further part of the history. Without a connection, the device
+   * answers, and `SearchResults.partial` says so. The device searches the encrypted conversations.
+   * The server gets the words, unless the search names an encrypted conversation or is `local`.
+   *
+   * Fails with:
+   * - the kind `needsConsent` for words if `Client.searchDiscloses` is true, unless the search is
+   *   `local` or the call accepts `disclosure`.
+   * - the kind `invalidInput` for a text of more than 1,024 bytes.
+   * - the code `rateLimited` if the account has searched too much. The step can be repeated.
    */
   "searchHistory": { args: T.HistorySearchOptions & { text: string }; result: T.SearchResults };
   /**
-   * Returns whether `searchHistory` gives the server words that may be those of encrypted messages.
-   * If so, set `local` until the user asks for the server.
+   * Returns whether `Client.searchHistory` gives the server words that may be those of encrypted
+   * messages. If so, set `local` of the search until the user asks for the server.
    */
   "searchDiscloses": { args: { conversation?: string }; result: boolean };
   /**
@@ -90,237 +132,408 @@ export interface Calls {
    */
   "hasMarks": { args: { text: string }; result: boolean };
   /**
-   * Returns the id of the account with this handle, or else of the only one with this word in its
-   * name. If `local` is set, or there is no connection within 3 s, only the accounts that this
-   * device knows are searched. "me" is this account, unless another one has that name.
+   * Returns the id of the account for `TypedSearch.author`: the one with this handle, or else the
+   * only one with this word in its name. "me" is this account, unless another one has that name. If
+   * `local` is set, or there is no connection within 3 s, only the accounts that this device knows
+   * are searched.
+   *
+   * Fails with the server's reason if the server refuses.
    */
   "findAuthor": { args: { name: string; local?: boolean }; result: string | undefined };
   /** Finds accounts by their handles. The result omits handles that no account has. */
   "findAccounts": { args: { handles: readonly string[] }; result: T.Account[] };
   /**
    * Finds users of the app's backend by their ids. The result omits ids that no visible user has.
+   * Works without a connection if the device knows all of them.
    */
   "findUsers": { args: { userIds: readonly string[] }; result: T.Account[] };
   /**
    * Finds people among the members of this account's conversations, or of one of them. Each word of
    * the text must begin a word of the name or the handle. An empty text matches everybody.
+   *
+   * An exact handle comes first. In one conversation, its recent authors follow. Otherwise the
+   * members of smaller conversations do, and this account and those that it blocks are left out.
+   * `Client.findAccounts` finds strangers.
+   *
+   * Fails with the code `notFound` or the code `forbidden` if the account is not a member of the
+   * conversation.
    */
   "findPeople": { args: T.PeopleOptions & { text: string }; result: T.FoundPeople };
   /**
    * Lists the other people of the server. Each word of the text must begin a word of the name or
-   * the handle, so an empty text matches everybody. It fails with the code `forbidden` unless the
-   * policy has `browse`.
+   * the handle, so an empty text matches everybody.
+   *
+   * Fails with the code `forbidden` unless the `Client.policy` has `browse`.
    */
   "browsePeople": { args: T.BrowseOptions & { text: string }; result: T.PeoplePage };
   /**
-   * Lists the open groups of the server, or searches their titles. It fails like `browsePeople`.
+   * Lists the open groups of the server. Each word of the text must begin a word of the title.
+   *
+   * Fails like `Client.browsePeople`.
    */
   "browseGroups": { args: T.BrowseOptions & { text: string }; result: T.GroupsPage };
   /**
-   * Joins an open group. An account that was removed from it asks its admins for approval. It fails
-   * with the code `notFound` if the group is not open.
+   * Joins an open group. An account that was removed from it asks its admins for approval.
+   *
+   * Fails with the code `notFound` if the group is not open.
    */
   "joinOpenGroup": { args: { group: string }; result: T.Joined };
   /**
    * Returns the admins of the server and its default groups. An admin also gets the signup links.
+   *
+   * Fails like `Client.browsePeople`, unless this account is an admin.
    */
   "team": { args: Record<never, never>; result: T.Team };
   /**
-   * Creates a link with which people sign up, and returns its URL. No later call returns the URL.
-   * Pass it as the invitation of a signup. Needs an admin of the server.
+   * Creates a link with which people sign up, and returns its URL. Pass it as the invitation of a
+   * signup. The server keeps only a digest of it, so no later call returns the URL.
+   *
+   * Fails with the code `forbidden` unless this account is an admin of the server, with the code
+   * `limitExceeded` if 100 links work, and with the code `unsupported` if signup is closed.
    */
   "createSignUpLink": { args: T.SignUpLinkOptions; result: string };
-  /** Revokes a signup link. Accounts that have used it stay. Needs an admin of the server. */
+  /**
+   * Revokes a signup link of `Team.links`. Accounts that have used it stay.
+   *
+   * Fails with the code `forbidden` unless this account is an admin of the server.
+   */
   "revokeSignUpLink": { args: { id: string }; result: void };
   /**
    * Makes a person an admin of the server, or ends that, which also revokes the person's signup
-   * links. Needs an admin of the server. The last one cannot resign.
+   * links.
+   *
+   * Fails with the code `forbidden` unless this account is an admin of the server, and with the
+   * code `invalidArgument` for the removal of the last admin.
    */
   "setAdmin": { args: { account: string; isAdmin: boolean }; result: void };
   /**
-   * Lets every account that is created from now on join an open group, or ends that. Needs an admin
-   * of the server, who need not be a member.
+   * Lets every account that is created from now on join an open group, or ends that. This account
+   * need not be a member.
+   *
+   * Fails with the code `forbidden` unless this account is an admin of the server, and with the
+   * code `invalidArgument` if the group is not open.
    */
   "setDefaultGroup": { args: { group: string; isDefault: boolean }; result: void };
-  /** Returns the names of an account. Needs no connection for accounts that this device knows. */
+  /**
+   * Returns the handle and the name of an account. Needs no connection for accounts that this
+   * device knows.
+   *
+   * Fails with the kind `notFound` if there is no such account, or this account may not see it.
+   */
   "accountInfo": { args: { account: string }; result: T.Account };
-  /** Loads the names and the status of an account from the server. */
+  /**
+   * Loads the names and the status of an account from the server.
+   *
+   * Fails with the kind `notFound` if there is no such account.
+   */
   "profile": { args: { account: string }; result: T.Profile };
   /**
    * Returns what the server lets its users do. There is no result if the client has had no
    * connection since its start, and gets none within 3 s.
    */
   "policy": { args: Record<never, never>; result: T.Policy | undefined };
-  /** Sets the display name, which every account can see. An empty name removes it. */
+  /**
+   * Sets the display name, which every account can see. An empty name removes it.
+   *
+   * Fails with the kind `invalidInput` for more than 256 bytes, with the code `invalidArgument` for
+   * control characters, and with the code `rateLimited` after too many changes.
+   */
   "setName": { args: { text: string }; result: void };
   /**
-   * Sets the status, for the accounts that see this one's presence. Its end is in milliseconds of
-   * the Unix epoch. An empty text removes it.
+   * Sets the status, for the accounts that see this one's presence. It ends at `untilMs`, in
+   * milliseconds of the Unix epoch. An empty text removes it.
+   *
+   * Fails like `Client.setName`.
    */
   "setStatus": { args: { text: string; untilMs?: number }; result: void };
   /**
    * Accepts a request or an invitation, also one that was declined. A message in a direct
    * conversation accepts it too. To list them, use the filter `requests`.
+   *
+   * Fails if the server has no such request, or the group is full.
    */
   "accept": { args: { conversation: string }; result: void };
-  /** Declines a request or an invitation. The other account is not told. */
+  /**
+   * Declines a request or an invitation. The other account is not told.
+   *
+   * Fails if the server has no such request.
+   */
   "decline": { args: { conversation: string }; result: void };
   /**
-   * Blocks the account with this id, which is not told. Its direct messages and invitations no
-   * longer arrive. Its messages in groups become `blocked`. Offer a `report` first.
+   * Blocks an account, which is not told. Its direct messages and invitations no longer arrive. Its
+   * messages in groups become `blocked`.
+   *
+   * Offer a `Client.report` first. The account can still edit and delete its messages, and the
+   * block hides the new texts.
+   *
+   * Fails with the code `notFound` if there is no such account.
    */
   "block": { args: { account: string }; result: void };
-  /** Ends a block. Messages in groups show again, but direct messages from that time do not. */
+  /**
+   * Ends a block. Messages in groups show again, but direct messages from that time do not.
+   *
+   * Fails like `Client.block`.
+   */
   "unblock": { args: { account: string }; result: void };
-  /** Returns the blocked accounts. Works without a connection. */
+  /**
+   * Returns the blocked accounts. Works without a connection. Names are empty until the server has
+   * sent them.
+   */
   "blocked": { args: Record<never, never>; result: T.Account[] };
   /**
    * Returns the accounts that were blocked until the server was restored from a backup. Ask the
-   * user about each: `block` and `unblock` both take it off this list.
+   * user about each: `Client.block` and `Client.unblock` both take it off this list.
+   *
+   * The client does not block them again, because another device may have ended a block.
    */
   "undoneBlocks": { args: Record<never, never>; result: T.Account[] };
   /**
    * Returns the positions in a report whose text is gone: deleted, expired, never decrypted, or
    * replaced by an edit that a block hides. Tell the user about them. Sends nothing.
+   *
+   * Fails with the kind `invalidInput` for more than 20 messages, and with the kind `invalidInput`
+   * for a comment of more than 1,000 bytes.
    */
   "missingEvidence": { args: T.Report; result: number[] };
   /**
    * Reports an account to the operators of the server. The account is neither told nor blocked. In
-   * an encrypted conversation, the operators get this device's copy of the named messages. That
-   * needs the consent to `disclosure`.
+   * an encrypted conversation, the operators get this device's copy of the named messages, with the
+   * keys of their files.
+   *
+   * Fails with:
+   * - the kind `needsConsent` for such copies, unless the call accepts `disclosure`.
+   * - the kind `invalidInput` for more than 20 messages.
+   * - the kind `invalidInput` for a comment of more than 1,000 bytes, or copies of more than 64
+   *   KiB.
+   * - the code `rateLimited` after too many reports.
    */
   "report": { args: T.Report & T.Consent; result: void };
   /** Returns what the account shows of itself. */
   "privacy": { args: Record<never, never>; result: T.Privacy };
   /** Sets what the account shows of itself, on all its devices. */
   "setPrivacy": { args: T.Privacy; result: void };
-  /** Returns the devices of the account. */
+  /** Returns the devices of the account, with the times of their logins and which have keys. */
   "devices": { args: Record<never, never>; result: T.Device[] };
-  /** Logs another device of the account out. This device repeats that after a restore. */
+  /**
+   * Logs another device of the account out: its sessions end, and its secret becomes invalid. This
+   * device repeats that after a restore of the server.
+   *
+   * Fails with the code `notFound` if the account has no such device.
+   */
   "revokeDevice": { args: { device: string }; result: void };
-  /** Ends the push notifications of this device. */
+  /**
+   * Ends the push notifications of this device. The value that `Client.registerPush` returned
+   * becomes invalid.
+   */
   "unregisterPush": { args: Record<never, never>; result: void };
   /**
-   * Changes the password of the account, logs out its other devices, and unlinks single sign-on. It
-   * fails with the code `forbidden` if the present password is wrong. Earlier password reset codes
-   * no longer work afterwards.
+   * Changes the password of the account. With `logOutOthers`, it logs out the other devices and
+   * unlinks single sign-on. Earlier password reset codes no longer work afterwards.
+   *
+   * Fails with the code `forbidden` if the present password is wrong.
    */
   "changePassword": { args: { logOutOthers?: boolean } & { password: string; newPassword: string }; result: void };
   /**
-   * Replaces the password reset codes of the account, and returns the new ones. With each of them,
-   * `resetPassword` works once. Show them to the user: they are not stored on the device.
+   * Replaces the password reset codes of the account, and returns the new ones. Show them to the
+   * user: they are not stored on the device. With each of them, `Client.resetPassword` works once.
+   *
+   * Fails with the code `forbidden` if the password is wrong.
    */
   "recoveryCodes": { args: { password: string }; result: string[] };
   /** Asks the server whether the account has a password, and a linked identity. */
   "logInMethods": { args: Record<never, never>; result: T.LogInMethods };
   /**
    * Lets the identity of a new ID token log in to this account, in place of the one that was linked
-   * before. It fails with the code `forbidden` if the password is wrong, with the code
-   * `invalidArgument` if the token is not valid, and with the code `nameTaken` if the identity
-   * belongs to another account.
+   * before.
+   *
+   * Fails with the code `forbidden` if the password is wrong, with the code `invalidArgument` if
+   * the token is not valid, and with the code `nameTaken` if the identity belongs to another
+   * account.
    */
   "linkIdentity": { args: { password: string; idToken: string }; result: void };
-  /** Removes the linked identity, as does a new password that logs out the other devices. */
+  /**
+   * Removes the linked identity, if the account has one. Devices stay logged in. A new password
+   * that logs out the other devices removes the link too.
+   *
+   * Fails with the code `forbidden` if the password is wrong.
+   */
   "unlinkIdentity": { args: { password: string }; result: void };
   /**
    * Saves the draft of a conversation or a thread on this device, and returns the stored draft. An
-   * empty draft removes it. The summary has all drafts, up to 256 KiB.  If several windows show the
-   * draft, pass the version that this one has seen last as `base`. The changes of the others then
-   * stay.
+   * empty draft removes it. The summary has all drafts.
+   *
+   * If several windows show the draft, pass the version that this one has seen last as `base`. The
+   * changes of the others then stay.
+   *
+   * Fails with:
+   * - the kind `invalidInput` if the drafts of the conversation would exceed 256 KiB.
+   * - the kind `invalidInput` if `base` is of another thread, or `editText` has no `edit`.
+   * - the kind `notFound` if the device does not know the conversation.
    */
   "updateDraft": { args: T.SavedDraft & { conversation: string; base?: T.SavedDraft }; result: T.SavedDraft };
   /**
    * Returns a part of everything that the server has about the account: its devices, its
-   * conversations and its messages. Begin without `after`, and continue with `next` of the previous
-   * page. The device adds the texts of the encrypted messages that it has opened, its unsent posts
-   * and its drafts.
+   * conversations, and all messages and other events that it may see. Begin without `after`, and
+   * continue with `ExportPage.next` of the previous page. The device adds the texts of the
+   * encrypted messages that it has opened, its unsent posts and its drafts.
    */
   "exportAccount": { args: { after?: string }; result: T.ExportPage };
   /**
    * Returns whether this device takes part in encrypted conversations. A device without keys asks
-   * the server whether the account has some.
+   * the server whether the account has some, so it can get the errors of the network.
    */
   "encryptionStatus": { args: Record<never, never>; result: T.EncryptionStatus };
   /**
-   * Creates the account's keys for end-to-end encryption, unless this device has them. It is
-   * refused if another device has created them: see `useCode`.
+   * Creates the account's keys for end-to-end encryption, unless this device has them. Other
+   * accounts can then begin encrypted conversations with it. Existing conversations stay as they
+   * are.
+   *
+   * From now on the store is more than a cache: it has the only readable copy of encrypted
+   * messages, and `Client.logOut` deletes it.
+   *
+   * Fails with the kind `offline` if there is no connection, and with `lacksKeys` if another device
+   * has created the keys. Call `Client.useCode` or `Client.resetEncryption` then.
    */
   "enableEncryption": { args: Record<never, never>; result: void };
   /**
-   * Gives the account new keys. Its other devices must be linked again, and its contacts see that
-   * its safety number has changed. If the server demands a proof, the call fails with the code
-   * `forbidden` and changes nothing.
+   * Gives the account new keys. Its other devices open no new messages until they are linked again,
+   * and its contacts see that its safety number has changed. Each device keeps the messages that it
+   * has opened.
+   *
+   * Fails with the errors of the network, and with the code `forbidden` if the server demands a
+   * proof. Nothing has changed then. Call `Client.resetEncryptionWithPassword` or
+   * `Client.resetEncryptionWithIdToken`.
    */
   "resetEncryption": { args: Record<never, never>; result: void };
-  /** Like `resetEncryption`, with the password as the proof. */
+  /**
+   * Like `Client.resetEncryption`, with the password as the proof.
+   *
+   * Fails with the code `forbidden` if the password is wrong.
+   */
   "resetEncryptionWithPassword": { args: { password: string }; result: void };
-  /** Like `resetEncryption`, with a new ID token as the proof. */
+  /**
+   * Like `Client.resetEncryption`, with a new ID token as the proof.
+   *
+   * Fails with the code `forbidden` if the token is wrong.
+   */
   "resetEncryptionWithIdToken": { args: { idToken: string }; result: void };
   /**
    * Returns a change of the account's keys or its history code by another device. Show it to the
    * user. The client looks for one soon after its start, and then every 15 minutes.
+   * `Client.recoveryStatus` looks at the code at once.
    */
   "keyWarning": { args: Record<never, never>; result: T.KeyWarning | undefined };
-  /** Ends a warning about the history code. */
+  /**
+   * Ends a warning about the history code.
+   *
+   * Fails with the kind `storeFailed` if the store fails.
+   */
   "dismissKeyWarning": { args: Record<never, never>; result: void };
-  /** Returns the number that this user compares with the user of another account. */
+  /**
+   * Returns the number that this user and the user of another account compare, in person or in a
+   * call. If both see the same digits, the server has not replaced their keys.
+   *
+   * Fails with `lacksKeys` if this device or the other account has no keys.
+   */
   "safetyNumber": { args: { account: string }; result: T.SafetyNumber };
   /**
-   * Marks an account as verified, if these are the digits of its safety number. Other characters
-   * are ignored. If the account gets other keys later, posts to it wait.
+   * Marks an account as verified. Other characters than digits are ignored. If the account gets
+   * other keys later, posts to it wait until the user agrees: see `Client.changedIdentities`.
+   *
+   * Fails like `Client.safetyNumber`, and with the kind `invalidInput` if these are not the digits
+   * of the safety number.
    */
   "verifyIdentity": { args: { account: string; digits: string }; result: void };
-  /** Ends the verification of an account. Posts that have waited for that are sent. */
+  /** Ends the verification of an account. Posts that have waited for its new keys are sent. */
   "acceptIdentity": { args: { account: string }; result: void };
-  /** Returns the ids of the verified accounts that have other keys now. Posts to them wait. */
+  /**
+   * Returns the ids of the verified accounts that have other keys now. Posts in encrypted
+   * conversations with them stay in the outbox until `Client.verifyIdentity` or
+   * `Client.acceptIdentity`.
+   */
   "changedIdentities": { args: Record<never, never>; result: string[] };
   /**
-   * Returns the ids of the accounts whose present keys the user has verified. Mark them wherever
-   * the user chooses people.
+   * Returns the accounts whose present keys the user has verified. Mark them wherever the user
+   * chooses people. The result has their ids.
    */
   "verifiedAccounts": { args: Record<never, never>; result: string[] };
   /**
-   * Returns a code for `useCode` on a new device. It works once, for 10 minutes, and replaces an
-   * earlier one. Call `sendHistory` next.
+   * Returns a code with which a new device of this account gets the keys, in `Client.useCode`. It
+   * works once, within 10 minutes, and replaces an earlier one. Show it to the user, and call
+   * `Client.sendHistory`.
+   *
+   * Fails with `lacksKeys` if this device has no keys.
    */
   "createLinkCode": { args: Record<never, never>; result: string };
   /**
    * Waits up to 10 minutes until a new device uses the code, and sends it the keys and the history
-   * of the encrypted conversations.
+   * of the encrypted conversations. Disappearing messages are left out.
+   *
+   * Fails with the code `notFound` if the code has expired, or was cancelled or replaced, and with
+   * the code `timeout` if the new device does not answer, for example because its app is too old.
    */
   "sendHistory": { args: { code: string }; result: T.HistorySummary };
-  /** Ends a link code. A `sendHistory` that waits for it fails. */
+  /**
+   * Makes a code of `Client.createLinkCode` invalid, unless its history was sent already. A
+   * `Client.sendHistory` that waits for it fails.
+   */
   "cancelLinkCode": { args: { code: string }; result: void };
   /**
-   * Gets the account's keys and its encrypted history, with a link code or a history code. It fails
-   * with the code `notFound` if the code is wrong, used or expired. After other failures, retry it
-   * with the same code.
+   * Gives this device the keys of the account and the history of its encrypted conversations. The
+   * code is one of `Client.createLinkCode` or the history code, in any case and with any spaces and
+   * dashes.
+   *
+   * Messages that this device has opened itself stay as they are. If the call is interrupted, the
+   * client continues in the background, also after a restart. After other failures than the
+   * following ones, retry it with the same code.
+   *
+   * Fails with:
+   * - the kind `invalidInput` if the code is mistyped, or is a password reset code.
+   * - the code `notFound` if it is wrong, used or expired.
+   * - `lacksKeys` if the account's keys were reset after the code was made. Once the device has the
+   *   new keys, the code still brings its history.
    */
   "useCode": { args: { code: string }; result: T.HistorySummary };
   /**
-   * Uploads an encrypted archive of the keys and the history, and returns the code that opens it.
-   * An earlier code stops working. Show it to the user: the server cannot recover it. If the
-   * earlier archive may have messages that this device lacks, the call needs the consent to
-   * `historyLoss`.
+   * Uploads an encrypted archive of the keys and the history, and returns the lasting code that
+   * opens it. An earlier code stops working. The user writes the code down: the server cannot
+   * recover it. A person who has the code and can log in, or has the server's data, reads the
+   * history and can act as a device of the account.
+   *
+   * While this device runs, it renews the archive daily, or weekly above 3 MB. It keeps nothing
+   * that opens the archive. Offer a new code after the user has revoked a device: with the server's
+   * help, that device could forge an archive.
+   *
+   * Fails with the kind `needsConsent` if the earlier archive may have messages that this device
+   * lacks, unless the call accepts `historyLoss`.
    */
   "createRecoveryCode": { args: T.Consent; result: string };
   /**
-   * Uploads a new archive for the present history code. The client also does that by itself. It is
-   * refused if the archive has messages that this device lacks: `useCode` brings them.
+   * Replaces the archive of the history code with the present history. The client also does that by
+   * itself.
+   *
+   * Fails with the code `notFound` if there is no code. It fails with `lacksKeys` if
+   * `RecoveryStatus.isRenewedHere` is false, or if the archive has messages that this device lacks.
+   * `Client.useCode` mends both.
    */
   "renewRecovery": { args: Record<never, never>; result: T.HistorySummary };
   /**
-   * Deletes the archive of the history code from the server. It needs the same consent as
-   * `createRecoveryCode`.
+   * Makes the history code invalid, and deletes its archive at the server.
+   *
+   * Fails with the kind `needsConsent` as `Client.createRecoveryCode` does.
    */
   "removeRecoveryCode": { args: T.Consent; result: void };
   /** Asks the server for the state of the archive. There is none without a history code. */
   "recoveryStatus": { args: Record<never, never>; result: T.RecoveryStatus | undefined };
-  /** Returns the progress while this device sends or receives the history. Poll it for a bar. */
+  /**
+   * Returns the progress while this device sends or receives the history, in a call or in the
+   * background. Poll it for a bar. There is none while `Client.sendHistory` waits for the new
+   * device.
+   */
   "historyProgress": { args: Record<never, never>; result: T.HistoryProgress | undefined };
   /**
-   * Returns why uploads do not reach the server, also while the session works. Poll it while a
-   * message shows its upload.
+   * Returns why uploads do not reach the server. Poll it while a message shows its upload. Uploads
+   * use TCP, so the session may still work.
    */
   "uploadOutage": { args: Record<never, never>; result: T.Outage | undefined };
   /**
@@ -329,53 +542,101 @@ export interface Calls {
   "summary": { args: { conversation: string }; result: T.ConversationSummary };
   /** Returns whether this account has a right. Use it to disable buttons: the server decides. */
   "can": { args: { right: T.Right } & { conversation: string }; result: boolean };
-  /** Returns the last items as they are now, oldest first. Works without a connection. */
+  /**
+   * Returns the `last` items as they are now, oldest first. Own pending posts follow in addition.
+   * Works without a connection.
+   */
   "items": { args: { last?: number } & { conversation: string }; result: T.TimelineItem[] };
   /**
    * Returns the encrypted messages that the server has lost and this device keeps, newest first. A
-   * page has at most 1,000. They have no position, and their files cannot be downloaded. Ask again
-   * when `lost` of the summary changes.
+   * page begins after `skip` of them, and has at most `limit` and 1,000. Ask again when `lost` of
+   * the summary changes.
+   *
+   * They are not in the timeline, and have no position, reactions or thread. Their files have
+   * names, but cannot be downloaded. A message goes when it expires, when its author's account is
+   * erased, or when its author sends it again within a week.
    */
   "lostMessages": { args: { skip?: number; limit?: number } & { conversation: string }; result: T.TimelineItem[] };
-  /** Deletes a lost message from this device. Without an item, deletes all of the conversation. */
+  /**
+   * Deletes a lost message from this device. Without an item, deletes all of the conversation.
+   *
+   * Fails with the kind `storeFailed` if the store fails.
+   */
   "removeLost": { args: { item?: string } & { conversation: string }; result: void };
   /**
    * Returns whether the conversation `source` is encrypted, and this one is not. A forwarded
    * message then gives the server its text and its files, which needs consent.
    */
   "forwardDiscloses": { args: { source: string } & { conversation: string }; result: boolean };
-  /** Returns the item at a position, for a pin or a quote, if this account can see one there. */
+  /**
+   * Returns the item at a position with its last edit and its reactions, for a pin or a quote.
+   * There is none if the event there is not an item, is not visible to this account, or has
+   * expired. Messages that the device does not have come from the server, and are not stored.
+   *
+   * Fails for such a message if the server refuses, and with the kind `offline` if there is no
+   * connection.
+   */
   "message": { args: { position: number } & { conversation: string }; result: T.TimelineItem | undefined };
   /**
-   * Returns the first position at or after a time in milliseconds of the Unix epoch, or the last
-   * position if there is none. With `timelineAt`, this is a jump to a date.
+   * Returns the position of the first event at or after a time in milliseconds of the Unix epoch,
+   * or the last position if there is none. With `Conversation.timelineAt`, this is a jump to a
+   * date.
+   *
+   * Fails with the kind `offline` if there is no connection.
    */
   "positionAt": { args: { timeMs: number } & { conversation: string }; result: number };
-  /** Cancels a message that is not posted yet, or removes a refused one from the timeline. */
+  /** Cancels a post that is still queued, or removes a refused one from the timeline. */
   "cancel": { args: { item: string } & { conversation: string }; result: T.Cancelled };
-  /** Marks all messages up to this item as read. */
+  /**
+   * Marks all messages up to this item as read. Messages that are not stored on this device stay
+   * unread. Each call also removes `markedUnread`.
+   *
+   * Fails with the kind `notFound` for an unknown message.
+   */
   "markRead": { args: { item: string } & { conversation: string }; result: void };
   /**
    * Reports the first and the last position that the user sees in an open timeline, or in the
    * thread with the root `thread`. They become read unless an unread message lies before them.
    * Reading stops before a message that is not decrypted. Returns false if one up to `last` is
-   * left: then offer `unreadTimeline` and `markRead`.
+   * left: then offer `Conversation.unreadTimeline` and `Conversation.markRead`.
+   *
+   * Fails with the kind `invalidInput` if `first` is after `last`, and in a thread with the kind
+   * `offline` if there is no connection.
    */
   "markSeen": { args: { first: number; last: number; thread?: number } & { conversation: string }; result: boolean };
   /**
    * Returns the ids of the members who have read a message, without its author and this account.
-   * Ask again when `people` changes. Groups with more than 100 members have no read receipts.
+   *
+   * Receipts arrive after the conversation was opened: ask again when `Conversation.people`
+   * changes. Groups with more than 100 members have none, and members can hide theirs.
+   *
+   * Fails with the kind `notFound` for an unknown message, and with the kind `invalidInput` if it
+   * is not posted.
    */
   "readBy": { args: { item: string } & { conversation: string }; result: string[] };
-  /** Returns the text that `saveDraft` saved last. */
+  /** Returns the text that `Conversation.saveDraft` saved last. */
   "draft": { args: { conversation: string }; result: string };
-  /** Saves an unsent text on this device. The summary contains it. */
+  /**
+   * Saves an unsent text on this device. The summary contains it, and sending a message does not
+   * change it.
+   *
+   * Fails with the kind `invalidInput` if the text would be too long for a message.
+   */
   "saveDraft": { args: { text: string } & { conversation: string }; result: void };
-  /** Marks the replies of a thread as read, up to a position. */
+  /**
+   * Marks the replies of a thread up to a position as read, on all devices.
+   *
+   * Fails with the kind `offline` if there is no connection.
+   */
   "markThreadRead": { args: { root: number; position: number } & { conversation: string }; result: void };
-  /** Marks all threads as read. */
+  /** Marks all threads as read, like `Conversation.markThreadRead`. */
   "markThreadsRead": { args: { conversation: string }; result: void };
-  /** Starts or stops following a thread. Replies notify only followers. */
+  /**
+   * Starts or stops following a thread. Replies notify only followers. The root's author follows
+   * without this call, and so do accounts that reply or are mentioned in the thread.
+   *
+   * Fails if the server refuses, and with the kind `offline` if there is no connection.
+   */
   "followThread": { args: { root: number; follow?: boolean } & { conversation: string }; result: void };
   /** Asks the server whether this account follows a thread. */
   "followsThread": { args: { root: number } & { conversation: string }; result: boolean };
@@ -391,19 +652,30 @@ export interface Calls {
   /** Sets the topic of the group, at most 512 bytes. Needs the right `edit`. */
   "setTopic": { args: { text: string } & { conversation: string }; result: void };
   /**
-   * Sets or removes the data of the group: at most 512 bytes of JSON. Needs an admin with the right
-   * `edit`. The summary has it, and timelines show no item for the change.
+   * Sets or removes the data of the group, which is JSON. It is never encrypted, and timelines show
+   * no item for the change. The summary has it.
+   *
+   * Fails with:
+   * - the kind `invalidInput` for more than 512 bytes.
+   * - the kind `invalidInput` for invalid JSON, and in a direct conversation.
+   * - the code `forbidden` unless the account is an admin with the right `edit`.
    */
   "setData": { args: { data?: unknown } & { conversation: string }; result: void };
   /**
-   * Sends at most 1,000 bytes of JSON to the members who are online now. A signal may be lost, and
-   * is never stored, queued or encrypted. Returns false if there is no connection. It fails with
-   * the code `unsupported` if the server has signals off.
+   * Sends JSON to the members who are online now. A signal may be lost, and is never stored, queued
+   * or encrypted. Returns false if there is no connection.
+   *
+   * Fails with:
+   * - the kind `invalidInput` for more than 1,000 bytes.
+   * - the kind `invalidInput` if the type or the JSON is invalid.
+   * - the code `unsupported` if the server has signals off.
+   * - the code `forbidden` if the account may not post.
+   * - the code `tooManyMembers` for more than 100 members.
    */
   "signal": { args: { dataType: string; data: unknown } & { conversation: string }; result: boolean };
   /**
-   * Asks the backend to stop a message of `streamedMessages`. The backend decides how the message
-   * ends. Without a connection, the request waits while the message is in the feed.
+   * Asks the backend to stop a message of `Conversation.streamedMessages`. The backend decides how
+   * the message ends. Without a connection, the request waits while the message is in a feed.
    */
   "stopStreamed": { args: { id: string } & { conversation: string }; result: void };
   /**
@@ -416,21 +688,30 @@ export interface Calls {
   "setKeep": { args: { seconds?: number } & { conversation: string }; result: void };
   /**
    * Sets what accounts see of the history if they join from now on. Nothing changes for present
-   * members. Needs an admin.
+   * members, and messages that were written under `joined` are never shared. Needs an admin who may
+   * add members.
    */
   "setHistory": { args: { history: T.History } & { conversation: string }; result: void };
   /**
-   * Lets every person of the server find and join the group, or ends that. Members stay. Needs an
-   * admin, and `browse` in the policy. An encrypted group cannot be open.
+   * Lets every person of the server find and join the group, or ends that. Members stay.
+   *
+   * Fails with the code `forbidden` unless this account is an admin of the group and the policy has
+   * `browse`, and with the kind `invalidInput` for an encrypted group.
    */
   "setOpen": { args: { isOpen: boolean } & { conversation: string }; result: void };
   /** Pins a posted message for all members, up to 50 messages. Needs the right `edit`. */
   "pin": { args: { item: string } & { conversation: string }; result: void };
   /** Removes the pin of a message. Needs the right `edit`. */
   "unpin": { args: { item: string } & { conversation: string }; result: void };
-  /** Creates a join link, and returns its URL. An earlier link stops working. Needs an admin. */
+  /**
+   * Creates a join link for this group. An earlier link stops working. Needs an admin. Returns its
+   * URL.
+   */
   "createLink": { args: T.LinkOptions & { conversation: string }; result: string };
-  /** Returns the join link, if the group has one and this account has the right `add`. */
+  /**
+   * Returns the join link, if the group has one and this account has the right `add`.
+   * `ConversationSettings.link` has its end and its uses.
+   */
   "link": { args: { conversation: string }; result: string | undefined };
   /** Revokes the join link. Members who joined with it stay. Needs an admin. */
   "revokeLink": { args: { conversation: string }; result: void };
@@ -439,20 +720,36 @@ export interface Calls {
    * accounts. The list does not show who has declined.
    */
   "invitations": { args: { conversation: string }; result: T.Account[] };
-  /** Withdraws the invitation of an account. Fails if it is not among the `invitations`. */
+  /**
+   * Withdraws the invitation of an account.
+   *
+   * Fails with the kind `notFound` if the account is not among the `Conversation.invitations`.
+   */
   "withdrawInvitation": { args: { account: string } & { conversation: string }; result: void };
-  /** Admits an account that is in `asking` of the summary. */
+  /**
+   * Makes an account of `ConversationSummary.asking` a member.
+   *
+   * Fails with the kind `notFound` if the account does not ask, and like
+   * `Conversation.changeMembers`.
+   */
   "approve": { args: { account: string } & { conversation: string }; result: void };
-  /** Declines the request of an account that is in `asking` of the summary. */
+  /**
+   * Declines the request of an account of `ConversationSummary.asking`.
+   *
+   * Fails like `Conversation.approve`.
+   */
   "declineAsking": { args: { account: string } & { conversation: string }; result: void };
   /**
-   * Encrypts a direct conversation end to end, from now on and forever. It is refused unless both
-   * accounts have called `Client.enableEncryption`.
+   * Encrypts a direct conversation end to end, from now on and forever. Earlier messages stay
+   * readable for the server. A group is encrypted only by `Client.createEncryptedGroup`.
+   *
+   * Fails with `lacksKeys` if this device or the other account has no keys. Both accounts must have
+   * called `Client.enableEncryption`.
    */
   "encrypt": { args: { conversation: string }; result: void };
   /**
    * Agrees to the new readers that the user has seen, and sends the posts that have waited. Nothing
-   * changes unless these are all of `unaccepted` in `Readers`.
+   * changes unless these are all of `Readers.unaccepted`.
    */
   "acceptReaders": { args: { accounts: readonly string[] } & { conversation: string }; result: void };
   /**

@@ -41,7 +41,7 @@ pub(crate) use rove_protocol::file::{FileHash, FileInfo, FileKey, GroupPicture, 
 pub(crate) use rove_protocol::ids::*;
 pub(crate) use rove_protocol::message::OpenGroup;
 pub(crate) use rove_protocol::message::{
-    AvatarId, CustomData, JoinLink, Policy, Right, SetPrivacy, Signal, Status, UnreadMention,
+    AvatarId, CustomData, JoinLink, Policy, Right, SetPrivacy as Privacy, Signal, Status, UnreadMention,
 };
 pub(crate) use rove_protocol::registry::{
     Audience, ConversationKind, ErrorCode, FileKind, NotifyLevel, PresenceStatus, ReportReason, RequestAnswer, Role,

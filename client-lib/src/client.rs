@@ -1,24 +1,20 @@
-//! The client: how it starts and ends, its connection state and its devices. The submodules add
-//! more calls, and the handles that share a client: conversations and feeds.
+//! The client: how it starts and ends, and the state of its connection. The submodules add more
+//! calls, and the handles that share a client: conversations and feeds.
 //!
-//! The methods document the calls of [`rove_client_core::api`] for apps, and decide nothing.
+//! The methods decide nothing: [`rove_client_core::api`] does. `calls.rs` is generated from
+//! `client-lib/sdk`, and has the plain calls with their documentation.
 
 mod account;
-mod consent;
+mod avatars;
+#[rustfmt::skip]
+mod calls;
 mod conversation;
 mod data;
 mod encryption;
 mod feed;
-mod group;
-mod linking;
 mod log_out;
-mod lost;
-mod preferences;
-mod profile;
 mod push;
-mod requests;
 mod search;
-mod team;
 mod unsent;
 pub(crate) mod users;
 mod watches;
@@ -37,17 +33,16 @@ use tokio::sync::watch;
 pub use self::conversation::{Conversation, PostHandle};
 pub use self::data::Signals;
 pub use self::feed::Feed;
+use crate::address::authority;
 use crate::inner::{Inner, Native, remove_orphans};
 use crate::net::Network;
 use crate::store::{Extent, Store};
 use crate::system::{random_bytes, wall_ms};
 use crate::{Error, Options, Risk, ServerAddress, SharedEndpoint};
-use rove_client_core::client::{Command, Filter, Shows, TraceEntry};
+use rove_client_core::client::{Command, Filter, Shows};
 use rove_client_core::first_page;
 use rove_client_core::storage::store::Loaded;
-use rove_client_core::types::{
-    ClientStats, ConnectionState, ConversationSummary, DeviceDetails, DeviceInfo, PresenceMap, Version,
-};
+use rove_client_core::types::{ClientStats, ConnectionState, ConversationSummary, PresenceMap, Version};
 
 /// Time-out for the network when the client closes. The goodbye needs one round trip; if it is
 /// lost, the session's lease expires.
@@ -57,6 +52,9 @@ const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 ///
 /// Clones share the same client. The connection ends when the last clone and the last
 /// [`Conversation`] are dropped.
+///
+/// Where a method's documentation names an [`ErrorCode`], the error is an [`Error::Server`] with
+/// that code. The same holds for [`Conversation`].
 ///
 /// ```no_run
 /// use rove_client::{Client, ConnectionState, Options, StoreLocation};
@@ -236,9 +234,9 @@ impl Client {
         &self.guard.handle
     }
 
-    /// Returns the address of the server. Never fails at present.
-    pub fn server(&self) -> Result<ServerAddress, Error> {
-        Ok(self.inner.server.clone())
+    /// Returns the server's `HOST:PORT`, for a link.
+    fn authority(&self) -> String {
+        authority(&self.inner.server.host, self.inner.server.port)
     }
 
     /// Returns a receiver for the state of the connection.
@@ -250,11 +248,6 @@ impl Client {
     /// and before an attempt has failed. [`Client::state`] also announces each change of it.
     pub fn outage(&self) -> Option<crate::Outage> {
         self.inner.client_now().outage().cloned()
-    }
-
-    /// Returns why uploads do not reach the server. They use TCP, so the session may still work.
-    pub fn upload_outage(&self) -> Option<crate::Outage> {
-        self.api().upload_outage()
     }
 
     /// Waits until the client is connected. There is no time limit.
@@ -312,13 +305,6 @@ impl Client {
     pub fn summary(&self, id: ConversationId) -> Option<ConversationSummary> {
         let client = self.inner.client();
         client.conversation(id).map(|conv| client.summary(conv, wall_ms()))
-    }
-
-    /// Returns the number of own messages in a conversation that the server has refused, or has
-    /// lost in a restore from a backup. They stay in the timeline until [`Conversation::retry`] or
-    /// [`Conversation::cancel`].
-    pub fn refused_messages(&self, id: ConversationId) -> usize {
-        self.inner.client_listing(id).conversation(id).map_or(0, |conv| conv.outbox.refused_messages())
     }
 
     /// Returns the conversations that match a filter as they are now, in the order of the feed.
@@ -422,35 +408,8 @@ impl Client {
         Ok(self.inner.presence.subscribe())
     }
 
-    /// Returns the devices of the account.
-    pub async fn devices(&self) -> Result<Vec<DeviceInfo>, Error> {
-        self.api().devices().await
-    }
-
-    /// Returns the devices of the account, with the times of their log-ins and which have keys.
-    pub async fn device_details(&self) -> Result<Vec<DeviceDetails>, Error> {
-        self.api().device_details().await
-    }
-
-    /// Logs a device of the account out: its sessions end, and its secret becomes invalid.
-    ///
-    /// # Errors
-    /// [`Error::Server`] with `NotFound` if the account has no such device.
-    pub async fn revoke_device(&self, device: DeviceId) -> Result<(), Error> {
-        self.api().revoke_device(device).await
-    }
-
     pub(crate) fn access_token(&self) -> String {
         self.inner.client().account().access_token.clone()
-    }
-
-    /// Returns the latest events of the connection, oldest first. They help in a report to support,
-    /// or on a page that explains a slow connection.
-    ///
-    /// There are at most [`TRACE_ENTRIES`](crate::TRACE_ENTRIES). The trace is not stored, so it
-    /// starts when the client is opened.
-    pub fn trace(&self) -> Vec<TraceEntry> {
-        self.inner.client().trace()
     }
 
     /// Returns a counter of the entries of [`Client::trace`], for an app that shows new entries as

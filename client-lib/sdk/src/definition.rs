@@ -148,14 +148,17 @@ impl Member {
     }
 
     fn call(text: &str) -> Result<Self> {
-        let (before, inside, after) = parentheses(text);
+        let (head, result) = text.split_once(" -> ").unwrap_or((text, "()"));
+        let (before, inside, after) = parentheses(head);
         let (modifiers, name) = before.split_once("fn ").ok_or(format!("expected `fn name(…)`, not `{text}`"))?;
-        let modifiers: Vec<String> = modifiers.split_whitespace().map(str::to_owned).collect();
-        let is_known = |word: &str| ["local", "once", "mls"].contains(&word) || word.starts_with("as:");
-        if let Some(word) = modifiers.iter().find(|word| !is_known(word)) {
-            return Err(format!("`{word}` is none of `local`, `once`, `mls` and `as:NAME`"));
+        if !after.is_empty() {
+            return Err(format!("expected `-> Type`, not `{after}`"));
         }
-        let result = if after.is_empty() { "()" } else { after.trim_start_matches("-> ") };
+        let modifiers: Vec<String> = modifiers.split_whitespace().map(str::to_owned).collect();
+        let is_known = |word: &str| ["local", "infallible", "once", "mls"].contains(&word) || word.starts_with("as:");
+        if let Some(word) = modifiers.iter().find(|word| !is_known(word)) {
+            return Err(format!("`{word}` is none of `local`, `infallible`, `once`, `mls` and `as:NAME`"));
+        }
         let arguments = split(inside).map(Self::field).collect::<Result<_>>()?;
         Ok(Self { arguments, modifiers, ..Self::new(name, result, None) })
     }
@@ -225,20 +228,33 @@ impl Definition {
         Self { platform, items: Vec::new() }
     }
 
-    /// Adds a file. `expressions` is the platform whose expressions it has by default.
+    /// Adds a file. `expressions` is the platform whose expressions it has by default. A group of
+    /// calls continues an earlier one with its name.
     pub(crate) fn add(&mut self, file: &str, source: &str, expressions: Platform, is_internal: bool) -> Result<()> {
-        let mut has_item = false;
+        let mut current = None;
         for line in lines::select(source, self.platform, expressions).map_err(|error| format!("{file}:{error}"))? {
             let number = line.number;
             let at = |error| format!("{file}:{number}: {error}");
-            if !line.is_member {
-                has_item = !line.is_absent;
-                self.items.extend(has_item.then(|| Item::parse(line, is_internal)).transpose().map_err(at)?);
-            } else if let Some(item) = self.items.last_mut().filter(|_| has_item && !line.is_absent) {
-                item.members.push(Member::parse(item.kind, line).map_err(at)?);
+            match (line.is_member, line.is_absent, current) {
+                (false, false, _) => current = Some(self.declare(Item::parse(line, is_internal).map_err(at)?)),
+                (false, true, _) => current = None,
+                (true, false, Some(index)) => {
+                    let item = &mut self.items[index];
+                    item.members.push(Member::parse(item.kind, line).map_err(at)?);
+                }
+                (true, ..) => {}
             }
         }
         Ok(())
+    }
+
+    /// Returns the index of the item that gets the following members.
+    fn declare(&mut self, item: Item) -> usize {
+        let earlier = self.items.iter().position(|it| it.kind == Kind::Calls && it.name == item.name);
+        earlier.unwrap_or_else(|| {
+            self.items.push(item);
+            self.items.len() - 1
+        })
     }
 
     /// Checks that every type exists, and that no two calls by name have one name.
@@ -310,11 +326,21 @@ mod tests {
     }
 
     #[test]
+    fn rust_has_only_its_own_expressions_and_a_group_can_continue() {
+        let source = "calls A\n    /// native, rust: One.\n    /// web: Two.\n    fn a() = x\n    native: = y\n\
+                      calls A\n    fn b() = x\n    rust: fn c() = z\n    fn d()\n    rust: none, because it is a test\n";
+        let describe = |it: &Member| format!("{} {:?} {:?}", it.name, it.docs, it.body);
+        let calls: Vec<_> = parse(Platform::Rust, source).unwrap().items[0].members.iter().map(describe).collect();
+        assert_eq!(calls, [r#"a ["One."] None"#, r#"c [] Some("z")"#]);
+    }
+
+    #[test]
     fn mistakes_are_reported_with_their_place() {
         for (source, error) in [
             ("record A(it: B)\n    a: u64\n    native: none", "test:3: the SDKs may differ only for a reason"),
             ("struct A", "test:1: expected `enum`"),
             ("record A(it: B)\n    a u64", "test:2: expected `name: Type`"),
+            ("calls A\n    fn a() bool", "test:2: expected `-> Type`"),
             ("calls A\n    slow fn a()", "test:2: `slow` is none of"),
             ("calls A\n    fn a(b: [Missing]?)", "A.a: there is no type `Missing`"),
             ("calls A\n    fn a()\ncalls B\n    fn a()", "B.a: another call has this name"),

@@ -4,10 +4,13 @@
 //! |---|---|
 //! | `lines` | selects the lines of one platform |
 //! | `definition` | parses them |
+//! | `docs` | writes their documentation for one language |
 //! | `rust` | the code for the three shells, whose build scripts call [`write_rust`] |
-//! | `typescript` | the code for the npm package, which the program of this crate writes |
+//! | `client`, `typescript` | the committed code of `rove-client` and of the npm package, which the program of this crate writes |
 
+mod client;
 mod definition;
+mod docs;
 mod lines;
 mod rust;
 mod typescript;
@@ -30,6 +33,11 @@ fn definition(platform: Platform) -> Result<Definition> {
         Platform::Native => {}
         Platform::Web => definition.add("engine.rove", include_str!("../engine.rove"), platform, true)?,
         Platform::C => definition.add("c.rove", include_str!("../c.rove"), platform, true)?,
+        Platform::Rust => {
+            definition.add("rust.rove", include_str!("../rust.rove"), platform, false)?;
+            // Any type of Rust may occur here, so only the compiler can check them.
+            return Ok(definition);
+        }
     }
     definition.check()?;
     Ok(definition)
@@ -46,20 +54,27 @@ pub fn methods(platform: Platform, class: &str) -> Result<Vec<String>> {
     Ok(definition(platform)?.item(class).members.iter().map(|call| lines::camel(&call.name)).collect())
 }
 
-/// The files with generated TypeScript, below `client-lib`.
-const TYPESCRIPT: [&str; 5] =
-    ["web/src/types.ts", "web/src/calls.ts", "web/src/client.ts", "web/src/conversation.ts", "c/calls.d.ts"];
+/// The committed files with generated code, below `client-lib`.
+const COMMITTED: [&str; 6] = [
+    "src/client/calls.rs",
+    "web/src/types.ts",
+    "web/src/calls.ts",
+    "web/src/client.ts",
+    "web/src/conversation.ts",
+    "c/calls.d.ts",
+];
 
-/// Returns the TypeScript files below `folder` that differ from the definitions, with their new
+/// Returns the committed files below `folder` that differ from the definitions, with their new
 /// texts.
-pub fn stale_typescript(folder: &Path) -> Result<Vec<(PathBuf, String)>> {
+pub fn stale_files(folder: &Path) -> Result<Vec<(PathBuf, String)>> {
     let web = definition(Platform::Web)?;
     let mut stale = Vec::new();
-    for name in TYPESCRIPT {
+    for name in COMMITTED {
         let path = folder.join(name);
         // Git may have changed the ends of the lines.
         let old = fs::read_to_string(&path).unwrap_or_default().replace("\r\n", "\n");
         let new = match name {
+            "src/client/calls.rs" => Ok(client::calls(&definition(Platform::Rust)?)),
             "web/src/types.ts" => Ok(typescript::types(&web)),
             "web/src/calls.ts" => Ok(typescript::calls(&web)),
             "web/src/client.ts" => typescript::with_methods(&web, "Client", &old),

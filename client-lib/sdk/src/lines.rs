@@ -11,14 +11,17 @@ pub enum Platform {
     Web,
     /// The C API. It has the names and types of `Web`, and runs on `rove-client` like `Native`.
     C,
+    /// `rove-client`.
+    Rust,
 }
 
 impl Platform {
-    /// Removes a prefix such as `web:`, and also returns its platform.
-    fn strip(text: &str) -> Option<(Self, &str)> {
-        let (name, rest) = text.split_once(": ")?;
-        let named = [("native", Self::Native), ("web", Self::Web), ("c", Self::C)];
-        Some((named.iter().find(|(known, _)| *known == name)?.1, rest))
+    /// Removes a prefix such as `web:` or `native, rust:`, and also returns its platforms.
+    fn strip(text: &str) -> Option<(Vec<Self>, &str)> {
+        let (names, rest) = text.split_once(": ")?;
+        let named = [("native", Self::Native), ("web", Self::Web), ("c", Self::C), ("rust", Self::Rust)];
+        let platform = |name| Some(named.iter().find(|(known, _)| *known == name)?.1);
+        Some((names.split(", ").map(platform).collect::<Option<_>>()?, rest))
     }
 
     /// Returns the platform whose names, types and documentation this one has.
@@ -55,7 +58,7 @@ impl Line {
 
 /// Returns the lines of `platform`. Where it has no expression, it takes that of `expressions`.
 pub(crate) fn select(source: &str, platform: Platform, expressions: Platform) -> Result<Vec<Line>> {
-    let is_own = |named| named == platform || named == platform.family();
+    let is_own = |named: &[Platform]| named.contains(&platform) || named.contains(&platform.family());
     let mut joined: Vec<(usize, String)> = Vec::new();
     for (number, text) in (1..).zip(source.lines()) {
         match joined.last_mut() {
@@ -67,21 +70,22 @@ pub(crate) fn select(source: &str, platform: Platform, expressions: Platform) ->
     for (number, text) in joined {
         let (is_member, text) = (text.starts_with(' '), text.trim());
         if let Some(doc) = text.strip_prefix("///").map(str::trim) {
-            let (named, doc) = Platform::strip(doc).unwrap_or((platform, doc));
-            docs.extend(is_own(named).then(|| doc.to_owned()));
+            let (named, doc) = Platform::strip(doc).unwrap_or((vec![platform], doc));
+            docs.extend(is_own(&named).then(|| doc.to_owned()));
         } else if let Some((named, text)) = Platform::strip(text) {
             let last = lines.last_mut().ok_or(format!("{number}: there is no line that this one could change"))?;
             let is_none = text.split([',', ' ']).next() == Some("none");
             if is_none && !text.starts_with("none, because ") {
                 return Err(format!("{number}: the SDKs may differ only for a reason; write `none, because …`"));
             } else if is_none {
-                last.is_absent |= is_own(named);
+                last.is_absent |= is_own(&named);
             } else {
-                last.set(text, is_own(named), named == platform || named == expressions);
+                last.set(text, is_own(&named), named.contains(&platform) || named.contains(&expressions));
             }
         } else if !text.is_empty() && !text.starts_with("//") {
             let mut line = Line { number, is_member, docs: std::mem::take(&mut docs), ..Line::default() };
-            line.set(text, true, true);
+            // The common expressions call `rove-client`, so they cannot be its own.
+            line.set(text, true, platform != Platform::Rust);
             lines.push(line);
         }
     }

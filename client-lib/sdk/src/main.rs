@@ -1,5 +1,5 @@
-//! Writes the generated TypeScript: `sdkgen [--check] [FOLDER]`. With `--check`, it changes
-//! nothing, and fails if a file differs from the definitions.
+//! Writes the generated code that is committed: `sdkgen [--check] [FOLDER]`. With `--check`, it
+//! changes nothing, and fails if a file differs from the definitions.
 
 use std::path::Path;
 use std::process::ExitCode;
@@ -11,7 +11,7 @@ fn run(arguments: &[&str]) -> rove_sdk::Result<()> {
         [folder] if !folder.starts_with('-') => folder,
         _ => return Err("usage: sdkgen [--check] [FOLDER]".to_owned()),
     };
-    for (path, text) in rove_sdk::stale_typescript(Path::new(folder))? {
+    for (path, text) in rove_sdk::stale_files(Path::new(folder))? {
         if is_check {
             let path = path.display();
             return Err(format!("{path} differs from the definitions in client-lib/sdk; run `cargo run -p rove-sdk`"));

@@ -5,11 +5,13 @@
 //! rejects an expression whose value does not fit the declared type.
 
 use crate::definition::{Definition, Item, Kind, Member, Type};
+use crate::docs;
 use crate::lines::Platform::{C, Native, Web};
 
 /// One rule serves all declarations, so the code is not as short as that of a person.
 const ALLOW: &str =
     "#[allow(unused, unreachable_patterns, unreachable_pub, missing_docs, clippy::all, clippy::pedantic)]";
+const COMMENT_WIDTH: usize = 96;
 
 pub(crate) fn files(all: &Definition) -> Vec<(String, String)> {
     let (mut files, mut app, mut conversions) = (Vec::new(), String::new(), String::new());
@@ -41,7 +43,7 @@ fn each(members: &[Member], code: impl Fn(&Member) -> String) -> String {
 }
 
 fn docs(lines: &[String]) -> String {
-    lines.iter().flat_map(|line| ["/// ", line, "\n"]).collect()
+    docs::wrap(lines, COMMENT_WIDTH, docs::native).iter().flat_map(|line| ["/// ", line, "\n"]).collect()
 }
 
 /// Returns the type that an app sees.
@@ -122,7 +124,7 @@ fn impl_take(all: &Definition, item: &Item, body: &str) -> String {
     let (name, source) = (&item.name, source(item));
     let (trait_, function) = match all.platform {
         Native => (format!("Take<'_, app::{name}>"), format!("take(given: &app::{name}) -> Result<Self, Error>")),
-        Web | C => ("FromValue<'_>".to_owned(), "from_value(given: &Value) -> Option<Self>".to_owned()),
+        _ => ("FromValue<'_>".to_owned(), "from_value(given: &Value) -> Option<Self>".to_owned()),
     };
     format!("impl {trait_} for {source} {{\nfn {function} {{\n{body}\n}}\n}}\n")
 }
@@ -133,7 +135,7 @@ fn enum_conversions(all: &Definition, item: &Item) -> String {
     for variant in &item.members {
         let app = match all.platform {
             Native => format!("app::{name}::{}", variant.name),
-            Web | C => format!("{:?}", variant.web_name),
+            _ => format!("{:?}", variant.web_name),
         };
         for (index, pattern) in variant.body.as_ref().unwrap_or(&variant.name).split(" | ").enumerate() {
             if pattern == "_" {
@@ -151,7 +153,7 @@ fn enum_conversions(all: &Definition, item: &Item) -> String {
             format!("match *self {{\n{shows}{others}}}"),
             format!("Ok(match given {{\n{takes}_ => return Err(unknown({name:?})),\n}})"),
         ),
-        Web | C => (
+        _ => (
             format!("Value::from(match *self {{\n{shows}{others}}})"),
             format!("Some(match given.to::<&str>()? {{\n{takes}_ => return None,\n}})"),
         ),
@@ -185,7 +187,7 @@ fn take_record(all: &Definition, item: &Item) -> String {
 /// Returns the statements that bind an argument of a call, or a field of the record `given`.
 fn take(all: &Definition, member: &Member, is_field: bool) -> String {
     let Member { name, web_name, .. } = member;
-    if let Some(item) = all.flattened(member).filter(|_| !is_field) {
+    if !is_field && let Some(item) = all.flattened(member) {
         let whole = item.body.as_ref().map(|body| format!("let {name} = {body};\n")).unwrap_or_default();
         return each(&item.members, |field| take(all, field, false)) + &whole;
     }
@@ -214,14 +216,15 @@ fn expression(all: &Definition, group: &Item, call: &Member) -> String {
         let arguments = each(&call.arguments, |it| format!("{}{}, ", if is_list(it) { "&" } else { "" }, it.name));
         // A future that borrows a list must own it.
         let wait = if call.arguments.iter().any(is_list) && !call.is("local") { ".await?" } else { "" };
-        format!("api.{}({arguments}){wait}", call.name)
+        let future = format!("api.{}({arguments})", call.name);
+        if call.is("infallible") { format!("sure({future}){wait}") } else { future + wait }
     });
     let mut parts = body.split("api.");
     let first = parts.next().unwrap_or_default().to_owned();
     parts.fold(first, |code, part| match all.platform {
-        Native | C => code + "this." + part,
         Web if group.name == "Conversation" => code + "this.api." + &part.replacen('(', "(conversation, ", 1),
         Web => code + "this.api." + part,
+        _ => code + "this." + part,
     })
 }
 

@@ -1,8 +1,8 @@
 //! Generates the TypeScript of the npm package.
 
-use crate::Result;
 use crate::definition::{Definition, Item, Kind, Member, Type};
-use crate::lines::{Platform, camel};
+use crate::lines::Platform;
+use crate::{Result, docs};
 
 const HEAD: &str = "// Generated from client-lib/sdk by `cargo run -p rove-sdk`. Do not edit.\n";
 /// The line in a class after which all is generated, up to the end of the class.
@@ -47,40 +47,18 @@ pub(crate) fn with_methods(all: &Definition, class: &str, source: &str) -> Resul
     Ok(format!("{before}{MARK}{methods}}}\n{after}"))
 }
 
-/// Writes a name of Rust, such as `Right::Edit`, as TypeScript does.
-fn reference(name: &str) -> String {
-    match name.split_once("::") {
-        Some(("Right", right)) => format!("the right `{}`", camel(right)),
-        Some(("ErrorCode", code)) => format!("the code `{}`", camel(code)),
-        Some(("Filter", filter)) => format!("the filter `{}`", camel(filter)),
-        Some((_, variant)) if variant.starts_with(char::is_uppercase) => format!("`{}`", camel(variant)),
-        Some((owner, member)) => format!("`{owner}.{}`", camel(member)),
-        None if name.starts_with(char::is_lowercase) => format!("`{}`", camel(name)),
-        None => format!("`{name}`"),
-    }
-}
-
 /// Returns the documentation of an item or a member. The variants of `listed` follow as a list.
 fn comment(indent: &str, docs: &[String], listed: &[Member]) -> String {
     let variants = listed.iter().filter(|variant| !variant.docs.is_empty());
     let variants = variants.map(|variant| format!("- `{}`: {}", variant.web_name, variant.docs.join(" ")));
-    let mut lines: Vec<String> = Vec::new();
-    for paragraph in std::iter::once(docs.join(" ")).chain(variants).filter(|text| !text.is_empty()) {
-        let part = |(index, part): (usize, &str)| if index % 2 == 1 { reference(part) } else { part.to_owned() };
-        let (text, mut line) = (paragraph.split('`').enumerate().map(part).collect::<String>(), String::new());
-        for word in text.split(' ') {
-            if indent.len() + 3 + line.chars().count() + word.chars().count() > COMMENT_WIDTH {
-                lines.push(std::mem::replace(&mut line, if text.starts_with('-') { "  " } else { "" }.to_owned()));
-            }
-            line.extend([word, " "]);
-        }
-        lines.push(line);
-    }
+    let docs: Vec<String> = docs.iter().cloned().chain(variants).collect();
+    let lines = docs::wrap(&docs, COMMENT_WIDTH - indent.len() - " * ".len(), docs::typescript);
     match &lines[..] {
         [] => String::new(),
-        [line] if indent.len() + line.chars().count() + 6 <= COMMENT_WIDTH => format!("{indent}/** {line}*/\n"),
+        [line] if indent.len() + line.chars().count() + 7 <= COMMENT_WIDTH => format!("{indent}/** {line} */\n"),
         _ => {
-            let lines: String = lines.iter().flat_map(|line| [indent, " * ", line.trim_end(), "\n"]).collect();
+            let start = |line: &str| if line.is_empty() { " *" } else { " * " };
+            let lines: String = lines.iter().flat_map(|line| [indent, start(line), line, "\n"]).collect();
             format!("{indent}/**\n{lines}{indent} */\n")
         }
     }

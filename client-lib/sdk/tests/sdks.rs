@@ -80,10 +80,11 @@ fn all_sdks_have_the_same_methods_except_for_a_reason() {
 }
 
 #[test]
-fn the_typescript_is_current_and_a_change_of_it_is_found() {
-    let copy = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("typescript-{}", std::process::id()));
+fn the_committed_code_is_current_and_a_change_of_it_is_found() {
+    let copy = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("generated-{}", std::process::id()));
     let run = |flags: &[&str]| Command::new(env!("CARGO_BIN_EXE_sdkgen")).args(flags).arg(&copy).output().unwrap();
     let plants = [
+        ("src/client/calls.rs", "api().pin(", "api().unpin("),
         ("web/src/types.ts", "isBot: boolean", "isBot: string"),
         ("web/src/calls.ts", "\"setTyping\"", "\"setTiping\""),
         ("web/src/client.ts", "call(\"block\"", "call(\"unblock\""),

@@ -1,12 +1,11 @@
-//! The account: sign-up, log-in, passwords, export and deletion.
+//! The account: sign-up, log-in, the reset of a password, and deletion.
 
 use std::sync::Arc;
 
 use rove_client_core::api::{Api, Reply};
-use rove_client_core::client::{Command, Credentials, IdTokenLogIn, LogInMethods, PasswordChange, Proof};
+use rove_client_core::client::{Command, Credentials, IdTokenLogIn, Proof};
 use rove_client_core::storage::handover::{Emptying, Handover, Kept};
 use rove_client_core::storage::store::{AccountRow, Change, Loaded};
-use rove_client_core::types::ExportPage;
 use rove_protocol::ids::WriterId;
 
 use super::{Client, open_store};
@@ -146,22 +145,8 @@ impl Client {
         self.inner.client_now().was_logged_out()
     }
 
-    /// Returns false if the server has rejected this device. An app then shows its log-in screen,
-    /// and nothing of the store. Call it after [`Client::open`].
-    ///
-    /// It returns at once, also offline, unless the device was rejected in an earlier run. Then it
-    /// waits up to 5 s for the server, which accepts the device again after a suspension.
-    pub async fn is_logged_in(&self) -> bool {
-        self.api().is_logged_in().await
-    }
-
-    /// Sends the queued posts for up to 30 s, saves the encrypted messages if the account has a
-    /// history code, and returns what [`Client::log_out`] would still lose. Ask the user unless
-    /// that is nothing.
-    ///
-    /// [`Client::history_progress`] shows the progress. The call gives up after 5 s without a
-    /// connection, after 30 s without progress, and after 10 minutes.
-    pub async fn prepare_log_out(&self) -> Loss {
+    /// Adds the messages that are still being prepared to the loss that the core knows.
+    pub(super) async fn loss_after_sending(&self) -> Loss {
         let composing = self.finish_composing().await;
         let mut loss = self.api().prepare_log_out().await;
         loss.unsent += composing;
@@ -278,55 +263,6 @@ impl Client {
         let handle = client.api().reset_password(code, new_password).await;
         client.inner.end().await;
         handle
-    }
-
-    /// Changes the password of the account. Earlier password reset codes no longer work afterwards.
-    ///
-    /// # Errors
-    /// [`Error::Server`] with `Forbidden` if the present password is wrong.
-    pub async fn change_password(&self, change: PasswordChange) -> Result<(), Error> {
-        self.api().change_password(change).await
-    }
-
-    /// Asks the server whether the account has a password, and a linked identity.
-    pub async fn log_in_methods(&self) -> Result<LogInMethods, Error> {
-        self.api().log_in_methods().await
-    }
-
-    /// Lets the identity of a new ID token log in to this account, in place of the one that was
-    /// linked before. A new password removes the link if it logs out the other devices.
-    ///
-    /// # Errors
-    /// [`Error::Server`] with `Forbidden` if the password is wrong, `InvalidArgument` if the token
-    /// is not valid, and `NameTaken` if the identity belongs to another account.
-    pub async fn link_identity(&self, password: &str, id_token: &str) -> Result<(), Error> {
-        self.api().link_identity(password, id_token).await
-    }
-
-    /// Removes the linked identity, if the account has one. Devices stay logged in.
-    ///
-    /// # Errors
-    /// [`Error::Server`] with `Forbidden` if the password is wrong.
-    pub async fn unlink_identity(&self, password: &str) -> Result<(), Error> {
-        self.api().unlink_identity(password).await
-    }
-
-    /// Replaces the password reset codes of the account, and returns the new ones. With each of
-    /// them, [`Client::reset_password`] works once. Show them to the user: they are not stored
-    /// here.
-    ///
-    /// # Errors
-    /// [`Error::Server`] with `Forbidden` if the password is wrong.
-    pub async fn recovery_codes(&self, password: &str) -> Result<Vec<String>, Error> {
-        self.api().recovery_codes(password).await
-    }
-
-    /// Returns a part of everything that the server has about the account: its devices, its
-    /// conversations, and all events that it may see. Begin with `None`, and continue with
-    /// [`ExportPage::next`] of the previous page. The device adds the texts of the encrypted
-    /// messages that it has opened, its unsent posts and its drafts.
-    pub async fn export(&self, after: Option<&str>) -> Result<ExportPage, Error> {
-        self.api().export(after).await
     }
 
     /// Deletes the account: logs out all its devices, empties the store and closes the client.

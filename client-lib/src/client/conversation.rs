@@ -10,7 +10,7 @@ use rove_client_core::api::Api;
 use rove_client_core::client::{self as core, BackendView, Command, ItemChange, Shows};
 use rove_client_core::compose::{Message, PostOptions};
 use rove_client_core::messages::timeline::{ItemId, TimelineItem};
-use rove_client_core::outbox::{Cancel, Outcome};
+use rove_client_core::outbox::Outcome;
 use rove_protocol::ids::{AccountId, ConversationId, Seq};
 use rove_protocol::registry::ErrorCode;
 use tokio::sync::{oneshot, watch};
@@ -18,8 +18,8 @@ use tokio::sync::{oneshot, watch};
 use super::unsent::Composing;
 use super::{Client, Feed, Guard};
 use crate::inner::Native;
-use crate::{Error, Risk};
-use rove_client_core::types::{ConnectionState, Person, StoredEvent, Version};
+use crate::{Error, GroupLink, Risk};
+use rove_client_core::types::{ConnectionState, Person, Version};
 
 /// A conversation that the app has open. Clones share the same conversation. The client keeps it up
 /// to date while one exists.
@@ -132,12 +132,6 @@ impl Conversation {
         self.post_with(text, PostOptions { reply_to: Some(to.into()), ..PostOptions::default() }).await
     }
 
-    /// Returns whether the conversation `from` is encrypted, and this one is not. A forwarded
-    /// message then gives the server its text and its files, which needs consent.
-    pub fn forward_discloses(&self, from: ConversationId) -> bool {
-        self.api().forward_discloses(self.id, from)
-    }
-
     /// Queues the text of another message in this conversation, marked as forwarded. The copy does
     /// not name the original author, and `@handle` in it mentions nobody. `formatted` is
     /// [`TimelineItem::formatted`] of the original.
@@ -210,11 +204,6 @@ impl Conversation {
         queue(&self.client, Command::Change(self.id, item, change)).await
     }
 
-    /// Cancels a queued post, or removes a refused one from the timeline.
-    pub async fn cancel(&self, item: impl Into<ItemId>) -> Result<Cancel, Error> {
-        self.api().cancel(self.id, item.into()).await
-    }
-
     /// Returns the timeline of the conversation as a feed, with the oldest item first.
     ///
     /// It starts with the last `items` items in the store; [`Feed::older`] loads more. Own posts
@@ -227,22 +216,6 @@ impl Conversation {
     /// are typing.
     pub fn people(&self) -> Feed<Person> {
         Feed::people(self)
-    }
-
-    /// Returns the last `last` items as they are now, oldest first. Own pending posts follow in
-    /// addition.
-    pub async fn items(&self, last: usize) -> Result<Vec<TimelineItem>, Error> {
-        self.api().items(self.id, last).await
-    }
-
-    /// Returns up to `limit` items before `before` from the store, oldest first.
-    pub async fn items_before(&self, before: Seq, limit: usize) -> Result<Vec<TimelineItem>, Error> {
-        self.api().items_before(self.id, before, limit).await
-    }
-
-    /// Returns up to `limit` events after `seq` from the store, in the order of the log.
-    pub async fn events_after(&self, seq: Seq, limit: usize) -> Result<Vec<StoredEvent>, Error> {
-        self.api().events_after(self.id, seq, limit).await
     }
 
     /// Returns the seq up to which every event is in the store or known to be unavailable.
@@ -266,26 +239,6 @@ impl Conversation {
         self.updates.clone()
     }
 
-    /// Loads up to `limit` events before `before` into the store. Returns the first seq that is
-    /// then in the store; 1 means that the log is complete.
-    ///
-    /// # Errors
-    /// - [`Error::Timeout`] if there is no connection.
-    /// - [`Error::Server`] if the server refuses, with its reason.
-    /// - [`Error::Store`] if the store fails.
-    pub async fn fetch_older(&self, before: Seq, limit: u32) -> Result<Seq, Error> {
-        self.api().fetch_older(self.id, before, limit).await
-    }
-
-    /// Marks all messages up to `item` as read. Messages that are not stored on this device stay
-    /// unread. Each call also removes [`Flag::MarkedUnread`](crate::Flag::MarkedUnread).
-    ///
-    /// # Errors
-    /// [`Error::NotFound`] for an unknown message.
-    pub async fn mark_read(&self, item: impl Into<ItemId>) -> Result<(), Error> {
-        self.api().mark_read(self.id, item.into()).await
-    }
-
     /// Waits until the server has stored how far this account has read. There is no time limit.
     ///
     /// # Errors
@@ -306,19 +259,6 @@ impl Conversation {
                 _ = connection.wait_for(|state| matches!(state, ConnectionState::Closed { .. })) => {}
             }
         }
-    }
-
-    /// Saves an unsent text on this device. [`Conversation::post`] does not change it.
-    ///
-    /// # Errors
-    /// [`Error::TooLong`] if the text would be too long for a message.
-    pub async fn save_draft(&self, text: &str) -> Result<(), Error> {
-        self.api().save_draft(self.id, text).await
-    }
-
-    /// Returns the text that [`Conversation::save_draft`] saved last.
-    pub fn draft(&self) -> String {
-        self.look(|conv| conv.row.draft.clone())
     }
 
     /// Notifies the other members that the user is typing, or has stopped. Call it for every key
@@ -346,6 +286,10 @@ impl Conversation {
     /// Returns the number of posts in the outbox.
     pub fn queued(&self) -> usize {
         self.look(|conv| conv.outbox.queued())
+    }
+
+    pub(super) fn link_with(&self, secret: [u8; 16]) -> GroupLink {
+        GroupLink { server: self.client.authority(), conversation: self.id, secret }
     }
 
     /// Reads the state of this conversation. The core has it while the conversation is open.

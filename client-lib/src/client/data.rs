@@ -1,14 +1,12 @@
 //! Calls for apps with a backend: custom data, user ids, keys, verdicts, streamed messages,
-//! signals, the policy and the badge.
+//! signals and the badge.
 
 use rove_client_core::client::{BackendView, Command, Shows, streamed_changes};
 use rove_client_core::compose::Message;
 use rove_protocol::ids::{AccountId, ConversationId};
 
 use super::{Client, Conversation, Feed, PostHandle};
-use crate::{
-    AccountInfo, Change, CustomData, Error, ItemId, Policy, PostOptions, Signal, StreamedMessage, TotalUnread,
-};
+use crate::{AccountInfo, Change, CustomData, Error, ItemId, PostOptions, Signal, StreamedMessage, TotalUnread};
 
 fn as_list<T>(item: Option<T>) -> Vec<Change<T>> {
     item.map(|item| Change::Reset(vec![item])).into_iter().collect()
@@ -25,22 +23,6 @@ impl Client {
     /// [`Client::profile`], or when a feed has loaded the account's name.
     pub fn user_id(&self, account: AccountId) -> Option<String> {
         self.inner.client_naming(account).user_id(account)
-    }
-
-    /// Finds users of the app's backend by their ids. The result omits ids that no visible user
-    /// has. Works offline if the device knows all of them.
-    pub async fn find_users(&self, user_ids: &[&str]) -> Result<Vec<AccountInfo>, Error> {
-        self.api().find_users(user_ids).await
-    }
-
-    /// Returns the account of a typed user id, if this account is a backend's user too. `None` if
-    /// the name can only be a handle.
-    ///
-    /// # Errors
-    /// [`Error::InvalidArgument`] if another known account has this id as its handle. The results
-    /// of [`Client::typed_name`] name each of them.
-    pub async fn find_typed_user(&self, name: &str) -> Result<Option<AccountInfo>, Error> {
-        self.api().find_typed_user(name).await
     }
 
     /// Returns the user id or the handle of an account. If a user id is the handle of another known
@@ -75,12 +57,6 @@ impl Client {
     /// preserves the conversation. [`Conversation::explain_refusal`] explains the others.
     pub fn explain_backend_refusal(&self, conversation: ConversationId, item: impl Into<ItemId>) -> Option<String> {
         BackendView::of(&self.inner.client_listing(conversation)).explain_backend_refusal(conversation, item.into())
-    }
-
-    /// Returns what the server lets its users do. `None` if the client has had no session since its
-    /// start, and gets none within 3 s.
-    pub async fn policy(&self) -> Option<Policy> {
-        self.api().policy().await
     }
 
     /// Returns a feed with one item: what is unread in all conversations of
@@ -122,40 +98,11 @@ impl Conversation {
         self.compose(self.api().edited(self.id(), item.into(), text)?.with_data(data)?).await
     }
 
-    /// Sets or removes the JSON of the group, which [`Settings::data`](crate::Settings::data)
-    /// returns. It is never encrypted, and timelines show no item for the change.
-    ///
-    /// # Errors
-    /// - [`Error::TooLong`] for more than 512 bytes.
-    /// - [`Error::InvalidArgument`] for invalid JSON, and in a direct conversation.
-    /// - [`Error::Server`] with `Forbidden` unless the account is an admin with the right to edit.
-    pub async fn set_data(&self, json: Option<&str>) -> Result<(), Error> {
-        self.api().set_data(self.id(), json).await
-    }
-
-    /// Sends JSON to the members who are online now. A signal may be lost, and is never stored,
-    /// queued or encrypted. Returns false if there is no connection.
-    ///
-    /// # Errors
-    /// - [`Error::TooLong`] for more than 1,000 bytes.
-    /// - [`Error::InvalidArgument`] if the type or the JSON is invalid.
-    /// - [`Error::Server`] with `Unsupported` if the server has signals off, with `Forbidden` if
-    ///   the account may not post, and with `TooManyMembers` for more than 100 members.
-    pub fn signal(&self, data_type: &str, json: &str) -> Result<bool, Error> {
-        self.api().signal(self.id(), data_type, json)
-    }
-
     /// Returns a feed of the messages that the app's backend is still writing, oldest first. Show
     /// them after the timeline. A message leaves this feed when the timeline gets its item.
     pub fn streamed_messages(&self) -> Feed<StreamedMessage> {
         let command = |feed| Command::WatchStreamed(feed, self.id());
         Feed::open_with(self.client(), command, self.updates(), Some(self.clone()), streamed_changes)
-    }
-
-    /// Asks the backend to stop a streamed message. The backend decides how the message ends.
-    /// Without a connection, the request waits while the message is in a feed.
-    pub async fn stop_streamed(&self, id: &str) -> Result<(), Error> {
-        self.api().stop_streamed(self.id(), id).await
     }
 
     /// Returns the signals of the other members from now on.

@@ -67,18 +67,6 @@ impl Client {
         self.inner.runtime.spawn(log_out).await.map_err(Error::store)?
     }
 
-    /// Stores the decision to log out. If the program ends before [`Client::log_out`] is complete,
-    /// the next start empties the store. This is the first step of that call, so an app needs it
-    /// only if it has slow steps of its own.
-    ///
-    /// # Errors
-    /// [`Error::NeedsConsent`] if encrypted messages cannot be saved for a history code, unless the
-    /// client is [accepting](Client::accepting) [`Risk::HistoryLoss`](crate::Risk::HistoryLoss).
-    /// It then stays logged in.
-    pub async fn begin_log_out(&self) -> Result<(), Error> {
-        self.api().begin_log_out(self.accept).await
-    }
-
     fn log_outs(&self) -> LogOuts {
         LogOuts::beside(self.inner.store.path())
     }

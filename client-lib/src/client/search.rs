@@ -29,49 +29,8 @@ fn search(store: &Store, me: AccountId, wanted: &Wanted) -> Result<Vec<Found>, E
 }
 
 impl Client {
-    /// Returns the messages on this device that contain all given words, newest first. Case and
-    /// accents are ignored, and the beginning of a word is enough. Emoji count as words, and words
-    /// of Chinese, Japanese, Korean or Thai are found anywhere in a sentence. For the next page,
-    /// set [`Wanted::before`] to the id of the last message.
-    ///
-    /// Messages of blocked accounts in groups are left out. Declined and blocked conversations are
-    /// searched only if [`Wanted::conversation`] names them.
-    /// [Lost messages](crate::TimelineItem::is_lost) are found too, and have no seq.
-    ///
-    /// # Errors
-    /// [`Error::InvalidArgument`] for a store in memory.
-    pub async fn search(&self, wanted: Wanted) -> Result<Vec<Found>, Error> {
-        self.search_filtered(wanted, Filters::NONE).await
-    }
-
-    /// Takes one step of a search in all messages of the account, newest first. Words match and
-    /// messages are left out as in [`Client::search`].
-    ///
-    /// The first step returns at once, with the matches on this device as a preview. In each later
-    /// step, the server searches a further part of the history. Without a connection, the device
-    /// answers, and [`SearchResults::partial`] says so.
-    /// The device searches the encrypted conversations. The server gets the words, unless the query
-    /// names an encrypted conversation or is [`local`](SearchQuery::local).
-    /// [`Conversation::timeline_at`](crate::Conversation::timeline_at) shows a match at its place.
-    ///
-    /// ```no_run
-    /// # async fn example(client: rove_client::Client) -> Result<(), rove_client::Error> {
-    /// let mut query = rove_client::SearchQuery::new("hotel");
-    /// loop {
-    ///     let step = client.search_history(&query).await?;
-    ///     step.messages.iter().for_each(|found| println!("{:?}", found.item.text()));
-    ///     let Some(next) = step.next else { return Ok(()) };
-    ///     query.after = Some(next);
-    /// }
-    /// # }
-    /// ```
-    ///
-    /// # Errors
-    /// - [`Error::NeedsConsent`] if [`Client::search_discloses`] holds for the words, unless the
-    ///   client is [accepting](Client::accepting) [`Risk::Disclosure`](crate::Risk::Disclosure).
-    /// - [`Error::TooLong`] for a text of more than 1,024 bytes.
-    /// - `RateLimited` if the account has searched too much. The step can then be repeated.
-    pub async fn search_history(&self, query: &SearchQuery) -> Result<SearchResults, Error> {
+    /// Takes a step of the core's search, which reads the store through this client.
+    pub(super) async fn search_step(&self, query: &SearchQuery) -> Result<SearchResults, Error> {
         self.inner.loaded().await?;
         let stored = |wanted: Wanted, filters: Filters| async move {
             match self.search_filtered(wanted.clone(), filters.clone()).await {
@@ -83,23 +42,6 @@ impl Client {
         self.api().search_history(query, self.accept, stored).await
     }
 
-    /// Returns whether [`Client::search_history`] gives the server words that may be those of
-    /// encrypted messages. If so, set [`SearchQuery::local`] until the user asks for the server.
-    pub fn search_discloses(&self, conversation: Option<ConversationId>) -> bool {
-        self.api().search_discloses(conversation)
-    }
-
-    /// Returns the account for [`TypedSearch::author`](crate::TypedSearch::author): the one with
-    /// this handle, or else the only one with this word in its name. If `local` is set, or there is
-    /// no connection within 3 s, only the accounts that this device knows are searched.
-    ///
-    /// # Errors
-    /// [`Error::Server`] if the server refuses, with its reason.
-    pub async fn find_author(&self, name: &str, local: bool) -> Result<Option<AccountId>, Error> {
-        self.inner.loaded().await?;
-        self.api().find_author(name, local).await
-    }
-
     /// Returns the matches among all conversations as a feed, in the order of
     /// [`Client::conversations`]. It works offline, and the server does not get the text. On a new
     /// device, the feed grows as the conversations arrive.
@@ -107,7 +49,7 @@ impl Client {
         Feed::matching(self, query)
     }
 
-    async fn search_filtered(&self, mut wanted: Wanted, filters: Filters) -> Result<Vec<Found>, Error> {
+    pub(super) async fn search_filtered(&self, mut wanted: Wanted, filters: Filters) -> Result<Vec<Found>, Error> {
         self.inner.loaded().await?;
         // A read of nothing ends when all that the app has seen is in the store.
         _ = self.api().events_after(ConversationId::default(), Seq(0), 0).await;

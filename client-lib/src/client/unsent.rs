@@ -36,32 +36,13 @@ impl Client {
         self.inner.client_listing(conversation).drafts(conversation)
     }
 
-    /// Saves the draft of a conversation or a thread on this device, and returns the stored draft.
-    /// An empty draft removes it.
-    ///
-    /// If several windows show the draft, pass the version that this one has seen last as `base`.
-    /// The changes of the others then stay.
-    ///
-    /// # Errors
-    /// - [`Error::TooLong`] if the drafts of the conversation would exceed 256 KiB.
-    /// - [`Error::NotFound`] if the device does not know the conversation.
-    /// - [`Error::InvalidArgument`] if `base` is of another thread, or `edit_text` has no `edit`.
-    pub async fn update_draft(
-        &self,
-        conversation: ConversationId,
-        draft: SavedDraft,
-        base: Option<SavedDraft>,
-    ) -> Result<SavedDraft, Error> {
-        self.api().update_draft(conversation, draft, base).await
-    }
-
     /// Returns the edits that the server has refused, oldest first.
     pub fn refused_edits(&self, conversation: ConversationId) -> Vec<RefusedEdit> {
         self.inner.client_listing(conversation).refused_edits(conversation)
     }
 
-    /// Returns how many posts and files wait to be sent, in all conversations.
-    pub fn unsent(&self) -> Unsent {
+    /// Also counts the messages that are being prepared.
+    pub(super) fn count_unsent(&self) -> Unsent {
         // In this order, because a message is in the outbox before it is no longer counted here.
         let composing = *self.inner.composing.borrow();
         let mut unsent = self.inner.client_now().unsent();
@@ -90,12 +71,8 @@ impl Client {
         *self.inner.composing.borrow() > 0
     }
 
-    /// Waits until all queued posts and their files are sent, at most for `timeout`, and returns
-    /// what is left. Call it before a program ends or pauses. A paused client sends nothing.
-    ///
-    /// # Errors
-    /// [`Error::Closed`] if the client is closed.
-    pub async fn send_queued(&self, timeout: Duration) -> Result<Unsent, Error> {
+    /// Also waits for the messages that are being prepared.
+    pub(super) async fn wait_until_sent(&self, timeout: Duration) -> Result<Unsent, Error> {
         let mut composing = self.inner.composing.subscribe();
         let send = async {
             loop {

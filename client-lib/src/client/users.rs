@@ -305,9 +305,4 @@ impl Client {
             *shared = Arc::downgrade(&self.guard);
         }
     }
-
-    /// Returns the id that the app's backend has for this account, if the backend has created it.
-    pub fn own_user_id(&self) -> Option<String> {
-        self.user_id(self.account())
-    }
 }

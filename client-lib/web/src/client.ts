@@ -465,24 +465,30 @@ export class Client {
   // The rest of this class is generated from client-lib/sdk/calls.rove. Do not edit.
 
   /**
-   * Returns the latest events of the connection with numbers above `after`, oldest first. They help
-   * in a report to support, or on a page that explains a slow connection.
+   * Returns the latest events of the connection, oldest first. They help in a report to support, or
+   * on a page that explains a slow connection. They are not stored, so they begin when the client
+   * starts. The result has only those with numbers above `after`.
    */
   async trace(after = 0): Promise<T.TraceEntry[]> {
     return this.#caller.call("trace", { after });
   }
 
   /**
-   * Joins a group with its link, or asks its admins for approval. It fails with the code `notFound`
-   * if the link is wrong or revoked, and with the code `forbidden` if it has ended or is used up.
+   * Joins a group with its link, or asks its admins for approval. A repeated call counts as one
+   * use. The client always asks its own server, because a server can have several names. So that
+   * server also learns the secret of a link to another server.
+   *
+   * Fails with the code `notFound` if the link is wrong, revoked or for another server, and with
+   * the code `forbidden` if it has ended or is used up.
    */
   async join(link: string): Promise<T.Joined> {
     return this.#caller.call("join", { link });
   }
 
   /**
-   * Returns the title, the picture and the size of a link's group, without joining it. It fails
-   * like `join`.
+   * Returns the title, the picture and the size of a link's group, without joining it.
+   *
+   * Fails like `Client.join`.
    */
   async previewLink(link: string): Promise<T.GroupPreview> {
     return this.#caller.call("previewLink", { link });
@@ -490,7 +496,9 @@ export class Client {
 
   /**
    * Asks the server for the threads that this account follows in all its conversations, the one
-   * with the newest reply first. It returns at most 500.
+   * with the newest reply first. It returns at most `limit` threads, and never more than 500.
+   *
+   * Fails with the kind `offline` if there is no connection.
    */
   async followedThreads(limit = 20): Promise<T.FollowedThread[]> {
     return this.#caller.call("followedThreads", { limit });
@@ -498,20 +506,31 @@ export class Client {
 
   /**
    * Sets which messages of a conversation notify this account, on all its devices. The setting ends
-   * at `untilMs`, in milliseconds of the Unix epoch. Works without a connection.
+   * at `untilMs`, in milliseconds of the Unix epoch.
+   *
+   * Works without a connection: when this returns, the setting is in the store and takes effect on
+   * this device. The client sends it as soon as it can, unless another device has changed it first.
+   *
+   * Fails with the kind `notFound` if the conversation is not in the list.
    */
   async setNotify(conversation: string, level: T.NotifyLevel, untilMs?: number): Promise<void> {
     return this.#caller.call("setNotify", { conversation, level, untilMs });
   }
 
-  /** Sets or removes a flag of a conversation, on all devices. Works without a connection. */
+  /**
+   * Sets or removes a flag of a conversation, on all devices of the account. Works without a
+   * connection, like `Client.setNotify`.
+   *
+   * Fails with the kind `notFound` if the conversation is not in the list.
+   */
   async setFlag(conversation: string, flag: T.Flag, isSet: boolean): Promise<void> {
     return this.#caller.call("setFlag", { conversation, flag, isSet });
   }
 
   /**
    * Returns the number of own messages in a conversation that the server has refused, or has lost
-   * in a restore from a backup. They stay in the timeline until `retry` or `cancel`.
+   * in a restore from a backup. They stay in the timeline until `Conversation.retry` or
+   * `Conversation.cancel`.
    */
   async refusedMessages(conversation: string): Promise<number> {
     return this.#caller.call("refusedMessages", { conversation });
@@ -519,17 +538,22 @@ export class Client {
 
   /**
    * Returns false if the server has rejected this device. Show the login screen then, and nothing
-   * of the store. It returns at once, unless the device was rejected in an earlier run. Then it
-   * waits up to 5 s for the server, which accepts it again after a suspension.
+   * of the store. Call it after `Client.open`.
+   *
+   * It returns at once, also without a connection, unless the device was rejected in an earlier
+   * run. Then it waits up to 5 s for the server, which accepts it again after a suspension.
    */
   async isLoggedIn(): Promise<boolean> {
     return this.#caller.call("isLoggedIn", {});
   }
 
   /**
-   * Sends the queued posts, saves the encrypted messages if the account has a history code, and
-   * returns what `logOut` would still lose. Ask the user unless that is nothing. `historyProgress`
-   * has the progress.
+   * Sends the queued posts for up to 30 s, saves the encrypted messages if the account has a
+   * history code, and returns what `Client.logOut` would still lose. Ask the user unless that is
+   * nothing.
+   *
+   * `Client.historyProgress` has the progress. The call gives up after 5 s without a connection,
+   * after 30 s without progress, and after 10 minutes.
    */
   async prepareLogOut(): Promise<T.Loss> {
     return this.#caller.call("prepareLogOut", {});
@@ -541,34 +565,52 @@ export class Client {
   }
 
   /**
-   * Waits until all queued posts and their files are sent, at most for `timeoutMs` milliseconds,
-   * and returns what is left. Call it before a program ends or pauses.
+   * Waits until all queued posts and their files are sent, or until the timeout, and returns what
+   * is left. Call it before a program ends or pauses. `timeoutMs` is in milliseconds.
+   *
+   * Fails with the kind `closed` if the client is closed.
    */
   async sendQueued(timeoutMs: number): Promise<T.Unsent> {
     return this.#caller.call("sendQueued", { timeoutMs });
   }
 
   /**
-   * Returns the messages on this device that contain all given words, newest first. The beginning
-   * of a word is enough.
+   * Returns the messages on this device that contain all given words, newest first. Case and
+   * accents are ignored, and the beginning of a word is enough. Emoji count as words, and words of
+   * Chinese, Japanese, Korean or Thai are found anywhere in a sentence.
+   *
+   * Messages of blocked accounts in groups are left out. Declined and blocked conversations are
+   * searched only if `conversation` names them. Those of `Conversation.lostMessages` are found too,
+   * and have no position.
    */
   async search(text: string, options: T.SearchOptions = {}): Promise<T.FoundMessage[]> {
     return this.#caller.call("search", { ...options, text });
   }
 
   /**
-   * Takes one step of a search in all messages of the account, newest first. The first step returns
-   * at once, with the matches on this device as a preview. Repeat the call with `after` set to
-   * `next` of the result, until there is none or the list is long enough. If the text is empty, the
-   * filters alone decide.  If `searchDiscloses` is true, words need `local` or `accept`.
+   * Takes one step of a search in all messages of the account, newest first. Repeat the call with
+   * `after` set to `SearchResults.next`, until there is none or the list is long enough. Words
+   * match and messages are left out as in `Client.search`. If the text is empty, the filters alone
+   * decide. `Conversation.timelineAt` shows a match at its place.
+   *
+   * The first step returns at once, with the matches on this device as a preview. In each later
+   * step, the server searches a further part of the history. Without a connection, the device
+   * answers, and `SearchResults.partial` says so. The device searches the encrypted conversations.
+   * The server gets the words, unless the search names an encrypted conversation or is `local`.
+   *
+   * Fails with:
+   * - the kind `needsConsent` for words if `Client.searchDiscloses` is true, unless the search is
+   *   `local` or the call accepts `disclosure`.
+   * - the kind `invalidInput` for a text of more than 1,024 bytes.
+   * - the code `rateLimited` if the account has searched too much. The step can be repeated.
    */
   async searchHistory(text: string, options: T.HistorySearchOptions = {}): Promise<T.SearchResults> {
     return this.#caller.call("searchHistory", { ...options, text });
   }
 
   /**
-   * Returns whether `searchHistory` gives the server words that may be those of encrypted messages.
-   * If so, set `local` until the user asks for the server.
+   * Returns whether `Client.searchHistory` gives the server words that may be those of encrypted
+   * messages. If so, set `local` of the search until the user asks for the server.
    */
   async searchDiscloses(conversation?: string): Promise<boolean> {
     return this.#caller.call("searchDiscloses", { conversation });
@@ -599,9 +641,12 @@ export class Client {
   }
 
   /**
-   * Returns the id of the account with this handle, or else of the only one with this word in its
-   * name. If `local` is set, or there is no connection within 3 s, only the accounts that this
-   * device knows are searched. "me" is this account, unless another one has that name.
+   * Returns the id of the account for `TypedSearch.author`: the one with this handle, or else the
+   * only one with this word in its name. "me" is this account, unless another one has that name. If
+   * `local` is set, or there is no connection within 3 s, only the accounts that this device knows
+   * are searched.
+   *
+   * Fails with the server's reason if the server refuses.
    */
   async findAuthor(name: string, local = false): Promise<string | undefined> {
     return this.#caller.call("findAuthor", { name, local });
@@ -614,6 +659,7 @@ export class Client {
 
   /**
    * Finds users of the app's backend by their ids. The result omits ids that no visible user has.
+   * Works without a connection if the device knows all of them.
    */
   async findUsers(userIds: readonly string[]): Promise<T.Account[]> {
     return this.#caller.call("findUsers", { userIds });
@@ -622,6 +668,13 @@ export class Client {
   /**
    * Finds people among the members of this account's conversations, or of one of them. Each word of
    * the text must begin a word of the name or the handle. An empty text matches everybody.
+   *
+   * An exact handle comes first. In one conversation, its recent authors follow. Otherwise the
+   * members of smaller conversations do, and this account and those that it blocks are left out.
+   * `Client.findAccounts` finds strangers.
+   *
+   * Fails with the code `notFound` or the code `forbidden` if the account is not a member of the
+   * conversation.
    */
   async findPeople(text: string, options: T.PeopleOptions = {}): Promise<T.FoundPeople> {
     return this.#caller.call("findPeople", { ...options, text });
@@ -629,23 +682,27 @@ export class Client {
 
   /**
    * Lists the other people of the server. Each word of the text must begin a word of the name or
-   * the handle, so an empty text matches everybody. It fails with the code `forbidden` unless the
-   * policy has `browse`.
+   * the handle, so an empty text matches everybody.
+   *
+   * Fails with the code `forbidden` unless the `Client.policy` has `browse`.
    */
   async browsePeople(text: string, options: T.BrowseOptions = {}): Promise<T.PeoplePage> {
     return this.#caller.call("browsePeople", { ...options, text });
   }
 
   /**
-   * Lists the open groups of the server, or searches their titles. It fails like `browsePeople`.
+   * Lists the open groups of the server. Each word of the text must begin a word of the title.
+   *
+   * Fails like `Client.browsePeople`.
    */
   async browseGroups(text: string, options: T.BrowseOptions = {}): Promise<T.GroupsPage> {
     return this.#caller.call("browseGroups", { ...options, text });
   }
 
   /**
-   * Joins an open group. An account that was removed from it asks its admins for approval. It fails
-   * with the code `notFound` if the group is not open.
+   * Joins an open group. An account that was removed from it asks its admins for approval.
+   *
+   * Fails with the code `notFound` if the group is not open.
    */
   async joinOpenGroup(group: string): Promise<T.Joined> {
     return this.#caller.call("joinOpenGroup", { group });
@@ -653,46 +710,70 @@ export class Client {
 
   /**
    * Returns the admins of the server and its default groups. An admin also gets the signup links.
+   *
+   * Fails like `Client.browsePeople`, unless this account is an admin.
    */
   async team(): Promise<T.Team> {
     return this.#caller.call("team", {});
   }
 
   /**
-   * Creates a link with which people sign up, and returns its URL. No later call returns the URL.
-   * Pass it as the invitation of a signup. Needs an admin of the server.
+   * Creates a link with which people sign up, and returns its URL. Pass it as the invitation of a
+   * signup. The server keeps only a digest of it, so no later call returns the URL.
+   *
+   * Fails with the code `forbidden` unless this account is an admin of the server, with the code
+   * `limitExceeded` if 100 links work, and with the code `unsupported` if signup is closed.
    */
   async createSignUpLink(options: T.SignUpLinkOptions = {}): Promise<string> {
     return this.#caller.call("createSignUpLink", { ...options });
   }
 
-  /** Revokes a signup link. Accounts that have used it stay. Needs an admin of the server. */
+  /**
+   * Revokes a signup link of `Team.links`. Accounts that have used it stay.
+   *
+   * Fails with the code `forbidden` unless this account is an admin of the server.
+   */
   async revokeSignUpLink(id: string): Promise<void> {
     return this.#caller.call("revokeSignUpLink", { id });
   }
 
   /**
    * Makes a person an admin of the server, or ends that, which also revokes the person's signup
-   * links. Needs an admin of the server. The last one cannot resign.
+   * links.
+   *
+   * Fails with the code `forbidden` unless this account is an admin of the server, and with the
+   * code `invalidArgument` for the removal of the last admin.
    */
   async setAdmin(account: string, isAdmin: boolean): Promise<void> {
     return this.#caller.call("setAdmin", { account, isAdmin });
   }
 
   /**
-   * Lets every account that is created from now on join an open group, or ends that. Needs an admin
-   * of the server, who need not be a member.
+   * Lets every account that is created from now on join an open group, or ends that. This account
+   * need not be a member.
+   *
+   * Fails with the code `forbidden` unless this account is an admin of the server, and with the
+   * code `invalidArgument` if the group is not open.
    */
   async setDefaultGroup(group: string, isDefault: boolean): Promise<void> {
     return this.#caller.call("setDefaultGroup", { group, isDefault });
   }
 
-  /** Returns the names of an account. Needs no connection for accounts that this device knows. */
+  /**
+   * Returns the handle and the name of an account. Needs no connection for accounts that this
+   * device knows.
+   *
+   * Fails with the kind `notFound` if there is no such account, or this account may not see it.
+   */
   async accountInfo(account: string): Promise<T.Account> {
     return this.#caller.call("accountInfo", { account });
   }
 
-  /** Loads the names and the status of an account from the server. */
+  /**
+   * Loads the names and the status of an account from the server.
+   *
+   * Fails with the kind `notFound` if there is no such account.
+   */
   async profile(account: string): Promise<T.Profile> {
     return this.#caller.call("profile", { account });
   }
@@ -705,14 +786,21 @@ export class Client {
     return this.#caller.call("policy", {});
   }
 
-  /** Sets the display name, which every account can see. An empty name removes it. */
+  /**
+   * Sets the display name, which every account can see. An empty name removes it.
+   *
+   * Fails with the kind `invalidInput` for more than 256 bytes, with the code `invalidArgument` for
+   * control characters, and with the code `rateLimited` after too many changes.
+   */
   async setName(text: string): Promise<void> {
     return this.#caller.call("setName", { text });
   }
 
   /**
-   * Sets the status, for the accounts that see this one's presence. Its end is in milliseconds of
-   * the Unix epoch. An empty text removes it.
+   * Sets the status, for the accounts that see this one's presence. It ends at `untilMs`, in
+   * milliseconds of the Unix epoch. An empty text removes it.
+   *
+   * Fails like `Client.setName`.
    */
   async setStatus(text: string, untilMs?: number): Promise<void> {
     return this.#caller.call("setStatus", { text, untilMs });
@@ -721,37 +809,57 @@ export class Client {
   /**
    * Accepts a request or an invitation, also one that was declined. A message in a direct
    * conversation accepts it too. To list them, use the filter `requests`.
+   *
+   * Fails if the server has no such request, or the group is full.
    */
   async accept(conversation: string): Promise<void> {
     return this.#caller.call("accept", { conversation });
   }
 
-  /** Declines a request or an invitation. The other account is not told. */
+  /**
+   * Declines a request or an invitation. The other account is not told.
+   *
+   * Fails if the server has no such request.
+   */
   async decline(conversation: string): Promise<void> {
     return this.#caller.call("decline", { conversation });
   }
 
   /**
-   * Blocks the account with this id, which is not told. Its direct messages and invitations no
-   * longer arrive. Its messages in groups become `blocked`. Offer a `report` first.
+   * Blocks an account, which is not told. Its direct messages and invitations no longer arrive. Its
+   * messages in groups become `blocked`.
+   *
+   * Offer a `Client.report` first. The account can still edit and delete its messages, and the
+   * block hides the new texts.
+   *
+   * Fails with the code `notFound` if there is no such account.
    */
   async block(account: string): Promise<void> {
     return this.#caller.call("block", { account });
   }
 
-  /** Ends a block. Messages in groups show again, but direct messages from that time do not. */
+  /**
+   * Ends a block. Messages in groups show again, but direct messages from that time do not.
+   *
+   * Fails like `Client.block`.
+   */
   async unblock(account: string): Promise<void> {
     return this.#caller.call("unblock", { account });
   }
 
-  /** Returns the blocked accounts. Works without a connection. */
+  /**
+   * Returns the blocked accounts. Works without a connection. Names are empty until the server has
+   * sent them.
+   */
   async blocked(): Promise<T.Account[]> {
     return this.#caller.call("blocked", {});
   }
 
   /**
    * Returns the accounts that were blocked until the server was restored from a backup. Ask the
-   * user about each: `block` and `unblock` both take it off this list.
+   * user about each: `Client.block` and `Client.unblock` both take it off this list.
+   *
+   * The client does not block them again, because another device may have ended a block.
    */
   async undoneBlocks(): Promise<T.Account[]> {
     return this.#caller.call("undoneBlocks", {});
@@ -760,6 +868,9 @@ export class Client {
   /**
    * Returns the positions in a report whose text is gone: deleted, expired, never decrypted, or
    * replaced by an edit that a block hides. Tell the user about them. Sends nothing.
+   *
+   * Fails with the kind `invalidInput` for more than 20 messages, and with the kind `invalidInput`
+   * for a comment of more than 1,000 bytes.
    */
   async missingEvidence(report: T.Report): Promise<number[]> {
     return this.#caller.call("missingEvidence", { ...report });
@@ -767,8 +878,15 @@ export class Client {
 
   /**
    * Reports an account to the operators of the server. The account is neither told nor blocked. In
-   * an encrypted conversation, the operators get this device's copy of the named messages. That
-   * needs the consent to `disclosure`.
+   * an encrypted conversation, the operators get this device's copy of the named messages, with the
+   * keys of their files.
+   *
+   * Fails with:
+   * - the kind `needsConsent` for such copies, unless the call accepts `disclosure`.
+   * - the kind `invalidInput` for more than 20 messages.
+   * - the kind `invalidInput` for a comment of more than 1,000 bytes, or copies of more than 64
+   *   KiB.
+   * - the code `rateLimited` after too many reports.
    */
   async report(report: T.Report, consent: T.Consent = {}): Promise<void> {
     return this.#caller.call("report", { ...consent, ...report });
@@ -784,41 +902,59 @@ export class Client {
     return this.#caller.call("setPrivacy", { ...privacy });
   }
 
-  /** Returns the devices of the account. */
+  /** Returns the devices of the account, with the times of their logins and which have keys. */
   async devices(): Promise<T.Device[]> {
     return this.#caller.call("devices", {});
   }
 
-  /** Logs another device of the account out. This device repeats that after a restore. */
+  /**
+   * Logs another device of the account out: its sessions end, and its secret becomes invalid. This
+   * device repeats that after a restore of the server.
+   *
+   * Fails with the code `notFound` if the account has no such device.
+   */
   async revokeDevice(device: string): Promise<void> {
     return this.#caller.once("revokeDevice", { device });
   }
 
   /**
-   * Registers this device for Web Push, and replaces its registration. Call it at each start.
-   * Returns the bearer token for `GET /v1/notification`, which a service worker can call.
+   * Registers this device for push notifications, and replaces its earlier registration. Call it at
+   * each start of the app: the tokens of push services change, and so do the nodes of a cluster.
+   *
+   * The service is Web Push. Returns the bearer token for `GET /v1/notification`, which a service
+   * worker can call.
+   *
+   * Fails with the code `unsupported` if the server does not support this push service or has no
+   * keys for it, with the kind `invalidInput` if the device's address at the service is too long,
+   * and with the kind `invalidInput` if the quiet hours are not minutes of a day.
    */
   async registerPush(registration: T.PushRegistration): Promise<string> {
     return this.#caller.call("registerPush", { ...registration });
   }
 
-  /** Ends the push notifications of this device. */
+  /**
+   * Ends the push notifications of this device. The value that `Client.registerPush` returned
+   * becomes invalid.
+   */
   async unregisterPush(): Promise<void> {
     return this.#caller.call("unregisterPush", {});
   }
 
   /**
-   * Changes the password of the account, logs out its other devices, and unlinks single sign-on. It
-   * fails with the code `forbidden` if the present password is wrong. Earlier password reset codes
-   * no longer work afterwards.
+   * Changes the password of the account. With `logOutOthers`, it logs out the other devices and
+   * unlinks single sign-on. Earlier password reset codes no longer work afterwards.
+   *
+   * Fails with the code `forbidden` if the present password is wrong.
    */
   async changePassword(password: string, newPassword: string, options: { logOutOthers?: boolean } = {}): Promise<void> {
     return this.#caller.once("changePassword", { ...options, password, newPassword });
   }
 
   /**
-   * Replaces the password reset codes of the account, and returns the new ones. With each of them,
-   * `resetPassword` works once. Show them to the user: they are not stored on the device.
+   * Replaces the password reset codes of the account, and returns the new ones. Show them to the
+   * user: they are not stored on the device. With each of them, `Client.resetPassword` works once.
+   *
+   * Fails with the code `forbidden` if the password is wrong.
    */
   async recoveryCodes(password: string): Promise<string[]> {
     return this.#caller.call("recoveryCodes", { password });
@@ -831,24 +967,37 @@ export class Client {
 
   /**
    * Lets the identity of a new ID token log in to this account, in place of the one that was linked
-   * before. It fails with the code `forbidden` if the password is wrong, with the code
-   * `invalidArgument` if the token is not valid, and with the code `nameTaken` if the identity
-   * belongs to another account.
+   * before.
+   *
+   * Fails with the code `forbidden` if the password is wrong, with the code `invalidArgument` if
+   * the token is not valid, and with the code `nameTaken` if the identity belongs to another
+   * account.
    */
   async linkIdentity(password: string, idToken: string): Promise<void> {
     return this.#caller.call("linkIdentity", { password, idToken });
   }
 
-  /** Removes the linked identity, as does a new password that logs out the other devices. */
+  /**
+   * Removes the linked identity, if the account has one. Devices stay logged in. A new password
+   * that logs out the other devices removes the link too.
+   *
+   * Fails with the code `forbidden` if the password is wrong.
+   */
   async unlinkIdentity(password: string): Promise<void> {
     return this.#caller.call("unlinkIdentity", { password });
   }
 
   /**
    * Saves the draft of a conversation or a thread on this device, and returns the stored draft. An
-   * empty draft removes it. The summary has all drafts, up to 256 KiB.  If several windows show the
-   * draft, pass the version that this one has seen last as `base`. The changes of the others then
-   * stay.
+   * empty draft removes it. The summary has all drafts.
+   *
+   * If several windows show the draft, pass the version that this one has seen last as `base`. The
+   * changes of the others then stay.
+   *
+   * Fails with:
+   * - the kind `invalidInput` if the drafts of the conversation would exceed 256 KiB.
+   * - the kind `invalidInput` if `base` is of another thread, or `editText` has no `edit`.
+   * - the kind `notFound` if the device does not know the conversation.
    */
   async updateDraft(conversation: string, draft: T.SavedDraft, base?: T.SavedDraft): Promise<T.SavedDraft> {
     return this.#caller.call("updateDraft", { ...draft, conversation, base });
@@ -856,9 +1005,9 @@ export class Client {
 
   /**
    * Returns a part of everything that the server has about the account: its devices, its
-   * conversations and its messages. Begin without `after`, and continue with `next` of the previous
-   * page. The device adds the texts of the encrypted messages that it has opened, its unsent posts
-   * and its drafts.
+   * conversations, and all messages and other events that it may see. Begin without `after`, and
+   * continue with `ExportPage.next` of the previous page. The device adds the texts of the
+   * encrypted messages that it has opened, its unsent posts and its drafts.
    */
   async exportAccount(after?: string): Promise<T.ExportPage> {
     return this.#caller.call("exportAccount", { after });
@@ -866,35 +1015,54 @@ export class Client {
 
   /**
    * Returns whether this device takes part in encrypted conversations. A device without keys asks
-   * the server whether the account has some.
+   * the server whether the account has some, so it can get the errors of the network.
    */
   async encryptionStatus(): Promise<T.EncryptionStatus> {
     return this.#caller.call("encryptionStatus", {});
   }
 
   /**
-   * Creates the account's keys for end-to-end encryption, unless this device has them. It is
-   * refused if another device has created them: see `useCode`.
+   * Creates the account's keys for end-to-end encryption, unless this device has them. Other
+   * accounts can then begin encrypted conversations with it. Existing conversations stay as they
+   * are.
+   *
+   * From now on the store is more than a cache: it has the only readable copy of encrypted
+   * messages, and `Client.logOut` deletes it.
+   *
+   * Fails with the kind `offline` if there is no connection, and with `lacksKeys` if another device
+   * has created the keys. Call `Client.useCode` or `Client.resetEncryption` then.
    */
   async enableEncryption(): Promise<void> {
     return this.#caller.call("enableEncryption", {});
   }
 
   /**
-   * Gives the account new keys. Its other devices must be linked again, and its contacts see that
-   * its safety number has changed. If the server demands a proof, the call fails with the code
-   * `forbidden` and changes nothing.
+   * Gives the account new keys. Its other devices open no new messages until they are linked again,
+   * and its contacts see that its safety number has changed. Each device keeps the messages that it
+   * has opened.
+   *
+   * Fails with the errors of the network, and with the code `forbidden` if the server demands a
+   * proof. Nothing has changed then. Call `Client.resetEncryptionWithPassword` or
+   * `Client.resetEncryptionWithIdToken`.
    */
   async resetEncryption(): Promise<void> {
     return this.#caller.once("resetEncryption", {});
   }
 
-  /** Like `resetEncryption`, with the password as the proof. */
+  /**
+   * Like `Client.resetEncryption`, with the password as the proof.
+   *
+   * Fails with the code `forbidden` if the password is wrong.
+   */
   async resetEncryptionWithPassword(password: string): Promise<void> {
     return this.#caller.once("resetEncryptionWithPassword", { password });
   }
 
-  /** Like `resetEncryption`, with a new ID token as the proof. */
+  /**
+   * Like `Client.resetEncryption`, with a new ID token as the proof.
+   *
+   * Fails with the code `forbidden` if the token is wrong.
+   */
   async resetEncryptionWithIdToken(idToken: string): Promise<void> {
     return this.#caller.once("resetEncryptionWithIdToken", { idToken });
   }
@@ -902,50 +1070,70 @@ export class Client {
   /**
    * Returns a change of the account's keys or its history code by another device. Show it to the
    * user. The client looks for one soon after its start, and then every 15 minutes.
+   * `Client.recoveryStatus` looks at the code at once.
    */
   async keyWarning(): Promise<T.KeyWarning | undefined> {
     return this.#caller.call("keyWarning", {});
   }
 
-  /** Ends a warning about the history code. */
+  /**
+   * Ends a warning about the history code.
+   *
+   * Fails with the kind `storeFailed` if the store fails.
+   */
   async dismissKeyWarning(): Promise<void> {
     return this.#caller.call("dismissKeyWarning", {});
   }
 
-  /** Returns the number that this user compares with the user of another account. */
+  /**
+   * Returns the number that this user and the user of another account compare, in person or in a
+   * call. If both see the same digits, the server has not replaced their keys.
+   *
+   * Fails with `lacksKeys` if this device or the other account has no keys.
+   */
   async safetyNumber(account: string): Promise<T.SafetyNumber> {
     return this.#caller.call("safetyNumber", { account });
   }
 
   /**
-   * Marks an account as verified, if these are the digits of its safety number. Other characters
-   * are ignored. If the account gets other keys later, posts to it wait.
+   * Marks an account as verified. Other characters than digits are ignored. If the account gets
+   * other keys later, posts to it wait until the user agrees: see `Client.changedIdentities`.
+   *
+   * Fails like `Client.safetyNumber`, and with the kind `invalidInput` if these are not the digits
+   * of the safety number.
    */
   async verifyIdentity(account: string, digits: string): Promise<void> {
     return this.#caller.call("verifyIdentity", { account, digits });
   }
 
-  /** Ends the verification of an account. Posts that have waited for that are sent. */
+  /** Ends the verification of an account. Posts that have waited for its new keys are sent. */
   async acceptIdentity(account: string): Promise<void> {
     return this.#caller.call("acceptIdentity", { account });
   }
 
-  /** Returns the ids of the verified accounts that have other keys now. Posts to them wait. */
+  /**
+   * Returns the ids of the verified accounts that have other keys now. Posts in encrypted
+   * conversations with them stay in the outbox until `Client.verifyIdentity` or
+   * `Client.acceptIdentity`.
+   */
   async changedIdentities(): Promise<string[]> {
     return this.#caller.call("changedIdentities", {});
   }
 
   /**
-   * Returns the ids of the accounts whose present keys the user has verified. Mark them wherever
-   * the user chooses people.
+   * Returns the accounts whose present keys the user has verified. Mark them wherever the user
+   * chooses people. The result has their ids.
    */
   async verifiedAccounts(): Promise<string[]> {
     return this.#caller.call("verifiedAccounts", {});
   }
 
   /**
-   * Returns a code for `useCode` on a new device. It works once, for 10 minutes, and replaces an
-   * earlier one. Call `sendHistory` next.
+   * Returns a code with which a new device of this account gets the keys, in `Client.useCode`. It
+   * works once, within 10 minutes, and replaces an earlier one. Show it to the user, and call
+   * `Client.sendHistory`.
+   *
+   * Fails with `lacksKeys` if this device has no keys.
    */
   async createLinkCode(): Promise<string> {
     return this.#caller.call("createLinkCode", {});
@@ -953,47 +1141,75 @@ export class Client {
 
   /**
    * Waits up to 10 minutes until a new device uses the code, and sends it the keys and the history
-   * of the encrypted conversations.
+   * of the encrypted conversations. Disappearing messages are left out.
+   *
+   * Fails with the code `notFound` if the code has expired, or was cancelled or replaced, and with
+   * the code `timeout` if the new device does not answer, for example because its app is too old.
    */
   async sendHistory(code: string): Promise<T.HistorySummary> {
     return this.#caller.once("sendHistory", { code });
   }
 
-  /** Ends a link code. A `sendHistory` that waits for it fails. */
+  /**
+   * Makes a code of `Client.createLinkCode` invalid, unless its history was sent already. A
+   * `Client.sendHistory` that waits for it fails.
+   */
   async cancelLinkCode(code: string): Promise<void> {
     return this.#caller.call("cancelLinkCode", { code });
   }
 
   /**
-   * Gets the account's keys and its encrypted history, with a link code or a history code. It fails
-   * with the code `notFound` if the code is wrong, used or expired. After other failures, retry it
-   * with the same code.
+   * Gives this device the keys of the account and the history of its encrypted conversations. The
+   * code is one of `Client.createLinkCode` or the history code, in any case and with any spaces and
+   * dashes.
+   *
+   * Messages that this device has opened itself stay as they are. If the call is interrupted, the
+   * client continues in the background, also after a restart. After other failures than the
+   * following ones, retry it with the same code.
+   *
+   * Fails with:
+   * - the kind `invalidInput` if the code is mistyped, or is a password reset code.
+   * - the code `notFound` if it is wrong, used or expired.
+   * - `lacksKeys` if the account's keys were reset after the code was made. Once the device has the
+   *   new keys, the code still brings its history.
    */
   async useCode(code: string): Promise<T.HistorySummary> {
     return this.#caller.call("useCode", { code });
   }
 
   /**
-   * Uploads an encrypted archive of the keys and the history, and returns the code that opens it.
-   * An earlier code stops working. Show it to the user: the server cannot recover it. If the
-   * earlier archive may have messages that this device lacks, the call needs the consent to
-   * `historyLoss`.
+   * Uploads an encrypted archive of the keys and the history, and returns the lasting code that
+   * opens it. An earlier code stops working. The user writes the code down: the server cannot
+   * recover it. A person who has the code and can log in, or has the server's data, reads the
+   * history and can act as a device of the account.
+   *
+   * While this device runs, it renews the archive daily, or weekly above 3 MB. It keeps nothing
+   * that opens the archive. Offer a new code after the user has revoked a device: with the server's
+   * help, that device could forge an archive.
+   *
+   * Fails with the kind `needsConsent` if the earlier archive may have messages that this device
+   * lacks, unless the call accepts `historyLoss`.
    */
   async createRecoveryCode(consent: T.Consent = {}): Promise<string> {
     return this.#caller.call("createRecoveryCode", { ...consent });
   }
 
   /**
-   * Uploads a new archive for the present history code. The client also does that by itself. It is
-   * refused if the archive has messages that this device lacks: `useCode` brings them.
+   * Replaces the archive of the history code with the present history. The client also does that by
+   * itself.
+   *
+   * Fails with the code `notFound` if there is no code. It fails with `lacksKeys` if
+   * `RecoveryStatus.isRenewedHere` is false, or if the archive has messages that this device lacks.
+   * `Client.useCode` mends both.
    */
   async renewRecovery(): Promise<T.HistorySummary> {
     return this.#caller.call("renewRecovery", {});
   }
 
   /**
-   * Deletes the archive of the history code from the server. It needs the same consent as
-   * `createRecoveryCode`.
+   * Makes the history code invalid, and deletes its archive at the server.
+   *
+   * Fails with the kind `needsConsent` as `Client.createRecoveryCode` does.
    */
   async removeRecoveryCode(consent: T.Consent = {}): Promise<void> {
     return this.#caller.call("removeRecoveryCode", { ...consent });
@@ -1004,14 +1220,18 @@ export class Client {
     return this.#caller.call("recoveryStatus", {});
   }
 
-  /** Returns the progress while this device sends or receives the history. Poll it for a bar. */
+  /**
+   * Returns the progress while this device sends or receives the history, in a call or in the
+   * background. Poll it for a bar. There is none while `Client.sendHistory` waits for the new
+   * device.
+   */
   async historyProgress(): Promise<T.HistoryProgress | undefined> {
     return this.#caller.call("historyProgress", {});
   }
 
   /**
-   * Returns why uploads do not reach the server, also while the session works. Poll it while a
-   * message shows its upload.
+   * Returns why uploads do not reach the server. Poll it while a message shows its upload. Uploads
+   * use TCP, so the session may still work.
    */
   async uploadOutage(): Promise<T.Outage | undefined> {
     return this.#caller.call("uploadOutage", {});

@@ -215,21 +215,32 @@ export class Conversation {
     return this.#caller.call("can", { right, conversation: this.#openId() });
   }
 
-  /** Returns the last items as they are now, oldest first. Works without a connection. */
+  /**
+   * Returns the `last` items as they are now, oldest first. Own pending posts follow in addition.
+   * Works without a connection.
+   */
   async items(last = 50): Promise<T.TimelineItem[]> {
     return this.#caller.call("items", { last, conversation: this.#openId() });
   }
 
   /**
    * Returns the encrypted messages that the server has lost and this device keeps, newest first. A
-   * page has at most 1,000. They have no position, and their files cannot be downloaded. Ask again
-   * when `lost` of the summary changes.
+   * page begins after `skip` of them, and has at most `limit` and 1,000. Ask again when `lost` of
+   * the summary changes.
+   *
+   * They are not in the timeline, and have no position, reactions or thread. Their files have
+   * names, but cannot be downloaded. A message goes when it expires, when its author's account is
+   * erased, or when its author sends it again within a week.
    */
   async lostMessages(skip = 0, limit = 50): Promise<T.TimelineItem[]> {
     return this.#caller.call("lostMessages", { skip, limit, conversation: this.#openId() });
   }
 
-  /** Deletes a lost message from this device. Without an item, deletes all of the conversation. */
+  /**
+   * Deletes a lost message from this device. Without an item, deletes all of the conversation.
+   *
+   * Fails with the kind `storeFailed` if the store fails.
+   */
   async removeLost(item?: string): Promise<void> {
     return this.#caller.call("removeLost", { item, conversation: this.#openId() });
   }
@@ -242,25 +253,40 @@ export class Conversation {
     return this.#caller.call("forwardDiscloses", { source, conversation: this.#openId() });
   }
 
-  /** Returns the item at a position, for a pin or a quote, if this account can see one there. */
+  /**
+   * Returns the item at a position with its last edit and its reactions, for a pin or a quote.
+   * There is none if the event there is not an item, is not visible to this account, or has
+   * expired. Messages that the device does not have come from the server, and are not stored.
+   *
+   * Fails for such a message if the server refuses, and with the kind `offline` if there is no
+   * connection.
+   */
   async message(position: number): Promise<T.TimelineItem | undefined> {
     return this.#caller.call("message", { position, conversation: this.#openId() });
   }
 
   /**
-   * Returns the first position at or after a time in milliseconds of the Unix epoch, or the last
-   * position if there is none. With `timelineAt`, this is a jump to a date.
+   * Returns the position of the first event at or after a time in milliseconds of the Unix epoch,
+   * or the last position if there is none. With `Conversation.timelineAt`, this is a jump to a
+   * date.
+   *
+   * Fails with the kind `offline` if there is no connection.
    */
   async positionAt(timeMs: number): Promise<number> {
     return this.#caller.call("positionAt", { timeMs, conversation: this.#openId() });
   }
 
-  /** Cancels a message that is not posted yet, or removes a refused one from the timeline. */
+  /** Cancels a post that is still queued, or removes a refused one from the timeline. */
   async cancel(item: string): Promise<T.Cancelled> {
     return this.#caller.call("cancel", { item, conversation: this.#openId() });
   }
 
-  /** Marks all messages up to this item as read. */
+  /**
+   * Marks all messages up to this item as read. Messages that are not stored on this device stay
+   * unread. Each call also removes `markedUnread`.
+   *
+   * Fails with the kind `notFound` for an unknown message.
+   */
   async markRead(item: string): Promise<void> {
     return this.#caller.call("markRead", { item, conversation: this.#openId() });
   }
@@ -269,7 +295,10 @@ export class Conversation {
    * Reports the first and the last position that the user sees in an open timeline, or in the
    * thread with the root `thread`. They become read unless an unread message lies before them.
    * Reading stops before a message that is not decrypted. Returns false if one up to `last` is
-   * left: then offer `unreadTimeline` and `markRead`.
+   * left: then offer `Conversation.unreadTimeline` and `Conversation.markRead`.
+   *
+   * Fails with the kind `invalidInput` if `first` is after `last`, and in a thread with the kind
+   * `offline` if there is no connection.
    */
   async markSeen(first: number, last: number, thread?: number): Promise<boolean> {
     return this.#caller.call("markSeen", { first, last, thread, conversation: this.#openId() });
@@ -277,33 +306,52 @@ export class Conversation {
 
   /**
    * Returns the ids of the members who have read a message, without its author and this account.
-   * Ask again when `people` changes. Groups with more than 100 members have no read receipts.
+   *
+   * Receipts arrive after the conversation was opened: ask again when `Conversation.people`
+   * changes. Groups with more than 100 members have none, and members can hide theirs.
+   *
+   * Fails with the kind `notFound` for an unknown message, and with the kind `invalidInput` if it
+   * is not posted.
    */
   async readBy(item: string): Promise<string[]> {
     return this.#caller.call("readBy", { item, conversation: this.#openId() });
   }
 
-  /** Returns the text that `saveDraft` saved last. */
+  /** Returns the text that `Conversation.saveDraft` saved last. */
   async draft(): Promise<string> {
     return this.#caller.call("draft", { conversation: this.#openId() });
   }
 
-  /** Saves an unsent text on this device. The summary contains it. */
+  /**
+   * Saves an unsent text on this device. The summary contains it, and sending a message does not
+   * change it.
+   *
+   * Fails with the kind `invalidInput` if the text would be too long for a message.
+   */
   async saveDraft(text: string): Promise<void> {
     return this.#caller.call("saveDraft", { text, conversation: this.#openId() });
   }
 
-  /** Marks the replies of a thread as read, up to a position. */
+  /**
+   * Marks the replies of a thread up to a position as read, on all devices.
+   *
+   * Fails with the kind `offline` if there is no connection.
+   */
   async markThreadRead(root: number, position: number): Promise<void> {
     return this.#caller.call("markThreadRead", { root, position, conversation: this.#openId() });
   }
 
-  /** Marks all threads as read. */
+  /** Marks all threads as read, like `Conversation.markThreadRead`. */
   async markThreadsRead(): Promise<void> {
     return this.#caller.call("markThreadsRead", { conversation: this.#openId() });
   }
 
-  /** Starts or stops following a thread. Replies notify only followers. */
+  /**
+   * Starts or stops following a thread. Replies notify only followers. The root's author follows
+   * without this call, and so do accounts that reply or are mentioned in the thread.
+   *
+   * Fails if the server refuses, and with the kind `offline` if there is no connection.
+   */
   async followThread(root: number, follow = true): Promise<void> {
     return this.#caller.call("followThread", { root, follow, conversation: this.#openId() });
   }
@@ -337,25 +385,36 @@ export class Conversation {
   }
 
   /**
-   * Sets or removes the data of the group: at most 512 bytes of JSON. Needs an admin with the right
-   * `edit`. The summary has it, and timelines show no item for the change.
+   * Sets or removes the data of the group, which is JSON. It is never encrypted, and timelines show
+   * no item for the change. The summary has it.
+   *
+   * Fails with:
+   * - the kind `invalidInput` for more than 512 bytes.
+   * - the kind `invalidInput` for invalid JSON, and in a direct conversation.
+   * - the code `forbidden` unless the account is an admin with the right `edit`.
    */
   async setData(data?: unknown): Promise<void> {
     return this.#caller.call("setData", { data: JSON.stringify(data), conversation: this.#openId() });
   }
 
   /**
-   * Sends at most 1,000 bytes of JSON to the members who are online now. A signal may be lost, and
-   * is never stored, queued or encrypted. Returns false if there is no connection. It fails with
-   * the code `unsupported` if the server has signals off.
+   * Sends JSON to the members who are online now. A signal may be lost, and is never stored, queued
+   * or encrypted. Returns false if there is no connection.
+   *
+   * Fails with:
+   * - the kind `invalidInput` for more than 1,000 bytes.
+   * - the kind `invalidInput` if the type or the JSON is invalid.
+   * - the code `unsupported` if the server has signals off.
+   * - the code `forbidden` if the account may not post.
+   * - the code `tooManyMembers` for more than 100 members.
    */
   async signal(dataType: string, data: unknown): Promise<boolean> {
     return this.#caller.call("signal", { dataType, data: JSON.stringify(data), conversation: this.#openId() });
   }
 
   /**
-   * Asks the backend to stop a message of `streamedMessages`. The backend decides how the message
-   * ends. Without a connection, the request waits while the message is in the feed.
+   * Asks the backend to stop a message of `Conversation.streamedMessages`. The backend decides how
+   * the message ends. Without a connection, the request waits while the message is in a feed.
    */
   async stopStreamed(id: string): Promise<void> {
     return this.#caller.call("stopStreamed", { id, conversation: this.#openId() });
@@ -377,15 +436,18 @@ export class Conversation {
 
   /**
    * Sets what accounts see of the history if they join from now on. Nothing changes for present
-   * members. Needs an admin.
+   * members, and messages that were written under `joined` are never shared. Needs an admin who may
+   * add members.
    */
   async setHistory(history: T.History): Promise<void> {
     return this.#caller.call("setHistory", { history, conversation: this.#openId() });
   }
 
   /**
-   * Lets every person of the server find and join the group, or ends that. Members stay. Needs an
-   * admin, and `browse` in the policy. An encrypted group cannot be open.
+   * Lets every person of the server find and join the group, or ends that. Members stay.
+   *
+   * Fails with the code `forbidden` unless this account is an admin of the group and the policy has
+   * `browse`, and with the kind `invalidInput` for an encrypted group.
    */
   async setOpen(isOpen: boolean): Promise<void> {
     return this.#caller.call("setOpen", { isOpen, conversation: this.#openId() });
@@ -401,12 +463,18 @@ export class Conversation {
     return this.#caller.call("unpin", { item, conversation: this.#openId() });
   }
 
-  /** Creates a join link, and returns its URL. An earlier link stops working. Needs an admin. */
+  /**
+   * Creates a join link for this group. An earlier link stops working. Needs an admin. Returns its
+   * URL.
+   */
   async createLink(options: T.LinkOptions = {}): Promise<string> {
     return this.#caller.call("createLink", { ...options, conversation: this.#openId() });
   }
 
-  /** Returns the join link, if the group has one and this account has the right `add`. */
+  /**
+   * Returns the join link, if the group has one and this account has the right `add`.
+   * `ConversationSettings.link` has its end and its uses.
+   */
   async link(): Promise<string | undefined> {
     return this.#caller.call("link", { conversation: this.#openId() });
   }
@@ -424,24 +492,40 @@ export class Conversation {
     return this.#caller.call("invitations", { conversation: this.#openId() });
   }
 
-  /** Withdraws the invitation of an account. Fails if it is not among the `invitations`. */
+  /**
+   * Withdraws the invitation of an account.
+   *
+   * Fails with the kind `notFound` if the account is not among the `Conversation.invitations`.
+   */
   async withdrawInvitation(account: string): Promise<void> {
     return this.#caller.call("withdrawInvitation", { account, conversation: this.#openId() });
   }
 
-  /** Admits an account that is in `asking` of the summary. */
+  /**
+   * Makes an account of `ConversationSummary.asking` a member.
+   *
+   * Fails with the kind `notFound` if the account does not ask, and like
+   * `Conversation.changeMembers`.
+   */
   async approve(account: string): Promise<void> {
     return this.#caller.call("approve", { account, conversation: this.#openId() });
   }
 
-  /** Declines the request of an account that is in `asking` of the summary. */
+  /**
+   * Declines the request of an account of `ConversationSummary.asking`.
+   *
+   * Fails like `Conversation.approve`.
+   */
   async decline(account: string): Promise<void> {
     return this.#caller.call("declineAsking", { account, conversation: this.#openId() });
   }
 
   /**
-   * Encrypts a direct conversation end to end, from now on and forever. It is refused unless both
-   * accounts have called `Client.enableEncryption`.
+   * Encrypts a direct conversation end to end, from now on and forever. Earlier messages stay
+   * readable for the server. A group is encrypted only by `Client.createEncryptedGroup`.
+   *
+   * Fails with `lacksKeys` if this device or the other account has no keys. Both accounts must have
+   * called `Client.enableEncryption`.
    */
   async encrypt(): Promise<void> {
     return this.#caller.call("encrypt", { conversation: this.#openId() });
@@ -449,7 +533,7 @@ export class Conversation {
 
   /**
    * Agrees to the new readers that the user has seen, and sends the posts that have waited. Nothing
-   * changes unless these are all of `unaccepted` in `Readers`.
+   * changes unless these are all of `Readers.unaccepted`.
    */
   async acceptReaders(accounts: readonly string[]): Promise<void> {
     return this.#caller.call("acceptReaders", { accounts, conversation: this.#openId() });

@@ -2,15 +2,22 @@
 
 import re
 from collections.abc import Iterator
+from functools import cache
 
 from outline import Item
 from pages import read
 
 SCALARS = {r"\w+Id|Json": "String", "u64|u32|Seq": "i64", "u16|Count": "i32"}
+PLATFORMS = r"(?:(?:native|web|c|rust)(?:, )?)+"
 
 
 def source() -> str:
     return read("client-lib/sdk/types.rove") + read("client-lib/sdk/calls.rove")
+
+
+@cache
+def native_errors() -> dict[str, str]:
+    return dict(re.findall(r'(?m)^    \("([\w:]+)", "([\w:]+)"\),$', read("client-lib/sdk/src/docs.rs")))
 
 
 def web_names() -> dict[str, str]:
@@ -24,6 +31,12 @@ def web_names() -> dict[str, str]:
     return names
 
 
+def native_text(doc: list[str]) -> str:
+    """Joins the lines of a documentation, and gives the errors of Rust their native names."""
+    text = re.sub(r"\n{3,}", "\n\n", "\n".join(doc)).strip()
+    return re.sub(r"`([\w:]+)`", lambda found: f"`{native_errors().get(found[1], found[1])}`", text)
+
+
 def native_lines() -> list[tuple[str, str]]:
     """Returns the head of each line with its indentation, and its documentation."""
     lines: list[tuple[str, str]] = []
@@ -31,12 +44,13 @@ def native_lines() -> list[tuple[str, str]]:
     for line in re.sub(r"\n {8,}", " ", source()).splitlines():
         text = line.strip()
         head = re.sub(r"/\w+", "", line.replace("native: ", "", 1).split("= ")[0].rstrip())
-        if text.startswith("///") and not text.startswith("/// web: "):
-            doc.append(text[4:].removeprefix("native: "))
+        if found := re.fullmatch(rf"/// ?(?:({PLATFORMS}): )?(.*)", text):
+            if "native" in (found[1] or "native"):
+                doc.append(found[2])
         elif text.startswith("native: "):
             lines[-1] = (head or lines[-1][0], lines[-1][1])
-        elif text and not text.startswith(("//", "web: ", "c: ")):
-            lines.append((head, "\n".join(doc)))
+        elif text and not text.startswith(("//", "web: ", "c: ", "rust: ")):
+            lines.append((head, native_text(doc)))
             doc = []
     return lines
 

@@ -28,6 +28,8 @@ Python, Kotlin and Swift are the *native* SDKs. They share their signatures, whi
 | `i32`, `i64`, `Bytes` | Signed integers of 32 and 64 bits, and an array of bytes. |
 | `reply_to` | The name in Python. Kotlin and Swift write `replyTo`. |
 | `Right::Edit` | A value of an enum, whose table has the spelling in each language. |
+| `RoveError::Offline` | An error. In TypeScript, it is a `RoveError` with the kind `offline`. |
+| `Obstacle::NoKeys` | An error with this obstacle. In TypeScript, it has `lacksKeys`. |
 
 Where TypeScript takes an object with the options of a call, the native SDKs take named arguments. Some small types
 have no name in TypeScript, which spells them out where they are used."""
@@ -94,7 +96,8 @@ def documentation(entry: Entry) -> str:
     """Returns one text if both families say the same, apart from the spelling of names."""
     web = entry.web.doc if entry.web else ""
     natives = entry.native.doc if entry.native else ""
-    web_words, native_words = (re.sub(r"(?:the\s+code\s+)?`.*?`|\W", "", text) for text in (web, natives))
+    name_or_gap = r"(?:the\s+(?:code|filter|kind|right)\s+)?`.*?`|\W"
+    web_words, native_words = (re.sub(name_or_gap, "", text) for text in (web, natives))
     if web_words == native_words or not web or not natives:
         return natives or web
     return f"**TypeScript:** {web}\n\n**Native:** {natives}"

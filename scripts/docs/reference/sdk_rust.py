@@ -19,6 +19,7 @@ OTHER_NAMES = {
     "Client::reset_encryption_with_id_token": "Client::reset_encryption_with",
     "Client::reset_encryption_with_password": "Client::reset_encryption_with",
     "Client::spans": "spans",
+    "Client::user_id": "Client::own_user_id",
     "ComposerCore": "Composer",
     "ConnectionStatus": "ConnectionState",
     "Conversation::change_members": "Client::change_members",
