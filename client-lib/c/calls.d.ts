@@ -803,8 +803,6 @@ export interface Calls {
    * there is a connection, also after a restart.
    */
   "send": { args: T.SendOptions & T.DataOptions & { conversation: string; text: string }; result: string };
-  /** Like `send`, with 1 to 16 files. When it ends, the app may delete the originals. */
-  "sendFiles": { args: T.SendOptions & T.DataOptions & T.Consent & { conversation: string; files: readonly NewFile[]; text?: string }; result: string };
   /**
    * Sends a copy of a text, or of the message that has the file `id`. `wasEncrypted` is
    * `isEncrypted` of the original. Without it, the text of any encrypted message needs consent.
@@ -819,8 +817,9 @@ export interface Calls {
   /** Sends a refused message again, as the newest one. */
   "retry": { args: { conversation: string; item: string }; result: string };
   /**
-   * Waits until the server has stored one of the last 8,192 posts, and returns its position. There
-   * is no time limit. With `isMessage`, a refusal is explained as that of a new message.
+   * Waits until the server has stored a post, and returns its position. There is no time limit.
+   * With `isMessage`, a refusal is explained as that of a new message. The post must be one of the
+   * last 8,192.
    */
   "posted": { args: { item: string; isMessage?: boolean }; result: number };
   /**
@@ -842,6 +841,8 @@ export interface Calls {
   "older": { args: { handle: number; count?: number }; result: boolean };
   /** Loads newer items of a timeline. Returns whether it then has the newest item. */
   "newer": { args: { handle: number; count?: number }; result: boolean };
+  /** Like `send`, with 1 to 16 files. When it ends, the app may delete the originals. */
+  "sendFiles": { args: T.SendOptions & T.DataOptions & T.Consent & { conversation: string; files: readonly NewFile[]; text?: string }; result: string };
   /** Returns why a file may keep its location when it is sent, which then needs consent. */
   "locationWarning": { args: { file: NewFile }; result: string | undefined };
   /** Returns the JPEG of a file's preview, of an avatar or of a group's picture. */
@@ -874,7 +875,10 @@ export interface Feeds {
   "unread": { args: { conversation: string; thread?: number; items?: number }; result: T.TimelineItem };
   /** The other members: how far they have read, and whether they type. */
   "people": { args: { conversation: string }; result: T.Person };
-  /** Each change replaces the list by a signal that has arrived. */
+  /**
+   * Each change replaces the list by signals that have arrived since the last one. A change has one
+   * signal.
+   */
   "signals": { args: { conversation: string }; result: T.Signal };
   /** The messages that your backend is still writing. */
   "streamed": { args: { conversation: string }; result: T.StreamedMessage };
@@ -885,16 +889,6 @@ export interface Feeds {
   "presence": { args: { accounts: readonly string[] }; result: T.Presence };
   "state": { args: Record<never, never>; result: T.ConnectionState };
   "encryption": { args: Record<never, never>; result: T.EncryptionState };
-}
-
-/** The account that is logged in. */
-export interface Attached {
-  readonly server: string;
-  readonly account: string;
-  readonly handle: string;
-  readonly device: string;
-  readonly state: T.ConnectionState;
-  readonly userId?: string;
 }
 
 export interface Changes {
@@ -910,6 +904,16 @@ export interface Splice {
   readonly remove?: number;
   /** A list of the feed's items. */
   readonly insert: unknown;
+}
+
+/** The account that is logged in. */
+export interface Attached {
+  readonly server: string;
+  readonly account: string;
+  readonly handle: string;
+  readonly device: string;
+  readonly state: T.ConnectionState;
+  readonly userId?: string;
 }
 
 /** A file to send. It has either `path` or `bytes`. */

@@ -31,8 +31,14 @@ fn definition(platform: Platform) -> Result<Definition> {
     definition.add("calls.rove", include_str!("../calls.rove"), shell, false)?;
     match platform {
         Platform::Native => {}
-        Platform::Web => definition.add("engine.rove", include_str!("../engine.rove"), platform, true)?,
-        Platform::C => definition.add("c.rove", include_str!("../c.rove"), platform, true)?,
+        Platform::Web | Platform::C => {
+            definition.add("engine.rove", include_str!("../engine.rove"), platform, true)?;
+            if platform == Platform::Web {
+                definition.add("wasm.rove", include_str!("../wasm.rove"), platform, true)?;
+            } else {
+                definition.add("c.rove", include_str!("../c.rove"), platform, true)?;
+            }
+        }
         Platform::Rust => {
             definition.add("rust.rove", include_str!("../rust.rove"), platform, false)?;
             // Any type of Rust may occur here, so only the compiler can check them.

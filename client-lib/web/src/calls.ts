@@ -120,47 +120,98 @@ export interface Calls {
   "declineAsking": { args: { account: string } & { conversation: string }; result: void };
   "encrypt": { args: { conversation: string }; result: void };
   "acceptReaders": { args: { accounts: readonly string[] } & { conversation: string }; result: void };
+  /**
+   * Opens the store of a device that is logged in, with or without a network. It fails with the
+   * kind `loggedOut` if the store has no account.
+   */
   "attach": { args: { device?: string }; result: Attached };
+  /** Creates an account, and logs in. */
   "signUp": { args: LogIn & { handle: string; password: string }; result: Attached };
+  /**
+   * Adds this device to an account. With `keeps`, it never empties the store of another account.
+   */
   "logIn": { args: LogIn & { handle: string; password: string }; result: Attached };
+  /** Logs in with an ID token of the server's OIDC issuer, or with a token from your backend. */
   "logInWithIdToken": { args: LogIn & { idToken: string; handle?: string }; result: Attached };
-  /** Fails with `loggedOut` if the store needs a login, and `forbidden` if it is not the user's. */
+  /**
+   * Opens the store of one of your backend's users, and closes that of the previous user. After the
+   * kind `loggedOut`, fetch a token and call `logInAsUser`.
+   */
   "openAsUser": { args: LogIn & { userId: string }; result: Attached };
+  /** Like `openAsUser`, and logs in with the token if that is needed. */
   "logInAsUser": { args: LogIn & { userId: string; idToken: string }; result: Attached };
+  /** Sets a new password with a password reset code, and returns the handle. */
   "resetPassword": { args: { server: string; code: string; newPassword: string }; result: string };
+  /** Logs this device out, and empties the store. Returns whether the server knows of it. */
   "logOut": { args: T.Consent; result: boolean };
+  /** Deletes the account, and returns the time when the server erases it. */
   "deleteAccount": { args: T.Consent & { password?: string; idToken?: string }; result: number };
   /** Returns whether only the wasm with encryption can open the store. */
   "shell.hasKeys": { args: Record<never, never>; result: boolean };
+  /** Waits until the list of conversations matches the server. There is no time limit. */
   "synced": { args: Record<never, never>; result: void };
+  /** Moves the connection to the system's present network, or connects at once. */
   "networkChanged": { args: Record<never, never>; result: void };
-  "checkPath": { args: Record<never, never>; result: void };
+  /** Tells the other members that the user is typing, or has stopped. Call it for every key. */
   "setTyping": { args: { conversation: string; isTyping: boolean }; result: void };
+  /** Splits a text into spans. Marks count only with `formatted`. */
   "spans": { args: { text: string; formatted: boolean }; result: T.TextSpan[] };
+  /** Fails unless the account can open this conversation. */
   "conversation": { args: { conversation: string }; result: string };
+  /** Returns the conversation to which your backend has given a key. */
   "conversationByKey": { args: { key: string }; result: string };
+  /** Returns the direct conversation with this handle or user id. Creates it if there is none. */
   "createDirect": { args: { handle: string }; result: string };
-  /** The tab chooses the nonce, so that a repeat returns the same group. */
+  /** Creates a group with these accounts, at most 500. */
   "createGroup": { args: { nonce: Uint8Array; title: string; members: readonly string[]; history?: T.History }; result: string };
+  /** Creates a group that is encrypted end to end. */
   "createEncryptedGroup": { args: { nonce: Uint8Array; title: string; members: readonly string[] }; result: string };
+  /** Returns the account's notes. The first call creates them. */
   "notes": { args: Record<never, never>; result: string };
+  /**
+   * Stores a message on this device, and returns the id of its item. The client sends it as soon as
+   * there is a connection, also after a restart.
+   */
   "send": { args: Posting & T.SendOptions & T.DataOptions & { text: string; files?: readonly SealedFile[] }; result: string };
+  /**
+   * Sends a copy of a text, or of the message that has the file `id`. `wasEncrypted` is
+   * `isEncrypted` of the original. Without it, the text of any encrypted message needs consent.
+   */
   "forward": { args: Posting & T.Consent & { text: string; formatted: boolean; id?: string; wasEncrypted?: boolean }; result: string };
+  /** Replaces the text of an own message. Its data stays, unless the call has `data`. */
   "edit": { args: Posting & T.EditOptions & { item: string; text: string }; result: string };
+  /** Deletes a message for all members. */
   "delete": { args: Posting & { item: string }; result: string };
+  /** Reacts to a message. An empty text removes this account's reactions. */
   "react": { args: Posting & { item: string; text: string }; result: string };
+  /** Sends a refused message again, as the newest one. */
   "retry": { args: Posting & { item: string }; result: string };
-  "findPost": { args: { conversation: string; tag: Uint8Array }; result: string | undefined };
+  /**
+   * Waits until the server has stored a post, and returns its position. There is no time limit.
+   * With `isMessage`, a refusal is explained as that of a new message.
+   */
   "posted": { args: { conversation: string; item: string; isMessage: boolean }; result: number };
-  /** A tab numbers its handles itself. */
+  /**
+   * Shows the account as online, until `release`. The program chooses the number of each handle.
+   */
   "foreground": { args: { handle: number }; result: void };
+  /** Keeps watching the connection while the program is not in the foreground, until `release`. */
   "listening": { args: { handle: number }; result: void };
+  /** Keeps a conversation up to date, until `release`. Its feeds do that too. */
   "hold": { args: { handle: number; conversation: string }; result: void };
+  /** Ends a handle. Calls that wait for it fail with the kind `closed`. */
   "release": { args: { handle: number }; result: void };
-  /** The calls of a feed also have `shows`, a name of `Feeds`, and the arguments of that feed. */
+  /**
+   * Waits for the changes of a feed. Until one call for the handle has succeeded, it also needs
+   * `shows`, a name of `Feeds`, and the arguments of that feed. Later, they are ignored.
+   */
   "next": { args: { handle: number }; result: Changes };
+  /** Loads more conversations, or older items of a timeline. Returns whether they are all there. */
   "older": { args: { handle: number; count: number }; result: boolean };
+  /** Loads newer items of a timeline. Returns whether it then has the newest item. */
   "newer": { args: { handle: number; count: number }; result: boolean };
+  "checkPath": { args: Record<never, never>; result: void };
+  "findPost": { args: { conversation: string; tag: Uint8Array }; result: string | undefined };
   /** Fails if a message with these files would break a known limit. */
   "checkFiles": { args: { caption: string; names: readonly string[]; sizes: readonly number[] }; result: void };
   /** Fails if a file with this warning needs a consent that the call lacks. */
@@ -184,21 +235,42 @@ export interface Calls {
 }
 
 export interface Feeds {
+  /** The conversations: favourites first, then by the newest message. */
   "conversations": { args: { filter: T.Filter; items: number; text?: string; ids?: readonly string[]; mentions?: boolean; writable?: boolean; notesTitle?: string }; result: T.ConversationSummary };
+  /** The last items of a conversation, or those around a position. The oldest is first. */
   "timeline": { args: { conversation: string; position?: number; items: number }; result: T.TimelineItem };
+  /** The message at a position, then its replies. */
   "thread": { args: { conversation: string; position: number }; result: T.TimelineItem };
-  /** A feed that a new engine opens again has the `position` that it showed. */
+  /** A timeline or a thread, around its first unread message. */
   "unread": { args: { conversation: string; thread?: number; position?: number; items: number }; result: T.TimelineItem };
+  /** The other members: how far they have read, and whether they type. */
   "people": { args: { conversation: string }; result: T.Person };
-  /** Each change replaces the list by the signals that have arrived since the last one. */
+  /** Each change replaces the list by signals that have arrived since the last one. */
   "signals": { args: { conversation: string }; result: T.Signal };
+  /** The messages that your backend is still writing. */
   "streamed": { args: { conversation: string }; result: T.StreamedMessage };
   "totalUnread": { args: Record<never, never>; result: T.TotalUnread };
+  /** Single messages, such as quotes or pins. */
   "messages": { args: { watches: readonly T.MessageWatch[] }; result: T.WatchedMessage };
   "summary": { args: { conversation: string }; result: T.ConversationSummary };
   "presence": { args: { accounts: readonly string[] }; result: T.Presence };
   "state": { args: Record<never, never>; result: T.ConnectionState };
   "encryption": { args: Record<never, never>; result: T.EncryptionState };
+}
+
+export interface Changes {
+  readonly changes: readonly Splice[];
+  readonly isNewest: boolean;
+  readonly hasOlder: boolean;
+  readonly firstUnread?: string;
+}
+
+/** Replaces `remove` items from the index `at`. Without `remove`, it replaces all items. */
+export interface Splice {
+  readonly at: number;
+  readonly remove?: number;
+  /** A list of the feed's items. */
+  readonly insert: unknown;
 }
 
 export interface LogIn {
@@ -227,21 +299,6 @@ export interface Posting {
   readonly conversation: string;
   readonly tag: Uint8Array;
   readonly again?: boolean;
-}
-
-export interface Changes {
-  readonly changes: readonly Splice[];
-  readonly isNewest: boolean;
-  readonly hasOlder: boolean;
-  readonly firstUnread?: string;
-}
-
-/** Replaces `remove` items from the index `at`. Without `remove`, it replaces all items. */
-export interface Splice {
-  readonly at: number;
-  readonly remove?: number;
-  /** A list of the feed's items. */
-  readonly insert: unknown;
 }
 
 /** A file that TypeScript has encrypted, and its description for the readers. */
