@@ -46,7 +46,7 @@ impl Client {
 fn shown(state: &RustState, outage: Option<rove_client::Outage>) -> ConnectionState {
     // The outage may be a moment ahead of the state.
     let is_trying = matches!(state, RustState::Connecting | RustState::Disconnected { .. });
-    (state.clone(), outage.filter(|_| is_trying)).show()
+    (state.clone(), if is_trying { outage } else { None }).show()
 }
 
 fn presences(all: &PresenceMap) -> Vec<Presence> {

@@ -57,7 +57,7 @@ impl Client {
         // An app takes a short page for the last one, so older matches replace hidden ones.
         loop {
             let page = self.search_store(&wanted).await?;
-            let next = page.last().filter(|_| page.len() == wanted.limit).map(|last| last.item.message_id);
+            let next = if page.len() == wanted.limit { page.last().map(|last| last.item.message_id) } else { None };
             let passing = page.into_iter().filter(|found| filters.pass(found));
             all.extend(passing.filter_map(|found| self.inner.client().found(&wanted, found)));
             match next {

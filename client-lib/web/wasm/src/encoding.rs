@@ -14,7 +14,8 @@ const MAX_DEPTH: u32 = 16;
 impl Value {
     pub(crate) fn decode(bytes: Bytes) -> Option<Self> {
         let mut reader = Reader::new(bytes);
-        Self::take(&mut reader, 0).filter(|_| reader.remaining() == 0)
+        let value = Self::take(&mut reader, 0)?;
+        if reader.remaining() == 0 { Some(value) } else { None }
     }
 
     fn take(reader: &mut Reader, depth: u32) -> Option<Self> {

@@ -82,7 +82,7 @@ pub(super) fn download_pause(
     stalled_ms: u64,
     is_picture: bool,
 ) -> Option<u64> {
-    pause_ms(failures, wait_ms, stalled_ms).filter(|_| may_repeat(code, failures, is_picture))
+    if may_repeat(code, failures, is_picture) { pause_ms(failures, wait_ms, stalled_ms) } else { None }
 }
 
 #[cfg(test)]
