@@ -65,6 +65,7 @@ fix: bootstrap-quick ## Format the code, and apply the automatic fixes of clippy
 	@[ ! -d apps/web/node_modules ] || npm --prefix apps/web --silent run fix
 	@[ ! -d scripts/docs/site/node_modules ] || npm --prefix scripts/docs/site --silent run fix
 	@scripts/checks/lint.sh --fix
+	@ROVE_WRITE_EXAMPLES=1 cargo test --quiet --package rove-features --package rove-protocol --test protocol methods::
 	@scripts/conformance.sh documents
 	@$(MAKE) reference
 

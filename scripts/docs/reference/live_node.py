@@ -19,7 +19,7 @@ class NodeAnswers:
 
 def admin_routes(node: Node) -> set[str]:
     """Asks for the methods of each path in the server's sources, because axum lists no routes."""
-    source = "".join(read(file) for file in (ROOT / "server/src").rglob("*.rs") if "test" not in file.name)
+    source = "".join(read(file) for file in (ROOT / "server/api/src").rglob("*.rs") if "test" not in file.name)
     routes: set[str] = set()
     for path in set(re.findall(r'(?:\.route\(\s*|const \w+: &str =\s+)"(/[\w/{}*.-]*)"', source)):
         # No route has this method, and the refusal lists those that it has.
