@@ -1,7 +1,8 @@
 //! The directory (partition 0): accounts, their devices and tokens, and the members of the cluster.
 //!
 //! [`DirectoryMachine`] applies the directory's log to a store that implements [`DirectoryTx`]:
-//! SQLite on a node, maps in memory in tests.
+//! SQLite on a node, maps in memory in tests. A store only scans, puts and removes the rows of the
+//! [`tables`].
 //!
 //! Apply reads only the rows, the command and the entry's time (D8). Everything that needs a clock,
 //! randomness or much computation is done before the proposal, on the node that received the
@@ -36,6 +37,7 @@ mod refresh;
 pub mod rotation;
 mod rows;
 mod store;
+pub mod tables;
 pub mod team;
 
 pub use command::{Credentials, DirectoryCommand, DirectoryEffect, DirectoryOutcome, NewCode, NewDevice, NewToken};
@@ -50,7 +52,7 @@ pub use rows::{
     FamilyRow, IdempotencyRow, LinkRow, Meta, OutboxRow, PushClaim, PushOptions, PushTargetRow, QuietHours,
     RefreshTokenRow, RestoreRow, StatusRow, UsageRow,
 };
-pub use store::{DirectoryRead, DirectoryStore, DirectoryTx};
+pub use store::{DirectoryRead, DirectoryStore, DirectoryTx, Visitor};
 
 /// How long a used refresh token may be used again because the reply was lost, in milliseconds. One
 /// minute: the longest time-out of a client's request, a retry and a margin.

@@ -4,8 +4,8 @@
 //! orders the list, and one for each word of the name and the handle. A page is a short scan of
 //! these entries, so its time does not depend on the number of accounts.
 //!
-//! The entries depend on the Unicode tables of the program. So each store derives them from its
-//! rows, and they are no part of the state hash. A store lists an account from its first device on,
+//! The entries depend on the Unicode tables of the program. So each node derives them from its
+//! rows, and they are no part of the state hash. An account is listed from its first device on,
 //! which leaves out the people of an import who have never logged in.
 
 #[cfg(test)]
@@ -16,8 +16,9 @@ use std::collections::BTreeSet;
 use rove_protocol::ids::AccountId;
 use rove_text::Query;
 
+use super::tables::{NAME_ENTRIES_BY_ACCOUNT, Row as _, StoredNameEntry};
 use super::team::is_in_team;
-use super::{AccountRow, DirectoryError, DirectoryRead};
+use super::{AccountRow, DirectoryError, DirectoryRead, DirectoryTx};
 
 /// Raise this if [`entries`] changes its results, also through `rove_text`. Stores then build their
 /// index again.
@@ -55,6 +56,28 @@ pub fn entries(row: &AccountRow) -> BTreeSet<Vec<u8>> {
     let of_words = words.split_ascii_whitespace().map(|word| [&prefix(WORD, word), &[0][..], &id].concat());
     let shown = if row.name.trim().is_empty() { &row.handle } else { &row.name };
     of_words.chain([position(shown, &id)]).collect()
+}
+
+/// Lists an account that has got a device, unless it is listed or is the user of a back end.
+pub(super) fn add(tx: &mut (impl DirectoryTx + ?Sized), account: AccountId) -> Result<(), DirectoryError> {
+    if !NAME_ENTRIES_BY_ACCOUNT.at(account).list(tx)?.is_empty() || tx.app_user_of(account)?.is_some() {
+        return Ok(());
+    }
+    tx.account(account)?.map_or(Ok(()), |row| put_entries(tx, &row))
+}
+
+/// Follows a change of an account, if it is listed.
+pub(super) fn update(tx: &mut (impl DirectoryTx + ?Sized), row: &AccountRow) -> Result<(), DirectoryError> {
+    let old = NAME_ENTRIES_BY_ACCOUNT.at(row.id).map(tx, |old| old.entry)?;
+    if old.is_empty() || old.iter().eq(&entries(row)) {
+        return Ok(());
+    }
+    NAME_ENTRIES_BY_ACCOUNT.at(row.id).remove(tx)?;
+    put_entries(tx, row)
+}
+
+fn put_entries(tx: &mut (impl DirectoryTx + ?Sized), row: &AccountRow) -> Result<(), DirectoryError> {
+    entries(row).into_iter().try_for_each(|entry| StoredNameEntry { entry, account: row.id }.put(tx))
 }
 
 /// A search of all people, which continues step by step.

@@ -18,6 +18,7 @@ mod reader;
 mod schema;
 mod snapshot;
 mod sql;
+mod statements;
 
 use std::path::Path;
 use std::time::Duration;

@@ -12,6 +12,7 @@
 
 use std::collections::BTreeMap;
 
+use rove_core::directory::tables::{self, Condition, Table};
 use rusqlite::config::DbConfig;
 use rusqlite::types::ValueRef;
 use rusqlite::{Connection, OptionalExtension as _, Result, Row, ffi};
@@ -27,8 +28,8 @@ pub(super) fn damaged(what: String) -> rusqlite::Error {
     rusqlite::Error::SqliteFailure(ffi::Error::new(ffi::SQLITE_CORRUPT), Some(what))
 }
 
-fn differs(lookup: &Lookup) -> rusqlite::Error {
-    damaged(format!("rows of the table {} do not match their checksum", lookup.table))
+fn differs(lookup: Lookup) -> rusqlite::Error {
+    damaged(format!("rows of the table {} do not match their checksum", lookup.table.name))
 }
 
 fn encode(value: ValueRef<'_>, bytes: &mut Vec<u8>) {
@@ -60,7 +61,7 @@ fn values<'r>(row: &'r Row<'_>, first: usize, count: usize) -> Result<Vec<ValueR
 }
 
 impl Lookup {
-    fn key<'v>(&self, values: impl IntoIterator<Item = ValueRef<'v>>) -> Vec<u8> {
+    fn key<'v>(self, values: impl IntoIterator<Item = ValueRef<'v>>) -> Vec<u8> {
         let mut key = vec![self.number];
         for value in values {
             encode(value, &mut key);
@@ -69,27 +70,34 @@ impl Lookup {
     }
 
     /// Returns the key under which this lookup finds a row, if it does.
-    fn key_of(&self, row: &[ValueRef<'_>]) -> Option<Vec<u8>> {
-        let is_found = self.while_null.is_none_or(|column| row[column] == ValueRef::Null);
-        is_found.then(|| self.key(self.key.iter().map(|column| row[*column])))
+    fn key_of(self, row: &[ValueRef<'_>]) -> Option<Vec<u8>> {
+        let is_found = self.index.condition.is_none_or(|condition| match condition {
+            Condition::IsNull(column) => row[self.table.position(column)] == ValueRef::Null,
+            Condition::HasText(column) => row[self.table.position(column)] != ValueRef::Text(b""),
+        });
+        is_found.then(|| self.key(self.positions().map(|column| row[column])))
     }
 
     /// Returns the hash of a row that begins with all columns of the table.
-    pub(super) fn hash(&self, row: &Row<'_>) -> Result<u64> {
-        Ok(hash(&values(row, 0, self.width)?))
+    pub(super) fn hash(self, row: &Row<'_>) -> Result<u64> {
+        Ok(hash(&values(row, 0, self.table.columns.len())?))
     }
 
     /// Checks the sum of the hashes of all rows that were found under `key`.
-    pub(super) fn check_sum(&self, connection: &Connection, key: &[ValueRef<'_>], sum: u64) -> Result<()> {
-        let expected = stored(connection, &self.key(key.iter().copied()))?;
+    pub(super) fn check_sum<'v>(
+        self,
+        connection: &Connection,
+        key: impl Iterator<Item = ValueRef<'v>>,
+        sum: u64,
+    ) -> Result<()> {
+        let expected = stored(connection, &self.key(key))?;
         if expected == sum { Ok(()) } else { Err(differs(self)) }
     }
 
     /// Checks a single row. The keys of this lookup must be unique.
-    pub(super) fn check_row(&self, connection: &Connection, row: &Row<'_>) -> Result<()> {
-        let row = values(row, 0, self.width)?;
-        let key: Vec<_> = self.key.iter().map(|column| row[*column]).collect();
-        self.check_sum(connection, &key, hash(&row))
+    pub(super) fn check_row(self, connection: &Connection, row: &Row<'_>) -> Result<()> {
+        let row = values(row, 0, self.table.columns.len())?;
+        self.check_sum(connection, self.positions().map(|column| row[column]), hash(&row))
     }
 }
 
@@ -109,13 +117,13 @@ fn add(connection: &Connection, key: &[u8], hash: u64) -> Result<()> {
 
 /// Calls `work` with each key of each row of the database, and the row's hash.
 fn each_key(connection: &Connection, mut work: impl FnMut(&[u8], u64) -> Result<()>) -> Result<()> {
-    for lookups in lookups::by_table() {
-        let mut statement = connection.prepare(&format!("SELECT * FROM {} NOT INDEXED", lookups[0].table))?;
+    for table in tables::all() {
+        let mut statement = connection.prepare(&format!("SELECT * FROM {} NOT INDEXED", table.name))?;
         let mut rows = statement.query([])?;
         while let Some(row) = rows.next()? {
-            let row = values(row, 0, lookups[0].width)?;
+            let row = values(row, 0, table.columns.len())?;
             let hash = hash(&row);
-            lookups.iter().filter_map(|lookup| lookup.key_of(&row)).try_for_each(|key| work(&key, hash))?;
+            lookups::of_table(table).filter_map(|lookup| lookup.key_of(&row)).try_for_each(|key| work(&key, hash))?;
         }
     }
     Ok(())
@@ -127,14 +135,12 @@ pub(super) fn watch_changes(connection: &Connection) -> Result<()> {
     connection.set_db_config(DbConfig::SQLITE_DBCONFIG_ENABLE_TRIGGER, false)?;
     // Only with recursive triggers, `OR REPLACE` reports the row that it deletes.
     connection.execute_batch("PRAGMA recursive_triggers = ON; PRAGMA temp_store = MEMORY")?;
-    let widest = lookups::ALL.iter().map(|lookup| lookup.width).max().unwrap_or(0);
+    let widest = tables::all().map(|table| table.columns.len()).max().unwrap_or(0);
     let slots: Vec<_> = (0..widest).map(|column| format!("c{column}")).collect();
     connection.execute_batch(&format!("CREATE TEMP TABLE changed (is_new, of_table, {})", slots.join(", ")))?;
-    for (position, lookups) in lookups::by_table().enumerate() {
-        let table = lookups[0].table;
-        let statement = connection.prepare(&format!("SELECT * FROM {table}"))?;
+    for (position, Table { name: table, columns, .. }) in tables::all().enumerate() {
         let [old, new] = [(0, "OLD"), (1, "NEW")].map(|(is_new, row)| {
-            let mut values: Vec<_> = statement.column_names().iter().map(|name| format!("{row}.{name}")).collect();
+            let mut values: Vec<_> = columns.iter().map(|column| format!("{row}.{}", column.name)).collect();
             values.resize(widest, "NULL".to_owned());
             format!("INSERT INTO changed VALUES ({is_new}, {position}, {});", values.join(", "))
         });
@@ -154,10 +160,10 @@ pub(super) fn update(connection: &Connection) -> Result<()> {
     let mut changes = statement.query([])?;
     while let Some(change) = changes.next()? {
         let position = change.get::<_, u8>(1)?.into();
-        let lookups = lookups::by_table().nth(position).ok_or(rusqlite::Error::InvalidQuery)?;
-        let row = values(change, CHANGE_HEAD, lookups[0].width)?;
+        let table = tables::all().nth(position).ok_or(rusqlite::Error::InvalidQuery)?;
+        let row = values(change, CHANGE_HEAD, table.columns.len())?;
         let hash = if change.get(0)? { hash(&row) } else { hash(&row).wrapping_neg() };
-        for key in lookups.iter().filter_map(|lookup| lookup.key_of(&row)) {
+        for key in lookups::of_table(table).filter_map(|lookup| lookup.key_of(&row)) {
             let difference = differences.entry(key).or_default();
             *difference = difference.wrapping_add(hash);
         }
@@ -170,11 +176,8 @@ pub(super) fn update(connection: &Connection) -> Result<()> {
 /// Returns the key of the seal. A release with other lookups or columns has another one, so neither
 /// trusts the sums of the other.
 fn seal_key() -> Vec<u8> {
-    let mut layout = Vec::new();
-    for Lookup { number, table, width, key, while_null } in lookups::ALL {
-        layout.extend(format!("{number} {table} {width} {key:?} {while_null:?};").bytes());
-    }
-    [&[0][..], &xxh3_64(&layout).to_be_bytes()].concat()
+    let layout: String = lookups::all().into_iter().map(Lookup::layout).collect();
+    [&[0][..], &xxh3_64(layout.as_bytes()).to_be_bytes()].concat()
 }
 
 /// Returns a hash of the schema and its version. `VACUUM` and `ANALYZE` do not change it.
@@ -238,6 +241,6 @@ pub(super) fn verify(connection: &Connection) -> Result<()> {
         let difference = &mut differences[key.first().copied().map_or(0, usize::from)];
         *difference = difference.wrapping_sub(weighted(&key, entry.get::<_, i64>(1)?.cast_unsigned()));
     }
-    let wrong = lookups::ALL.iter().find(|lookup| differences[usize::from(lookup.number)] != 0);
+    let wrong = lookups::all().into_iter().find(|lookup| differences[usize::from(lookup.number)] != 0);
     wrong.map_or(Ok(()), |lookup| Err(differs(lookup)))
 }

@@ -1,71 +1,51 @@
-//! The keys by which rows are read. Each key has a [checksum](super::checksums).
-//!
-//! Every table needs a lookup. A change of this list makes the next start compute all checksums
-//! again.
+//! The keys by which rows are read: the indexes that have [checksums](super::checksums).
 
-/// A way to find rows: by the values of some columns.
-#[derive(Debug)]
+use rove_core::directory::tables::{self, Condition, Index, Table};
+
+/// A way to find rows: by the values of the first columns of an index.
+#[derive(Debug, Clone, Copy)]
 pub(super) struct Lookup {
     /// The first byte of its keys. The seal has 0.
     pub(super) number: u8,
-    pub(super) table: &'static str,
-    /// The number of columns of the table.
-    pub(super) width: usize,
-    /// The positions of the columns of the key. Without any, the lookup returns the whole table.
-    pub(super) key: &'static [usize],
-    /// The lookup returns only rows in which this column is null.
-    pub(super) while_null: Option<usize>,
+    pub(super) table: &'static Table,
+    pub(super) index: &'static Index,
+    /// The columns of the key. Without any, the lookup returns the whole table.
+    pub(super) columns: &'static [&'static str],
 }
 
-macro_rules! lookups {
-    ($($number:literal $name:ident: $table:literal, $width:literal, $key:expr, $while_null:expr;)*) => {
-        $(pub(super) const $name: &Lookup =
-            &Lookup { number: $number, table: $table, width: $width, key: &$key, while_null: $while_null };)*
+impl Lookup {
+    pub(super) fn of(table: &'static Table, index: &'static Index) -> Option<Self> {
+        let checksum = index.checksum?;
+        Some(Self { number: checksum.number, table, index, columns: &index.columns[..checksum.columns] })
+    }
 
-        /// The lookups of one table are next to each other.
-        pub(super) const ALL: &[&Lookup] = &[$($name),*];
-    };
+    /// Returns the lookup whose checksums each belong to one row, if the table has one.
+    pub(super) fn of_single_rows(table: &'static Table) -> Option<Self> {
+        Self::of(table, table.key()).filter(|lookup| lookup.columns == table.key().columns)
+    }
+
+    /// Returns the positions of the columns of the key.
+    pub(super) fn positions(self) -> impl Iterator<Item = usize> {
+        self.columns.iter().map(|column| self.table.position(column))
+    }
+
+    /// Returns the description of the lookup in the seal. Other releases must compute the same.
+    pub(super) fn layout(self) -> String {
+        let Self { number, table, index, .. } = self;
+        let key: Vec<_> = self.positions().collect();
+        let condition =
+            index.condition.map(|(Condition::IsNull(column) | Condition::HasText(column))| table.position(column));
+        format!("{number} {} {} {key:?} {condition:?};", table.name, table.columns.len())
+    }
 }
 
-lookups! {
-    1 META: "meta", 9, [], None;
-    2 MEMBERS: "members", 2, [], None;
-    3 INVITATIONS: "invitations", 2, [], None;
-    4 RESTORE: "restore", 3, [], None;
-    5 HOOKS: "hook", 5, [], None;
-    6 OUTBOX: "outbox", 3, [0], None;
-    7 ACCOUNT: "account", 7, [0], None;
-    8 ACCOUNT_BY_HANDLE: "account", 7, [2], None;
-    9 DEVICE: "device", 6, [0], None;
-    10 DEVICES_OF: "device", 6, [1], Some(5);
-    11 ACCESS_TOKEN: "access_token", 5, [0], None;
-    12 REFRESH_TOKEN: "refresh_token", 7, [0], None;
-    13 FAMILY: "token_family", 9, [0], None;
-    14 IDEMPOTENCY: "idempotency", 4, [0], None;
-    15 CODE: "code", 4, [0], None;
-    16 PUSH_TARGET: "push_target", 8, [0], None;
-    17 PUSH_TARGETS_OF: "push_target", 8, [1], None;
-    18 PUSH_TARGETS_AT: "push_target", 8, [4], None;
-    19 PUSH_CLAIM: "push_claim", 2, [0], None;
-    20 STATUS: "status", 3, [0], None;
-    21 AVATAR: "avatar", 3, [0], None;
-    22 USAGE: "usage", 4, [0], None;
-    23 LINK: "link", 3, [0], None;
-    24 ERASURE: "erasure", 2, [0], None;
-    25 IDENTITY_KEY: "identity_key", 3, [0], None;
-    26 LEAF: "leaf", 6, [0], None;
-    27 LEAVES_OF: "leaf", 6, [1], None;
-    28 KEY_PACKAGE: "key_package", 3, [0, 1], None;
-    29 APP_KEY: "app_key", 6, [0], None;
-    30 APP_KEYS_OF: "app_key", 6, [1], None;
-    31 APP_USER_OF: "app_user", 3, [0], None;
-    32 APP_USER: "app_user", 3, [1, 2], None;
-    33 TEAM: "team", 2, [], None;
-    34 NAME_ENTRIES_OF: "name_entry", 2, [1], None;
-    35 POLICY: "policy", 2, [], None;
+pub(super) fn of_table(table: &'static Table) -> impl Iterator<Item = Lookup> {
+    table.indexes.iter().filter_map(move |index| Lookup::of(table, index))
 }
 
-/// Returns the lookups of each table.
-pub(super) fn by_table() -> impl Iterator<Item = &'static [&'static Lookup]> {
-    ALL.chunk_by(|one, next| one.table == next.table)
+/// Returns the lookups of all tables, by ascending number.
+pub(super) fn all() -> Vec<Lookup> {
+    let mut all: Vec<_> = tables::all().flat_map(of_table).collect();
+    all.sort_by_key(|lookup| lookup.number);
+    all
 }

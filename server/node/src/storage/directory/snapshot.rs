@@ -153,7 +153,7 @@ impl StagedDirectory {
         let received = connect(&self.path)?;
         let is_sealed = checksums::is_sealed(&received).map_err(sql::store)?;
         if is_sealed { check::everything(&received) } else { check_without_sums(&received) }.map_err(sql::store)?;
-        if schema::check(&received)?.0 == 0 {
+        if schema::check(&received)? == 0 {
             return Err(DirectoryError::Corrupt("the database is not a directory".to_owned()));
         }
         drop(received);

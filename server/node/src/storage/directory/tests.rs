@@ -1,6 +1,9 @@
 //! Tests of the directory on a real disk.
 
 mod damage;
+mod model;
+mod plans;
+mod released;
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
@@ -131,7 +134,7 @@ fn a_checkpoint_that_a_reader_blocks_reports_nothing_durable() {
 #[test]
 fn the_schema_is_one_that_programs_with_apply_version_3_accept() {
     let dir = tempfile::tempdir().unwrap();
-    assert_eq!(super::schema::check(&DirectoryDb::open(dir.path()).unwrap().connection).unwrap().0, 4);
+    assert_eq!(super::schema::check(&DirectoryDb::open(dir.path()).unwrap().connection).unwrap(), 4);
 }
 
 fn make_newer(connection: &Connection) {

@@ -1,5 +1,6 @@
 //! Flipped bits are found, give no wrong answer, and leave the node in no copy.
 
+use std::collections::BTreeSet;
 use std::os::unix::fs::FileExt as _;
 
 use bytes::Bytes;
@@ -11,11 +12,11 @@ use rove_core::command::Gate;
 use rove_core::directory::backends::{AppKeyRow, AppUserRow, HookKind, HookRow, Scopes};
 use rove_core::directory::invitations::Invitations;
 use rove_core::directory::policy::ClusterPolicy;
+use rove_core::directory::tables::{self, ColumnType, Scan, Table, Value};
 use rove_core::directory::team::TeamRow;
 use rove_core::directory::{
-    AccessTokenRow, AccountFilter, CodePurpose, CodeRow, Digest, FamilyId, FamilyRow, IdempotencyRow, IdentityKeyRow,
-    LeafRow, LinkRow, OutboxRow, PushClaim, PushOptions, PushTargetRow, RefreshTokenRow, RestoreRow, StatusRow,
-    UsageRow,
+    AccessTokenRow, CodePurpose, CodeRow, Digest, FamilyId, FamilyRow, IdempotencyRow, IdentityKeyRow, LeafRow,
+    LinkRow, OutboxRow, PushClaim, PushOptions, PushTargetRow, RefreshTokenRow, RestoreRow, StatusRow, UsageRow,
 };
 use rove_protocol::file::{FileHash, FileRef};
 use rove_protocol::ids::{DeviceId, NodeId};
@@ -85,76 +86,46 @@ fn with_all_tables(dir: &Path) -> Vec<u8> {
     fs::read(dir.join("directory.db")).unwrap()
 }
 
-/// `None` stands for an error.
-type Answers = Vec<Option<String>>;
+type Scans = Vec<(&'static Table, Scan)>;
 
-macro_rules! answers {
-    ($($read:expr),* $(,)?) => { vec![$($read.ok().map(|found| format!("{found:?}"))),*] };
+/// Returns the rows of a scan, or `None` for an error.
+fn answer(rows: &dyn DirectoryRead, table: &'static Table, scan: &Scan) -> Option<Vec<Vec<Value>>> {
+    let mut found = Vec::new();
+    let visit = &mut |row| {
+        found.push(row);
+        Ok(true)
+    };
+    rows.scan(table, scan, visit).ok().map(|()| found)
 }
 
-/// Reads every row by each of its keys, and also keys without a row.
-fn by_key(rows: &dyn DirectoryRead) -> Answers {
-    let mut all = answers![
-        rows.meta(),
-        rows.members(),
-        rows.invitations(),
-        rows.policy(),
-        rows.team(),
-        rows.restore(),
-        rows.hooks()
-    ];
-    for number in 0..=ACCOUNTS + 1 {
-        let account = AccountId(number.into());
-        let device = DeviceId(number.into());
-        let key = &Digest([number; 32]);
-        all.extend(answers![
-            rows.account(account),
-            rows.account_by_handle(&format!("account{number}")),
-            rows.device(device),
-            rows.devices_of(account),
-            rows.access_token(key),
-            rows.refresh_token(key),
-            rows.family(key),
-            rows.idempotency(key),
-            rows.code(key),
-            rows.push_target(device),
-            rows.push_targets_of(account),
-            rows.push_targets_at(key),
-            rows.push_claim(device),
-            rows.status(account),
-            rows.avatar(account),
-            rows.usage(account),
-            rows.link(key),
-            rows.erasure(account),
-            rows.identity_key(account),
-            rows.leaf(device),
-            rows.leaves_of(account),
-            rows.key_package(device, 0),
-            rows.app_key(key),
-            rows.app_keys(account),
-            rows.app_user(AccountId(1), &format!("user{number}")),
-            rows.app_user_of(account),
-        ]);
-    }
-    all
+fn answers(rows: &dyn DirectoryRead, scans: &Scans) -> Vec<Option<Vec<Vec<Value>>>> {
+    scans.iter().map(|(table, scan)| answer(rows, table, scan)).collect()
 }
 
-/// Returns the rows of all lists that can be read.
-fn listed(rows: &dyn DirectoryRead) -> Vec<String> {
-    fn shown<T: std::fmt::Debug>(list: Result<impl IntoIterator<Item = T>, DirectoryError>) -> Vec<String> {
-        list.into_iter().flatten().map(|row| format!("{row:?}")).collect()
+/// Returns scans that read every row by each of its keys, and also keys without a row.
+fn by_key(rows: &dyn DirectoryRead) -> Scans {
+    let mut scans = Scans::new();
+    for lookup in lookups::all() {
+        let all = answer(rows, lookup.table, &Scan::of(lookup.index)).unwrap();
+        let key_of = |row: &Vec<Value>| lookup.positions().map(|column| row[column].clone()).collect();
+        let mut keys: BTreeSet<Vec<Value>> = all.iter().map(key_of).collect();
+        for absent in [0, ACCOUNTS + 1] {
+            let value = |column: usize| match lookup.table.columns[column].kind {
+                ColumnType::Integer => Value::Integer(absent.into()),
+                ColumnType::Text => Value::Text(format!("account{absent}")),
+                ColumnType::Blob => Value::Blob(vec![absent; 32]),
+            };
+            keys.insert(lookup.positions().map(value).collect());
+        }
+        scans.extend(keys.into_iter().map(|equal| (lookup.table, Scan { equal, ..Scan::of(lookup.index) })));
     }
-    let lists = [
-        shown(rows.list_accounts(&AccountFilter::default(), 99)),
-        shown(rows.outbox(99)),
-        shown(rows.avatars(AccountId(0), 99)),
-        shown(rows.over_quota(3, 1, 99)),
-        shown(rows.due_erasure(9_001)),
-        shown(rows.identity_keys(AccountId(0), 99)),
-        shown(rows.stale_leaves(9_020, 99)),
-        shown(rows.app_users(AccountId(1), "", 99)),
-    ];
-    lists.concat()
+    scans
+}
+
+/// Returns a scan of each index of each table whose rows can be checked one by one.
+fn of_lists() -> Scans {
+    let checked = tables::all().filter(|table| lookups::Lookup::of_single_rows(table).is_some());
+    checked.flat_map(|table| table.indexes.iter().map(move |index| (table, Scan::of(index)))).collect()
 }
 
 fn overwrite(dir: &Path, position: usize, byte: u8) {
@@ -168,9 +139,11 @@ fn flip_bits(seeds: std::ops::Range<u64>) {
     let original = tempfile::tempdir().unwrap();
     let bytes = with_all_tables(original.path());
     let db = DirectoryDb::open(original.path()).unwrap();
-    let right = by_key(&db.committed());
-    let right_lists = listed(&db.committed());
-    assert!(right.iter().all(Option::is_some));
+    let key_scans = by_key(&db.committed());
+    let list_scans = of_lists();
+    let right = answers(&db.committed(), &key_scans);
+    let right_lists = answers(&db.committed(), &list_scans);
+    assert!(right.iter().chain(&right_lists).all(Option::is_some));
     // Most other bytes are free space.
     let used: Vec<usize> = (0..bytes.len()).filter(|at| bytes[*at] != 0).collect();
     let mut found = 0;
@@ -198,12 +171,14 @@ fn flip_bits(seeds: std::ops::Range<u64>) {
         let mut reader = db.reader().unwrap();
         overwrite(dir.path(), position, flipped);
         let rows = reader.rows().unwrap();
-        let answers = by_key(rows);
-        let lists = listed(rows);
+        let lists = answers(rows, &list_scans);
+        let answers = answers(rows, &key_scans);
         for (answer, right) in answers.iter().zip(&right) {
             assert!(answer.is_none() || answer == right, "{case}: {answer:?}, not {right:?}");
         }
-        assert!(lists.iter().all(|row| right_lists.contains(row)), "{case}: a list has a wrong row");
+        for (list, right) in lists.iter().zip(right_lists.iter().flatten()) {
+            assert!(list.iter().flatten().all(|row| right.contains(row)), "{case}: a list has a wrong row");
+        }
         match db.files().check(|| true) {
             Err(DirectoryError::Corrupt(_)) => found += 1,
             checked => assert!(checked.expect(&case) && answers == right && lists == right_lists, "{case}: not found"),
@@ -231,11 +206,11 @@ fn every_column_of_every_table_has_a_checksum() {
     let mut statement = connection.prepare(query).unwrap();
     for table in statement.query_map([], |row| Ok((row.get::<_, String>(0)?, row.get::<_, u8>(1)?))).unwrap() {
         let (table, width) = table.unwrap();
-        let lookups: Vec<_> = lookups::by_table().filter(|lookups| lookups[0].table == table).collect();
-        assert!(lookups.len() == 1 && lookups[0].iter().all(|it| it.width == usize::from(width)), "{table}");
+        let defined = tables::all().find(|defined| defined.name == table).expect(&table);
+        assert!(defined.columns.len() == usize::from(width) && lookups::of_table(defined).count() > 0, "{table}");
         assert!(connection.prepare(&format!("SELECT * FROM {table}")).unwrap().exists([]).unwrap(), "{table}");
     }
-    assert!(lookups::ALL.iter().zip(1..).all(|(lookup, number)| lookup.number == number));
+    assert!(lookups::all().iter().zip(1..).all(|(lookup, number)| lookup.number == number));
 }
 
 /// Flips a bit in the password hash of account 7, in a closed database.

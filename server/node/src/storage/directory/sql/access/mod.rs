@@ -6,13 +6,11 @@ use rove_core::backup::journal::{
     AccessRecord, AccessSubject, AccountAccess, DeviceAccess, JournalPart, Lineage, SignUpAccess,
 };
 use rove_core::cluster::placement::DIRECTORY;
-use rove_core::directory::{
-    AccessTokenRow, CodeRow, DAY_MS, DeviceRow, DirectoryError, DirectoryRead as _, FamilyId, NEVER_MS, ban,
-};
+use rove_core::directory::{DAY_MS, DeviceRow, DirectoryError, DirectoryRead as _, NEVER_MS, ban, tables};
 use rove_protocol::ids::AccountId;
 use rusqlite::{Connection, Transaction};
 
-use super::{DirectoryRows, code, digest, lookups, maybe_number, noted, number, sql};
+use super::{DirectoryRows, noted};
 
 /// Prepares a connection for writes: it collects the accounts whose access changes, whichever
 /// command is the cause. Account 0 stands for [`SignUpAccess`].
@@ -70,11 +68,13 @@ fn subject_of(account: AccountId) -> AccessSubject {
 impl DirectoryRows<Transaction<'_>> {
     /// Returns the subjects whose access has changed since the last call.
     pub fn take_changed_access(&self) -> Result<Vec<AccessSubject>, DirectoryError> {
-        self.at_one_moment(|| {
+        let take = || -> rusqlite::Result<_> {
             let mut statement = self.connection.prepare_cached("DELETE FROM access_changed RETURNING account")?;
-            let account = |row: &rusqlite::Row<'_>| Ok(AccountId(maybe_number(row, 0)?.unwrap_or(0)));
+            let account =
+                |row: &rusqlite::Row<'_>| Ok(AccountId(row.get::<_, Option<i64>>(0)?.map_or(0, i64::cast_unsigned)));
             statement.query_map([], |row| account(row).map(subject_of))?.collect()
-        })
+        };
+        take().map_err(noted(&self.damage))
     }
 }
 
@@ -84,15 +84,13 @@ impl<C: Deref<Target = Connection>> DirectoryRows<C> {
     }
 
     pub fn lineage(&self) -> Result<Lineage, DirectoryError> {
-        let read = |row: &rusqlite::Row<'_>| Ok(Some((AccountId(number(row, 0)?), number(row, 6)?)));
-        let first_account = self.list(lookups::ACCOUNT, "SELECT * FROM account ORDER BY id", [], 1, read)?.pop();
+        let first_account = tables::ACCOUNTS.limit(1).get(self)?.map(|row| (row.id, row.created_ms));
         Ok(Lineage { first_account, restored_ms: self.restore()?.map_or(0, |row| row.restored_ms) })
     }
 
     /// Returns the accounts after `after`, ascending, at most `limit`.
     pub fn account_ids(&self, after: AccountId, limit: usize) -> Result<Vec<AccountId>, DirectoryError> {
-        let query = "SELECT * FROM account WHERE id > ?1 ORDER BY id";
-        self.list(lookups::ACCOUNT, query, [sql(after.0)], limit, |row| Ok(Some(AccountId(number(row, 0)?))))
+        tables::ACCOUNTS.after(after).limit(limit).map(self, |row| row.id)
     }
 
     /// Returns the records of these subjects at one moment. Needs a connection without a
@@ -108,7 +106,7 @@ impl<C: Deref<Target = Connection>> DirectoryRows<C> {
         Ok(match subject {
             AccessSubject::SignUp => Some(AccessRecord::SignUp(Box::new(SignUpAccess {
                 team: self.team()?,
-                codes: self.codes_of(AccountId(0))?,
+                codes: tables::CODES_BY_ACCOUNT.at(AccountId(0)).list(self)?,
                 policy: self.policy()?,
             }))),
             AccessSubject::Account(account) => self.account_access(account)?.map(Box::new).map(AccessRecord::Account),
@@ -130,36 +128,22 @@ impl<C: Deref<Target = Connection>> DirectoryRows<C> {
             erase_at_ms: self.erasure(account)?,
             identity_key: self.identity_key(account)?.map(|row| row.key),
             devices: devices.iter().map(|device| self.device_access(device)).collect::<Result<_, _>>()?,
-            codes: self.codes_of(account)?,
+            codes: tables::CODES_BY_ACCOUNT.at(account).list(self)?,
             app_keys: if is_bot { self.app_keys(account)? } else { Vec::new() },
             hooks,
         }))
     }
 
-    fn device_access(
-        &self,
-        &DeviceRow { id: device, account, secret, .. }: &DeviceRow,
-    ) -> Result<DeviceAccess, DirectoryError> {
-        let mut families = Vec::new();
-        for lookup in [lookups::ACCESS_TOKEN, lookups::REFRESH_TOKEN, lookups::FAMILY] {
-            let query = format!("SELECT * FROM {} WHERE device = ?1", lookup.table);
-            let family = |row: &rusqlite::Row<'_>| Ok(Some(FamilyId(number(row, 3)?)));
-            families.extend(self.list(lookup, &query, [sql(device.0)], usize::MAX, family)?);
-        }
+    fn device_access(&self, &DeviceRow { id: device, secret, .. }: &DeviceRow) -> Result<DeviceAccess, DirectoryError> {
+        let tokens = tables::ACCESS_TOKENS_BY_DEVICE.at(device).list(self)?;
+        let mut families: Vec<_> = tokens.iter().map(|row| row.family).collect();
+        families.extend(tables::REFRESH_TOKENS_BY_DEVICE.at(device).map(self, |row| row.family)?);
+        families.extend(tables::FAMILIES_BY_DEVICE.at(device).map(self, |row| row.family)?);
         families.sort_unstable();
         families.dedup();
-        let query = "SELECT * FROM access_token WHERE device = ?1 AND expires_ms = ?2";
-        let bot_token = self.list(lookups::ACCESS_TOKEN, query, [sql(device.0), sql(NEVER_MS)], 1, |row| {
-            let family = FamilyId(number(row, 3)?);
-            Ok(Some(AccessTokenRow { token: digest(row, 0)?, account, device, family, expires_ms: NEVER_MS }))
-        });
+        let bot_token = tokens.into_iter().find(|row| row.expires_ms == NEVER_MS);
         let push_target = if self.is_displaced(device)? { None } else { self.push_target(device)? };
-        Ok(DeviceAccess { device, secret, families, bot_token: bot_token?.pop(), push_target })
-    }
-
-    fn codes_of(&self, account: AccountId) -> Result<Vec<CodeRow>, DirectoryError> {
-        let query = "SELECT * FROM code WHERE account = ?1 ORDER BY purpose, code";
-        self.list(lookups::CODE, query, [sql(account.0)], usize::MAX, |row| code(row).map(Some))
+        Ok(DeviceAccess { device, secret, families, bot_token, push_target })
     }
 }
 
