@@ -80,7 +80,7 @@ impl<T: DirectoryTx + ?Sized> Step<'_, T> {
             self.tx.put_account(&AccountRow { name, ..row })?;
             self.effects.push(DirectoryEffect::ProfileChanged(account));
         }
-        if let Some(key) = identity.filter(|_| linked.is_none()) {
+        if let (Some(key), None) = (identity, linked) {
             self.tx.put_link(&LinkRow { key, account, expires_ms: NEVER_MS })?;
         }
         if known.is_some() {

@@ -224,7 +224,7 @@ impl Model {
             let access = format!("access {number}");
             assert_eq!(self.tested.has_access(&access), self.oracle.has_access(&access), "{access}");
             let Presented { family, token, .. } = presented(&issued.bytes);
-            let own = rows.refresh_token(&token).unwrap().filter(|_| !issued.is_old).map(|row| row.token);
+            let own = if issued.is_old { None } else { rows.refresh_token(&token).unwrap().map(|row| row.token) };
             let shared = rows.family(&family).unwrap().map(|row| row.key);
             kept.entry(issued.device).or_default().extend(own.into_iter().chain(shared));
         }
